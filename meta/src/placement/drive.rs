@@ -36,6 +36,8 @@ pub const DEAD_NODE_AFTER: &str = "dead_node_after";
 const DEAD_NODE_AFTER_S: u64 = 300;
 /// A disk with less than this part free gets no new replicas.
 const FREE_PART_MIN: u64 = 20;
+/// Unless it has this many bytes free: that part of a large disk is room for many shards, which must not stay without replicas.
+const FREE_BYTES_ENOUGH: u64 = 1 << 30;
 /// A node that has started again is not given leaders for the sake of evenness for so long: its replicas catch up.
 const YOUNG_MS: u64 = 10_000;
 /// Nor is one that has missed a sign of life: it may be on its way down or up.
@@ -109,12 +111,17 @@ fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap<u64, Node>
             (false, _) => Liveness::Silent,
         };
         let said = registry.statistics(node.id).unwrap_or_default();
-        let full = said.disk_total > 0 && said.disk_free < said.disk_total / FREE_PART_MIN;
+        let full = is_full(said.disk_free, said.disk_total);
         let is_silent = registry.silent_ms(node.id, now_ms) > SILENCE_MS;
         let young = is_silent || (said.starts > 1 && said.uptime_ms < YOUNG_MS);
         (node.id, Node { state: node.state(), liveness, locality: parse_locality(&node.locality), full, young })
     });
     seen.collect()
+}
+
+/// Whether a disk gets no new replicas, by its free and all of its bytes. One of unknown size does.
+fn is_full(free: u64, total: u64) -> bool {
+    free < (total / FREE_PART_MIN).min(FREE_BYTES_ENOUGH)
 }
 
 fn ranges(state: &State, registry: &Registry) -> Vec<Group> {
@@ -141,6 +148,8 @@ struct Steps {
     failures: BTreeMap<u64, (u32, u64)>,
     /// What was seen when there was nothing to do.
     quiet: Option<Signature>,
+    /// Nodes that are known to be full.
+    full: BTreeSet<u64>,
 }
 
 async fn drive(inner: Weak<Inner>, mover: Arc<dyn Mover>) {
@@ -181,6 +190,7 @@ impl Steps {
             return;
         }
         let view = meta.view();
+        self.tell_of_full(&view);
         let held: BTreeSet<u64> =
             self.failures.iter().filter(|(_, (_, until_ms))| *until_ms > now_ms).map(|(shard, _)| *shard).collect();
         let running: Vec<Action> = self.running.values().map(|(_, action)| action.clone()).collect();
@@ -200,6 +210,15 @@ impl Steps {
                 tracing::warn!(node, %error, "could not note that a node is gone");
             }
         }
+    }
+
+    /// Says once why shards may lack replicas.
+    fn tell_of_full(&mut self, view: &View) {
+        let full: BTreeSet<u64> = view.nodes.iter().filter(|(_, node)| node.full).map(|(id, _)| *id).collect();
+        for node in full.difference(&self.full) {
+            tracing::warn!(node, "a node's disk is nearly full: it gets no new replicas");
+        }
+        self.full = full;
     }
 
     fn start(&mut self, meta: &Meta, mover: &Arc<dyn Mover>, action: Action) {
@@ -254,5 +273,18 @@ impl Steps {
         self.failures.clear();
         self.quiet = None;
         meta.inner.jobs.lock().give_up("this node no longer leads the meta group");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_disk_with_gigabytes_left_is_not_full() {
+        let (mib, gib) = (1 << 20, 1 << 30);
+        assert!(!is_full(5 * gib, 250 * gib) && is_full(500 * mib, 250 * gib));
+        assert!(!is_full(20 * mib, 256 * mib) && is_full(10 * mib, 256 * mib));
+        assert!(!is_full(0, 0));
     }
 }
