@@ -16,6 +16,7 @@ import time
 
 TIMEOUT = "15s"
 PAUSE = 5
+ROWS_KEPT = 100
 
 
 class Lost(Exception):
@@ -30,16 +31,20 @@ class Session:
         text = b"".join(part.encode() + b"\0" for pair in options.items() for part in pair) + b"\0"
         self.socket.sendall(struct.pack("!II", len(text) + 8, 196608) + text)
         self.prepared = 0
+        self.rows = []
         self.answer()
 
     def answer(self):
-        """Reads until the server waits for the next statement."""
+        """Reads until the server waits for the next statement, and keeps the values of rows with one column."""
+        self.rows = []
         while True:
             head = self.buffer.read(5)
             if len(head) < 5:
                 raise Lost
             kind, length = struct.unpack("!cI", head)
-            self.buffer.read(length - 4)
+            body = self.buffer.read(length - 4)
+            if kind == b"D" and len(self.rows) < ROWS_KEPT:
+                self.rows.append(body[6:])
             if kind == b"G":
                 # COPY FROM STDIN: nothing comes.
                 self.send(b"f", b"nothing\0")
@@ -84,6 +89,15 @@ def statements(path):
     return found
 
 
+def end_prepared(port, database):
+    """Rolls back the prepared transactions of a database: they outlive their session, and are meant to."""
+    session = Session(port, database)
+    session.run("SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts WHERE database = current_database()")
+    for rollback in session.rows:
+        session.run(rollback.decode())
+    session.close()
+
+
 def work(port, number, files, until, counts):
     choice = random.Random(number)
     database = f"soak{number}"
@@ -100,6 +114,7 @@ def work(port, number, files, until, counts):
                 session.run(sql) if number % 2 else session.run_prepared(sql)
                 counts[number] += 1
             session.close()
+            end_prepared(port, database)
         except (Lost, OSError):
             # Statements of the corpus end connections, too.
             time.sleep(0.1)

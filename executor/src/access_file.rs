@@ -1,17 +1,51 @@
-//! The file of host-based access rules, as far as sessions have to do with it: they show it and have it read again. Whoever lets
-//! clients in has it.
+//! Host-based access rules, as far as sessions have to do with them: they show them, have their file read again, and set those
+//! that count on all nodes. Whoever lets clients in knows what they mean.
 
+use std::{sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
 use proto::SqlResult;
+use sharddb_kv as kv;
 use sharddb_proto as proto;
+
+/// The setting of the cluster that holds rules, which follow those of a node's file.
+pub(crate) const CLUSTER_RULES: &str = "hba_rules";
+
+/// How long a client waits for the rules. Without a leader of the meta group nobody changes them, and those known last count.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// The rules of the cluster as they were known last.
+pub(crate) struct ClusterRules(Mutex<Option<Arc<str>>>);
+
+impl ClusterRules {
+    pub(crate) async fn read(client: &kv::Client) -> SqlResult<Self> {
+        let settings = client.meta().cluster().settings().await?;
+        let set = settings.into_iter().find(|setting| setting.name == CLUSTER_RULES).and_then(|setting| setting.value);
+        Ok(Self(Mutex::new(set.filter(|rules| !rules.trim().is_empty()).map(Arc::from))))
+    }
+
+    pub(crate) async fn get(&self, client: &kv::Client) -> Option<Arc<str>> {
+        if let Ok(Ok(now)) = tokio::time::timeout(ANSWER_TIME_MAX, Self::read(client)).await {
+            *self.0.lock() = now.0.into_inner();
+        }
+        self.0.lock().clone()
+    }
+}
 
 /// The rules' file.
 pub trait AccessFile: Send + Sync {
-    /// What stands in it now, line by line. Without a file, what counts instead, which depends on whether any role has a
-    /// password.
+    /// What stands in it now, line by line, and then in the rules of the cluster. Without either, what counts instead, which
+    /// depends on whether any role has a password.
     ///
     /// # Errors
     /// It cannot be read.
-    fn rules(&self, has_passwords: bool) -> SqlResult<Vec<FileRule>>;
+    fn rules(&self, of_cluster: Option<&str>, has_passwords: bool) -> SqlResult<Vec<FileRule>>;
+
+    /// Whether a text could stand in it.
+    ///
+    /// # Errors
+    /// 22023, with the line and what is wrong there.
+    fn check(&self, rules: &str) -> SqlResult<()>;
 
     /// Has its rules count for clients that come from now on, if all of them make sense.
     fn reload(&self);
@@ -20,7 +54,7 @@ pub trait AccessFile: Send + Sync {
 /// One of its lines as `pg_hba_file_rules` shows it: with a mistake, or with everything else.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileRule {
-    /// Number of the line; `None` for what counts without a file.
+    /// Number of the line; `None` for what stands in no file.
     pub line: Option<i32>,
     /// Kind of connection.
     pub kind: Option<String>,
@@ -34,6 +68,8 @@ pub struct FileRule {
     pub netmask: Option<String>,
     /// How the client proves who it is.
     pub method: Option<String>,
+    /// What else it asks for, each as `name=value`.
+    pub options: Option<Vec<String>>,
     /// What is wrong with it.
     pub error: Option<String>,
 }

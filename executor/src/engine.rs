@@ -17,8 +17,9 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use crate::{
-    AccessFile, FileRule, General, GeneralOptions, activity::Sessions, catalog, ddl::temporary::drop_left_behind,
-    notify, plan_cache::PlanCache, sequence::Sequences, session::micros_now, statement_counts::StatementCounts,
+    AccessFile, General, GeneralOptions, access_file::ClusterRules, activity::Sessions, catalog,
+    ddl::temporary::drop_left_behind, notify, plan_cache::PlanCache, relation_counts::RelationCounts,
+    sequence::Sequences, session::micros_now, statement_counts::StatementCounts,
     transaction_numbers::TransactionNumbers,
 };
 
@@ -50,10 +51,12 @@ struct Inner {
     object_ids: tokio::sync::Mutex<(u64, u64)>,
     signals: OnceLock<Box<Signals>>,
     access_file: OnceLock<Arc<dyn AccessFile>>,
+    cluster_rules: ClusterRules,
     search_files: Option<PathBuf>,
     notify: notify::Hub,
     sessions: Arc<Sessions>,
     statements: StatementCounts,
+    relations: RelationCounts,
     /// When the process began: microseconds since 1970.
     began: i64,
     /// Transactions committed, and those rolled back or refused at their commit.
@@ -68,7 +71,7 @@ pub enum Signal {
     /// The same if its client knows this secret.
     CancelFor {
         /// Told to the client when the session began.
-        secret: i32,
+        secret: i64,
     },
     /// It ends.
     Terminate,
@@ -91,7 +94,7 @@ impl Engine {
         let catalog = catalog::Cache::open(client.clone()).await?;
         let general = Arc::new(General::new(client.clone(), fragments, &options.general)?);
         let (plans, sequences, transactions, object_ids, signals, sessions, statements, ended) = Default::default();
-        let access_file = OnceLock::new();
+        let (access_file, cluster_rules) = (OnceLock::new(), ClusterRules::read(&client).await?);
         let (began, notify) = (micros_now(), notify::Hub::new(client.clone()));
         let inner = Inner {
             client,
@@ -103,10 +106,12 @@ impl Engine {
             object_ids,
             signals,
             access_file,
+            cluster_rules,
             search_files: options.search_files,
             notify,
             sessions,
             statements,
+            relations: RelationCounts::default(),
             began,
             ended,
         };
@@ -134,9 +139,14 @@ impl Engine {
         let _ = self.inner.access_file.set(file);
     }
 
-    /// What stands in the file of access rules, or counts without one.
-    pub(crate) fn access_rules(&self, has_passwords: bool) -> SqlResult<Vec<FileRule>> {
-        self.inner.access_file.get().map_or_else(|| Ok(Vec::new()), |file| file.rules(has_passwords))
+    /// Whoever has the access rules, if anybody lets clients in.
+    pub(crate) fn access_file(&self) -> Option<&dyn AccessFile> {
+        self.inner.access_file.get().map(|file| &**file)
+    }
+
+    /// The access rules that were set for all nodes, as lines of their file.
+    pub async fn cluster_rules(&self) -> Option<Arc<str>> {
+        self.inner.cluster_rules.get(self.client()).await
     }
 
     /// Where the files of dictionaries are.
@@ -169,6 +179,16 @@ impl Engine {
     /// What statements have cost.
     pub(crate) fn statements(&self) -> &StatementCounts {
         &self.inner.statements
+    }
+
+    /// How tables and indexes were used.
+    pub(crate) fn relations(&self) -> &RelationCounts {
+        &self.inner.relations
+    }
+
+    /// About how many plans are kept for all sessions.
+    pub fn cached_plans(&self) -> u64 {
+        self.inner.plans.count()
     }
 
     /// When the process began: microseconds since 1970.

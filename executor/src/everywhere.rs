@@ -1,10 +1,11 @@
 //! Sessions of all nodes: `pg_stat_activity` and `pg_locks` show them, and a process id reaches them from any node. Likewise
-//! what statements have cost anywhere.
+//! what statements have cost anywhere, and how relations were used.
 
 use proto::kv::{
-    AskSessions, ForgetStatements, SessionReport, Sessions, SignalSession, StatementReports, ask_sessions::Wish,
+    AskSessions, ForgetStatements, RelationReport, SessionReport, Sessions, SignalSession, StatementReports,
+    ask_sessions::Wish,
 };
-use schema::functions::SESSION_BITS;
+use schema::{Oid, functions::SESSION_BITS};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
@@ -26,6 +27,13 @@ impl Engine {
             }
             Some(Wish::ForgetStatements(which)) => {
                 self.statements().forget(&which);
+                Sessions { found: true, ..Sessions::default() }
+            }
+            Some(Wish::RelationsOf(database)) => {
+                Sessions { found: true, relations: self.relations().reports(Oid(database)), ..Sessions::default() }
+            }
+            Some(Wish::ForgetRelationsOf(database)) => {
+                self.relations().forget(Oid(database));
                 Sessions { found: true, ..Sessions::default() }
             }
             Some(Wish::Signal(SignalSession { pid, terminate, secret })) => {
@@ -71,6 +79,19 @@ impl Engine {
     pub(crate) async fn forget_statements(&self, which: ForgetStatements) {
         self.statements().forget(&which);
         self.client().forget_statements(which).await;
+    }
+
+    /// How every node that answers has used the relations of a database.
+    pub(crate) async fn all_relations(&self, database: Oid) -> Vec<RelationReport> {
+        let mut all = self.client().other_relations(database.0).await;
+        all.extend(self.relations().reports(database));
+        all
+    }
+
+    /// Lets every node forget that.
+    pub(crate) async fn forget_relations(&self, database: Oid) {
+        self.relations().forget(database);
+        self.client().forget_relations(database.0).await;
     }
 
     /// Reaches a session wherever it is; answers whether there is one.

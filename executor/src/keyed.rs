@@ -123,8 +123,7 @@ impl KeyedSelect {
     ) -> SqlResult<Option<Vec<Datum>>> {
         let Some(at) = self.placed(context)? else { return Ok(None) };
         let Some(key) = at.access.point(&at.table, context)? else { return Ok(None) };
-        let Some(value) = client.read_latest(key).await? else { return Ok(None) };
-        at.project(&value, context)
+        at.project(client.read_latest(key).await?, context)
     }
 
     /// The same for a statement of a transaction that [sees the newest version](kv::Txn::sees_newest) of a row.
@@ -135,24 +134,24 @@ impl KeyedSelect {
     ) -> SqlResult<Option<Vec<Datum>>> {
         let Some(at) = self.placed(context)? else { return Ok(None) };
         let Some(key) = at.access.point(&at.table, context)? else { return Ok(None) };
-        let Some(value) = txn.get_latest(&key).await? else { return Ok(None) };
-        at.project(&value, context)
+        at.project(txn.get_latest(&key).await?, context)
     }
 
     /// The row as the transaction sees it.
     pub(crate) async fn run(&self, txn: &mut kv::Txn, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
         let Some(at) = self.placed(context)? else { return Ok(None) };
         let Some(key) = at.access.point(&at.table, context)? else { return Ok(None) };
-        let Some(value) = txn.get(&[key]).await?.swap_remove(0) else { return Ok(None) };
-        if at.access.reads_rows() {
-            return at.project(&value, context);
-        }
-        let Some(value) = txn.get(&[value]).await?.swap_remove(0) else { return Ok(None) };
-        at.project(&value, context)
+        let value = match txn.get(&[key]).await?.swap_remove(0) {
+            Some(row_key) if !at.access.reads_rows() => txn.get(&[row_key]).await?.swap_remove(0),
+            value => value,
+        };
+        at.project(value, context)
     }
 
-    fn project(&self, value: &[u8], context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
-        let row = self.decoder.decode(value)?;
+    fn project(&self, value: Option<bytes::Bytes>, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
+        self.access.count(&self.table, context.session, usize::from(value.is_some()));
+        let Some(value) = value else { return Ok(None) };
+        let row = self.decoder.decode(&value)?;
         if let Some(residual) = &self.residual
             && !context.condition(residual, &row)?
         {

@@ -43,6 +43,10 @@ impl PlanCache {
         if key.text.len() > TEXT_BYTES_MAX { None } else { self.plans.get(key) }
     }
 
+    pub(crate) fn count(&self) -> u64 {
+        self.plans.entry_count()
+    }
+
     pub(crate) fn insert(&self, key: PlanKey, prepared: Arc<Prepared>) {
         if key.text.len() <= TEXT_BYTES_MAX {
             self.plans.insert(key, prepared);

@@ -62,6 +62,9 @@ impl VirtualTables for Virtuals {
             let sessions = if is_about_sessions { self.engine.all_sessions().await } else { Vec::new() };
             let is_about_statements = schema == "pg_catalog" && name.starts_with(system_catalog::OF_STATEMENTS);
             let statements = if is_about_statements { self.engine.all_statements().await } else { Vec::new() };
+            let is_about_use = schema == "pg_catalog" && system_catalog::OF_RELATIONS.contains(&name);
+            let relations = if is_about_use { self.engine.all_relations(self.database).await } else { Vec::new() };
+            let cluster_rules = if name == "pg_hba_file_rules" { self.engine.cluster_rules().await } else { None };
             let source = system_catalog::Source {
                 catalog: &self.snapshot.catalog,
                 eval: &self.eval,
@@ -71,6 +74,8 @@ impl VirtualTables for Virtuals {
                 positions,
                 sessions,
                 statements,
+                relations,
+                cluster_rules,
                 focus: system_catalog::Focus::new(&self.snapshot.catalog, schema, name, wanted),
             };
             let cluster = match schema {

@@ -41,7 +41,7 @@ pub(crate) struct Control {
     /// Process id told to the client.
     pub(crate) pid: i32,
     /// Proves that a cancel request comes from the client.
-    pub(crate) secret: i32,
+    pub(crate) secret: i64,
     order: AtomicU8,
     waker: AtomicWaker,
     cancel: OnceLock<CancelHandle>,
@@ -140,7 +140,7 @@ impl Registry {
     }
 
     /// Enters a connection; it stays until the guard is dropped. `None` when there are `limit` of them.
-    pub(crate) fn enter(self: &Arc<Self>, limit: usize, socket: Option<OwnedFd>) -> Option<Entry> {
+    pub(crate) fn enter(self: &Arc<Self>, limit: usize, secret: i64, socket: Option<OwnedFd>) -> Option<Entry> {
         let mut inner = self.inner.lock();
         if inner.connections.len() >= limit {
             return None;
@@ -155,7 +155,7 @@ impl Registry {
         inner.last_pid = pid;
         let control = Arc::new(Control {
             pid,
-            secret: rand::random(),
+            secret,
             order: AtomicU8::new(inner.order.unwrap_or(Order::GoOn) as u8),
             waker: AtomicWaker::new(),
             cancel: OnceLock::new(),

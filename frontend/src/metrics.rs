@@ -46,7 +46,7 @@ fn part() -> usize {
 
 macro_rules! metrics {
     ($($(#[doc = $doc:literal])* $name:ident,)*) => {
-        /// Counters since the start of the process, except for `connections`, which counts those open now.
+        /// Counters since the start of the process, except for `connections` and `portals`, which count those open now.
         #[derive(Debug, Default)]
         pub struct Metrics {
             $($(#[doc = $doc])* pub(crate) $name: Counter,)*
@@ -64,6 +64,8 @@ macro_rules! metrics {
 metrics! {
     /// Client sessions open now
     connections,
+    /// Named portals open now
+    portals,
     /// Client sessions opened
     connections_opened,
     /// Connections refused: too many, or not authenticated

@@ -58,7 +58,7 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { max_connections: 5000, auth: AuthMode::Auto, rules: None, tls: None }
+        Self { max_connections: 10_000, auth: AuthMode::Auto, rules: None, tls: None }
     }
 }
 
@@ -210,17 +210,19 @@ async fn open(shared: &Arc<Shared>, socket: Socket, peer: SocketAddr) -> Option<
     let Ok(Ok(Some((mut socket, parameters)))) = negotiated else { return None };
     let refusal = match parameters {
         Err(error) => Refusal::Sql(error),
-        Ok(parameters) => match shared.registry.enter(shared.max_connections, socket.look()) {
-            None => Refusal::Sql(SqlError::new(SqlState::TooManyConnections, "sorry, too many clients already")),
-            Some(entry) => {
-                let admitted = startup::admit(&mut socket, shared, &entry.control, peer, parameters);
-                match tokio::time::timeout_at(deadline, admitted).await {
-                    Ok(Ok(session)) => return Some(Connection::new(socket, session, entry)),
-                    Ok(Err(refusal)) => refusal,
-                    Err(_) => return None,
+        Ok(parameters) => {
+            match shared.registry.enter(shared.max_connections, startup::new_secret(&parameters), socket.look()) {
+                None => Refusal::Sql(SqlError::new(SqlState::TooManyConnections, "sorry, too many clients already")),
+                Some(entry) => {
+                    let admitted = startup::admit(&mut socket, shared, &entry.control, peer, parameters);
+                    match tokio::time::timeout_at(deadline, admitted).await {
+                        Ok(Ok(session)) => return Some(Connection::new(socket, session, entry)),
+                        Ok(Err(refusal)) => refusal,
+                        Err(_) => return None,
+                    }
                 }
             }
-        },
+        }
     };
     metrics().connections_refused.add(1);
     match refusal {

@@ -87,6 +87,12 @@ impl Socket {
         matches!(self.stream, Stream::Tls(_))
     }
 
+    /// The certificate that the client has shown, which the handshake has verified.
+    pub(crate) fn client_certificate(&self) -> Option<&[u8]> {
+        let Stream::Tls(stream) = &self.stream else { return None };
+        Some(stream.get_ref().1.peer_certificates()?.first()?)
+    }
+
     /// Where the client has found the server.
     pub(crate) fn local_address(&self) -> Option<std::net::SocketAddr> {
         self.stream.tcp().local_addr().ok()

@@ -21,6 +21,13 @@ use crate::{
 const TLS_HANDSHAKE: u8 = 0x16;
 /// Encryption requests before the startup packet: one for GSSAPI, one for TLS.
 const ENCRYPTION_REQUESTS_MAX: usize = 2;
+/// The newest minor version of the protocol. It has brought longer secrets for cancel requests.
+const MINOR_MAX: u16 = 2;
+
+/// The secret by which a client cancels, as long as its protocol allows.
+pub(crate) fn new_secret(parameters: &StartupParameters) -> i64 {
+    if parameters.minor >= MINOR_MAX { rand::random() } else { rand::random::<i32>().into() }
+}
 
 /// Why there is no session.
 pub(crate) enum Refusal {
@@ -75,7 +82,8 @@ pub(crate) async fn negotiate(
             }
             Ok(Startup::Tls | Startup::Gss) => socket.output.extend_from_slice(b"N"),
             Ok(Startup::Unsupported { major, minor }) => {
-                let message = format!("unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.0");
+                let message =
+                    format!("unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.{MINOR_MAX}");
                 return Ok(Some((socket, Err(SqlError::new(SqlState::FeatureNotSupported, message)))));
             }
             Err(error) => return Ok(Some((socket, Err(error)))),
@@ -129,8 +137,8 @@ pub(crate) async fn admit(
     if control.order() != Order::GoOn {
         return Err(SqlError::new(SqlState::CannotConnectNow, "the database system is shutting down").into());
     }
-    if parameters.minor > 0 || !parameters.protocol_options.is_empty() {
-        wire::negotiate_version(&mut socket.output, &parameters.protocol_options);
+    if parameters.minor > MINOR_MAX || !parameters.protocol_options.is_empty() {
+        wire::negotiate_version(&mut socket.output, parameters.minor.min(MINOR_MAX), &parameters.protocol_options);
     }
     if parameters.user.is_empty() {
         let message = "no PostgreSQL user name specified in startup packet";

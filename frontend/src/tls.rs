@@ -1,4 +1,4 @@
-//! TLS: the server's certificate and key.
+//! TLS: the server's certificate and key, and who signs those of clients.
 
 use std::{
     fs::File,
@@ -10,7 +10,12 @@ use std::{
 };
 
 use bytes::{Buf, BytesMut};
-use rustls::ServerConfig;
+use rustls::{
+    RootCertStore, ServerConfig,
+    crypto::CryptoProvider,
+    pki_types::CertificateDer,
+    server::{VerifierBuilderError, WebPkiClientVerifier, danger::ClientCertVerifier},
+};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
@@ -44,6 +49,9 @@ pub enum TlsError {
     /// They do not fit together.
     #[error("certificate and key cannot be used: {0}")]
     Unusable(#[from] rustls::Error),
+    /// Certificates of clients cannot be verified with them.
+    #[error("the authorities of clients cannot be used: {0}")]
+    Authorities(#[from] VerifierBuilderError),
 }
 
 /// What it takes to offer TLS.
@@ -54,25 +62,47 @@ pub struct Tls {
     pub(crate) end_point: Option<Arc<[u8]>>,
 }
 
-/// Reads a certificate chain and its private key.
-pub fn load_tls(certificate: &Path, key: &Path) -> Result<Tls, TlsError> {
-    let read = |path: &Path, source| TlsError::Read { file: path.display().to_string(), source };
-    let open = |path: &Path| File::open(path).map(BufReader::new).map_err(|source| read(path, source));
-    let missing = |path: &Path, what| TlsError::Missing { file: path.display().to_string(), what };
-
-    let chain: Result<Vec<_>, _> = rustls_pemfile::certs(&mut open(certificate)?).collect();
-    let chain = chain.map_err(|source| read(certificate, source))?;
-    if chain.is_empty() {
-        return Err(missing(certificate, "certificate"));
-    }
-    let private = rustls_pemfile::private_key(&mut open(key)?).map_err(|source| read(key, source))?;
+/// Reads a certificate chain and its private key. With `authorities`, clients are asked for certificates that one of these has
+/// signed; whether they need one, access rules say.
+pub fn load_tls(certificate: &Path, key: &Path, authorities: Option<&Path>) -> Result<Tls, TlsError> {
+    let chain = certificates(certificate)?;
+    let private = rustls_pemfile::private_key(&mut open(key)?).map_err(|source| unreadable(key, source))?;
     let private = private.ok_or_else(|| missing(key, "private key"))?;
     let end_point = end_point(&chain[0]).map(Into::into);
     let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let clients = match authorities {
+        Some(path) => verifier(path, Arc::clone(&provider))?,
+        None => WebPkiClientVerifier::no_client_auth(),
+    };
     let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-    let mut config = builder.with_no_client_auth().with_single_cert(chain, private)?;
+    let mut config = builder.with_client_cert_verifier(clients).with_single_cert(chain, private)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
     Ok(Tls { config: Arc::new(config), end_point })
+}
+
+fn verifier(authorities: &Path, provider: Arc<CryptoProvider>) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
+    let mut roots = RootCertStore::empty();
+    certificates(authorities)?.into_iter().try_for_each(|authority| roots.add(authority))?;
+    Ok(WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).allow_unauthenticated().build()?)
+}
+
+/// Those of a file: at least one.
+fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let all: Result<Vec<_>, _> = rustls_pemfile::certs(&mut open(path)?).collect();
+    let all = all.map_err(|source| unreadable(path, source))?;
+    if all.is_empty() { Err(missing(path, "certificate")) } else { Ok(all) }
+}
+
+fn open(path: &Path) -> Result<BufReader<File>, TlsError> {
+    File::open(path).map(BufReader::new).map_err(|source| unreadable(path, source))
+}
+
+fn unreadable(path: &Path, source: io::Error) -> TlsError {
+    TlsError::Read { file: path.display().to_string(), source }
+}
+
+fn missing(path: &Path, what: &'static str) -> TlsError {
+    TlsError::Missing { file: path.display().to_string(), what }
 }
 
 /// A stream of which some bytes were read already.

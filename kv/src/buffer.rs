@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! * `bytes` is the sum of key and value lengths of all entries.
-//! * `undo` holds, for each write since the oldest open savepoint, what the key was before; rolling back replays it in
-//!   reverse. Without an open savepoint it is empty.
+//! * `undo` holds, for each write since the oldest open savepoint or the statement's mark, what the key was before; rolling
+//!   back replays it in reverse. Without either it is empty.
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -37,6 +37,8 @@ pub(crate) struct WriteBuffer {
     entries: BTreeMap<Bytes, Buffered>,
     undo: Vec<(Bytes, Option<Buffered>)>,
     savepoints: usize,
+    /// Where the running statement began. Unlike a savepoint it keeps no write from leaving the buffer, and is forgotten then.
+    statement: Option<Savepoint>,
     bytes: usize,
 }
 
@@ -70,7 +72,7 @@ impl WriteBuffer {
 
     fn enter(&mut self, key: Bytes, mut new: Buffered) {
         let length = key.len();
-        let undoing = (self.savepoints > 0).then(|| key.clone());
+        let undoing = (self.savepoints > 0 || self.statement.is_some()).then(|| key.clone());
         self.bytes += size(length, &new);
         let before = match self.entries.entry(key) {
             Entry::Vacant(free) => {
@@ -139,7 +141,32 @@ impl WriteBuffer {
     pub(crate) fn release(&mut self, savepoint: Savepoint) {
         assert!((1..=self.savepoints).contains(&savepoint.depth), "a released savepoint is open");
         self.savepoints = savepoint.depth - 1;
-        if self.savepoints == 0 {
+        self.drop_needless_undo();
+    }
+
+    /// A statement begins that may have to be undone.
+    pub(crate) fn mark_statement(&mut self) {
+        self.keep_statement();
+        self.statement = Some(Savepoint { depth: self.savepoints, undo: self.undo.len() });
+    }
+
+    /// Its writes stay.
+    pub(crate) fn keep_statement(&mut self) {
+        self.statement = None;
+        self.drop_needless_undo();
+    }
+
+    /// Undoes them and closes the savepoints that it has opened; answers false if that cannot be done any more.
+    pub(crate) fn undo_statement(&mut self) -> bool {
+        let is_good = |mark: &Savepoint| mark.depth <= self.savepoints && mark.undo <= self.undo.len();
+        let Some(mark) = self.statement.filter(is_good) else { return false };
+        self.rollback_to(mark);
+        self.keep_statement();
+        true
+    }
+
+    fn drop_needless_undo(&mut self) {
+        if self.savepoints == 0 && self.statement.is_none() {
             self.undo.clear();
         }
     }
@@ -147,7 +174,7 @@ impl WriteBuffer {
     /// Closes every savepoint and keeps all writes.
     pub(crate) fn release_all(&mut self) {
         self.savepoints = 0;
-        self.undo.clear();
+        self.keep_statement();
     }
 
     /// Takes every write out, in key order. Only without open savepoints, whose undo would be lost.
@@ -179,6 +206,23 @@ mod tests {
 
     fn put(buffer: &mut WriteBuffer, key: &'static str, value: Option<&'static str>) {
         buffer.put(Bytes::from(key), value.map(Bytes::from));
+    }
+
+    #[test]
+    fn a_statement_can_be_undone_until_its_writes_have_left() {
+        let mut buffer = WriteBuffer::default();
+        put(&mut buffer, "a", Some("1"));
+        buffer.mark_statement();
+        let inner = buffer.savepoint();
+        put(&mut buffer, "a", None);
+        buffer.release(inner);
+        put(&mut buffer, "b", Some("2"));
+        assert!(!buffer.has_savepoints() && buffer.undo_statement());
+        assert_eq!((contents(&buffer), buffer.undo.len()), (vec![("a", Some("1"))], 0));
+        buffer.mark_statement();
+        put(&mut buffer, "b", Some("2"));
+        assert_eq!(buffer.take().len(), 2);
+        assert!(!buffer.undo_statement());
     }
 
     #[test]

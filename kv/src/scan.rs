@@ -71,6 +71,13 @@ impl Txn {
         Ok(Some(self.lay_over(rows, &covered, scanner.options.reverse)))
     }
 
+    /// The first rows of a span at the statement's snapshot, own writes included, and what is left of the span.
+    pub async fn scan_part(&mut self, span: kv::Span, batch_rows: u32) -> Result<Batch> {
+        let mut scanner = self.scan(span.start, span.end, ScanOptions { reverse: false, batch_rows }).await?;
+        let rows = self.next_batch(&mut scanner).await?.unwrap_or_default();
+        Ok((rows, scanner.rest.pop_front()))
+    }
+
     /// Every row of a span; for spans known to be small.
     pub async fn scan_all(&mut self, start: Bytes, end: Bytes) -> Result<Vec<KeyValue>> {
         let mut scanner = self.scan(start, end, ScanOptions::default()).await?;

@@ -57,6 +57,16 @@ impl Client {
         self.ask_others(Wish::ForgetStatements(which)).await;
     }
 
+    /// How every other node that answers has used the relations of a database.
+    pub async fn other_relations(&self, database: u32) -> Vec<kv::RelationReport> {
+        self.ask_others(Wish::RelationsOf(database)).await.into_iter().flat_map(|answer| answer.relations).collect()
+    }
+
+    /// Lets every other node forget that.
+    pub async fn forget_relations(&self, database: u32) {
+        self.ask_others(Wish::ForgetRelationsOf(database)).await;
+    }
+
     async fn ask_others(&self, wish: Wish) -> Vec<kv::Sessions> {
         let others = self.inner.transport.others();
         let asking = others.into_iter().map(|node| self.ask_sessions(node, wish));

@@ -86,6 +86,11 @@ impl Snapshots {
 }
 
 impl Client {
+    /// How many snapshots this process keeps in use.
+    pub fn snapshots_in_use(&self) -> usize {
+        self.inner.snapshots.live.lock().values().sum()
+    }
+
     /// Makes sure that what a snapshot sees is still there; 0 stands for the latest state.
     pub fn check_snapshot(&self, read_ts: u64) -> Result<()> {
         let kept = read_ts == 0 || self.inner.snapshots.is_kept(Timestamp(read_ts), Instant::now());

@@ -322,6 +322,24 @@ impl Txn {
         self.buffer.release(savepoint);
     }
 
+    /// A statement begins that may have to be [undone](Self::undo_statement). Unlike a savepoint this keeps nothing in memory
+    /// that would go to the shards otherwise.
+    pub fn mark_statement(&mut self) {
+        if !self.is_large() {
+            self.buffer.mark_statement();
+        }
+    }
+
+    /// Its writes stay.
+    pub fn keep_statement(&mut self) {
+        self.buffer.keep_statement();
+    }
+
+    /// Undoes its writes; locks stay. Answers false, and does nothing, once writes have gone to the shards.
+    pub fn undo_statement(&mut self) -> bool {
+        !self.is_large() && self.buffer.undo_statement()
+    }
+
     /// The own buffered writes in a span, for a fragment to lay over what it reads.
     pub fn overlay(&self, span: &kv::Span) -> Vec<kv::Write> {
         self.buffer

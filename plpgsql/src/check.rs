@@ -4,7 +4,9 @@
 use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
 
-use crate::tree::{Block, DeclarationKind, Function, Over, Statement, StatementKind, Target};
+use crate::tree::{
+    Block, Declaration, DeclarationKind, Function, OpenOver, Over, Statement, StatementKind, Target, TypeName,
+};
 
 /// What a function's definition says of it.
 #[derive(Clone, Debug, Default)]
@@ -19,12 +21,44 @@ pub struct Declared {
     pub returns_void: bool,
     /// It answers its output arguments.
     pub has_outputs: bool,
+    /// It is called by CALL.
+    pub is_procedure: bool,
 }
 
 /// A variable; constants are not assigned to.
 struct Variable {
     name: String,
     constant: bool,
+    cursor: AsCursor,
+}
+
+/// What a declaration tells of how a variable can be opened.
+#[derive(Clone, Copy)]
+enum AsCursor {
+    Unknown,
+    Never,
+    /// With a query.
+    Unbound,
+    /// With so many arguments.
+    Bound(usize),
+}
+
+impl Variable {
+    fn plain(name: &str) -> Self {
+        Self { name: name.to_owned(), constant: false, cursor: AsCursor::Unknown }
+    }
+
+    fn declared(declaration: &Declaration) -> Self {
+        let cursor = match &declaration.kind {
+            DeclarationKind::Cursor { arguments, .. } => AsCursor::Bound(arguments.len()),
+            DeclarationKind::Variable { of: TypeName::Named(name), .. } => {
+                if name.to_ascii_lowercase().contains("refcursor") { AsCursor::Unbound } else { AsCursor::Never }
+            }
+            _ => AsCursor::Unknown,
+        };
+        let constant = matches!(declaration.kind, DeclarationKind::Variable { constant: true, .. });
+        Self { name: declaration.name.clone(), constant, cursor }
+    }
 }
 
 /// A block or loop around a statement.
@@ -44,10 +78,9 @@ struct Check<'d> {
 /// # Errors
 /// 42601 for what is not known or does not fit, 42804 for a RETURN of the wrong kind, 22005 for a constant that is assigned to.
 pub fn check(function: &Function, declared: &Declared) -> SqlResult<()> {
-    let variable = |name: &String| Variable { name: name.clone(), constant: false };
     let outermost = Scope {
         label: Some(declared.name.clone()),
-        variables: declared.variables.iter().map(variable).collect(),
+        variables: declared.variables.iter().map(|name| Variable::plain(name)).collect(),
         is_loop: false,
     };
     Check { declared, scopes: vec![outermost] }.block(&function.block)
@@ -59,18 +92,51 @@ fn refuse<T>(state: SqlState, message: impl Into<String>) -> SqlResult<T> {
 
 impl Check<'_> {
     fn block(&mut self, block: &Block) -> SqlResult<()> {
-        let variable = |declaration: &crate::tree::Declaration| Variable {
-            name: declaration.name.clone(),
-            constant: matches!(declaration.kind, DeclarationKind::Variable { constant: true, .. }),
-        };
-        let variables = block.declarations.iter().map(variable).collect();
+        let variables = block.declarations.iter().map(Variable::declared).collect();
         self.scopes.push(Scope { label: block.label.clone(), variables, is_loop: false });
+        block.declarations.iter().try_for_each(|declaration| self.declaration(declaration))?;
         self.statements(&block.body)?;
         for handler in block.handlers.iter().flatten() {
             self.statements(&handler.body)?;
         }
         self.scopes.pop();
         Ok(())
+    }
+
+    fn declaration(&self, declaration: &Declaration) -> SqlResult<()> {
+        match &declaration.kind {
+            DeclarationKind::Variable { not_null: true, default: None, .. } => {
+                let message = format!(
+                    "variable \"{}\" must have a default value, since it's declared NOT NULL",
+                    declaration.name
+                );
+                refuse(SqlState::NullValueNotAllowed, message)
+            }
+            // What a trigger is told is not among the declared names.
+            DeclarationKind::Alias(name) if self.find(name).is_none() && !name.concat().starts_with("tg_") => {
+                refuse(SqlState::UndefinedObject, format!("variable \"{}\" does not exist", name.join(".")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn open(&self, name: &[String], over: &OpenOver) -> SqlResult<()> {
+        let Some(Variable { name, cursor, .. }) = self.find(name).filter(|_| name.len() == 1) else { return Ok(()) };
+        match (cursor, over) {
+            (AsCursor::Never, _) => {
+                refuse(SqlState::DatatypeMismatch, format!("variable \"{name}\" must be of type cursor or refcursor"))
+            }
+            (AsCursor::Unbound, OpenOver::Declared(_)) => {
+                refuse(SqlState::SyntaxError, "syntax error, expected \"FOR\"")
+            }
+            (AsCursor::Bound(_), OpenOver::Query { .. }) => {
+                refuse(SqlState::SyntaxError, "syntax error at or near \"FOR\"")
+            }
+            (AsCursor::Bound(0), OpenOver::Declared(given)) if !given.is_empty() => {
+                refuse(SqlState::SyntaxError, format!("cursor \"{name}\" has no arguments"))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn statements(&mut self, statements: &[Statement]) -> SqlResult<()> {
@@ -100,6 +166,7 @@ impl Check<'_> {
             S::Sql { into, .. } | S::Execute { into, .. } => {
                 into.iter().flat_map(|into| &into.targets).try_for_each(|target| self.target(target))
             }
+            S::Open { cursor, over } => self.open(cursor, over),
             S::Fetch { into, .. } => into.iter().flatten().try_for_each(|target| self.target(target)),
             S::GetDiagnostics { items, .. } => items.iter().try_for_each(|(target, _)| self.target(target)),
             _ => Ok(()),
@@ -110,7 +177,7 @@ impl Check<'_> {
         let mut variables = Vec::new();
         match over {
             Over::Integers { variable, .. } | Over::Cursor { variable, .. } => {
-                variables.push(Variable { name: variable.clone(), constant: false });
+                variables.push(Variable::plain(variable));
             }
             Over::Rows { targets, .. } | Over::Elements { targets, .. } => {
                 targets.iter().try_for_each(|target| self.target(target))?;
@@ -123,25 +190,24 @@ impl Check<'_> {
         Ok(())
     }
 
-    fn target(&self, target: &Target) -> SqlResult<()> {
-        let name = &target.name;
-        let Some(first) = name.first() else { return Ok(()) };
-        for scope in self.scopes.iter().rev() {
+    /// The variable that a name begins with.
+    fn find(&self, name: &[String]) -> Option<&Variable> {
+        let first = name.first()?;
+        self.scopes.iter().rev().find_map(|scope| {
             let labelled = (scope.label.as_ref() == Some(first)).then(|| name.get(1)).flatten();
-            let found = [Some(first), labelled]
-                .into_iter()
-                .flatten()
-                .find_map(|name| scope.variables.iter().find(|variable| variable.name == *name));
-            match found {
-                Some(variable) if variable.constant => {
-                    let message = format!("variable \"{}\" is declared CONSTANT", variable.name);
-                    return refuse(SqlState::ErrorInAssignment, message);
-                }
-                Some(_) => return Ok(()),
-                None => {}
+            let mut names = [Some(first), labelled].into_iter().flatten();
+            names.find_map(|name| scope.variables.iter().find(|variable| variable.name == *name))
+        })
+    }
+
+    fn target(&self, target: &Target) -> SqlResult<()> {
+        match self.find(&target.name) {
+            Some(variable) if variable.constant => {
+                refuse(SqlState::ErrorInAssignment, format!("variable \"{}\" is declared CONSTANT", variable.name))
             }
+            Some(_) => Ok(()),
+            None => refuse(SqlState::SyntaxError, format!("\"{}\" is not a known variable", target.name.join("."))),
         }
-        refuse(SqlState::SyntaxError, format!("\"{}\" is not a known variable", name.join(".")))
     }
 
     fn leave(&self, label: Option<&String>, again: bool) -> SqlResult<()> {
@@ -172,6 +238,9 @@ impl Check<'_> {
                 "RETURN cannot have a parameter in function returning set",
             )
             .with_hint("Use RETURN NEXT or RETURN QUERY.")),
+            true if self.declared.is_procedure => {
+                refuse(SqlState::SyntaxError, "RETURN cannot have a parameter in a procedure")
+            }
             true if returns_void => {
                 refuse(SqlState::DatatypeMismatch, "RETURN cannot have a parameter in function returning void")
             }

@@ -38,7 +38,8 @@ pub struct IndexExpression {
     pub name: String,
 }
 
-/// How an index finds rows. Only those in order and by hash have entries; the others are known by name and help nobody yet.
+/// How an index finds rows. Those in order and by hash have an entry for each row, gin has one for each term; the others are
+/// known by name and help nobody yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexMethod {
     /// btree
@@ -96,6 +97,9 @@ pub struct IndexDescriptor {
     /// USING.
     #[serde(default)]
     pub method: IndexMethod,
+    /// Rows have entries for their [terms](crate::inverted). A gin index from before there were such has none until REINDEX.
+    #[serde(default)]
+    pub inverted: bool,
     /// INCLUDE: columns that belong to the index and are no part of its key. Entries do not hold them, since the rows are read anyway.
     #[serde(default)]
     pub include: Vec<ColumnId>,
@@ -149,6 +153,7 @@ impl IndexDescriptor {
             constraint: None,
             predicate: None,
             method: IndexMethod::Btree,
+            inverted: false,
             include: Vec::new(),
             options: Vec::new(),
             clustered: false,
@@ -175,7 +180,12 @@ impl IndexDescriptor {
         self.unique && self.deferrable == Deferrable::No
     }
 
-    /// Whether rows have entries in it.
+    /// Whether writers keep entries of any kind in it.
+    pub fn is_stored(&self) -> bool {
+        self.has_entries() || self.inverted || self.excludes()
+    }
+
+    /// Whether rows have entries in it that are in the order of its keys.
     pub fn has_entries(&self) -> bool {
         matches!(self.method, IndexMethod::Btree | IndexMethod::Hash)
     }

@@ -18,6 +18,7 @@ mod hash;
 mod index_descriptor;
 pub mod interrupt;
 mod interval;
+pub mod inverted;
 mod jsonpath;
 pub mod key;
 pub mod large_object;

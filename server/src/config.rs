@@ -2,7 +2,7 @@
 //!
 //! Every setting has one name, written `--sql-addr`, `SHARDDB_SQL_ADDR` and `sql-addr = "…"`.
 
-use std::{path::PathBuf, time::Duration};
+use std::{num::NonZeroUsize, path::PathBuf, time::Duration};
 
 use clap::Args;
 use frontend::AuthMode;
@@ -62,9 +62,15 @@ struct Settings {
     /// Private key of the certificate in PEM format
     #[arg(long, env = "SHARDDB_TLS_KEY", value_name = "FILE")]
     tls_key: Option<PathBuf>,
-    /// Client sessions at once [default: 5000]
+    /// Certificates in PEM format of the authorities that sign those of clients, which access rules may ask for
+    #[arg(long, env = "SHARDDB_TLS_CLIENT_CA", value_name = "FILE")]
+    tls_client_ca: Option<PathBuf>,
+    /// Client sessions at once [default: 10000]
     #[arg(long, env = "SHARDDB_MAX_CONNECTIONS", value_name = "N")]
     max_connections: Option<usize>,
+    /// Queries that scan, join or sort at once; further ones wait their turn [default: 8 for each processor]
+    #[arg(long, env = "SHARDDB_MAX_ACTIVE_QUERIES", value_name = "N")]
+    max_active_queries: Option<NonZeroUsize>,
     /// Megabytes of memory for cached data [default: 512]
     #[arg(long, env = "SHARDDB_CACHE_MB", value_name = "MB")]
     cache_mb: Option<usize>,
@@ -126,8 +132,12 @@ pub struct Config {
     pub auth: AuthMode,
     /// Certificate and key.
     pub tls: Option<(PathBuf, PathBuf)>,
+    /// Authorities that sign the certificates of clients.
+    pub tls_client_ca: Option<PathBuf>,
     /// Client sessions at once.
     pub max_connections: usize,
+    /// Queries at once, if not as many as suit the machine.
+    pub max_active_queries: Option<NonZeroUsize>,
     /// Bytes of cached data: blocks, and rows read lately.
     pub cache_bytes: usize,
     /// Bytes for sorts, joins and aggregates.
@@ -179,7 +189,9 @@ impl Settings {
             auth: self.auth.or(lower.auth),
             tls_cert: self.tls_cert.or(lower.tls_cert),
             tls_key: self.tls_key.or(lower.tls_key),
+            tls_client_ca: self.tls_client_ca.or(lower.tls_client_ca),
             max_connections: self.max_connections.or(lower.max_connections),
+            max_active_queries: self.max_active_queries.or(lower.max_active_queries),
             cache_mb: self.cache_mb.or(lower.cache_mb),
             query_mb: self.query_mb.or(lower.query_mb),
             stop_grace: self.stop_grace.or(lower.stop_grace),
@@ -193,7 +205,10 @@ impl Settings {
             (None, None) => None,
             _ => return Err(ConfigError::Invalid("tls-cert and tls-key must be given together")),
         };
-        let max_connections = self.max_connections.unwrap_or(5000);
+        if tls.is_none() && self.tls_client_ca.is_some() {
+            return Err(ConfigError::Invalid("tls-client-ca needs tls-cert and tls-key"));
+        }
+        let max_connections = self.max_connections.unwrap_or(10_000);
         if max_connections == 0 {
             return Err(ConfigError::Invalid("max-connections must be at least 1"));
         }
@@ -209,7 +224,9 @@ impl Settings {
             http_addr: self.http_addr.unwrap_or_else(|| "127.0.0.1:8433".to_owned()),
             auth: self.auth.map_or(AuthMode::Auto, AuthMode::from),
             tls,
+            tls_client_ca: self.tls_client_ca,
             max_connections,
+            max_active_queries: self.max_active_queries,
             query_bytes: self.query_mb.unwrap_or(1024).saturating_mul(1 << 20),
             cache_bytes: self.cache_mb.unwrap_or(512).saturating_mul(1 << 20),
             stop_grace: Duration::from_secs(self.stop_grace.unwrap_or(10)),
@@ -261,7 +278,7 @@ mod tests {
         let higher = Settings { sql_addr: Some("c:3".to_owned()), ..Settings::default() };
         let config = higher.over(lower).decide().expect("good settings");
         assert_eq!((config.sql_addr.as_str(), config.http_addr.as_str()), ("c:3", "b:2"));
-        assert_eq!((config.auth, config.max_connections), (AuthMode::Trust, 5000));
+        assert_eq!((config.auth, config.max_connections), (AuthMode::Trust, 10_000));
     }
 
     #[test]
@@ -269,6 +286,8 @@ mod tests {
         assert!(file("sql_addr = \"a:1\"").is_err());
         assert!(file("max-connections = -1").is_err());
         assert!(file("tls-cert = \"x\"").expect("good settings").decide().is_err());
+        assert!(file("tls-client-ca = \"x\"").expect("good settings").decide().is_err());
+        assert!(file("max-active-queries = 0").is_err());
         assert!(file("max-connections = 0").expect("good settings").decide().is_err());
     }
 }

@@ -27,7 +27,7 @@ impl Exposition {
     /// Everything this process knows of itself.
     pub(crate) fn collect(&mut self, volume: &Volume, engine: Option<&Engine>) {
         for (name, help, value) in frontend::metrics().read() {
-            let kind = if name == "connections" { Kind::Gauge } else { Kind::Counter };
+            let kind = if matches!(name, "connections" | "portals") { Kind::Gauge } else { Kind::Counter };
             self.number(name, help, kind, value);
         }
         if let Some(engine) = engine {
@@ -70,6 +70,15 @@ impl Exposition {
         ];
         for (name, help, value) in numbers {
             self.number(name, help, Kind::Counter, value);
+        }
+        let present = [
+            ("queries_waiting", "Queries that wait until they may run", general.queries_waiting()),
+            ("query_bytes", "Memory that running queries and kept rows have reserved", general.reserved_bytes() as u64),
+            ("cached_plans", "Plans that are kept for all sessions", engine.cached_plans()),
+            ("snapshots", "Snapshots in use", engine.client().snapshots_in_use() as u64),
+        ];
+        for (name, help, value) in present {
+            self.number(name, help, Kind::Gauge, value);
         }
     }
 

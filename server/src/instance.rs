@@ -3,6 +3,7 @@
 use std::{
     io,
     net::SocketAddr,
+    path::PathBuf,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -104,7 +105,10 @@ pub struct Instance {
 impl Instance {
     /// Starts a server; clients are served when this returns.
     pub async fn start(config: Config) -> Result<Self, InstanceError> {
-        let tls = config.tls.as_ref().map(|(certificate, key)| frontend::load_tls(certificate, key)).transpose()?;
+        let load = |(certificate, key): &(PathBuf, PathBuf)| {
+            frontend::load_tls(certificate, key, config.tls_client_ca.as_deref())
+        };
+        let tls = config.tls.as_ref().map(load).transpose()?;
         let directory = DataDirectory::open(&config.data)?;
         let sql = listen("sql-addr", &config.sql_addr).await?;
         let rpc = listen("rpc-addr", &config.rpc_addr).await?;
@@ -120,8 +124,8 @@ impl Instance {
         let http = tokio::spawn(http::serve(http, Arc::clone(&status), stop_http.clone().cancelled_owned()));
         let engine = open_engine(&volume, &directory, &config).await?;
         let rules = Arc::new(frontend::RuleFile::open(&directory.path().join(RULES_FILE))?);
-        let guarded =
-            config.auth != AuthMode::Auto || rules.is_used() || tls.is_some() || engine.has_passwords().await?;
+        let has_rules = rules.is_used() || engine.cluster_rules().await.is_some();
+        let guarded = config.auth != AuthMode::Auto || has_rules || tls.is_some() || engine.has_passwords().await?;
         if !sql_addr.ip().to_canonical().is_loopback() && !guarded {
             return Err(InstanceError::Open(sql_addr));
         }
@@ -266,10 +270,12 @@ async fn open_volume(directory: &DataDirectory, config: &Config, membership: Mem
 
 /// Opens the SQL engine, however long that takes: after a failure of all nodes the first one to start waits for the others.
 async fn open_engine(volume: &Volume, directory: &DataDirectory, config: &Config) -> Result<Engine, InstanceError> {
+    let usual = GeneralOptions::default();
     let general = GeneralOptions {
+        active_queries: config.max_active_queries.map_or(usual.active_queries, usize::from),
         memory_bytes: config.query_bytes,
         spill_directory: Some(directory.temporary()?),
-        ..GeneralOptions::default()
+        ..usual
     };
     let search_files = Some(directory.path().join(SEARCH_FOLDER));
     let options = EngineOptions { owner: system::user_name(), general, search_files };
@@ -298,9 +304,12 @@ fn comes_back(state: SqlState) -> bool {
     matches!(state, ConnectionFailure | SerializationFailure | StatementCompletionUnknown)
 }
 
-/// Removes the rows of dropped tables, now and then.
+/// Removes indexes that were left half built and the rows of dropped tables, now and then.
 async fn reclaim(engine: Engine) {
     loop {
+        if let Err(error) = engine.drop_abandoned_indexes().await {
+            tracing::warn!(%error, "could not drop indexes that nobody builds any more");
+        }
         tokio::time::sleep(RECLAIM_INTERVAL).await;
         let Ok(safe) = engine.client().report_safe_point().await else { continue };
         if let Err(error) = engine.reclaim(safe).await {

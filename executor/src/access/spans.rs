@@ -5,12 +5,17 @@ use std::{cmp::Ordering, ops::Bound};
 use bytes::Bytes;
 use planner::plan::Expr;
 use proto::SqlResult;
-use schema::{Datum, IndexId, TableDescriptor, compare::compare, key};
+use schema::{
+    Datum, IndexId, TableDescriptor,
+    compare::compare,
+    functions::{EvalContext, RelationUse},
+    key,
+};
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use crate::eval;
+use crate::{eval, relation_counts::Counted};
 
 /// One end of a range: values with whether they are inside. The one farthest out counts; without any there is no end.
 pub(super) type Edge = Vec<(Expr, bool)>;
@@ -100,6 +105,18 @@ impl Access {
             Self::Point { index, .. } | Self::Span { index, .. } => *index,
             Self::Full => key::PRIMARY_INDEX,
         }
+    }
+
+    /// For whom its reads are counted.
+    pub(crate) fn counted(&self, table: &TableDescriptor) -> Counted {
+        if matches!(self, Self::Full) { Counted::table(table) } else { Counted::index(table, self.index()) }
+    }
+
+    /// Counts one scan, which has found so many rows.
+    pub(crate) fn count(&self, table: &TableDescriptor, session: &EvalContext, rows: usize) {
+        let counted = self.counted(table);
+        counted.add(session, RelationUse::Scans, 1);
+        counted.add(session, RelationUse::RowsRead, rows);
     }
 
     /// Whether keys read are those of rows, not of index entries.

@@ -19,6 +19,8 @@ const PREPARED: u32 = 9;
 const NOTHING: u32 = 10;
 const TYPE_NUMBERS: u32 = 16;
 const CHANGED: u32 = 17;
+const BUILDING: u32 = 18;
+const BUILDERS: u32 = 19;
 
 fn key(index: u32, parts: &[u32]) -> Bytes {
     let mut key = BytesMut::with_capacity(8 + 4 * parts.len());
@@ -30,6 +32,17 @@ fn key(index: u32, parts: &[u32]) -> Bytes {
     key.freeze()
 }
 
+/// Every row of one kind.
+fn span(index: u32) -> (Bytes, Bytes) {
+    let start = key(index, &[]);
+    let end = proto::after_prefix(&start);
+    (start, end)
+}
+
+fn number_at(key: &[u8], at: usize) -> Option<u32> {
+    Some(u32::from_be_bytes(*key.get(at..)?.first_chunk()?))
+}
+
 /// The row of an object. Objects of no database (databases, roles, system schemas) have database 0.
 pub(crate) fn descriptor_key(database: Oid, oid: Oid) -> Bytes {
     key(DESCRIPTORS, &[database.0, oid.0])
@@ -37,16 +50,12 @@ pub(crate) fn descriptor_key(database: Oid, oid: Oid) -> Bytes {
 
 /// Every descriptor.
 pub(super) fn descriptor_span() -> (Bytes, Bytes) {
-    let start = key(DESCRIPTORS, &[]);
-    let end = proto::after_prefix(&start);
-    (start, end)
+    span(DESCRIPTORS)
 }
 
 /// Database and OID of a descriptor's key.
 pub(super) fn parse_descriptor_key(key: &[u8]) -> Option<(Oid, Oid)> {
-    let database = key.get(8..12)?.try_into().ok()?;
-    let oid = key.get(12..16)?.try_into().ok()?;
-    Some((Oid(u32::from_be_bytes(database)), Oid(u32::from_be_bytes(oid))))
+    Some((Oid(number_at(key, 8)?), Oid(number_at(key, 12)?)))
 }
 
 /// The row that holds the version of the last committed change; locked by whoever changes the catalog.
@@ -96,9 +105,7 @@ pub(crate) fn parse_prepared_key(row: &[u8]) -> Option<&str> {
 
 /// Every such row.
 pub(crate) fn prepared_span() -> (Bytes, Bytes) {
-    let start = key(PREPARED, &[]);
-    let end = proto::after_prefix(&start);
-    (start, end)
+    span(PREPARED)
 }
 
 /// A key for a prepared transaction that has written nothing. There is never a value.
@@ -109,6 +116,26 @@ pub(crate) fn nothing_key(txn: u64) -> Bytes {
 /// A place for the note on what a change of the catalog has touched.
 pub(super) fn changed_key(slot: u32) -> Bytes {
     key(CHANGED, &[slot])
+}
+
+/// The note that an index is built while others write.
+pub(crate) fn building_key(database: Oid, table: Oid, index: Oid) -> Bytes {
+    key(BUILDING, &[database.0, table.0, index.0])
+}
+
+/// Database, table and index of such a note.
+pub(crate) fn parse_building_key(key: &[u8]) -> Option<(Oid, Oid, Oid)> {
+    Some((Oid(number_at(key, 8)?), Oid(number_at(key, 12)?), Oid(number_at(key, 16)?)))
+}
+
+/// Every such note.
+pub(crate) fn building_span() -> (Bytes, Bytes) {
+    span(BUILDING)
+}
+
+/// What the builder of such an index locks. There is never a value.
+pub(crate) fn builder_key(index: Oid) -> Bytes {
+    key(BUILDERS, &[index.0])
 }
 
 /// The number of the next user-defined type.
@@ -128,15 +155,12 @@ pub(super) fn dropped_index_key(storage: u32, index: IndexId) -> Bytes {
 
 /// Every note of a dropped storage id.
 pub(crate) fn dropped_span() -> (Bytes, Bytes) {
-    let start = key(DROPPED, &[]);
-    let end = proto::after_prefix(&start);
-    (start, end)
+    span(DROPPED)
 }
 
 /// The storage id of such a note, and the index if it is about one.
 pub(super) fn parse_dropped_key(key: &[u8]) -> Option<(u32, Option<IndexId>)> {
-    let number = |at: usize| Some(u32::from_be_bytes(key.get(at..at + 4)?.try_into().ok()?));
-    Some((number(8)?, number(12).map(IndexId)))
+    Some((number_at(key, 8)?, number_at(key, 12).map(IndexId)))
 }
 
 #[cfg(test)]

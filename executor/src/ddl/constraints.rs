@@ -281,6 +281,10 @@ fn check_adoptable(index: &IndexDescriptor) -> SqlResult<()> {
         let message = format!("index \"{}\" is already associated with a constraint", index.name);
         return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
     }
+    if index.state != schema::IndexState::Ready {
+        let message = format!("index \"{}\" is not valid", index.name);
+        return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
+    }
     if !index.unique {
         return wrong(format!("\"{}\" is not a unique index", index.name));
     }

@@ -151,7 +151,7 @@ impl Changes<'_> {
         self.put_table(table)
     }
 
-    async fn drop_index(&mut self, table: Oid, index: schema::IndexId) -> SqlResult<()> {
+    pub(crate) async fn drop_index(&mut self, table: Oid, index: schema::IndexId) -> SqlResult<()> {
         let Some(found) = self.catalog.table(table).cloned() else { return Ok(()) };
         self.lock_table(&found).await?;
         let mut table = TableDescriptor::clone(&found);
@@ -164,7 +164,7 @@ impl Changes<'_> {
         let Some(at) = table.indexes.iter().position(|found| found.id == index) else { return Ok(()) };
         let removed = table.indexes.remove(at);
         self.remove_comments(removed.oid);
-        if removed.has_entries() || removed.excludes() { self.drop_entries(table, index) } else { Ok(()) }
+        if removed.is_stored() { self.drop_entries(table, index) } else { Ok(()) }
     }
 
     async fn drop_constraint_of(&mut self, table: Oid, constraint: Oid) -> SqlResult<()> {

@@ -143,7 +143,7 @@ impl Changes<'_> {
             return Ok(Arc::new(table.clone()));
         }
         match self.find_relation(name) {
-            Some(super::lookup::Found::Table(parent)) => Ok(parent),
+            Some(super::lookup::Found::Table(parent)) if parent.materialized.is_none() => Ok(parent),
             Some(_) => {
                 let message = format!("referenced relation \"{}\" is not a table", name.name);
                 Err(SqlError::new(SqlState::WrongObjectType, message))
@@ -269,6 +269,7 @@ fn referenced_columns(parent: &TableDescriptor, names: &[String], count: usize) 
     }
     let mut keys = parent.indexes.iter().filter(|index| {
         index.unique
+            && index.state == schema::IndexState::Ready
             && index.predicate.is_none()
             && index.columns.len() == columns.len()
             && index.columns.iter().all(|column| columns.contains(&column.column))

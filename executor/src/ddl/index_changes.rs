@@ -99,7 +99,9 @@ impl Changes<'_> {
             if index.columns.is_empty() || !wanted(index) {
                 continue;
             }
-            let (old, is_kept) = (index.id, index.has_entries() || index.excludes());
+            let (old, inverted) = (index.id, index.method == IndexMethod::Gin);
+            let is_kept = index.is_stored() || inverted;
+            table.indexes[at].inverted = inverted;
             table.indexes[at].rebuilt = Some(self.new_oid().await?);
             if old == PRIMARY_INDEX || !is_kept {
                 continue;

@@ -1,10 +1,10 @@
 //! CREATE INDEX, and filling an index from rows that exist.
 
-use planner::plan::{CreateIndex, IndexKey, IndexedValue};
+use planner::plan::{CreateIndex, Ddl, IndexKey, IndexedValue};
 use proto::{SqlError, SqlResult, SqlState};
 use schema::{
-    ColumnId, IndexColumn, IndexDescriptor, IndexExpression, IndexId, IndexMethod, Oid, SqlType, TableDescriptor,
-    builtin,
+    ColumnId, IndexColumn, IndexDescriptor, IndexExpression, IndexId, IndexMethod, IndexState, Oid, SqlType,
+    TableDescriptor, builtin,
     functions::{self, Extensions},
 };
 use sharddb_kv as kv;
@@ -15,7 +15,8 @@ use sharddb_schema as schema;
 use super::{Changes, lookup::Found, names, rewrite::Change, unique_keys::Seen};
 use crate::{
     bind, catalog,
-    rows::{Filling, IndexPlan, PartDecoder, TableScanner, describe_entry},
+    online_index::Build,
+    rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated},
 };
 
 /// PostgreSQL's bound on the columns of an index.
@@ -24,6 +25,33 @@ const INDEX_COLUMNS_MAX: usize = 32;
 impl Changes<'_> {
     /// CREATE INDEX.
     pub(super) async fn create_index(&mut self, definition: &CreateIndex) -> SqlResult<()> {
+        let Some((table, id)) = self.with_new_index(definition).await? else { return Ok(()) };
+        self.build_index(&table, id).await?;
+        let oid = table.oid;
+        self.put_table(table)?;
+        self.spread_index(oid, id, definition.only).await
+    }
+
+    /// The first step of CREATE INDEX CONCURRENTLY; answers what is left to be built.
+    pub(crate) async fn create_unfilled_index(
+        &mut self,
+        ddl: &Ddl,
+        definition: &CreateIndex,
+    ) -> SqlResult<Option<Build>> {
+        self.authorize(ddl)?;
+        let Some((mut table, _)) = self.with_new_index(definition).await? else { return Ok(None) };
+        let (database, oid) = (self.actor.database, table.oid);
+        let build = table.indexes.last_mut().filter(|index| index.is_stored()).map(|index| {
+            index.state = IndexState::Building;
+            Build { database, table: oid, index: index.oid }
+        });
+        build.iter().for_each(|build| build.announce(self));
+        self.put_table(table)?;
+        Ok(build)
+    }
+
+    /// The table, which is shut now, with the index as its last one; `None` if there is nothing to do.
+    async fn with_new_index(&mut self, definition: &CreateIndex) -> SqlResult<Option<(TableDescriptor, IndexId)>> {
         if let Some(found) = self.find_relation(&definition.table)
             && !matches!(found, Found::Table(_))
         {
@@ -34,11 +62,12 @@ impl Changes<'_> {
                 Found::Table(_) | Found::Index(..) => "This operation is not supported for indexes.",
             }));
         }
-        let Some(table) = self.find_table(&definition.table, false)? else { return Ok(()) };
+        let Some(table) = self.find_table(&definition.table, false)? else { return Ok(None) };
         if let Some(name) = &definition.name
             && self.relation_exists(table.schema, name)
         {
-            return self.exists_already("relation", name, SqlState::DuplicateTable, definition.if_not_exists);
+            self.exists_already("relation", name, SqlState::DuplicateTable, definition.if_not_exists)?;
+            return Ok(None);
         }
         if definition.concurrently && table.family.is_partitioned() {
             let message = format!("cannot create index on partitioned table \"{}\" concurrently", table.name);
@@ -65,10 +94,7 @@ impl Changes<'_> {
         let id = index.id;
         table.next_index += 1;
         table.indexes.push(index);
-        self.build_index(&table, id).await?;
-        let oid = table.oid;
-        self.put_table(table)?;
-        self.spread_index(oid, id, definition.only).await
+        Ok(Some((table, id)))
     }
 
     /// A new index of a table with these keys, which has no name yet.
@@ -92,6 +118,7 @@ impl Changes<'_> {
             nulls_not_distinct: definition.nulls_not_distinct,
             predicate: definition.predicate.clone(),
             method: definition.method,
+            inverted: definition.method == IndexMethod::Gin,
             include: included(table, definition)?,
             options: definition.options.clone(),
             ..IndexDescriptor::new(IndexId(table.next_index), Oid::INVALID, String::new(), columns)
@@ -149,7 +176,7 @@ impl Changes<'_> {
     /// Writes an entry for every row of a table that nobody else can write.
     pub(super) async fn build_index(&mut self, table: &TableDescriptor, id: IndexId) -> SqlResult<()> {
         let index = table.index(id).ok_or_else(|| SqlError::internal("the index to build is missing"))?;
-        if !index.has_entries() && !index.excludes() {
+        if !index.is_stored() {
             return Ok(());
         }
         let plan = IndexPlan::of(table, index, &|text| bind::row_expression(&self.catalog, &self.eval, table, text))?;
@@ -158,17 +185,16 @@ impl Changes<'_> {
         let mut filling = Filling::new(catalog::dropped_index(table, id)?);
         let mut scanner = TableScanner::new(&mut self.txn.kv, table).await?;
         while let Some(batch) = scanner.next(&self.txn.kv).await? {
-            let mut entries = Vec::with_capacity(batch.len());
+            let (mut entries, mut of_row) = (Vec::with_capacity(batch.len()), Vec::new());
             for (row_key, value) in batch {
                 let row = decoder.decode(&value)?;
-                let entry = plan.entry(table, row, &row_key, &self.eval_context())?;
-                let Some(entry) = entry else { continue };
-                match entry.unique {
-                    true if !seen.insert(&entry.key) => return Err(self.duplicated(table, &plan, row)),
-                    true => {}
-                    false => seen.pass(),
+                plan.add_entries(table, (row, &row_key), &self.eval_context(), &mut of_row)?;
+                for entry in of_row.drain(..) {
+                    if !seen.admits(&entry) {
+                        return Err(self.duplicated(table, &plan, row));
+                    }
+                    entries.push(kv::NewKey { key: entry.key, value: row_key.clone(), guarded: true });
                 }
-                entries.push(kv::NewKey { key: entry.key, value: row_key, guarded: true });
             }
             filling.add(entries, &mut self.txn.own_storage, &mut self.txn.kv).await?;
         }
@@ -181,16 +207,7 @@ impl Changes<'_> {
 
     /// 23505 for values that rows share already.
     pub(super) fn duplicated(&self, table: &TableDescriptor, plan: &IndexPlan, row: &[schema::Datum]) -> SqlError {
-        let computed = match plan.computed(row, &self.eval_context()) {
-            Ok(computed) => computed,
-            Err(error) => return error,
-        };
-        let key = describe_entry(table, &plan.index, row, &computed, &self.eval);
-        let schema = self.catalog.schema_name(table.schema).unwrap_or_default();
-        SqlError::new(SqlState::UniqueViolation, format!("could not create unique index \"{}\"", plan.index.name))
-            .with_detail(format!("Key {key} is duplicated."))
-            .with_table(schema, &table.name)
-            .with_constraint(&plan.index.name)
+        duplicated(&self.catalog, (table, plan), Some(row), &self.eval)
     }
 }
 

@@ -95,11 +95,12 @@ impl Changes<'_> {
             Some(found) if found.kind() == kind => Ok(Some(found)),
             Some(found) => Err(errors::wrong_kind_to_drop(kind, found.kind(), &name.name)),
             None if virtual_table(&name.schema, &name.name).is_some() => Err(system_catalog(&name.name)),
+            None if self.composite_named(name).is_some() => Err(errors::wrong_kind(kind, &name.name)),
             None if if_exists => {
                 self.notice(format!("{} \"{}\" does not exist, skipping", errors::kind_word(kind), name.name));
                 Ok(None)
             }
-            None if self.composite_named(name).is_some() => Err(errors::wrong_kind(kind, &name.name)),
+
             None => Err(errors::undefined(kind, name)),
         }
     }
@@ -158,4 +159,9 @@ impl Changes<'_> {
 /// 42501 for a table of the system.
 fn system_catalog(name: &str) -> SqlError {
     SqlError::new(SqlState::InsufficientPrivilege, format!("permission denied: \"{name}\" is a system catalog"))
+}
+
+/// 42809 where only a table proper will do.
+pub(super) fn refuse_materialized(table: &TableDescriptor) -> SqlResult<()> {
+    if table.materialized.is_some() { Err(errors::wrong_kind(RelationKind::Table, &table.name)) } else { Ok(()) }
 }

@@ -37,6 +37,10 @@ impl Changes<'_> {
         with_data: bool,
     ) -> SqlResult<Option<TableDescriptor>> {
         let found = match self.find_relation(name) {
+            Some(Found::View(_) | Found::Sequence(_) | Found::Index(..)) => {
+                let message = format!("\"{}\" is not a table or materialized view", name.name);
+                return Err(SqlError::new(SqlState::WrongObjectType, message));
+            }
             Some(found) if found.kind() != RelationKind::MaterializedView => {
                 let message = format!("\"{}\" is not a materialized view", name.name);
                 return Err(SqlError::new(SqlState::FeatureNotSupported, message));

@@ -56,6 +56,7 @@ mod set_schema;
 mod settings;
 mod sharding;
 mod statistics;
+mod system_change;
 mod system_grants;
 mod tags;
 pub(crate) mod temporary;
@@ -80,6 +81,8 @@ pub(crate) use changes::{Actor, Changes, home_of, is_shared_class, is_system_sch
 pub(crate) use index_changes::check_reindexed_alone;
 pub(crate) use indexes::attribute_names;
 pub(crate) use lock_modes::{check_not_in_use, locked_relations};
+pub(crate) use routines::check_plpgsql_texts;
+pub(crate) use system_change::SystemChange;
 pub(crate) use tags::tag;
 pub(crate) use validate::violated_by_some_row;
 

@@ -9,7 +9,7 @@ use planner::plan::{OwnedObject, RelationKind, RoleName};
 use proto::{SqlError, SqlResult, SqlState};
 use schema::{
     Descriptor, Oid, RoleDescriptor,
-    rights::{Acl, Privileges, Rights, denied},
+    rights::{Acl, Privileges, Rights, denied, must_own},
 };
 use sharddb_planner as planner;
 use sharddb_proto as proto;
@@ -23,7 +23,7 @@ impl Changes<'_> {
         let oid = match object {
             OwnedObject::Relation { kind, name, if_exists } => {
                 let name = self.resolved(name)?;
-                match self.relation_to_give(*kind, &name, *if_exists)? {
+                match self.relation_to_give(*kind, &name, *if_exists, owner)? {
                     Some(oid) => oid,
                     None => return Ok(()),
                 }
@@ -45,6 +45,7 @@ impl Changes<'_> {
         kind: RelationKind,
         name: &planner::plan::QualifiedName,
         if_exists: bool,
+        owner: &RoleName,
     ) -> SqlResult<Option<Oid>> {
         let Some(found) = self.find_relation(name) else {
             if !if_exists {
@@ -53,12 +54,20 @@ impl Changes<'_> {
             self.notice(format!("relation \"{}\" does not exist, skipping", name.name));
             return Ok(None);
         };
+        // ALTER TABLE takes every kind of relation.
+        if kind != RelationKind::Table && kind != found.kind() {
+            return Err(errors::wrong_kind(kind, &name.name));
+        }
         let oid = match &found {
             Found::Table(table) => table.oid,
             Found::View(view) => view.oid,
             Found::Sequence(sequence) => sequence.oid,
             Found::Index(table, index) => {
                 let index = table.index(*index).map_or("", |index| index.name.as_str());
+                if !self.rights().owns(&Descriptor::Table(Arc::clone(table))) {
+                    return Err(must_own("index", index));
+                }
+                self.role_named(owner)?;
                 let message = format!("cannot change owner of index \"{index}\"");
                 let mut notice = Notice::warning(SqlState::WrongObjectType, message);
                 notice.message = notice.message.with_hint("Change the ownership of the index's table, instead.");
@@ -66,11 +75,7 @@ impl Changes<'_> {
                 return Ok(None);
             }
         };
-        // ALTER TABLE takes every kind of relation.
-        if kind != RelationKind::Table && kind != found.kind() {
-            let message = format!("\"{}\" is not a {}", name.name, errors::kind_word(kind));
-            return Err(SqlError::new(SqlState::WrongObjectType, message));
-        }
+
         Ok(Some(oid))
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use planner::{
     BindContext,
-    plan::{AlterPolicy, CreatePolicy, NameParts, RoleName, RowSecurityChange},
+    plan::{AlterPolicy, CreatePolicy, NameParts, RelationKind, RoleName, RowSecurityChange},
     system_catalog::virtual_table,
 };
 use proto::{SqlError, SqlResult, SqlState};
@@ -47,7 +47,7 @@ impl Changes<'_> {
         let table = self.own_table(&alter.table)?;
         let policies = &table.access.rows.policies;
         let Some(known) = policies.iter().find(|policy| policy.name == alter.name) else {
-            return Err(missing(&alter.name, &table));
+            return Err(missing(&alter.name, &table.name));
         };
         let mut changed = known.clone();
         if let Some(new_name) = &alter.new_name {
@@ -85,10 +85,17 @@ impl Changes<'_> {
             self.notice(format!("relation \"{}\" does not exist, skipping", resolved.name));
             return Ok(());
         }
+        if !if_exists
+            && self
+                .find_relation(&resolved)
+                .is_some_and(|found| !matches!(found.kind(), RelationKind::Table | RelationKind::Index))
+        {
+            return Err(missing(name, &resolved.name));
+        }
         let table = self.own_table(table)?;
         if !table.access.rows.policies.iter().any(|policy| policy.name == name) {
             if !if_exists {
-                return Err(missing(name, &table));
+                return Err(missing(name, &table.name));
             }
             self.notice(format!("policy \"{name}\" for relation \"{}\" does not exist, skipping", table.name));
             return Ok(());
@@ -108,7 +115,7 @@ impl Changes<'_> {
                 self.notice(format!("relation \"{}\" does not exist, skipping", resolved.name));
                 return Ok(());
             }
-            Some(found) if !matches!(found, Found::Table(_)) => {
+            Some(found) if found.kind() != RelationKind::Table => {
                 let what = "ALTER action ENABLE ROW SECURITY";
                 let message = format!("{what} cannot be performed on relation \"{}\"", resolved.name);
                 let kind = super::errors::kind_word(found.kind());
@@ -162,7 +169,7 @@ impl Changes<'_> {
     fn own_table(&self, name: &NameParts) -> SqlResult<Arc<TableDescriptor>> {
         let name = self.resolved(name)?;
         let table = match self.find_relation(&name) {
-            Some(Found::Table(table)) => table,
+            Some(Found::Table(table)) if table.materialized.is_none() => table,
             Some(_) => {
                 let message = format!("\"{}\" is not a table", name.name);
                 return Err(SqlError::new(SqlState::WrongObjectType, message));
@@ -222,7 +229,7 @@ impl Changes<'_> {
     }
 }
 
-fn missing(name: &str, table: &TableDescriptor) -> SqlError {
-    let message = format!("policy \"{name}\" for table \"{}\" does not exist", table.name);
+fn missing(name: &str, table: &str) -> SqlError {
+    let message = format!("policy \"{name}\" for table \"{table}\" does not exist");
     SqlError::new(SqlState::UndefinedObject, message)
 }

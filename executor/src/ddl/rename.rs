@@ -19,10 +19,9 @@ impl Changes<'_> {
         new_name: &str,
         if_exists: bool,
     ) -> SqlResult<()> {
-        // ALTER TABLE renames every kind of relation, and ALTER INDEX tables.
+        // ALTER TABLE and ALTER INDEX rename every kind of relation.
         let kind = match (kind, self.find_relation(name)) {
-            (RelationKind::Table, Some(found)) => found.kind(),
-            (RelationKind::Index, Some(Found::Table(table))) if table.materialized.is_none() => RelationKind::Table,
+            (RelationKind::Table | RelationKind::Index, Some(found)) => found.kind(),
             (kind, _) => kind,
         };
         let Some(found) = self.find(kind, name, if_exists)? else { return Ok(()) };

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use planner::plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use proto::{SqlError, SqlResult};
 use schema::{Datum, TableDescriptor, key, row};
 use sharddb_kv as kv;
 use sharddb_planner as planner;
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     bind, catalog,
-    rows::{Filling, IndexPlan, PartDecoder, TableScanner, new_row_id},
+    rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, new_row_id},
 };
 
 /// What becomes of a row in a rewrite.
@@ -66,7 +66,7 @@ impl Changes<'_> {
         let mut seen: Vec<Seen> = std::iter::repeat_with(Seen::default).take(plans.len() + 1).collect();
         let mut scanner = TableScanner::new(&mut self.txn.kv, old).await?;
         while let Some(batch) = scanner.next(&self.txn.kv).await? {
-            let mut new = Vec::with_capacity(batch.len() * (1 + plans.len()));
+            let (mut new, mut entries) = (Vec::with_capacity(batch.len() * (1 + plans.len())), Vec::new());
             for (old_key, value) in batch {
                 let row = self.changed_row(table, change, &mut decoder, &value)?;
                 let row_key = self.rewritten_key(old, table, row, &old_key).await?;
@@ -74,13 +74,13 @@ impl Changes<'_> {
                     return Err(self.duplicated(table, &primary, row));
                 }
                 for (plan, seen) in plans.iter().zip(&mut seen[1..]) {
-                    let Some(entry) = plan.entry(table, row, &row_key, &self.eval_context())? else { continue };
-                    match entry.unique {
-                        true if !seen.insert(&entry.key) => return Err(self.duplicated(table, plan, row)),
-                        true => {}
-                        false => seen.pass(),
+                    plan.add_entries(table, (row, &row_key), &self.eval_context(), &mut entries)?;
+                    for entry in entries.drain(..) {
+                        if !seen.admits(&entry) {
+                            return Err(self.duplicated(table, plan, row));
+                        }
+                        new.push(kv::NewKey { key: entry.key, value: row_key.clone(), guarded: true });
                     }
-                    new.push(kv::NewKey { key: entry.key, value: row_key.clone(), guarded: true });
                 }
                 let value = match change {
                     Change::None => value,
@@ -154,8 +154,7 @@ impl Changes<'_> {
             }
         }
         // Values that are others each time they are computed.
-        let message = format!("could not create unique index \"{}\"", plan.index.name);
-        Ok(SqlError::new(SqlState::UniqueViolation, message))
+        Ok(duplicated(&self.catalog, (table, plan), None, &self.eval))
     }
 
     fn rewrite_plans(&self, table: &TableDescriptor) -> SqlResult<Vec<IndexPlan>> {

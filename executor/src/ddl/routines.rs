@@ -29,6 +29,7 @@ impl Changes<'_> {
         }
         (routine.schema, routine.owner) = (schema.oid, self.actor.role);
         routine.acl = self.new_acl(DefaultScope::Functions, routine.owner, Some(schema.oid))?;
+        routine.settings.iter().try_for_each(|(name, value)| check_own_setting(name, value))?;
         let inputs: Vec<SqlType> = routine.inputs().map(|input| input.of).collect();
         let old = self.routine_in(schema.oid, &routine.name, &inputs);
         let mut answers_anew = false;
@@ -70,7 +71,7 @@ impl Changes<'_> {
         match routine.language {
             Language::PlPgSql => {
                 let function = plpgsql::parse(&routine.body)?;
-                self.check_plpgsql(&function)?;
+                check_plpgsql_texts(&function)?;
                 self.check_types(&function.block)?;
                 plpgsql::check(&function, &declared(routine))
             }
@@ -85,19 +86,20 @@ impl Changes<'_> {
         use plpgsql::tree::{DeclarationKind, TypeName};
         let context = BindContext { catalog: &self.catalog, eval: &self.eval };
         for declaration in &block.declarations {
-            if let DeclarationKind::Variable { of: TypeName::Named(name), .. } = &declaration.kind {
-                planner::declared_type(name, &context)?;
+            match &declaration.kind {
+                DeclarationKind::Variable { of: TypeName::Named(name), .. } => {
+                    drop(planner::declared_type(name, &context)?)
+                }
+                DeclarationKind::Variable { of: TypeName::RowOf(path), .. } => {
+                    match planner::row_type(path, &context) {
+                        Err(error) if error.state() == SqlState::UndefinedTable => return Err(error),
+                        _ => {}
+                    }
+                }
+                _ => {}
             }
         }
         Ok(())
-    }
-
-    /// The SQL in a PL/pgSQL function must at least be SQL.
-    fn check_plpgsql(&self, function: &plpgsql::tree::Function) -> SqlResult<()> {
-        plpgsql::each_text(&function.block, &mut |text, is_statement| {
-            let statement = if is_statement { text.text.clone() } else { format!("SELECT {}", text.text) };
-            planner::parse(&statement).map(drop).map_err(|error| error.of_inner_query(&statement))
-        })
     }
 
     /// The routine that a statement names; `None` after a notice when it is missing and may be.
@@ -106,6 +108,9 @@ impl Changes<'_> {
         name: &RoutineName,
         if_exists: bool,
     ) -> SqlResult<Option<Arc<RoutineDescriptor>>> {
+        if !if_exists {
+            self.check_routine_schema(name)?;
+        }
         let schemas: Vec<Oid> =
             name.schemas.iter().filter_map(|schema| Some(self.catalog.schema(schema)?.oid)).collect();
         let mut found: Vec<Arc<RoutineDescriptor>> = Vec::new();
@@ -151,6 +156,14 @@ impl Changes<'_> {
         }
     }
 
+    /// 3F000 if a routine is said to be in a schema that does not exist.
+    pub(super) fn check_routine_schema(&self, name: &RoutineName) -> SqlResult<()> {
+        match name.schemas.as_slice() {
+            [only] => self.schema(only).map(drop),
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn type_list(&self, inputs: &[SqlType]) -> String {
         let shown = |of: &SqlType| format_type(*of);
         inputs.iter().map(shown).collect::<Vec<_>>().join(",")
@@ -178,6 +191,9 @@ impl Changes<'_> {
     }
 
     pub(super) async fn alter_routine(&mut self, name: &RoutineName, change: &RoutineChange) -> SqlResult<()> {
+        if let RoutineChange::Owner(role) = change {
+            self.role_named(role)?;
+        }
         let Some(found) = self.named_routine(name, false)? else { return Ok(()) };
         self.rights().check_owns(&Descriptor::Routine(Arc::clone(&found)))?;
         let mut routine = RoutineDescriptor::clone(&found);
@@ -194,7 +210,9 @@ impl Changes<'_> {
             }
             RoutineChange::Schema(schema) => {
                 let schema: Arc<SchemaDescriptor> = self.permanent_schema(schema, &found.name)?;
-                self.check_free(schema.oid, &found.name, &found)?;
+                if schema.oid != found.schema {
+                    self.check_free(schema.oid, &found.name, &found)?;
+                }
                 routine.schema = schema.oid;
             }
             RoutineChange::Owner(role) => {
@@ -245,7 +263,7 @@ impl Changes<'_> {
     /// 42723 if a routine of this name has the same inputs.
     fn check_free(&self, schema: Oid, name: &str, routine: &RoutineDescriptor) -> SqlResult<()> {
         let inputs: Vec<SqlType> = routine.inputs().map(|input| input.of).collect();
-        if self.routine_in(schema, name, &inputs).is_none_or(|other| other.oid == routine.oid) {
+        if self.routine_in(schema, name, &inputs).is_none() {
             return Ok(());
         }
         let (shown, schema) = (self.type_list(&inputs), self.catalog.schema_name(schema).unwrap_or_default());
@@ -261,6 +279,22 @@ impl Changes<'_> {
         let visible = self.actor.search_path.iter().any(|on_path| on_path == schema);
         let prefix = if visible { String::new() } else { format!("{}.", names::quote(schema)) };
         format!("function {prefix}{}({})", names::quote(&routine.name), self.type_list(&inputs))
+    }
+}
+
+/// The SQL in a PL/pgSQL function must at least be SQL.
+pub(crate) fn check_plpgsql_texts(function: &plpgsql::tree::Function) -> SqlResult<()> {
+    plpgsql::each_text(&function.block, &mut |text, is_statement| {
+        let statement = if is_statement { text.text.clone() } else { format!("SELECT {}", text.text) };
+        planner::parse(&statement).map(drop).map_err(|error| error.of_inner_query(&statement))
+    })
+}
+
+/// SET of a routine. Whether its caller may, and whether the objects are there that a value names, shows in a call.
+fn check_own_setting(name: &str, value: &str) -> SqlResult<()> {
+    match name {
+        "role" | "session_authorization" | "default_text_search_config" => Ok(()),
+        _ => crate::session::check_setting(name, value, true),
     }
 }
 
@@ -287,6 +321,7 @@ fn declared(routine: &RoutineDescriptor) -> plpgsql::Declared {
         returns_set: routine.returns_set,
         returns_void: routine.result.oid == Oid::VOID || routine.kind == RoutineKind::Procedure,
         has_outputs: routine.outputs().next().is_some(),
+        is_procedure: routine.kind == RoutineKind::Procedure,
     }
 }
 
@@ -329,7 +364,8 @@ fn check_replacement(old: &RoutineDescriptor, new: &RoutineDescriptor) -> SqlRes
 fn apply(routine: &mut RoutineDescriptor, options: &RoutineOptions) -> SqlResult<()> {
     let RoutineOptions { volatility, strict, security_definer, leakproof, parallel, cost, rows, settings, reset_all } =
         options;
-    if routine.kind == RoutineKind::Procedure && (volatility.is_some() || strict.is_some() || cost.is_some()) {
+    if routine.kind == RoutineKind::Procedure && (volatility.is_some() || strict.is_some() || cost.or(*rows).is_some())
+    {
         return Err(SqlError::new(SqlState::InvalidFunctionDefinition, "invalid attribute in procedure definition"));
     }
     if rows.is_some() && !routine.returns_set {

@@ -105,6 +105,14 @@ fn check_value(label: &str, value: i64, min: i64, max: i64) -> SqlResult<()> {
     Ok(())
 }
 
+/// SEQUENCE NAME is for identity columns.
+fn refuse_name(options: &SequenceOptions) -> SqlResult<()> {
+    if options.name.is_some() {
+        return Err(SqlError::new(SqlState::SyntaxError, "invalid sequence option SEQUENCE NAME"));
+    }
+    Ok(())
+}
+
 fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::InvalidParameterValue, message)
 }
@@ -117,14 +125,16 @@ impl Changes<'_> {
         options: &SequenceOptions,
         if_not_exists: bool,
     ) -> SqlResult<()> {
-        if options.name.is_some() {
-            return Err(SqlError::new(SqlState::SyntaxError, "invalid sequence option SEQUENCE NAME"));
-        }
+        refuse_name(options)?;
         let schema = self.schema_for_new(&name.schema, &name.name).await?;
         if self.relation_exists(schema.oid, &name.name) {
             return self.exists_already("relation", &name.name, SqlState::DuplicateTable, if_not_exists);
         }
+        self.check_row_type_name(schema.oid, &name.name)?;
         let sequence = self.new_sequence(schema.oid, name.name.clone(), options).await?;
+        if let Some(Some(value)) = options.restart {
+            check_value("RESTART", value, sequence.min, sequence.max)?;
+        }
         let owned_by = self.owner_column(options, &sequence)?;
         let sequence = SequenceDescriptor { owned_by, ..sequence };
         self.store_new_sequence(sequence)
@@ -190,6 +200,7 @@ impl Changes<'_> {
         if_exists: bool,
     ) -> SqlResult<()> {
         let Some(present) = self.find_sequence(name, if_exists)? else { return Ok(()) };
+        refuse_name(options)?;
         let names =
             Names { oid: present.oid, schema: present.schema, name: present.name.clone(), owner: present.owner };
         let mut sequence = apply(options, Some(&present), names)?;
@@ -269,6 +280,7 @@ impl Changes<'_> {
         let Some(Some((table, column))) = &options.owned_by else { return Ok(None) };
         let found = self.find_table(table, false)?;
         let Some(found) = found else { return Ok(None) };
+        super::lookup::refuse_materialized(&found)?;
         if found.schema != sequence.schema {
             let message = "sequence must be in same schema as table it is linked to";
             return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));

@@ -51,6 +51,14 @@ impl Changes<'_> {
         }
         let Some(table) = self.find_table(table, false)? else { return Ok(()) };
         let column = |name: &String| match table.position_by_name(name) {
+            Some(at) if !table.columns[at].sql_type.oid.has_order() => {
+                let of = schema::functions::format_type(table.columns[at].sql_type);
+                let message = format!(
+                    "column \"{name}\" cannot be used in statistics because its type {of} \
+                     has no default btree operator class"
+                );
+                Err(SqlError::new(SqlState::FeatureNotSupported, message))
+            }
             Some(at) => Ok(table.columns[at].id),
             None => Err(SqlError::new(SqlState::UndefinedColumn, format!("column \"{name}\" does not exist"))),
         };

@@ -5,21 +5,16 @@
 
 use std::sync::Arc;
 
-use planner::plan::IsolationLevel;
 use proto::{SqlError, SqlResult, SqlState};
 use schema::{
-    Catalog, Descriptor, FormatSettings, Oid, SchemaDescriptor, TableDescriptor,
-    functions::{EvalContext, SESSION_BITS, TEMP_SCHEMA_PREFIX, process_ids_of},
+    Catalog, Descriptor, Oid, SchemaDescriptor, TableDescriptor,
+    functions::{SESSION_BITS, TEMP_SCHEMA_PREFIX, process_ids_of},
 };
-use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::{Actor, Changes, depend::Target};
-use crate::{
-    Engine, catalog,
-    session::{Mode, Transaction},
-};
+use super::{Changes, SystemChange, depend::Target};
+use crate::{Engine, catalog};
 
 /// Drops the temporary relations of this node's sessions that a crash ended: none has any when the process starts.
 pub(crate) async fn drop_left_behind(engine: &Engine) -> SqlResult<()> {
@@ -35,16 +30,13 @@ pub(crate) async fn drop_left_behind(engine: &Engine) -> SqlResult<()> {
         if left.is_empty() {
             continue;
         }
-        let mode = Mode { isolation: IsolationLevel::ReadCommitted, read_only: false, deferrable: false };
-        let mut txn = Transaction::begin(engine, mode, 0);
-        let mut notices = Vec::new();
-        let (actor, eval) = (system_actor(database.oid), system_context(&database.name));
-        let mut changes = Changes::begin(engine, &mut txn, actor, eval, &mut notices).await?;
+        let mut change = SystemChange::new(engine, database.oid);
+        let mut changes = change.begin().await?;
         for name in left {
             changes.drop_temporary_schema(&name, true).await?;
         }
         changes.finish();
-        txn.commit(engine).await?;
+        change.commit().await?;
     }
     Ok(())
 }
@@ -59,36 +51,6 @@ fn temp_schemas(catalog: &Catalog, node: i32) -> impl Iterator<Item = &str> {
         Descriptor::Schema(schema) if is_of_node(&schema.name) => Some(schema.name.as_str()),
         _ => None,
     })
-}
-
-fn system_actor(database: Oid) -> Actor {
-    Actor {
-        database,
-        role: catalog::BOOTSTRAP_ROLE,
-        session_role: catalog::BOOTSTRAP_ROLE,
-        superuser: true,
-        search_path: Arc::from([]),
-        lock_timeout_ms: 0,
-        default_shards: 1,
-        temp_schema: String::new(),
-    }
-}
-
-/// Nothing is evaluated when relations are dropped.
-fn system_context(database: &str) -> EvalContext {
-    let format = FormatSettings::default();
-    EvalContext {
-        transaction_time: 0,
-        statement_time: 0,
-        time_zone: format.time_zone.clone(),
-        format,
-        user: Arc::from("postgres"),
-        session_user: Arc::from("postgres"),
-        database: Arc::from(database),
-        search_path: Arc::from([]),
-        backend_pid: 0,
-        host: None,
-    }
 }
 
 impl Changes<'_> {

@@ -18,7 +18,7 @@ use sharddb_schema as schema;
 use super::{
     Changes,
     family::{check_no_copy, check_row_tables},
-    lookup::Found,
+    lookup::{Found, refuse_materialized},
     trigger_functions::system_trigger_function,
 };
 use crate::general;
@@ -70,25 +70,17 @@ impl Holder {
 impl Changes<'_> {
     pub(super) async fn create_trigger(&mut self, create: &CreateTrigger) -> SqlResult<()> {
         let mut holder = self.holder(&create.table)?;
-        check_relation(&holder, &create.trigger)?;
+
         if let Holder::Table(table) = &holder {
             check_row_tables(table, &create.trigger)?;
         }
         let function = self.trigger_function(create)?;
         let mut trigger = create.trigger.clone();
         trigger.function = function.oid;
+        check_columns(&holder, &create.columns)?;
         if let Holder::Table(table) = &holder {
-            for name in &create.columns {
-                let column = table.columns.iter().find(|column| column.name == *name).ok_or_else(|| {
-                    let message = format!("column \"{name}\" of relation \"{}\" does not exist", table.name);
-                    SqlError::new(SqlState::UndefinedColumn, message)
-                })?;
-                if trigger.columns.contains(&column.id) {
-                    let message = format!("column \"{name}\" specified more than once");
-                    return Err(SqlError::new(SqlState::DuplicateColumn, message));
-                }
-                trigger.columns.push(column.id);
-            }
+            let places = create.columns.iter().filter_map(|name| table.position_by_name(name));
+            trigger.columns.extend(places.map(|at| table.columns[at].id));
         }
         if let Some(condition) = &trigger.condition {
             let context = BindContext { catalog: &self.catalog, eval: &self.eval };
@@ -123,6 +115,7 @@ impl Changes<'_> {
 
     fn trigger_function(&mut self, create: &CreateTrigger) -> SqlResult<Arc<RoutineDescriptor>> {
         let name = &create.function;
+        self.check_routine_schema(name)?;
         let schemas = name.schemas.iter().filter_map(|schema| Some(self.catalog.schema(schema)?.oid));
         let mut found = schemas.filter_map(|schema| {
             let mut named = self.catalog.routines_named(&name.name);
@@ -136,6 +129,10 @@ impl Changes<'_> {
             let function = Arc::new(function);
             self.put(Descriptor::Routine(Arc::clone(&function)))?;
             return Ok(function);
+        }
+        if found.is_none() && is_system && functions::resolve_function(&name.name, &[]).is_ok() {
+            let message = format!("function {} must return type trigger", name.shown);
+            return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
         }
         let Some(function) = found else {
             let message = format!("function {}() does not exist", name.shown);
@@ -178,15 +175,17 @@ impl Changes<'_> {
             self.notice(format!("relation \"{}\" does not exist, skipping", table.name));
             return Ok(());
         }
-        let mut holder = self.holder(table)?;
+        let mut holder = self.holder(table).map_err(|error| match (change, self.find_relation(table)) {
+            (TriggerChange::Drop { .. }, Some(Found::Sequence(_))) => undefined_trigger(name, &table.name),
+            _ => error,
+        })?;
         let Some(at) = holder.triggers().iter().position(|trigger| trigger.name == *name) else {
-            let message = format!("trigger \"{name}\" for table \"{}\" does not exist", table.name);
             if if_exists {
                 let message = format!("trigger \"{name}\" for relation \"{}\" does not exist", table.name);
                 self.notice(format!("{message}, skipping"));
                 return Ok(());
             }
-            return Err(SqlError::new(SqlState::UndefinedObject, message));
+            return Err(undefined_trigger(name, &table.name));
         };
         let trigger = holder.triggers()[at].clone();
         let whole = holder.whole(&self.catalog).map(str::to_owned);
@@ -229,6 +228,7 @@ impl Changes<'_> {
 
     pub(super) async fn enable_triggers(&mut self, enable: &EnableTriggers) -> SqlResult<()> {
         let Some(found) = self.find_table(&enable.table, enable.if_exists)? else { return Ok(()) };
+        refuse_materialized(&found)?;
         let mut table = TableDescriptor::clone(&found);
         let mut changed = Vec::new();
         for trigger in &mut table.triggers {
@@ -242,8 +242,7 @@ impl Changes<'_> {
             }
         }
         if let (WhichTriggers::Named(name), []) = (&enable.which, changed.as_slice()) {
-            let message = format!("trigger \"{name}\" for table \"{}\" does not exist", table.name);
-            return Err(SqlError::new(SqlState::UndefinedObject, message));
+            return Err(undefined_trigger(name, &table.name));
         }
         self.lock_table(&found).await?;
         self.put_table(table)?;
@@ -299,21 +298,23 @@ fn check_reads_known(table: &TableDescriptor, condition: &Expr) -> SqlResult<()>
     Err(SqlError::new(SqlState::InvalidObjectDefinition, message).with_detail(detail))
 }
 
-/// What a trigger's time and level demand of its relation.
-fn check_relation(holder: &Holder, trigger: &TriggerDescriptor) -> SqlResult<()> {
-    let wrong = |name: &str, what: &str, detail: &str| {
-        Err(SqlError::new(SqlState::WrongObjectType, format!("\"{name}\" is a {what}")).with_detail(detail))
-    };
-    match holder {
-        Holder::Table(table) if trigger.timing == TriggerTiming::InsteadOf => {
-            wrong(&table.name, "table", "Tables cannot have INSTEAD OF triggers.")
+/// The columns of UPDATE OF are the relation's, and each is named once.
+fn check_columns(holder: &Holder, names: &[String]) -> SqlResult<()> {
+    let columns = holder.columns();
+    for (at, name) in names.iter().enumerate() {
+        if !columns.iter().any(|(known, _)| known == name) {
+            return Err(super::errors::undefined_column(name, holder.name()));
         }
-        Holder::View(view) if trigger.for_each_row && trigger.timing != TriggerTiming::InsteadOf => {
-            wrong(&view.name, "view", "Views cannot have row-level BEFORE or AFTER triggers.")
+        if names[..at].contains(name) {
+            return Err(SqlError::new(
+                SqlState::DuplicateColumn,
+                format!("column \"{name}\" specified more than once"),
+            ));
         }
-        Holder::View(view) if trigger.events.contains(&schema::TriggerEvent::Truncate) => {
-            wrong(&view.name, "view", "Views cannot have TRUNCATE triggers.")
-        }
-        Holder::Table(_) | Holder::View(_) => Ok(()),
     }
+    Ok(())
+}
+
+fn undefined_trigger(name: &str, table: &str) -> SqlError {
+    SqlError::new(SqlState::UndefinedObject, format!("trigger \"{name}\" for table \"{table}\" does not exist"))
 }

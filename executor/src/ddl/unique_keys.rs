@@ -14,7 +14,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::Changes;
-use crate::rows::wire_span;
+use crate::rows::{Entry, wire_span};
 
 /// Keys whose fingerprints are kept: with all of them an index takes 40 MB. Tests come to the other way sooner.
 const KNOWN_MAX: u64 = if cfg!(debug_assertions) { 1000 } else { 1 << 20 };
@@ -39,9 +39,10 @@ impl Seen {
         true
     }
 
-    /// Counts an entry that may be there more than once.
-    pub(super) fn pass(&mut self) {
-        self.others += 1;
+    /// The same for an entry, which may be one that excludes no others.
+    pub(super) fn admits(&mut self, entry: &Entry) -> bool {
+        self.others += u64::from(!entry.unique);
+        !entry.unique || self.insert(&entry.key)
     }
 
     fn is_certain(&self) -> bool {

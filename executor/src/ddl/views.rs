@@ -57,7 +57,7 @@ impl Changes<'_> {
                 view.triggers.clone_from(&old.triggers);
                 view.defaults.clone_from(&old.defaults);
             }
-            Some(Descriptor::Table(_) | Descriptor::Sequence(_)) if create.or_replace => {
+            _ if create.or_replace && self.relation_exists(schema.oid, &name.name) => {
                 let message = format!("\"{}\" is not a view", name.name);
                 return Err(SqlError::new(SqlState::WrongObjectType, message));
             }

@@ -40,6 +40,7 @@ impl Dml<'_> {
         let rows = plan.writer.prepare(rows, &self.write_env()).await?;
         rows.iter().try_for_each(|new| plan.check_place(&new.row, &self.context()))?;
         plan.writer.insert(&rows, &mut self.write_env()).await?;
+        plan.writer.count_inserted(rows.len(), &self.context());
         let values: Vec<&[Datum]> = rows.iter().map(|new| new.row.as_slice()).collect();
         self.check_parents(plan, &values, None).await?;
         Ok(rows.into_iter().map(|new| new.row).collect())
@@ -92,7 +93,7 @@ impl Dml<'_> {
             return Ok(self.point(plan, lock).await?.into_iter().collect());
         }
         let mut found = Vec::new();
-        let mut walk = self.candidates(plan)?;
+        let mut walk = self.candidates(plan).await?;
         while let Some(rows) = self.next_candidates(plan, &mut walk).await? {
             found.extend(self.lock_candidates(plan, rows, lock).await?);
         }

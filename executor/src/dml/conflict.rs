@@ -153,6 +153,7 @@ impl Dml<'_> {
             plan.writer.put_new(new, &[], &mut self.write_env())?;
             plan.writer.check_shown(&new.row, &self.context())?;
         }
+        plan.writer.count_inserted(1, &self.context());
         self.check_parents(plan, &[&new.row], None).await
     }
 }

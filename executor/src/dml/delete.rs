@@ -55,7 +55,7 @@ impl Dml<'_> {
             let row = self.point(&plan.target, lock).await?;
             return self.delete_batch(plan, row.into_iter().collect(), written).await;
         }
-        let mut walk = self.candidates(&plan.target)?;
+        let mut walk = self.candidates(&plan.target).await?;
         // Where a row takes others of the table along, all are found before the first goes.
         let refers_to_itself = plan.table.incoming.iter().any(|key| key.child.oid == key.parent.oid);
         let mut found = Vec::new();

@@ -205,6 +205,9 @@ impl Inserter {
             ready.push((Arc::clone(table), rows));
         }
         // Rows that are compared with others are written one after the other.
+        for (table, rows) in &ready {
+            table.writer.count_inserted(rows.len(), &dml.context());
+        }
         let compares = ready.iter().any(|(table, _)| table.writer.compares_rows());
         let is_claimed = !compares && self.write_ahead(&ready, dml).await?;
         let mut answers = Vec::new();

@@ -44,7 +44,7 @@ pub(crate) use parent::ParentChange;
 pub(crate) use policies::{Checked, MergeChecks, RowPolicies, asked_of, insert_checks, violation};
 pub(crate) use references::{Cascade, Followed};
 pub(crate) use system::Stored;
-pub(crate) use target::LockRequest;
+pub(crate) use target::{LockRequest, TargetPlan};
 pub(crate) use tree::{Place, Tree};
 pub(crate) use update::UpdatePlan;
 

@@ -4,12 +4,15 @@ use std::{future::Future, ops::Bound, pin::Pin, sync::Arc};
 
 use bytes::Bytes;
 use proto::{SqlResult, SqlState, kv::LockMode};
-use schema::{Datum, Deferrable, Oid, ReferentialAction, TableDescriptor, compare, key};
+use schema::{Datum, Deferrable, Oid, ReferentialAction, TableDescriptor, compare, functions::RelationUse, key};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{Dml, TablePlan, target::TargetRow};
-use crate::rows::{ForeignKey, WaitingEntry, wire_span};
+use crate::{
+    relation_counts::Counted,
+    rows::{ForeignKey, WaitingEntry, wire_span},
+};
 
 /// A check that waits for the end of the statement.
 #[derive(Clone, Debug)]
@@ -372,6 +375,9 @@ impl Dml<'_> {
     async fn children(&mut self, foreign: &ForeignKey, values: &[Datum]) -> SqlResult<Vec<TargetRow>> {
         let child = &foreign.child;
         let (index, spans) = child_spans(foreign, values)?;
+        let is_whole = spans == key::index_spans(child, index);
+        let counted = if is_whole { Counted::table(child) } else { Counted::index(child, index) };
+        counted.add(self.eval, RelationUse::Scans, 1);
         let mut rows = Vec::new();
         let mut scanner = self.txn.scan_newest(spans.into_iter().map(wire_span)).await?;
         while let Some(batch) = self.txn.next_batch(&mut scanner).await? {
@@ -384,6 +390,7 @@ impl Dml<'_> {
                     keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect()
                 }
             };
+            counted.add(self.eval, RelationUse::RowsRead, stored.len());
             for (key, value) in stored {
                 let row = schema::row::decode_row(child, &value)?;
                 if refers(foreign, &row, values) {

@@ -11,20 +11,25 @@ use proto::{
     SqlResult,
     kv::{LockMode, WaitPolicy},
 };
-use schema::{Datum, TableDescriptor, row::RowDecoder};
+use schema::{Datum, TableDescriptor, functions::RelationUse, row::RowDecoder};
 use sharddb_kv as kv;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{BATCH_ROWS, Dml};
-use crate::access::{self, Access};
+use crate::{
+    access::{self, Access, Inverted, Postings},
+    relation_counts::Counted,
+};
 
 /// The rows of one table that satisfy a condition.
 #[derive(Clone, Debug)]
 pub(crate) struct TargetPlan {
     pub(crate) table: Arc<TableDescriptor>,
     pub(crate) access: Access,
+    /// An inverted index that may spare a full access.
+    pub(crate) inverted: Option<Inverted>,
     /// The whole condition, over the table's row.
     condition: Option<Expr>,
     /// What of it the access does not answer.
@@ -51,6 +56,10 @@ pub(crate) type TargetRow = (Bytes, Vec<Datum>);
 /// A walk over candidates, batch by batch.
 pub(crate) struct Candidates {
     spans: std::vec::IntoIter<(Bytes, Bytes)>,
+    /// Each span is that of one key.
+    names_keys: bool,
+    /// For whom the rows are counted.
+    counted: Counted,
     scanner: Option<kv::Scanner>,
 }
 
@@ -60,7 +69,9 @@ impl TargetPlan {
         let condition = condition.map(planner::in_order);
         let (access, residual) = access::choose(scan, condition.as_ref());
         let decoder = RowDecoder::all(&table)?;
-        Ok(Self { access, condition, residual, decoder, table })
+        let inverted = (condition.as_ref().filter(|_| matches!(access, Access::Full)))
+            .and_then(|condition| Inverted::find(&table, &scan.shapes, &planner::conjuncts(condition)));
+        Ok(Self { access, inverted, condition, residual, decoder, table })
     }
 
     /// Whether at most one row is concerned.
@@ -72,6 +83,12 @@ impl TargetPlan {
 impl Dml<'_> {
     /// The one row of a point access, locked; `None` if there is none or the condition does not hold.
     pub(crate) async fn point(&mut self, plan: &TargetPlan, lock: LockRequest) -> SqlResult<Option<TargetRow>> {
+        let found = self.find_point(plan, lock).await?;
+        plan.access.count(&plan.table, self.eval, usize::from(found.is_some()));
+        Ok(found)
+    }
+
+    async fn find_point(&mut self, plan: &TargetPlan, lock: LockRequest) -> SqlResult<Option<TargetRow>> {
         let Some(entry) = plan.access.point(&plan.table, &self.context())? else { return Ok(None) };
         let newest_counts = self.txn.isolation() == kv::Isolation::ReadCommitted;
         if newest_counts && plan.access.reads_rows() {
@@ -94,9 +111,34 @@ impl Dml<'_> {
     }
 
     /// Starts a walk over the rows that the snapshot shows.
-    pub(crate) fn candidates(&self, plan: &TargetPlan) -> SqlResult<Candidates> {
-        let spans = plan.access.spans(&plan.table, &self.context())?;
-        Ok(Candidates { spans: spans.into_iter(), scanner: None })
+    pub(crate) async fn candidates(&mut self, plan: &TargetPlan) -> SqlResult<Candidates> {
+        let table = &plan.table;
+        let (spans, names_keys, counted) = match self.rows_with_terms(plan).await? {
+            Some((keys, counted)) => (keys.into_iter().map(|key| (key, Bytes::new())).collect(), true, counted),
+            None => {
+                let spans = plan.access.spans(table, &self.context())?;
+                (spans, plan.access.names_keys(table), plan.access.counted(table))
+            }
+        };
+        counted.add(self.eval, RelationUse::Scans, 1);
+        Ok(Candidates { spans: spans.into_iter(), names_keys, counted, scanner: None })
+    }
+
+    /// Keys of the rows that an inverted index leaves; `None` if there is none, or it leaves too many.
+    async fn rows_with_terms(&mut self, plan: &TargetPlan) -> SqlResult<Option<(Vec<Bytes>, Counted)>> {
+        let Some(inverted) = &plan.inverted else { return Ok(None) };
+        let Some(postings) = inverted.postings(&plan.table, &self.context())? else { return Ok(None) };
+        let keys = Box::pin(self.read_postings(postings)).await?;
+        Ok(keys.map(|keys| (keys, Counted::index(&plan.table, inverted.index))))
+    }
+
+    async fn read_postings(&mut self, mut postings: Postings) -> SqlResult<Option<Vec<Bytes>>> {
+        while let Some((span, count)) = postings.next_read() {
+            self.cancel.check()?;
+            let (entries, rest) = self.txn.scan_part(span, count).await?;
+            postings.take(entries.into_iter().map(|(_, row_key)| row_key), rest);
+        }
+        Ok(postings.finish())
     }
 
     /// The next rows that satisfy the condition at the snapshot; `None` at the end. A batch may be empty.
@@ -106,13 +148,14 @@ impl Dml<'_> {
         walk: &mut Candidates,
     ) -> SqlResult<Option<Vec<TargetRow>>> {
         self.cancel.check()?;
-        if plan.access.names_keys(&plan.table) {
+        if walk.names_keys {
             let keys: Vec<Bytes> = walk.spans.by_ref().take(BATCH_ROWS).map(|(key, _)| key).collect();
             if keys.is_empty() {
                 return Ok(None);
             }
             let values = self.txn.get(&keys).await?;
-            let entries = keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect();
+            let entries: Vec<_> = keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect();
+            walk.counted.add(self.eval, RelationUse::RowsRead, entries.len());
             return self.satisfying(plan, entries).await.map(Some);
         }
         let scanner = match &mut walk.scanner {
@@ -127,6 +170,7 @@ impl Dml<'_> {
             walk.scanner = None;
             return Ok(Some(Vec::new()));
         };
+        walk.counted.add(self.eval, RelationUse::RowsRead, batch.len());
         self.satisfying(plan, batch).await.map(Some)
     }
 

@@ -89,7 +89,7 @@ impl Dml<'_> {
             let row = self.point(&plan.target, lock).await?;
             return self.update_batch(plan, row.into_iter().collect(), written).await;
         }
-        let mut walk = self.candidates(&plan.target)?;
+        let mut walk = self.candidates(&plan.target).await?;
         let mut waiting: Vec<TargetRow> = Vec::new();
         while let Some(rows) = self.next_candidates(&plan.target, &mut walk).await? {
             waiting.extend(rows);

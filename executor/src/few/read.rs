@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use proto::SqlResult;
-use schema::Datum;
+use schema::{Datum, functions::RelationUse};
 use sharddb_kv as kv;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
@@ -85,6 +85,7 @@ impl Source {
         if !budget.ask(&spans, names_keys) {
             return Ok(None);
         }
+        self.access.count(&self.table, context.session, 0);
         let mut found = Vec::new();
         if names_keys {
             if spans.len() > budget.rows {
@@ -159,6 +160,7 @@ impl Source {
         if !budget.take(&rows) {
             return Ok(false);
         }
+        self.access.counted(&self.table).add(context.session, RelationUse::RowsRead, rows.len());
         for (key, value) in rows {
             let row = self.decoder.decode(&value)?;
             let holds = match &self.residual {

@@ -30,7 +30,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 use tokio::sync::{mpsc, oneshot};
 
-use super::VirtualTables;
+use super::{VirtualTables, queue::Queue};
 use crate::rows::wire_span;
 
 /// Rows in a batch: DataFusion's own choice, small enough for the cache and large enough to forget its overhead.
@@ -38,6 +38,9 @@ const BATCH_ROWS: usize = 8192;
 
 /// Memory that a sort sets aside for merging what it has put on disk: DataFusion's own choice.
 const MERGE_BYTES: usize = 10 << 20;
+
+/// Queries that run at once for each processor: some wait for disks and other nodes, and short ones get past long ones.
+const QUERIES_OF_PROCESSOR: usize = 8;
 
 /// Limits of the general path.
 #[derive(Clone, Debug)]
@@ -49,6 +52,8 @@ pub struct GeneralOptions {
     pub spill_directory: Option<PathBuf>,
     /// Partitions that one statement computes at the same time.
     pub parallelism: usize,
+    /// Queries that run at the same time; further ones wait.
+    pub active_queries: usize,
     /// Leaves joins to shards of this node too, as it does to those of others.
     pub near_joins: bool,
 }
@@ -56,7 +61,8 @@ pub struct GeneralOptions {
 impl Default for GeneralOptions {
     fn default() -> Self {
         let parallelism = std::thread::available_parallelism().map_or(1, usize::from);
-        Self { memory_bytes: 1 << 30, spill_directory: None, parallelism, near_joins: false }
+        let active_queries = QUERIES_OF_PROCESSOR * parallelism;
+        Self { memory_bytes: 1 << 30, spill_directory: None, parallelism, active_queries, near_joins: false }
     }
 }
 
@@ -67,6 +73,7 @@ pub struct General {
     /// Made once: this costs more than many a query.
     task: Arc<TaskContext>,
     traffic: Traffic,
+    pub(super) queue: Arc<Queue>,
     pub(super) near_joins: bool,
 }
 
@@ -133,7 +140,13 @@ impl General {
             .with_target_partitions(parallelism)
             .with_sort_spill_reservation_bytes(MERGE_BYTES.min(options.memory_bytes / 4));
         let task = Arc::new(TaskContext::default().with_session_config(config).with_runtime(runtime));
-        Ok(Self { client, fragments, task, traffic: Traffic::default(), near_joins: options.near_joins })
+        let queue = Queue::new(options.active_queries);
+        Ok(Self { client, fragments, task, traffic: Traffic::default(), queue, near_joins: options.near_joins })
+    }
+
+    /// Queries that wait now until they may run.
+    pub fn queries_waiting(&self) -> u64 {
+        self.queue.waiting()
     }
 
     /// An account for rows that are kept for a client; growing it fails with 53200 once memory is used up.
@@ -142,7 +155,7 @@ impl General {
     }
 
     /// Bytes that running queries and kept rows have reserved.
-    pub(crate) fn reserved_bytes(&self) -> usize {
+    pub fn reserved_bytes(&self) -> usize {
         self.task.memory_pool().reserved()
     }
 
@@ -188,6 +201,9 @@ pub(crate) struct RunContext {
     pub(crate) takes_all: bool,
     /// Rows are taken one after the other, with other statements in between.
     pub(crate) one_by_one: bool,
+    /// If it reads tables it waits for a place among the running queries. Those over the system catalog never do: by them
+    /// people find out what is going on.
+    pub(crate) queues: bool,
 }
 
 /// Rows for which the session is to compute expressions that call routines. While the query waits for the answer, the

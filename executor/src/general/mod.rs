@@ -24,6 +24,7 @@ mod ir;
 mod lower;
 mod operators;
 mod optimize;
+mod queue;
 mod run;
 mod scan;
 mod virtual_tables;
@@ -33,6 +34,7 @@ pub use context::{General, GeneralOptions};
 pub(crate) use explain::{Explained, Figure, Note, Showing, xml, yaml};
 pub(crate) use expr::{any, children_mut};
 pub(crate) use lower::row_count;
+pub(crate) use queue::Place;
 pub(crate) use run::{Rows, analyze, explain, run_with_keys};
 pub(crate) use virtual_tables::{Extent, VirtualTables, Wanted};
 

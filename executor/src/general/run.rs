@@ -16,7 +16,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    RunContext,
+    Place, RunContext,
     apart::apart,
     by_row,
     context::{Statement, View, failed},
@@ -36,6 +36,8 @@ pub(crate) struct Rows {
     pub(crate) batches: SendableRecordBatchStream,
     /// The stream waits for answers to [`RoutineRequest`](super::RoutineRequest)s.
     pub(crate) calls_routines: bool,
+    /// Its place among the running queries, if it has waited for one.
+    pub(crate) place: Option<Place>,
 }
 
 /// Starts a query at the snapshot of the transaction's present statement, with the row keys of some of its tables
@@ -48,6 +50,7 @@ pub(crate) async fn run_with_keys(
     context: &RunContext,
 ) -> SqlResult<Rows> {
     let Converted { mut rel, keys, calls_routines } = convert(query, params, keys, &*context.virtuals)?;
+    let place = if context.queues && reads_tables(&rel) { Some(context.general.queue.enter().await) } else { None };
     let statement = begin(&rel, txn, context, true).await?;
     optimize::run_initial_plans(&statement, &mut rel).await?;
     let mut rel = optimize::optimize(&statement, rel)?;
@@ -56,7 +59,7 @@ pub(crate) async fn run_with_keys(
         && let Some(batches) = by_row::run(&statement, &mut rel).await
     {
         note_reads(&statement, &rel, txn);
-        return Ok(Rows { keys, batches, calls_routines });
+        return Ok(Rows { keys, batches, calls_routines, place });
     }
     let plan = lower::plan(&statement, &Scope::default(), &rel)?;
     let plan = if context.takes_all { at_once(plan) } else { plan };
@@ -66,7 +69,7 @@ pub(crate) async fn run_with_keys(
         Some(plan) => run(plan)?,
         None => apart(run(plan)?),
     };
-    Ok(Rows { keys, batches, calls_routines })
+    Ok(Rows { keys, batches, calls_routines, place })
 }
 
 /// EXPLAIN of a query that does not run.
@@ -127,7 +130,10 @@ pub(crate) async fn analyze(
     note_reads(&statement, &rel, txn);
     let since = Instant::now();
     let batches = apart(execute_stream(lowered.plan, Arc::clone(&statement.task)).map_err(failed)?);
-    Ok((Rows { keys, batches, calls_routines }, Analyzed { note: lowered.note, statement, planned, since }))
+    Ok((
+        Rows { keys, batches, calls_routines, place: None },
+        Analyzed { note: lowered.note, statement, planned, since },
+    ))
 }
 
 /// Takes the snapshot and the own writes to every table of the query. To be read, a materialized view must have been filled.
@@ -142,6 +148,12 @@ async fn begin(rel: &Rel, txn: &mut kv::Txn, context: &RunContext, reads: bool) 
     }
     let view = View::take(txn, &tables, context.frozen.as_deref()).await?;
     Ok(Statement::new(context, view))
+}
+
+fn reads_tables(rel: &Rel) -> bool {
+    let mut tables = BTreeMap::new();
+    collect_tables(rel, &mut tables);
+    !tables.is_empty()
 }
 
 fn collect_tables(rel: &Rel, tables: &mut BTreeMap<u32, Arc<TableDescriptor>>) {

@@ -2,16 +2,20 @@
 
 use std::collections::BTreeSet;
 
+use ahash::AHashSet;
 use bytes::Bytes;
 use planner::plan::Expr;
 use proto::SqlResult;
-use schema::{Datum, IndexDescriptor, IndexId, TableDescriptor, key, row::RowDecoder};
+use schema::{Datum, IndexDescriptor, IndexId, TableDescriptor, inverted::Terms, key, row::RowDecoder};
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::Exclusion;
 use crate::eval;
+
+/// Entries that are compared one by one: rows have as many in ordinary indexes, documents have thousands.
+const FEW_ENTRIES: usize = 16;
 
 /// A secondary index as writers keep it.
 #[derive(Clone, Debug)]
@@ -26,7 +30,7 @@ pub(crate) struct IndexPlan {
 }
 
 /// An entry of a secondary index; its value is the row's key.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Entry {
     pub(crate) index: IndexId,
     pub(crate) key: Bytes,
@@ -39,8 +43,17 @@ pub(crate) fn index_plans(
     table: &TableDescriptor,
     bind: impl Fn(&str) -> SqlResult<Expr>,
 ) -> SqlResult<Vec<IndexPlan>> {
-    let kept = table.indexes.iter().skip(1).filter(|index| index.has_entries() || index.excludes());
+    let kept = table.indexes.iter().skip(1).filter(|index| index.is_stored());
     kept.map(|index| IndexPlan::of(table, index, &bind)).collect()
+}
+
+/// Those of some entries that are not among others.
+pub(super) fn lacking<'e>(entries: &'e [Entry], others: &[Entry]) -> Vec<&'e Entry> {
+    if others.len() <= FEW_ENTRIES {
+        return entries.iter().filter(|entry| !others.contains(entry)).collect();
+    }
+    let others: AHashSet<&Entry> = others.iter().collect();
+    entries.iter().filter(|entry| !others.contains(entry)).collect()
 }
 
 /// Decodes rows of which few columns are asked for; the others are NULL.
@@ -103,7 +116,53 @@ impl IndexPlan {
         self.expressions.iter().map(|expression| context.value(expression, row)).collect()
     }
 
-    /// The row's entry; `None` when a partial index leaves the row out.
+    /// Adds the entries of a row with its key: one, or in an inverted index any number.
+    pub(crate) fn add_entries(
+        &self,
+        table: &TableDescriptor,
+        (row, row_key): (&[Datum], &[u8]),
+        context: &eval::Context<'_>,
+        entries: &mut Vec<Entry>,
+    ) -> SqlResult<()> {
+        if !self.index.inverted {
+            entries.extend(self.entry(table, row, row_key, context)?);
+        } else if self.covers(row, context)? {
+            let entry = |key: Vec<u8>| Entry { index: self.index.id, key: key.into(), unique: false };
+            for (at, terms) in self.terms(table, row, context)? {
+                let prefix = key::terms_prefix(table, self.index.id, at);
+                entries.extend(terms.iter().map(|term| entry(key::term_key(&prefix, term, row_key))));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a partial index has the row.
+    fn covers(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<bool> {
+        self.predicate.as_ref().map_or(Ok(true), |predicate| context.condition(predicate, row))
+    }
+
+    /// The terms of each key that has some, by its position.
+    fn terms(
+        &self,
+        table: &TableDescriptor,
+        row: &[Datum],
+        context: &eval::Context<'_>,
+    ) -> SqlResult<Vec<(usize, Vec<Vec<u8>>)>> {
+        let computed = self.computed(row, context)?;
+        let (mut computed, mut all) = (computed.iter(), Vec::new());
+        for (at, key) in self.index.columns.iter().enumerate() {
+            let value = match key.expression {
+                Some(_) => computed.next(),
+                None => table.position(key.column).map(|at| &row[at]),
+            };
+            if let (Some(terms), Some(value)) = (Terms::of_key(table, key), value) {
+                all.push((at, terms.of_value(value)?));
+            }
+        }
+        Ok(all)
+    }
+
+    /// The row's entry in an index that is not inverted; `None` when a partial index leaves the row out.
     pub(crate) fn entry(
         &self,
         table: &TableDescriptor,
@@ -111,9 +170,7 @@ impl IndexPlan {
         row_key: &[u8],
         context: &eval::Context<'_>,
     ) -> SqlResult<Option<Entry>> {
-        if let Some(predicate) = &self.predicate
-            && !context.condition(predicate, row)?
-        {
+        if !self.covers(row, context)? {
             return Ok(None);
         }
         let computed = self.computed(row, context)?;

@@ -132,3 +132,24 @@ fn failing_row(table: &TableDescriptor, row: &[Datum], format: &FormatSettings) 
     });
     format!("Failing row contains ({}).", shown.collect::<Vec<_>>().join(", "))
 }
+
+/// 23505 for a unique index over rows that share their values already, with one of these rows if it is known.
+pub(crate) fn duplicated(
+    catalog: &schema::Catalog,
+    (table, plan): (&TableDescriptor, &super::IndexPlan),
+    row: Option<&[Datum]>,
+    eval: &EvalContext,
+) -> SqlError {
+    let error =
+        SqlError::new(SqlState::UniqueViolation, format!("could not create unique index \"{}\"", plan.index.name))
+            .with_table(catalog.schema_name(table.schema).unwrap_or_default(), &table.name)
+            .with_constraint(&plan.index.name);
+    let Some(row) = row else { return error.with_detail("Duplicate keys exist.") };
+    match plan.computed(row, &crate::eval::Context { session: eval, params: &[] }) {
+        Ok(computed) => {
+            let key = describe_entry(table, &plan.index, row, &computed, eval);
+            error.with_detail(format!("Key {key} is duplicated."))
+        }
+        Err(error) => error,
+    }
+}

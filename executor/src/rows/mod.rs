@@ -15,7 +15,7 @@ mod writer;
 pub(crate) use entries::{Entry, IndexPlan, PartDecoder, index_plans};
 pub(crate) use exclusion::Exclusion;
 pub(crate) use guard::{admits, key_values};
-pub(crate) use messages::{describe_entry, hidden_row, outside_partition};
+pub(crate) use messages::{describe_entry, duplicated, hidden_row, outside_partition};
 pub(crate) use own_storage::{Filling, LOADED_MIN, OwnStorage};
 pub(crate) use references::ForeignKey;
 pub(crate) use scan::{TableScanner, wire_span};

@@ -13,14 +13,14 @@ use ahash::AHashSet;
 use bytes::Bytes;
 use planner::plan::{Expr, ViewCheck};
 use proto::{SqlError, SqlResult, Timestamp};
-use schema::{ConstraintDescriptor, Datum, IndexId, TableDescriptor, key, row, system_column};
+use schema::{ConstraintDescriptor, Datum, IndexId, TableDescriptor, functions::RelationUse, key, row, system_column};
 use sharddb_kv as kv;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::{Entry, IndexPlan, WaitingEntries, messages, wire_span};
-use crate::eval;
+use super::{Entry, IndexPlan, WaitingEntries, entries::lacking, messages, wire_span};
+use crate::{eval, relation_counts::Counted};
 
 /// What writing needs besides the rows.
 pub(crate) struct WriteEnv<'a> {
@@ -255,6 +255,7 @@ impl TableWriter {
         for change in changes {
             self.update_one(change, env).await?;
         }
+        self.count(RelationUse::Updated, changes.len(), &env.context);
         Ok(())
     }
 
@@ -263,7 +264,7 @@ impl TableWriter {
         let moved = new_key != change.key;
         let old_entries = self.entries(&change.old, &change.key, &env.context)?;
         let new_entries = self.entries(&change.new, &new_key, &env.context)?;
-        let fresh: Vec<&Entry> = new_entries.iter().filter(|entry| moved || !old_entries.contains(entry)).collect();
+        let fresh = lacking(&new_entries, if moved { &[] } else { &old_entries });
         let mut claimed: Vec<(IndexId, Bytes)> = Vec::new();
         if moved {
             claimed.push((key::PRIMARY_INDEX, new_key.clone()));
@@ -286,7 +287,7 @@ impl TableWriter {
         }
         let value =
             Bytes::from(row::encode_row(&self.table, &change.new, system_column::writer(env.context.session)?)?);
-        for entry in old_entries.iter().filter(|entry| moved || !new_entries.contains(entry)) {
+        for entry in lacking(&old_entries, if moved { &[] } else { &new_entries }) {
             let waited = self.remove_entry(entry, &change.key, env).await?;
             if waited && new_entries.iter().any(|new| new.key == entry.key) {
                 waiting.push(entry.index);
@@ -322,7 +323,17 @@ impl TableWriter {
             self.remove_entry(&entry, key, env).await?;
         }
         env.txn.delete(key.clone());
+        self.count(RelationUse::Deleted, 1, &env.context);
         Ok(())
+    }
+
+    /// Counts new rows for the statistics. Their statement does that, since they may be written in several ways, and twice.
+    pub(crate) fn count_inserted(&self, rows: usize, context: &eval::Context<'_>) {
+        self.count(RelationUse::Inserted, rows, context);
+    }
+
+    fn count(&self, what: RelationUse, rows: usize, context: &eval::Context<'_>) {
+        Counted::table(&self.table).add(context.session, what, rows);
     }
 
     /// The key of a row once it has these values.
@@ -357,7 +368,7 @@ impl TableWriter {
     fn entries(&self, row: &[Datum], row_key: &[u8], context: &eval::Context<'_>) -> SqlResult<Vec<Entry>> {
         let mut entries = Vec::with_capacity(self.indexes.len());
         for index in &self.indexes {
-            entries.extend(index.entry(&self.table, row, row_key, context)?);
+            index.add_entries(&self.table, (row, row_key), context, &mut entries)?;
         }
         Ok(entries)
     }

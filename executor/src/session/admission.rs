@@ -1,4 +1,4 @@
-//! Whether a role may begin a session in a database.
+//! Whether a role may begin a session in a database, and when a query may begin.
 
 use bytes::Bytes;
 use proto::{
@@ -13,6 +13,7 @@ use sharddb_kv as kv;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
+use super::Session;
 use crate::{Engine, catalog};
 
 /// CONNECT is needed.
@@ -41,4 +42,12 @@ pub(super) async fn take_seat(engine: &Engine, role: &RoleDescriptor) -> SqlResu
     }
     let message = format!("too many connections for role \"{}\"", role.name);
     Err(SqlError::new(SqlState::TooManyConnections, message))
+}
+
+impl Session {
+    /// Whether a query waits its turn. One that others may be waiting for goes ahead: of a transaction that has locks, or inside of
+    /// another statement.
+    pub(super) fn may_queue(&self) -> bool {
+        !self.routines.is_inside() && self.txn.as_ref().is_none_or(|txn| txn.kv.locked_tables().next().is_none())
+    }
 }

@@ -12,6 +12,7 @@ use super::{
     Block, Session,
     settings::{Parameter, normalize, parameter, parameters, unrecognized},
 };
+use crate::access_file::CLUSTER_RULES;
 
 /// The value of `replication_factor` that lets it follow the number of nodes.
 const FOLLOWING: &str = "auto";
@@ -28,7 +29,11 @@ impl Session {
         match change {
             AlterSystem::Set { name, value } => {
                 permit(allowed, || format!("permission denied to set parameter \"{name}\""))?;
-                cluster.put_setting(setting(name, value.as_deref())?).await?;
+                let setting = setting(name, value.as_deref())?;
+                if let (CLUSTER_RULES, Some(rules), Some(file)) = (&*setting.name, value, self.engine.access_file()) {
+                    file.check(rules)?;
+                }
+                cluster.put_setting(setting).await?;
             }
             AlterSystem::ResetAll => {
                 permit(allowed, || "permission denied to perform ALTER SYSTEM RESET ALL".to_owned())?;

@@ -313,15 +313,12 @@ impl Session {
 
     /// A statement failed.
     pub(super) async fn fail(&mut self) {
-        // Left by a statement that was cancelled.
-        (self.frozen, self.shown_catalog) = (None, None);
-        self.routines.reset();
-        self.attendance.after = None;
-        self.attendance.changing.clear();
+        self.forget_statement();
         match self.block {
             Block::None | Block::Implicit => {
                 // An implicit block stays open for the frontend to end; what comes until then starts anew.
                 let _ = self.roll_back().await;
+                Box::pin(self.give_up_building()).await;
             }
             Block::Explicit => {
                 self.block = Block::Failed;
@@ -329,6 +326,14 @@ impl Session {
             }
             Block::Failed => {}
         }
+    }
+
+    /// Drops what a statement has left that did not come to its end.
+    pub(super) fn forget_statement(&mut self) {
+        (self.frozen, self.shown_catalog) = (None, None);
+        self.routines.reset();
+        self.attendance.after = None;
+        self.attendance.changing.clear();
     }
 
     /// A failed block keeps its transaction only while there is a savepoint to go back to.

@@ -22,6 +22,7 @@ use super::{
     admission::{check_may_connect, take_seat},
     advisory::AdvisoryLocks,
     attended::Attendance,
+    concurrently::Building,
     cursors::Cursor,
     host::SessionHost,
     notice::cut_name,
@@ -91,6 +92,8 @@ pub struct Session {
     pub(super) temporary: Temporary,
     /// A copy that the client has not ended yet opened the transaction and commits it.
     pub(super) copy_commits: bool,
+    /// The index that the running statement builds while others write.
+    pub(super) building: Option<Building>,
     pub(super) activity: Entered,
     /// Its place among the sessions that the role may have.
     _seat: Option<kv::Txn>,
@@ -198,6 +201,7 @@ impl Session {
             shown_catalog: None,
             temporary: Temporary::default(),
             copy_commits: false,
+            building: None,
             stale_since: Timestamp::ZERO,
             present: Arc::clone(&environment.snapshot),
             routines: Routines::default(),

@@ -7,14 +7,16 @@ use std::{
 
 use planner::plan::{Ddl, Query, Statement};
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{Catalog, Datum, Descriptor, Oid, TableDescriptor, TriggerTiming, functions::EvalContext};
+use schema::{Catalog, Datum, functions::EvalContext};
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
     Block, CommandTag, Outcome, Prepared, RowStream, Session,
+    again::is_stale,
     attended::At,
+    concurrently::built_concurrently,
     micros_now,
     past::WentBack,
     planning::in_failed_block,
@@ -23,17 +25,15 @@ use super::{
     temporary::is_temporary,
 };
 use crate::{
-    ddl::{self, Changes},
+    ddl,
     dml::{Dml, Written},
     eval,
     general::RunContext,
     keyed::KeyedSelect,
-    members::with_children,
-    rows::ForeignKey,
     virtuals::Virtuals,
 };
 
-/// How often a statement that commits by itself begins anew, because a table changed under it or it lost its locks.
+/// How often a statement begins anew, because a table changed under it or it lost its locks.
 const REPLANS_MAX: usize = 5;
 
 impl Session {
@@ -103,7 +103,16 @@ impl Session {
             }
             // A COMMIT that fails leaves no block behind, and must not run again as if there had been none.
             let (alone, ended) = (self.block == Block::None, self.routines.ended);
+            let mark = self.mark_statement(&plan).filter(|_| attempts < REPLANS_MAX);
             let outcome = self.run_plan(&plan, &params).await;
+            if let (Err(error), Some(mark)) = (&outcome, mark)
+                && is_stale(error)
+                && Box::pin(self.undo_statement(mark)).await
+            {
+                attempts += 1;
+                continue;
+            }
+            self.drop_mark();
             let outcome = match (outcome, went_back) {
                 (Ok(outcome), WentBack::ForItself) => self.come_back().await.map(|()| outcome),
                 (Ok(outcome), WentBack::ForBlock) => self.set_past(prepared).await.map(|()| outcome),
@@ -160,6 +169,9 @@ impl Session {
         txn.queried = true;
         txn.kv.start_statement();
         self.routines.begin_statement();
+        if let Some(index) = built_concurrently(&plan.statement).filter(|_| alone) {
+            return Box::pin(self.build_concurrently(plan, index)).await;
+        }
         let outcome = self.run_work(plan, params).await?;
         if !alone {
             return Ok(outcome);
@@ -284,36 +296,6 @@ impl Session {
         })
     }
 
-    /// Locks are held by now, so a change of a written table's layout has either been seen or waits for this
-    /// transaction.
-    async fn check_tables(&mut self, plan: &Plan) -> SqlResult<()> {
-        self.check_target(plan, &plan.statement).await
-    }
-
-    /// The same for one part of a statement.
-    pub(super) async fn check_target(&mut self, plan: &Plan, statement: &Statement) -> SqlResult<()> {
-        let own = self.txn.as_ref().is_some_and(|txn| txn.changes.is_some());
-        if own || self.engine.catalog().is_current(&plan.snapshot) {
-            return Ok(());
-        }
-        let tables = match statement {
-            Statement::Insert(insert) => related_tables(&insert.table, &plan.snapshot.catalog)?,
-            Statement::Update(update) => related_tables(&update.target.table, &plan.snapshot.catalog)?,
-            Statement::Delete(delete) => related_tables(&delete.target.table, &plan.snapshot.catalog)?,
-            Statement::Merge(merge) => related_tables(&merge.target.table, &plan.snapshot.catalog)?,
-            Statement::CopyFrom(copy) => related_tables(&copy.insert.table, &plan.snapshot.catalog)?,
-            Statement::Query(query) if !query.locks.is_empty() => planner::tables_of(query),
-            _ => return Ok(()),
-        };
-        let now = self.engine.catalog().get(self.database).await?;
-        let is_same = |known: &Arc<TableDescriptor>| match now.catalog.get(known.oid) {
-            Some(Descriptor::Table(now)) => now.version == known.version,
-            // Rows are written through views, too.
-            other => other.is_some() && other == plan.snapshot.catalog.get(known.oid),
-        };
-        if tables.iter().all(is_same) { Ok(()) } else { Err(stale()) }
-    }
-
     async fn run_statement(&mut self, plan: &Arc<Plan>, eval: &EvalContext, params: &[Datum]) -> SqlResult<Outcome> {
         match &plan.statement {
             Statement::Query(query) if query.locks.is_empty() => {
@@ -390,87 +372,6 @@ impl Session {
         }
     }
 
-    /// TRUNCATE with the triggers of its tables.
-    async fn truncate_attended(
-        &mut self,
-        ddl: &Ddl,
-        (tables, cascade): (&[(Oid, bool)], bool),
-        at: At<'_>,
-    ) -> SqlResult<CommandTag> {
-        let attended = self.truncated(tables, cascade, at);
-        self.fire_truncate(&attended, TriggerTiming::Before, at).await?;
-        let tag = self.run_ddl(ddl, at.eval, at.params).await?;
-        self.fire_truncate(&attended, TriggerTiming::After, at).await?;
-        Ok(tag)
-    }
-
-    pub(super) async fn run_ddl(&mut self, ddl: &Ddl, eval: &EvalContext, params: &[Datum]) -> SqlResult<CommandTag> {
-        if self.block != Block::None {
-            check_runs_in_block(ddl)?;
-        }
-        if self.block != Block::None && matches!(ddl, Ddl::Reindex { .. }) {
-            ddl::check_reindexed_alone(ddl, &self.snapshot().await?.catalog)?;
-        }
-        if let Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. } = ddl
-            && table.name.schema == eval.temp_schema()
-        {
-            self.refuse_restricted("create temporary table")?;
-        }
-        // What fills a new table does not see it.
-        let before = match ddl {
-            Ddl::CreateTableAs { .. } | Ddl::CreateMaterializedView { .. } => Some(self.snapshot().await?),
-            _ => None,
-        };
-        let actor = self.actor(eval);
-        self.transaction();
-        let Self { engine, txn, notices, host, attendance, .. } = self;
-        let txn = txn.as_mut().expect("the transaction was begun");
-        let mut changes = Changes::begin(engine, txn, actor, eval.clone(), notices).await?;
-        changes.own_sequences = Some(host.clone());
-        ddl::check_not_in_use(ddl, &attendance.changing, &changes.catalog)?;
-        let locked = ddl::locked_relations(ddl, &changes.catalog);
-        let existed = matches!(ddl, Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. }
-            | Ddl::CreateMaterializedView { table, .. } if changes.has_relation(&table.name));
-        changes.run(ddl).await?;
-        changes.check_prepared()?;
-        let schema = match ddl {
-            Ddl::CreateSchema { name, owner, elements, .. } if !elements.is_empty() => {
-                let (name, owner) = changes.names_of_new_schema(name.as_deref(), owner.as_ref())?;
-                Some((name, owner, elements))
-            }
-            _ => None,
-        };
-        let left = std::mem::take(&mut changes.left);
-        changes.finish();
-        locked.into_iter().for_each(|(relation, mode)| self.activity.lock(relation, mode));
-        if !left.is_empty() {
-            Box::pin(self.check_left(&left)).await?;
-        }
-        if let Some((name, owner, elements)) = schema {
-            self.fill_schema(&name, &owner, elements).await?;
-        }
-        if let Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. } = ddl
-            && !existed
-        {
-            self.created_table(table).await?;
-        }
-        if let Ddl::CreateTableAs { table, query, with_data: true } = ddl
-            && !existed
-        {
-            let count = self.fill_created_table(&table.name, query, before, eval, params).await?;
-            return Ok(CommandTag::Select(count));
-        }
-        match ddl {
-            Ddl::CreateMaterializedView { view, with_data: true, .. } if !existed => {
-                let count = self.fill_created_table(&view.name, &view.query, before, eval, params).await?;
-                return Ok(CommandTag::Select(count));
-            }
-            Ddl::Refresh { name, with_data: true, .. } => self.refresh_as_owner(name).await?,
-            _ => {}
-        }
-        Ok(CommandTag::Named(ddl::tag(ddl)))
-    }
-
     /// A plan inside the statement that is running: EXECUTE and EXPLAIN ANALYZE.
     pub(super) async fn run_work_of(&mut self, plan: Arc<Plan>, params: Vec<Datum>) -> SqlResult<Outcome> {
         self.run_work(&plan, &params).await
@@ -493,19 +394,28 @@ impl Session {
         };
         let general = Arc::clone(self.engine.general());
         let (virtuals, frozen) = (Arc::new(virtuals), self.frozen.clone());
-        Ok(RunContext { general, eval, virtuals, frozen, routines: None, takes_all: false, one_by_one: false })
+        Ok(RunContext {
+            general,
+            eval,
+            virtuals,
+            frozen,
+            routines: None,
+            takes_all: false,
+            one_by_one: false,
+            queues: false,
+        })
     }
 
     /// Runs a query without row locks.
     pub(super) async fn run_query(&mut self, query: &Query, params: &[Datum]) -> SqlResult<RowStream> {
-        let served = self.start_whole_query(query, params, &[]).await?;
+        let served = self.start_in_turn(query, params).await?;
         match served.calls_routines {
             true => self.serve_all(served).await,
             false => Ok(served.into_stream()),
         }
     }
 
-    fn check_read_only(&self, statement: &Statement, catalog: &Catalog) -> SqlResult<()> {
+    pub(super) fn check_read_only(&self, statement: &Statement, catalog: &Catalog) -> SqlResult<()> {
         let mode = self.txn.as_ref().map(|txn| txn.mode);
         let read_only = mode.is_some_and(|mode| mode.read_only);
         self.host.read_only.store(read_only, Ordering::Relaxed);
@@ -552,60 +462,6 @@ pub(super) fn rows_outcome(plan: &Plan, rows: Vec<Vec<Datum>>) -> Outcome {
     Outcome::Rows { fields: plan.fields.clone().unwrap_or_default(), rows: RowStream::ready(rows, tag) }
 }
 
-/// 25001 for a statement that wants a transaction of its own.
-fn check_runs_in_block(ddl: &Ddl) -> SqlResult<()> {
-    let what = match ddl::runs_alone(ddl) {
-        Some(what) => what,
-        None if detaches_concurrently(ddl) => "ALTER TABLE ... DETACH CONCURRENTLY",
-        None if places(ddl) => "changing the replication factor of a table",
-        None => return Ok(()),
-    };
-    let message = format!("{what} cannot run inside a transaction block");
-    Err(SqlError::new(SqlState::ActiveSqlTransaction, message))
-}
-
-/// Whether a statement changes where replicas are, which no rollback takes back.
-fn places(ddl: &Ddl) -> bool {
-    let moves = |action: &planner::plan::AlterTable| matches!(action, planner::plan::AlterTable::ReplicationFactor(_));
-    matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().any(moves))
-}
-
-fn detaches_concurrently(ddl: &Ddl) -> bool {
-    let detaches = |action: &planner::plan::AlterTable| {
-        matches!(action, planner::plan::AlterTable::DetachPartition { mode: planner::plan::Detach::Concurrently, .. })
-    };
-    matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().any(detaches))
-}
-
-/// A written table, those that its foreign keys reach when it changes, and the parents of all of these.
-fn related_tables(written: &Arc<TableDescriptor>, catalog: &Catalog) -> SqlResult<Vec<Arc<TableDescriptor>>> {
-    let mut reached = with_children(&[Arc::clone(written)], catalog);
-    let mut parents = Vec::new();
-    let mut next = 0;
-    while let Some(table) = reached.get(next).cloned() {
-        next += 1;
-        parents.extend(ForeignKey::outgoing(&table, catalog)?.into_iter().map(|key| key.parent));
-        for child in ForeignKey::incoming(&table, catalog)?.into_iter().map(|key| key.child) {
-            if reached.iter().all(|known| known.oid != child.oid) {
-                reached.push(child);
-            }
-        }
-    }
-    reached.extend(parents);
-    Ok(reached)
-}
-
 fn no_parameter(number: usize) -> SqlError {
     SqlError::new(SqlState::UndefinedParameter, format!("there is no parameter ${number}"))
-}
-
-const STALE: &str = "a table was changed while the statement waited for it";
-
-fn stale() -> SqlError {
-    SqlError::new(SqlState::SerializationFailure, STALE)
-}
-
-/// Whether the statement is to be planned anew.
-pub(super) fn is_stale(error: &SqlError) -> bool {
-    error.state() == SqlState::SerializationFailure && error.message() == STALE
 }

@@ -116,10 +116,12 @@ impl Session {
             (_, Work::Locked(locked)) => {
                 Note::titled("LockRows").with_child(access_note(&locked.target.table, &locked.target.access))
             }
-            (_, Work::Update(update)) => Note::titled(format!("Update on {}", update.target.table.name))
-                .with_child(access_note(&update.target.table, &update.target.access)),
-            (_, Work::Delete(delete)) => Note::titled(format!("Delete on {}", delete.target.table.name))
-                .with_child(access_note(&delete.target.table, &delete.target.access)),
+            (_, Work::Update(update)) => {
+                Note::titled(format!("Update on {}", update.target.table.name)).with_child(target_note(&update.target))
+            }
+            (_, Work::Delete(delete)) => {
+                Note::titled(format!("Delete on {}", delete.target.table.name)).with_child(target_note(&delete.target))
+            }
             (Statement::Insert(insert), _) => self.insert_note(insert, params).await?,
             (Statement::Update(update), _) => {
                 let title = format!("Update on {}", update.target.table.name);
@@ -201,6 +203,14 @@ fn filling(ddl: &Ddl) -> Option<&Query> {
         Ddl::CreateTableAs { query, .. } => Some(query),
         Ddl::CreateMaterializedView { view, .. } => Some(&view.query),
         _ => None,
+    }
+}
+
+/// How the rows that a statement changes are reached.
+fn target_note(target: &crate::dml::TargetPlan) -> Note {
+    match target.inverted.as_ref().and_then(|inverted| target.table.index(inverted.index)) {
+        Some(index) => Note::titled(format!("Index Scan using {} on {}", index.name, target.table.name)),
+        None => access_note(&target.table, &target.access),
     }
 }
 

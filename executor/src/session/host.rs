@@ -450,6 +450,14 @@ impl Host for SessionHost {
         wait(self.engine.forget_statements(ForgetStatements { role: role.0, database: database.0, statement }));
     }
 
+    fn count_use(&self, relation: Oid, what: schema::functions::RelationUse, count: u64) {
+        self.engine.relations().add(self.advisory.database, relation, what, count);
+    }
+
+    fn forget_uses(&self) {
+        wait(self.engine.forget_relations(self.advisory.database));
+    }
+
     fn reload(&self) {
         self.engine.reload();
     }

@@ -13,7 +13,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{Block, CommandTag, Session};
-use crate::{bind, ddl::Changes, members::with_children, prepared_transactions, rows::wire_span, statistics};
+use crate::{bind, members::with_children, prepared_transactions, rows::wire_span, statistics};
 
 impl Session {
     /// 42501 unless the user has any of these privileges on each table.
@@ -105,11 +105,7 @@ impl Session {
             let bind = |text: &str| bind::row_expression(&snapshot.catalog, eval, &table, text);
             found.push((table.oid, statistics::collect(&mut txn.kv, &table, bind, eval, &cancel).await?));
         }
-        let actor = self.actor(eval);
-        self.transaction();
-        let Self { engine, txn, notices, .. } = self;
-        let txn = txn.as_mut().expect("the transaction was begun");
-        let mut changes = Changes::begin(engine, txn, actor, eval.clone(), notices).await?;
+        let mut changes = self.changes(eval).await?;
         for (oid, statistics) in found {
             let Some(Descriptor::Table(table)) = changes.catalog.get(oid).cloned() else { continue };
             let table = TableDescriptor { statistics: Some(statistics), ..TableDescriptor::clone(&table) };

@@ -2,11 +2,13 @@
 
 mod admission;
 mod advisory;
+mod again;
 mod alter_system;
 mod attended;
 mod cancel;
 mod changing;
 mod client_encoding;
+mod concurrently;
 mod conditions;
 mod conforming;
 mod constraints;
@@ -17,6 +19,7 @@ mod copy_streams;
 mod core;
 mod counting;
 mod cursors;
+mod defining;
 mod domains;
 mod execute;
 mod explain;

@@ -16,7 +16,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{CancelHandle, CommandTag, CopyIn, CopyOut, counting::rows_of};
-use crate::statement_counts::Run;
+use crate::{general::Place, statement_counts::Run};
 
 /// The answer to one statement.
 pub enum Outcome {
@@ -100,6 +100,8 @@ enum Source {
         batches: Mutex<SendableRecordBatchStream>,
         /// Keeps the versions that the rows are read from.
         _pin: Option<kv::SnapshotPin>,
+        /// Among the running queries, until the first rows are there: from then on the client sets the pace.
+        place: Option<Place>,
     },
 }
 
@@ -123,9 +125,13 @@ impl RowStream {
     }
 
     /// Rows of the general path.
-    pub(crate) fn arrow(batches: SendableRecordBatchStream, pin: Option<kv::SnapshotPin>) -> Self {
+    pub(crate) fn arrow(
+        batches: SendableRecordBatchStream,
+        pin: Option<kv::SnapshotPin>,
+        place: Option<Place>,
+    ) -> Self {
         Self {
-            source: Source::Arrow { batches: Mutex::new(batches), _pin: pin },
+            source: Source::Arrow { batches: Mutex::new(batches), _pin: pin, place },
             tag: CommandTag::Select(0),
             guard: None,
             run: None,
@@ -191,7 +197,7 @@ impl RowStream {
 
     /// The next rows; `None` at the end.
     pub async fn next(&mut self) -> SqlResult<Option<RowBatch>> {
-        let batches = match &mut self.source {
+        let (batches, _place) = match &mut self.source {
             Source::Ready(rows) => return Ok(rows.take()),
             Source::Collected(batches) => return Ok(batches.pop_front()),
             Source::Kept { batches, .. } => {
@@ -201,7 +207,7 @@ impl RowStream {
                 }
                 return Ok(batch.map(RowBatch::Arrow));
             }
-            Source::Arrow { batches, .. } => batches.get_mut(),
+            Source::Arrow { batches, place, .. } => (batches.get_mut(), place.take()),
         };
         let next = async {
             match batches.next().await {

@@ -1,6 +1,6 @@
 //! Changes that rules have made into several statements.
 
-use std::sync::Arc;
+use std::{mem::discriminant, sync::Arc};
 
 use planner::plan::{Rewritten, Statement};
 use proto::SqlResult;
@@ -32,7 +32,12 @@ impl Session {
                 shown = Some((fields, rows.collected().await?));
             }
         }
+        let own = none_changed(rewritten.event);
         Ok(match (answer, shown) {
+            // A change of another kind answers the rows, but nothing of the kind that was asked for has happened.
+            (Outcome::Rows { fields, rows }, _) if discriminant(&rows.tag()) != discriminant(&own) => {
+                Outcome::Rows { fields, rows: rows.collected().await?.of_command(own) }
+            }
             (Outcome::Command(tag), Some((fields, rows))) => Outcome::Rows { fields, rows: rows.of_command(tag) },
             (answer, _) => answer,
         })

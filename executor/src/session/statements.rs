@@ -72,6 +72,8 @@ impl Session {
         if local && self.block == Block::None && self.txn.is_none() {
             let message = "SET LOCAL can only be used in transaction blocks";
             self.notices.push(super::Notice::warning(SqlState::NoActiveSqlTransaction, message));
+            // It has no effect, whoever asks, but what is no value of the parameter is refused.
+            value.map_or(Ok(()), |value| super::check_setting(name, value, true))?;
             return Ok("SET");
         }
         if name == "transaction_isolation" {

@@ -153,6 +153,18 @@ impl Host for WeakHost {
         }
     }
 
+    fn count_use(&self, relation: Oid, what: schema::functions::RelationUse, count: u64) {
+        if let Some(host) = self.0.upgrade() {
+            host.count_use(relation, what, count);
+        }
+    }
+
+    fn forget_uses(&self) {
+        if let Some(host) = self.0.upgrade() {
+            host.forget_uses();
+        }
+    }
+
     fn reload(&self) {
         if let Some(host) = self.0.upgrade() {
             host.reload();

@@ -1,5 +1,5 @@
-//! `pg_hba_file_rules`: the file of access rules as it is now, whether or not it was read again since. Without a file, what
-//! counts instead.
+//! `pg_hba_file_rules`: the file of access rules as it is now, whether or not it was read again since, and the rules of
+//! the cluster. Without either, what counts instead.
 
 use proto::SqlResult;
 use schema::{Datum, Descriptor, Oid};
@@ -15,8 +15,9 @@ pub(super) fn fill(source: &Source<'_>, rows: &mut Rows) -> SqlResult<()> {
         values.map_or(Datum::Null, |values| array(Oid::TEXT, 1, values.into_iter().map(Datum::text).collect()))
     };
     let has_password = |object: &Descriptor| matches!(object, Descriptor::Role(role) if role.password.is_some());
-    let rules = source.engine.access_rules(source.catalog.objects().any(has_password))?;
-    for FileRule { line, kind, databases, users, address, netmask, method, error } in rules {
+    let Some(file) = source.engine.access_file() else { return Ok(()) };
+    let rules = file.rules(source.cluster_rules.as_deref(), source.catalog.objects().any(has_password))?;
+    for FileRule { line, kind, databases, users, address, netmask, method, options, error } in rules {
         rows.add([
             ("line_number", line.map_or(Datum::Null, Datum::Int4)),
             ("type", text(kind)),
@@ -25,6 +26,7 @@ pub(super) fn fill(source: &Source<'_>, rows: &mut Rows) -> SqlResult<()> {
             ("address", text(address)),
             ("netmask", text(netmask)),
             ("auth_method", text(method)),
+            ("options", texts(options)),
             ("error", text(error)),
         ]);
     }

@@ -23,6 +23,7 @@ mod own_routines;
 mod own_rules;
 mod policies;
 mod prepared;
+mod relation_statistics;
 mod roles;
 mod routines;
 mod rows;
@@ -41,7 +42,7 @@ use std::collections::HashMap;
 use planner::system_catalog::virtual_table;
 use proto::{
     SqlError, SqlResult,
-    kv::{SessionReport, StatementReports},
+    kv::{RelationReport, SessionReport, StatementReports},
 };
 use schema::{
     Catalog, ColumnDescriptor, Datum, Descriptor, Oid, TableDescriptor,
@@ -56,6 +57,7 @@ use self::rows::Rows;
 pub(crate) use self::{
     focus::{Focus, extent},
     prepared::prepared_transactions,
+    relation_statistics::OF_RELATIONS,
 };
 use crate::{Engine, general::Wanted, session::ParameterRow};
 
@@ -73,6 +75,10 @@ pub(crate) struct Source<'a> {
     pub(crate) sessions: Vec<SessionReport>,
     /// What statements have cost on every node, where the table is about that.
     pub(crate) statements: Vec<StatementReports>,
+    /// How every node has used the relations, where the table is about that.
+    pub(crate) relations: Vec<RelationReport>,
+    /// The access rules that were set for the cluster, where the table is about those.
+    pub(crate) cluster_rules: Option<std::sync::Arc<str>>,
     /// Whose rows are needed.
     pub(crate) focus: Focus<'a>,
 }
@@ -256,7 +262,7 @@ fn of_server(name: &str, source: &Source<'_>, rows: &mut Rows) -> SqlResult<()> 
 
 /// `pg_stat_…` and `pg_statio_…`
 fn access_statistics(name: &str, source: &Source<'_>, rows: &mut Rows) {
-    use statistics::Scope;
+    use relation_statistics::{Scope, of_indexes, of_sequences, of_tables};
     let scope = if name.contains("_sys_") {
         Scope::System
     } else if name.contains("_all_") {
@@ -270,9 +276,9 @@ fn access_statistics(name: &str, source: &Source<'_>, rows: &mut Rows) {
         "pg_stat_statements" => statements::fill(source, rows),
         "pg_stat_statements_info" => statements::about(source, rows),
         "pg_stat_bgwriter" | "pg_stat_archiver" | "pg_stat_wal" => statistics::nothing_counted(rows),
-        _ if name.ends_with("_tables") => statistics::table_statistics(source, scope, rows),
-        _ if name.ends_with("_indexes") && scope != Scope::System => statistics::index_statistics(source, rows),
-        _ if name.ends_with("_sequences") && scope != Scope::System => statistics::sequence_statistics(source, rows),
+        _ if name.ends_with("_tables") => of_tables(source, scope, rows),
+        _ if name.ends_with("_indexes") && scope != Scope::System => of_indexes(source, rows),
+        _ if name.ends_with("_sequences") && scope != Scope::System => of_sequences(source, rows),
         // Slots, subscriptions, progress of commands: there are none.
         _ => {}
     }

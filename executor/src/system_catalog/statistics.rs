@@ -1,28 +1,17 @@
-//! Sessions and statistics: `pg_stat_activity`, `pg_stat_database`, `pg_stat_user_tables` and their like.
-//!
-//! Row counts and sizes are those of the last ANALYZE. Accesses to tables and indexes are not counted; their columns are
-//! zero.
+//! Sessions and statistics: `pg_stat_activity`, `pg_stat_database` and their like.
 
 use std::net::SocketAddr;
 
-use planner::system_catalog::virtual_tables;
 use proto::kv::SessionReport;
 use schema::{
     Datum, Descriptor, Oid,
     extended::Network,
     rights::{PredefinedRole, Rights},
 };
-use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::{
-    Rows, Source,
-    classes::{tables, visible_indexes},
-    name,
-    objects::{role_name, schema_name},
-    oid,
-};
+use super::{Rows, Source, name, objects::role_name, oid};
 
 fn database_name(source: &Source<'_>, database: Oid) -> Datum {
     match source.catalog.get(database) {
@@ -125,58 +114,6 @@ pub(super) fn databases(source: &Source<'_>, rows: &mut Rows) {
             ("numbackends", Datum::Int4(i32::try_from(backends).unwrap_or(i32::MAX))),
             ("xact_commit", count(commits)),
             ("xact_rollback", count(rollbacks)),
-        ]);
-    }
-}
-
-/// Which schemas a view of statistics covers.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scope {
-    All,
-    User,
-    System,
-}
-
-pub(super) fn table_statistics(source: &Source<'_>, scope: Scope, rows: &mut Rows) {
-    if scope != Scope::System {
-        for table in tables(source) {
-            let live = table.statistics.as_ref().map_or(0, |found| i64::try_from(found.rows).unwrap_or(i64::MAX));
-            rows.add([
-                ("relid", oid(table.oid)),
-                ("schemaname", schema_name(source, table.schema)),
-                ("relname", name(&table.name)),
-                ("n_live_tup", Datum::Int8(live)),
-            ]);
-        }
-    }
-    if scope != Scope::User {
-        for table in virtual_tables().filter(|table| table.schema == "pg_catalog") {
-            rows.add([("relid", oid(table.oid)), ("schemaname", name(table.schema)), ("relname", name(table.name))]);
-        }
-    }
-}
-
-pub(super) fn index_statistics(source: &Source<'_>, rows: &mut Rows) {
-    for table in tables(source) {
-        for index in visible_indexes(table) {
-            rows.add([
-                ("relid", oid(table.oid)),
-                ("indexrelid", oid(index.oid)),
-                ("schemaname", schema_name(source, table.schema)),
-                ("relname", name(&table.name)),
-                ("indexrelname", name(&index.name)),
-            ]);
-        }
-    }
-}
-
-pub(super) fn sequence_statistics(source: &Source<'_>, rows: &mut Rows) {
-    for object in source.catalog.objects() {
-        let Descriptor::Sequence(sequence) = object else { continue };
-        rows.add([
-            ("relid", oid(sequence.oid)),
-            ("schemaname", schema_name(source, sequence.schema)),
-            ("relname", name(&sequence.name)),
         ]);
     }
 }

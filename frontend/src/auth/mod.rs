@@ -6,7 +6,7 @@
 //! Passwords are proved by SCRAM-SHA-256, over TLS bound to the connection. A user without a password, or unknown, goes through
 //! the same exchange with a made-up verifier, so that the answer does not tell which users exist.
 
-mod binding;
+mod certificate;
 mod rules;
 mod scram;
 
@@ -19,7 +19,7 @@ use sharddb_executor as executor;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-pub(crate) use self::binding::end_point;
+pub(crate) use self::certificate::end_point;
 pub(crate) use self::rules::CountingRules;
 pub use self::rules::{RuleFile, RulesError};
 use self::{
@@ -62,7 +62,8 @@ pub(crate) async fn authenticate(
 ) -> Result<(), Refusal> {
     let (engine, user) = (&shared.engine, parameters.user.as_str());
     let role = engine.role(user).await?;
-    let ends = Ends { client: peer, server: socket.local_address(), encrypted: socket.is_tls() };
+    let certified = socket.client_certificate().map(certificate::common_name);
+    let ends = Ends { client: peer, server: socket.local_address(), encrypted: socket.is_tls(), certified };
     let asks = match judge(ends, shared, parameters, role.as_deref()).await? {
         Some(method) => method != Method::Trust,
         None => asks_for_password(engine, shared.auth, peer).await?,
@@ -87,11 +88,12 @@ pub(crate) async fn authenticate(
 }
 
 /// Between whom a connection is.
-#[derive(Clone, Copy)]
 struct Ends {
     client: SocketAddr,
     server: Option<SocketAddr>,
     encrypted: bool,
+    /// Whom the client's certificate names.
+    certified: Option<String>,
 }
 
 /// What the access rules ask of a client, if there are any and nothing else was said.
@@ -101,17 +103,20 @@ async fn judge(
     StartupParameters { user, database, .. }: &StartupParameters,
     role: Option<&RoleDescriptor>,
 ) -> SqlResult<Option<Method>> {
-    let Some(rules) = shared.rules.as_ref().filter(|rules| rules.is_used() && shared.auth == AuthMode::Auto) else {
+    let Some(rules) = shared.rules.as_ref().filter(|_| shared.auth == AuthMode::Auto) else { return Ok(None) };
+    let of_cluster = shared.engine.cluster_rules().await;
+    if !rules.is_used() && of_cluster.is_none() {
         return Ok(None);
-    };
+    }
     let roles = match role {
         Some(role) => shared.engine.role_names(role).await?,
         None => vec![user.clone()],
     };
     let address = ends.client.ip().to_canonical();
     let server = ends.server.map(|server| server.ip().to_canonical());
-    let applicant = Applicant { address, server, encrypted: ends.encrypted, user, database, roles: &roles };
-    rules.judge(&applicant).await
+    let (encrypted, certified) = (ends.encrypted, ends.certified.as_deref());
+    let applicant = Applicant { address, server, encrypted, certified, user, database, roles: &roles };
+    rules.judge(&applicant, of_cluster.as_deref()).await.map(Some)
 }
 
 fn refused(message: String) -> SqlError {

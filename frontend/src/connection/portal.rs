@@ -11,7 +11,7 @@ use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use crate::rows::Formats;
+use crate::{metrics::metrics, rows::Formats};
 
 /// Named portals of one connection. Drivers keep a few; more than this is a leak.
 const NAMED_MAX: usize = 65_536;
@@ -45,7 +45,23 @@ pub(super) struct Rows {
 #[derive(Default)]
 pub(super) struct Portals {
     unnamed: Option<Portal>,
-    named: HashMap<Box<str>, Portal>,
+    named: HashMap<Box<str>, (Portal, Open)>,
+}
+
+/// Counts a named portal in the metrics for as long as it is kept.
+struct Open;
+
+impl Open {
+    fn new() -> Self {
+        metrics().portals.add(1);
+        Self
+    }
+}
+
+impl Drop for Open {
+    fn drop(&mut self) {
+        metrics().portals.subtract(1);
+    }
 }
 
 impl Portals {
@@ -71,12 +87,13 @@ impl Portals {
         if name.is_empty() {
             self.unnamed = Some(portal);
         } else {
-            self.named.insert(name.into(), portal);
+            self.named.insert(name.into(), (portal, Open::new()));
         }
     }
 
     pub(super) fn get(&self, name: &str) -> SqlResult<&Portal> {
-        let found = if name.is_empty() { self.unnamed.as_ref() } else { self.named.get(name) };
+        let found =
+            if name.is_empty() { self.unnamed.as_ref() } else { self.named.get(name).map(|(portal, _)| portal) };
         found.ok_or_else(|| unknown_portal(name))
     }
 
@@ -93,7 +110,8 @@ impl Portals {
     /// Takes a portal out to run it.
     #[inline]
     pub(super) fn take(&mut self, name: &str) -> SqlResult<Portal> {
-        let found = if name.is_empty() { self.unnamed.take() } else { self.named.remove(name) };
+        let found =
+            if name.is_empty() { self.unnamed.take() } else { self.named.remove(name).map(|(portal, _)| portal) };
         found.ok_or_else(|| unknown_portal(name))
     }
 

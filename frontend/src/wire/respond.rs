@@ -82,18 +82,21 @@ pub(crate) fn authentication(out: &mut BytesMut, kind: u32, data: &[u8]) {
     });
 }
 
-/// BackendKeyData.
-pub(crate) fn backend_key(out: &mut BytesMut, pid: i32, secret: i32) {
+/// BackendKeyData. A secret that fits into four bytes is sent as these.
+pub(crate) fn backend_key(out: &mut BytesMut, pid: i32, secret: i64) {
     message(out, b'K', |out| {
         out.put_i32(pid);
-        out.put_i32(secret);
+        match i32::try_from(secret) {
+            Ok(short) => out.put_i32(short),
+            Err(_) => out.put_i64(secret),
+        }
     });
 }
 
-/// NegotiateProtocolVersion: the newest minor version is 0, and these options are not known.
-pub(crate) fn negotiate_version(out: &mut BytesMut, unknown_options: &[String]) {
+/// NegotiateProtocolVersion: this minor version is spoken, and these options are not known.
+pub(crate) fn negotiate_version(out: &mut BytesMut, minor: u16, unknown_options: &[String]) {
     message(out, b'v', |out| {
-        out.put_u32(3 << 16);
+        out.put_u32(3 << 16 | u32::from(minor));
         out.put_u32(unknown_options.len() as u32);
         unknown_options.iter().for_each(|option| put_text(out, option));
     });

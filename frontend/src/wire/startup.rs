@@ -23,8 +23,8 @@ pub enum Startup {
     Cancel {
         /// Process id told to that connection.
         pid: i32,
-        /// Its secret.
-        secret: i32,
+        /// Its secret, of four bytes or, since protocol 3.2, of eight.
+        secret: i64,
     },
     /// Wants a session.
     Session(StartupParameters),
@@ -62,7 +62,8 @@ impl Startup {
             TLS => reader.finish().map(|()| Self::Tls),
             GSS => reader.finish().map(|()| Self::Gss),
             CANCEL => {
-                let (pid, secret) = (reader.i32()?, reader.i32()?);
+                let pid = reader.i32()?;
+                let secret = if reader.rest().len() == size_of::<i64>() { reader.i64()? } else { reader.i32()?.into() };
                 reader.finish()?;
                 Ok(Self::Cancel { pid, secret })
             }

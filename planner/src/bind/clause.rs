@@ -1,5 +1,11 @@
 //! Parts of statements, as far as it matters to the expressions in them.
 
+use std::ops::ControlFlow;
+
+use proto::{SqlError, SqlResult, SqlState};
+use sharddb_proto as proto;
+use sqlparser::ast;
+
 /// The part of a statement that is being bound, which decides what may be called in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Clause {
@@ -61,6 +67,24 @@ impl Clause {
             Self::TriggerCondition => "trigger WHEN conditions",
             Self::MergeWhen => "MERGE WHEN conditions",
             Self::CopyWhere => "COPY FROM WHERE conditions",
+        }
+    }
+}
+
+/// 0A000 for a subquery at a place that takes none, whatever else is wrong with it.
+pub(super) fn refuse_subquery(tree: &impl ast::Visit, place: &str) -> SqlResult<()> {
+    struct Finder;
+    impl ast::Visitor for Finder {
+        type Break = ();
+
+        fn pre_visit_query(&mut self, _: &ast::Query) -> ControlFlow<()> {
+            ControlFlow::Break(())
+        }
+    }
+    match tree.visit(&mut Finder) {
+        ControlFlow::Continue(()) => Ok(()),
+        ControlFlow::Break(()) => {
+            Err(SqlError::new(SqlState::FeatureNotSupported, format!("cannot use subquery in {place}")))
         }
     }
 }

@@ -12,7 +12,12 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 use sqlparser::tokenizer::Span;
 
-use super::{Binder, expr::row_items, names::split_name, types::type_name};
+use super::{
+    Binder,
+    expr::row_items,
+    names::{single_name, split_name},
+    types::type_name,
+};
 use crate::{parse, plan::Expr};
 
 impl Binder<'_> {
@@ -143,13 +148,13 @@ impl Binder<'_> {
                 parse::parse_type(text).and_then(|parsed| self.sql_type(&parsed)).map(|found| found.declared().0)
             }
             Oid::REGNAMESPACE => {
-                let name = split_name(text)?.concat();
+                let name = single_name(text)?;
                 let found = self.catalog().schema(&name).map(|schema| schema.oid.0);
                 let message = format!("schema \"{name}\" does not exist");
                 found.ok_or_else(|| SqlError::new(SqlState::InvalidSchemaName, message))
             }
             Oid::REGROLE => {
-                let name = split_name(text)?.concat();
+                let name = single_name(text)?;
                 let found = self.catalog().role(&name).map(|role| role.oid.0);
                 let message = format!("role \"{name}\" does not exist");
                 found.ok_or_else(|| SqlError::new(SqlState::UndefinedObject, message))
@@ -172,6 +177,12 @@ impl Binder<'_> {
                     self.check_schema_of(&name)?;
                 }
                 self.relation_oid(&name).map(|oid| oid.0).ok_or_else(|| self.unknown_relation(&name))
+            }
+            Oid::REGPROC | Oid::REGCONFIG | Oid::REGDICTIONARY => {
+                functions::resolve_object(self.eval_context(), oid, text).or_else(|error| {
+                    let name = self.name_of_parts(split_name(text)?, Span::empty())?;
+                    Err(self.missing_schema(&name).unwrap_or(error))
+                })
             }
             _ => functions::resolve_object(self.eval_context(), oid, text),
         }

@@ -21,6 +21,25 @@ use crate::{
 
 impl Binder<'_> {
     pub(super) fn copy(&mut self, copy: &Copy) -> SqlResult<Statement> {
+        self.copy_of(copy).map_err(|error| match error.state() {
+            SqlState::WrongObjectType | SqlState::InvalidColumnReference => self.unknown_copied(copy).unwrap_or(error),
+            _ => error,
+        })
+    }
+
+    /// 42703 for a column that the relation does not have at all: that is said before what cannot be done with it.
+    fn unknown_copied(&self, copy: &Copy) -> Option<SqlError> {
+        let CopySource::Table { name, columns } = &copy.source else { return None };
+        let name = self.name_of_parts(name.clone(), Span::empty()).ok()?;
+        let known = self.relation_columns(&name).ok().filter(|known| !known.is_empty())?;
+        let RawCopyOptions { force_quote, force_not_null, force_null, .. } = &copy.options;
+        let mut named = columns.iter().chain(force_quote.iter().flatten()).chain(force_not_null).chain(force_null);
+        let unknown = named.find(|column| !known.iter().any(|(known, _)| known == *column))?;
+        let message = format!("column \"{unknown}\" of relation \"{}\" does not exist", name.name);
+        Some(SqlError::new(SqlState::UndefinedColumn, message))
+    }
+
+    fn copy_of(&mut self, copy: &Copy) -> SqlResult<Statement> {
         match (&copy.source, copy.to) {
             (CopySource::Table { name, columns }, true) => {
                 let query = self.copied_table(name, columns)?;
@@ -187,15 +206,12 @@ fn options(raw: &RawCopyOptions, names: &[String], to: bool) -> SqlResult<CopyOp
     let csv = format == CopyFormat::Csv;
     let encoding = raw.encoding.as_deref().map(encoding).transpose()?;
     if format == CopyFormat::Binary && (raw.delimiter.is_some() || raw.null.is_some() || raw.header.is_some()) {
-        let what = if raw.delimiter.is_some() {
-            "DELIMITER"
-        } else if raw.null.is_some() {
-            "NULL"
-        } else {
-            "HEADER"
+        let (state, what) = match (&raw.delimiter, &raw.null) {
+            (Some(_), _) => (SqlState::SyntaxError, "DELIMITER"),
+            (_, Some(_)) => (SqlState::SyntaxError, "NULL"),
+            _ => (SqlState::FeatureNotSupported, "HEADER"),
         };
-        let message = format!("cannot specify {what} in BINARY mode");
-        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+        return Err(SqlError::new(state, format!("cannot specify {what} in BINARY mode")));
     }
     let csv_only = [
         (raw.quote.is_some(), "quote"),
@@ -277,7 +293,11 @@ fn check_delimiter(options: &CopyOptions) -> SqlResult<()> {
     }
     if options.null.contains(delimiter) {
         let message = "COPY delimiter must not appear in the NULL specification";
-        return Err(SqlError::new(SqlState::InvalidParameterValue, message));
+        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+    }
+    if options.format == CopyFormat::Csv && options.null.contains(char::from(options.quote)) {
+        let message = "CSV quote character must not appear in the NULL specification";
+        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
     }
     Ok(())
 }

@@ -99,14 +99,19 @@ impl Binder<'_> {
         let shift = left.scope.width;
         let mut merged = Vec::with_capacity(names.len());
         let mut conditions = Vec::with_capacity(names.len());
-        for name in names {
+        for (at, name) in names.iter().enumerate() {
             let (l, r) = (using_column(&left.scope, name, "left")?, using_column(&right.scope, name, "right")?);
+            if names[..at].contains(name) {
+                let message = format!("column name \"{name}\" appears more than once in USING clause");
+                return Err(SqlError::new(SqlState::DuplicateColumn, message));
+            }
             [l.origin, r.origin].into_iter().for_each(|origin| self.note_column(origin));
             let (l, mut r) = (l.expr.clone(), r.expr.clone());
             shift_columns(&mut r, shift);
-            conditions.push(self.operator("=", l.clone(), r.clone())?);
+
             let (left_type, right_type) = (l.sql_type().oid, r.sql_type().oid);
-            let (both, sql_type) = self.unify(vec![l, r], "JOIN/USING")?;
+            let (both, sql_type) = self.unify(vec![l.clone(), r.clone()], "JOIN/USING")?;
+            conditions.push(self.operator("=", l, r)?);
             let only_left_converted = left_type != sql_type.oid && right_type == sql_type.oid;
             let mut both = both.into_iter();
             let (l, r) = (both.next().unwrap_or(Expr::Default), both.next().unwrap_or(Expr::Default));

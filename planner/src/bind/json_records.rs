@@ -46,6 +46,10 @@ impl Binder<'_> {
         let typed = columns.iter().filter_map(|column| Some((column, column.data_type.as_ref()?)));
         let shape = typed.map(|(column, data_type)| Ok((fold(&column.name), self.sql_type(data_type)?)));
         let shape: Shape = shape.collect::<SqlResult<_>>()?;
+        if let Some(at) = (1..shape.len()).find(|at| shape[..*at].iter().any(|(name, _)| *name == shape[*at].0)) {
+            let message = format!("column name \"{}\" specified more than once", shape[at].0);
+            return Err(SqlError::new(SqlState::DuplicateColumn, message));
+        }
         Ok(Some(shape).filter(|shape| !shape.is_empty()))
     }
 

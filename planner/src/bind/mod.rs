@@ -151,6 +151,7 @@ pub fn bind_inside(
     parsed.with_stack(|| {
         let mut binder = Binder::new(context, parsed.source());
         binder.variables = variables;
+        binder.takes_parameters = variables.is_none();
         binder.inlines = true;
         // A parameter declared as unknown is one of which nothing is said.
         let is_said = |oid: Oid| !matches!(oid, Oid::INVALID | Oid::UNKNOWN);
@@ -187,6 +188,8 @@ pub(crate) struct Binder<'a> {
     source: &'a str,
     /// Types of parameters as far as they are decided.
     parameters: Vec<Option<SqlType>>,
+    /// The text is a client's, who can give values for parameters. Nobody can for those of routines and of the catalog.
+    takes_parameters: bool,
     /// Variables of the routine that the statement stands in.
     variables: Option<&'a dyn Variables>,
     /// WITH queries that can be seen: one frame for each query around the present place.
@@ -254,6 +257,7 @@ impl<'a> Binder<'a> {
             context,
             source,
             parameters: Vec::new(),
+            takes_parameters: false,
             variables: None,
             ctes: Vec::new(),
             next_reference: 0,

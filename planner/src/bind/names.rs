@@ -136,6 +136,11 @@ impl Binder<'_> {
                 let message = format!("permission denied: \"{}\" is a system catalog", name.name);
                 return Err(SqlError::new(SqlState::InsufficientPrivilege, message));
             }
+            None if wanted != Wanted::Change
+                && let Some(error) = self.missing_schema(name) =>
+            {
+                return Err(error);
+            }
             None => return Err(self.unknown_relation(name)),
         };
         let name = &name.name;
@@ -199,8 +204,18 @@ impl Binder<'_> {
             let message = format!("\"{}\" is a composite type", name.name);
             return self.at(name.span, SqlError::new(SqlState::WrongObjectType, message));
         }
+        if self.is_index(name) {
+            let message = format!("\"{}\" is an index", name.name);
+            return self.at(name.span, SqlError::new(SqlState::WrongObjectType, message));
+        }
         let message = format!("relation \"{}\" does not exist", name.display());
         self.at(name.span, SqlError::new(SqlState::UndefinedTable, message))
+    }
+
+    /// Whether a name that no other relation has is that of an index.
+    pub(super) fn is_index(&self, name: &Name) -> bool {
+        let holds = |schema: &String| self.catalog().index_owner(schema, &name.name).is_some();
+        name.schema.as_ref().map_or_else(|| self.eval_context().relation_path().iter().any(holds), holds)
     }
 
     /// Where a new object of this name goes: the schema it gives, or the first of the search path.
@@ -217,7 +232,9 @@ impl Binder<'_> {
         let schema = self.eval_context().temp_schema();
         if name.schema.as_ref().is_some_and(|given| *given != schema) {
             let message = "cannot create temporary relation in non-temporary schema";
-            return Err(SqlError::new(SqlState::InvalidTableDefinition, message));
+            return Err(self
+                .missing_schema(name)
+                .unwrap_or_else(|| SqlError::new(SqlState::InvalidTableDefinition, message)));
         }
         Ok(QualifiedName { schema, name: name.name.clone() })
     }
@@ -279,8 +296,8 @@ pub(super) fn split_name(text: &str) -> SqlResult<Vec<String>> {
                 (quoted[..end].replace("\"\"", "\""), &quoted[end + 1..])
             }
             None => {
-                let end = rest.find('.').unwrap_or(rest.len());
-                (rest[..end].trim().to_ascii_lowercase(), &rest[end..])
+                let end = rest.find(|c: char| c == '.' || c.is_ascii_whitespace()).unwrap_or(rest.len());
+                (rest[..end].to_ascii_lowercase(), &rest[end..])
             }
         };
         if part.is_empty() {
@@ -293,6 +310,13 @@ pub(super) fn split_name(text: &str) -> SqlResult<Vec<String>> {
             None => return Err(invalid()),
         }
     }
+}
+
+/// The same for a name of one part.
+pub(super) fn single_name(text: &str) -> SqlResult<String> {
+    let [name] =
+        split_name(text)?.try_into().map_err(|_| SqlError::new(SqlState::InvalidName, "invalid name syntax"))?;
+    Ok(name)
 }
 
 fn closing_quote(text: &str) -> Option<usize> {

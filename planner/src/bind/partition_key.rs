@@ -1,16 +1,13 @@
 //! Expressions of partition keys, before a descriptor keeps them.
 
-use std::ops::ControlFlow;
-
 use proto::{SqlError, SqlResult, SqlState};
 use schema::{Category, Oid, SqlType, TableDescriptor, functions::Volatility};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
-use sqlparser::ast;
 
 use super::{
-    BindContext, Binder, columns_of, in_place::check_in_place, scope::Clause, standalone::row_scope, types::type_name,
-    visit,
+    BindContext, Binder, clause::refuse_subquery, columns_of, in_place::check_in_place, scope::Clause,
+    standalone::row_scope, types::type_name, visit,
 };
 use crate::{parse, plan::Expr};
 
@@ -26,12 +23,7 @@ pub fn check_partition_key(
 ) -> SqlResult<SqlType> {
     let invalid = |message: &str| SqlError::new(SqlState::InvalidObjectDefinition, message);
     let tree = parse::parse_expression(text)?;
-    let no_subquery =
-        || SqlError::new(SqlState::FeatureNotSupported, "cannot use subquery in partition key expression");
-    // Whatever it would be compared with.
-    if has_subquery(&tree) {
-        return Err(no_subquery());
-    }
+    refuse_subquery(&tree, "partition key expression")?;
     let mut binder = Binder::new(context, text);
     // What a simple function in SQL does counts, not what it promises.
     binder.inlines = true;
@@ -44,9 +36,7 @@ pub fn check_partition_key(
         let message = format!("partition key column {number} has pseudo-type {}", type_name(sql_type));
         return Err(SqlError::new(SqlState::InvalidTableDefinition, message));
     }
-    if visit::any(&expr, &|node, _| matches!(node, Expr::Subquery { .. })) {
-        return Err(no_subquery());
-    }
+
     let changes = |node: &Expr, _: usize| match node {
         Expr::Call { function, .. } => function.volatility != Volatility::Immutable,
         Expr::Routine(call) => call.volatility() != Volatility::Immutable,
@@ -74,14 +64,6 @@ pub fn check_partition_hash(text: &str, table: &TableDescriptor, context: &BindC
     binder.inlines = true;
     let hash = binder.expr(&parse::parse_expression(text)?, &row_scope(table, context))?;
     check_in_place(&hash, "hash partitions", context)
-}
-
-fn has_subquery(tree: &ast::Expr) -> bool {
-    let found = |expr: &ast::Expr| match expr {
-        ast::Expr::Subquery(_) | ast::Expr::Exists { .. } | ast::Expr::InSubquery { .. } => ControlFlow::Break(()),
-        _ => ControlFlow::Continue(()),
-    };
-    ast::visit_expressions(tree, found).is_break()
 }
 
 /// 42P17 for a generated column in a partition key.

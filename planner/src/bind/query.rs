@@ -12,7 +12,7 @@ use sqlparser::{
 use super::{
     Binder, fold, nested_locks,
     row_locks::Lockable,
-    scope::{Clause, Scope},
+    scope::{Clause, Scope, ScopeTable},
     types::{check_equality, type_name},
     visit,
 };
@@ -181,12 +181,13 @@ impl Binder<'_> {
         }
         let mut fields = left_body.fields.clone();
         let mut targets = Vec::with_capacity(fields.len());
-        for (field, theirs) in fields.iter_mut().zip(&right_body.fields) {
+        for (at, (field, theirs)) in fields.iter_mut().zip(&right_body.fields).enumerate() {
             let both = [field.sql_type, theirs.sql_type];
             // Untyped on both sides stays so: the query around decides.
             let mut common = match both.iter().all(|one| one.oid == Oid::UNKNOWN) && all {
                 true => SqlType::new(Oid::UNKNOWN),
-                false => schema::functions::common_type(word, &both)?,
+                false => schema::functions::common_type(word, &both)
+                    .map_err(|error| self.at(column_span(right, at), error))?,
             };
             common.modifier = if both[0] == both[1] { both[0].modifier } else { -1 };
             if !all {
@@ -322,13 +323,14 @@ impl Binder<'_> {
             let position = output_position(&item.expr, &body.fields, "ORDER BY");
             let column = match position.map_err(|error| self.at(item.expr.span(), error))? {
                 Some(index) => index,
-                None if let ast::Expr::Identifier(name) = &item.expr => {
-                    let message = format!("column \"{}\" does not exist", fold(name));
-                    return Err(self.at(name.span, SqlError::new(SqlState::UndefinedColumn, message)));
-                }
                 None => {
+                    // What is wrong with the expression itself comes first.
+                    let mut scope = Scope::empty(Clause::OrderBy);
+                    scope.add(ScopeTable::plain(""), &body.fields, 0);
+                    self.expr(&item.expr, &scope)?;
                     let message = "invalid UNION/INTERSECT/EXCEPT ORDER BY clause";
-                    return Err(SqlError::new(SqlState::FeatureNotSupported, message)
+                    return Err(self
+                        .at(item.expr.span(), SqlError::new(SqlState::FeatureNotSupported, message))
                         .with_detail("Only result column names can be used, not expressions or functions.")
                         .with_hint(
                             "Add the expression/function to every SELECT, or move the UNION into a FROM clause.",
@@ -391,11 +393,29 @@ impl Binder<'_> {
     fn row_count(&mut self, tree: &ast::Expr, clause: &str, scope: &Scope<'_>) -> SqlResult<Expr> {
         scope.clause.set(Clause::Limit);
         let expr = self.expr(tree, scope)?;
-        if !visit::columns_of(&expr).is_empty() {
+        let given = type_name(expr.sql_type());
+        let count = self.coerce(expr, SqlType::new(Oid::INT8), CastContext::Assignment).map_err(|error| match error
+            .state()
+        {
+            SqlState::DatatypeMismatch => {
+                let message = format!("argument of {clause} must be type bigint, not type {given}");
+                self.at(tree.span(), SqlError::new(SqlState::DatatypeMismatch, message))
+            }
+            _ => error,
+        })?;
+        if !visit::columns_of(&count).is_empty() {
             let message = format!("argument of {clause} must not contain variables");
-            return Err(SqlError::new(SqlState::InvalidColumnReference, message));
+            return Err(self.at(tree.span(), SqlError::new(SqlState::InvalidColumnReference, message)));
         }
-        self.coerce(expr, SqlType::new(Oid::INT8), CastContext::Assignment)
+        Ok(count)
+    }
+}
+
+/// Where a column of a query is written.
+pub(super) fn column_span(body: &SetExpr, column: usize) -> Span {
+    match body {
+        SetExpr::Select(select) => select.projection.get(column).map_or_else(|| body.span(), Spanned::span),
+        _ => body.span(),
     }
 }
 
@@ -443,8 +463,13 @@ pub(super) fn output_position(tree: &ast::Expr, fields: &[Field], clause: &str) 
                     }
                 }
             }
-            _ => Ok(None),
+            ast::Value::Placeholder(_) => Ok(None),
+            _ => Err(SqlError::new(SqlState::SyntaxError, format!("non-integer constant in {clause}"))),
         },
+        ast::Expr::UnaryOp { op: ast::UnaryOperator::Minus, expr } if is_number(expr) => {
+            let message = format!("{clause} position {tree} is not in select list");
+            Err(SqlError::new(SqlState::InvalidColumnReference, message))
+        }
         ast::Expr::Identifier(ident) => {
             let name = fold(ident);
             let mut matching = fields.iter().enumerate().filter(|(_, field)| field.name == name);
@@ -456,6 +481,10 @@ pub(super) fn output_position(tree: &ast::Expr, fields: &[Field], clause: &str) 
         }
         _ => Ok(None),
     }
+}
+
+fn is_number(tree: &ast::Expr) -> bool {
+    matches!(tree, ast::Expr::Value(value) if matches!(value.value, ast::Value::Number(..)))
 }
 
 /// Items of an ORDER BY clause.

@@ -101,6 +101,12 @@ impl Binder<'_> {
         let Some(percent) = &sample.quantity else { return Err(SqlError::internal("a sample without its size")) };
         let percent = number(&percent.value)?;
         let seed = sample.seed.as_ref().map(|seed| number(&ast::Expr::Value(seed.value.clone()))).transpose()?;
+        // A table without rows would never ask.
+        if let (Expr::Constant { value: percent, .. }, None | Some(Expr::Constant { .. })) = (&percent, &seed) {
+            let seed = if seed.as_ref().is_some_and(Expr::is_null) { Datum::Null } else { Datum::Float8(0.0) };
+            let args = [Datum::Bytes(Vec::new().into()), percent.clone(), seed];
+            (functions::row_is_sampled().eval)(self.eval_context(), &args)?;
+        }
         Ok(Source { relation: Relation::Sample { table: Box::new(table), percent, seed }, ..source })
     }
 

@@ -12,7 +12,7 @@ use sqlparser::ast::{self, SelectItem, SelectItemQualifiedWildcardKind, Spanned}
 
 use super::{
     Binder,
-    expr::output_name,
+    expr::{expression_name, output_name},
     fold,
     late::{Items, Late},
     query::{Body, Limits, output_position},
@@ -218,7 +218,14 @@ impl Binder<'_> {
                 }
                 SelectItem::UnnamedExpr(tree) => {
                     let expr = self.expr(tree, scope)?;
-                    items.push(item_of(expr, output_name(tree), scope));
+                    let name = match (tree, &expr) {
+                        // Only now is it known what a star in it stands for.
+                        (ast::Expr::Subquery(_), Expr::Subquery { query, .. }) if expression_name(tree).is_none() => {
+                            query.fields[0].name.clone()
+                        }
+                        _ => output_name(tree),
+                    };
+                    items.push(item_of(expr, name, scope));
                 }
                 SelectItem::ExprWithAlias { expr, alias } => {
                     let bound = self.expr(expr, scope)?;
@@ -329,12 +336,7 @@ impl Binder<'_> {
             }
             Err(error) => return Err(self.at(tree.span(), error)),
         }
-        if let ast::Expr::Value(value) = tree
-            && !matches!(value.value, ast::Value::Placeholder(_) | ast::Value::Null)
-        {
-            let message = format!("non-integer constant in {clause}");
-            return Err(self.at(value.span, SqlError::new(SqlState::SyntaxError, message)));
-        }
+
         let expr = self.expr(tree, scope)?;
         let expr = self.known_type(expr)?;
         if let Some(index) = items.iter().position(|item| same::same(&item.expr, &expr)) {

@@ -13,6 +13,7 @@ use sqlparser::ast;
 
 use super::{
     BindContext, Binder,
+    clause::refuse_subquery,
     definition::Showing,
     fold,
     in_place::check_in_place,
@@ -170,22 +171,15 @@ pub fn check_row_expression(
         return Err(error);
     }
     let scope = row_scope(table, context);
-    scope.clause.set(match purpose {
-        RowUse::Check => Clause::Check,
-        RowUse::Generated => Clause::Generated,
-        RowUse::IndexPredicate => Clause::IndexPredicate,
-        RowUse::IndexKey => Clause::IndexKey,
-    });
+    let (clause, place) = match purpose {
+        RowUse::Check => (Clause::Check, "check constraint"),
+        RowUse::Generated => (Clause::Generated, "column generation expression"),
+        RowUse::IndexPredicate => (Clause::IndexPredicate, "index predicate"),
+        RowUse::IndexKey => (Clause::IndexKey, "index expression"),
+    };
+    scope.clause.set(clause);
+    refuse_subquery(&tree, place)?;
     let expr = binder.expr(&tree, &scope)?;
-    if visit::any(&expr, &|node, _| matches!(node, Expr::Subquery { .. })) {
-        let place = match purpose {
-            RowUse::Check => "check constraint",
-            RowUse::Generated => "column generation expression",
-            RowUse::IndexPredicate => "index predicate",
-            RowUse::IndexKey => "index expression",
-        };
-        return Err(SqlError::new(SqlState::FeatureNotSupported, format!("cannot use subquery in {place}")));
-    }
     let changes = |node: &Expr, _: usize| match node {
         Expr::Call { function, args, .. } => {
             let is_part = std::ptr::eq(*function, functions::record_field());
@@ -287,6 +281,7 @@ pub fn bind_conversion(
     let expr = match using {
         Some(using) => {
             let tree = parse::parse_expression(&using.text)?;
+            refuse_subquery(&tree, "transform expression")?;
             binder.expr(&tree, &Scope::of_table(table, &using.table, 0, None))?
         }
         None => Expr::Column { index: column, sql_type: table.columns[column].sql_type },

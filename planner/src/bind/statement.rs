@@ -13,6 +13,7 @@ use sqlparser::{
 
 use super::{
     Binder,
+    clause::refuse_subquery,
     names::{Relation, Wanted},
     nested_locks,
     rules::Change,
@@ -56,12 +57,8 @@ impl Binder<'_> {
                 let empty = scope::Scope::empty(scope::Clause::Values);
                 let mut bound = Vec::with_capacity(arguments.len());
                 for (tree, _) in arguments {
-                    let argument = self.expr(tree, &empty)?;
-                    if super::has_subquery(&argument) {
-                        let message = "cannot use subquery in EXECUTE parameter";
-                        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-                    }
-                    bound.push(argument);
+                    refuse_subquery(tree, "EXECUTE parameter")?;
+                    bound.push(self.expr(tree, &empty)?);
                 }
                 let texts = arguments.iter().map(|(_, text)| text.clone()).collect();
                 Statement::Execute { name: name.clone(), arguments: bound, texts }

@@ -55,6 +55,7 @@ pub(super) fn sql_type(data_type: &DataType, user_types: UserTypes<'_>) -> SqlRe
         T::JSON => plain(Oid::JSON),
         T::JSONB => plain(Oid::JSONB),
         T::Regclass => plain(Oid::REGCLASS),
+        T::Trigger => plain(Oid::TRIGGER),
         T::Array(element) => array(element, user_types),
         T::Custom(name, modifiers) => custom(name, modifiers, user_types),
         T::Bit(length) => bits(Oid::BIT, length.or(Some(1)), "bit"),
@@ -233,7 +234,10 @@ fn custom(name: &ast::ObjectName, modifiers: &[String], user_types: UserTypes<'_
             return user_types(Some(schema), name).ok_or_else(|| unknown(&format!("{schema}.{name}")));
         }
         [(_, _), name] => name.clone(),
-        _ => return Err(unknown(&name.to_string().to_lowercase())),
+        _ => {
+            let message = format!("improper qualified name (too many dotted names): {name}");
+            return Err(SqlError::new(SqlState::SyntaxError, message));
+        }
     };
     let numbers: Vec<u64> = modifiers.iter().filter_map(|modifier| modifier.trim().parse().ok()).collect();
     let length = numbers.first().map(|length| CharacterLength::IntegerLength { length: *length, unit: None });
@@ -264,18 +268,17 @@ fn custom(name: &ast::ObjectName, modifiers: &[String], user_types: UserTypes<'_
     match all_types().find(|info| info.name == name) {
         Some(info) if numbers.is_empty() => Ok(SqlType::new(info.oid)),
         Some(info) if matches!(info.oid, Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ) => {
-            Ok(with_precision(info.oid, numbers.first().copied()))
+            match numbers[..] {
+                [precision] => Ok(with_precision(info.oid, Some(precision))),
+                _ => Err(SqlError::new(SqlState::InvalidParameterValue, "invalid type modifier")),
+            }
         }
-        Some(_) => {
+        None if numbers.is_empty() => user_types(None, &name).ok_or_else(|| unknown(&name)),
+        None if user_types(None, &name).is_none() => Err(unknown(&name)),
+        _ => {
             let message = format!("type modifier is not allowed for type \"{name}\"");
             Err(SqlError::new(SqlState::SyntaxError, message))
         }
-        None if numbers.is_empty()
-            && let Some(found) = user_types(None, &name) =>
-        {
-            Ok(found)
-        }
-        None => Err(unknown(&name)),
     }
 }
 

@@ -6,7 +6,13 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 use sqlparser::ast::{self, Spanned};
 
-use super::{Binder, fold, scope::Scope, sets::calls_set, types::type_name, visit};
+use super::{
+    Binder, fold,
+    scope::{CallKind, Scope},
+    sets::calls_set,
+    types::{check_equality, type_name},
+    visit,
+};
 use crate::{
     parse::grammar,
     plan::{Expr, FrameBound, FrameExclusion, FrameUnit, SortKey, WindowCall, WindowFrame, WindowFunction},
@@ -51,7 +57,8 @@ impl Binder<'_> {
     pub(super) fn window_parts(&mut self, over: &ast::WindowType, scope: &Scope<'_>) -> SqlResult<WindowParts> {
         let spec = self.window_spec(over, scope)?;
         let partition_by = self.exprs(grammar::partition(&spec), scope)?;
-        let partition_by = partition_by.into_iter().map(|expr| self.known_type(expr)).collect::<SqlResult<_>>()?;
+        let partition_by = partition_by.into_iter().map(|expr| self.known_type(expr)).collect::<SqlResult<Vec<_>>>()?;
+        partition_by.iter().try_for_each(|expr| check_equality(expr.sql_type()))?;
         let mut order_by = Vec::with_capacity(spec.order_by.len());
         for item in &spec.order_by {
             let expr = self.expr(&item.expr, scope)?;
@@ -73,6 +80,10 @@ impl Binder<'_> {
             return Ok(found);
         }
         if !functions::is_aggregate(name) {
+            if !super::expr::is_hypothetical(name) && (functions::is_window(name) || args.is_empty() && name == "mode")
+            {
+                functions::resolve_ordered_set(name, &args.iter().map(Expr::sql_type).collect::<Vec<_>>(), &[])?;
+            }
             let message = format!("OVER specified, but {name} is not a window function nor an aggregate function");
             return Err(SqlError::new(SqlState::WrongObjectType, message));
         }
@@ -91,7 +102,11 @@ impl Binder<'_> {
         Ok((WindowFunction::Aggregate(found.function), args, found.result))
     }
 
-    fn builtin_window(&mut self, name: &str, args: &[Expr]) -> SqlResult<Option<(WindowFunction, Vec<Expr>, SqlType)>> {
+    pub(super) fn builtin_window(
+        &mut self,
+        name: &str,
+        args: &[Expr],
+    ) -> SqlResult<Option<(WindowFunction, Vec<Expr>, SqlType)>> {
         let (builtin, result) = match (name, args.len()) {
             ("row_number", 0) => ("row_number", Oid::INT8),
             ("rank", 0) => ("rank", Oid::INT8),
@@ -243,15 +258,7 @@ impl Binder<'_> {
     ) -> SqlResult<Expr> {
         let span = offset.span();
         let offset = self.expr(offset, scope)?;
-        if visit::any(&offset, &|node, depth| depth == 0 && matches!(node, Expr::Column { .. })) {
-            let mode = match unit {
-                FrameUnit::Rows => "ROWS",
-                FrameUnit::Range => "RANGE",
-                FrameUnit::Groups => "GROUPS",
-            };
-            let message = format!("argument of {mode} must not contain variables");
-            return Err(self.at(span, SqlError::new(SqlState::InvalidColumnReference, message)));
-        }
+        check_offset(&offset, unit).map_err(|error| self.at(span, error))?;
         if unit != FrameUnit::Range {
             return self.coerce(offset, SqlType::new(Oid::INT8), functions::CastContext::Implicit);
         }
@@ -291,6 +298,32 @@ impl Binder<'_> {
                 .with_hint("Cast the offset value to an appropriate type.")
         })
     }
+}
+
+/// The distance of a frame's bound is the same for all rows.
+fn check_offset(offset: &Expr, unit: FrameUnit) -> SqlResult<()> {
+    let mode = match unit {
+        FrameUnit::Rows => "ROWS",
+        FrameUnit::Range => "RANGE",
+        FrameUnit::Groups => "GROUPS",
+    };
+    let reads = |kind: Option<CallKind>| {
+        let is_kind = |index: usize| CallKind::of(index).map(|(found, _)| found) == kind;
+        visit::any(offset, &|node, depth| depth == 0 && matches!(node, Expr::Column { index, .. } if is_kind(*index)))
+    };
+    let (state, message) = match () {
+        () if reads(Some(CallKind::Aggregate)) => {
+            (SqlState::GroupingError, format!("aggregate functions are not allowed in window {mode}"))
+        }
+        () if calls_set(offset) => {
+            (SqlState::FeatureNotSupported, "set-returning functions are not allowed in window definitions".to_owned())
+        }
+        () if reads(None) => {
+            (SqlState::InvalidColumnReference, format!("argument of {mode} must not contain variables"))
+        }
+        () => return Ok(()),
+    };
+    Err(SqlError::new(state, message))
 }
 
 fn check_bounds(start: &FrameBound, end: &FrameBound) -> SqlResult<()> {

@@ -2,7 +2,7 @@
 
 mod arrays;
 
-use proto::{SqlError, SqlResult};
+use proto::{SqlError, SqlResult, SqlState};
 use schema::{
     Datum, Oid,
     cast::cast,
@@ -34,7 +34,9 @@ impl Evaluation<'_> {
         match expr {
             Expr::Column { index, .. } => Ok(self.row[*index].clone()),
             Expr::Constant { value, .. } => Ok(value.clone()),
-            Expr::Parameter { index, .. } => Ok(self.params[*index].clone()),
+            Expr::Parameter { index, .. } => self.params.get(*index).cloned().ok_or_else(|| {
+                SqlError::new(SqlState::UndefinedParameter, format!("there is no parameter ${}", index + 1))
+            }),
             Expr::Call { function, args, .. } => self.call(function, args),
             Expr::Cast { input, sql_type, context } => {
                 let value = self.value(input)?;

@@ -1,6 +1,6 @@
 //! Reading a statement's tokens one after the other.
 
-use proto::{SqlError, SqlResult};
+use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
 use sqlparser::{
     ast::{self, helpers::attached_token::AttachedToken},
@@ -237,6 +237,22 @@ impl<'t> Cursor<'t> {
                 self.take_any(&["on", "true"]);
                 true
             }
+        }
+    }
+
+    /// The value of an option in a list, which must be boolean if there is one.
+    pub(super) fn boolean(&mut self, option: &str) -> SqlResult<bool> {
+        let text = match self.peek() {
+            None | Some(Token::Comma) => return Ok(true),
+            Some(Token::Word(word)) => &word.value,
+            Some(Token::Number(text, _) | Token::SingleQuotedString(text)) => text,
+            Some(_) => return self.error(),
+        };
+        self.at += 1;
+        match text.to_ascii_lowercase().as_str() {
+            "true" | "on" | "1" => Ok(true),
+            "false" | "off" | "0" => Ok(false),
+            _ => Err(SqlError::new(SqlState::SyntaxError, format!("{option} requires a Boolean value"))),
         }
     }
 

@@ -42,7 +42,7 @@ pub(crate) use utility::{
     RawOperator, RawOperatorClass, RawOperatorObject, RawOperatorPlace, RawPartitionBy, RawPartitionKey, RawParts,
     RawRangeValue, RawResult, RawRoutineChange, RawRoutineOptions, RawRule, RawSequenceOptions, RawSignature,
     RawStatistics, RawType, RawTypeChange, RawValue, RawView, RawViewChange, RawViewKind, RelationName, TableClauses,
-    TypeCommand,
+    TypeCommand, check_given_once,
 };
 pub use utility::{RoutineWord, RuleChange, TriggerChange, WhichTriggers};
 

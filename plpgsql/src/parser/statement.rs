@@ -1,6 +1,6 @@
 //! Statements.
 
-use proto::SqlResult;
+use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
 
 use super::Parser;
@@ -322,7 +322,7 @@ impl Parser<'_> {
     fn fetch(&mut self) -> SqlResult<StatementKind> {
         let (direction, cursor) = self.direction()?;
         if matches!(direction, Direction::All(_) | Direction::Ahead(_)) {
-            return self.fail("FETCH statement cannot return multiple rows");
+            return Err(SqlError::new(SqlState::FeatureNotSupported, "FETCH statement cannot return multiple rows"));
         }
         self.expect("into")?;
         let targets: Vec<Target> = self.targets()?;

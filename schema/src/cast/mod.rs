@@ -34,8 +34,8 @@ pub fn cast_context(from: Oid, to: Oid) -> Option<CastContext> {
     let category = |oid: Oid| oid.category().map(|(category, _)| category);
     let string = |oid: Oid| category(oid) == Some(Category::String);
     let pseudo = |oid: Oid| category(oid).is_none_or(|category| category == Category::Pseudo && oid != Oid::RECORD);
-    // Statistics have arrays of any type, which have a text form like others.
-    if (pseudo(from) && from != Oid::ANYARRAY) || pseudo(to) {
+    // Statistics have arrays of any type, which have a text form like others. So has what a function without a value answers.
+    if (pseudo(from) && !matches!(from, Oid::ANYARRAY | Oid::VOID)) || pseudo(to) {
         return None;
     }
     match (string(from), string(to)) {

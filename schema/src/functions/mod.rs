@@ -159,6 +159,21 @@ impl CatalogCall<'_> {
     }
 }
 
+/// What is counted of a table or an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RelationUse {
+    /// Times that it was read.
+    Scans,
+    /// Rows that were read in it or by it.
+    RowsRead,
+    /// New rows.
+    Inserted,
+    /// Changed rows.
+    Updated,
+    /// Removed rows.
+    Deleted,
+}
+
 /// What functions ask of the session that runs them.
 pub trait Host: Send + Sync + std::fmt::Debug {
     /// The catalog as the running statement sees it.
@@ -304,6 +319,12 @@ pub trait Host: Send + Sync + std::fmt::Debug {
     fn forget_statements(&self, role: Oid, database: Oid, statement: i64) {
         let _ = (role, database, statement);
     }
+    /// Counts how a table or an index is used.
+    fn count_use(&self, relation: Oid, what: RelationUse, count: u64) {
+        let _ = (relation, what, count);
+    }
+    /// Forgets these counts in the session's database (`pg_stat_reset`).
+    fn forget_uses(&self) {}
     /// Reads again what is read from files (`pg_reload_conf`).
     fn reload(&self) {}
     /// The role that another session of this process logged in as; `None` if there is no such session.

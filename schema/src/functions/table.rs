@@ -288,7 +288,10 @@ static AGGREGATES_BY_NAME: LazyLock<Index<Aggregate>> =
 static SETS_BY_NAME: LazyLock<Index<SetFunction>> =
     LazyLock::new(|| index(all_set_functions(), |function| Some(function.name)));
 static BY_KEY: LazyLock<HashMap<String, &'static Function>> = LazyLock::new(|| {
-    all_functions().chain(extension::extension_functions()).map(|function| (function.key(), function)).collect()
+    // No call can name these, but the values of an UPDATE inside of WITH are computed by a query.
+    let unnamed = [super::array_assign(), super::json_assign(), super::shape_assign(), super::record_assign()];
+    let all = all_functions().chain(extension::extension_functions()).chain(unnamed);
+    all.map(|function| (function.key(), function)).collect()
 });
 static AGGREGATES_BY_KEY: LazyLock<HashMap<String, &'static Aggregate>> = LazyLock::new(|| {
     let all = all_aggregates().chain(aggregate::ORDERED).chain(extension::aggregates());

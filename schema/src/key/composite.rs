@@ -118,7 +118,7 @@ pub(super) fn write_jsonb(text: &str, out: &mut Vec<u8>) -> SqlResult<()> {
     Ok(())
 }
 
-fn write_json(value: &Value, out: &mut Vec<u8>) {
+pub(crate) fn write_json(value: &Value, out: &mut Vec<u8>) {
     match value {
         Value::Array(elements) if elements.is_empty() => out.push(JSON_EMPTY_ARRAY),
         Value::Null => out.push(JSON_NULL),

@@ -1,6 +1,7 @@
 //! Keys of rows and index entries in the one ordered key space.
 //!
 //! * A row, an entry of an index: storage id (u32) · index id (u32) · columns. Index 1 holds the rows.
+//! * An entry of an inverted index: storage id (u32) · index id (u32) · number of the key (u8) · term · columns of the row's key.
 //! * A row of a table spread by hash: colocation group (u32) · slot (u16) · storage id (u32) · index id (u32) · columns.
 //!
 //! Numbers are big endian. The group's highest bit is set, that of storage ids is not. A column is a marker byte and its ordered
@@ -21,13 +22,16 @@ mod bounds;
 mod composite;
 mod hash;
 mod ordered;
+mod terms;
 
 pub use area::{area, behind, compare_places};
 pub use bounds::prefix_bounds;
+pub(crate) use composite::write_json;
 pub use ordered::{hashes_alike, write_value as canonical_key};
-pub(crate) use ordered::{int_bytes, write_bytes};
+pub(crate) use ordered::{int_bytes, write_bytes, write_hashed};
 use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
+pub use terms::{term_key, term_span, terms_prefix, terms_span};
 
 use crate::{
     ColocationGroup, Datum, Deferrable, IndexColumn, IndexDescriptor, IndexId, Sharding, SqlType, TableDescriptor,

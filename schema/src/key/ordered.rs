@@ -33,7 +33,7 @@ pub(super) fn write_column(column: &IndexColumn, sql_type: SqlType, value: &Datu
 }
 
 /// Appends what a value contributes to the hash: for values of [`hashes_alike`] types that are equal, the same.
-pub(super) fn write_hashed(sql_type: SqlType, value: &Datum, out: &mut Vec<u8>) -> SqlResult<()> {
+pub(crate) fn write_hashed(sql_type: SqlType, value: &Datum, out: &mut Vec<u8>) -> SqlResult<()> {
     if value.is_null() {
         out.push(NULL_LAST);
         return Ok(());

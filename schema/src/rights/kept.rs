@@ -9,8 +9,8 @@ use crate::{Catalog, DatabaseDescriptor, Oid};
 /// Whose all of it is: the first superuser's.
 pub const SYSTEM_OWNER: Oid = Oid(10);
 
-/// Functions that nobody else may call at first: `lo_import`, `lo_export` and `pg_reload_conf`.
-const OF_OWNER: [Oid; 4] = [Oid(764), Oid(765), Oid(767), Oid(2621)];
+/// Functions that nobody else may call at first: `lo_import`, `lo_export`, `pg_stat_reset` and `pg_reload_conf`.
+const OF_OWNER: [Oid; 5] = [Oid(764), Oid(765), Oid(767), Oid(2274), Oid(2621)];
 
 /// Something of the system that there are privileges on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

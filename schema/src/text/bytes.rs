@@ -16,7 +16,11 @@ pub(crate) fn parse(text: &str) -> SqlResult<Vec<u8>> {
 fn parse_hex(hex: &str) -> SqlResult<Vec<u8>> {
     let invalid = |message: String| SqlError::new(SqlState::InvalidParameterValue, message);
     let mut digits = Vec::with_capacity(hex.len());
-    for c in hex.chars().filter(|c| !c.is_ascii_whitespace()) {
+    for c in hex.chars() {
+        // Blanks may stand between bytes, not inside of one.
+        if c.is_ascii_whitespace() && digits.len() % 2 == 0 {
+            continue;
+        }
         let digit = c.to_digit(16).ok_or_else(|| invalid(format!("invalid hexadecimal digit: \"{c}\"")))?;
         digits.push(digit as u8);
     }

@@ -1,5 +1,6 @@
 //! The server: transactions over real shards without SQL, and the `sharddb` process as its users meet it.
 
+mod admission;
 mod catalog;
 mod causality;
 mod claims;
@@ -12,6 +13,7 @@ mod http;
 mod loads;
 mod money;
 mod one_phase;
+mod online_ddl;
 mod process;
 mod protocol;
 mod psql;

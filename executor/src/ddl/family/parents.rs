@@ -31,6 +31,7 @@ impl Changes<'_> {
                 Some(_) => self.check_partition_persistence(&parent, temporary)?,
                 None => self.check_inheritable(&parent, temporary)?,
             }
+            self.rights().check_owns(&schema::Descriptor::Table(Arc::clone(&parent)))?;
             if parents.iter().any(|known| known.oid == parent.oid) {
                 let message = format!("relation \"{}\" would be inherited from more than once", parent.name);
                 return Err(SqlError::new(SqlState::DuplicateTable, message));
@@ -43,7 +44,7 @@ impl Changes<'_> {
     /// The table that a child inherits from.
     pub(super) fn parent_of_child(&self, name: &QualifiedName) -> SqlResult<Arc<TableDescriptor>> {
         match self.find_relation(name) {
-            Some(Found::Table(parent)) => Ok(parent),
+            Some(Found::Table(parent)) if parent.materialized.is_none() => Ok(parent),
             Some(_) => Err(wrong(format!("inherited relation \"{}\" is not a table or foreign table", name.name))),
             None => Err(self.undefined_relation(name)),
         }

@@ -43,6 +43,9 @@ impl Changes<'_> {
                 (self.new_type(UserType::Domain).await?, TypeKind::Domain(domain))
             }
             TypeDefinition::Composite(fields) => {
+                if self.relation_exists(schema, &name.name) {
+                    return self.exists_already("relation", &name.name, SqlState::DuplicateTable, false);
+                }
                 let attribute = |((name, sql_type), number): (&(String, schema::SqlType), u16)| Attribute {
                     id: ColumnId(number),
                     name: name.clone(),
@@ -121,12 +124,18 @@ impl Changes<'_> {
         name: &QualifiedName,
         change: &TypeChange,
     ) -> SqlResult<()> {
+        if let TypeChange::OwnerTo(role) = change {
+            self.role_oid(role)?;
+        }
         let about_attributes = matches!(change, TypeChange::RenameAttribute { .. } | TypeChange::Attributes { .. });
         let found = self.find_type(name, domain).map_err(|error| match error.state() {
             // A type with attributes is a relation.
             SqlState::UndefinedObject if about_attributes => self.undefined_relation(name),
             _ => error,
         })?;
+        if about_attributes && !matches!(found.kind, TypeKind::Composite { .. }) {
+            return Err(self.undefined_relation(name));
+        }
         let mut changed = TypeDescriptor::clone(&found);
         if matches!(
             change,
@@ -267,8 +276,8 @@ impl Changes<'_> {
                 .with_hint(format!("You can drop extension {extension} instead.")));
         }
         match self.catalog.user_type(oid) {
-            Some(found) if domains && found.domain().is_none() => {
-                Err(SqlError::new(SqlState::WrongObjectType, format!("\"{}\" is not a domain", found.name)))
+            found if domains && found.is_none_or(|found| found.domain().is_none()) => {
+                Err(SqlError::new(SqlState::WrongObjectType, format!("\"{shown}\" is not a domain")))
             }
             Some(found) => Ok(Target::Type(found.oid)),
             None => {

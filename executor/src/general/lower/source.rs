@@ -7,19 +7,24 @@ use datafusion::physical_plan::{ExecutionPlan, empty::EmptyExec};
 use fragment::{ScanColumn, ScanLeaf, ScanSpec};
 use planner::plan::Expr;
 use proto::{SqlError, SqlResult};
-use schema::{Datum, Oid, SystemColumn};
+use schema::{Datum, IndexId, Oid, SystemColumn, functions::RelationUse, key};
 use sharddb_fragment as fragment;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{Lower, Lowered, Scope, schema_of};
-use crate::general::{
-    explain::Note,
-    ir::{Rel, Scan},
-    operators::{OperatorExec, Recursive, Shared, SharedScan, ValuesRows, VirtualRows, batch_of},
-    scan::{IndexScan, ShardScan, ShardScanExec, bounds},
-    virtual_tables::VirtualScan,
+use crate::{
+    eval,
+    general::{
+        explain::Note,
+        ir::{Rel, Scan},
+        operators::{OperatorExec, Recursive, Shared, SharedScan, ValuesRows, VirtualRows, batch_of},
+        scan::{Entries, IndexScan, ShardScan, ShardScanExec, bounds},
+        virtual_tables::VirtualScan,
+    },
+    relation_counts::Counted,
+    rows::wire_span,
 };
 
 impl Lower<'_> {
@@ -46,18 +51,23 @@ impl Lower<'_> {
         if access.spans.is_empty() {
             return self.empty(rel);
         }
+        if let Some(lowered) = self.inverted_scan(rel, scan, &access, conditions)? {
+            return Ok(lowered);
+        }
         let view = &self.statement.view;
         access.spans.iter().for_each(|span| view.note_read(span.clone()));
-        let columns = self.scan_columns(rel, scan)?;
         if !access.is_primary(scan) {
-            return Ok(self.index_scan(rel, scan, access, columns));
+            let detail = self.explain.then(|| access.describe(scan)).flatten();
+            return self.index_scan(rel, scan, (access.index.id, Entries::Spans(access.spans.into())), detail);
         }
+        let (columns, counted) = (self.scan_columns(rel, scan)?, access.counted(scan));
+        self.count_scan(counted);
         let spec =
             ScanSpec { table: table.name.clone(), columns, with_key: scan.with_key, spans: Vec::new(), limit: None };
         let partitions = bounds::partition(&self.statement.general.client, &access.spans);
         let shards = partitions.len();
         let parts = partitions.into_iter().map(|spans| vec![spans]).collect();
-        let shard_scan = ShardScan { tables: vec![table.storage_id], parts };
+        let shard_scan = ShardScan { tables: vec![table.storage_id], counted: Some(counted), parts };
         let leaf = Arc::new(ScanLeaf::new(Arc::new(spec)));
         let plan: Arc<dyn ExecutionPlan> =
             Arc::new(ShardScanExec::new(Arc::clone(self.statement), Arc::new(shard_scan), leaf));
@@ -86,32 +96,57 @@ impl Lower<'_> {
         scan.positions.iter().zip(&rel.columns).map(column).collect()
     }
 
+    /// Rows through an inverted index, if there is one that is better than another access.
+    fn inverted_scan(
+        &self,
+        rel: &Rel,
+        scan: &Scan,
+        other: &bounds::Access<'_>,
+        conditions: &[Expr],
+    ) -> SqlResult<Option<Lowered>> {
+        let Some(inverted) = other.better_inverted(scan, conditions) else { return Ok(None) };
+        let context = eval::Context { session: &self.statement.eval, params: &[] };
+        // What cannot be computed ahead, such as a value that another query is to bring, is left to the rows.
+        let Ok(Some(postings)) = inverted.postings(&scan.table, &context) else { return Ok(None) };
+        postings.spans().for_each(|span| self.statement.view.note_read(span.clone()));
+        let detail = format!("Terms: {}", postings.spans().count());
+        let rows = key::index_spans(&scan.table, key::PRIMARY_INDEX).into_iter().map(wire_span).collect();
+        self.index_scan(rel, scan, (inverted.index, Entries::Postings(postings, rows)), Some(detail)).map(Some)
+    }
+
     /// Rows through a secondary index.
     fn index_scan(
         &self,
         rel: &Rel,
         scan: &Scan,
-        access: bounds::Access<'_>,
-        columns: Vec<(String, ScanColumn)>,
-    ) -> Lowered {
-        let note = self.note(|| {
-            let title = format!("Index Scan using {} on {}", access.index.name, scan_name(scan));
-            let mut note = Note::titled(title);
-            note.details.extend(access.describe(scan));
-            note
-        });
+        (index, entries): (IndexId, Entries),
+        detail: Option<String>,
+    ) -> SqlResult<Lowered> {
         // The rows that the entries name are read too; which they are is not known yet.
         self.statement.view.note_rows(&scan.table);
+        let counted = Counted::index(&scan.table, index);
+        self.count_scan(counted);
         let operator = IndexScan {
             statement: Arc::clone(self.statement),
             storage_id: scan.table.storage_id,
-            spans: access.spans,
-            columns: columns.into_iter().map(|(_, column)| column).collect(),
+            entries,
+            columns: self.scan_columns(rel, scan)?.into_iter().map(|(_, column)| column).collect(),
             with_key: scan.with_key,
+            counted,
         };
         let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema_of(&rel.columns)));
-        let note = self.note(|| note.metered(&plan));
-        Lowered { plan, note }
+        let note = self.note(|| {
+            let name = scan.table.index(index).map_or("", |index| &index.name);
+            let mut note = Note::titled(format!("Index Scan using {name} on {}", scan_name(scan)));
+            note.details.extend(detail);
+            note.metered(&plan)
+        });
+        Ok(Lowered { plan, note })
+    }
+
+    /// Counts a scan for the statistics, unless it is only explained.
+    fn count_scan(&self, counted: Counted) {
+        counted.add(&self.statement.eval, RelationUse::Scans, usize::from(!self.explain));
     }
 
     pub(super) fn values(&self, rel: &Rel, rows: &[Vec<Expr>]) -> SqlResult<Lowered> {

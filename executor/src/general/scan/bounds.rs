@@ -17,7 +17,9 @@ use sharddb_schema as schema;
 
 use super::keys::Keys;
 use crate::{
+    access::Inverted,
     general::{ir::Scan, optimize::estimate},
+    relation_counts::Counted,
     rows::wire_span,
 };
 
@@ -29,6 +31,9 @@ const SPANS_MAX: usize = 4096;
 
 /// Rows that one row fetched by its key stands for: reading in order is that much cheaper.
 const FETCH_COST: f64 = 20.0;
+
+/// The part of a table's rows that is taken to have the terms that somebody looks for, as in PostgreSQL.
+const WITH_TERMS: f64 = 0.005;
 
 /// What is read of a table.
 pub(in crate::general) struct Access<'a> {
@@ -46,6 +51,17 @@ impl Access<'_> {
     /// Whether the spans are those of the rows themselves.
     pub(in crate::general) fn is_primary(&self, scan: &Scan) -> bool {
         self.index.id == scan.table.primary().id
+    }
+
+    /// For whom its reads are counted.
+    pub(in crate::general) fn counted(&self, scan: &Scan) -> Counted {
+        if self.narrowed == 0 { Counted::table(&scan.table) } else { Counted::index(&scan.table, self.index.id) }
+    }
+
+    /// An inverted index that is likely to be cheaper.
+    pub(in crate::general) fn better_inverted(&self, scan: &Scan, conditions: &[Expr]) -> Option<Inverted> {
+        let cost = (estimate::table_rows(&scan.table) * WITH_TERMS + 1.0) * FETCH_COST;
+        if cost < self.cost { Keys::of(scan).inverted(conditions) } else { None }
     }
 
     /// Lines for EXPLAIN.

@@ -8,7 +8,10 @@ use sharddb_planner as planner;
 use sharddb_schema as schema;
 
 use super::bounds::comparable;
-use crate::general::{expr::relabelled_column, ir::Scan, optimize::estimate};
+use crate::{
+    access::Inverted,
+    general::{expr::relabelled_column, ir::Scan, optimize::estimate},
+};
 
 /// Distinct values that an expression is taken to have.
 const EXPRESSION_DISTINCT: f64 = 200.0;
@@ -42,6 +45,16 @@ impl<'a> Keys<'a> {
         let conditions: Vec<Expr> = conditions.iter().filter_map(|condition| self.over_table(condition)).collect();
         let parts: Vec<&Expr> = conditions.iter().flat_map(planner::conjuncts).collect();
         planner::implied_by_all(&parts, predicate)
+    }
+
+    /// An inverted index that knows something of conditions over the scan's columns.
+    pub(super) fn inverted(&self, conditions: &[Expr]) -> Option<Inverted> {
+        if !self.scan.table.indexes.iter().any(|index| index.inverted) {
+            return None;
+        }
+        let conditions: Vec<Expr> = conditions.iter().filter_map(|condition| self.over_table(condition)).collect();
+        let parts: Vec<&Expr> = conditions.iter().flat_map(planner::conjuncts).collect();
+        Inverted::find(&self.scan.table, &self.scan.shapes, &parts)
     }
 
     fn shape(&self, index: &IndexDescriptor) -> Option<&'a IndexShape> {

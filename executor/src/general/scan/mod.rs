@@ -8,6 +8,6 @@ mod partition;
 mod parts;
 mod shard_scan;
 
-pub(super) use index_scan::IndexScan;
+pub(super) use index_scan::{Entries, IndexScan};
 pub(super) use parts::{Meeting, ShardScan};
 pub(super) use shard_scan::ShardScanExec;

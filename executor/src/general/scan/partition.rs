@@ -221,6 +221,10 @@ impl PartitionReader {
         let Some(running) = self.running.take() else { return };
         self.exec.statement().traffic().add_bytes(end.bytes);
         self.exec.figures().done(running.entry, end);
+        if let Some(counted) = self.exec.scan().counted {
+            let read = sharddb_schema::functions::RelationUse::RowsRead;
+            counted.add(&self.exec.statement().eval, read, end.rows_scanned as usize);
+        }
         self.ready.extend(running.held);
     }
 

@@ -4,6 +4,8 @@ use proto::{cuts_slot, kv as wire};
 use sharddb_kv as kv;
 use sharddb_proto as proto;
 
+use crate::relation_counts::Counted;
+
 /// What one fragment reads: the spans of each of its leaves.
 pub(in crate::general) type Part = Vec<Vec<wire::Span>>;
 
@@ -12,6 +14,8 @@ pub(in crate::general) type Part = Vec<Vec<wire::Span>>;
 pub(in crate::general) struct ShardScan {
     /// Storage id of each leaf's table, for the own writes laid over the scan.
     pub(in crate::general) tables: Vec<u32>,
+    /// For whom the rows are counted that shards read. Of a join they tell only the sum.
+    pub(in crate::general) counted: Option<Counted>,
     /// One for each shard.
     pub(in crate::general) parts: Vec<Part>,
 }
@@ -68,6 +72,7 @@ impl ShardScan {
         let both = |(left, right): (&Part, &Part)| [left.clone(), right.clone()].concat();
         Self {
             tables: [self.tables.clone(), right.tables.clone()].concat(),
+            counted: None,
             parts: self.parts.iter().zip(&right.parts).map(both).collect(),
         }
     }
@@ -76,7 +81,7 @@ impl ShardScan {
     pub(super) fn arranged(&self, places: &[Option<usize>]) -> Self {
         let nothing = || vec![Vec::new(); self.tables.len()];
         let part = |place: &Option<usize>| place.map_or_else(nothing, |at| self.parts[at].clone());
-        Self { tables: self.tables.clone(), parts: places.iter().map(part).collect() }
+        Self { tables: self.tables.clone(), counted: self.counted, parts: places.iter().map(part).collect() }
     }
 }
 

@@ -122,6 +122,7 @@ impl Fixture {
             routines: None,
             takes_all: false,
             one_by_one: false,
+            queues: false,
         }
     }
 

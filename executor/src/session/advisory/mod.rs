@@ -44,7 +44,7 @@ const KEYS_MAX: usize = 100_000;
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct AdvisoryLocks {
-    database: Oid,
+    pub(super) database: Oid,
     /// Process id of the session.
     pid: i32,
     /// Has the locks at the shards. Held while one is waited for.

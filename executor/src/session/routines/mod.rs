@@ -100,6 +100,11 @@ impl Routines {
         (self.depth, self.volatility, self.may_commit) = (0, None, false);
     }
 
+    /// Whether one runs.
+    pub(super) fn is_inside(&self) -> bool {
+        self.depth > 0
+    }
+
     /// A top-level statement begins: clocks are read again.
     pub(super) fn begin_statement(&mut self) {
         self.inner = None;

@@ -44,6 +44,7 @@ pub(in crate::session) struct Served {
     /// Keeps writes in the buffer, where the query's view can be told from them.
     savepoint: Option<kv::Savepoint>,
     pin: Option<kv::SnapshotPin>,
+    place: Option<general::Place>,
 }
 
 impl Served {
@@ -56,7 +57,7 @@ impl Served {
 
     /// The rows of a query that calls no routine, for whoever takes them.
     pub(in crate::session) fn into_stream(self) -> RowStream {
-        RowStream::arrow(self.batches, self.pin)
+        RowStream::arrow(self.batches, self.pin, self.place)
     }
 }
 
@@ -72,15 +73,11 @@ impl Session {
         self.start_in(context, query, params, keys).await
     }
 
-    /// The same for whoever takes all rows before anything else happens: with [`Self::serve_all`], if routines are called.
-    pub(in crate::session) async fn start_whole_query(
-        &mut self,
-        query: &Query,
-        params: &[Datum],
-        keys: &[usize],
-    ) -> SqlResult<Served> {
-        let context = RunContext { takes_all: true, ..self.general_context().await? };
-        self.start_in(context, query, params, keys).await
+    /// The same, once it is the query's turn, for whoever takes all rows before anything else happens: with [`Self::serve_all`], if
+    /// routines are called.
+    pub(in crate::session) async fn start_in_turn(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Served> {
+        let context = RunContext { takes_all: true, queues: self.may_queue(), ..self.general_context().await? };
+        self.start_in(context, query, params, &[]).await
     }
 
     /// Starts the query of a cursor.
@@ -128,6 +125,7 @@ impl Session {
             keys: rows.keys,
             savepoint,
             pin: txn.kv.pin_snapshot(),
+            place: rows.place,
         }
     }
 

@@ -86,6 +86,10 @@ impl Session {
                     Arc::new(self.plan(&tree, types, snapshot)?)
                 }
             };
+            if params.len() < plan.parameters.len() {
+                let message = format!("there is no parameter ${}", params.len() + 1);
+                return Err(SqlError::new(SqlState::UndefinedParameter, message));
+            }
             let outcome = self.run_inside(&plan, params).await?;
             answer = match outcome {
                 Outcome::Rows { mut rows, .. } if at < last => {

@@ -10,6 +10,7 @@ use super::value::invalid_value;
 /// Applies a DateStyle list to the present style.
 pub(crate) fn date_style(text: &str, present: (DateStyle, DateOrder)) -> SqlResult<(DateStyle, DateOrder)> {
     let (mut style, mut order) = present;
+    let (mut styles, mut orders) = (Vec::new(), Vec::new());
     for word in text.split(',').map(str::trim).filter(|word| !word.is_empty()) {
         match word.to_ascii_lowercase().as_str() {
             "iso" => style = DateStyle::Iso,
@@ -28,6 +29,14 @@ pub(crate) fn date_style(text: &str, present: (DateStyle, DateOrder)) -> SqlResu
                 return Err(invalid_value("DateStyle", text).with_detail(detail));
             }
         }
+        match word.to_ascii_lowercase().as_str() {
+            "iso" | "sql" | "postgres" | "german" => styles.push(style),
+            "default" => {}
+            _ => orders.push(order),
+        }
+    }
+    if styles.iter().any(|given| *given != styles[0]) || orders.iter().any(|given| *given != orders[0]) {
+        return Err(invalid_value("DateStyle", text).with_detail("Conflicting \"datestyle\" specifications."));
     }
     Ok((style, order))
 }

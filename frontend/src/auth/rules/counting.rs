@@ -1,13 +1,13 @@
-//! What `pg_hba_file_rules` shows: the rules of the file or, where there is none, what counts without one.
+//! What `pg_hba_file_rules` shows: the rules of the file and the cluster or, where there are none, what counts instead.
 
 use std::sync::Arc;
 
 use executor::{AccessFile, FileRule};
-use proto::SqlResult;
+use proto::{SqlError, SqlResult, SqlState};
 use sharddb_executor as executor;
 use sharddb_proto as proto;
 
-use super::{super::AuthMode, RuleFile};
+use super::{super::AuthMode, RuleFile, parse, shown};
 
 /// The addresses of the server's own machine, with their masks.
 const LOOPBACK: [(&str, &str); 2] = [("127.0.0.0", "255.0.0.0"), ("::1", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff")];
@@ -19,8 +19,16 @@ pub(crate) struct CountingRules {
 }
 
 impl AccessFile for CountingRules {
-    fn rules(&self, has_passwords: bool) -> SqlResult<Vec<FileRule>> {
-        Ok(self.file.shown()?.unwrap_or_else(|| without_file(self.mode, has_passwords)))
+    fn rules(&self, of_cluster: Option<&str>, has_passwords: bool) -> SqlResult<Vec<FileRule>> {
+        let of_cluster = of_cluster.map(|text| shown(text).map(|rule| FileRule { line: None, ..rule }).collect());
+        let all = self.file.shown()?.into_iter().chain(of_cluster).reduce(|first, second| [first, second].concat());
+        Ok(all.unwrap_or_else(|| without_file(self.mode, has_passwords)))
+    }
+
+    fn check(&self, rules: &str) -> SqlResult<()> {
+        parse(rules).map(drop).map_err(|(line, message)| {
+            SqlError::new(SqlState::InvalidParameterValue, format!("in line {line} of the access rules: {message}"))
+        })
     }
 
     fn reload(&self) {
@@ -50,6 +58,7 @@ fn rule(address: &str, mask: Option<&str>, method: &str) -> FileRule {
         address: Some(address.to_owned()),
         netmask: mask.map(str::to_owned),
         method: Some(method.to_owned()),
+        options: None,
         error: None,
     }
 }

@@ -1,5 +1,6 @@
 //! Host-based access rules: who may connect from where, and how clients prove who they are. The file is PostgreSQL's
-//! `pg_hba.conf`, in the data directory; without one [`AuthMode`](super::AuthMode) decides.
+//! `pg_hba.conf`, in the data directory. Behind its rules come those that were set for the cluster (`hba_rules`); without
+//! either [`AuthMode`](super::AuthMode) decides.
 //!
 //! # Invariants
 //! * The first rule that fits a client decides; none is a refusal.
@@ -67,6 +68,8 @@ pub(crate) struct Applicant<'a> {
     pub(crate) encrypted: bool,
     pub(crate) user: &'a str,
     pub(crate) database: &'a str,
+    /// The common name of its certificate, if it has shown one that is good.
+    pub(crate) certified: Option<&'a str>,
     /// The user and every role that it is a member of.
     pub(crate) roles: &'a [String],
 }
@@ -83,19 +86,21 @@ impl RuleFile {
         self.rules.read().is_some()
     }
 
-    /// How a client has to prove who it is; `None` if there are no rules.
+    /// How a client has to prove who it is, by these rules and those of the cluster.
     ///
     /// # Errors
     /// 28000 for those whom a rule turns away, or none lets in.
-    pub(crate) async fn judge(&self, applicant: &Applicant<'_>) -> SqlResult<Option<Method>> {
-        let Some(rules) = self.rules.read().clone() else { return Ok(None) };
-        for rule in &*rules {
+    pub(crate) async fn judge(&self, applicant: &Applicant<'_>, of_cluster: Option<&str>) -> SqlResult<Method> {
+        let own = self.rules.read().clone().unwrap_or_default();
+        // They made sense to the node that set them. Where they do not here, they let nobody in.
+        let of_cluster = of_cluster.and_then(|text| parse(text).ok()).unwrap_or_default();
+        for rule in own.iter().chain(&*of_cluster) {
             if !rule.fits(applicant).await {
                 continue;
             }
             return match rule.method {
                 Method::Reject => Err(refusal("pg_hba.conf rejects connection", applicant)),
-                method => Ok(Some(method)),
+                method => rule.check_certificate(applicant).map(|()| method).map_err(super::refused),
             };
         }
         Err(refusal("no pg_hba.conf entry", applicant))
@@ -122,26 +127,34 @@ fn text(path: &Path) -> Result<Option<String>, RulesError> {
 
 fn read(path: &Path) -> Result<Option<Arc<[Rule]>>, RulesError> {
     let Some(text) = text(path)? else { return Ok(None) };
+    parse(&text).map(Some).map_err(|(line, message)| RulesError::Rule { file: path.to_owned(), line, message })
+}
+
+/// The rules of a text, or the line of its first mistake and what that is.
+fn parse(text: &str) -> Result<Arc<[Rule]>, (i32, String)> {
     let rule = |line: line::Line| {
         let number = line.number;
-        Rule::read(line).map_err(|message| RulesError::Rule { file: path.to_owned(), line: number, message })
+        Rule::read(line).map_err(|message| (number, message))
     };
-    lines(&text).into_iter().map(rule).collect::<Result<_, _>>().map(Some)
+    lines(text).into_iter().map(rule).collect()
+}
+
+/// What stands in a text, line by line.
+fn shown(text: &str) -> impl Iterator<Item = FileRule> {
+    lines(text).into_iter().map(|line| {
+        let number = line.number;
+        Rule::read(line).map_or_else(
+            |error| FileRule { line: Some(number), error: Some(error), ..FileRule::default() },
+            |rule| rule.shown(number),
+        )
+    })
 }
 
 impl RuleFile {
     /// What stands in the file now, line by line; `None` if there is no file.
     fn shown(&self) -> SqlResult<Option<Vec<FileRule>>> {
         let unreadable = |error: RulesError| SqlError::new(SqlState::IoError, error.to_string());
-        let Some(text) = text(&self.path).map_err(unreadable)? else { return Ok(None) };
-        let shown = |line: line::Line| {
-            let number = line.number;
-            Rule::read(line).map_or_else(
-                |error| FileRule { line: Some(number), error: Some(error), ..FileRule::default() },
-                |rule| rule.shown(number),
-            )
-        };
-        Ok(Some(lines(&text).into_iter().map(shown).collect()))
+        Ok(text(&self.path).map_err(unreadable)?.map(|text| shown(&text).collect()))
     }
 
     /// Has the rules count for clients that come from now on, if all of them make sense.

@@ -23,6 +23,19 @@ pub(crate) enum Method {
     Peer,
 }
 
+/// What a rule asks of a client's certificate, beside its method.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Certificate {
+    Nothing,
+    /// That a known authority has signed it (`clientcert=verify-ca`).
+    Signed,
+    /// That it names the user, too (`clientcert=verify-full`, and the method `cert`).
+    OfUser,
+}
+
+const CERTIFICATES: [(&str, Certificate); 2] =
+    [("verify-ca", Certificate::Signed), ("verify-full", Certificate::OfUser)];
+
 /// The kind of connection that a rule is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
@@ -45,7 +58,7 @@ const KINDS: [(&str, Kind); 6] = [
 ];
 
 /// Methods that PostgreSQL has and this server has not.
-const FOREIGN_METHODS: [&str; 9] = ["cert", "gss", "sspi", "ident", "pam", "bsd", "ldap", "radius", "krb5"];
+const FOREIGN_METHODS: [&str; 8] = ["gss", "sspi", "ident", "pam", "bsd", "ldap", "radius", "krb5"];
 
 /// Where a client is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +80,7 @@ pub(crate) struct Rule {
     pub(crate) method: Method,
     /// As it was written.
     method_name: String,
+    certificate: Certificate,
 }
 
 impl Rule {
@@ -85,14 +99,21 @@ impl Rule {
         let method = one(fields.next().ok_or("end-of-line before authentication method")?, "authentication type")?;
         let method_name = method.text;
         let method = method_of(&method_name, kind)?;
-        match fields.flatten().next() {
-            None => Ok(Self { kind, databases, users, address, method, method_name }),
-            Some(option) if !option.text.contains('=') => {
-                Err(format!("authentication option not in name=value format: {}", option.text))
-            }
-            Some(option) => {
-                let name = option.text.split('=').next().unwrap_or_default();
-                Err(format!("unrecognized authentication option name: \"{name}\""))
+        let mut certificate = if method_name == "cert" { Certificate::OfUser } else { Certificate::Nothing };
+        for item in fields.flatten() {
+            certificate = certificate.max(option(&item.text, kind)?);
+        }
+        Ok(Self { kind, databases, users, address, method, method_name, certificate })
+    }
+
+    /// Says what is wrong with a client's certificate, if the rule asks for one.
+    pub(super) fn check_certificate(&self, applicant: &Applicant<'_>) -> Result<(), String> {
+        match (self.certificate, applicant.certified) {
+            (Certificate::Nothing, _) | (Certificate::Signed, Some(_)) => Ok(()),
+            (_, None) => Err("connection requires a valid client certificate".to_owned()),
+            (Certificate::OfUser, Some(name)) if name == applicant.user => Ok(()),
+            (Certificate::OfUser, Some(_)) => {
+                Err(format!("certificate authentication failed for user \"{}\"", applicant.user))
             }
         }
     }
@@ -122,6 +143,7 @@ impl Rule {
             Address::Network(address, mask) => (Some(address.to_string()), Some(mask.to_string())),
             Address::Name(name) => (Some(name.clone()), None),
         };
+        let certificate = CERTIFICATES.iter().find(|(_, certificate)| *certificate == self.certificate);
         FileRule {
             line: Some(line),
             kind,
@@ -130,6 +152,7 @@ impl Rule {
             address,
             netmask,
             method: Some(self.method_name.clone()),
+            options: certificate.map(|(name, _)| vec![format!("clientcert={name}")]),
             error: None,
         }
     }
@@ -146,6 +169,9 @@ fn one(mut field: Vec<Item>, what: &str) -> Result<Item, String> {
 fn method_of(name: &str, kind: Kind) -> Result<Method, String> {
     match name {
         "trust" => Ok(Method::Trust),
+        // The certificate is all the proof.
+        "cert" if kind == Kind::Encrypted => Ok(Method::Trust),
+        "cert" => Err("cert authentication is only supported on hostssl connections".to_owned()),
         "reject" => Ok(Method::Reject),
         "scram-sha-256" | "md5" | "password" => Ok(Method::Password),
         "peer" if kind == Kind::Local => Ok(Method::Peer),
@@ -154,6 +180,21 @@ fn method_of(name: &str, kind: Kind) -> Result<Method, String> {
             Err(format!("invalid authentication method \"{name}\": not supported by this build"))
         }
         name => Err(format!("invalid authentication method \"{name}\"")),
+    }
+}
+
+/// The only option that there is.
+fn option(text: &str, kind: Kind) -> Result<Certificate, String> {
+    match text.split_once('=') {
+        None => Err(format!("authentication option not in name=value format: {text}")),
+        Some(("clientcert", _)) if kind != Kind::Encrypted => {
+            Err("clientcert can only be configured for \"hostssl\" rows".to_owned())
+        }
+        Some(("clientcert", value)) => {
+            let known = CERTIFICATES.iter().find(|(name, _)| *name == value).map(|(_, certificate)| *certificate);
+            known.ok_or_else(|| format!("invalid value for clientcert: \"{value}\""))
+        }
+        Some((name, _)) => Err(format!("unrecognized authentication option name: \"{name}\"")),
     }
 }
 

@@ -11,9 +11,9 @@ fn rules(text: &str) -> RuleFile {
 async fn judged(rules: &RuleFile, address: &str, user: &str, database: &str) -> Result<Method, String> {
     let address = address.parse().expect("an address");
     let roles = [user.to_owned(), "staff".to_owned()];
-    let applicant = Applicant { address, server: None, encrypted: false, user, database, roles: &roles };
-    let judged = rules.judge(&applicant).await.map_err(|error| error.message().to_owned());
-    judged.map(|method| method.expect("there are rules"))
+    let applicant =
+        Applicant { address, server: None, encrypted: false, certified: None, user, database, roles: &roles };
+    rules.judge(&applicant, None).await.map_err(|error| error.message().to_owned())
 }
 
 #[tokio::test]
@@ -49,6 +49,9 @@ fn mistakes_are_told_in_the_words_of_postgresql() {
         ("host all all all", "end-of-line before authentication method"),
         ("host all all all magic", "invalid authentication method \"magic\""),
         ("host all all all pam", "invalid authentication method \"pam\": not supported by this build"),
+        ("host all all all cert", "cert authentication is only supported on hostssl connections"),
+        ("host all all all md5 clientcert=verify-ca", "clientcert can only be configured for \"hostssl\" rows"),
+        ("hostssl all all all md5 clientcert=1", "invalid value for clientcert: \"1\""),
         ("host all all all trust x", "authentication option not in name=value format: x"),
     ] {
         assert_eq!(told(line), error, "{line}");

@@ -11,7 +11,7 @@ use sqlparser::{
 use super::{
     super::{
         Binder, fold,
-        names::{Relation, Wanted},
+        names::{Name, Relation, Wanted},
     },
     options::{REPLICATION_FACTOR, replication_factor},
     storage::{column_parameter, storage_parameter},
@@ -45,6 +45,7 @@ impl Binder<'_> {
             }
             return Ok(change);
         }
+        actions.iter().try_for_each(refuse_system_column)?;
         for action in actions {
             match action {
                 AlterTableAction::Sql(operation) => self.alter_action(operation, &name, &mut bound)?,
@@ -56,9 +57,7 @@ impl Binder<'_> {
                     bound.push(AlterTable::AddConstraint(self.exclusion(raw, &table)?));
                 }
                 AlterTableAction::Parameters(changes) => {
-                    for (name, value) in changes {
-                        bound.push(parameter(name, value.as_deref())?);
-                    }
+                    bound.extend(self.table_parameters(&name, changes)?);
                 }
                 AlterTableAction::SetUnlogged(unlogged) => bound.push(AlterTable::SetUnlogged(*unlogged)),
                 AlterTableAction::ReplicaIdentity(choice) => bound.push(AlterTable::ReplicaIdentity(choice.clone())),
@@ -101,6 +100,14 @@ impl Binder<'_> {
         Ok(Ddl::AlterTable { table, if_exists, only, actions: bound })
     }
 
+    /// SET or RESET of parameters. If one is wrong, what is wrong with the relation is said first.
+    fn table_parameters(&self, table: &Name, changes: &[(String, Option<String>)]) -> SqlResult<Vec<AlterTable>> {
+        let actions = changes.iter().map(|(name, value)| parameter(name, value.as_deref()));
+        actions.collect::<SqlResult<_>>().map_err(|error| {
+            self.table(table, Wanted::Definition).err().filter(|_| !self.is_index(table)).unwrap_or(error)
+        })
+    }
+
     /// Gives the type that was bound last a collation.
     fn collate_type(&self, actions: &mut [AlterTable], name: &[String]) -> SqlResult<()> {
         if let Some(AlterTable::SetType { sql_type, collation, .. }) = actions.last_mut() {
@@ -115,12 +122,7 @@ impl Binder<'_> {
         self.existing_name(&name)
     }
 
-    fn alter_action(
-        &mut self,
-        operation: &Op,
-        table: &super::super::names::Name,
-        actions: &mut Vec<AlterTable>,
-    ) -> SqlResult<()> {
+    fn alter_action(&mut self, operation: &Op, table: &Name, actions: &mut Vec<AlterTable>) -> SqlResult<()> {
         actions.push(match operation {
             Op::AddColumn { if_not_exists, column_def, column_position: None, .. } => {
                 let (column, constraints) = self.column_definition(column_def, &table.name, None)?;
@@ -164,12 +166,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    fn alter_column(
-        &mut self,
-        column: &str,
-        operation: &AlterColumnOperation,
-        table: &super::super::names::Name,
-    ) -> SqlResult<AlterTable> {
+    fn alter_column(&mut self, column: &str, operation: &AlterColumnOperation, table: &Name) -> SqlResult<AlterTable> {
         let name = column.to_owned();
         Ok(match operation {
             AlterColumnOperation::SetNotNull => AlterTable::SetNotNull { name, not_null: true },
@@ -192,7 +189,7 @@ impl Binder<'_> {
         })
     }
 
-    fn column_type(&self, column: &str, table: &super::super::names::Name) -> SqlResult<schema::SqlType> {
+    fn column_type(&self, column: &str, table: &Name) -> SqlResult<schema::SqlType> {
         if let Some(Relation::Object(schema::Descriptor::View(view))) = self.find_relation(table)
             && let Some((_, sql_type)) = view.columns.iter().find(|(name, _)| name == column)
         {
@@ -204,6 +201,21 @@ impl Binder<'_> {
             SqlError::new(SqlState::UndefinedColumn, message)
         })?;
         Ok(table.columns[position].sql_type)
+    }
+}
+
+/// 0A000 for ALTER COLUMN of one that tables do not show.
+fn refuse_system_column(action: &AlterTableAction) -> SqlResult<()> {
+    let name = match action {
+        AlterTableAction::Sql(operation) if let Op::AlterColumn { column_name, .. } = &**operation => fold(column_name),
+        AlterTableAction::TuneColumn { column, .. }
+        | AlterTableAction::DropExpression { column, .. }
+        | AlterTableAction::Identity { column, .. } => column.clone(),
+        _ => return Ok(()),
+    };
+    match schema::SystemColumn::named(&name) {
+        Some(_) => Err(SqlError::new(SqlState::FeatureNotSupported, format!("cannot alter system column \"{name}\""))),
+        None => Ok(()),
     }
 }
 

@@ -11,12 +11,14 @@ use sharddb_schema as schema;
 use sqlparser::ast::{self, ColumnOption, DataType, GeneratedAs};
 
 use super::super::{
-    Binder, fold,
+    Binder,
+    clause::refuse_subquery,
+    fold,
     names::{Relation, split_name},
     scope::{Clause, Scope},
     types,
 };
-use crate::plan::{ColumnDefinition, ConstraintDefinition, Expr, SequenceOptions};
+use crate::plan::{ColumnDefinition, ConstraintDefinition, SequenceOptions};
 
 /// A type that no column may have.
 pub(super) fn is_pseudo(sql_type: SqlType) -> bool {
@@ -25,7 +27,7 @@ pub(super) fn is_pseudo(sql_type: SqlType) -> bool {
 
 impl Binder<'_> {
     /// 42601 for a word that only stands for itself.
-    fn check_column_name(&self, name: &ast::Ident) -> SqlResult<()> {
+    pub(super) fn check_name(&self, name: &ast::Ident) -> SqlResult<()> {
         let is_kept = |known: functions::Keyword| {
             let is_word = known.word.eq_ignore_ascii_case(&name.value);
             is_word && matches!(known.class, KeywordClass::Reserved | KeywordClass::FunctionName)
@@ -45,7 +47,8 @@ impl Binder<'_> {
         known: Option<SqlType>,
     ) -> SqlResult<(ColumnDefinition, Vec<ConstraintDefinition>)> {
         let name = fold(&tree.name);
-        self.check_column_name(&tree.name)?;
+        self.check_name(&tree.name)?;
+        check_declaration(tree)?;
         let serial = if known.is_some() { None } else { serial_type(&tree.data_type) };
         let sql_type = match known.or(serial.map(SqlType::new)) {
             Some(sql_type) => sql_type,
@@ -125,6 +128,7 @@ impl Binder<'_> {
         column: &str,
         sql_type: SqlType,
     ) -> SqlResult<Option<String>> {
+        refuse_subquery(tree, "DEFAULT expression")?;
         let scope = Scope::empty(Clause::Default);
         let value = match self.expr(tree, &scope) {
             Err(error)
@@ -136,10 +140,7 @@ impl Binder<'_> {
             }
             other => other?,
         };
-        if super::super::visit::any(&value, &|node, _| matches!(node, Expr::Subquery { .. })) {
-            let message = "cannot use subquery in DEFAULT expression";
-            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-        }
+
         let value = self.assign(value, column, sql_type).map_err(|error| {
             let message = error.message().replace("but expression is of type", "but default expression is of type");
             let mut changed = SqlError::new(error.state(), message);
@@ -220,6 +221,19 @@ fn check_bare(tree: &ast::Expr) -> SqlResult<()> {
         _ => return Ok(()),
     };
     Err(SqlError::new(SqlState::SyntaxError, format!("syntax error at or near \"{word}\"")))
+}
+
+/// What is wrong with a column whichever types there are.
+fn check_declaration(tree: &ast::ColumnDef) -> SqlResult<()> {
+    if let DataType::Array(ast::ArrayElemTypeDef::SquareBracket(element, _)) = &tree.data_type
+        && serial_type(element).is_some()
+    {
+        return Err(SqlError::new(SqlState::FeatureNotSupported, "array of serial is not implemented"));
+    }
+    if tree.options.iter().filter(|option| matches!(option.option, ColumnOption::Collation(_))).count() > 1 {
+        return Err(SqlError::new(SqlState::SyntaxError, "multiple COLLATE clauses not allowed"));
+    }
+    Ok(())
 }
 
 /// 42601 for a second identity or generation expression.

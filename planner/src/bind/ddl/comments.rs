@@ -44,7 +44,17 @@ impl Binder<'_> {
                     "type" | "domain" => {
                         CommentObject::Type { domain: *kind == "domain", name: self.existing_type_parts(name)? }
                     }
-                    kind => return Err(unsupported(kind)),
+                    "collation" => {
+                        return Err(self.check_collation(&only()).err().unwrap_or_else(|| unsupported(kind)));
+                    }
+                    kind if super::missing::is_builtin(kind, &only()) || kind == "conversion" => {
+                        return Err(unsupported(kind));
+                    }
+                    // No statement makes objects of the other kinds.
+                    kind => {
+                        let message = format!("{kind} \"{}\" does not exist", only());
+                        return Err(SqlError::new(SqlState::UndefinedObject, message));
+                    }
                 }
             }
         };

@@ -91,6 +91,14 @@ impl Binder<'_> {
         Ok(ConstraintDefinition { name, kind, not_valid, no_inherit: false, deferrable: when })
     }
 
+    /// The same of a table that is being made.
+    pub(super) fn new_constraint(&mut self, constraint: &TableConstraint) -> SqlResult<ConstraintDefinition> {
+        if matches!(constraint, TableConstraint::PrimaryKeyUsingIndex(_) | TableConstraint::UniqueUsingIndex(_)) {
+            return Err(SqlError::new(SqlState::FeatureNotSupported, "cannot use an existing index in CREATE TABLE"));
+        }
+        self.table_constraint(constraint, false)
+    }
+
     /// An EXCLUDE of a table.
     pub(super) fn exclusion(&self, raw: &RawExclusion, table: &QualifiedName) -> SqlResult<ConstraintDefinition> {
         let index = Box::new(self.index_definition(&raw.index, table.clone())?);
@@ -172,7 +180,7 @@ fn action(action: Option<&ast::ReferentialAction>) -> ReferentialAction {
 }
 
 /// The condition of CHECK … NO INHERIT, as it was rewritten for the parser.
-fn not_inherited(tree: &ast::Expr) -> Option<&ast::Expr> {
+pub(super) fn not_inherited(tree: &ast::Expr) -> Option<&ast::Expr> {
     let ast::Expr::Function(function) = tree else { return None };
     let ast::FunctionArguments::List(list) = &function.args else { return None };
     match (function.name.0.as_slice(), list.args.as_slice()) {
@@ -192,6 +200,12 @@ fn index_columns(columns: &[ast::IndexColumn]) -> SqlResult<Vec<String>> {
     columns
         .iter()
         .map(|column| match &column.column.expr {
+            _ if let Some(class) = &column.operator_class => {
+                Err(SqlError::new(SqlState::SyntaxError, format!("syntax error at or near \"{class}\"")))
+            }
+            ast::Expr::Identifier(ident) if schema::SystemColumn::named(&fold(ident)).is_some() => {
+                Err(SqlError::new(SqlState::FeatureNotSupported, "index creation on system columns is not supported"))
+            }
             ast::Expr::Identifier(ident) => Ok(fold(ident)),
             other => Err(SqlError::new(SqlState::SyntaxError, format!("syntax error at or near \"{other}\""))),
         })

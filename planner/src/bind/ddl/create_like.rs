@@ -3,7 +3,7 @@
 use proto::{SqlError, SqlResult};
 use schema::{
     ConstraintKind, Deferrable, Descriptor, IndexDescriptor, SequenceDescriptor, SqlType, TableDescriptor, builtin,
-    tuning::ColumnTuning,
+    rights::Privileges, tuning::ColumnTuning,
 };
 use sharddb_proto as proto;
 use sharddb_schema as schema;
@@ -36,12 +36,14 @@ impl Binder<'_> {
                     view.columns.iter().map(|(name, sql_type)| plain_column(name, *sql_type)).collect();
                 let oid = view.oid;
                 self.relations.push(oid);
+                self.using(oid, Privileges::SELECT);
                 moved += columns.len();
                 table.columns.splice(at..at, columns);
                 continue;
             }
             let source = self.table(&name, Wanted::Definition)?;
             self.relations.push(source.oid);
+            self.using(source.oid, Privileges::SELECT);
             let columns = self.copied_columns(&source, like.copied)?;
             moved += columns.len();
             table.columns.splice(at..at, columns);

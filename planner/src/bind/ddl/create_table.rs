@@ -43,6 +43,7 @@ impl Binder<'_> {
         clauses: &TableClauses,
     ) -> SqlResult<Ddl> {
         refuse_unsupported(create)?;
+        create.name.0.iter().take(1).filter_map(|part| part.as_ident()).try_for_each(|first| self.check_name(first))?;
         let name = self.object_name(&create.name)?;
         let options = table_options(&create.table_options)?;
         if let (Some(_), Some((name, _))) =
@@ -99,7 +100,7 @@ impl Binder<'_> {
             table.columns = columns_of_type(found, std::mem::take(&mut table.columns));
         }
         for constraint in &create.constraints {
-            table.constraints.push(self.table_constraint(constraint, false)?);
+            table.constraints.push(self.new_constraint(constraint)?);
         }
         for exclusion in &clauses.exclusions {
             table.constraints.push(self.exclusion(exclusion, &table.name)?);
@@ -126,8 +127,11 @@ impl Binder<'_> {
         let name = self.name_of_parts(name.to_vec(), Span::empty())?;
         let (state, message) = match self.find_relation(&name) {
             Some(Relation::Object(Descriptor::Type(found))) => return Ok(Arc::clone(found)),
+            None if let Some(error) = self.missing_schema(&name) => return Err(error),
+            Some(Relation::Object(Descriptor::Sequence(_))) | None => {
+                (SqlState::UndefinedObject, format!("type \"{}\" does not exist", name.name))
+            }
             Some(_) => (SqlState::WrongObjectType, format!("type {} is the row type of another table", name.name)),
-            None => (SqlState::UndefinedObject, format!("type \"{}\" does not exist", name.name)),
         };
         Err(SqlError::new(state, message))
     }

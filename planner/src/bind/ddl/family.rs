@@ -11,14 +11,16 @@ use sharddb_schema as schema;
 use sqlparser::{ast, tokenizer::Span};
 
 use super::super::{
-    Binder, fold,
+    Binder,
+    clause::refuse_subquery,
+    expr::is_default,
+    fold,
     scope::{Clause, Scope},
     types::type_name,
-    visit,
 };
 use crate::{
     parse::{Positions, RawBound, RawPartitionBy, RawPartitionKey, RawRangeValue, RawValue},
-    plan::{BoundDefinition, Expr, PartitionBy, PartitionKeyDefinition},
+    plan::{BoundDefinition, PartitionBy, PartitionKeyDefinition},
 };
 
 fn invalid(message: &str) -> SqlError {
@@ -46,7 +48,7 @@ impl Binder<'_> {
 
     fn partition_key(&self, raw: &RawPartitionKey) -> PartitionKeyDefinition {
         let column = match &raw.tree {
-            ast::Expr::Identifier(ident) => Some(fold(ident)),
+            ast::Expr::Identifier(ident) if !is_default(ident) => Some(fold(ident)),
             _ => None,
         };
         let last = |name: &Option<Vec<String>>| name.as_ref().and_then(|parts| parts.last().cloned());
@@ -65,6 +67,9 @@ impl Binder<'_> {
 
     /// The bound of a new partition of a table, its values computed.
     pub(super) fn partition_bound(&mut self, raw: &RawBound, parent: &TableDescriptor) -> SqlResult<BoundDefinition> {
+        if parent.materialized.is_some() {
+            return Err(SqlError::new(SqlState::WrongObjectType, format!("\"{}\" is not a table", parent.name)));
+        }
         let Some(partitioning) = &parent.family.partitioning else {
             let message = format!("\"{}\" is not partitioned", parent.name);
             return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
@@ -178,6 +183,7 @@ impl Binder<'_> {
         key: usize,
     ) -> SqlResult<Option<String>> {
         let sql_type = partitioning.keys[key].sql_type;
+        refuse_subquery(&value.tree, "partition bound").map_err(|error| self.at(value.span, error))?;
         let scope = Scope::empty(Clause::PartitionBound);
         let unsupported = |message: &str| SqlError::new(SqlState::FeatureNotSupported, message);
         let expr = match self.expr(&value.tree, &scope) {
@@ -187,9 +193,7 @@ impl Binder<'_> {
             }
             other => other?,
         };
-        if visit::any(&expr, &|node, _| matches!(node, Expr::Subquery { .. })) {
-            return Err(self.at(value.span, unsupported("cannot use subquery in partition bound")));
-        }
+
         let expr = self.coerce(expr, sql_type, CastContext::Assignment).map_err(|error| {
             if error.state() != SqlState::DatatypeMismatch {
                 return error;

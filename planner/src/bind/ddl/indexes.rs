@@ -6,7 +6,11 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 use sqlparser::{ast, tokenizer::Span};
 
-use super::super::{Binder, expr::expression_name, fold};
+use super::super::{
+    Binder,
+    expr::{expression_name, is_default},
+    fold,
+};
 use crate::{
     parse::{Command, RawIndex, RawIndexKey},
     plan::{CreateIndex, Ddl, IndexKey, IndexedValue, QualifiedName, ReindexTarget},
@@ -154,6 +158,12 @@ pub fn check_index_options<'o>(
             let message = format!("unrecognized parameter \"{name}\"");
             return Err(SqlError::new(SqlState::InvalidParameterValue, message));
         };
+        if let ("deduplicate_items" | "fastupdate" | "autosummarize", Some(value)) = (name, value)
+            && !super::storage::is_bool(value)
+        {
+            let message = format!("invalid value for boolean option \"{name}\": {value}");
+            return Err(SqlError::new(SqlState::InvalidParameterValue, message));
+        }
         let (Some((least, greatest)), Some(value)) = (bounds, value) else { continue };
         let Ok(number) = value.parse::<i64>() else {
             let message = format!("invalid value for integer option \"{name}\": {value}");
@@ -172,7 +182,7 @@ impl Binder<'_> {
     /// A key as it was written.
     fn index_key(&self, key: &RawIndexKey, method: IndexMethod) -> SqlResult<IndexKey> {
         let what = match &key.expression {
-            ast::Expr::Identifier(name) => IndexedValue::Column(fold(name)),
+            ast::Expr::Identifier(name) if !is_default(name) => IndexedValue::Column(fold(name)),
             tree => {
                 let name = expression_name(tree).unwrap_or_else(|| "expr".to_owned());
                 IndexedValue::Expression { text: key.text.clone(), name }

@@ -82,7 +82,7 @@ impl Binder<'_> {
     }
 }
 
-fn is_builtin(word: &str, name: &str) -> bool {
+pub(super) fn is_builtin(word: &str, name: &str) -> bool {
     match word {
         "access method" => name == "heap" || IndexMethod::of_name(name).is_some(),
         "collation" => schema::functions::COLLATIONS.iter().any(|collation| collation.1 == name),

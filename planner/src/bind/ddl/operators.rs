@@ -181,6 +181,14 @@ impl Binder<'_> {
         let (source, target) = (self.sql_type(source)?, self.sql_type(target)?);
         let invalid = |message: String| Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
         let (from, to) = (type_name(source), type_name(target));
+        for (side, sql_type, name) in [("source", source, &from), ("target", target, &to)] {
+            if super::columns::is_pseudo(sql_type) {
+                return Err(SqlError::new(
+                    SqlState::WrongObjectType,
+                    format!("{side} data type {name} is a pseudo-type"),
+                ));
+            }
+        }
         let between = (source.declared(), target.declared());
         if self.own_cast_between(between.0, between.1).is_some() || builtin_cast(between.0, between.1) {
             let message = format!("cast from type {from} to type {to} already exists");
@@ -196,12 +204,12 @@ impl Binder<'_> {
                 let arguments = named.arguments.unwrap_or_else(|| vec![source]);
                 let types: Vec<Oid> = arguments.iter().map(|argument| argument.oid).collect();
                 let (function, result) = self.function_of(&signature.name, &types)?;
-                if types.len() != 1 {
-                    return Err(SqlError::unsupported("cast functions with more than one argument"));
-                }
-                if types[0] != source.oid {
+                if types.first() != Some(&source.oid) {
                     let message = "argument of cast function must match or be binary-coercible from source data type";
                     return invalid(message.to_owned());
+                }
+                if types.len() != 1 {
+                    return Err(SqlError::unsupported("cast functions with more than one argument"));
                 }
                 let declared = self.catalog().routine(function).map_or(result, |routine| routine.result.declared());
                 if declared != target.declared() {

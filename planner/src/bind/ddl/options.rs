@@ -13,7 +13,10 @@ use super::{
     super::{Binder, fold},
     storage::{is_false, storage_parameter, unrecognized},
 };
-use crate::{parse::RawSequenceOptions, plan::SequenceOptions};
+use crate::{
+    parse::{RawSequenceOptions, check_given_once},
+    plan::SequenceOptions,
+};
 
 /// Most shards that a table may be created with.
 const MAX_SHARDS: u16 = 1024;
@@ -44,8 +47,9 @@ pub(super) fn table_options(options: &CreateTableOptions) -> SqlResult<TableOpti
         CreateTableOptions::With(options) => options,
         _ => return Err(SqlError::new(SqlState::SyntaxError, "syntax error: table options of another SQL dialect")),
     };
-    for option in options {
-        let (name, text) = name_and_value(option)?;
+    let options = options.iter().map(name_and_value).collect::<SqlResult<Vec<_>>>()?;
+    check_given_once(&options)?;
+    for (name, text) in options {
         match name.as_str() {
             "shards" => result.shards = Some(shard_count(&text)?),
             "shard_by" => {

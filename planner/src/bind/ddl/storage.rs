@@ -84,7 +84,7 @@ fn check(known: &[(&str, Kind)], name: &str, plain: &str, value: Option<&str>) -
 }
 
 /// Whether a text reads as a boolean: a beginning of a word that only it can be.
-fn is_bool(text: &str) -> bool {
+pub(super) fn is_bool(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     let begins = |word: &str, least: usize| text.len() >= least && word.starts_with(&text);
     matches!(text.as_str(), "0" | "1")

@@ -9,7 +9,7 @@ use sqlparser::{
     tokenizer::Span,
 };
 
-use super::super::{Binder, fold, in_place::check_in_place, scope::Scope, types::type_name, visit};
+use super::super::{Binder, clause::refuse_subquery, fold, in_place::check_in_place, scope::Scope, types::type_name};
 use crate::{
     parse::{RawAttributeChange, RawTypeChange, RelationName, TypeCommand},
     plan::{AttributeChange, Ddl, DomainDefinition, Expr, QualifiedName, TypeChange, TypeDefinition},
@@ -95,6 +95,10 @@ impl Binder<'_> {
                     }
                     domain.not_null = refused;
                 }
+                ColumnOption::Check(check) if super::constraints::not_inherited(&check.expr).is_some() => {
+                    let message = "check constraints for domains cannot be marked NO INHERIT";
+                    return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
+                }
                 ColumnOption::Check(check) => {
                     let expression = self.domain_check(&check.expr, base)?;
                     domain.checks.push((option.name.as_ref().map(fold), expression));
@@ -110,6 +114,7 @@ impl Binder<'_> {
 
     /// The condition of a domain's CHECK as the catalog keeps it, after checking that it binds.
     fn domain_check(&mut self, tree: &ast::Expr, base: SqlType) -> SqlResult<String> {
+        refuse_subquery(tree, "check constraint")?;
         let scope = Scope::of_value(base);
         let condition = match self.expr(tree, &scope) {
             Err(error) if error.state() == SqlState::UndefinedColumn && tree.to_string().contains('.') => {
@@ -118,10 +123,7 @@ impl Binder<'_> {
             }
             other => other?,
         };
-        if visit::any(&condition, &|node, _| matches!(node, Expr::Subquery { .. })) {
-            let message = "cannot use subquery in check constraint";
-            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-        }
+
         // Conditions are checked wherever a value comes into being.
         check_in_place(&condition, "a domain's CHECK", self.context)?;
         self.condition(condition, "CHECK")?;
@@ -182,12 +184,16 @@ impl Binder<'_> {
 
     /// The type that a domain's values have. What is no domain has none: the executor says so.
     fn base_of_domain(&self, name: &QualifiedName) -> SqlResult<SqlType> {
-        let found = self.catalog().type_named(&name.schema, &name.name).and_then(|oid| self.catalog().user_type(oid));
+        let found = self.catalog().type_named(&name.schema, &name.name);
         match found {
-            Some(found) => found
-                .domain()
-                .map(|domain| domain.base)
-                .ok_or_else(|| SqlError::new(SqlState::WrongObjectType, format!("{} is not a domain", name.name))),
+            Some(oid) => {
+                let domain = self.catalog().user_type(oid).and_then(|found| found.domain());
+                let refused = || SqlError::new(SqlState::WrongObjectType, format!("{} is not a domain", name.name));
+                domain.map(|domain| domain.base).ok_or_else(refused)
+            }
+            None if self.catalog().schema(&name.schema).is_none() => {
+                Err(SqlError::new(SqlState::InvalidSchemaName, format!("schema \"{}\" does not exist", name.schema)))
+            }
             None if let Some(info) = schema::all_types().find(|info| info.name == name.name) => {
                 Err(SqlError::new(SqlState::WrongObjectType, format!("{} is not a domain", info.sql_name)))
             }

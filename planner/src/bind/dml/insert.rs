@@ -17,6 +17,7 @@ use sqlparser::{
 use super::{
     super::{
         Binder, fold,
+        query::column_span,
         scope::{Clause, Scope},
     },
     Event, Shown, Target, is_default,
@@ -167,7 +168,8 @@ impl Binder<'_> {
         }
         let plain =
             query.with.is_none() && query.order_by.is_none() && query.limit_clause.is_none() && query.fetch.is_none();
-        let mut query = match (&*query.body, plain) {
+        let body = &*query.body;
+        let mut query = match (body, plain) {
             (SetExpr::Values(values), true) => match values.rows.as_slice() {
                 [row] if self.returns_sets(&row.content) || spreads_row(&row.content) => {
                     let select = select_of(&row.content)?;
@@ -177,9 +179,10 @@ impl Binder<'_> {
             },
             _ => self.open_query(query, None)?,
         };
-        check_width(query.fields.len(), columns.len(), listed.is_some())?;
+        check_width(query.fields.len(), columns.len(), listed.is_some())
+            .map_err(|error| self.at(column_span(body, columns.len()), error))?;
         let given = query.fields.len();
-        self.convert_insert_query(&mut query, table, &columns[..given])?;
+        self.convert_insert_query(&mut query, body, table, &columns[..given])?;
         Ok((InsertSource::Query(Box::new(query)), given))
     }
 
@@ -198,12 +201,18 @@ impl Binder<'_> {
             && values.iter().any(|value| ast::visit_expressions(value, returns_set).is_break())
     }
 
-    fn convert_insert_query(&mut self, query: &mut Query, table: &TableDescriptor, columns: &[usize]) -> SqlResult<()> {
+    fn convert_insert_query(
+        &mut self,
+        query: &mut Query,
+        body: &SetExpr,
+        table: &TableDescriptor,
+        columns: &[usize],
+    ) -> SqlResult<()> {
         let mut targets = Vec::with_capacity(columns.len());
-        for (field, column) in query.fields.iter().zip(columns) {
+        for (at, (field, column)) in query.fields.iter().zip(columns).enumerate() {
             let column = &table.columns[*column];
             let probe = Expr::null(field.sql_type);
-            self.assign(probe, &column.name, column.sql_type)?;
+            self.assign(probe, &column.name, column.sql_type).map_err(|error| self.at(column_span(body, at), error))?;
             targets.push(column.sql_type);
         }
         self.convert_query(query, &targets, CastContext::Assignment)
@@ -224,7 +233,9 @@ impl Binder<'_> {
                 let error = SqlError::new(SqlState::SyntaxError, "VALUES lists must all be the same length");
                 return Err(self.at(row.content.first().map_or_else(Span::empty, Spanned::span), error));
             }
-            check_width(given, columns.len(), listed)?;
+            let beyond =
+                || row.content.get(columns.len()).or(row.content.last()).map_or_else(Span::empty, Spanned::span);
+            check_width(given, columns.len(), listed).map_err(|error| self.at(beyond(), error))?;
             let exprs = row.content.iter().zip(columns);
             rows.push(
                 exprs

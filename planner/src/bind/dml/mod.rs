@@ -68,7 +68,8 @@ impl Binder<'_> {
             let shown = self.through_view(&view, event, false)?;
             return Ok(Target { names: Arc::new(shown.renamed_table()), shown });
         }
-        let table = self.table(name, Wanted::Change)?;
+        let is_itself = self.view_itself.is_some() && self.view_itself == self.relation_oid(name);
+        let table = self.table(name, if is_itself { Wanted::Definition } else { Wanted::Change })?;
         let columns = table.columns.iter().map(|column| (column.id, column.name.clone()));
         self.note_target(name, table.oid, table.schema, columns.collect());
         let uses = self.using(table.oid, event.privilege());

@@ -390,8 +390,7 @@ impl Binder<'_> {
             ast::Expr::Tuple(values) => Ok(values.clone()),
             ast::Expr::Nested(inner) => match &**inner {
                 ast::Expr::Tuple(values) => Ok(values.clone()),
-                ast::Expr::QualifiedWildcard(..) => refused(),
-                single => Ok(vec![single.clone()]),
+                _ => refused(),
             },
             ast::Expr::Function(ast::Function { args: ast::FunctionArguments::List(list), .. }) => {
                 let mut values = Vec::with_capacity(list.args.len());

@@ -172,6 +172,18 @@ pub(super) fn spread(mut args: Vec<Expr>) -> SqlResult<Vec<Expr>> {
     Ok(args)
 }
 
+/// The same for a built-in function. To one that takes no further arguments the array is an argument like others.
+pub(super) fn spread_for(function: &str, args: Vec<Expr>) -> SqlResult<Vec<Expr>> {
+    let elements = spread(args.clone())?;
+    let given: Vec<SqlType> = elements.iter().map(Expr::sql_type).collect();
+    let is_variadic = || {
+        functions::signatures_of(function, std::default::Default::default())
+            .iter()
+            .any(|known| known.variadic.is_some())
+    };
+    Ok(if functions::resolve_function(function, &given).is_ok() && !is_variadic() { args } else { elements })
+}
+
 impl Binder<'_> {
     /// A call with `VARIADIC array` whose elements are not known before the statement runs; `None` where they are.
     pub(super) fn call_with_array(&mut self, name: &str, args: &[Expr]) -> SqlResult<Option<Expr>> {

@@ -6,7 +6,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments, Spanned};
 
-use super::arguments::{in_order, inputs, spread};
+use super::arguments::{in_order, inputs, spread, spread_for};
 use super::{
     super::{
         Binder, fold,
@@ -19,7 +19,7 @@ use super::{
     },
     levels::collect_grouping,
     operator::is_row,
-    ordered_set::is_ordered_set,
+    ordered_set::{is_hypothetical, is_ordered_set},
     predicate::refuse_sets,
 };
 use crate::{
@@ -73,6 +73,10 @@ impl Binder<'_> {
             return self.function_call(&call, scope);
         }
         let written = self.object_name(&call.name)?;
+        if written.schema.is_some() {
+            // What is wrong with the arguments is said before the schema is looked for.
+            arguments(call)?;
+        }
         if self.may_be_routine(&written) {
             if let Some(found) = self.own_aggregate(&written, call, scope)? {
                 return Ok(found);
@@ -102,7 +106,10 @@ impl Binder<'_> {
             FunctionArguments::List(_) => arguments(call)?,
         };
         // To what takes all rows, the array is an argument like others.
-        let takes_rows = call.over.is_some() || functions::is_aggregate(&name);
+        let takes_rows = call.over.is_some()
+            || functions::is_aggregate(&name)
+            || functions::is_window(&name)
+            || is_ordered_set(&name);
         if !args.names.is_empty() || (args.variadic && !takes_rows) {
             return self.call_by_name(&name, call, &args, scope);
         }
@@ -117,11 +124,8 @@ impl Binder<'_> {
             check_alone_in_group(&args)?;
             return self.ordered_set(&name, &args.exprs, &call.within_group, call.filter.as_deref(), scope);
         }
-        if is_ordered_set(&name) {
-            let args = self.exprs(args.exprs, scope)?;
-            functions::resolve_ordered_set(&name, &args.iter().map(Expr::sql_type).collect::<Vec<_>>(), &[])?;
-            let message = format!("WITHIN GROUP is required for ordered-set aggregate {name}");
-            return Err(SqlError::new(SqlState::WrongObjectType, message));
+        if is_ordered_set(&name) || functions::is_window(&name) {
+            return self.without_rows(&name, args.exprs, scope);
         }
         if functions::is_aggregate(&name) {
             return self.aggregate(&name, &args, call.filter.as_deref(), scope);
@@ -135,6 +139,23 @@ impl Binder<'_> {
         self.plain_call(&name, args.exprs, scope)
     }
 
+    /// The error for a call that lacks OVER or WITHIN GROUP, unless no function takes its arguments.
+    fn without_rows(&mut self, name: &str, args: Vec<&ast::Expr>, scope: &Scope<'_>) -> SqlResult<Expr> {
+        let args = self.exprs(args, scope)?;
+        let args = args.into_iter().map(|arg| if name == "mode" { self.known_type(arg) } else { Ok(arg) });
+        let args = args.collect::<SqlResult<Vec<_>>>()?;
+        let given: Vec<SqlType> = args.iter().map(Expr::sql_type).collect();
+        let message = if self.builtin_window(name, &args)?.is_some() {
+            format!("window function {name} requires an OVER clause")
+        } else {
+            if !is_hypothetical(name) {
+                functions::resolve_ordered_set(name, &given, &[])?;
+            }
+            format!("WITHIN GROUP is required for ordered-set aggregate {name}")
+        };
+        Err(SqlError::new(SqlState::WrongObjectType, message))
+    }
+
     /// The error for a plain function that is called with what only aggregates take.
     fn refused_as_aggregate(&mut self, name: &str, args: Arguments<'_>, filter: bool, scope: &Scope<'_>) -> SqlError {
         let refused = not_an_aggregate(name, &args, filter);
@@ -145,7 +166,7 @@ impl Binder<'_> {
         };
         let given: Vec<SqlType> = given.iter().map(Expr::sql_type).collect();
         match functions::is_set_returning(name) {
-            true => refused,
+            true => functions::resolve_set_function(name, &given).err().unwrap_or(refused),
             false => functions::resolve_function(name, &given).err().unwrap_or(refused),
         }
     }
@@ -202,10 +223,7 @@ impl Binder<'_> {
             "grouping" => self.grouping(args, scope),
             "pg_collation_for" if args.len() == 1 => self.collation_for(args[0], scope),
             _ if functions::is_set_returning(name) => self.set_function(name, args, scope),
-            _ if functions::is_window(name) => {
-                let message = format!("window function {name} requires an OVER clause");
-                Err(SqlError::new(SqlState::WrongObjectType, message))
-            }
+
             _ => {
                 let args = inputs(self.exprs(args, scope)?);
                 self.call(name, args)
@@ -231,7 +249,7 @@ impl Binder<'_> {
             return Ok(call);
         }
         let bound = match args.variadic {
-            true => spread(bound)?,
+            true => spread_for(name, bound)?,
             false => in_order(name, bound, &args.names)?,
         };
         if functions::is_set_returning(name) {

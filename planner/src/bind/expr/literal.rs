@@ -56,7 +56,8 @@ impl Binder<'_> {
         if let Some(variable) = self.numbered_variable(name)? {
             return Ok(variable);
         }
-        let number: Option<usize> = name.strip_prefix('$').and_then(|digits| digits.parse().ok());
+        let digits = name.strip_prefix('$').filter(|_| self.takes_parameters);
+        let number: Option<usize> = digits.and_then(|digits| digits.parse().ok());
         let Some(index) = number.and_then(|number| number.checked_sub(1)).filter(|index| *index < MAX_PARAMETERS)
         else {
             return Err(SqlError::new(SqlState::UndefinedParameter, format!("there is no parameter {name}")));

@@ -84,9 +84,15 @@ impl Binder<'_> {
 
     /// `own`: also operators that the catalog defines.
     fn operator_among(&mut self, symbol: &str, left: Expr, right: Expr, own: bool) -> SqlResult<Expr> {
+        let is_text = |expr: &Expr| {
+            let oid = expr.sql_type().oid;
+            oid == Oid::UNKNOWN || matches!(oid.category(), Some((schema::Category::String, _)))
+        };
         let is_array = |expr: &Expr| expr.sql_type().oid.element_type().is_some();
         let (left, right) = match symbol {
-            "||" if !is_array(&left) && !is_array(&right) => (self.shown(left)?, self.shown(right)?),
+            "||" if !is_array(&left) && !is_array(&right) && (is_text(&left) || is_text(&right)) => {
+                (self.shown(left)?, self.shown(right)?)
+            }
             _ => (left, right),
         };
         let (left_type, right_type) = (left.sql_type(), right.sql_type());
@@ -187,9 +193,10 @@ impl Binder<'_> {
 
     /// `(a, b) op (c, d)` spelled out.
     pub(super) fn compare_rows(&mut self, left: Vec<Expr>, symbol: &str, right: Vec<Expr>) -> SqlResult<Expr> {
+        let is_empty = left.is_empty();
         let pairs = left.into_iter().zip(right);
         match symbol {
-            "=" | "<>" => {
+            "=" | "<>" if !is_empty => {
                 let parts = pairs.map(|(l, r)| self.operator(symbol, l, r)).collect::<SqlResult<Vec<_>>>()?;
                 Ok(combine(parts, symbol == "="))
             }

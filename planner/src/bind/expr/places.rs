@@ -22,13 +22,38 @@ impl Binder<'_> {
         match error.state() {
             SqlState::UndefinedFunction | SqlState::AmbiguousFunction => match operator_of(tree) {
                 Some((word, behind)) => self.at_word(&word, behind, error),
-                None => error,
+                None => self.at(tree.span(), error),
             },
             SqlState::InvalidTextRepresentation
             | SqlState::InvalidDatetimeFormat
             | SqlState::DatetimeFieldOverflow
+            | SqlState::IntervalFieldOverflow
+            | SqlState::InvalidTimeZoneDisplacement
             | SqlState::NumericValueOutOfRange => self.at(literal_in(tree, error.message()), error),
+            SqlState::CannotCoerce if let E::Cast { kind, expr, .. } = tree => match kind {
+                ast::CastKind::DoubleColon => self.at_next("::", expr.span(), error),
+                _ => self.at_word("cast", expr.span(), error),
+            },
+            SqlState::DatatypeMismatch
+            | SqlState::CannotCoerce
+            | SqlState::WrongObjectType
+            | SqlState::SyntaxError
+            | SqlState::UndefinedObject
+            | SqlState::InvalidName => self.at(tree.span(), error),
             _ => error,
+        }
+    }
+
+    /// The error at the first place of a sign behind something.
+    fn at_next(&self, sign: &str, before: Span, error: SqlError) -> SqlError {
+        if before == Span::empty() {
+            return error;
+        }
+        let positions = Positions::new(self.source);
+        let start = positions.offset(before.end);
+        match self.source.get(start..).and_then(|behind| behind.find(sign)) {
+            Some(at) => error.with_position(positions.position(start + at)),
+            None => error,
         }
     }
 

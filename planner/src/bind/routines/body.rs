@@ -255,6 +255,11 @@ impl Binder<'_> {
             inner.variables = Some(&names);
             let statement = inner.command(parsed.command())?;
             refuse(&statement)?;
+            if matches!(statement, Statement::Ddl(_)) {
+                let words = text.split_whitespace().take(2).collect::<Vec<_>>().join(" ").to_uppercase();
+                let message = format!("{words} is not yet supported in unquoted SQL function body");
+                return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+            }
             std::mem::take(&mut inner.relations)
         };
         self.relations.extend(relations);

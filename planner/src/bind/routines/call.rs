@@ -124,6 +124,11 @@ impl Binder<'_> {
         if routines.is_empty() {
             return match others.first() {
                 Some(other) if name.schema.is_some() || !functions::is_scalar(&name.name) => {
+                    if other.kind != RoutineKind::Aggregate {
+                        // What takes other arguments is not meant at all.
+                        let chosen = self.choose_routine(&name.name, others.clone(), &given, kind);
+                        chosen.map_err(|error| rename(error, kind))?;
+                    }
                     Err(self.wrong_kind(other, &given))
                 }
                 _ => Ok(Err(given)),

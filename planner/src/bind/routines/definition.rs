@@ -11,6 +11,7 @@ use sqlparser::{ast, tokenizer::Span};
 
 use super::super::{
     Binder,
+    clause::refuse_subquery,
     scope::{Clause, Scope},
     types::{self, type_name},
 };
@@ -128,17 +129,8 @@ impl Binder<'_> {
 
     fn checked_default(&mut self, text: &str, of: SqlType) -> SqlResult<String> {
         let tree = parse::parse_expression(text)?;
-        let value = match self.expr(&tree, &Scope::empty(Clause::Default)) {
-            Err(error) if error.state() == SqlState::UndefinedColumn => {
-                let message = "cannot use table references in parameter default value";
-                return Err(SqlError::new(SqlState::InvalidColumnReference, message));
-            }
-            other => other?,
-        };
-        if super::super::visit::any(&value, &|node, _| matches!(node, plan::Expr::Subquery { .. })) {
-            let message = "cannot use subquery in DEFAULT expression";
-            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-        }
+        refuse_subquery(&tree, "DEFAULT expression")?;
+        let value = self.expr(&tree, &Scope::empty(Clause::Default))?;
         if !is_polymorphic(of.oid) {
             self.coerce(value, of, CastContext::Assignment)?;
         }
@@ -280,6 +272,7 @@ impl Binder<'_> {
     /// CALL.
     pub(in crate::bind) fn call_statement(&mut self, call: &ast::Function) -> SqlResult<RoutineCall> {
         let name = self.object_name(&call.name)?;
+        refuse_subquery(call, "CALL argument").map_err(|error| self.at(name.span, error))?;
         let scope = Scope::empty(Clause::Call);
         let args = match &call.args {
             ast::FunctionArguments::List(list) => list.args.as_slice(),
@@ -377,7 +370,13 @@ fn check_polymorphic(arguments: &[RoutineArgument], result: SqlType) -> SqlResul
 
 /// Types that a language has no values of.
 fn check_language(language: Language, arguments: &[RoutineArgument], result: SqlType) -> SqlResult<()> {
-    let of = if language == Language::PlPgSql { "PL/pgSQL" } else { "SQL" };
+    let (of, state) = match language {
+        Language::PlPgSql => ("PL/pgSQL", SqlState::FeatureNotSupported),
+        _ => ("SQL", SqlState::InvalidFunctionDefinition),
+    };
+    let refused = |what: &str, sql_type| {
+        Err(SqlError::new(state, format!("{of} functions cannot {what} type {}", types::type_name(sql_type))))
+    };
     let is_pseudo = |oid: Oid| {
         oid.type_info().is_some_and(|info| info.category == Category::Pseudo)
             && !is_polymorphic(oid)
@@ -385,7 +384,7 @@ fn check_language(language: Language, arguments: &[RoutineArgument], result: Sql
     };
     let trigger = result.oid == Oid::TRIGGER && language == Language::PlPgSql;
     if is_pseudo(result.oid) && result.oid != Oid::VOID && !trigger {
-        return invalid(format!("{of} functions cannot return type {}", types::type_name(result)));
+        return refused("return", result);
     }
     if trigger && !arguments.is_empty() {
         let message = "trigger functions cannot have declared arguments";
@@ -393,7 +392,7 @@ fn check_language(language: Language, arguments: &[RoutineArgument], result: Sql
         return Err(SqlError::new(SqlState::InvalidFunctionDefinition, message).with_hint(hint));
     }
     match arguments.iter().find(|argument| argument.mode.is_input() && is_pseudo(argument.of.oid)) {
-        Some(argument) => invalid(format!("{of} functions cannot accept type {}", types::type_name(argument.of))),
+        Some(argument) => refused("accept", argument.of),
         None => Ok(()),
     }
 }

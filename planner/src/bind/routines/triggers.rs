@@ -1,7 +1,9 @@
 //! CREATE TRIGGER, and conditions over OLD and NEW.
 
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{Oid, SqlType, TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming, functions::CastContext};
+use schema::{
+    Descriptor, Oid, SqlType, TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming, functions::CastContext,
+};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 use sqlparser::tokenizer::Span;
@@ -9,7 +11,8 @@ use sqlparser::tokenizer::Span;
 use super::{
     super::{
         BindContext, Binder,
-        names::Wanted,
+        clause::refuse_subquery,
+        names::{Name, Relation, Wanted},
         scope::{Clause, Scope},
         visit,
     },
@@ -23,6 +26,18 @@ use crate::{
 /// The rows that a trigger's condition looks at: OLD is the first parameter, NEW the second.
 struct Rows {
     columns: Vec<(String, SqlType)>,
+}
+
+impl Rows {
+    /// The bare name of a column is not unknown: both rows have it.
+    fn of_both(&self, error: SqlError) -> SqlError {
+        match self.columns.iter().find(|(name, _)| error.message() == format!("column \"{name}\" does not exist")) {
+            Some((name, _)) => {
+                SqlError::new(SqlState::AmbiguousColumn, format!("column reference \"{name}\" is ambiguous"))
+            }
+            None => error,
+        }
+    }
 }
 
 impl Variables for Rows {
@@ -51,10 +66,7 @@ pub fn bind_trigger_condition(
     context: &BindContext<'_>,
 ) -> SqlResult<Expr> {
     let condition = bind_condition(text, columns, false, context)?;
-    if visit::any(&condition, &|node, _| matches!(node, Expr::Subquery { .. })) {
-        let message = "cannot use subquery in trigger WHEN condition";
-        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-    }
+
     let reads =
         |row: usize| visit::any(&condition, &|node, _| matches!(node, Expr::Parameter { index, .. } if *index == row));
     let refuse = |message: &str| Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
@@ -86,11 +98,12 @@ fn bind_condition(
     context: &BindContext<'_>,
 ) -> SqlResult<Expr> {
     let tree = parse::parse_expression(text)?;
+    refuse_subquery(&tree, "trigger WHEN condition")?;
     let rows = Rows { columns };
     let mut binder = Binder::new(context, text);
     binder.keeps_conversions = keeps_conversions;
     binder.variables = Some(&rows);
-    let condition = binder.expr(&tree, &Scope::empty(Clause::TriggerCondition))?;
+    let condition = binder.expr(&tree, &Scope::empty(Clause::TriggerCondition)).map_err(|error| rows.of_both(error))?;
     let condition = binder.condition(condition, "WHEN")?;
     binder.coerce(condition, SqlType::new(Oid::BOOL), CastContext::Implicit)
 }
@@ -98,6 +111,7 @@ fn bind_condition(
 impl Binder<'_> {
     pub(in crate::bind) fn create_trigger(&mut self, create: &CreateTrigger) -> SqlResult<Ddl> {
         let table = self.name_of_parts(create.table.clone(), Span::empty())?;
+        self.check_holder(&table, create)?;
         let table = self.existing_name(&table)?;
         let referenced = match &create.referenced {
             Some(name) => {
@@ -136,6 +150,26 @@ impl Binder<'_> {
         let columns = create.columns.clone();
         let create = plan::CreateTrigger { table, or_replace: create.or_replace, columns, function, trigger };
         Ok(Ddl::CreateTrigger(Box::new(create)))
+    }
+
+    /// What a trigger's time and level demand of its relation.
+    fn check_holder(&self, name: &Name, create: &CreateTrigger) -> SqlResult<()> {
+        let is_instead = create.timing == TriggerTiming::InsteadOf;
+        let Some(Relation::Object(holder)) = self.find_relation(name) else { return Ok(()) };
+        let (what, detail) = match holder {
+            Descriptor::Table(table) if table.materialized.is_some() => {
+                ("materialized view", "Materialized views cannot have triggers.")
+            }
+            Descriptor::Table(_) if is_instead => ("table", "Tables cannot have INSTEAD OF triggers."),
+            Descriptor::View(_) if create.for_each_row && !is_instead => {
+                ("view", "Views cannot have row-level BEFORE or AFTER triggers.")
+            }
+            Descriptor::View(_) if create.events.contains(&TriggerEvent::Truncate) => {
+                ("view", "Views cannot have TRUNCATE triggers.")
+            }
+            _ => return Ok(()),
+        };
+        Err(SqlError::new(SqlState::WrongObjectType, format!("\"{}\" is a {what}", name.name)).with_detail(detail))
     }
 
     pub(in crate::bind) fn alter_trigger(

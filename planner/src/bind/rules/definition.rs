@@ -22,8 +22,7 @@ impl Binder<'_> {
         let event = raw.event.unwrap_or(TriggerEvent::Insert);
         let Some(ruled) = self.relation_with_rules(&name, event) else {
             self.table(&name, super::super::names::Wanted::Definition)?;
-            let message = format!("relation \"{}\" cannot have rules", name.name);
-            return Err(SqlError::new(SqlState::WrongObjectType, message));
+            return Err(SqlError::new(SqlState::FeatureNotSupported, "rules on materialized views are not supported"));
         };
         if raw.event.is_none() {
             return self.view_rule(raw, &ruled);
@@ -106,7 +105,7 @@ impl Binder<'_> {
                 SqlError::new(SqlState::FeatureNotSupported, "INSTEAD NOTHING rules on SELECT are not implemented");
             return Err(error.with_hint("Use views instead."));
         };
-        if !raw.instead {
+        if !raw.instead || parse::parse_query(text).is_err() {
             let message = "rules on SELECT must have action INSTEAD SELECT".to_owned();
             return refused(SqlState::FeatureNotSupported, message);
         }

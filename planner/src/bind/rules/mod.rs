@@ -124,6 +124,28 @@ impl Binder<'_> {
     }
 
     fn plain_change(&mut self, change: &Change<'_>, with: Option<&ast::With>) -> SqlResult<Statement> {
+        self.change_itself(change, with).map_err(|error| match error.state() {
+            SqlState::ObjectNotInPrerequisiteState | SqlState::FeatureNotSupported | SqlState::WrongObjectType => {
+                self.mistake_in_text(change, with).unwrap_or(error)
+            }
+            _ => error,
+        })
+    }
+
+    /// What would be wrong with a change even if its view could be written to: PostgreSQL says that first.
+    fn mistake_in_text(&mut self, change: &Change<'_>, with: Option<&ast::With>) -> Option<SqlError> {
+        let name = self.object_name(change.target()?).ok()?;
+        self.view_itself = match self.find_relation(&name)? {
+            Relation::Object(Descriptor::View(view)) => Some(view.oid),
+            Relation::Object(Descriptor::Table(table)) if table.materialized.is_some() => Some(table.oid),
+            _ => return None,
+        };
+        let mistake = self.change_itself(change, with).err();
+        self.view_itself = None;
+        mistake.filter(|error| matches!(error.state(), SqlState::UndefinedColumn | SqlState::SyntaxError))
+    }
+
+    fn change_itself(&mut self, change: &Change<'_>, with: Option<&ast::With>) -> SqlResult<Statement> {
         Ok(match change {
             Change::Insert(insert) => {
                 Statement::Insert(Box::new(self.insert(insert, with, &InsertClauses::of(insert))?))

@@ -17,6 +17,9 @@ impl Lexer<'_> {
             }
             false => self.string(3, Kind::Plain)?,
         };
+        if is_name && raw.is_empty() {
+            return Err(self.error("zero-length delimited identifier", inside - 3, &self.text[inside - 3..self.at]));
+        }
         let escape = self.unicode_escape()?.unwrap_or('\\');
         let text = self.resolve(&raw, escape, inside)?;
         Ok(match is_name {

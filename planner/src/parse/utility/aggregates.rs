@@ -1,6 +1,6 @@
 //! CREATE AGGREGATE.
 
-use proto::{SqlError, SqlResult};
+use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -69,7 +69,10 @@ fn option(cursor: &mut Cursor<'_>, options: &mut AggregateOptions) -> SqlResult<
         return Ok(());
     }
     if name == "hypothetical" {
-        return Err(SqlError::unsupported("hypothetical-set aggregates of one's own"));
+        return Err(SqlError::new(
+            SqlState::InvalidFunctionDefinition,
+            "only ordered-set aggregates can be hypothetical",
+        ));
     }
     if cursor.at_end() {
         return Ok(());
@@ -80,6 +83,8 @@ fn option(cursor: &mut Cursor<'_>, options: &mut AggregateOptions) -> SqlResult<
         "minvfunc" => options.inverse = Some(cursor.qualified_name()?),
         "finalfunc" => parts.finish = Some(cursor.qualified_name()?),
         "stype" | "stype1" => parts.state = Some(routines::raw_type(cursor.rest(), cursor)?),
+        "parallel" => one_of(cursor, &name, ["safe", "restricted", "unsafe"])?,
+        "finalfunc_modify" | "mfinalfunc_modify" => one_of(cursor, &name, ["read_only", "shareable", "read_write"])?,
         "basetype" => options.base = Some(base(cursor.rest(), cursor)?),
         "initcond" | "initcond1" => {
             parts.initial = Some(match cursor.peek() {
@@ -90,6 +95,14 @@ fn option(cursor: &mut Cursor<'_>, options: &mut AggregateOptions) -> SqlResult<
         _ => {}
     }
     Ok(())
+}
+
+fn one_of(cursor: &mut Cursor<'_>, option: &str, values: [&str; 3]) -> SqlResult<()> {
+    if values.contains(&super::settings::value(cursor)?.as_str()) {
+        return Ok(());
+    }
+    let [first, second, third] = values.map(str::to_uppercase);
+    Err(SqlError::new(SqlState::SyntaxError, format!("parameter \"{option}\" must be {first}, {second}, or {third}")))
 }
 
 /// The argument's type; `None` for `ANY`, in quotes or not.

@@ -12,7 +12,7 @@ use sqlparser::{
 use super::{
     super::{Positions, cursor::Cursor, with_parser},
     Command, RelationName,
-    create_table::{RawBound, RawExclusion, bound, read_exclusion},
+    create_table::{RawBound, RawExclusion, bound, check_marks, read_exclusion},
     identity::{self, RawIdentityChange},
     split_commas,
     triggers::deferrable,
@@ -109,6 +109,9 @@ fn action(item: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<AlterT
     if let Some(action) = own(&mut cursor)? {
         cursor.expect_end()?;
         return Ok(action);
+    }
+    if Cursor::new(item, positions).take("add") {
+        check_marks(&item[1..], positions)?;
     }
     if let Some((plain, collation)) = without_collation(item, positions)? {
         let operation = with_parser(&plain, positions, |parser| parser.parse_alter_table_operation())?;

@@ -135,9 +135,9 @@ fn option(cursor: &mut Cursor<'_>, options: &mut RawCopyOptions) -> SqlResult<()
             set(&mut options.freeze, on)?;
         }
         "force_quote" if cursor.take_token(&Token::Mul) => set(&mut options.force_quote, Vec::new())?,
-        "force_quote" => set(&mut options.force_quote, bracketed(cursor)?)?,
-        "force_not_null" => options.force_not_null = bracketed(cursor)?,
-        "force_null" => options.force_null = bracketed(cursor)?,
+        "force_quote" => set(&mut options.force_quote, bracketed(cursor, &name)?)?,
+        "force_not_null" => options.force_not_null = bracketed(cursor, &name)?,
+        "force_null" => options.force_null = bracketed(cursor, &name)?,
         _ => {
             let message = format!("option \"{name}\" not recognized");
             return Err(SqlError::new(SqlState::SyntaxError, message));
@@ -146,8 +146,11 @@ fn option(cursor: &mut Cursor<'_>, options: &mut RawCopyOptions) -> SqlResult<()
     Ok(())
 }
 
-fn bracketed(cursor: &mut Cursor<'_>) -> SqlResult<Vec<String>> {
-    cursor.expect_token(&Token::LParen)?;
+fn bracketed(cursor: &mut Cursor<'_>, option: &str) -> SqlResult<Vec<String>> {
+    if !cursor.take_token(&Token::LParen) {
+        let message = format!("argument to option \"{option}\" must be a list of column names");
+        return Err(SqlError::new(SqlState::InvalidParameterValue, message));
+    }
     column_list(cursor)
 }
 

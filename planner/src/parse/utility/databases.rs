@@ -55,12 +55,17 @@ fn change(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseChange> {
 /// `[WITH] name [=] value …`
 fn options(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseOptions> {
     let mut options = DatabaseOptions::default();
+    let mut given = Vec::new();
     cursor.take("with");
     while !cursor.at_end() {
         let name = match () {
             () if cursor.take_all(&["connection", "limit"]) => "connection limit".to_owned(),
             () => cursor.name()?,
         };
+        if given.contains(&name) {
+            return Err(cursor.blame(SqlError::new(SqlState::SyntaxError, "conflicting or redundant options")));
+        }
+        given.push(name.clone());
         cursor.take_token(&Token::Eq);
         match name.as_str() {
             "owner" => options.owner = if cursor.take("default") { None } else { Some(grants::role(cursor)?) },
@@ -70,11 +75,16 @@ fn options(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseOptions> {
             "tablespace" => tablespace(cursor)?,
             "allow_connections" => options.allow_connections = Some(cursor.flag()),
             "is_template" => options.is_template = Some(cursor.flag()),
-            "connection limit" => {
-                if cursor.integer()? != -1 {
-                    return Err(SqlError::unsupported("CONNECTION LIMIT of a database"));
+            "connection limit" => match cursor.integer()? {
+                -1 => {}
+                0.. => return Err(SqlError::unsupported("CONNECTION LIMIT of a database")),
+                limit => {
+                    return Err(SqlError::new(
+                        SqlState::InvalidParameterValue,
+                        format!("invalid connection limit: {limit}"),
+                    ));
                 }
-            }
+            },
             "strategy" => {
                 let strategy = value(cursor)?.unwrap_or_default();
                 if !matches!(strategy.as_str(), "wal_log" | "file_copy") {
@@ -107,10 +117,7 @@ fn value(cursor: &mut Cursor<'_>) -> SqlResult<Option<String>> {
 }
 
 fn tablespace(cursor: &mut Cursor<'_>) -> SqlResult<()> {
-    match value(cursor)?.as_deref() {
-        None | Some("pg_default") => Ok(()),
-        Some(_) => Err(SqlError::unsupported("tablespaces")),
-    }
+    value(cursor)?.as_deref().map_or(Ok(()), super::missing::check_tablespace)
 }
 
 /// All text is UTF-8.

@@ -52,5 +52,8 @@ fn alter(cursor: &mut Cursor<'_>) -> SqlResult<ExtensionChange> {
         let version = if cursor.take("to") { Some(super::settings::value(cursor)?) } else { None };
         return Ok(ExtensionChange::Update { name, version });
     }
+    if !cursor.take_any(&["add", "drop"]) {
+        return cursor.error();
+    }
     Err(SqlError::unsupported("ALTER EXTENSION … ADD and DROP"))
 }

@@ -176,12 +176,15 @@ pub(super) fn include(cursor: &mut Cursor<'_>) -> SqlResult<Vec<String>> {
         return Ok(Vec::new());
     }
     cursor.expect_token(&Token::LParen)?;
+    if cursor.peek() == Some(&Token::RParen) {
+        return cursor.error();
+    }
     included(cursor.inside_brackets()?, cursor.positions)
 }
 
 /// Columns of INCLUDE, which is written like keys and takes only columns.
 fn included(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<Vec<String>> {
-    let refused = |message: &str| Err(SqlError::new(SqlState::FeatureNotSupported, message));
+    let refused = |message: &str| Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
     let mut names = Vec::new();
     for key in keys(tokens, positions)? {
         if key.collation.is_some() {
@@ -197,7 +200,10 @@ fn included(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<Ve
             return refused("including column does not support NULLS FIRST/LAST options");
         }
         let ast::Expr::Identifier(name) = &key.expression else {
-            return refused("expressions are not supported in included columns");
+            return Err(SqlError::new(
+                SqlState::FeatureNotSupported,
+                "expressions are not supported in included columns",
+            ));
         };
         names.push(crate::bind::fold(name));
     }
@@ -211,8 +217,8 @@ pub(super) fn storage(cursor: &mut Cursor<'_>) -> SqlResult<Vec<(String, String)
         cursor.expect_token(&Token::LParen)?;
         with = options(cursor)?;
     }
-    if cursor.take("tablespace") && cursor.name()? != "pg_default" {
-        return Err(SqlError::unsupported("tablespaces"));
+    if cursor.take("tablespace") {
+        super::missing::check_tablespace(&cursor.name()?)?;
     }
     Ok(with)
 }
@@ -226,7 +232,19 @@ pub(super) fn options(cursor: &mut Cursor<'_>) -> SqlResult<Vec<(String, String)
         Ok((name, value))
     })?;
     inside.expect_end()?;
+    check_given_once(&options)?;
     Ok(options)
+}
+
+/// 22023 for a parameter that has two values.
+pub(crate) fn check_given_once<T>(options: &[(String, T)]) -> SqlResult<()> {
+    match options.iter().enumerate().find(|(at, (name, _))| options[..*at].iter().any(|(known, _)| known == name)) {
+        Some((_, (name, _))) => Err(SqlError::new(
+            SqlState::InvalidParameterValue,
+            format!("parameter \"{name}\" specified more than once"),
+        )),
+        None => Ok(()),
+    }
 }
 
 /// The keys between the brackets of an index or a conflict target.

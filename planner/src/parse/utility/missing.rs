@@ -1,6 +1,6 @@
 //! DROP of kinds of objects that only the system has, and what is said where somebody would make them.
 
-use proto::{SqlError, SqlResult};
+use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
 
 use super::{super::cursor::Cursor, Command, RelationName};
@@ -77,6 +77,9 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
             None => Ok(None),
         };
     }
+    if ahead.take("alter") {
+        return refuse_alter(&mut ahead);
+    }
     if !ahead.take("drop") {
         return Ok(None);
     }
@@ -93,4 +96,26 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
     }
     *cursor = ahead;
     Ok(Some(Command::DropMissing(RawMissing { kind: *kind, names, of, if_exists, cascade })))
+}
+
+/// ALTER of such an object, which is either the system's or not there.
+fn refuse_alter(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
+    let found = KINDS.iter().find(|(words, kind)| !kind.in_schemas && cursor.take_all(words));
+    let Some((_, MissingKind { word, .. })) = found else { return Ok(None) };
+    let name = cursor.name()?;
+    Err(match (*word, name.as_str()) {
+        ("language", "internal" | "c" | "sql" | "plpgsql")
+        | ("tablespace", "pg_default" | "pg_global")
+        | ("access method", _) => SqlError::unsupported(format!("ALTER {}", word.to_uppercase())),
+        _ => SqlError::new(SqlState::UndefinedObject, format!("{word} \"{name}\" does not exist")),
+    })
+}
+
+/// The name behind TABLESPACE. Everything is in the default one, and no other can be made.
+pub(super) fn check_tablespace(name: &str) -> SqlResult<()> {
+    match name {
+        "pg_default" => Ok(()),
+        "pg_global" => Err(SqlError::unsupported("tablespaces")),
+        _ => Err(SqlError::new(SqlState::UndefinedObject, format!("tablespace \"{name}\" does not exist"))),
+    }
 }

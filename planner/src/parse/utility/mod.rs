@@ -34,6 +34,7 @@ mod transaction;
 mod triggers;
 mod tuning;
 mod user_types;
+mod vacuum;
 mod views;
 
 use proto::{SqlError, SqlResult};
@@ -56,7 +57,7 @@ pub(crate) use create_table::{
 pub(crate) use cursors::CursorOptions;
 pub(crate) use drops::RawDrop;
 pub(crate) use identity::RawIdentityChange;
-pub(crate) use indexes::{RawIndex, RawIndexKey};
+pub(crate) use indexes::{RawIndex, RawIndexKey, check_given_once};
 pub(crate) use insert::InsertClauses;
 pub(crate) use missing::RawMissing;
 pub(crate) use operator_classes::{
@@ -464,6 +465,9 @@ fn rename(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
         let Ok(name) = ahead.qualified_name() else { return Ok(None) };
         let command = if ahead.take_all(&["rename", "to"]) {
             Command::Rename { kind, name, new_name: ahead.name()?, if_exists }
+        } else if kind == RelationKind::Index && ahead.looking_at(&["set", "schema"]) {
+            ahead.next();
+            return ahead.error();
         } else if ahead.take_all(&["set", "schema"]) {
             Command::SetSchema { kind, name, schema: ahead.name()?, if_exists }
         } else if kind == RelationKind::Index && ahead.take_all(&["attach", "partition"]) {
@@ -548,17 +552,7 @@ fn maintenance(word: &str, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         "checkpoint" => Ok(Command::Plain(Statement::Nothing { tag: "CHECKPOINT" })),
         "lock" => lock_table(cursor),
         "vacuum" => {
-            let mut analyze = false;
-            if cursor.take_token(&Token::LParen) {
-                let mut options = Cursor::new(cursor.inside_brackets()?, cursor.positions);
-                options.list(|options| {
-                    let name = options.name()?;
-                    let on = if matches!(options.peek(), None | Some(Token::Comma)) { true } else { options.flag() };
-                    analyze |= name.starts_with("analy") && on;
-                    Ok(())
-                })?;
-                options.expect_end()?;
-            }
+            let mut analyze = vacuum::options("VACUUM", cursor)?;
             while cursor.take_any(&["full", "freeze", "verbose"]) {}
             analyze |= cursor.take_any(&["analyze", "analyse"]);
             let tables = tables(cursor)?;
@@ -569,9 +563,7 @@ fn maintenance(word: &str, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
             Ok(Command::Vacuum { tables, analyze })
         }
         _ => {
-            if cursor.take_token(&Token::LParen) {
-                cursor.inside_brackets()?;
-            }
+            vacuum::options("ANALYZE", cursor)?;
             cursor.take("verbose");
             Ok(Command::Analyze { tables: tables(cursor)? })
         }
@@ -648,7 +640,7 @@ fn explain(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         let mut inside = Cursor::new(cursor.inside_brackets()?, cursor.positions);
         inside.list(|inside| {
             if inside.take("wal") {
-                wal = inside.flag();
+                wal = inside.boolean("wal")?;
                 return Ok(());
             }
             explain_option(inside, &mut options)
@@ -672,14 +664,14 @@ fn explain(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
 fn explain_option(cursor: &mut Cursor<'_>, options: &mut ExplainOptions) -> SqlResult<()> {
     let name = cursor.name()?;
     match name.as_str() {
-        "analyze" | "analyse" => options.analyze = cursor.flag(),
-        "verbose" => options.verbose = cursor.flag(),
-        "costs" => options.costs = cursor.flag(),
-        "timing" => options.timing = Some(cursor.flag()),
-        "summary" => options.summary = Some(cursor.flag()),
+        "analyze" | "analyse" => options.analyze = cursor.boolean(&name)?,
+        "verbose" => options.verbose = cursor.boolean(&name)?,
+        "costs" => options.costs = cursor.boolean(&name)?,
+        "timing" => options.timing = Some(cursor.boolean(&name)?),
+        "summary" => options.summary = Some(cursor.boolean(&name)?),
         // There is nothing of these to show.
         "buffers" | "settings" => {
-            cursor.flag();
+            cursor.boolean(&name)?;
         }
         "format" => {
             let format = cursor.name()?;

@@ -177,7 +177,7 @@ pub(super) fn anonymous(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         if cursor.take("language") {
             language = language_name(cursor)?;
         } else {
-            body = Some(cursor.string()?);
+            once(&mut body, cursor.string()?)?;
         }
     }
     match body {
@@ -203,7 +203,7 @@ fn create(cursor: &mut Cursor<'_>, kind: RoutineKind, or_replace: bool) -> SqlRe
     } else {
         RawResult::Absent
     };
-    let options = options(cursor)?;
+    let options = options(cursor, kind)?;
     Ok(CreateRoutine { name, kind, or_replace, arguments, returns, options })
 }
 
@@ -230,6 +230,9 @@ fn argument(cursor: &mut Cursor<'_>) -> SqlResult<RawArgument> {
         Some(rest) if end < tokens.len() => Some(text_of(rest, cursor.positions).to_owned()),
         _ => None,
     };
+    if (0..end).any(|at| cursor.is_word(at, "setof")) {
+        return Err(invalid("functions cannot accept set arguments"));
+    }
     let mut name = String::new();
     let mut declared = Cursor::new(&tokens[..end], cursor.positions);
     let data_type = match raw_type(declared.rest(), cursor) {
@@ -286,12 +289,35 @@ fn result(cursor: &mut Cursor<'_>) -> SqlResult<RawResult> {
     Ok(RawResult::Type { set, data_type: type_at(cursor)? })
 }
 
-fn options(cursor: &mut Cursor<'_>) -> SqlResult<RawRoutineOptions> {
+fn options(cursor: &mut Cursor<'_>, kind: RoutineKind) -> SqlResult<RawRoutineOptions> {
+    const OF_FUNCTIONS: [&str; 11] = [
+        "immutable",
+        "stable",
+        "volatile",
+        "strict",
+        "called",
+        "leakproof",
+        "cost",
+        "rows",
+        "parallel",
+        "support",
+        "window",
+    ];
     let mut options = RawRoutineOptions::default();
     while !cursor.at_end() {
+        if kind == RoutineKind::Procedure && cursor.take_any(&OF_FUNCTIONS) {
+            return Err(cursor.blame(invalid("invalid attribute in procedure definition")));
+        }
+        if options.body.is_some() && cursor.take_any(&["return", "begin"]) {
+            return Err(invalid("duplicate function body specified"));
+        }
         option(cursor, &mut options)?;
     }
     Ok(options)
+}
+
+fn invalid(message: &str) -> SqlError {
+    SqlError::new(SqlState::InvalidFunctionDefinition, message)
 }
 
 fn once<T>(option: &mut Option<T>, value: T) -> SqlResult<()> {
@@ -449,6 +475,11 @@ fn atomic(cursor: &mut Cursor<'_>) -> SqlResult<Vec<String>> {
 
 /// An aggregate always says what it takes.
 fn of_aggregate(cursor: &mut Cursor<'_>) -> SqlResult<RawSignature> {
+    let mut ahead = Cursor::new(cursor.rest(), cursor.positions);
+    ahead.qualified_name()?;
+    if ahead.take_token(&Token::LParen) && ahead.peek() == Some(&Token::RParen) {
+        return ahead.error();
+    }
     let found = signature(cursor)?;
     if found.arguments.is_none() { cursor.error() } else { Ok(found) }
 }

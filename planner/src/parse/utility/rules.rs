@@ -141,6 +141,9 @@ fn actions(cursor: &mut Cursor<'_>) -> SqlResult<Vec<String>> {
     if cursor.take("nothing") {
         return Ok(Vec::new());
     }
+    if cursor.at_end() {
+        return cursor.error();
+    }
     let tokens = cursor.rest();
     let bracketed = cursor.take_token(&Token::LParen);
     let inside = if bracketed { cursor.inside_brackets()? } else { &[] };

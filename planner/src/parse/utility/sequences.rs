@@ -2,7 +2,7 @@
 
 use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
-use sqlparser::ast;
+use sqlparser::{ast, tokenizer::Token};
 
 use super::{
     super::{cursor::Cursor, with_cursor},
@@ -66,6 +66,7 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
     let options = match () {
         () if ahead.take_all(&["set", "logged"]) => persistence(false),
         () if ahead.take_all(&["set", "unlogged"]) => persistence(true),
+        () if ahead.at_end() => return ahead.error(),
         () => options(&mut ahead)?,
     };
     *cursor = ahead;
@@ -94,24 +95,24 @@ pub(super) fn option(cursor: &mut Cursor<'_>, options: &mut RawSequenceOptions) 
         set(&mut options.name, cursor.qualified_name()?)?;
     } else if cursor.take("increment") {
         cursor.take("by");
-        set(&mut options.increment, cursor.integer()?)?;
+        set(&mut options.increment, number(cursor)?)?;
     } else if cursor.take("minvalue") {
-        set(&mut options.min, Some(cursor.integer()?))?;
+        set(&mut options.min, Some(number(cursor)?))?;
     } else if cursor.take("maxvalue") {
-        set(&mut options.max, Some(cursor.integer()?))?;
+        set(&mut options.max, Some(number(cursor)?))?;
     } else if cursor.take_all(&["no", "minvalue"]) {
         set(&mut options.min, None)?;
     } else if cursor.take_all(&["no", "maxvalue"]) {
         set(&mut options.max, None)?;
     } else if cursor.take("start") {
         cursor.take("with");
-        set(&mut options.start, cursor.integer()?)?;
+        set(&mut options.start, number(cursor)?)?;
     } else if cursor.take("restart") {
         let with = cursor.take("with");
         let value = cursor.integer();
         set(&mut options.restart, if with { Some(value?) } else { value.ok() })?;
     } else if cursor.take("cache") {
-        set(&mut options.cache, cursor.integer()?)?;
+        set(&mut options.cache, number(cursor)?)?;
     } else if cursor.take_all(&["no", "cycle"]) {
         set(&mut options.cycle, false)?;
     } else if cursor.take("cycle") {
@@ -123,6 +124,21 @@ pub(super) fn option(cursor: &mut Cursor<'_>, options: &mut RawSequenceOptions) 
         return cursor.error();
     }
     Ok(())
+}
+
+/// The value of an option, for which the grammar takes any number.
+fn number(cursor: &mut Cursor<'_>) -> SqlResult<i64> {
+    cursor.integer().map_err(|error| match cursor.peek() {
+        Some(Token::Number(digits, _)) if digits.bytes().all(|byte| byte.is_ascii_digit()) => SqlError::new(
+            SqlState::NumericValueOutOfRange,
+            format!("value \"{digits}\" is out of range for type bigint"),
+        ),
+        Some(Token::Number(digits, _)) => SqlError::new(
+            SqlState::InvalidTextRepresentation,
+            format!("invalid input syntax for type bigint: \"{digits}\""),
+        ),
+        _ => error,
+    })
 }
 
 fn set<T>(option: &mut Option<T>, value: T) -> SqlResult<()> {

@@ -54,6 +54,9 @@ pub(super) fn parameter(cursor: &mut Cursor<'_>) -> SqlResult<String> {
 fn set(cursor: &mut Cursor<'_>) -> SqlResult<Statement> {
     let session = !cursor.looking_at(&["session", "authorization"]) && cursor.take("session");
     if session && cursor.take_all(&["characteristics", "as", "transaction"]) {
+        if cursor.at_end() {
+            return cursor.error();
+        }
         return Ok(Statement::SetTransaction { mode: transaction::modes(cursor)?, session: true });
     }
     let local = !session && cursor.take("local");
@@ -104,6 +107,9 @@ pub(super) fn assignment(cursor: &mut Cursor<'_>) -> SqlResult<(String, Assigned
             cursor.expect("content")?;
         }
         return Ok(("xmloption".to_owned(), Assigned::Value(option.to_owned())));
+    }
+    if cursor.looking_at(&["catalog"]) && matches!(cursor.peek_at(1), Some(Token::SingleQuotedString(_))) {
+        return Err(SqlError::new(SqlState::FeatureNotSupported, "current database cannot be changed"));
     }
     if cursor.take("schema") {
         return Ok(("search_path".to_owned(), Assigned::Value(cursor.string()?)));

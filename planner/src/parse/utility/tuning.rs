@@ -18,6 +18,10 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterTableAction
     if cursor.take_all(&["set", "unlogged"]) {
         return Ok(Some(AlterTableAction::SetUnlogged(true)));
     }
+    if cursor.take_all(&["set", "tablespace"]) {
+        super::missing::check_tablespace(&cursor.name()?)?;
+        return Ok(Some(AlterTableAction::Parameters(Vec::new())));
+    }
     if cursor.take_all(&["replica", "identity"]) {
         return replica_identity(cursor).map(|identity| Some(AlterTableAction::ReplicaIdentity(identity)));
     }
@@ -80,6 +84,9 @@ fn parameters(cursor: &mut Cursor<'_>) -> SqlResult<Option<Vec<ParameterChange>>
         Ok((name, value))
     })?;
     inside.expect_end()?;
+    if set {
+        super::check_given_once(&changes)?;
+    }
     *cursor = ahead;
     Ok(Some(changes))
 }

@@ -98,6 +98,9 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
 }
 
 fn create_type(cursor: &mut Cursor<'_>) -> SqlResult<TypeCommand> {
+    if cursor.looking_at(&["as"]) {
+        return cursor.error();
+    }
     let name = cursor.qualified_name()?;
     if cursor.at_end() {
         return Err(SqlError::unsupported("shell types"));

@@ -1,4 +1,4 @@
-//! Cancelling statements of other sessions, and ending them; reading configuration files again.
+//! Cancelling statements of other sessions, and ending them; reading configuration files again; counting anew.
 
 use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
@@ -16,6 +16,8 @@ use crate::{
 
 /// `pg_reload_conf()`
 const RELOAD: Oid = Oid(2621);
+/// `pg_stat_reset()`
+const RESET: Oid = Oid(2274);
 
 /// What is done to a session, and how a refusal puts it.
 #[derive(Clone, Copy)]
@@ -58,19 +60,27 @@ fn send(env: &EvalContext, pid: i32, signal: Signal) -> SqlResult<bool> {
     Ok(host.signal(pid, matches!(signal, Signal::Terminate)))
 }
 
+fn check_execute(env: &EvalContext, function: Oid, name: &str) -> SqlResult<()> {
+    let catalog = host(env)?.catalog();
+    let granted = Rights::of(&catalog, &env.user).on_system(SystemObject::Function(function), "", Privileges::EXECUTE);
+    if granted.is_empty() { Err(denied(&format!("permission denied for function {name}"))) } else { Ok(()) }
+}
+
 fn reload(env: &EvalContext) -> SqlResult<bool> {
-    let host = host(env)?;
-    let catalog = host.catalog();
-    let rights = Rights::of(&catalog, &env.user);
-    if rights.on_system(SystemObject::Function(RELOAD), "", Privileges::EXECUTE).is_empty() {
-        return Err(denied("permission denied for function pg_reload_conf"));
-    }
-    host.reload();
+    check_execute(env, RELOAD, "pg_reload_conf")?;
+    host(env)?.reload();
     Ok(true)
 }
 
-/// pg_cancel_backend, pg_terminate_backend, pg_reload_conf
+fn reset(env: &EvalContext) -> SqlResult<Datum> {
+    check_execute(env, RESET, "pg_stat_reset")?;
+    host(env)?.forget_uses();
+    Ok(Datum::text(""))
+}
+
+/// pg_cancel_backend, pg_terminate_backend, pg_reload_conf, pg_stat_reset
 pub(in crate::functions) static SIGNALS: &[Function] = &[
+    function("pg_stat_reset", &[], Oid::VOID, |env, _| reset(env)).volatile().lenient(),
     function("pg_reload_conf", &[], Oid::BOOL, |env, _| reload(env).map(Datum::Bool)).volatile(),
     function("pg_cancel_backend", &[Oid::INT4], Oid::BOOL, |env, args| {
         one(args, |pid: i32| send(env, pid, Signal::Cancel))

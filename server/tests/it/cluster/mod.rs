@@ -10,6 +10,7 @@ mod prepared;
 mod refusals;
 mod scans;
 mod settings;
+mod statistics;
 mod strays;
 
 use std::{path::Path, process::Output, time::Duration};

@@ -1,12 +1,13 @@
-//! `pg_hba.conf` in the data directory.
+//! `pg_hba.conf` in the data directory, and rules that are set for the cluster.
 
 use std::fs;
 
 use super::{
     login::{connect, refused},
-    server::{done, value},
+    server::{done, state, value},
 };
 use crate::{
+    cluster::Cluster,
     process::{Process, command, data, refusal, start_arguments},
     raw::Raw,
 };
@@ -61,4 +62,29 @@ fn rules_decide_who_comes_in_and_how() {
     let mut start = command();
     start.args(start_arguments(&data(&directory)));
     assert!(refusal(start).contains("in line 2 of"));
+}
+
+#[test]
+fn rules_of_the_cluster_count_on_every_node_behind_those_of_its_file() {
+    let mut cluster = Cluster::start(2);
+    let mut owner = Raw::session(cluster.nodes[0].sql);
+    done(&owner.query("create role eve login; create role bert login"));
+    let wrong = owner.query("alter system set hba_rules = 'host all all all magic'");
+    assert_eq!(state(&wrong), "22023");
+    done(&owner.query("alter system set hba_rules = 'host all eve all reject\nhost all eve,postgres all trust'"));
+    for node in &cluster.nodes {
+        assert_eq!(connect(node, "postgres", None), Ok(()));
+        assert_eq!([connect(node, "eve", None), connect(node, "bert", None)], [refused("28000"), refused("28000")]);
+    }
+
+    fs::write(cluster.nodes[0].data().join("pg_hba.conf"), "host all eve all trust\n").expect("written");
+    done(&owner.query("select pg_reload_conf()"));
+    assert_eq!(connect(&cluster.nodes[0], "eve", None), Ok(()));
+    let shown = "select string_agg(concat_ws(' ', line_number, user_name, auth_method), '; ') from pg_hba_file_rules";
+    assert_eq!(value(&owner.query(shown)).as_deref(), Some("1 {eve} trust; {eve} reject; {eve,postgres} trust"));
+
+    let second = cluster.nodes.remove(1).restart();
+    assert_eq!(connect(&second, "bert", None), refused("28000"));
+    done(&owner.query("alter system reset hba_rules"));
+    assert_eq!(connect(&second, "bert", None), Ok(()));
 }

@@ -62,10 +62,26 @@ fn encryption_is_declined_when_there_is_no_certificate() {
 fn newer_protocol_versions_are_negotiated() {
     let process = Process::start();
     let mut raw = Raw::connect(process.sql);
-    raw.send(&startup(VERSION + 2, b"user\0postgres\0_pq_.unknown\0x\0\0"));
+    raw.send(&startup(VERSION + 3, b"user\0postgres\0_pq_.unknown\0x\0\0"));
     let greeting = raw.until_ready();
     assert_eq!(greeting[0].tag, b'v');
-    assert_eq!(greeting[0].body, b"\0\x03\0\0\0\0\0\x01_pq_.unknown\0");
+    assert_eq!(greeting[0].body, b"\0\x03\0\x02\0\0\0\x01_pq_.unknown\0");
+}
+
+#[test]
+fn protocol_3_2_has_a_longer_secret_for_cancel_requests() {
+    let process = Process::start();
+    let mut raw = Raw::connect(process.sql);
+    raw.send(&startup(VERSION + 2, b"user\0postgres\0\0"));
+    let greeting = raw.until_ready();
+    assert_eq!(greeting[0].tag, b'R');
+    let key = greeting.into_iter().find(|answer| answer.tag == b'K').expect("a key").body;
+    assert_eq!(key.len(), 12);
+    raw.send(&crate::raw::message(b'Q', &crate::raw::text("select pg_sleep(100)")));
+    let (mut other, sleeping) = (Raw::session(process.sql), "select 1 from pg_stat_activity where query like '%(100)'");
+    crate::cluster::eventually("it sleeps", || super::server::value(&other.query(sleeping)).is_some());
+    Raw::connect(process.sql).send(&startup(CANCEL, &key));
+    assert_eq!(super::server::state(&raw.until_ready()), "57014");
 }
 
 #[test]

@@ -3,6 +3,8 @@
 use std::{
     io::{Read, Write},
     net::TcpStream,
+    os::unix::fs::PermissionsExt,
+    path::Path,
     sync::Arc,
 };
 
@@ -17,13 +19,17 @@ const TLS: u32 = (1234 << 16) | 5679;
 
 /// A server with a certificate, and what a client needs to trust it.
 fn server() -> (Process, Arc<ClientConfig>) {
-    let directory: Directory = directory();
+    server_with(directory(), &[])
+}
+
+fn server_with(directory: Directory, more: &[&str]) -> (Process, Arc<ClientConfig>) {
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("a certificate");
     let (certificate, key) = (directory.path().join("cert.pem"), directory.path().join("key.pem"));
     std::fs::write(&certificate, made.cert.pem()).expect("written");
     std::fs::write(&key, made.signing_key.serialize_pem()).expect("written");
     let arguments = [certificate.to_str().expect("UTF-8").to_owned(), key.to_str().expect("UTF-8").to_owned()];
-    let process = Process::start_with(directory, &["--tls-cert", &arguments[0], "--tls-key", &arguments[1]]);
+    let process =
+        Process::start_with(directory, &[&["--tls-cert", &arguments[0], "--tls-key", &arguments[1]], more].concat());
 
     let mut roots = RootCertStore::empty();
     roots.add(made.cert.der().clone()).expect("a certificate");
@@ -119,4 +125,52 @@ fn a_password_can_be_bound_to_the_certificate() {
         assert_eq!(ask(binding, "secret"), ("in".to_owned(), true), "{binding}");
         assert_eq!(ask(binding, "other"), (String::new(), false), "{binding}");
     }
+}
+
+/// Makes an authority, and certificates of clients that it has signed: NAME.crt and NAME.key with a prefix each.
+fn certify(folder: &Path, prefix: &str, clients: &[&str]) {
+    let named = |name: &str| {
+        let mut parameters = rcgen::CertificateParams::default();
+        parameters.distinguished_name.push(rcgen::DnType::CommonName, name);
+        (parameters, rcgen::KeyPair::generate().expect("a key"))
+    };
+    let write = |name: String, text: String| {
+        std::fs::write(folder.join(&name), text).expect("written");
+        std::fs::set_permissions(folder.join(name), std::fs::Permissions::from_mode(0o600)).expect("kept from others");
+    };
+    let (mut parameters, key) = named("authority");
+    parameters.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    write(format!("{prefix}ca.crt"), parameters.self_signed(&key).expect("a certificate").pem());
+    let issuer = rcgen::Issuer::new(parameters, key);
+    for client in clients {
+        let (parameters, key) = named(client);
+        write(format!("{prefix}{client}.crt"), parameters.signed_by(&key, &issuer).expect("a certificate").pem());
+        write(format!("{prefix}{client}.key"), key.serialize_pem());
+    }
+}
+
+#[test]
+fn a_certificate_proves_who_a_client_is() {
+    let directory = directory();
+    let folder = directory.path().to_owned();
+    certify(&folder, "", &["bert", "eve"]);
+    certify(&folder, "foreign_", &["bert"]);
+    let (process, _) = server_with(directory, &["--tls-client-ca", folder.join("ca.crt").to_str().expect("UTF-8")]);
+    let mut owner = Raw::session(process.sql);
+    super::server::done(&owner.query("create role bert login; create role any_signed login"));
+    let rules =
+        "hostssl all bert all cert\nhostssl all any_signed all trust clientcert=verify-ca\nhost all postgres all trust";
+    super::server::done(&owner.query(&format!("alter system set hba_rules = '{rules}'")));
+    let comes_in = |user: &str, certificate: &str| {
+        let (port, files) = (process.sql.port(), folder.join(certificate).display().to_string());
+        let target = format!(
+            "host=127.0.0.1 port={port} user={user} dbname=postgres sslmode=require sslcert={files}.crt sslkey={files}.key"
+        );
+        let mut psql = std::process::Command::new("psql");
+        psql.args(["-XAtw", "-c", "select 1", &target]).output().expect("psql starts").status.success()
+    };
+    let certificates = ["bert", "eve", "foreign_bert", "none"];
+    assert_eq!(certificates.map(|certificate| comes_in("bert", certificate)), [true, false, false, false]);
+    assert_eq!(certificates.map(|certificate| comes_in("any_signed", certificate)), [true, true, false, false]);
+    assert!(comes_in("postgres", "none"));
 }

@@ -35,7 +35,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    super::{Session, execute::is_stale},
+    super::{Session, again::is_stale},
     PROGRAMS_MAX, ProgramKey,
     call::signature,
     frame::{Columns, Frame, Kind},
@@ -119,7 +119,14 @@ impl Session {
 
     /// DO.
     pub(in crate::session) async fn run_anonymous(&mut self, body: &str) -> SqlResult<()> {
-        let program = Arc::new(Program::new("inline_code_block".to_owned(), body)?);
+        let name = "inline_code_block".to_owned();
+        let program = Arc::new(Program::new(name.clone(), body)?);
+        crate::ddl::check_plpgsql_texts(&program.function)?;
+        let variables = vec!["found".to_owned()];
+        plpgsql::check(
+            &program.function,
+            &plpgsql::Declared { name, variables, returns_void: true, ..Default::default() },
+        )?;
         let mut run = Run::new(program, Answers::nothing());
         run.execute(self).await
     }

@@ -51,14 +51,9 @@ impl Run {
                 let taken = self.take_into(session, &fields, rows, into, changes).await;
                 taken.map_err(|error| in_statement(error, &text.text))
             }
-            (Outcome::Rows { .. }, None) if !changes => {
+            (Outcome::Rows { .. }, None) => {
                 Err(SqlError::new(SqlState::SyntaxError, "query has no destination for result data")
                     .with_hint("If you want to discard the results of a SELECT, use PERFORM instead."))
-            }
-            (Outcome::Rows { mut rows, .. }, None) => {
-                while rows.next().await?.is_some() {}
-                self.note(rows.tag());
-                Ok(())
             }
             (_, Some(_)) => {
                 Err(SqlError::new(SqlState::SyntaxError, "INTO used with a command that cannot return data"))

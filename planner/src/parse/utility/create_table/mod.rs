@@ -73,6 +73,10 @@ pub(super) fn read(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlRe
     let parent = if cursor.take_all(&["partition", "of"]) { Some(cursor.qualified_name()?) } else { None };
     clauses.of_type = if cursor.take("of") { Some(cursor.qualified_name()?) } else { None };
     let is_typed = parent.is_some() || clauses.of_type.is_some();
+    let is_listed = cursor.peek() == Some(&Token::LParen);
+    if !is_listed && !is_typed && !(0..cursor.rest().len()).any(|ahead| cursor.is_word(ahead, "as")) {
+        return cursor.error();
+    }
     let items = if cursor.take_token(&Token::LParen) { split_commas(cursor.inside_brackets()?) } else { Vec::new() };
     if items.is_empty() && !is_typed && cursor.looking_at(&["as"]) {
         return Ok(None);
@@ -89,6 +93,7 @@ pub(super) fn read(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlRe
     if cursor.take_all(&["partition", "by"]) {
         clauses.partition_by = Some(partition::by(&mut cursor)?);
     }
+    clauses.rewritten |= (is_listed || is_typed) && place(&mut cursor)?;
     // All tables are without.
     let without_oids = cursor.take_all(&["without", "oids"]);
     let tail = with_values(&cursor)?;
@@ -96,12 +101,50 @@ pub(super) fn read(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlRe
     if clauses.is_empty() && !without_oids {
         return Ok(None);
     }
-    let place = head[head.len() - 1].span;
-    let bracket = |token| vec![TokenWithSpan::new(token, place)];
+    let bracket = |token| vec![TokenWithSpan::new(token, head[head.len() - 1].span)];
     let plain = [head, &bracket(Token::LParen), &kept, &bracket(Token::RParen), &tail].concat();
     let statement = embedded::statement(&plain, positions)?;
     let ast::Statement::CreateTable(statement) = statement else { return cursor.error() };
     Ok(Some(Command::CreateTable { statement: Box::new(statement), clauses: Box::new(clauses) }))
+}
+
+/// USING and TABLESPACE, which can only name what all tables have. Answers whether there was one.
+fn place(cursor: &mut Cursor<'_>) -> SqlResult<bool> {
+    let before = cursor.rest().len();
+    if cursor.take("using") {
+        let name = cursor.name()?;
+        if sharddb_schema::IndexMethod::of_name(&name).is_some() {
+            let message = format!("access method \"{name}\" is not of type TABLE");
+            return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
+        }
+        if name != "heap" {
+            return Err(SqlError::new(SqlState::UndefinedObject, format!("access method \"{name}\" does not exist")));
+        }
+    }
+    if cursor.take("tablespace") {
+        super::missing::check_tablespace(&cursor.name()?)?;
+    }
+    Ok(cursor.rest().len() < before)
+}
+
+/// 0A000 for a constraint of a table that ends with what its kind cannot be.
+pub(super) fn check_marks(item: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<()> {
+    const OF_KEYS: &[&[&str]] = &[&["not", "valid"], &["no", "inherit"]];
+    let mut cursor = Cursor::new(item, positions);
+    if cursor.take("constraint") {
+        cursor.next();
+    }
+    let (kind, marks): (&str, &[&[&str]]) = match () {
+        () if cursor.take("unique") => ("UNIQUE", OF_KEYS),
+        () if cursor.take("primary") => ("PRIMARY KEY", OF_KEYS),
+        () if cursor.take("check") => ("CHECK", &[&["deferrable"]]),
+        () => return Ok(()),
+    };
+    let behind = item.iter().rposition(|token| token.token == Token::RParen).map_or(0, |at| at + 1);
+    let tail = Cursor::new(&item[behind..], positions);
+    let Some(mark) = marks.iter().find(|mark| tail.looking_at(mark)) else { return Ok(()) };
+    let message = format!("{kind} constraints cannot be marked {}", mark.join(" ").to_uppercase());
+    Err(SqlError::new(SqlState::FeatureNotSupported, message).with_position(positions.of(tail.span().start)))
 }
 
 /// What follows the columns, with a value for each parameter in WITH that has none: it is on.
@@ -157,6 +200,7 @@ fn elements(
             kept.push(TokenWithSpan::new(Token::Comma, item[0].span));
         }
         if is_constraint(&cursor) {
+            check_marks(item, positions)?;
             // A new table has no rows that would have to be looked at.
             let valid = without_not_valid(item);
             clauses.rewritten |= valid.len() < item.len();
