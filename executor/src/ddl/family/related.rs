@@ -101,7 +101,9 @@ impl Changes<'_> {
             index.constraint.is_some() && index.id == table.primary().id
         };
         let fits = |own: &IndexDescriptor| {
+            // One that is being filled may yet be dropped.
             own.parent.is_none()
+                && (own.state == IndexState::Ready || table.family.is_partitioned())
                 && is_same_index(own, index, columns)
                 && (index.constraint.is_none() || own.constraint.is_some())
                 && is_key(table, own) == is_key(parent, index)
