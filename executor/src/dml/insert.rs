@@ -204,10 +204,8 @@ impl Inserter {
             rows.iter().try_for_each(|new| table.check_place(&new.row, &dml.context()))?;
             ready.push((Arc::clone(table), rows));
         }
+        ready.iter().for_each(|(table, rows)| table.writer.count_inserted(rows.len(), &dml.context()));
         // Rows that are compared with others are written one after the other.
-        for (table, rows) in &ready {
-            table.writer.count_inserted(rows.len(), &dml.context());
-        }
         let compares = ready.iter().any(|(table, _)| table.writer.compares_rows());
         let is_claimed = !compares && self.write_ahead(&ready, dml).await?;
         let mut answers = Vec::new();

@@ -23,6 +23,9 @@ use crate::{
     relation_counts::Counted,
 };
 
+/// Rows beside whose work a pause costs nothing.
+const MANY_ROWS: usize = 64;
+
 /// The rows of one table that satisfy a condition.
 #[derive(Clone, Debug)]
 pub(crate) struct TargetPlan {
@@ -77,6 +80,14 @@ impl TargetPlan {
     /// Whether at most one row is concerned.
     pub(crate) fn is_point(&self) -> bool {
         matches!(self.access, Access::Point { .. })
+    }
+}
+
+/// Pauses before many rows. Shards of this process answer at once: without that a long statement would keep its thread from other
+/// sessions, and nobody would see that its time is over.
+async fn give_way(rows: usize) {
+    if rows >= MANY_ROWS {
+        tokio::task::yield_now().await;
     }
 }
 
@@ -176,6 +187,7 @@ impl Dml<'_> {
 
     /// The rows of some entries for which the condition holds.
     async fn satisfying(&mut self, plan: &TargetPlan, entries: Vec<kv::KeyValue>) -> SqlResult<Vec<TargetRow>> {
+        give_way(entries.len()).await;
         let stored = match plan.access.reads_rows() {
             true => entries,
             false => {
@@ -201,6 +213,7 @@ impl Dml<'_> {
         rows: Vec<TargetRow>,
         lock: LockRequest,
     ) -> SqlResult<Vec<TargetRow>> {
+        give_way(rows.len()).await;
         let keys = rows.into_iter().map(|(key, _)| key).collect();
         self.lock_newest(plan, keys, lock, plan.condition.as_ref()).await
     }

@@ -127,6 +127,17 @@ fn an_index_that_is_being_made_can_be_given_up() {
 }
 
 #[test]
+fn statement_timeout_ends_a_change_of_many_rows() {
+    let server = Server::start();
+    let mut raw = server.with_table(10_000);
+    done(&raw.query("set statement_timeout = '20ms'"));
+    let (table, costly) = (&server.table, "md5(repeat(name, 2000))");
+    for change in [format!("update {table} set name = {costly}"), format!("delete from {table} where {costly} = ''")] {
+        assert_eq!(state(&raw.query(&change)), "57014", "{change}");
+    }
+}
+
+#[test]
 fn a_client_that_vanishes_frees_its_locks() {
     let server = Server::start();
     let mut raw = server.with_table(2);

@@ -26,10 +26,17 @@ DIFFERENCES = {
     "places": {
         "FILTER counts as a part of the aggregate's call.": r"filter \(where 1 = rank",
         "the size of a sample counts as a function's argument in FROM.": r"tablesample system \( generate_series",
+        "a parameter without a value is missed only after the statement's other mistakes.": (
+            r"^select (1 from t (limit|offset) \(\$1\) \+ 0 = 1|(1 from t union select 1|distinct .*) order by \$1|sum\( \$1\) from t)$"
+        ),
         "a parameter among the arguments of EXECUTE is one without a type.": r"^execute plan\(\$1",
     },
     "queries": {
         "FULL JOIN takes every condition.": r"full join u on t.a < u.a",
+        "a number that is written into a simple query is looked at with the sample's first row.": (
+            r"system \(101\)|\(1\) repeatable \(null\)"
+        ),
+        "a join has the system columns of its tables.": r"^select ctid from t (left )?join",
         "the grammar knows that TABLESAMPLE takes one argument.": r"system \(1, 2\)",
         TWO_MISTAKES: r"rows from \(abs|using @@@|by n set n |cycle n set n ",
         "rows that are written out are operands like others.": r"\(1, 2\) (\+|overlaps)",

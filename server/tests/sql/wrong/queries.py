@@ -54,7 +54,7 @@ prepare plan (int) as select $1
 
 QUERIES = """
 select `nothing | t.nothing | x.a | id | a | x.* | public.x.a | no.t.a | a.b.c.d.e | (t).nothing | "A" | t.c
-    | ctid` from t`, u | join u on true | z, u | left join u using (a)`
+    | ctid` from t `, u | join u on true | z, u | left join u using (a)`
 select 1 from t, u `where 1 = | group by | order by` `nothing | t.nothing | x.a | id | u.b`
 select * from `nothing | no.t | public.nothing | "T" | a.b.c | a.b.c.d | t_pkey | t, t | t x, u x | t join t on true
     | t (a) | t x (a, b, c, d) | (select 1) | (values (1)) | (select 1) s (a, b) | t, (select t.a) s | nothing()
