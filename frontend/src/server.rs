@@ -5,7 +5,10 @@ use std::{collections::HashMap, io, net::SocketAddr, panic::AssertUnwindSafe, sy
 use executor::Engine;
 use futures::FutureExt;
 use proto::{SqlError, SqlState};
-use rustix::net::sockopt;
+use rustix::{
+    net::sockopt,
+    process::{Resource, getrlimit},
+};
 use sharddb_executor as executor;
 use sharddb_proto as proto;
 use tokio::{
@@ -33,8 +36,13 @@ const STARTUP_TIME: Duration = Duration::from_secs(60);
 const FAREWELL_TIME: Duration = Duration::from_secs(2);
 /// Sockets beyond `max_connections`: they are told that there are too many, or bring a cancel request.
 const EXTRA_SOCKETS: usize = 256;
-/// How often connections that are too busy to notice are looked at for their client being gone.
-const MONITOR_INTERVAL: Duration = Duration::from_millis(500);
+/// Open files of a connection: its socket, and the monitor's handle of it.
+const FILES_OF_CONNECTION: u64 = 2;
+/// Of the files that the process may open, one in so many is kept from clients: storage that cannot open one ends the node.
+const FILES_KEPT_PART: u64 = 4;
+/// How often connections that are too busy to notice are looked at for their client being gone. It takes two looks, and locks
+/// are to be free well within a second.
+const MONITOR_INTERVAL: Duration = Duration::from_millis(200);
 /// Silence after which a client is asked whether it is still there, the time between such questions, and their number:
 /// one that is gone without a word holds its locks for two minutes at most.
 const KEEPALIVE: (Duration, Duration, u32) = (Duration::from_secs(60), Duration::from_secs(10), 6);
@@ -88,6 +96,7 @@ impl Server {
     pub fn start(engine: Engine, listener: TcpListener, options: Options) -> io::Result<Self> {
         let address = listener.local_addr()?;
         let Options { max_connections, auth, rules, tls } = options;
+        let max_connections = within_open_files(max_connections);
         let registry = Arc::new(Registry::new(engine.client().node()));
         let stopping = CancellationToken::new();
         if let Some(rules) = &rules {
@@ -128,6 +137,21 @@ impl Drop for Server {
         self.accepting.abort();
         self.monitoring.abort();
     }
+}
+
+/// As many of the wanted sessions as the limit on open files has room for.
+fn within_open_files(wanted: usize) -> usize {
+    let Some(files) = getrlimit(Resource::Nofile).current else { return wanted };
+    let sockets = usize::try_from((files - files / FILES_KEPT_PART) / FILES_OF_CONNECTION).unwrap_or(usize::MAX);
+    let sessions = sockets.saturating_sub(EXTRA_SOCKETS).max(1);
+    if sessions < wanted {
+        tracing::warn!(
+            sessions,
+            files,
+            "the limit on open files (ulimit -n) allows fewer sessions than max-connections"
+        );
+    }
+    sessions.min(wanted)
 }
 
 async fn monitor(registry: Arc<Registry>) {

@@ -1,10 +1,12 @@
-//! Queries wait their turn where there are more than may run at once.
+//! Queries wait their turn where there are more than may run at once; clients are refused where there is no room for them.
+
+use std::process::{Command, Stdio};
 
 use crate::{
     cluster::{eventually, metric},
-    process::{Process, directory},
+    process::{Process, command, data, directory, start_arguments},
     protocol::server::{done, state, value},
-    raw::{Raw, message, text},
+    raw::{Raw, message, startup, text},
 };
 
 #[test]
@@ -31,4 +33,18 @@ fn queries_beyond_the_limit_wait_and_other_statements_do_not() {
         assert_eq!(value(&reader.until_ready()).as_deref(), Some("2"));
     }
     assert_eq!(metric(&process, "sharddb_queries_waiting"), 0);
+}
+
+#[test]
+fn clients_do_not_take_the_files_that_storage_needs() {
+    let (directory, mut limited) = (directory(), Command::new("sh"));
+    limited.args(["-c", "ulimit -n 800 && exec \"$@\"", "sh"]).arg(command().get_program());
+    limited.args(start_arguments(&data(&directory))).env_clear().stdout(Stdio::piped()).stderr(Stdio::piped());
+    let process = Process::spawn(limited, directory);
+    // Three quarters of the files, two for each socket, less the 256 sockets that only hear that there are too many.
+    let mut sessions: Vec<Raw> = (0..44).map(|_| Raw::session(process.sql)).collect();
+    let mut next = Raw::connect(process.sql);
+    next.send(&startup(3 << 16, b"user\0postgres\0\0"));
+    assert_eq!(state(&next.until_end()), "53300");
+    done(&sessions[0].query("create table t as select generate_series(1, 5000) n"));
 }
