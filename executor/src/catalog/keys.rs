@@ -22,6 +22,9 @@ const CHANGED: u32 = 17;
 const BUILDING: u32 = 18;
 const BUILDERS: u32 = 19;
 
+/// In a note on dropped storage, in place of an index: there is none with this id.
+const WHOLE_TABLE: u32 = 0;
+
 fn key(index: u32, parts: &[u32]) -> Bytes {
     let mut key = BytesMut::with_capacity(8 + 4 * parts.len());
     key.put_u32(SYSTEM_STORAGE);
@@ -143,9 +146,10 @@ pub(crate) fn type_numbers_key() -> Bytes {
     key(TYPE_NUMBERS, &[])
 }
 
-/// The note that a storage id is no longer used.
+/// The note that a storage id is no longer used. It is as long as those on its indexes, which would otherwise lie between its
+/// versions and hide them.
 pub(super) fn dropped_key(storage: u32) -> Bytes {
-    key(DROPPED, &[storage])
+    key(DROPPED, &[storage, WHOLE_TABLE])
 }
 
 /// The note that the entries of an index are no longer used.
@@ -160,7 +164,7 @@ pub(crate) fn dropped_span() -> (Bytes, Bytes) {
 
 /// The storage id of such a note, and the index if it is about one.
 pub(super) fn parse_dropped_key(key: &[u8]) -> Option<(u32, Option<IndexId>)> {
-    Some((number_at(key, 8)?, number_at(key, 12).map(IndexId)))
+    Some((number_at(key, 8)?, number_at(key, 12).filter(|index| *index != WHOLE_TABLE).map(IndexId)))
 }
 
 #[cfg(test)]
@@ -189,5 +193,6 @@ mod tests {
     fn notes_name_tables_and_indexes() {
         assert_eq!(parse_dropped_key(&dropped_key(7)), Some((7, None)));
         assert_eq!(parse_dropped_key(&dropped_index_key(7, IndexId(3))), Some((7, Some(IndexId(3)))));
+        assert!(!dropped_index_key(7, IndexId(3)).starts_with(&dropped_key(7)));
     }
 }

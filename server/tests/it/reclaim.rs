@@ -65,4 +65,10 @@ async fn drop_and_reclaim() {
     assert_eq!(engine.reclaim(now().await).await.expect("it is given up"), 0);
     assert_eq!(engine.reclaim(now().await).await.expect("it is emptied"), 1);
     assert!(versions() < empty + 100, "{} of {empty} versions are left", versions());
+
+    // So does a table of which an index was dropped before.
+    for statement in ["CREATE TABLE t AS SELECT 1 n; CREATE INDEX i ON t (n)", "DROP INDEX i", "DROP TABLE t"] {
+        client.batch_execute(statement).await.expect(statement);
+    }
+    assert_eq!(engine.reclaim(now().await).await.expect("the index and the table"), 2);
 }
