@@ -25,8 +25,9 @@ impl ClusterRules {
     }
 
     pub(crate) async fn get(&self, client: &kv::Client) -> Option<Arc<str>> {
-        if let Ok(Ok(now)) = tokio::time::timeout(ANSWER_TIME_MAX, Self::read(client)).await {
-            *self.0.lock() = now.0.into_inner();
+        match tokio::time::timeout(ANSWER_TIME_MAX, Self::read(client)).await {
+            Ok(Ok(now)) => *self.0.lock() = now.0.into_inner(),
+            _ => tracing::warn!("the meta group does not tell {CLUSTER_RULES}; those known last count"),
         }
         self.0.lock().clone()
     }

@@ -186,6 +186,11 @@ impl Engine {
         &self.inner.relations
     }
 
+    /// Drops the plans that nobody has used since the catalog changed: each keeps the catalog of its time in memory.
+    pub fn forget_old_plans(&self) {
+        self.inner.plans.forget(|snapshot| !self.catalog().is_current(snapshot));
+    }
+
     /// About how many plans are kept for all sessions.
     pub fn cached_plans(&self) -> u64 {
         self.inner.plans.count()

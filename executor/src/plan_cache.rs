@@ -6,7 +6,7 @@ use moka::sync::Cache;
 use schema::Oid;
 use sharddb_schema as schema;
 
-use crate::session::Prepared;
+use crate::{catalog::Snapshot, session::Prepared};
 
 /// Statements kept. A plan takes a few kilobytes.
 const PLANS_MAX: u64 = 4096;
@@ -45,6 +45,13 @@ impl PlanCache {
 
     pub(crate) fn count(&self) -> u64 {
         self.plans.entry_count()
+    }
+
+    /// Drops the statements that were bound last against a catalog of which this is true.
+    pub(crate) fn forget(&self, is_old: impl Fn(&Snapshot) -> bool) {
+        let old = self.plans.iter().filter(|(_, prepared)| is_old(&prepared.shared.plan.load().snapshot));
+        old.for_each(|(key, _)| self.plans.invalidate(&*key));
+        self.plans.run_pending_tasks();
     }
 
     pub(crate) fn insert(&self, key: PlanKey, prepared: Arc<Prepared>) {

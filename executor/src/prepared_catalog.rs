@@ -72,12 +72,17 @@ impl CatalogChange {
         self.written.iter().any(|(_, written)| *written == oid.0)
     }
 
+    /// Whether one of its descriptors may refer to an object or a colocation group.
+    pub(crate) fn needs(&self, oid: Oid) -> bool {
+        self.needed.contains(&oid.0)
+    }
+
     /// Whether another transaction may not leave an object so; `None` if it has removed it.
     pub(crate) fn clashes(&self, oid: Oid, object: Option<&Descriptor>) -> SqlResult<bool> {
         if self.has_written(oid) {
             return Ok(true);
         }
-        let Some(object) = object else { return Ok(self.needed.contains(&oid.0)) };
+        let Some(object) = object else { return Ok(self.needs(oid)) };
         let is_taken = names_of(object).any(|name| self.names.contains(&name));
         Ok(is_taken || (!self.removed.is_empty() && !numbers_in(object)?.is_disjoint(&self.removed)))
     }

@@ -20,6 +20,8 @@ const LITERAL_BYTES_MAX: usize = 63;
 
 /// The text with its quoted names and numbers taken out; `None` when there are none or it is no such query.
 pub(crate) fn normalize(sql: &str) -> Option<Normalized> {
+    // Plans are kept by the statement alone.
+    let sql = sql.trim_ascii().trim_end_matches(';').trim_ascii_end();
     let bytes = sql.as_bytes();
     let is_select = bytes.len() <= TEXT_BYTES_MAX && bytes.get(..6)?.eq_ignore_ascii_case(b"select");
     // A backslash may be one of a string with rules of its own.
@@ -113,6 +115,12 @@ mod tests {
             text("select oid from pg_class where relname OPERATOR(pg_catalog.~) '^(t1)$' COLLATE x").as_deref(),
             Some("select oid from pg_class where relname OPERATOR(pg_catalog.~) $1 COLLATE x")
         );
+    }
+
+    #[test]
+    fn what_stands_around_the_statement_is_left_out() {
+        let normalized = text("\n  SELECT oid FROM pg_class WHERE relname = 'orders' ;\n");
+        assert_eq!(normalized.as_deref(), Some("SELECT oid FROM pg_class WHERE relname = $1"));
     }
 
     #[test]

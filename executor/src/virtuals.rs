@@ -76,7 +76,7 @@ impl VirtualTables for Virtuals {
                 statements,
                 relations,
                 cluster_rules,
-                focus: system_catalog::Focus::new(&self.snapshot.catalog, schema, name, wanted),
+                focus: system_catalog::Focus::new(&self.snapshot.catalog, &self.eval, schema, name, wanted),
             };
             let cluster = match schema {
                 "pg_catalog" if name == "pg_prepared_xacts" => {

@@ -20,8 +20,9 @@ use crate::Peers;
 /// Time between looks.
 const INTERVAL: Duration = Duration::from_millis(250);
 /// How long a coordinator may be cut off before its transactions count as gone. Those that only lose locks may still
-/// commit: commits check versions where they miss a lock.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// commit: commits check versions where they miss a lock. A connection that breaks is made again at once, so this is ample;
+/// with one [`INTERVAL`] to notice, the locks of a node that dies are free within a second.
+const PATIENCE: Duration = Duration::from_millis(500);
 /// Transactions that a coordinator is asked about in one look.
 const ASKED_MAX: usize = 4096;
 /// How long an answer may take; the next look asks again.

@@ -45,6 +45,14 @@ pub fn group_prefix(group: u32) -> [u8; TABLE_ID] {
     prefix
 }
 
+/// The colocation group whose keys begin at a border of a shard.
+pub fn group_at(border: &[u8]) -> Option<u32> {
+    let mut id: [u8; TABLE_ID] = border.try_into().ok()?;
+    let is_group = id[0] & GROUP_BIT != 0;
+    id[0] &= !GROUP_BIT;
+    is_group.then(|| u32::from_be_bytes(id))
+}
+
 /// Whether a border of a shard lies within a slot of a colocation group, and parts rows that belong together.
 pub fn cuts_slot(border: &[u8]) -> bool {
     border.len() > IN_GROUP && border[0] & GROUP_BIT != 0

@@ -16,7 +16,7 @@ pub use entries::{NewEntries, NewEntry, ends_of_entries};
 pub use error::{ErrorFields, SqlError, SqlResult};
 pub use ids::{CatalogVersion, Coordinator, Epoch, NodeId, ShardId, TxnId};
 pub use keys::{
-    LOCKED_ELSEWHERE, after_prefix, cuts_slot, group_prefix, is_in_table, table_id, table_part, table_prefix,
+    LOCKED_ELSEWHERE, after_prefix, cuts_slot, group_at, group_prefix, is_in_table, table_id, table_part, table_prefix,
 };
 pub use sqlstate::SqlState;
 pub use timestamp::Timestamp;

@@ -21,6 +21,7 @@ use sharddb_kv::{self as kv_client};
 use sharddb_meta::MetaTransport;
 use sharddb_proto as proto;
 use sharddb_raft as raft;
+use tokio::runtime::Handle;
 
 use crate::{
     CallError, Identity, Security, Timing, dial, fragments,
@@ -62,6 +63,8 @@ pub(crate) struct Process {
     pub(crate) security: Security,
     pub(crate) timing: Timing,
     pub(crate) roster: Roster,
+    /// Where connections are kept, whoever sends first: long queries have threads of their own, and keep those busy.
+    pub(crate) runtime: Option<Handle>,
 }
 
 /// What is known of the connection to a node.
@@ -80,8 +83,8 @@ pub enum PeerState {
 impl Nodes {
     /// This process, which knows no other node yet.
     pub fn new(identity: Identity, security: Security, timing: Timing) -> Self {
-        let (number, roster) = (rand::random(), Roster::default());
-        let process = Arc::new(Process { identity, number, security, timing, roster });
+        let (number, roster, runtime) = (rand::random(), Roster::default(), Handle::try_current().ok());
+        let process = Arc::new(Process { identity, number, security, timing, roster, runtime });
         Self { process, book: Arc::default() }
     }
 

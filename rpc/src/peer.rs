@@ -11,7 +11,7 @@ use futures::StreamExt;
 use parking_lot::Mutex;
 use proto::NodeId;
 use sharddb_proto as proto;
-use tokio::sync::Notify;
+use tokio::{runtime::Handle, sync::Notify};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -59,7 +59,8 @@ impl Peer {
         if !std::mem::replace(&mut state.started, true) {
             let link = Link::new();
             self.link.store(Some(Arc::clone(&link)));
-            tokio::spawn(Arc::clone(self).run(Arc::clone(process), link));
+            let runtime = process.runtime.clone().unwrap_or_else(Handle::current);
+            runtime.spawn(Arc::clone(self).run(Arc::clone(process), link));
         }
         // It has just been made, or the breaker has just closed.
         self.link.load_full().ok_or_else(|| format!("{} is being connected to", self.node))

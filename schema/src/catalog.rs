@@ -106,6 +106,12 @@ impl Catalog {
         catalog
     }
 
+    /// The same objects as the catalog of a database.
+    #[must_use]
+    pub fn in_database(&self, database: Oid) -> Self {
+        Self { database, ..self.clone() }
+    }
+
     /// The database that it is of; `None` outside of one.
     pub fn database(&self) -> Option<&Arc<DatabaseDescriptor>> {
         match self.objects.get(&self.database) {
@@ -235,12 +241,18 @@ impl Catalog {
         self.schemas.iter().filter_map(|(_, oid)| self.schema_of(*oid))
     }
 
+    /// How many schemas there are.
+    pub fn schema_count(&self) -> usize {
+        self.schemas.len()
+    }
+
     /// The schemas that have operators, casts, collations, extensions, or dictionaries and configurations of text search.
     pub fn extended_schemas(&self) -> impl Iterator<Item = &Arc<SchemaDescriptor>> {
         self.extended.iter().filter_map(|(oid, _)| self.schema_of(*oid))
     }
 
-    fn schema_of(&self, oid: Oid) -> Option<&Arc<SchemaDescriptor>> {
+    /// The schema with this OID.
+    pub fn schema_of(&self, oid: Oid) -> Option<&Arc<SchemaDescriptor>> {
         match self.objects.get(&oid) {
             Some(Descriptor::Schema(schema)) => Some(schema),
             _ => None,

@@ -304,13 +304,14 @@ fn comes_back(state: SqlState) -> bool {
     matches!(state, ConnectionFailure | SerializationFailure | StatementCompletionUnknown)
 }
 
-/// Removes indexes that were left half built and the rows of dropped tables, now and then.
+/// Removes indexes that were left half built, old plans and the rows of dropped tables, now and then.
 async fn reclaim(engine: Engine) {
     loop {
         if let Err(error) = engine.drop_abandoned_indexes().await {
             tracing::warn!(%error, "could not drop indexes that nobody builds any more");
         }
         tokio::time::sleep(RECLAIM_INTERVAL).await;
+        engine.forget_old_plans();
         let Ok(safe) = engine.client().report_safe_point().await else { continue };
         if let Err(error) = engine.reclaim(safe).await {
             tracing::warn!(%error, "could not remove dropped tables");

@@ -7,6 +7,7 @@ use std::{
 };
 
 use clap::{Parser, Subcommand};
+use sharddb_executor::STACK_BYTES;
 use sharddb_server::{Cert, ClusterCommand, Config, Demo, Flags, Instance, NodeCommand};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -18,8 +19,6 @@ use tracing_subscriber::EnvFilter;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Stack of a worker thread: planning deeply nested queries recurses.
-const STACK_BYTES: usize = 8 << 20;
 /// Time for tasks to end after the server has stopped.
 const RUNTIME_TIME: Duration = Duration::from_secs(2);
 /// Time that stopping may take besides the grace of running statements; flushing the storage is most of it.

@@ -1,7 +1,6 @@
 //! The newest catalog of every database, read again when meta's number has grown.
 
 use std::{
-    collections::BTreeMap,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -10,7 +9,7 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::{SqlError, SqlResult, SqlState, Timestamp};
-use schema::{Catalog, DatabaseDescriptor, Descriptor, Oid, RoleDescriptor};
+use schema::{DatabaseDescriptor, Descriptor, Oid, RoleDescriptor};
 use sharddb_kv as kv;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
@@ -18,14 +17,13 @@ use sharddb_schema as schema;
 use super::{
     Snapshot,
     changed::{self, Id},
-    codec, keys,
+    codec,
+    databases::Databases,
+    keys,
 };
 
 /// How long a catalog change may stay half done before somebody else closes the gap. Committing takes milliseconds.
 const HALF_DONE: Duration = Duration::from_secs(2);
-
-/// The catalogs of all databases.
-type Databases = BTreeMap<Oid, Arc<Snapshot>>;
 
 /// Everything that was read at one moment.
 struct Loaded {
@@ -73,7 +71,7 @@ impl Cache {
     /// The newest catalog of a database.
     pub(crate) async fn get(&self, database: Oid) -> SqlResult<Arc<Snapshot>> {
         let loaded = self.newest().await?;
-        match loaded.databases.get(&database) {
+        match loaded.databases.get(database) {
             Some(snapshot) => Ok(Arc::clone(snapshot)),
             None => Err(SqlError::new(SqlState::InvalidCatalogName, "the database was dropped")),
         }
@@ -110,28 +108,30 @@ impl Cache {
             }
         };
         let missing = || SqlError::new(SqlState::InvalidCatalogName, "the database did not exist at that time");
-        found.get(&database).cloned().map(Some).ok_or_else(missing)
+        found.get(database).cloned().map(Some).ok_or_else(missing)
+    }
+
+    /// The catalogs of all databases.
+    pub(crate) async fn all(&self) -> SqlResult<Vec<Arc<Snapshot>>> {
+        Ok(self.newest().await?.databases.all().cloned().collect())
     }
 
     /// The catalogs of all databases but one.
     pub(crate) async fn others(&self, database: Oid) -> SqlResult<Vec<Arc<Snapshot>>> {
-        let loaded = self.newest().await?;
-        let others = loaded.databases.iter().filter(|(oid, _)| **oid != database);
-        Ok(others.map(|(_, snapshot)| Arc::clone(snapshot)).collect())
+        Ok(self.all().await?.into_iter().filter(|snapshot| snapshot.database.oid != database).collect())
     }
 
     /// The database of this name.
     pub(crate) async fn database(&self, name: &str) -> SqlResult<Option<Arc<DatabaseDescriptor>>> {
         let loaded = self.newest().await?;
-        let mut databases = loaded.databases.values().map(|snapshot| &snapshot.database);
+        let mut databases = loaded.databases.all().map(|snapshot| &snapshot.database);
         Ok(databases.find(|database| database.name == name).cloned())
     }
 
     /// Every role.
     pub(crate) async fn roles(&self) -> SqlResult<Vec<Arc<RoleDescriptor>>> {
         let loaded = self.newest().await?;
-        // Every database knows them.
-        let objects = loaded.databases.values().take(1).flat_map(|snapshot| snapshot.catalog.objects());
+        let objects = loaded.databases.shared().objects();
         let role = |object: &Descriptor| match object {
             Descriptor::Role(role) => Some(Arc::clone(role)),
             _ => None,
@@ -219,25 +219,7 @@ async fn read_changed(
     for (id, stored) in ids.into_iter().zip(stored) {
         objects.push((id, stored.as_deref().map(codec::decode).transpose()?));
     }
-    let is_database = |((owner, oid), object): &(Id, Option<Descriptor>)| {
-        matches!(object, Some(Descriptor::Database(_))) || *owner == Oid::INVALID && known.databases.contains_key(oid)
-    };
-    if objects.iter().any(is_database) {
-        return Ok(None);
-    }
-    let changed = |(database, snapshot): (&Oid, &Arc<Snapshot>)| {
-        let mut catalog = Catalog::clone(&snapshot.catalog);
-        for ((_, oid), object) in objects.iter().filter(|((owner, _), _)| [Oid::INVALID, *database].contains(owner)) {
-            match object {
-                Some(object) => catalog.put(object.clone()),
-                None => catalog.remove(*oid),
-            }
-        }
-        let database_descriptor = Arc::clone(&snapshot.database);
-        let snapshot = Snapshot { catalog: Arc::new(catalog), database: database_descriptor, version, stable };
-        (*database, Arc::new(snapshot))
-    };
-    Ok(Some(known.databases.iter().map(changed).collect()))
+    Ok(Some(known.databases.changed(objects, version, stable)))
 }
 
 /// Reads every descriptor: a snapshot for each database, of the shared objects and its own.
@@ -248,21 +230,9 @@ async fn read_all(txn: &mut kv::Txn, version: u64, stable: bool) -> SqlResult<Da
         let Some(id) = keys::parse_descriptor_key(&key) else {
             return Err(SqlError::new(SqlState::DataCorrupted, "a catalog key cannot be read"));
         };
-        objects.push((id, codec::decode(&value)?));
+        objects.push((id, Some(codec::decode(&value)?)));
     }
-    let mut snapshots = BTreeMap::new();
-    for (_, descriptor) in &objects {
-        let Descriptor::Database(database) = descriptor else { continue };
-        let mut catalog = Catalog::of_database(database.oid);
-        for ((owner, _), object) in &objects {
-            if *owner == Oid::INVALID || *owner == database.oid {
-                catalog.put(object.clone());
-            }
-        }
-        let snapshot = Snapshot { catalog: Arc::new(catalog), database: Arc::clone(database), version, stable };
-        snapshots.insert(database.oid, Arc::new(snapshot));
-    }
-    Ok(snapshots)
+    Ok(Databases::none().changed(objects, version, stable))
 }
 
 /// The stored form of the version row.

@@ -12,6 +12,7 @@ mod bootstrap;
 mod cache;
 mod changed;
 mod codec;
+mod databases;
 mod dropped;
 mod keys;
 mod snapshot;

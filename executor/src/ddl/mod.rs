@@ -55,6 +55,7 @@ mod sequences;
 mod set_schema;
 mod settings;
 mod sharding;
+mod spare_groups;
 mod statistics;
 mod system_change;
 mod system_grants;

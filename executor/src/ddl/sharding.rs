@@ -39,8 +39,7 @@ impl Changes<'_> {
         let by_hash = definition.shard_by_hash.unwrap_or(shards > 1 || !definition.shard_key.is_empty());
         table.sharding = if by_hash {
             let columns = shard_key(definition, table)?.unwrap_or_else(|| primary_key(table));
-            let group = ColocationGroup { id: self.new_storage().await?, slots: shards * SLOTS_PER_SHARD };
-            Sharding::Hash { shards, columns, group }
+            Sharding::Hash { shards, columns, group: self.group_for(shards).await? }
         } else if definition.shard_key.is_empty() {
             Sharding::Range { shards }
         } else {
@@ -48,6 +47,15 @@ impl Changes<'_> {
             return Err(SqlError::new(SqlState::InvalidParameterValue, message));
         };
         Ok(())
+    }
+
+    /// A group for a table that is to have so many shards to itself.
+    async fn group_for(&self, shards: u16) -> SqlResult<ColocationGroup> {
+        let slots = shards * SLOTS_PER_SHARD;
+        match self.spare_group(slots, shards).await? {
+            Some(group) => Ok(group),
+            None => Ok(ColocationGroup { id: self.new_storage().await?, slots }),
+        }
     }
 
     /// Puts the rows into the slots of another table's, by as many columns.

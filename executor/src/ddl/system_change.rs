@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use planner::plan::IsolationLevel;
 use proto::SqlResult;
-use schema::{FormatSettings, Oid, functions::EvalContext};
+use schema::{Oid, functions::EvalContext};
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
@@ -55,17 +55,5 @@ fn actor(database: Oid) -> Actor {
 
 /// Nothing is evaluated when relations are dropped.
 fn context() -> EvalContext {
-    let format = FormatSettings::default();
-    EvalContext {
-        transaction_time: 0,
-        statement_time: 0,
-        time_zone: format.time_zone.clone(),
-        format,
-        user: Arc::from("postgres"),
-        session_user: Arc::from("postgres"),
-        database: Arc::from(""),
-        search_path: Arc::from([]),
-        backend_pid: 0,
-        host: None,
-    }
+    EvalContext { user: "postgres".into(), session_user: "postgres".into(), ..EvalContext::without_session() }
 }

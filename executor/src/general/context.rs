@@ -30,7 +30,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{VirtualTables, queue::Queue};
+use super::{VirtualTables, apart::Computing, queue::Queue};
 use crate::rows::wire_span;
 
 /// Rows in a batch: DataFusion's own choice, small enough for the cache and large enough to forget its overhead.
@@ -127,7 +127,7 @@ impl Counting<'_> {
 }
 
 impl General {
-    /// Sets up memory and disk.
+    /// Sets up memory, disk and threads.
     pub fn new(client: kv::Client, fragments: Arc<dyn FragmentTransport>, options: &GeneralOptions) -> SqlResult<Self> {
         let mut runtime = RuntimeEnvBuilder::new().with_memory_pool(Arc::new(FairSpillPool::new(options.memory_bytes)));
         if let Some(directory) = &options.spill_directory {
@@ -138,6 +138,7 @@ impl General {
         let config = SessionConfig::new()
             .with_batch_size(BATCH_ROWS)
             .with_target_partitions(parallelism)
+            .with_extension(Arc::new(Computing::start(parallelism)?))
             .with_sort_spill_reservation_bytes(MERGE_BYTES.min(options.memory_bytes / 4));
         let task = Arc::new(TaskContext::default().with_session_config(config).with_runtime(runtime));
         let queue = Queue::new(options.active_queries);

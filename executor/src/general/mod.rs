@@ -29,6 +29,7 @@ mod run;
 mod scan;
 mod virtual_tables;
 
+pub use apart::STACK_BYTES;
 pub(crate) use context::{Frozen, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
 pub use context::{General, GeneralOptions};
 pub(crate) use explain::{Explained, Figure, Note, Showing, xml, yaml};

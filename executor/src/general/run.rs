@@ -16,9 +16,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    Place, RunContext,
-    apart::apart,
-    by_row,
+    Place, RunContext, apart, by_row,
     context::{Statement, View, failed},
     convert::{Converted, convert},
     explain::{Explained, Figure, Note},
@@ -64,10 +62,9 @@ pub(crate) async fn run_with_keys(
     let plan = lower::plan(&statement, &Scope::default(), &rel)?;
     let plan = if context.takes_all { at_once(plan) } else { plan };
     note_reads(&statement, &rel, txn);
-    let run = |plan| execute_stream(plan, Arc::clone(&statement.task)).map_err(failed);
     let batches = match one_by_one(&plan).filter(|_| context.one_by_one) {
-        Some(plan) => run(plan)?,
-        None => apart(run(plan)?),
+        Some(plan) => execute_stream(plan, Arc::clone(&statement.task)).map_err(failed)?,
+        None => apart::start(plan, &statement.task)?,
     };
     Ok(Rows { keys, batches, calls_routines, place })
 }
@@ -129,7 +126,7 @@ pub(crate) async fn analyze(
     let planned = planning.elapsed();
     note_reads(&statement, &rel, txn);
     let since = Instant::now();
-    let batches = apart(execute_stream(lowered.plan, Arc::clone(&statement.task)).map_err(failed)?);
+    let batches = apart::start(lowered.plan, &statement.task)?;
     Ok((
         Rows { keys, batches, calls_routines, place: None },
         Analyzed { note: lowered.note, statement, planned, since },

@@ -46,6 +46,8 @@ pub(crate) struct Wanted {
     pub(crate) columns: Vec<usize>,
     /// Columns, by position, and the values that their rows have; the one that leaves the fewest rows comes first.
     pub(crate) found_by: Vec<(usize, Vec<Datum>)>,
+    /// Position of a column whose values are relations that the search path shows.
+    pub(crate) visible: Option<usize>,
 }
 
 /// A table of the system catalog in the tree.
@@ -74,7 +76,8 @@ impl VirtualScan {
     pub(super) fn wanted(&self, conditions: &[Expr]) -> Wanted {
         let found_by =
             self.narrowing(conditions).into_iter().map(|(_, column, values)| (self.positions[column], values));
-        Wanted { columns: self.positions.clone(), found_by: found_by.collect() }
+        let visible = conditions.iter().find_map(visible_column).map(|column| self.positions[column]);
+        Wanted { columns: self.positions.clone(), found_by: found_by.collect(), visible }
     }
 
     /// The conditions by which rows are found: how many each leaves, the column, its values. The fewest rows come first.
@@ -110,6 +113,14 @@ fn values_of(condition: &Expr) -> Option<(usize, Vec<Datum>)> {
             let Datum::Array(array) = constant(array)? else { return None };
             Some((relabelled(input)?, distinct(array.values.clone())))
         }
+        _ => None,
+    }
+}
+
+/// The column of a condition `pg_table_is_visible(column)`.
+fn visible_column(condition: &Expr) -> Option<usize> {
+    match condition {
+        Expr::Call { function, args, .. } if function.name == "pg_table_is_visible" => relabelled(args.first()?),
         _ => None,
     }
 }

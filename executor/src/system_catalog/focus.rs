@@ -4,7 +4,10 @@
 
 use std::collections::BTreeSet;
 
-use schema::{Catalog, Datum, Descriptor, Oid, functions::relations_of_derived};
+use schema::{
+    Catalog, Datum, Descriptor, Oid,
+    functions::{EvalContext, relations_of_derived},
+};
 use sharddb_schema as schema;
 
 use crate::{
@@ -127,7 +130,7 @@ pub(crate) fn extent(catalog: &Catalog, schema: &str, name: &str) -> Extent {
     let known = SIZES.iter().find(|(known, ..)| *known == name);
     let (fixed, per_object) = known.map_or((100.0, 1.0), |(_, fixed, per_object)| (*fixed, *per_object));
     let rows = (fixed + per_object * catalog.len() as f64).max(1.0);
-    let in_each_schema = (per_object * catalog.len() as f64 / catalog.schemas().count().max(1) as f64).max(1.0);
+    let in_each_schema = (per_object * catalog.len() as f64 / catalog.schema_count().max(1) as f64).max(1.0);
     let keys = KEYS.iter().filter(|(known, ..)| *known == name).filter_map(|(_, column, finds, same)| {
         let same = if matches!(finds, Finds::InSchema | Finds::InSchemaNamed) { in_each_schema } else { *same };
         Some((table.columns.iter().position(|known| known.name == *column)?, same))
@@ -145,20 +148,25 @@ struct Found<'a> {
     objects: Vec<&'a Descriptor>,
     oids: BTreeSet<Oid>,
     names: BTreeSet<String>,
+    /// What is built in is needed, whatever its OID and name.
+    all_built_in: bool,
 }
 
 impl<'a> Focus<'a> {
     /// The objects that a query needs.
-    pub(crate) fn new(catalog: &'a Catalog, schema: &str, name: &str, wanted: &Wanted) -> Self {
+    pub(crate) fn new(catalog: &'a Catalog, eval: &EvalContext, schema: &str, name: &str, wanted: &Wanted) -> Self {
+        let column = |position: usize| Some(super::virtual_table(schema, name)?.columns.get(position)?.name);
         let finds = |position: usize| {
-            let column = super::virtual_table(schema, name)?.columns.get(position)?.name;
+            let column = column(position)?;
             KEYS.iter().find(|(table, key, ..)| (*table, *key) == (name, column)).map(|(.., finds, _)| *finds)
         };
         let known = wanted.found_by.iter().filter_map(|(position, values)| Some((finds(*position)?, values)));
         let known: Vec<(Finds, &Vec<Datum>)> = known.collect();
-        let schemas = known.iter().find_map(|(finds, values)| schemas_of(catalog, *finds, values));
+        let is_visible = name == "pg_class" && wanted.visible.and_then(column) == Some("oid");
+        let path = is_visible.then(|| schemas_named(catalog, &eval.relation_path()));
+        let schemas = known.iter().find_map(|(finds, values)| schemas_of(catalog, *finds, values)).or(path.clone());
         let found = known.iter().find_map(|(finds, values)| Found::new(catalog, *finds, values, schemas.as_ref()));
-        Self { found }
+        Self { found: found.or_else(|| Some(Found::along(catalog, &path?))) }
     }
 
     /// The objects; `None` if they are all.
@@ -168,7 +176,8 @@ impl<'a> Focus<'a> {
 
     /// Whether rows may be needed of something built in.
     pub(super) fn covers(&self, oid: Oid, name: &str) -> bool {
-        self.found.as_ref().is_none_or(|found| found.oids.contains(&oid) || found.names.contains(name))
+        let covers = |found: &Found<'_>| found.all_built_in || found.oids.contains(&oid) || found.names.contains(name);
+        self.found.as_ref().is_none_or(covers)
     }
 }
 
@@ -194,17 +203,28 @@ impl<'a> Found<'a> {
             Finds::Child => oids.iter().flat_map(|oid| children(catalog, *oid)).collect(),
             Finds::Referencing => oids.iter().flat_map(|oid| referencing(catalog, *oid)).collect(),
             Finds::InSchema => in_schemas(catalog, &oids)?,
-            Finds::InSchemaNamed => {
-                let oids = names.iter().filter_map(|name| catalog.schema(name)).map(|schema| schema.oid).collect();
-                in_schemas(catalog, &oids)?
-            }
+            Finds::InSchemaNamed => in_schemas(catalog, &schemas_named(catalog, &names))?,
             Finds::Anything => return None,
         };
         objects.retain(|object| is_within(object.schema(), schemas));
-        objects.sort_by_key(|object| object.oid());
-        objects.dedup_by_key(|object| object.oid());
-        Some(Self { objects, oids, names })
+        Some(Self { objects: each_once(objects), oids, names, all_built_in: false })
     }
+
+    /// What a search path may show.
+    fn along(catalog: &'a Catalog, path: &BTreeSet<Oid>) -> Self {
+        let objects = each_once(path.iter().flat_map(|schema| catalog.in_schema(*schema)).collect());
+        Self { objects, oids: BTreeSet::new(), names: BTreeSet::new(), all_built_in: true }
+    }
+}
+
+fn each_once(mut objects: Vec<&Descriptor>) -> Vec<&Descriptor> {
+    objects.sort_by_key(|object| object.oid());
+    objects.dedup_by_key(|object| object.oid());
+    objects
+}
+
+fn schemas_named<'n>(catalog: &Catalog, names: impl IntoIterator<Item = &'n String>) -> BTreeSet<Oid> {
+    names.into_iter().filter_map(|name| catalog.schema(name)).map(|schema| schema.oid).collect()
 }
 
 /// The schemas that values of a column name, if it is about schemas.
@@ -254,7 +274,11 @@ fn in_schemas<'a>(catalog: &'a Catalog, schemas: &BTreeSet<Oid>) -> Option<Vec<&
 /// Relations, indexes, types and routines of a name, in some or all schemas.
 fn named<'a>(catalog: &'a Catalog, name: &str, schemas: Option<&BTreeSet<Oid>>) -> Vec<&'a Descriptor> {
     let mut found: Vec<&Descriptor> = Vec::new();
-    for schema in catalog.schemas().filter(|schema| is_within(Some(schema.oid), schemas)) {
+    let searched: Vec<_> = match schemas {
+        Some(schemas) => schemas.iter().filter_map(|schema| catalog.schema_of(*schema)).collect(),
+        None => catalog.schemas().collect(),
+    };
+    for schema in searched {
         found.extend(catalog.relation_in(schema.oid, name));
         found.extend(catalog.index_owner(&schema.name, name).and_then(|table| catalog.get(table.oid)));
         // Array types have the name of their element with something before.

@@ -1,7 +1,5 @@
 //! Rows of one table under construction.
 
-use std::collections::HashMap;
-
 use planner::system_catalog::VirtualTable;
 use schema::{Datum, Oid};
 use sharddb_planner as planner;
@@ -12,8 +10,6 @@ use crate::general::Wanted;
 /// Rows with the columns that are wanted. What is set of others is dropped.
 pub(super) struct Rows {
     table: &'static VirtualTable,
-    /// Positions of the table's columns by name.
-    positions: HashMap<&'static str, usize>,
     /// Where each of the table's columns stands in a row, if it does.
     places: Vec<Option<usize>>,
     /// A row of which nothing has been set.
@@ -23,7 +19,6 @@ pub(super) struct Rows {
 
 impl Rows {
     pub(super) fn new(table: &'static VirtualTable, wanted: &Wanted) -> Self {
-        let positions = table.columns.iter().enumerate().map(|(position, column)| (column.name, position)).collect();
         let mut places = vec![None; table.columns.len()];
         let mut blank = Vec::with_capacity(wanted.columns.len());
         for position in &wanted.columns {
@@ -37,7 +32,7 @@ impl Rows {
                 *place = Some(blank.len() - 1);
             }
         }
-        Self { table, positions, places, blank, rows: Vec::new() }
+        Self { table, places, blank, rows: Vec::new() }
     }
 
     /// Adds a row with these columns set.
@@ -70,10 +65,10 @@ impl Rows {
         self.position(name, 0).is_some_and(|position| self.places[position].is_some())
     }
 
-    /// Columns are mostly set in their order, which spares looking for them.
+    /// Columns are mostly set in their order, so the search begins behind the last one.
     fn position(&self, name: &str, next: usize) -> Option<usize> {
-        let expected = self.table.columns.get(next).is_some_and(|column| column.name == name);
-        if expected { Some(next) } else { self.positions.get(name).copied() }
+        let columns = &self.table.columns;
+        (next..columns.len()).chain(0..next).find(|position| columns[*position].name == name)
     }
 
     /// Counters that nothing was written to are zero; what tells statements apart is none.

@@ -5,7 +5,7 @@ use std::{ops::Range, sync::Arc};
 use arrow::array::{Array, ArrayRef, AsArray, BinaryBuilder, BooleanArray, new_null_array};
 use arrow::compute::concat;
 use datafusion::common::Result;
-use proto::{SqlError, SqlResult};
+use proto::SqlResult;
 use schema::{
     Datum, Oid, SqlType,
     functions::{Accumulator, Aggregate},
@@ -27,29 +27,31 @@ pub static FIRST: Aggregate = Aggregate {
     result: Oid::ANYELEMENT,
     state: &[Oid::ANYELEMENT],
     strict: false,
-    accumulator: |_: &[SqlType]| Box::new(Unused),
+    accumulator: |_: &[SqlType]| Box::new(FirstValue::default()),
 };
 
-/// `FIRST` always runs column-wise.
-#[derive(Debug)]
-struct Unused;
+/// For rows that come one by one.
+#[derive(Debug, Default)]
+struct FirstValue(Option<Datum>);
 
-fn unused<T>() -> SqlResult<T> {
-    Err(SqlError::internal("first_row runs column-wise"))
-}
-
-impl Accumulator for Unused {
-    fn update(&mut self, _: &[Datum]) -> SqlResult<()> {
-        unused()
+impl Accumulator for FirstValue {
+    fn update(&mut self, args: &[Datum]) -> SqlResult<()> {
+        if self.0.is_none() {
+            self.0 = args.first().cloned();
+        }
+        Ok(())
     }
+
     fn state(&self) -> SqlResult<Vec<Datum>> {
-        unused()
+        self.finish().map(|value| vec![value])
     }
-    fn merge(&mut self, _: &[Datum]) -> SqlResult<()> {
-        unused()
+
+    fn merge(&mut self, state: &[Datum]) -> SqlResult<()> {
+        self.update(state)
     }
+
     fn finish(&self) -> SqlResult<Datum> {
-        unused()
+        Ok(self.0.clone().unwrap_or(Datum::Null))
     }
 }
 

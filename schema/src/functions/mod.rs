@@ -113,6 +113,23 @@ pub struct EvalContext {
 }
 
 impl EvalContext {
+    /// For what is computed outside of any session: nobody's, at the epoch, with the usual formats.
+    pub fn without_session() -> Self {
+        let format = crate::FormatSettings::default();
+        Self {
+            transaction_time: 0,
+            statement_time: 0,
+            time_zone: format.time_zone.clone(),
+            format,
+            user: "".into(),
+            session_user: "".into(),
+            database: "".into(),
+            search_path: [].into(),
+            backend_pid: 0,
+            host: None,
+        }
+    }
+
     /// Name of the schema that holds the session's temporary relations, once it has any.
     pub fn temp_schema(&self) -> String {
         format!("{TEMP_SCHEMA_PREFIX}{}", self.backend_pid)

@@ -1,7 +1,5 @@
 //! Whatever satisfies an operator has the terms that are wanted for it.
 
-use std::sync::Arc;
-
 use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::*;
@@ -13,22 +11,6 @@ use crate::{
 };
 
 const TEXTS: Oid = Oid(1009);
-
-fn env() -> EvalContext {
-    let format = FormatSettings::default();
-    EvalContext {
-        transaction_time: 0,
-        statement_time: 0,
-        time_zone: format.time_zone.clone(),
-        format,
-        user: Arc::from(""),
-        session_user: Arc::from(""),
-        database: Arc::from(""),
-        search_path: Arc::from([]),
-        backend_pid: 0,
-        host: None,
-    }
-}
 
 fn value(oid: Oid, text: &str) -> Datum {
     parse_datum(SqlType::new(oid), text, &FormatSettings::default(), Now(0), CastContext::Explicit).expect(text)
@@ -58,7 +40,7 @@ fn check(terms: Terms, (key_type, key): (Oid, &str), (other_type, other): (Oid, 
             continue;
         }
         let args = if indexed == 0 { [key.clone(), other.clone()] } else { [other.clone(), key.clone()] };
-        let holds = matches!((operator.eval)(&env(), &args), Ok(Datum::Bool(true)));
+        let holds = matches!((operator.eval)(&EvalContext::without_session(), &args), Ok(Datum::Bool(true)));
         let wanted = terms.wanted(operator, indexed, &other).expect("terms");
         let found = wanted.is_none_or(|wanted| has(&terms.of_value(&key).expect("terms"), &wanted));
         assert!(found || !holds, "{} misses {key:?} for {other:?}", operator.name);

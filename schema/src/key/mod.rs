@@ -179,12 +179,15 @@ pub fn split_points(table: &TableDescriptor) -> Vec<Vec<u8>> {
             let (start, end) = own_span(table.storage_id);
             vec![start, end]
         }
-        Sharding::Hash { shards, group, .. } => {
-            let (start, end) = group_span(*group);
-            let cut = |shard| slot_prefix(*group, first_slot(*group, *shards, shard)).to_vec();
-            std::iter::once(start).chain((1..*shards).map(cut)).chain([end]).collect()
-        }
+        Sharding::Hash { shards, group, .. } => group_borders(*group, *shards),
     }
+}
+
+/// The borders of so many equal shards of a colocation group, ascending: one more than there are shards.
+pub fn group_borders(group: ColocationGroup, shards: u16) -> Vec<Vec<u8>> {
+    let (start, end) = group_span(group);
+    let cut = |shard| slot_prefix(group, first_slot(group, shards, shard)).to_vec();
+    std::iter::once(start).chain((1..shards).map(cut)).chain([end]).collect()
 }
 
 /// Every key of a colocation group.

@@ -54,7 +54,7 @@ pub(super) async fn run(statement: &Arc<Statement>, rel: &mut Rel) -> Option<Sen
         return None;
     }
     let mut run = Run { statement, left: ROWS_MAX, patience: PATIENCE };
-    let rows = run.rows(rel).await.ok()?;
+    let rows = run.rows(rel).await.inspect_err(|error| tracing::debug!(%error, "operators take over")).ok()?;
     let schema = schema_of(&rel.columns);
     let types: Vec<_> = rel.columns.iter().map(|column| column.sql_type.oid).collect();
     let size = statement.task.session_config().batch_size();

@@ -212,18 +212,21 @@ impl Sides {
             let plan = OperatorExec::new(operator, vec![left, right], Arc::new(Schema::new(fields)));
             return Ok((Arc::new(plan), left_note, right_note));
         }
-        let plan = self.hash_join(kind, Arc::clone(&self.left.plan), Arc::clone(&self.right.plan))?;
+        let (left, right) = (Arc::clone(&self.left.plan), Arc::clone(&self.right.plan));
+        let plan = self.hash_join(kind, left, right, |join| Arc::new(PlainExec::knowing(join)))?;
         let is_outer = matches!(kind, Join::Left | Join::Right | Join::Full);
         let plan = if is_outer { Arc::new(PlainExec::new(plan)) } else { plan };
         Ok((plan, self.left.note, self.right.note))
     }
 
-    /// A join by hash of two plans for the sides.
+    /// A join by hash of two plans for the sides. It may join rows for long without waiting for anything, so a node stands
+    /// above it that makes it give way.
     fn hash_join(
         &self,
         kind: Join,
         left: Arc<dyn ExecutionPlan>,
         right: Arc<dyn ExecutionPlan>,
+        giving_way: fn(Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan>,
     ) -> SqlResult<Arc<dyn ExecutionPlan>> {
         let build_right = self.build_right;
         let (left_width, right_width) = (left.schema().fields().len(), right.schema().fields().len());
@@ -235,8 +238,7 @@ impl Sides {
         let build = single(build);
         let mode = PartitionMode::CollectLeft;
         let join = HashJoinExec::try_new(build, probe, keys, filter, &join_type, None, mode, self.nulls, false);
-        // Rows may be joined for long without waiting for anything.
-        let joined: Arc<dyn ExecutionPlan> = Arc::new(CooperativeExec::new(Arc::new(join.map_err(failed)?)));
+        let joined = giving_way(Arc::new(join.map_err(failed)?));
         let both = !matches!(kind, Join::Semi | Join::Anti);
         if build_right && both { swap_back(joined, left_width, right_width) } else { Ok(joined) }
     }
@@ -252,11 +254,12 @@ impl Sides {
             Join::Right => (false, true),
             Join::Full => (false, false),
         };
+        let join = |left, right| self.hash_join(kind, left, right, |join| Arc::new(CooperativeExec::new(join)));
         let pushed = if self.build_right {
             let meeting = Meeting { colocated, needs: (needs.1, needs.0) };
-            right.joined(&left, meeting, |right, left| self.hash_join(kind, left, right))?
+            right.joined(&left, meeting, |right, left| join(left, right))?
         } else {
-            left.joined(&right, Meeting { colocated, needs }, |left, right| self.hash_join(kind, left, right))?
+            left.joined(&right, Meeting { colocated, needs }, join)?
         };
         let fits = |pushed: &ShardScanExec| built_rows <= PUSHED_ROWS_MAX * pushed.shards() as f64;
         let pushed = pushed.filter(|pushed| fits(pushed) && is_encodable(pushed.fragment()));

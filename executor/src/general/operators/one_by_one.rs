@@ -24,7 +24,7 @@ impl Operator for OneByOne {
 
     fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
         // What they are made of may be computed ahead.
-        let rows = apart(inputs.single()).flat_map(|batch| match batch {
+        let rows = apart(inputs.single(), &inputs.task).flat_map(|batch| match batch {
             Ok(batch) => stream::iter((0..batch.num_rows()).map(move |at| Ok(batch.slice(at, 1)))).left_stream(),
             Err(error) => stream::once(ready(Err(failed(error)))).right_stream(),
         });

@@ -1,7 +1,9 @@
-//! Rows of which nothing is known but their types.
+//! Rows of which nothing is known but their types, and which give way in time.
 //!
 //! DataFusion takes a column that is constant on the nullable side of an outer join for constant above the join, where it is
 //! NULL in other rows. What groups or sorts there would rely on an order that is none.
+//!
+//! And its joins give way after a number of batches, which is more than a second where their conditions are costly.
 
 use std::{fmt, sync::Arc};
 
@@ -14,12 +16,14 @@ use datafusion::{
         ReplaceChildrenOptions, execution_plan::ChildrenPropertiesMode, metrics::MetricsSet,
     },
 };
+use sharddb_fragment::patient;
 
 /// Hands on the rows of its input.
 #[derive(Debug)]
 pub(in crate::general) struct PlainExec {
     input: Arc<dyn ExecutionPlan>,
     properties: Arc<PlanProperties>,
+    forgets: bool,
 }
 
 impl PlainExec {
@@ -30,7 +34,12 @@ impl PlainExec {
             input.pipeline_behavior(),
             input.boundedness(),
         );
-        Self { input, properties: Arc::new(properties) }
+        Self { input, properties: Arc::new(properties), forgets: true }
+    }
+
+    /// Only gives way: what is known of the rows stays known.
+    pub(in crate::general) fn knowing(input: Arc<dyn ExecutionPlan>) -> Self {
+        Self { properties: Arc::clone(input.properties()), input, forgets: false }
     }
 
     /// Where the rows come from.
@@ -70,7 +79,8 @@ impl ExecutionPlan for PlainExec {
         mut children: Vec<Arc<dyn ExecutionPlan>>,
         _: ReplaceChildrenOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        Ok(Arc::new(Self::new(children.swap_remove(0))))
+        let input = children.swap_remove(0);
+        Ok(Arc::new(if self.forgets { Self::new(input) } else { Self::knowing(input) }))
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {
@@ -78,7 +88,7 @@ impl ExecutionPlan for PlainExec {
     }
 
     fn execute(&self, partition: usize, task: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        self.input.execute(partition, task)
+        self.input.execute(partition, task).map(patient)
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

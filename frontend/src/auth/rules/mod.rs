@@ -93,7 +93,8 @@ impl RuleFile {
     pub(crate) async fn judge(&self, applicant: &Applicant<'_>, of_cluster: Option<&str>) -> SqlResult<Method> {
         let own = self.rules.read().clone().unwrap_or_default();
         // They made sense to the node that set them. Where they do not here, they let nobody in.
-        let of_cluster = of_cluster.and_then(|text| parse(text).ok()).unwrap_or_default();
+        let senseless = |error: &_| tracing::error!(?error, "hba_rules make no sense to this node and let nobody in");
+        let of_cluster = of_cluster.and_then(|text| parse(text).inspect_err(senseless).ok()).unwrap_or_default();
         for rule in own.iter().chain(&*of_cluster) {
             if !rule.fits(applicant).await {
                 continue;

@@ -5,7 +5,7 @@ use sharddb_proto as proto;
 
 use super::aggregate;
 use crate::{
-    Datum, FormatSettings, Oid,
+    Datum, Oid,
     functions::{
         Accumulator, Aggregate, EvalContext,
         json::{write_json, write_key},
@@ -26,30 +26,13 @@ struct Pieces {
     env: EvalContext,
 }
 
-/// A context of no session.
-fn plain_context() -> EvalContext {
-    let format = FormatSettings::default();
-    EvalContext {
-        transaction_time: 0,
-        statement_time: 0,
-        time_zone: format.time_zone.clone(),
-        format,
-        user: "".into(),
-        session_user: "".into(),
-        database: "".into(),
-        search_path: [].into(),
-        backend_pid: 0,
-        host: None,
-    }
-}
-
 impl Pieces {
     fn boxed(object: bool, binary: bool) -> Box<dyn Accumulator> {
-        Box::new(Self { text: None, object, binary, rows: false, env: plain_context() })
+        Box::new(Self { text: None, object, binary, rows: false, env: EvalContext::without_session() })
     }
 
     fn of_rows() -> Box<dyn Accumulator> {
-        Box::new(Self { text: None, object: false, binary: false, rows: true, env: plain_context() })
+        Box::new(Self { text: None, object: false, binary: false, rows: true, env: EvalContext::without_session() })
     }
 
     fn push_piece(&mut self, piece: &str) {
