@@ -22,6 +22,9 @@ use crate::{
 /// Two-phase commits whose intents are not all resolved. At this bound a commit waits for an earlier one.
 pub(crate) const RESOLVING_MAX: usize = 4096;
 
+/// Locks that are freed within a few milliseconds.
+const UNDONE_AT_ONCE_MAX: usize = 10_000;
+
 impl Txn {
     /// Commits. Answers the commit timestamp, or `None` if nothing was written.
     pub async fn commit(mut self) -> Result<Option<Timestamp>> {
@@ -51,6 +54,18 @@ impl Txn {
     pub async fn rollback(mut self) {
         self.finished = true;
         self.undo().await;
+    }
+
+    /// The same for somebody in a hurry. Where there is much to undo, that goes on in the background, and the locks are held
+    /// until it is done.
+    pub async fn rollback_soon(self) {
+        let is_much = self.is_large() || self.locks.len() > UNDONE_AT_ONCE_MAX;
+        let permit = is_much.then(|| self.client.inner.resolving.clone().try_acquire_owned().ok()).flatten();
+        let Some(permit) = permit else { return self.rollback().await };
+        tokio::spawn(async move {
+            self.rollback().await;
+            drop(permit);
+        });
     }
 
     /// Rolls back in the background; for a transaction that is dropped.

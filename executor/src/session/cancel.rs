@@ -85,12 +85,19 @@ impl CancelHandle {
         Held(self.clone())
     }
 
-    /// Fails with 57014 if the statement was cancelled; for loops that do not wait.
+    /// Whether the last statement was cancelled, or its time is over.
+    pub(crate) fn has_struck(&self) -> bool {
+        let is_over = self.state.deadline.lock().is_some_and(|deadline| Instant::now() >= deadline);
+        is_over || self.state.cancelled.load(Ordering::Acquire)
+    }
+
+    /// Fails with 57014 if the statement should end; for loops that may never have to wait, once for each batch.
     pub(crate) fn check(&self) -> SqlResult<()> {
+        interrupt::check_now()?;
         if self.state.cancelled.load(Ordering::Acquire) { Err(cancelled_by_user()) } else { Ok(()) }
     }
 
-    /// The same for a statement with a deadline.
+    /// The same outside of [`Self::guard`], which knows the deadline.
     pub(crate) fn check_until(&self, deadline: Option<Instant>) -> SqlResult<()> {
         self.check()?;
         if deadline.is_some_and(|deadline| Instant::now() >= deadline) { Err(timed_out()) } else { Ok(()) }

@@ -303,12 +303,17 @@ impl Session {
         self.host.rolled_back().await;
         self.copy_commits = false;
         if let Some(txn) = self.txn.take() {
-            self.forget_past(&txn);
-            txn.rollback().await;
+            self.undo(txn).await;
             self.engine.count_rollback();
         }
         self.host.settings.lock().rollback();
         Ok(())
+    }
+
+    /// Who has cancelled a statement does not wait until all that it has written is removed.
+    async fn undo(&mut self, txn: Transaction) {
+        self.forget_past(&txn);
+        if self.cancel.has_struck() { txn.rollback_soon().await } else { txn.rollback().await }
     }
 
     /// A statement failed.
@@ -342,8 +347,7 @@ impl Session {
             && let Some(txn) = self.txn.take()
         {
             self.given_up = Some(txn.mode);
-            self.forget_past(&txn);
-            txn.rollback().await;
+            self.undo(txn).await;
             self.host.rolled_back().await;
             self.engine.count_rollback();
         }

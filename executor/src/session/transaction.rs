@@ -272,4 +272,9 @@ impl Transaction {
     pub(crate) async fn rollback(self) {
         self.kv.rollback().await;
     }
+
+    /// The same, in the background if it is much.
+    pub(crate) async fn rollback_soon(self) {
+        self.kv.rollback_soon().await;
+    }
 }

@@ -20,10 +20,21 @@ impl Binder<'_> {
             return error;
         }
         match error.state() {
-            SqlState::UndefinedFunction | SqlState::AmbiguousFunction => match operator_of(tree) {
-                Some((word, behind)) => self.at_word(&word, behind, error),
-                None => self.at(tree.span(), error),
-            },
+            SqlState::UndefinedFunction | SqlState::AmbiguousFunction => self.at_operator(tree, error),
+            // The type is there, and does not take the text.
+            state
+                if let E::Cast { expr, .. } = tree
+                    && is_text(expr)
+                    && (state.code().starts_with("22") || state == SqlState::InvalidSchemaName) =>
+            {
+                self.at(expr.span(), error)
+            }
+            SqlState::WrongObjectType | SqlState::SyntaxError | SqlState::DatatypeMismatch
+                if matches!(tree, E::AnyOp { .. } | E::AllOp { .. } | E::InSubquery { .. } | E::Collate { .. }) =>
+            {
+                self.at_operator(tree, error)
+            }
+            SqlState::SyntaxError if let E::Subquery(query) = tree => self.at_word("(", query.span(), error),
             SqlState::InvalidTextRepresentation
             | SqlState::InvalidDatetimeFormat
             | SqlState::DatetimeFieldOverflow
@@ -44,14 +55,30 @@ impl Binder<'_> {
         }
     }
 
-    /// The error at the first place of a sign behind something.
+    /// The error at the operator of an expression, or where the expression begins.
+    fn at_operator(&self, tree: &E, error: SqlError) -> SqlError {
+        let behind = |word: &str, before: &E, error| self.at_next(word, before.span(), error);
+        match tree {
+            E::IsDistinctFrom(left, _) | E::IsNotDistinctFrom(left, _) | E::IsNormalized { expr: left, .. } => {
+                behind("is", left, error)
+            }
+            E::AtTimeZone { timestamp, .. } => behind("at", timestamp, error),
+            E::Collate { expr, .. } => behind("collate", expr, error),
+            _ => match operator_of(tree) {
+                Some((word, after)) => self.at_word(&word, after, error),
+                None => self.at(tree.span(), error),
+            },
+        }
+    }
+
+    /// The error at the first place of a sign or word behind something.
     fn at_next(&self, sign: &str, before: Span, error: SqlError) -> SqlError {
         if before == Span::empty() {
             return error;
         }
         let positions = Positions::new(self.source);
         let start = positions.offset(before.end);
-        match self.source.get(start..).and_then(|behind| behind.find(sign)) {
+        match self.source.get(start..).and_then(|behind| behind.to_ascii_lowercase().find(sign)) {
             Some(at) => error.with_position(positions.position(start + at)),
             None => error,
         }
@@ -79,7 +106,6 @@ fn operator_of(tree: &E) -> Option<(String, Span)> {
         E::AnyOp { compare_op, right, .. } | E::AllOp { compare_op, right, .. } => (symbol(compare_op), right.span()),
         E::UnaryOp { op, expr } => (op.to_string(), expr.span()),
         E::Prefixed { prefix, value } => (prefix.value.clone(), value.span()),
-        E::IsDistinctFrom(_, right) | E::IsNotDistinctFrom(_, right) => ("distinct".to_owned(), right.span()),
         E::Like { negated, pattern, .. } => (word(negated, "like"), pattern.span()),
         E::ILike { negated, pattern, .. } => (word(negated, "ilike"), pattern.span()),
         E::SimilarTo { negated, pattern, .. } => (word(negated, "similar"), pattern.span()),
@@ -90,15 +116,22 @@ fn operator_of(tree: &E) -> Option<(String, Span)> {
     })
 }
 
-/// The literal that a message quotes.
+fn is_text(expr: &E) -> bool {
+    matches!(expr, E::Value(value) if value.value.clone().into_string().is_some())
+}
+
+/// The literal that a message quotes, or else the only one that there is.
 fn literal_in(tree: &E, message: &str) -> Span {
-    let is_quoted = |expr: &E| match expr {
-        E::Value(ast::ValueWithSpan { value: Value::SingleQuotedString(text), span })
-            if message.contains(&format!("\"{text}\"")) =>
-        {
-            ControlFlow::Break(*span)
+    let mut literals = Vec::new();
+    let quoted = ast::visit_expressions(tree, |expr| {
+        if let E::Value(ast::ValueWithSpan { value: Value::SingleQuotedString(text), span }) = expr {
+            if message.contains(&format!("\"{text}\"")) {
+                return ControlFlow::Break(*span);
+            }
+            literals.push(*span);
         }
-        _ => ControlFlow::Continue(()),
-    };
-    ast::visit_expressions(tree, is_quoted).break_value().unwrap_or_else(Span::empty)
+        ControlFlow::Continue(())
+    });
+    let only = || if let [only] = literals[..] { only } else { Span::empty() };
+    quoted.break_value().unwrap_or_else(only)
 }

@@ -138,6 +138,18 @@ fn statement_timeout_ends_a_change_of_many_rows() {
 }
 
 #[test]
+fn a_large_insert_that_is_cancelled_leaves_nothing_in_the_way() {
+    let server = Server::start();
+    let mut raw = server.with_table(0);
+    let table = &server.table;
+    let endless = format!("insert into {table} (id, name) select generate_series(1, 2000000000), repeat('x', 4000)");
+    done(&raw.query("set statement_timeout = '3s'"));
+    assert_eq!(state(&raw.query(&endless)), "57014");
+    done(&raw.query(&format!("reset statement_timeout; insert into {table} (id, name) values (1, 'again')")));
+    assert_eq!(value(&raw.query(&format!("select string_agg(name, '') from {table}"))).as_deref(), Some("again"));
+}
+
+#[test]
 fn a_client_that_vanishes_frees_its_locks() {
     let server = Server::start();
     let mut raw = server.with_table(2);
