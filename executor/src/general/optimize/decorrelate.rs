@@ -17,6 +17,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
+    beside::beside,
     derive::{empty_aggregates, is_not_null},
     fold::fold_expr,
     normalize::normalize,
@@ -83,11 +84,17 @@ pub(super) fn marks(eval: &Arc<EvalContext>, mut rel: Rel) -> SqlResult<Rel> {
     }
 }
 
-/// A lateral subquery whose outer columns are in its conditions only is a join on these.
+/// A lateral subquery whose outer columns are in its conditions only is a join on these; one that reads no relation needs none.
 fn lateral(eval: &Arc<EvalContext>, left: &Rel, right: &Rel, outer: bool, on: &[Expr]) -> SqlResult<Option<Rel>> {
     let (width, arity) = (left.arity(), right.arity());
     if has_volatile(right) {
         return Ok(None);
+    }
+    let always = |condition: &Expr| matches!(condition, Expr::Constant { value: Datum::Bool(true), .. });
+    if (!outer || on.iter().all(always))
+        && let Some(both) = beside(left, right)
+    {
+        return Ok(Some(both.filter(on.to_vec())));
     }
     let Some(Pulled { rel, mut conditions }) = pull(right.clone(), width) else { return Ok(None) };
     conditions.extend(on.iter().cloned());

@@ -4,6 +4,7 @@
 //! down to where they can be applied first and inner joins are put in order; columns that nobody reads go.
 //! Subqueries that stay, LATERAL and recursive terms are optimized when they run, with their outer values as constants.
 
+mod beside;
 mod cheapest;
 mod decorrelate;
 mod derive;
