@@ -14,12 +14,13 @@ columns, command tags and SQLSTATEs; not messages, notices and plans.
 * *error*: both fail, with different SQLSTATEs.
 * *ShardDB fails*, *PostgreSQL fails*: only one of them does. A statement that fails lets others fail that need what it would have made.
 * *rows*: both succeed and answer different rows.
+* *unexplained*: those among these for which no reason is listed below the table.
 * *not counted*: PostgreSQL itself answers differently when it is asked twice.
 ";
 
 const HEAD: &str = "
-| file | statements | equal | metadata | error | ShardDB fails | PostgreSQL fails | rows | not counted |
-|---|--:|--:|--:|--:|--:|--:|--:|--:|
+| file | statements | equal | metadata | error | ShardDB fails | PostgreSQL fails | rows | unexplained | not counted |
+|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|
 ";
 
 /// A table of files and what belongs to it.
@@ -68,17 +69,19 @@ impl Section {
             line(text, "\nWhat ShardDB refuses in them with 0A000, and how many statements that ends:\n");
         }
         refusals.iter().for_each(|(message, count)| line(text, &format!("* {count} × {message}")));
-        let meant: Vec<&Difference> =
-            self.meant.iter().chain(self.tallies.iter().flat_map(|tally| &tally.meant)).collect();
-        if !meant.is_empty() {
-            line(
-                text,
-                "\nDifferences that are meant, with the number of statements that show them; they are not counted above:\n",
-            );
-        }
-        let show = |meant: &Difference| format!("* {} ({}): {}", meant.file, meant.records, meant.reason);
-        meant.into_iter().for_each(|meant| line(text, &show(meant)));
+        list(text, "they are counted above", self.tallies.iter().flat_map(|tally| &tally.meant).collect());
+        list(text, "they run on one server only, and are not counted above", self.meant.iter().collect());
     }
+}
+
+fn list(text: &mut String, counted: &str, meant: Vec<&Difference>) {
+    if !meant.is_empty() {
+        line(
+            text,
+            &format!("\nDifferences that are meant, with the number of statements that show them; {counted}:\n"),
+        );
+    }
+    meant.into_iter().for_each(|meant| line(text, &format!("* {} ({}): {}", meant.file, meant.records, meant.reason)));
 }
 
 fn line(text: &mut String, line: &str) {

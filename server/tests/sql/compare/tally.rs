@@ -18,10 +18,12 @@ pub(crate) struct Tally {
     pub(crate) unstable: usize,
     /// Messages of 0A000, with how many statements they end.
     pub(crate) refusals: BTreeMap<String, usize>,
-    /// Every difference, for whoever mends it.
+    /// Every difference that is not meant, for whoever mends it.
     pub(crate) differences: Vec<String>,
-    /// Those that are meant, which count nowhere else.
+    /// Those that are meant. They count as any other.
     pub(crate) meant: Vec<Difference>,
+    /// Statements with other rows that are not among these.
+    pub(crate) unexplained_rows: usize,
 }
 
 impl Tally {
@@ -49,15 +51,14 @@ impl Tally {
 
     fn judge(&mut self, (line, sql): (u32, &str), postgresql: &Outcome, sharddb: &Outcome, meant: &[Meant]) {
         let verdict = postgresql.verdict(sharddb, sql);
-        if verdict != Verdict::Equal
-            && let Some(known) = meant.iter().find(|known| known.covers(line))
-        {
-            return self.note_meant(known.reason);
-        }
         *self.verdicts.entry(verdict).or_default() += 1;
         if verdict == Verdict::Equal {
             return;
         }
+        if let Some(known) = meant.iter().find(|known| known.covers(line)) {
+            return self.note_meant(known.reason);
+        }
+        self.unexplained_rows += usize::from(verdict == Verdict::OtherRows);
         if let Outcome::Failed { code, message } = sharddb
             && code == "0A000"
         {
@@ -93,6 +94,7 @@ impl Tally {
             *self.refusals.entry(message.clone()).or_default() += count;
         }
         self.unstable += other.unstable;
+        self.unexplained_rows += other.unexplained_rows;
     }
 
     /// The file's line in the table.
@@ -108,6 +110,7 @@ impl Tally {
             Verdict::OtherRows,
         ];
         let others: String = others.iter().map(|verdict| format!(" {} |", self.count(*verdict))).collect();
-        format!("| {} | {statements} | {}.{} % |{others} {} |", self.name, share / 10, share % 10, self.unstable)
+        let Self { name, unexplained_rows, unstable, .. } = self;
+        format!("| {name} | {statements} | {}.{} % |{others} {unexplained_rows} | {unstable} |", share / 10, share % 10)
     }
 }
