@@ -71,10 +71,9 @@ pub(crate) fn asked(arguments: &[String], corpus: &[PathBuf]) -> bool {
             sections: Mutex::new(sections),
         },
     };
-    thread::scope(|scope| {
-        in_shares(scope, &scripts.files, |share| comparison.scripts(&scripts.preparation, share));
-        in_shares(scope, corpus, |share| comparison.corpus(share));
-    });
+    thread::scope(|scope| in_shares(scope, &scripts.files, |share| comparison.scripts(&scripts.preparation, share)));
+    // Not beside them: a script lists the prepared transactions of the whole server, and the corpus makes some.
+    thread::scope(|scope| in_shares(scope, corpus, |share| comparison.corpus(share)));
     true
 }
 
