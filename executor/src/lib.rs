@@ -52,7 +52,7 @@ mod virtuals;
 
 pub use access_file::{AccessFile, FileRule};
 pub use engine::{Engine, EngineOptions, Signal, Signals};
-pub use general::{General, GeneralOptions, STACK_BYTES};
+pub use general::{General, GeneralOptions};
 pub use notify::Notification;
 pub use session::{
     CancelHandle, CommandTag, CopyIn, CopyOut, Notice, Outcome, Parsed, Prepared, RowBatch, RowStream, Session,

@@ -26,6 +26,9 @@ use crate::{
 /// Bytes a text or binary builder makes room for per expected row.
 const BYTES_PER_VALUE: usize = 16;
 
+/// Bytes of one array: those of the largest value. Arrow's offsets would overflow at twice that.
+const ARRAY_BYTES_MAX: usize = 1 << 30;
+
 /// Builds an array of one PostgreSQL type.
 #[derive(Debug)]
 pub enum ColumnBuilder {
@@ -124,8 +127,14 @@ impl ColumnBuilder {
             (Self::Float8(b), Datum::Float8(v)) => b.append_value(*v),
             (Self::Char(b), Datum::Char(v)) => b.append_value(*v),
             (Self::Oid(b), Datum::Oid(v)) => b.append_value(*v),
-            (Self::Text(b), Datum::Text(v) | Datum::Json(v) | Datum::Jsonb(v)) => b.append_value(v),
-            (Self::Bytes(b), Datum::Bytes(v)) => b.append_value(v),
+            (Self::Text(b), Datum::Text(v) | Datum::Json(v) | Datum::Jsonb(v)) => {
+                check_room(b.values_slice().len() + v.len())?;
+                b.append_value(v);
+            }
+            (Self::Bytes(b), Datum::Bytes(v)) => {
+                check_room(b.values_slice().len() + v.len())?;
+                b.append_value(v);
+            }
             (Self::Date(b), Datum::Date(v)) => b.append_value(*v),
             (Self::Time(b), Datum::Time(v)) => b.append_value(*v),
             (Self::Timestamp(b), Datum::Timestamp(v) | Datum::TimestampTz(v)) => b.append_value(*v),
@@ -133,6 +142,7 @@ impl ColumnBuilder {
             (Self::Encoded(b), value) => {
                 let mut bytes = Vec::with_capacity(32);
                 encode_payload(value, &mut bytes);
+                check_room(b.values_slice().len() + bytes.len())?;
                 b.append_value(&bytes);
             }
             (_, value) => return Err(mismatch(value)),
@@ -170,6 +180,14 @@ impl ColumnBuilder {
     pub fn finish(&mut self) -> ArrayRef {
         each!(self, builder => Arc::new(builder.finish()))
     }
+}
+
+fn check_room(bytes: usize) -> SqlResult<()> {
+    if bytes > ARRAY_BYTES_MAX {
+        let error = SqlError::new(proto::SqlState::OutOfMemory, "out of memory");
+        return Err(error.with_detail("The values of one column in a batch of rows exceed 1 GB."));
+    }
+    Ok(())
 }
 
 #[cold]

@@ -7,10 +7,10 @@ use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use datafusion::{
-    common::Result,
+    common::{Result, tree_node::TreeNodeRecursion},
     execution::TaskContext,
     logical_expr::{AggregateUDF, ScalarUDF},
-    physical_expr::PhysicalExpr,
+    physical_expr::{PhysicalExpr, expressions::CaseExpr},
     physical_expr_common::physical_expr::{proto_decode::PhysicalExprDecodeCtx, proto_encode::PhysicalExprEncodeCtx},
     physical_plan::ExecutionPlan,
     prelude::SessionContext,
@@ -32,6 +32,7 @@ use sharddb_schema as schema;
 use crate::{
     aggregate::{AggregateSpec, CallOrder, PgAggregate},
     error::{from_datafusion, to_datafusion},
+    join::HashJoin,
     logic::{Logic, LogicKind},
     registry,
     rows::ScanColumn,
@@ -41,22 +42,41 @@ use crate::{
     wire::{self, ScalarKind},
 };
 
+/// Protobuf's decoder refuses more than 100 messages inside each other; the rest is for the types and values of leaves.
+const NESTING_MAX: usize = 90;
+
 /// Where decoding finds DataFusion's own functions.
 static FUNCTIONS: LazyLock<Arc<TaskContext>> = LazyLock::new(|| SessionContext::new().task_ctx());
 
 /// Serializes a fragment: a plan with one leaf, to be evaluated under `context`.
 pub fn encode_fragment(plan: &Arc<dyn ExecutionPlan>, context: &EvalContext) -> SqlResult<Bytes> {
-    let codec = FragmentCodec { context: None, source: None };
-    let plan = physical_plan_to_bytes_with_extension_codec(Arc::clone(plan), &codec);
-    let plan = plan.map_err(|error| from_datafusion(&error))?;
+    let plan = encode_plan(plan).map_err(|error| from_datafusion(&error))?;
     let message = wire::FragmentPlan { context: Some(wire::Context::of(context)), plan };
     Ok(message.encode_to_vec().into())
 }
 
 /// Whether a fragment may hold this plan.
 pub fn is_encodable(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    plan_nesting(plan) <= NESTING_MAX && encode_plan(plan).is_ok()
+}
+
+fn encode_plan(plan: &Arc<dyn ExecutionPlan>) -> Result<Bytes> {
     let codec = FragmentCodec { context: None, source: None };
-    physical_plan_to_bytes_with_extension_codec(Arc::clone(plan), &codec).is_ok()
+    physical_plan_to_bytes_with_extension_codec(HashJoin::unwrapped(Arc::clone(plan))?, &codec)
+}
+
+/// Messages inside each other that a plan is encoded as, at most: two for an operator, three more around its expressions.
+fn plan_nesting(plan: &Arc<dyn ExecutionPlan>) -> usize {
+    let mut deepest = plan.children().into_iter().map(plan_nesting).max().unwrap_or(0);
+    let visited = plan.apply_expressions(&mut |expr| {
+        deepest = deepest.max(3 + expr_nesting(expr));
+        Ok(TreeNodeRecursion::Continue)
+    });
+    visited.map_or(NESTING_MAX, |_| deepest) + 2
+}
+
+fn expr_nesting(expr: &Arc<dyn PhysicalExpr>) -> usize {
+    2 + usize::from(expr.is::<CaseExpr>()) + expr.children().into_iter().map(expr_nesting).max().unwrap_or(0)
 }
 
 /// Reads a fragment and connects its leaf.
@@ -66,6 +86,7 @@ pub fn decode_fragment(bytes: &[u8], source: Arc<dyn LeafSource>) -> SqlResult<A
     let context = message.context.unwrap_or_default().into_eval()?;
     let codec = FragmentCodec { context: Some(Arc::new(context)), source: Some(source) };
     physical_plan_from_bytes_with_extension_codec(&message.plan, &FUNCTIONS, &codec)
+        .and_then(HashJoin::within)
         .and_then(PgSort::within)
         .map_err(|error| from_datafusion(&error))
 }

@@ -3,6 +3,8 @@
 //! A [`SqlError`] travels through DataFusion as an external error and comes out as it went in. Errors of DataFusion's
 //! own get a SQLSTATE by kind.
 
+use std::io;
+
 use arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
 use proto::{SqlError, SqlState};
@@ -30,8 +32,10 @@ pub fn from_datafusion(error: &DataFusionError) -> SqlError {
         }
         DataFusionError::ArrowError(inner, _) => from_arrow(inner),
         DataFusionError::ResourcesExhausted(detail) => {
-            SqlError::new(SqlState::OutOfMemory, "out of memory").with_detail(format!("{detail}."))
+            let error = SqlError::new(SqlState::OutOfMemory, "out of memory").with_detail(format!("{detail}."));
+            error.with_hint("The server's --query-mb sets the memory that queries share.")
         }
+        DataFusionError::IoError(error) => of_file(error),
         DataFusionError::NotImplemented(what) => SqlError::unsupported(what),
         other => SqlError::internal(other.to_string()),
     }
@@ -47,6 +51,7 @@ pub fn from_arrow(error: &ArrowError) -> SqlError {
                 None => SqlError::internal(source.to_string()),
             },
         },
+        ArrowError::IoError(_, error) => of_file(error),
         ArrowError::DivideByZero => SqlError::new(SqlState::DivisionByZero, "division by zero"),
         ArrowError::ArithmeticOverflow(_) => SqlError::new(SqlState::NumericValueOutOfRange, "integer out of range"),
         ArrowError::OffsetOverflowError(_) => {
@@ -54,4 +59,11 @@ pub fn from_arrow(error: &ArrowError) -> SqlError {
         }
         other => SqlError::internal(other.to_string()),
     }
+}
+
+/// The only files of a query are those that it spills to.
+fn of_file(error: &io::Error) -> SqlError {
+    let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+    let state = if is_full { SqlState::DiskFull } else { SqlState::IoError };
+    SqlError::new(state, format!("could not access a temporary file: {error}"))
 }

@@ -7,6 +7,7 @@
 mod access;
 mod bind;
 mod eval;
+pub mod limits;
 mod parse;
 pub mod plan;
 mod show;

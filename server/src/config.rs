@@ -74,7 +74,8 @@ struct Settings {
     /// Megabytes of memory for cached data [default: 512]
     #[arg(long, env = "SHARDDB_CACHE_MB", value_name = "MB")]
     cache_mb: Option<usize>,
-    /// Megabytes of memory for sorts, joins and aggregates of all statements together [default: 1024]
+    /// Megabytes of memory for sorts, joins and aggregates of all statements together; the shards get half as much
+    /// again [default: 1024]
     #[arg(long, env = "SHARDDB_QUERY_MB", value_name = "MB")]
     query_mb: Option<usize>,
     /// Seconds that running statements have to finish when the server stops [default: 10]

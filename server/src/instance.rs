@@ -270,11 +270,14 @@ async fn open_volume(directory: &DataDirectory, config: &Config, membership: Mem
 
 /// Opens the SQL engine, however long that takes: after a failure of all nodes the first one to start waits for the others.
 async fn open_engine(volume: &Volume, directory: &DataDirectory, config: &Config) -> Result<Engine, InstanceError> {
-    let usual = GeneralOptions::default();
+    let (usual, spill_directory) = (GeneralOptions::default(), directory.temporary()?);
+    // Apart from that of statements, so that these cannot starve the fragments that they wait for, here or at other nodes.
+    let for_fragments = sharddb_fragment::QueryMemory::new(config.query_bytes / 2, Some(&spill_directory));
+    volume.node().set_fragment_memory(for_fragments?);
     let general = GeneralOptions {
         active_queries: config.max_active_queries.map_or(usual.active_queries, usize::from),
         memory_bytes: config.query_bytes,
-        spill_directory: Some(directory.temporary()?),
+        spill_directory: Some(spill_directory),
         ..usual
     };
     let search_files = Some(directory.path().join(SEARCH_FOLDER));

@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::{Parser, Subcommand};
-use sharddb_executor::STACK_BYTES;
+use sharddb_planner::limits::THREAD_STACK_BYTES;
 use sharddb_server::{Cert, ClusterCommand, Config, Demo, Flags, Instance, NodeCommand};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -108,7 +108,7 @@ fn start(flags: Flags) -> Result<(), Failure> {
     start_logging(&config.log)?;
     sharddb_server::raise_file_limit();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    let workers = builder.enable_all().thread_name("sharddb").thread_stack_size(STACK_BYTES).build()?;
+    let workers = builder.enable_all().thread_name("sharddb").thread_stack_size(THREAD_STACK_BYTES).build()?;
     let lifecycle = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let stop = CancellationToken::new();
     let stop_time = config.stop_grace + STOP_TIME;

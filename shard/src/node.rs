@@ -96,6 +96,8 @@ pub struct Environment {
     resolver: OnceLock<Arc<dyn TxnResolver>>,
     /// Reads that replicas answered without leading.
     pub(crate) follower_reads: AtomicU64,
+    /// Set by the server, or else with the first fragment.
+    pub(crate) fragment_memory: parking_lot::Mutex<Option<Arc<crate::fragment::FragmentMemory>>>,
     /// Told when a shard was cut and its parts are to be started.
     pub(crate) births: Arc<Notify>,
     /// Whose transactions may still go on.
@@ -178,6 +180,7 @@ impl Environment {
             oracle,
             resolver: OnceLock::new(),
             follower_reads: AtomicU64::default(),
+            fragment_memory: parking_lot::Mutex::default(),
             births: Arc::default(),
             living: Known::default(),
             ranges_version: Arc::default(),

@@ -20,6 +20,7 @@ use datafusion::{
 use futures::{Stream, StreamExt, stream};
 use proto::{SqlError, SqlResult};
 use schema::interrupt;
+use sharddb_planner::limits::THREAD_STACK_BYTES;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 use tokio::{
@@ -35,9 +36,6 @@ const SHORT: Duration = Duration::from_millis(20);
 /// Batches that it gives ahead of its reader from then on.
 const AHEAD: usize = 1;
 
-/// Stack of a thread that runs queries: planning deeply nested ones recurses, and subqueries are planned while they run.
-pub const STACK_BYTES: usize = 8 << 20;
-
 /// The threads for long queries. Operators find it among the extensions of their task's configuration.
 pub(super) struct Computing(Option<Runtime>);
 
@@ -48,7 +46,7 @@ impl Computing {
             return Ok(Self(None));
         }
         let mut builder = Builder::new_multi_thread();
-        builder.enable_all().worker_threads(threads).thread_name("sharddb-query").thread_stack_size(STACK_BYTES);
+        builder.enable_all().worker_threads(threads).thread_name("sharddb-query").thread_stack_size(THREAD_STACK_BYTES);
         let failed = |error| SqlError::internal(format!("threads for queries cannot be started: {error}"));
         Ok(Self(Some(builder.build().map_err(failed)?)))
     }

@@ -13,12 +13,11 @@ use bytes::Bytes;
 use datafusion::{
     execution::{
         TaskContext,
-        memory_pool::{FairSpillPool, MemoryConsumer, MemoryReservation},
-        runtime_env::RuntimeEnvBuilder,
+        memory_pool::{MemoryConsumer, MemoryReservation},
     },
     prelude::SessionConfig,
 };
-use fragment::FragmentTransport;
+use fragment::{FragmentTransport, QueryMemory};
 use parking_lot::Mutex;
 use planner::plan::Expr;
 use proto::{SqlError, SqlResult, TxnId, kv as wire};
@@ -30,14 +29,8 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{VirtualTables, apart::Computing, queue::Queue};
+use super::{VirtualTables, apart::Computing, batch_size::BATCH_ROWS, queue::Queue};
 use crate::rows::wire_span;
-
-/// Rows in a batch: DataFusion's own choice, small enough for the cache and large enough to forget its overhead.
-const BATCH_ROWS: usize = 8192;
-
-/// Memory that a sort sets aside for merging what it has put on disk: DataFusion's own choice.
-const MERGE_BYTES: usize = 10 << 20;
 
 /// Queries that run at once for each processor: some wait for disks and other nodes, and short ones get past long ones.
 const QUERIES_OF_PROCESSOR: usize = 8;
@@ -45,8 +38,8 @@ const QUERIES_OF_PROCESSOR: usize = 8;
 /// Limits of the general path.
 #[derive(Clone, Debug)]
 pub struct GeneralOptions {
-    /// Memory of all statements together for sorts, hash tables and kept rows. Beyond it sorts and aggregates go to disk
-    /// and everything else fails with 53200.
+    /// Memory of all statements together for sorts, hash tables and kept rows. Beyond its share of it a statement's sorts,
+    /// aggregates and hash joins go to disk, and everything else fails with 53200.
     pub memory_bytes: usize,
     /// Where they go; the system's place for temporary files if not given.
     pub spill_directory: Option<PathBuf>,
@@ -71,7 +64,8 @@ pub struct General {
     pub(super) client: kv::Client,
     pub(super) fragments: Arc<dyn FragmentTransport>,
     /// Made once: this costs more than many a query.
-    task: Arc<TaskContext>,
+    config: SessionConfig,
+    memory: QueryMemory,
     traffic: Traffic,
     pub(super) queue: Arc<Queue>,
     pub(super) near_joins: bool,
@@ -129,20 +123,15 @@ impl Counting<'_> {
 impl General {
     /// Sets up memory, disk and threads.
     pub fn new(client: kv::Client, fragments: Arc<dyn FragmentTransport>, options: &GeneralOptions) -> SqlResult<Self> {
-        let mut runtime = RuntimeEnvBuilder::new().with_memory_pool(Arc::new(FairSpillPool::new(options.memory_bytes)));
-        if let Some(directory) = &options.spill_directory {
-            runtime = runtime.with_temp_file_path(directory);
-        }
-        let runtime = runtime.build_arc().map_err(|error| fragment::from_datafusion(&error))?;
+        let memory = QueryMemory::new(options.memory_bytes, options.spill_directory.as_deref())?;
         let parallelism = options.parallelism.max(1);
-        let config = SessionConfig::new()
+        let config = memory
+            .config()
             .with_batch_size(BATCH_ROWS)
             .with_target_partitions(parallelism)
-            .with_extension(Arc::new(Computing::start(parallelism)?))
-            .with_sort_spill_reservation_bytes(MERGE_BYTES.min(options.memory_bytes / 4));
-        let task = Arc::new(TaskContext::default().with_session_config(config).with_runtime(runtime));
-        let queue = Queue::new(options.active_queries);
-        Ok(Self { client, fragments, task, traffic: Traffic::default(), queue, near_joins: options.near_joins })
+            .with_extension(Arc::new(Computing::start(parallelism)?));
+        let (queue, near_joins) = (Queue::new(options.active_queries), options.near_joins);
+        Ok(Self { client, fragments, config, memory, traffic: Traffic::default(), queue, near_joins })
     }
 
     /// Queries that wait now until they may run.
@@ -152,12 +141,12 @@ impl General {
 
     /// An account for rows that are kept for a client; growing it fails with 53200 once memory is used up.
     pub(crate) fn reservation(&self, name: &str) -> MemoryReservation {
-        MemoryConsumer::new(name).register(self.task.memory_pool())
+        MemoryConsumer::new(name).register(&self.memory.account())
     }
 
     /// Bytes that running queries and kept rows have reserved.
     pub fn reserved_bytes(&self) -> usize {
-        self.task.memory_pool().reserved()
+        self.memory.reserved()
     }
 
     /// Rows that shards have sent to the executor since the start.
@@ -330,9 +319,12 @@ impl View {
 }
 
 impl Statement {
-    pub(super) fn new(context: &RunContext, view: View) -> Arc<Self> {
+    pub(super) fn new(context: &RunContext, view: View, batch_rows: usize) -> Arc<Self> {
         let general = Arc::clone(&context.general);
-        let task = Arc::clone(&general.task);
+        let config = general.config.clone();
+        // Changing a setting copies all of them.
+        let task =
+            general.memory.task(if batch_rows == BATCH_ROWS { config } else { config.with_batch_size(batch_rows) });
         Arc::new(Self {
             general,
             eval: Arc::clone(&context.eval),
@@ -358,6 +350,11 @@ impl Statement {
     /// Counts of what shards send for it.
     pub(super) fn traffic(&self) -> Counting<'_> {
         Counting([&self.traffic, &self.general.traffic])
+    }
+
+    /// A part of the statement's account; growing it fails with 53200 once memory is used up.
+    pub(super) fn reservation(&self, name: &str) -> MemoryReservation {
+        MemoryConsumer::new(name).register(self.task.memory_pool())
     }
 
     /// Reads keys at the statement's snapshot.

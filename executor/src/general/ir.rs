@@ -283,6 +283,16 @@ impl Rel {
         Self::new(Node::Join { kind, left: Box::new(left), right: Box::new(right), on }, columns)
     }
 
+    /// The rows of relations one after the other, as a balanced tree: there may be very many.
+    pub(super) fn union_all(mut arms: Vec<Self>, columns: Vec<Column>) -> Self {
+        if arms.len() < 2 {
+            return arms.pop().unwrap_or_else(|| Self::empty(columns));
+        }
+        let right = Box::new(Self::union_all(arms.split_off(arms.len() / 2), columns.clone()));
+        let left = Box::new(Self::union_all(arms, columns.clone()));
+        Self::new(Node::SetOperation { operator: SetOperator::Union, all: true, left, right }, columns)
+    }
+
     /// Adds subquery columns; without calls the relation itself.
     pub(super) fn apply(self, calls: Vec<Call>) -> Self {
         if calls.is_empty() {
@@ -373,6 +383,12 @@ impl Rel {
 
 impl Call {
     /// Its expressions over the input's row.
+    pub(super) fn exprs(&self) -> impl Iterator<Item = &Expr> {
+        let inputs = if let CallKind::Compare { inputs, .. } = &self.kind { inputs.as_slice() } else { &[] };
+        self.guard.iter().chain(inputs)
+    }
+
+    /// The same, to change.
     pub(super) fn exprs_mut(&mut self) -> Vec<&mut Expr> {
         let inputs = match &mut self.kind {
             CallKind::Compare { inputs, .. } => inputs.iter_mut().collect(),

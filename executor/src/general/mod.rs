@@ -15,6 +15,7 @@
 //! Does not: bind, write, lock rows, or know sessions.
 
 mod apart;
+mod batch_size;
 mod by_row;
 mod context;
 mod convert;
@@ -29,7 +30,6 @@ mod run;
 mod scan;
 mod virtual_tables;
 
-pub use apart::STACK_BYTES;
 pub(crate) use context::{Frozen, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
 pub use context::{General, GeneralOptions};
 pub(crate) use explain::{Explained, Figure, Note, Showing, xml, yaml};

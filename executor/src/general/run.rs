@@ -16,7 +16,9 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    Place, RunContext, apart, by_row,
+    Place, RunContext, apart,
+    batch_size::batch_rows,
+    by_row,
     context::{Statement, View, failed},
     convert::{Converted, convert},
     explain::{Explained, Figure, Note},
@@ -49,7 +51,7 @@ pub(crate) async fn run_with_keys(
 ) -> SqlResult<Rows> {
     let Converted { mut rel, keys, calls_routines } = convert(query, params, keys, &*context.virtuals)?;
     let place = if context.queues && reads_tables(&rel) { Some(context.general.queue.enter().await) } else { None };
-    let statement = begin(&rel, txn, context, true).await?;
+    let statement = begin(&mut rel, txn, context, true).await?;
     optimize::run_initial_plans(&statement, &mut rel).await?;
     let mut rel = optimize::optimize(&statement, rel)?;
     // Rows that are taken between other statements may depend on these.
@@ -77,7 +79,7 @@ pub(crate) async fn explain(
     context: &RunContext,
 ) -> SqlResult<Explained> {
     let Converted { mut rel, .. } = convert(query, params, &[], &*context.virtuals)?;
-    let statement = begin(&rel, txn, context, false).await?;
+    let statement = begin(&mut rel, txn, context, false).await?;
     let mut initial = Vec::new();
     optimize::name_initial_plans(&mut rel, &mut initial);
     let rel = optimize::optimize(&statement, rel)?;
@@ -119,7 +121,7 @@ pub(crate) async fn analyze(
 ) -> SqlResult<(Rows, Analyzed)> {
     let planning = Instant::now();
     let Converted { mut rel, keys, calls_routines } = convert(query, params, &[], &*context.virtuals)?;
-    let statement = begin(&rel, txn, context, true).await?;
+    let statement = begin(&mut rel, txn, context, true).await?;
     optimize::run_initial_plans(&statement, &mut rel).await?;
     let rel = optimize::optimize(&statement, rel)?;
     let lowered = lower::plan_with_notes(&statement, &rel)?;
@@ -134,7 +136,7 @@ pub(crate) async fn analyze(
 }
 
 /// Takes the snapshot and the own writes to every table of the query. To be read, a materialized view must have been filled.
-async fn begin(rel: &Rel, txn: &mut kv::Txn, context: &RunContext, reads: bool) -> SqlResult<Arc<Statement>> {
+async fn begin(rel: &mut Rel, txn: &mut kv::Txn, context: &RunContext, reads: bool) -> SqlResult<Arc<Statement>> {
     let mut tables = BTreeMap::new();
     collect_tables(rel, &mut tables);
     let tables: Vec<Arc<TableDescriptor>> = tables.into_values().collect();
@@ -144,7 +146,7 @@ async fn begin(rel: &Rel, txn: &mut kv::Txn, context: &RunContext, reads: bool) 
             .with_hint("Use the REFRESH MATERIALIZED VIEW command."));
     }
     let view = View::take(txn, &tables, context.frozen.as_deref()).await?;
-    Ok(Statement::new(context, view))
+    Ok(Statement::new(context, view, batch_rows(rel)))
 }
 
 fn reads_tables(rel: &Rel) -> bool {

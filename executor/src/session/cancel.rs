@@ -21,7 +21,7 @@ use schema::interrupt::{self, Interrupt};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::handover::keep_thread;
+use super::handover::{blocking, is_long, keep_thread};
 
 /// Cancels the statement a session is running. Cheap to clone; may outlive the session.
 #[derive(Clone, Debug, Default)]
@@ -37,6 +37,8 @@ struct State {
     committing: AtomicBool,
     /// When the statement has to end, for functions that are asked in the middle of their work.
     deadline: Mutex<Option<Instant>>,
+    /// The statement is so long that no step of it runs on a thread that others need.
+    is_long: AtomicBool,
     waker: AtomicWaker,
 }
 
@@ -67,6 +69,21 @@ impl CancelHandle {
     pub(crate) fn begin(&self) {
         self.state.cancelled.store(false, Ordering::Release);
         self.state.running.store(true, Ordering::Release);
+    }
+
+    /// Says which statement the work from now on belongs to.
+    pub(crate) fn note_text(&self, text: &str) {
+        self.state.is_long.store(is_long(text), Ordering::Relaxed);
+    }
+
+    /// Runs work that never waits as a statement by itself, while another thread takes over the tasks of this one.
+    pub(crate) fn watch_blocking<T>(&self, deadline: Option<Instant>, work: impl FnOnce() -> T) -> T {
+        self.begin();
+        *self.state.deadline.lock() = deadline;
+        let interrupt: Arc<dyn Interrupt> = Arc::<State>::clone(&self.state);
+        let result = blocking(|| interrupt::watched(&interrupt, work));
+        self.end();
+        result
     }
 
     /// The statement has ended.
@@ -127,7 +144,10 @@ impl CancelHandle {
         *self.state.deadline.lock() = deadline;
         let interrupt: Arc<dyn Interrupt> = Arc::<State>::clone(&self.state);
         std::future::poll_fn(|context| {
-            if let Poll::Ready(answer) = interrupt::watched(&interrupt, || work.as_mut().poll(context)) {
+            let mut poll = || interrupt::watched(&interrupt, || work.as_mut().poll(context));
+            if let Poll::Ready(answer) =
+                if self.state.is_long.load(Ordering::Relaxed) { blocking(poll) } else { poll() }
+            {
                 return Poll::Ready(answer);
             }
             self.state.waker.register(context.waker());

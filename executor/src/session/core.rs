@@ -239,7 +239,7 @@ impl Session {
         if let Some(known) = self.known_up_to_literals(sql) {
             return Ok(vec![Parsed { text: known.text.clone(), source: Source::Known(known) }]);
         }
-        let statements = sharddb_planner::parse(sql)?;
+        let statements = self.parse_trees(sql)?;
         Ok(statements
             .into_iter()
             .map(|tree| Parsed { text: Arc::from(tree.text()), source: Source::Tree(tree) })

@@ -42,6 +42,7 @@ impl Session {
     pub async fn execute(&mut self, prepared: &Arc<Prepared>, params: Vec<Datum>) -> SqlResult<Outcome> {
         let cancel = self.cancel.clone();
         cancel.begin();
+        cancel.note_text(&prepared.text);
         self.activity.begin(&prepared.text, micros_now(), self.transaction_began());
         let (began, deadline) = (Instant::now(), self.statement_deadline());
         let result = cancel.guard(deadline, self.run_prepared(prepared, params)).await;

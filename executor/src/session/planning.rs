@@ -16,6 +16,7 @@ use sharddb_schema as schema;
 use super::{
     Block, Parsed, Prepared, Session,
     attended::Attended,
+    handover::is_long,
     prepared::{Plan, Shared, Source, Work},
 };
 use crate::{
@@ -42,6 +43,7 @@ impl Session {
         };
         self.check_tree_not_failed(Some(tree))?;
         let (cancel, deadline) = (self.cancel.clone(), self.statement_deadline());
+        cancel.note_text(&parsed.text);
         let work = async {
             match self.prepare_normalized(&parsed.text).await {
                 Some(prepared) => Ok(prepared),
@@ -59,7 +61,7 @@ impl Session {
             self.check_not_failed(&known)?;
             return Ok(known);
         }
-        let mut statements = planner::parse(sql)?;
+        let mut statements = self.parse_trees(sql)?;
         let tree = statements.pop();
         if !statements.is_empty() {
             let message = "cannot insert multiple commands into a prepared statement";
@@ -68,12 +70,21 @@ impl Session {
         self.check_tree_not_failed(tree.as_ref())?;
         let Some(tree) = tree else { return self.empty_statement().await };
         let (cancel, deadline) = (self.cancel.clone(), self.statement_deadline());
+        cancel.note_text(sql);
         let prepared = cancel.watch(deadline, self.prepare_tree(tree, declared)).await?;
         if *prepared.text != *sql {
             // With a semicolon or a comment around the statement, it comes again so.
             self.keep_plan(sql, declared, &prepared);
         }
         Ok(prepared)
+    }
+
+    /// Parses a client's text; a long one off the threads that others need, and only until it is cancelled.
+    pub(super) fn parse_trees(&self, sql: &str) -> SqlResult<Vec<planner::Parsed>> {
+        if !is_long(sql) {
+            return planner::parse(sql);
+        }
+        self.cancel.watch_blocking(self.statement_deadline(), || planner::parse(sql))
     }
 
     /// 25P02 in a failed block, except for what ends it.

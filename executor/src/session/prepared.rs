@@ -13,7 +13,7 @@ use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::attended::Attended;
+use super::{attended::Attended, handover::before_freeing};
 use crate::{
     catalog::Snapshot,
     dml::{DeletePlan, InsertPlan, LockedSelect, ParentChange, UpdatePlan},
@@ -35,6 +35,18 @@ pub(crate) enum Source {
     Tree(planner::Parsed),
     /// It is known already, up to literals.
     Known(Arc<Prepared>),
+}
+
+impl Drop for Parsed {
+    fn drop(&mut self) {
+        before_freeing(&self.text);
+    }
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        self.tree.iter().for_each(|tree| before_freeing(tree.text()));
+    }
 }
 
 impl Parsed {

@@ -16,7 +16,7 @@ use sharddb_schema as schema;
 
 use super::{
     AggregateSpec, CallOrder, Groups,
-    rowwise::{blobs, columns, passes},
+    rowwise::{Held, blobs, columns, passes},
 };
 use crate::{builder::ColumnBuilder, error::to_datafusion, registry};
 
@@ -27,7 +27,7 @@ const ROW_BYTES: usize = 96;
 pub(super) struct Collected {
     spec: AggregateSpec,
     groups: Vec<Group>,
-    bytes: usize,
+    held: Held,
 }
 
 /// Rows by sort key; equal keys keep the order in which they came.
@@ -50,7 +50,7 @@ fn write_key(oid: Oid, order: CallOrder, value: &Datum, out: &mut Vec<u8>) -> Sq
 
 impl Collected {
     pub(super) fn new(spec: AggregateSpec) -> Self {
-        Self { spec, groups: Vec::new(), bytes: 0 }
+        Self { spec, groups: Vec::new(), held: Held::default() }
     }
 
     fn insert(&mut self, group: usize, row: Vec<Datum>) -> SqlResult<()> {
@@ -65,10 +65,11 @@ impl Collected {
                 write_key(sql_type.oid, ascending, value, &mut key)?;
             }
         }
-        self.bytes += key.len() + ROW_BYTES;
+        let bytes = key.len() + ROW_BYTES + row.iter().map(Datum::heap_bytes).sum::<usize>();
         let rows = self.groups[group].entry(key).or_default();
         if !self.spec.distinct || rows.is_empty() {
             rows.push(row);
+            self.held.add(group, bytes);
         }
         Ok(())
     }
@@ -154,6 +155,7 @@ impl Groups for Collected {
 
     fn drop_first(&mut self, groups: usize) {
         self.groups.drain(..groups);
+        self.held.drop_first(groups);
     }
 
     fn groups(&self) -> usize {
@@ -161,7 +163,7 @@ impl Groups for Collected {
     }
 
     fn size(&self) -> usize {
-        self.bytes
+        self.groups.len() * size_of::<Group>() + self.held.bytes()
     }
 
     fn fresh(&self) -> Box<dyn Groups> {

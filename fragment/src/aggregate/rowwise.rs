@@ -12,13 +12,49 @@ use sharddb_schema as schema;
 use super::{AggregateSpec, Groups};
 use crate::{builder::ColumnBuilder, column::Column, error::to_datafusion};
 
-/// Estimated bytes of one accumulator; they do not tell.
+/// Estimated bytes of one accumulator beside the values that it keeps; they do not tell.
 const ACCUMULATOR_BYTES: usize = 128;
+
+/// How often kept values are in memory at the end: in the accumulator, and in the result that it makes of them.
+const COPIES: usize = 2;
 
 #[derive(Debug)]
 pub(super) struct Rowwise {
     spec: AggregateSpec,
     groups: Vec<Box<dyn Accumulator>>,
+    held: Held,
+}
+
+/// Bytes of the values that each group keeps.
+#[derive(Debug, Default)]
+pub(super) struct Held {
+    groups: Vec<usize>,
+    total: usize,
+}
+
+impl Held {
+    pub(super) fn add(&mut self, group: usize, bytes: usize) {
+        if self.groups.len() <= group {
+            self.groups.resize(group + 1, 0);
+        }
+        self.groups[group] += bytes;
+        self.total += bytes;
+    }
+
+    /// Notes values that a group was given. Unless it `collects` them all, it keeps the largest at most.
+    fn note(&mut self, group: usize, values: &[Datum], collects: bool) {
+        let bytes: usize = values.iter().map(Datum::heap_bytes).sum();
+        let known = || self.groups.get(group).copied().unwrap_or(0);
+        self.add(group, if collects { bytes + size_of_val(values) } else { bytes.saturating_sub(known()) });
+    }
+
+    pub(super) fn drop_first(&mut self, groups: usize) {
+        self.total -= self.groups.drain(..groups.min(self.groups.len())).sum::<usize>();
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.total * COPIES
+    }
 }
 
 /// Whether a row of a filtered update counts.
@@ -32,13 +68,13 @@ pub(super) fn columns<'a>(types: &[Oid], values: &'a [ArrayRef]) -> SqlResult<Ve
 
 impl Rowwise {
     pub(super) fn new(spec: AggregateSpec) -> Self {
-        Self { spec, groups: Vec::new() }
+        Self { spec, groups: Vec::new(), held: Held::default() }
     }
 
     fn try_update(&mut self, values: &[ArrayRef], groups: &[usize], filter: Option<&BooleanArray>) -> SqlResult<()> {
         let types: Vec<Oid> = self.spec.args.iter().map(|arg| arg.oid).collect();
         let columns = columns(&types, values)?;
-        let mut args = vec![Datum::Null; columns.len()];
+        let (mut args, collects) = (vec![Datum::Null; columns.len()], self.spec.function.collects());
         for (row, group) in groups.iter().enumerate() {
             if !passes(filter, row) || (self.spec.function.strict && columns.iter().any(|column| column.is_null(row))) {
                 continue;
@@ -47,18 +83,20 @@ impl Rowwise {
                 *arg = column.datum(row)?;
             }
             self.groups[*group].update(&args)?;
+            self.held.note(*group, &args, collects);
         }
         Ok(())
     }
 
     fn try_merge(&mut self, states: &[ArrayRef], groups: &[usize]) -> SqlResult<()> {
         let columns = columns(self.spec.function.state, states)?;
-        let mut state = vec![Datum::Null; columns.len()];
+        let (mut state, collects) = (vec![Datum::Null; columns.len()], self.spec.function.collects());
         for (row, group) in groups.iter().enumerate() {
             for (value, column) in state.iter_mut().zip(&columns) {
                 *value = column.datum(row)?;
             }
             self.groups[*group].merge(&state)?;
+            self.held.note(*group, &state, collects);
         }
         Ok(())
     }
@@ -107,6 +145,7 @@ impl Groups for Rowwise {
 
     fn drop_first(&mut self, groups: usize) {
         self.groups.drain(..groups);
+        self.held.drop_first(groups);
     }
 
     fn groups(&self) -> usize {
@@ -114,7 +153,7 @@ impl Groups for Rowwise {
     }
 
     fn size(&self) -> usize {
-        self.groups.len() * ACCUMULATOR_BYTES
+        self.groups.len() * ACCUMULATOR_BYTES + self.held.bytes()
     }
 
     fn fresh(&self) -> Box<dyn Groups> {

@@ -126,6 +126,7 @@ impl PgScalar {
                 builder.append_null();
                 continue;
             }
+            schema::interrupt::check().map_err(to_datafusion)?;
             for (place, column) in &columns {
                 row[*place] = column.datum(at).map_err(to_datafusion)?;
             }

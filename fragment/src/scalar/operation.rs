@@ -147,7 +147,7 @@ impl Operation {
             Self::Quantified { operator, all } => quantified(context, operator, *all, args),
             Self::Array => array::construct(args, result),
             Self::Subscript { indexes, slice } => array::subscript(args, indexes, *slice),
-            Self::Row => Ok(Datum::Record(types.iter().map(|t| t.oid).zip(args.iter().cloned()).collect())),
+            Self::Row => schema::Record::from_iter(types.iter().map(|t| t.oid).zip(args.iter().cloned())).checked(),
             Self::Raise(error) => Err(error.clone()),
         }
     }

@@ -10,7 +10,6 @@ use std::{cmp::Ordering, fmt, sync::Arc};
 use arrow::{
     array::UInt32Array,
     compute::{concat_batches, take_record_batch},
-    datatypes::SchemaRef,
     record_batch::RecordBatch,
     row::{RowConverter, SortField},
 };
@@ -30,14 +29,11 @@ use datafusion::{
         metrics::{ExecutionPlanMetricsSet, MetricBuilder, MetricsSet},
         sorts::sort::SortExec,
         stream::RecordBatchStreamAdapter,
-        streaming::{PartitionStream, StreamingTableExec},
     },
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use parking_lot::Mutex;
-use sharddb_proto::SqlError;
 
-use crate::{error::to_datafusion, patient::patient};
+use crate::{patient::patient, source::source};
 
 /// Rows up to which equal ones keep PostgreSQL's order: sorting them takes milliseconds, and none yields in between.
 const ROWS_MAX: usize = 1 << 16;
@@ -58,7 +54,7 @@ impl PgSort {
     /// A plan with each of DataFusion's sorts replaced.
     pub(crate) fn within(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
         let replaced = plan.transform_up(|node| {
-            let sort = node.downcast_ref::<SortExec>().cloned();
+            let sort = node.downcast_ref::<SortExec>().map(|sort| over(sort, Arc::clone(sort.input())));
             Ok(match sort {
                 Some(sort) => Transformed::yes(Arc::new(Self::new(sort)) as Arc<dyn ExecutionPlan>),
                 None => Transformed::no(node),
@@ -111,7 +107,7 @@ impl ExecutionPlan for PgSort {
         if input.equivalence_properties().ordering_satisfy(self.sort.expr().clone())? {
             return self.sort.execute(partition, task);
         }
-        let memory = MemoryConsumer::new("Sort").register(task.memory_pool());
+        let memory = MemoryConsumer::new("Sort").with_can_spill(true).register(task.memory_pool());
         let rows = Rows { input: input.execute(partition, Arc::clone(&task))?, batches: Vec::new(), memory };
         let sorted = stream::once(rows.sorted(self.sort.clone(), task)).try_flatten();
         let counter = MetricBuilder::new(&self.metrics).output_rows(partition);
@@ -171,11 +167,7 @@ impl Rows {
         let Self { input, batches, memory } = self;
         drop(memory);
         let schema = input.schema();
-        let all =
-            Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&schema), stream::iter(batches).map(Ok).chain(input)));
-        let source = Arc::new(Once { schema: Arc::clone(&schema), rows: Mutex::new(Some(all)) });
-        let input = StreamingTableExec::try_new(schema, vec![source], None, [], false, None)?;
-        over(sort, Arc::new(input)).execute(0, task)
+        over(sort, source(schema, stream::iter(batches).map(Ok).chain(input))?).execute(0, task)
     }
 }
 
@@ -193,29 +185,4 @@ fn in_order(batch: &RecordBatch, keys: &LexOrdering, wanted: Option<usize>) -> R
         None => order::sort(&mut rows, &compare),
     }
     Ok(take_record_batch(batch, &UInt32Array::from(rows))?)
-}
-
-/// Rows that can be read once.
-struct Once {
-    schema: SchemaRef,
-    rows: Mutex<Option<SendableRecordBatchStream>>,
-}
-
-impl fmt::Debug for Once {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Once")
-    }
-}
-
-impl PartitionStream for Once {
-    fn schema(&self) -> &SchemaRef {
-        &self.schema
-    }
-
-    fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
-        self.rows.lock().take().unwrap_or_else(|| {
-            let error = to_datafusion(SqlError::internal("the rows of a sort are read once"));
-            Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&self.schema), stream::once(async { Err(error) })))
-        })
-    }
 }

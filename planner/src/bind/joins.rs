@@ -5,7 +5,7 @@ use sharddb_proto as proto;
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned};
 
 use super::{
-    Binder, fold,
+    Binder, budget, fold,
     from::Source,
     scope::{Clause, Scope, ScopeColumn, ScopeTable},
     visit,
@@ -28,6 +28,7 @@ impl Binder<'_> {
         kind: JoinKind,
         on: Option<&ast::Expr>,
     ) -> SqlResult<Source<'s>> {
+        check_size(&left, &right)?;
         let scope = merge(left.scope, right.scope, kind)?;
         scope.clause.set(Clause::JoinOn);
         let on = on.map(|on| self.boolean(on, "JOIN/ON", &scope)).transpose()?;
@@ -96,6 +97,7 @@ impl Binder<'_> {
         kind: JoinKind,
         names: &[String],
     ) -> SqlResult<Source<'s>> {
+        check_size(&left, &right)?;
         let shift = left.scope.width;
         let mut merged = Vec::with_capacity(names.len());
         let mut conditions = Vec::with_capacity(names.len());
@@ -230,4 +232,9 @@ fn using_column<'c>(scope: &'c Scope<'_>, name: &str, side: &str) -> SqlResult<&
     }
     column.note();
     Ok(column)
+}
+
+fn check_size(left: &Source<'_>, right: &Source<'_>) -> SqlResult<()> {
+    budget::check_join(&left.relation, &right.relation)?;
+    budget::check_columns(left.scope.width + right.scope.width)
 }

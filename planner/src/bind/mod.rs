@@ -5,6 +5,7 @@
 //! a [`scope::Scope`] holds the names that an expression can see.
 
 mod aggregate;
+mod budget;
 mod changes;
 mod clause;
 mod coerce;
@@ -98,6 +99,7 @@ use sharddb_schema as schema;
 use sqlparser::{ast, tokenizer::Span};
 
 use crate::{
+    limits::{DEPTH_MAX, QUERY_DEPTH_MAX, too_deep},
     parse::{Parsed, Positions},
     plan::{Access, Field, Statement},
 };
@@ -150,6 +152,10 @@ pub fn bind_inside(
 ) -> SqlResult<Bound> {
     parsed.with_stack(|| {
         let mut binder = Binder::new(context, parsed.source());
+        if parsed.text().len() < parsed.source().len() {
+            // Each statement of a long query string must not search all of it.
+            binder.system_columns.set(Some(SystemColumns::named_in(parsed.text())));
+        }
         binder.variables = variables;
         binder.takes_parameters = variables.is_none();
         binder.inlines = true;
@@ -175,12 +181,6 @@ fn announced(mut fields: Vec<Field>) -> Vec<Field> {
     fields
 }
 
-/// Depth of an expression or query, below which the stack is sure to suffice; PostgreSQL's limit is similar.
-const DEPTH_LIMIT: usize = 70_000;
-
-/// Nested views and subqueries, counted apart: each takes far more stack than an operator does.
-const QUERY_DEPTH_LIMIT: usize = 200;
-
 /// Binds one statement.
 pub(crate) struct Binder<'a> {
     context: &'a BindContext<'a>,
@@ -204,6 +204,8 @@ pub(crate) struct Binder<'a> {
     of_transaction: bool,
     depth: Cell<usize>,
     query_depth: Cell<usize>,
+    /// Shared with the binders of functions that are inlined.
+    budget: Rc<budget::Budget>,
     /// Relations that were bound, for views.
     relations: Vec<Oid>,
     /// The view whose query is being bound: names in it mean what they meant when it was made.
@@ -266,6 +268,7 @@ impl<'a> Binder<'a> {
             of_transaction: false,
             depth: Cell::new(0),
             query_depth: Cell::new(0),
+            budget: Rc::default(),
             relations: Vec::new(),
             stored: None,
             noted: None,
@@ -321,15 +324,16 @@ impl<'a> Binder<'a> {
     /// Counts one level of nesting while `work` runs.
     fn nested<T>(&mut self, work: impl FnOnce(&mut Self) -> SqlResult<T>) -> SqlResult<T> {
         self.depth.set(self.depth.get() + 1);
-        let result = if self.depth.get() > DEPTH_LIMIT { Err(too_deep()) } else { work(self) };
+        let result = if self.depth.get() > DEPTH_MAX { Err(too_deep()) } else { work(self) };
         self.depth.set(self.depth.get() - 1);
         result
     }
 
     /// Counts one level of queries while `work` runs, on a stack of sufficient size.
     fn nested_query<T>(&mut self, work: impl FnOnce(&mut Self) -> SqlResult<T>) -> SqlResult<T> {
+        self.budget.begin_query(self.stored.is_some())?;
         self.query_depth.set(self.query_depth.get() + 1);
-        let result = if self.query_depth.get() > QUERY_DEPTH_LIMIT {
+        let result = if self.query_depth.get() > QUERY_DEPTH_MAX {
             Err(too_deep())
         } else {
             stacker::maybe_grow(QUERY_STACK, QUERY_STACK, || work(self))
@@ -341,10 +345,6 @@ impl<'a> Binder<'a> {
 
 /// Stack that binding one level of a query may need.
 const QUERY_STACK: usize = 512 << 10;
-
-fn too_deep() -> SqlError {
-    SqlError::new(SqlState::StatementTooComplex, "stack depth limit exceeded")
-}
 
 /// Folds an identifier as PostgreSQL does.
 pub(crate) fn fold(ident: &ast::Ident) -> String {

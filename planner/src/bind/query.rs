@@ -10,13 +10,16 @@ use sqlparser::{
 };
 
 use super::{
-    Binder, fold, nested_locks,
+    Binder, budget, fold, nested_locks,
     row_locks::Lockable,
     scope::{Clause, Scope, ScopeTable},
     types::{check_equality, type_name},
     visit,
 };
-use crate::plan::{Expr, Field, Query, Relation, RowLock, SetOperator, SortKey};
+use crate::{
+    limits::check_items,
+    plan::{Expr, Field, Query, Relation, RowLock, SetOperator, SortKey},
+};
 
 /// A query's body while types of its columns may still be unknown.
 pub(super) struct Body {
@@ -174,7 +177,7 @@ impl Binder<'_> {
             _ => return Err(SqlError::unsupported("BY NAME in set operations")),
         };
         let (mut left_body, mut right_body) =
-            self.nested_query(|binder| Ok((binder.set_expr(left, parent)?, binder.set_expr(right, parent)?)))?;
+            self.nested(|binder| Ok((binder.set_expr(left, parent)?, binder.set_expr(right, parent)?)))?;
         if left_body.fields.len() != right_body.fields.len() {
             let message = format!("each {word} query must have the same number of columns");
             return Err(self.at(right.span(), SqlError::new(SqlState::SyntaxError, message)));
@@ -216,6 +219,7 @@ impl Binder<'_> {
             let place = values.rows[other].content.first().map_or_else(Span::empty, Spanned::span);
             return Err(self.at(place, error));
         }
+        budget::check_columns(width)?;
         let mut fields = Vec::with_capacity(width);
         for column in 0..width {
             let items: Vec<Expr> =
@@ -491,7 +495,9 @@ fn is_number(tree: &ast::Expr) -> bool {
 pub(super) fn order_items(order_by: Option<&ast::OrderBy>) -> SqlResult<&[ast::OrderByExpr]> {
     match order_by.map(|order_by| &order_by.kind) {
         None => Ok(&[]),
-        Some(ast::OrderByKind::Expressions(items)) => Ok(items),
+        Some(ast::OrderByKind::Expressions(items)) => {
+            check_items(items.len(), "items in ORDER BY").map(|()| &items[..])
+        }
         Some(ast::OrderByKind::All(_)) => Err(SqlError::unsupported("ORDER BY ALL")),
     }
 }

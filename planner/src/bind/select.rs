@@ -23,6 +23,7 @@ use super::{
     visit,
     window_order::windowed,
 };
+use crate::limits::check_items;
 use crate::plan::{Expr, Field, Relation, SortKey};
 
 /// An item of the select list.
@@ -60,6 +61,7 @@ impl Binder<'_> {
         parent: Option<&Scope<'_>>,
     ) -> SqlResult<Body> {
         refuse_foreign_clauses(select)?;
+        check_lengths(select)?;
         let source = self.from(&select.from, parent)?;
         let (mut relation, scope) = (source.relation, source.scope);
         if let Some(selection) = &select.selection {
@@ -248,6 +250,7 @@ impl Binder<'_> {
                     return Err(SqlError::unsupported("several aliases for one column"));
                 }
             }
+            super::budget::check_columns(items.len())?;
         }
         Ok(items)
     }
@@ -491,4 +494,15 @@ fn refuse_foreign_clauses(select: &ast::Select) -> SqlResult<()> {
 /// An int4 that GROUPING answers.
 pub(super) fn grouping_field() -> Field {
     Field { name: "grouping".to_owned(), sql_type: SqlType::new(Oid::INT4), origin: (0, 0) }
+}
+
+fn check_lengths(select: &ast::Select) -> SqlResult<()> {
+    check_items(select.named_window.len(), "items in WINDOW")?;
+    if let ast::GroupByExpr::Expressions(items, _) = &select.group_by {
+        check_items(items.len(), "items in GROUP BY")?;
+    }
+    match &select.distinct {
+        Some(ast::Distinct::On(items)) => check_items(items.len(), "items in DISTINCT ON"),
+        _ => Ok(()),
+    }
 }

@@ -47,6 +47,7 @@ impl Binder<'_> {
         mut ctes: Vec<Cte>,
     ) -> SqlResult<Vec<Cte>> {
         let Some(with) = with else { return Ok(ctes) };
+        crate::limits::check_items(with.cte_tables.len(), "queries in WITH")?;
         let order = match with.recursive {
             true => recursion::order(&with.cte_tables)?,
             false => (0..with.cte_tables.len()).collect(),

@@ -77,7 +77,7 @@ impl Evaluation<'_> {
             Expr::Subscript { array, indexes, .. } => self.subscript(array, indexes),
             Expr::Row(items) => {
                 let values = items.iter().map(|item| Ok((item.sql_type().oid, self.value(item)?)));
-                Ok(Datum::Record(values.collect::<SqlResult<Vec<(Oid, Datum)>>>()?.into()))
+                schema::Record::from(values.collect::<SqlResult<Vec<(Oid, Datum)>>>()?).checked()
             }
             Expr::Outer { .. } => Err(SqlError::internal("a column of an outer row in a plain expression")),
             Expr::Subquery { .. } => Err(SqlError::internal("a subquery in a plain expression")),

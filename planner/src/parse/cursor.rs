@@ -2,12 +2,14 @@
 
 use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
+use sharddb_schema::interrupt;
 use sqlparser::{
     ast::{self, helpers::attached_token::AttachedToken},
     tokenizer::{Span, Token, TokenWithSpan},
 };
 
-use super::{NESTING_LIMIT, Positions, error, too_deep};
+use super::{Positions, error};
+use crate::limits::{DEPTH_MAX, NESTING_MAX, too_deep};
 
 /// Stack that must be left for one level of nesting.
 const STACK_AHEAD: usize = 256 << 10;
@@ -20,17 +22,19 @@ pub(super) struct Cursor<'t> {
     at: usize,
     /// Constructs around the present place.
     depth: usize,
+    /// Depth of the deepest leaf that the innermost construct has so far, counted from the statement's root.
+    deepest: usize,
     pub(super) positions: &'t Positions<'t>,
 }
 
 impl<'t> Cursor<'t> {
     pub(super) fn new(tokens: &'t [TokenWithSpan], positions: &'t Positions<'t>) -> Self {
-        Self { tokens, at: 0, depth: 0, positions }
+        Self { tokens, at: 0, depth: 0, deepest: 0, positions }
     }
 
     /// Reads other tokens, as far within other constructs as this one.
     pub(super) fn within<'s>(&'s self, tokens: &'s [TokenWithSpan]) -> Cursor<'s> {
-        Cursor { tokens, at: 0, depth: self.depth, positions: self.positions }
+        Cursor { tokens, at: 0, depth: self.depth, deepest: self.depth, positions: self.positions }
     }
 
     /// The tokens that were not read yet.
@@ -68,13 +72,22 @@ impl<'t> Cursor<'t> {
 
     /// Reads one level of nesting, on a stack of sufficient size.
     pub(super) fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> SqlResult<T>) -> SqlResult<T> {
-        if self.depth == NESTING_LIMIT {
+        if self.depth == NESTING_MAX {
             return Err(too_deep());
         }
+        interrupt::check()?;
         self.depth += 1;
+        let beside = std::mem::replace(&mut self.deepest, self.depth);
         let result = stacker::maybe_grow(STACK_AHEAD, STACK_MORE, || read(self));
+        self.deepest = self.deepest.max(beside);
         self.depth -= 1;
         result
+    }
+
+    /// Counts a node that is put above what the innermost construct has so far, as a loop does that builds a chain.
+    pub(super) fn deepen(&mut self) -> SqlResult<()> {
+        self.deepest += 1;
+        if self.deepest > DEPTH_MAX { Err(too_deep()) } else { Ok(()) }
     }
 
     pub(super) fn next(&mut self) -> Option<&'t Token> {

@@ -20,7 +20,7 @@ mod utility;
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
+use proto::SqlResult;
 use sharddb_proto as proto;
 use sqlparser::{
     ast,
@@ -28,6 +28,7 @@ use sqlparser::{
     tokenizer::{Token, TokenWithSpan},
 };
 
+use crate::limits::{self, DEPTH_MAX, NESTING_MAX, too_deep};
 use cursor::Cursor;
 use dialect::{Bounded, bounded};
 pub(crate) use forms::{ALL_FIELDS, INCLUDED, NO_INHERIT, SEPARATOR, SET_COLUMNS, SET_ON_UPDATE, VARIADIC};
@@ -46,16 +47,8 @@ pub(crate) use utility::{
 };
 pub use utility::{RoutineWord, RuleChange, TriggerChange, WhichTriggers};
 
-/// Nesting of parentheses, subqueries and CASE that the parser follows; PostgreSQL's `max_stack_depth` allows a few
-/// thousand levels.
-const NESTING_LIMIT: usize = 1000;
-
-/// Operators that one statement may chain. A chain becomes a tree as deep as it is long, and every later step recurses
-/// over it on a stack of [`STACK_PER_LEVEL`] bytes a level.
-const CHAIN_LIMIT: usize = 60_000;
-
-/// Stack that one level of a syntax tree may need, in the parser, the binder or while it is freed.
-const STACK_PER_LEVEL: usize = 4 << 10;
+/// Operators in a piece of DDL that `sqlparser` reads. It builds a chain of them in a loop and does not tell how deep the tree is.
+const CHAIN_MAX: usize = 2 * DEPTH_MAX;
 
 /// Stack that must be left where `sqlparser` looks at how much there is: it calls itself through several functions with
 /// large frames in between.
@@ -63,8 +56,8 @@ const STACK_AHEAD: usize = 1 << 20;
 /// Stack it is given when less is left.
 const STACK_MORE: usize = 8 << 20;
 
-/// Below this many operators a thread's own stack is large enough.
-const SHORT_CHAIN: usize = 150;
+/// Below this many tokens any thread's stack is large enough for a syntax tree.
+const SHORT_TOKENS: usize = 300;
 
 /// One statement of a query string.
 #[derive(Clone, Debug)]
@@ -81,13 +74,13 @@ pub struct Parsed {
 #[derive(Debug)]
 pub(crate) struct Tree {
     pub(crate) command: Option<Command>,
-    chain: usize,
+    tokens: usize,
 }
 
 impl Drop for Tree {
     fn drop(&mut self) {
         let command = self.command.take();
-        with_stack(self.chain, || drop(command));
+        with_stack(self.tokens, || drop(command));
     }
 }
 
@@ -132,21 +125,18 @@ impl Parsed {
 
     /// Runs `work` with stack enough for this statement's tree.
     pub(crate) fn with_stack<T>(&self, work: impl FnOnce() -> T) -> T {
-        with_stack(self.tree.chain, work)
+        with_stack(self.tree.tokens, work)
     }
 }
 
-fn with_stack<T>(chain: usize, work: impl FnOnce() -> T) -> T {
-    if chain < SHORT_CHAIN {
-        return work();
-    }
-    stacker::maybe_grow(chain * STACK_PER_LEVEL, chain * STACK_PER_LEVEL, work)
+fn with_stack<T>(tokens: usize, work: impl FnOnce() -> T) -> T {
+    if tokens < SHORT_TOKENS { work() } else { limits::with_stack(work) }
 }
 
 /// Splits a query string into statements and parses each. An empty string has none.
 ///
 /// # Errors
-/// 42601 for bad syntax, 54001 for nesting that is too deep; the position counts characters of `sql` from 1.
+/// 42601 for bad syntax, 54000 and 54001 beyond the [`limits`]; the position counts characters of `sql` from 1.
 pub fn parse(sql: &str) -> SqlResult<Vec<Parsed>> {
     let positions = Positions::new(sql);
     let tokens = lexer::tokens(&positions)?;
@@ -158,30 +148,22 @@ pub fn parse(sql: &str) -> SqlResult<Vec<Parsed>> {
 fn read_all<T>(text: &str, read: impl FnOnce(&mut Cursor<'_>) -> SqlResult<T>) -> SqlResult<T> {
     let positions = Positions::new(text);
     let tokens = lexer::tokens(&positions)?;
-    let chain = tokens.iter().filter(|token| chains(&token.token)).count();
-    if chain > CHAIN_LIMIT {
-        return Err(too_deep());
-    }
-    with_stack(chain, || with_cursor(&tokens, &positions, read))
+    with_stack(tokens.len(), || with_cursor(&tokens, &positions, read))
 }
 
 fn parse_statement(source: &Arc<str>, tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<Parsed> {
-    let chain = tokens.iter().filter(|token| chains(&token.token)).count();
-    if chain > CHAIN_LIMIT {
-        return Err(too_deep());
-    }
     let start = positions.offset(tokens[0].span.start);
     let end = positions.offset(tokens[tokens.len() - 1].span.end);
     let whole = start == 0 && end == source.len();
     let text = if whole { source.clone() } else { Arc::from(&source[start..end.max(start)]) };
     let (rest, as_of) = as_of::take(tokens, positions)?.unzip();
     let tokens = rest.as_deref().unwrap_or(tokens);
-    let command = with_stack(chain, || utility::command(tokens, positions))?;
+    let command = with_stack(tokens.len(), || utility::command(tokens, positions))?;
     Ok(Parsed {
         source: source.clone(),
         text,
         as_of: as_of.map(Into::into),
-        tree: Arc::new(Tree { command: Some(command), chain }),
+        tree: Arc::new(Tree { command: Some(command), tokens: tokens.len() }),
     })
 }
 
@@ -206,11 +188,14 @@ fn with_parser<T>(
     positions: &Positions<'_>,
     read: impl FnOnce(&mut Parser<'_>) -> Result<T, sqlparser::parser::ParserError>,
 ) -> SqlResult<T> {
+    if written.iter().filter(|token| chains(&token.token)).count() > CHAIN_MAX {
+        return Err(too_deep());
+    }
     let tokens = forms::rewrite(spelling::rewrite(written));
     recursive::set_minimum_stack_size(STACK_AHEAD);
     recursive::set_stack_allocation_size(STACK_MORE);
     let dialect = Bounded::new(tokens.len());
-    let mut parser = Parser::new(&dialect).with_recursion_limit(NESTING_LIMIT).with_tokens_with_locations(tokens);
+    let mut parser = Parser::new(&dialect).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(tokens);
     let tree = bounded(|| read(&mut parser)).map_err(|error| error::of_parser(&error, written, positions))?;
     let next = parser.peek_token();
     match next.token {
@@ -244,8 +229,4 @@ pub(crate) fn parse_query(text: &str) -> SqlResult<Box<ast::Query>> {
 /// A type's name as `'…'::regtype` and `format_type` know it.
 pub(crate) fn parse_type(text: &str) -> SqlResult<ast::DataType> {
     read_all(text, |cursor| cursor.type_name())
-}
-
-fn too_deep() -> SqlError {
-    SqlError::new(SqlState::StatementTooComplex, "stack depth limit exceeded")
 }

@@ -1,6 +1,6 @@
 //! Blocks and declarations.
 
-use proto::SqlResult;
+use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
 
 use super::Parser;
@@ -9,6 +9,9 @@ use crate::{
     lexer::Kind,
     tree::{Block, Condition, Declaration, DeclarationKind, Handler, Statement, TypeName},
 };
+
+/// Declarations of one block: names are looked up by going through them.
+const DECLARATIONS_MAX: usize = 5_000;
 
 impl Parser<'_> {
     /// The function's own block, with an optional label.
@@ -34,6 +37,10 @@ impl Parser<'_> {
             while !self.is_word("begin") {
                 if self.take("declare") {
                     continue;
+                }
+                if declarations.len() == DECLARATIONS_MAX {
+                    let message = format!("a block can have at most {DECLARATIONS_MAX} declarations");
+                    return Err(SqlError::new(SqlState::StatementTooComplex, message));
                 }
                 let declaration = self.declaration()?;
                 if declarations.iter().any(|known| known.name == declaration.name) {

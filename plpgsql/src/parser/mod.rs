@@ -26,7 +26,8 @@ const DEPTH_MAX: usize = 100;
 /// 42601 for bad syntax, with the position in the text; 54001 for nesting that is too deep.
 pub fn parse(text: &str) -> SqlResult<Function> {
     let tokens = lexer::tokens(text)?;
-    let mut parser = Parser { text, tokens, at: 0, texts: 0, depth: 0 };
+    let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
+    let mut parser = Parser { text, line_ends, tokens, at: 0, texts: 0, depth: 0 };
     let conflict = parser.options()?;
     let block = parser.whole_block()?;
     parser.take_symbol(";");
@@ -38,6 +39,8 @@ pub fn parse(text: &str) -> SqlResult<Function> {
 
 struct Parser<'t> {
     text: &'t str,
+    /// Byte offsets of the ends of its lines.
+    line_ends: Vec<usize>,
     tokens: Vec<Token>,
     at: usize,
     /// Number of the next SQL text.
@@ -143,8 +146,8 @@ impl Parser<'_> {
 
     /// The line of the next token, from 1.
     fn line(&self) -> u32 {
-        let before = &self.text[..self.token().start];
-        u32::try_from(before.matches('\n').count() + 1).unwrap_or(u32::MAX)
+        let before = self.line_ends.partition_point(|end| *end < self.token().start);
+        u32::try_from(before + 1).unwrap_or(u32::MAX)
     }
 
     /// "syntax error at or near" the next token.

@@ -16,6 +16,9 @@ use crate::{Numeric, regex::compile};
 /// Greatest depth of a path's tree, so that evaluating it stays within any stack.
 const DEPTH_MAX: usize = 300;
 
+/// Steps that count as one level of it: each step passes its items on to the next by a call, with a small frame.
+const STEPS_OF_LEVEL: usize = 8;
+
 /// What was read, and how deep it is.
 struct Parsed {
     what: What,
@@ -372,6 +375,7 @@ impl Parser {
             };
             depth = depth.max(deep + 1);
             path.steps.push(step);
+            depth += usize::from(path.steps.len().is_multiple_of(STEPS_OF_LEVEL));
         }
     }
 

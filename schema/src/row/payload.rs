@@ -16,8 +16,9 @@ use crate::{
     text::{parse_datum, write_text},
 };
 
-/// Arrays of records of arrays … deeper than this are refused, so that reading cannot exhaust the stack.
-const DEPTH_MAX: u8 = 16;
+/// Arrays of records of arrays … deeper than this are refused, so that reading cannot exhaust the stack. Statements make none
+/// that deep ([`Record::checked`](crate::Record::checked)).
+const DEPTH_MAX: u8 = 40;
 
 // Tags are part of the disk format: never reuse one.
 const NULL: u8 = 0;

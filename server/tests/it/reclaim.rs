@@ -14,13 +14,11 @@ async fn connect(server: &Server) -> Client {
     client
 }
 
-/// That of the server's own threads.
-const STACK_BYTES: usize = 8 << 20;
-
 #[test]
 fn rows_of_dropped_tables_are_removed() {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    let runtime = runtime.enable_all().thread_stack_size(STACK_BYTES).build().expect("a runtime");
+    let runtime =
+        runtime.enable_all().thread_stack_size(sharddb_planner::limits::THREAD_STACK_BYTES).build().expect("a runtime");
     runtime.block_on(drop_and_reclaim());
 }
 

@@ -9,26 +9,28 @@
 
 mod above;
 mod leaf;
+mod memory;
 mod run;
 mod spans;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use datafusion::{
     common::tree_node::{TreeNode, TreeNodeRecursion},
     error::DataFusionError,
-    execution::{TaskContext, memory_pool::GreedyMemoryPool, runtime_env::RuntimeEnv},
+    execution::TaskContext,
     physical_plan::ExecutionPlan,
-    prelude::SessionConfig,
 };
-use fragment::{FragmentError, FragmentPart, FragmentStream, ScanLeaf, ScanSpec, decode_fragment, from_datafusion};
+use fragment::{
+    FragmentError, FragmentPart, FragmentStream, QueryMemory, ScanLeaf, ScanSpec, decode_fragment, from_datafusion,
+};
 use futures::{StreamExt, stream};
-use parking_lot::Mutex;
-use proto::{SqlError, Timestamp, TxnId, kv};
+use proto::{SqlError, SqlResult, Timestamp, TxnId, kv};
 use sharddb_fragment as fragment;
 use sharddb_proto as proto;
 use tokio::{sync::mpsc, time::Instant};
 
+pub(crate) use self::memory::FragmentMemory;
 use self::{leaf::ShardSource, run::Run, spans::SpanReader};
 use crate::{
     meeting::Standing,
@@ -39,27 +41,24 @@ use crate::{
 /// Batches that wait for a slow reader. One is filled while one is sent.
 const BATCHES_AHEAD: usize = 2;
 
-/// Rows in a batch when the fragment does not say: DataFusion's own choice.
-const BATCH_ROWS: usize = 8192;
-
-/// Memory of all joins that run at the shards of a process; beyond it they fail with 53200.
-const JOIN_BYTES_MAX: usize = 512 << 20;
-
-/// What they share.
-static JOINS: LazyLock<Arc<RuntimeEnv>> = LazyLock::new(|| {
-    let pool = Arc::new(GreedyMemoryPool::new(JOIN_BYTES_MAX));
-    Arc::new(RuntimeEnv { memory_pool: pool, ..RuntimeEnv::default() })
-});
-
-/// A context with the size of its batches, and whether it is for joins.
-type Known = (usize, bool, Arc<TaskContext>);
-
-/// What the last fragment ran with, as most others do: making one costs more than reading some rows.
-static LAST: Mutex<Option<Known>> = Mutex::new(None);
-
 type PartResult = Result<FragmentPart, FragmentError>;
 
 impl Node {
+    /// Sets the memory that the node's fragments share from now on.
+    pub fn set_fragment_memory(&self, memory: QueryMemory) {
+        *self.inner.environment.fragment_memory.lock() = Some(Arc::new(FragmentMemory::new(memory)));
+    }
+
+    fn fragment_task(&self, batch_rows: usize) -> SqlResult<Arc<TaskContext>> {
+        let mut known = self.inner.environment.fragment_memory.lock();
+        let memory = match &*known {
+            Some(memory) => Arc::clone(memory),
+            None => Arc::clone(known.insert(Arc::new(FragmentMemory::by_default()?))),
+        };
+        drop(known);
+        Ok(memory.task(batch_rows))
+    }
+
     /// Runs a fragment. Errors are told in the stream.
     pub fn fragment(&self, request: kv::Fragment) -> FragmentStream {
         let header = request.header.clone().unwrap_or_default();
@@ -67,8 +66,9 @@ impl Node {
             let refused = FragmentError::Refused(Failure::UnknownShard(kv::Done {}));
             return stream::once(async { Err(refused) }).boxed();
         };
+        let context = self.fragment_task(request.batch_rows as usize);
         let start = async move {
-            match start(replica, header, request).await {
+            match start(replica, header, request, context).await {
                 Ok(batches) => batches,
                 Err(error) => stream::once(async { Err(error) }).boxed(),
             }
@@ -81,6 +81,7 @@ async fn start(
     replica: Arc<Replica>,
     header: kv::Header,
     request: kv::Fragment,
+    context: SqlResult<Arc<TaskContext>>,
 ) -> Result<FragmentStream, FragmentError> {
     let since = Instant::now();
     let (sender, receiver) = mpsc::channel(BATCHES_AHEAD);
@@ -89,13 +90,10 @@ async fn start(
     let ts = if request.read_ts == 0 { replica.fresh() } else { Timestamp(request.read_ts) };
     let leaves = leaves_of(&plan)?;
     let readers = prepare(&replica, &header, ts, &leaves, &request.overlay).await?;
-    let is_join = leaves.len() > 1;
     for (leaf, reader) in leaves.into_iter().zip(readers) {
         source.fill(leaf, reader, run::is_resumable(&plan));
     }
-    let rows = if request.batch_rows == 0 { BATCH_ROWS } else { request.batch_rows as usize };
-    let context = context_for(rows, is_join);
-    let run = Run { plan, context, source, sender, time: since.elapsed() };
+    let run = Run { plan, context: context?, source, sender, time: since.elapsed() };
     tokio::task::spawn_blocking(move || run.run());
     Ok(stream::unfold(Some(receiver), |receiver| async move {
         let mut receiver = receiver?;
@@ -106,23 +104,6 @@ async fn start(
         }
     })
     .boxed())
-}
-
-fn context_for(rows: usize, is_join: bool) -> Arc<TaskContext> {
-    let mut last = LAST.lock();
-    if let Some((known_rows, known_join, context)) = &*last
-        && (*known_rows, *known_join) == (rows, is_join)
-    {
-        return Arc::clone(context);
-    }
-    let config = SessionConfig::new().with_batch_size(rows).with_target_partitions(1);
-    let mut context = TaskContext::default().with_session_config(config);
-    if is_join {
-        context = context.with_runtime(Arc::clone(&JOINS));
-    }
-    let context = Arc::new(context);
-    *last = Some((rows, is_join, Arc::clone(&context)));
-    context
 }
 
 fn failed(error: &DataFusionError) -> FragmentError {

@@ -203,9 +203,5 @@ impl Output {
 
 /// Bytes of a batch's values in memory.
 fn size(batch: &RecordBatch) -> u64 {
-    let sizes = batch.columns().iter().map(|column| {
-        let data = column.to_data();
-        data.get_slice_memory_size().unwrap_or_else(|_| data.get_array_memory_size())
-    });
-    sizes.sum::<usize>() as u64
+    fragment::batch_bytes(batch) as u64
 }

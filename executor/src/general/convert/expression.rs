@@ -1,6 +1,9 @@
 //! Expressions: parameters become constants, subqueries columns of an `Apply` below.
 
-use planner::plan::{self, Expr, SHARED_ROW, SubqueryKind};
+use planner::{
+    limits::too_many,
+    plan::{self, Expr, SHARED_ROW, SubqueryKind},
+};
 use proto::{SqlError, SqlResult};
 use schema::Datum;
 use sharddb_planner as planner;
@@ -13,6 +16,12 @@ use crate::general::{
     ir::{Call, CallKind, Rel},
 };
 
+/// Subqueries in the expressions of one node: each is a column that all later ones see.
+const CALLS_MAX: usize = 5_000;
+
+/// Conditions in the guards of all of these. Each subquery in an OR or CASE repeats the alternatives before it.
+const GUARDS_MAX: usize = 1_000_000;
+
 /// Subqueries met in the expressions of one node.
 pub(super) struct Calls {
     /// Columns of the input, behind which the calls' columns come.
@@ -20,6 +29,8 @@ pub(super) struct Calls {
     pub(super) calls: Vec<Call>,
     /// What must hold for the present place to be evaluated.
     guards: Vec<Expr>,
+    /// Conditions in the guards of all calls.
+    guarded: usize,
     /// Subqueries that answer a row, with their columns: of such a row each part may be read by itself.
     rows: Vec<(String, Expr)>,
 }
@@ -30,13 +41,20 @@ impl Calls {
     }
 
     pub(super) fn behind(base: usize) -> Self {
-        Self { base, calls: Vec::new(), guards: Vec::new(), rows: Vec::new() }
+        Self { base, calls: Vec::new(), guards: Vec::new(), guarded: 0, rows: Vec::new() }
     }
 
-    fn push(&mut self, call: Call) -> Expr {
+    fn push(&mut self, call: Call) -> SqlResult<Expr> {
+        self.guarded += self.guards.len();
+        if self.calls.len() == CALLS_MAX {
+            return Err(too_many("subqueries in one clause", CALLS_MAX));
+        }
+        if self.guarded > GUARDS_MAX {
+            return Err(too_many("conditions in front of subqueries", GUARDS_MAX));
+        }
         let (index, sql_type) = (self.base + self.calls.len(), call.sql_type);
         self.calls.push(call);
-        Expr::Column { index, sql_type }
+        Ok(Expr::Column { index, sql_type })
     }
 
     fn guarded<T>(&mut self, guards: Vec<Expr>, inner: impl FnOnce(&mut Self) -> T) -> T {
@@ -75,6 +93,7 @@ impl Converter<'_> {
     }
 
     pub(super) fn expr(&mut self, expr: &Expr, calls: &mut Calls) -> SqlResult<Expr> {
+        schema::interrupt::check()?;
         if has_subquery(expr) {
             return self.with_subqueries(expr, calls);
         }
@@ -140,17 +159,16 @@ impl Converter<'_> {
         otherwise: &Expr,
         calls: &mut Calls,
     ) -> SqlResult<(Vec<(Expr, Expr)>, Expr)> {
-        let mut passed: Vec<Expr> = Vec::new();
+        let before = calls.guards.len();
         let mut converted = Vec::with_capacity(branches.len());
         for (when, then) in branches {
-            let when = calls.guarded(passed.clone(), |calls| self.expr(when, calls))?;
-            let mut guards = passed.clone();
-            guards.push(is_bool(when.clone(), true, false));
-            let then = calls.guarded(guards, |calls| self.expr(then, calls))?;
-            passed.push(is_bool(when.clone(), true, true));
+            let when = self.expr(when, calls)?;
+            let then = calls.guarded(vec![is_bool(when.clone(), true, false)], |calls| self.expr(then, calls))?;
+            calls.guards.push(is_bool(when.clone(), true, true));
             converted.push((when, then));
         }
-        let otherwise = calls.guarded(passed, |calls| self.expr(otherwise, calls))?;
+        let otherwise = self.expr(otherwise, calls)?;
+        calls.guards.truncate(before);
         Ok((converted, otherwise))
     }
 
@@ -167,7 +185,7 @@ impl Converter<'_> {
                 return Ok(column.clone());
             }
             let rel = self.query(query)?.visible_only();
-            let column = calls.push(Call { kind: CallKind::Scalar, rel, sql_type, guard: None });
+            let column = calls.push(Call { kind: CallKind::Scalar, rel, sql_type, guard: None })?;
             calls.rows.push((text, column.clone()));
             return Ok(column);
         }
@@ -184,7 +202,7 @@ impl Converter<'_> {
         };
         let rel = self.query(query)?.visible_only();
         let guard = (!calls.guards.is_empty()).then(|| conjunction(calls.guards.clone()));
-        Ok(calls.push(Call { kind, rel, sql_type, guard }))
+        calls.push(Call { kind, rel, sql_type, guard })
     }
 }
 

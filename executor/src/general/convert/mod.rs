@@ -4,6 +4,7 @@
 //! A caller may ask for the row keys of some tables of the query (row locks, UPDATE, DELETE). They travel as hidden
 //! columns behind the visible ones through joins, filters, projections, sorts and limits, and come out last.
 
+mod bounds;
 mod expression;
 mod join;
 mod relation;
@@ -80,7 +81,9 @@ pub(super) fn convert(
 ) -> SqlResult<Converted> {
     let mut converter = Converter { params, keys, virtuals, next_shared: 0, levels: Vec::new() };
     let Rows { rel, keys } = converter.query(query)?;
+    bounds::check_height(&rel)?;
     let mut rel = sharing::simplify(rel);
+    bounds::bound_merging(&mut rel);
     let calls_routines = routines::any_calls(&mut rel);
     if calls_routines {
         rel = routines::separate(rel)?;
@@ -90,6 +93,7 @@ pub(super) fn convert(
 
 impl Converter<'_> {
     fn query(&mut self, query: &Query) -> SqlResult<Rows> {
+        schema::interrupt::check()?;
         self.levels.push(Vec::new());
         let converted = self.query_inside(query);
         self.levels.pop();

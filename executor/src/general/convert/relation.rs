@@ -34,6 +34,7 @@ fn all_of<'e>(conditions: impl IntoIterator<Item = &'e Expr>) -> Expr {
 
 impl Converter<'_> {
     pub(super) fn relation(&mut self, relation: &Relation) -> SqlResult<Rows> {
+        schema::interrupt::check()?;
         match relation {
             Relation::Unit => Ok(Rows::plain(Rel::unit())),
             Relation::Scan(scan) => self.scan(scan),
@@ -129,17 +130,13 @@ impl Converter<'_> {
             let rows = rows.iter().map(|row| self.exprs(row, &mut calls)).collect::<SqlResult<Vec<_>>>()?;
             return Ok(Rows::plain(Rel::new(Node::Values(rows), columns)));
         }
-        let mut all: Option<Rel> = None;
+        let mut arms = Vec::with_capacity(rows.len());
         for row in rows {
             let mut calls = Calls::behind(0);
             let exprs = self.exprs(row, &mut calls)?;
-            let row = Rel::unit().apply(calls.calls).project(exprs, columns.clone());
-            all = Some(match all {
-                None => row,
-                Some(all) => set_operation(SetOperator::Union, true, all, row, columns.clone()),
-            });
+            arms.push(Rel::unit().apply(calls.calls).project(exprs, columns.clone()));
         }
-        Ok(Rows::plain(all.unwrap_or_else(|| Rel::empty(columns))))
+        Ok(Rows::plain(Rel::union_all(arms, columns)))
     }
 
     /// A subquery in FROM that does not look at its left neighbours.

@@ -14,6 +14,9 @@ use crate::general::{
 const KEEP: usize = 1 << 62;
 const INLINE: usize = 1 << 61;
 
+/// Relations up to which NOT MATERIALIZED is followed: queries that each read the one before twice would double the plan each time.
+const INLINED_NODES_MAX: usize = 2_000;
+
 /// Adds what the statement said about materialization to the number of a WITH query.
 pub(super) fn tag(id: usize, materialized: Option<bool>) -> usize {
     match materialized {
@@ -57,7 +60,9 @@ fn simplify_in_place(rel: &mut Rel) {
         }
         let mut definition = definition;
         let once = uses.count == 1 && !uses.repeated && id & KEEP == 0;
-        let asked = id & INLINE != 0 && !has_volatile(&mut definition);
+        let asked = id & INLINE != 0
+            && uses.count * nodes(body).max(nodes(&definition)) <= INLINED_NODES_MAX
+            && !has_volatile(&mut definition);
         if (once || asked) && !is_correlated(&mut definition) {
             inline(body, id, &definition);
             kept.iter_mut().for_each(|(_, later)| inline(later, id, &definition));
@@ -72,6 +77,11 @@ fn simplify_in_place(rel: &mut Rel) {
     } else {
         *shared = kept;
     }
+}
+
+fn nodes(rel: &Rel) -> usize {
+    let calls = if let Node::Apply { calls, .. } = &rel.node { calls.as_slice() } else { &[] };
+    1 + rel.inputs().into_iter().chain(calls.iter().map(|call| &call.rel)).map(nodes).sum::<usize>()
 }
 
 fn has_volatile(rel: &mut Rel) -> bool {

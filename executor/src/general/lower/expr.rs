@@ -56,6 +56,7 @@ impl<'a> Exprs<'a> {
 
     /// The expression's value.
     pub(in crate::general) fn lower(&self, expr: &Expr) -> SqlResult<PhysicalExprRef> {
+        schema::interrupt::check()?;
         match expr {
             Expr::Column { index, sql_type } => self.column(*index, sql_type.oid),
             Expr::Constant { value, sql_type } => literal(sql_type.oid, value),

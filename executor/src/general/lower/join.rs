@@ -8,7 +8,6 @@ use datafusion::{
     physical_expr::{PhysicalExprRef, expressions::Column as ColumnExpr},
     physical_plan::{
         ExecutionPlan,
-        coop::CooperativeExec,
         joins::{
             HashJoinExec, PartitionMode,
             utils::{ColumnIndex, JoinFilter},
@@ -16,7 +15,7 @@ use datafusion::{
         projection::ProjectionExec,
     },
 };
-use fragment::is_encodable;
+use fragment::{HashJoin, is_encodable};
 use planner::plan::Expr;
 use proto::SqlResult;
 use schema::Oid;
@@ -31,8 +30,8 @@ use crate::general::{
     explain::{Note, deparse_all},
     expr::{columns_of, conjunction, is_immutable, is_volatile, remap, sql_type},
     ir::{Join, Rel},
-    operators::{NestedLoop, OperatorExec, PlainExec},
-    optimize::estimate,
+    operators::{NestedLoop, OperatorExec},
+    optimize::estimate::Estimator,
     scan::{Meeting, ShardScanExec},
 };
 
@@ -114,9 +113,12 @@ impl Lower<'_> {
     pub(super) fn join(&self, kind: Join, left: &Rel, right: &Rel, on: &[Expr], scope: &Scope) -> SqlResult<Lowered> {
         let (equalities, rest) = divide(on, left.arity());
         let colocated = is_colocated(left, right, &equalities);
-        let may_push = on.iter().all(is_immutable) && has_small_result(kind, left, right, on);
-        let built_rows = estimate::rows(left).min(estimate::rows(right));
-        let build_right = estimate::rows(right) < estimate::rows(left);
+        let estimator = Estimator::default();
+        let (left_rows, right_rows) = (estimator.rows(left), estimator.rows(right));
+        // What shards answer should not be more than what they read.
+        let may_push =
+            on.iter().all(is_immutable) && estimator.join_rows(kind, left, right, on) <= left_rows + right_rows;
+        let (built_rows, build_right) = (left_rows.min(right_rows), right_rows < left_rows);
         let columns = [left.columns.clone(), right.columns.clone()].concat();
         let text = self.explain.then(|| (deparse_all(&without(on, &rest), &columns), deparse_all(&rest, &columns)));
         let (left_plan, right_plan) = (self.rel(left, scope)?, self.rel(right, scope)?);
@@ -213,20 +215,15 @@ impl Sides {
             return Ok((Arc::new(plan), left_note, right_note));
         }
         let (left, right) = (Arc::clone(&self.left.plan), Arc::clone(&self.right.plan));
-        let plan = self.hash_join(kind, left, right, |join| Arc::new(PlainExec::knowing(join)))?;
-        let is_outer = matches!(kind, Join::Left | Join::Right | Join::Full);
-        let plan = if is_outer { Arc::new(PlainExec::new(plan)) } else { plan };
-        Ok((plan, self.left.note, self.right.note))
+        Ok((self.hash_join(kind, left, right)?, self.left.note, self.right.note))
     }
 
-    /// A join by hash of two plans for the sides. It may join rows for long without waiting for anything, so a node stands
-    /// above it that makes it give way.
+    /// A join by hash of two plans for the sides.
     fn hash_join(
         &self,
         kind: Join,
         left: Arc<dyn ExecutionPlan>,
         right: Arc<dyn ExecutionPlan>,
-        giving_way: fn(Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan>,
     ) -> SqlResult<Arc<dyn ExecutionPlan>> {
         let build_right = self.build_right;
         let (left_width, right_width) = (left.schema().fields().len(), right.schema().fields().len());
@@ -238,7 +235,7 @@ impl Sides {
         let build = single(build);
         let mode = PartitionMode::CollectLeft;
         let join = HashJoinExec::try_new(build, probe, keys, filter, &join_type, None, mode, self.nulls, false);
-        let joined = giving_way(Arc::new(join.map_err(failed)?));
+        let joined = Arc::new(HashJoin::new(join.map_err(failed)?));
         let both = !matches!(kind, Join::Semi | Join::Anti);
         if build_right && both { swap_back(joined, left_width, right_width) } else { Ok(joined) }
     }
@@ -254,7 +251,7 @@ impl Sides {
             Join::Right => (false, true),
             Join::Full => (false, false),
         };
-        let join = |left, right| self.hash_join(kind, left, right, |join| Arc::new(CooperativeExec::new(join)));
+        let join = |left, right| self.hash_join(kind, left, right);
         let pushed = if self.build_right {
             let meeting = Meeting { colocated, needs: (needs.1, needs.0) };
             right.joined(&left, meeting, |right, left| join(left, right))?
@@ -265,11 +262,6 @@ impl Sides {
         let pushed = pushed.filter(|pushed| fits(pushed) && is_encodable(pushed.fragment()));
         Ok(pushed.map(|pushed| Arc::new(pushed) as Arc<_>))
     }
-}
-
-/// Whether a join may be left to shards: what they answer should not be more than what they read.
-fn has_small_result(kind: Join, left: &Rel, right: &Rel, on: &[Expr]) -> bool {
-    estimate::join_rows(kind, left, right, on) <= estimate::rows(left) + estimate::rows(right)
 }
 
 /// DataFusion builds its left side, so a join whose right side is built has its sides exchanged.

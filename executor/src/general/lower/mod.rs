@@ -108,6 +108,7 @@ pub(super) fn plan_with_notes(statement: &Arc<Statement>, rel: &Rel) -> SqlResul
 
 impl Lower<'_> {
     fn rel(&self, rel: &Rel, scope: &Scope) -> SqlResult<Lowered> {
+        schema::interrupt::check_now()?;
         let mut lowered = self.node(rel, scope)?;
         if self.explain {
             let width = rel.columns.iter().map(|column| width(column.sql_type.oid)).sum();

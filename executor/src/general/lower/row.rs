@@ -60,7 +60,11 @@ impl Lower<'_> {
             let note = self.note(|| input.note.in_fragment(&|leaf| leaf.detail(detail.clone())).metered(&plan));
             return Ok(Lowered { plan, note });
         }
-        let plan = operator(input.plan)?;
+        let mut plan = operator(input.plan)?;
+        // By default it collects rows until it has a full batch, however wide they are and on nobody's account.
+        if let Some(filter) = plan.downcast_ref::<FilterExec>() {
+            plan = Arc::new(filter.with_batch_size(1).map_err(failed)?);
+        }
         let note = self.note(|| input.note.detail(detail).metered(&plan));
         Ok(Lowered { plan, note })
     }

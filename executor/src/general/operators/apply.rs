@@ -18,7 +18,7 @@ use datafusion::{
     execution::{SendableRecordBatchStream, memory_pool::MemoryReservation},
     physical_expr::PhysicalExprRef,
 };
-use fragment::{Column, ColumnBuilder, batch_rows, from_arrow};
+use fragment::{Column, ColumnBuilder, batch_bytes, batch_rows, from_arrow};
 use futures::{StreamExt, TryStreamExt};
 use proto::{SqlError, SqlResult, SqlState};
 use schema::{
@@ -249,9 +249,7 @@ impl Run {
 impl Answer {
     fn bytes(&self) -> usize {
         64 + match self {
-            Self::Value(Datum::Text(text)) => text.len(),
-            Self::Value(Datum::Array(array)) => array.values.len() * 48,
-            Self::Value(_) => 0,
+            Self::Value(value) => value.heap_bytes(),
             Self::Rows(comparison) => comparison.bytes(),
         }
     }
@@ -274,15 +272,13 @@ impl SubqueryColumn {
     async fn run(&self, outer: &OuterRow) -> SqlResult<Answer> {
         let types = self.plan.types();
         let mut rows = self.plan.start(outer).await?;
+        let statement = &self.plan.statement;
         Ok(match &self.ask {
             Ask::Exists => Answer::Value(Datum::Bool(has_row(&mut rows).await?)),
             Ask::Scalar => Answer::Value(single_value(&mut rows, &types).await?),
-            Ask::Array => {
-                let values = collect(rows, &types).await?;
-                Answer::Value(collected_array(self.sql_type, &types, values)?)
-            }
+            Ask::Array => Answer::Value(array_value(statement, self.sql_type, rows, &types).await?),
             Ask::Compare { operators, all, .. } => {
-                let values = collect(rows, &types).await?;
+                let values = collect(statement, rows, &types).await?;
                 Answer::Rows(Comparison::new(operators.clone(), *all, types, values)?)
             }
         })
@@ -313,22 +309,29 @@ pub(in crate::general) async fn single_value(rows: &mut SendableRecordBatchStrea
     Ok(value.unwrap_or(Datum::Null))
 }
 
-async fn collect(rows: SendableRecordBatchStream, types: &[Oid]) -> SqlResult<Vec<Vec<Datum>>> {
-    let batches: Vec<RecordBatch> = rows.try_collect().await.map_err(failed)?;
-    let mut values = Vec::new();
-    for batch in &batches {
-        values.extend(batch_rows(types, batch)?);
+/// All rows. They count against the statement's memory while they are read; whoever keeps them counts them again.
+async fn collect(
+    statement: &Statement,
+    mut rows: SendableRecordBatchStream,
+    types: &[Oid],
+) -> SqlResult<Vec<Vec<Datum>>> {
+    let (mut values, memory) = (Vec::new(), statement.reservation("Subquery"));
+    while let Some(batch) = rows.try_next().await.map_err(failed)? {
+        let row_bytes = size_of::<Vec<Datum>>() + types.len() * size_of::<Datum>();
+        memory.try_grow(batch_bytes(&batch) + batch.num_rows() * row_bytes).map_err(failed)?;
+        values.extend(batch_rows(types, &batch)?);
     }
     Ok(values)
 }
 
 /// `ARRAY(SELECT …)` of rows on their way.
 pub(in crate::general) async fn array_value(
+    statement: &Statement,
     sql_type: SqlType,
     rows: SendableRecordBatchStream,
     types: &[Oid],
 ) -> SqlResult<Datum> {
-    collected_array(sql_type, types, collect(rows, types).await?)
+    collected_array(sql_type, types, collect(statement, rows, types).await?)
 }
 
 /// `ARRAY(SELECT …)`. Arrays become one of a dimension more, as `array_agg` makes it.

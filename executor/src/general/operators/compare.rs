@@ -49,7 +49,7 @@ impl Comparison {
     /// Estimated bytes held.
     pub(in crate::general) fn bytes(&self) -> usize {
         let keys = self.keys.as_ref().map_or(0, |keys| keys.iter().map(|key| key.len() + 48).sum::<usize>());
-        keys + self.rows.len() * self.types.len() * 48
+        keys + self.rows.iter().flatten().map(|value| size_of::<Datum>() + value.heap_bytes()).sum::<usize>()
     }
 
     fn make_keys(&mut self) -> SqlResult<()> {

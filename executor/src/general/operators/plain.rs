@@ -1,9 +1,6 @@
 //! Rows of which nothing is known but their types, and which give way in time.
 //!
-//! DataFusion takes a column that is constant on the nullable side of an outer join for constant above the join, where it is
-//! NULL in other rows. What groups or sorts there would rely on an order that is none.
-//!
-//! And its joins give way after a number of batches, which is more than a second where their conditions are costly.
+//! DataFusion takes any function of constants for a constant, also a volatile one. What groups or sorts above would rely on that.
 
 use std::{fmt, sync::Arc};
 
@@ -23,7 +20,6 @@ use sharddb_fragment::patient;
 pub(in crate::general) struct PlainExec {
     input: Arc<dyn ExecutionPlan>,
     properties: Arc<PlanProperties>,
-    forgets: bool,
 }
 
 impl PlainExec {
@@ -34,12 +30,7 @@ impl PlainExec {
             input.pipeline_behavior(),
             input.boundedness(),
         );
-        Self { input, properties: Arc::new(properties), forgets: true }
-    }
-
-    /// Only gives way: what is known of the rows stays known.
-    pub(in crate::general) fn knowing(input: Arc<dyn ExecutionPlan>) -> Self {
-        Self { properties: Arc::clone(input.properties()), input, forgets: false }
+        Self { input, properties: Arc::new(properties) }
     }
 
     /// Where the rows come from.
@@ -79,8 +70,7 @@ impl ExecutionPlan for PlainExec {
         mut children: Vec<Arc<dyn ExecutionPlan>>,
         _: ReplaceChildrenOptions,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let input = children.swap_remove(0);
-        Ok(Arc::new(if self.forgets { Self::new(input) } else { Self::knowing(input) }))
+        Ok(Arc::new(Self::new(children.swap_remove(0))))
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {

@@ -30,8 +30,12 @@ use crate::general::{
     lower::divide,
 };
 
+/// Subqueries of one clause up to which they become joins: planning these is cubic in their number.
+pub(in crate::general) const DECORRELATED_MAX: usize = 100;
+
 /// Rewrites a relation and its inputs.
 pub(super) fn decorrelate(eval: &Arc<EvalContext>, mut rel: Rel) -> SqlResult<Rel> {
+    schema::interrupt::check()?;
     match &mut rel.node {
         Node::Lateral { left, .. } => {
             let inner = std::mem::replace(&mut **left, Rel::unit());
@@ -108,7 +112,7 @@ fn lateral(eval: &Arc<EvalContext>, left: &Rel, right: &Rel, outer: bool, on: &[
 fn filter(eval: &Arc<EvalContext>, input: Rel, conditions: Vec<Expr>) -> SqlResult<Rel> {
     let columns = input.columns.clone();
     let (inner, calls) = match input.node {
-        Node::Apply { input: inner, calls } => (inner, calls),
+        Node::Apply { input: inner, calls } if calls.len() <= DECORRELATED_MAX => (inner, calls),
         // Values of subqueries that ran ahead are put in by a projection.
         Node::Project { input: below, exprs }
             if matches!(below.node, Node::Apply { .. }) && !exprs.iter().any(is_volatile) =>
@@ -182,8 +186,7 @@ fn as_join<'e>(
     let number = index.checked_sub(width)?;
     let call = calls.get(number)?.as_ref()?;
     let reads = |expr: &Expr| any(expr, &mut |node| matches!(node, Expr::Column { index: at, .. } if *at == index));
-    let read_elsewhere = others.any(reads)
-        || calls.iter().flatten().any(|other| other.clone().exprs_mut().iter().any(|expr| reads(expr)));
+    let read_elsewhere = others.any(reads) || calls.iter().flatten().any(|other| other.exprs().any(reads));
     if read_elsewhere || call.guard.is_some() || has_volatile(&call.rel) {
         return None;
     }
@@ -295,6 +298,9 @@ fn joined_calls(
     columns: Vec<Column>,
     join: &dyn Fn(&Call, usize) -> Option<Scalar>,
 ) -> SqlResult<Rel> {
+    if calls.len() > DECORRELATED_MAX {
+        return Ok(input.apply(calls));
+    }
     let width = input.arity();
     let mut base = input;
     // The value of each call's column over the base, for those that became joins.

@@ -43,7 +43,8 @@ pub(super) fn fold_expr(eval: &Arc<EvalContext>, expr: &mut Expr) {
         if let Some(simpler) = simplify(node) {
             *node = simpler;
         }
-        if is_foldable(node) {
+        // Whoever folds looks afterwards whether the statement is cancelled.
+        if is_foldable(node) && schema::interrupt::check_now().is_ok() {
             let none = Schema::empty();
             if let Ok(value) = Exprs::new(eval, &none).evaluate(node) {
                 *node = constant(value, node.sql_type());

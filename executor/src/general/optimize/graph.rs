@@ -53,9 +53,7 @@ pub(super) fn is_join_tree(rel: &Rel) -> bool {
     match &rel.node {
         Node::Join { kind: Join::Inner, on, .. } => !on.iter().any(is_volatile),
         Node::Filter { input, conditions } => !conditions.iter().any(is_volatile) && is_join_tree(input),
-        Node::Join { kind: Join::Semi | Join::Anti, left, right, on } => {
-            is_join_tree(left) && narrowed_input(&take_apart((**left).clone()), right, on).is_some()
-        }
+        Node::Join { kind: Join::Semi | Join::Anti, left, right, on } => narrowable(left, right, on).is_some(),
         Node::Project { input, exprs } => !exprs.iter().any(is_volatile) && is_join_tree(input),
         _ => false,
     }
@@ -108,10 +106,11 @@ fn take_apart(rel: Rel) -> Parts {
             }
             left
         }
-        Node::Join { kind: kind @ (Join::Semi | Join::Anti), left, right, on }
-            if is_join_tree(&left) && narrowed_input(&take_apart((*left).clone()), &right, &on).is_some() =>
-        {
-            narrow_input(kind, take_apart(*left), *right, on)
+        Node::Join { kind: kind @ (Join::Semi | Join::Anti), left, right, on } => {
+            match narrowable(&left, &right, &on) {
+                Some((parts, number)) => narrow_input(kind, parts, number, *right, on),
+                None => Parts::of_input(Rel::new(Node::Join { kind, left, right, on }, columns)),
+            }
         }
         Node::Filter { input, conditions } if !conditions.iter().any(is_volatile) => {
             let mut parts = take_apart(*input);
@@ -128,10 +127,30 @@ fn take_apart(rel: Rel) -> Parts {
             parts.outputs = outputs;
             parts
         }
-        node => {
-            let rel = Rel::new(node, columns);
-            Parts { outputs: rel.all_columns(), width: rel.arity(), conditions: Vec::new(), inputs: vec![rel] }
-        }
+        node => Parts::of_input(Rel::new(node, columns)),
+    }
+}
+
+impl Parts {
+    fn of_input(rel: Rel) -> Self {
+        Self { outputs: rel.all_columns(), width: rel.arity(), conditions: Vec::new(), inputs: vec![rel] }
+    }
+}
+
+/// The parts of a semi or anti join's left side and the input at which the join belongs, if that side is a join tree. The side is
+/// taken apart once: twice would be exponential in a chain of such joins.
+fn narrowable(left: &Rel, right: &Rel, on: &[Expr]) -> Option<(Parts, usize)> {
+    let parts = has_inner_join(left).then(|| take_apart(left.clone())).filter(|parts| parts.inputs.len() > 1)?;
+    let number = narrowed_input(&parts, right, on)?;
+    Some((parts, number))
+}
+
+fn has_inner_join(rel: &Rel) -> bool {
+    match &rel.node {
+        Node::Join { kind: Join::Semi | Join::Anti, left: input, .. }
+        | Node::Filter { input, .. }
+        | Node::Project { input, .. } => has_inner_join(input),
+        node => matches!(node, Node::Join { kind: Join::Inner, .. }),
     }
 }
 
@@ -163,8 +182,7 @@ fn narrowed_input(parts: &Parts, right: &Rel, on: &[Expr]) -> Option<usize> {
     None
 }
 
-fn narrow_input(kind: Join, mut parts: Parts, right: Rel, on: Vec<Expr>) -> Parts {
-    let Some(number) = narrowed_input(&parts, &right, &on) else { return parts };
+fn narrow_input(kind: Join, mut parts: Parts, number: usize, right: Rel, on: Vec<Expr>) -> Parts {
     let mut on = over_inputs(&parts, &right, &on);
     let first: usize = parts.inputs[..number].iter().map(Rel::arity).sum();
     let (width, own) = (parts.width, parts.inputs[number].arity());
@@ -299,12 +317,14 @@ impl Graph {
     }
 }
 
-/// Both columns of an equality between columns of one type.
+/// Both columns of an equality between two columns of one type. That of a column with itself says that it is not NULL, which no
+/// class would.
 fn column_equality(condition: &Expr) -> Option<(usize, usize, &'static Function)> {
     let Expr::Call { function, args, .. } = condition else { return None };
     match args.as_slice() {
         [Expr::Column { index: a, sql_type: left }, Expr::Column { index: b, sql_type: right }]
             if function.operator == Some("=")
+                && a != b
                 && left.oid == right.oid
                 && left.oid.has_equality()
                 && function.args == [left.oid, left.oid] =>

@@ -12,6 +12,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use crate::general::{
+    apart,
     context::{Statement, failed},
     expr::{is_correlated, is_volatile, rewrite_rel},
     ir::{Call, CallKind, Column, Node, Rel, constant},
@@ -109,7 +110,8 @@ async fn run(statement: &Arc<Statement>, call: &mut Call) -> SqlResult<Datum> {
     let mut rel = call.rel.clone();
     run_initial_plans(statement, &mut rel).await?;
     let types: Vec<Oid> = rel.columns.iter().map(|column| column.sql_type.oid).collect();
-    let mut rows = lower::start(statement, &Scope::default(), rel)?;
+    let plan = lower::plan(statement, &Scope::default(), &super::optimize(statement, rel)?)?;
+    let mut rows = apart::start(plan, &statement.task)?;
     match call.kind {
         CallKind::Exists => {
             while let Some(batch) = rows.next().await {
@@ -119,7 +121,7 @@ async fn run(statement: &Arc<Statement>, call: &mut Call) -> SqlResult<Datum> {
             }
             Ok(Datum::Bool(false))
         }
-        CallKind::Array => crate::general::operators::array_value(call.sql_type, rows, &types).await,
+        CallKind::Array => crate::general::operators::array_value(statement, call.sql_type, rows, &types).await,
         _ => single_value(&mut rows, &types).await,
     }
 }

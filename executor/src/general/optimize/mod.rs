@@ -25,6 +25,7 @@ mod single;
 
 use std::sync::Arc;
 
+pub(super) use decorrelate::DECORRELATED_MAX;
 pub(super) use initial::{InitialPlan, name_initial_plans, run_initial_plans};
 pub(super) use normalize::new_shared;
 use planner::plan::Expr;
@@ -53,5 +54,7 @@ pub(super) fn optimize(statement: &Arc<Statement>, rel: Rel) -> SqlResult<Rel> {
     rel = once::share_functions(decorrelate::marks(&statement.eval, rel)?);
     fold::fold(&statement.eval, &mut rel);
     let rel = late::raise(pushdown::push(&statement.eval, rel, Vec::new()));
+    // Pushdown cannot fail: once the statement is cancelled it leaves the rest as it is.
+    sharddb_schema::interrupt::check_now()?;
     Ok(prune::prune_all(rel))
 }

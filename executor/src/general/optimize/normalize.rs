@@ -80,17 +80,8 @@ fn divide_sets(mut aggregate: Aggregate, columns: Vec<Column>) -> Rel {
     let cheap = sets.len() == 1 || is_scan(&input);
     let id = new_shared();
     let read = if cheap { input.clone() } else { Rel::new(Node::Shared(id), input.columns.clone()) };
-    let mut parts = sets.iter().map(|set| one_set(&aggregate, set, read.clone(), &columns));
-    let first = parts.next().unwrap_or_else(Rel::unit);
-    let union = parts.fold(first, |left, right| {
-        let node = Node::SetOperation {
-            operator: SetOperator::Union,
-            all: true,
-            left: Box::new(left),
-            right: Box::new(right),
-        };
-        Rel::new(node, columns.clone())
-    });
+    let parts = sets.iter().map(|set| one_set(&aggregate, set, read.clone(), &columns));
+    let union = Rel::union_all(parts.collect(), columns.clone());
     if cheap {
         return union;
     }

@@ -18,6 +18,9 @@ use crate::general::{
 
 /// The relation under conditions over its columns.
 pub(super) fn push(eval: &Arc<EvalContext>, rel: Rel, conditions: Vec<Expr>) -> Rel {
+    if schema::interrupt::check_now().is_err() {
+        return rel.filter(conditions);
+    }
     let conditions = match settle(eval, conditions) {
         Some(conditions) => conditions,
         None => return Rel::empty(rel.columns),

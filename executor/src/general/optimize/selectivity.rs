@@ -8,7 +8,7 @@ use schema::{
 use sharddb_planner as planner;
 use sharddb_schema as schema;
 
-use super::estimate::distinct;
+use super::estimate::Estimator;
 use crate::general::ir::{Join, Node, Rel};
 
 /// Where nothing is known: a comparison for order, a pattern, any other condition.
@@ -16,39 +16,41 @@ const RANGE: f64 = 0.33;
 const PATTERN: f64 = 0.1;
 const OTHER: f64 = 0.5;
 
-/// The fraction of a relation's rows for which a condition holds.
-pub(in crate::general) fn selectivity(condition: &Expr, rel: &Rel) -> f64 {
-    match condition {
-        Expr::Call { function, args, .. } => match (function.operator, args.as_slice()) {
-            (Some(symbol), [left, right]) => comparison(symbol, left, right, rel),
+impl<'r> Estimator<'r> {
+    /// The fraction of a relation's rows for which a condition holds.
+    pub(in crate::general) fn selectivity(&self, condition: &Expr, rel: &'r Rel) -> f64 {
+        match condition {
+            Expr::Call { function, args, .. } => match (function.operator, args.as_slice()) {
+                (Some(symbol), [left, right]) => self.comparison(symbol, left, right, rel),
+                _ => OTHER,
+            },
+            Expr::InList { input, list, negated, .. } => {
+                let found = (list.len() as f64 / self.distinct(input, rel)).min(1.0);
+                if *negated { 1.0 - found } else { found }
+            }
+            Expr::And(args) => args.iter().map(|arg| self.selectivity(arg, rel)).product(),
+            Expr::Or(args) => 1.0 - args.iter().map(|arg| 1.0 - self.selectivity(arg, rel)).product::<f64>(),
+            Expr::Not(input) => 1.0 - self.selectivity(input, rel),
+            Expr::IsNull { input, negated } => {
+                let nulls = statistics_of(input, rel).map_or(0.05, |known| known.null_fraction);
+                if *negated { 1.0 - nulls } else { nulls }
+            }
+            Expr::Constant { value: Datum::Bool(false) | Datum::Null, .. } => 0.0,
+            Expr::Constant { value: Datum::Bool(true), .. } => 1.0,
             _ => OTHER,
-        },
-        Expr::InList { input, list, negated, .. } => {
-            let found = (list.len() as f64 / distinct(input, rel)).min(1.0);
-            if *negated { 1.0 - found } else { found }
         }
-        Expr::And(args) => args.iter().map(|arg| selectivity(arg, rel)).product(),
-        Expr::Or(args) => 1.0 - args.iter().map(|arg| 1.0 - selectivity(arg, rel)).product::<f64>(),
-        Expr::Not(input) => 1.0 - selectivity(input, rel),
-        Expr::IsNull { input, negated } => {
-            let nulls = statistics_of(input, rel).map_or(0.05, |known| known.null_fraction);
-            if *negated { 1.0 - nulls } else { nulls }
-        }
-        Expr::Constant { value: Datum::Bool(false) | Datum::Null, .. } => 0.0,
-        Expr::Constant { value: Datum::Bool(true), .. } => 1.0,
-        _ => OTHER,
     }
-}
 
-fn comparison(symbol: &str, left: &Expr, right: &Expr, rel: &Rel) -> f64 {
-    match symbol {
-        "=" => 1.0 / distinct(left, rel).max(distinct(right, rel)),
-        "<>" => 1.0 - 1.0 / distinct(left, rel).max(distinct(right, rel)),
-        "<" | "<=" => range(left, right, rel).unwrap_or(RANGE),
-        ">" | ">=" => range(left, right, rel).map_or(RANGE, |below| 1.0 - below),
-        "~~" | "~~*" | "~" | "~*" => PATTERN,
-        "!~~" | "!~~*" | "!~" | "!~*" => 1.0 - PATTERN,
-        _ => OTHER,
+    fn comparison(&self, symbol: &str, left: &Expr, right: &Expr, rel: &'r Rel) -> f64 {
+        match symbol {
+            "=" => 1.0 / self.distinct(left, rel).max(self.distinct(right, rel)),
+            "<>" => 1.0 - 1.0 / self.distinct(left, rel).max(self.distinct(right, rel)),
+            "<" | "<=" => range(left, right, rel).unwrap_or(RANGE),
+            ">" | ">=" => range(left, right, rel).map_or(RANGE, |below| 1.0 - below),
+            "~~" | "~~*" | "~" | "~*" => PATTERN,
+            "!~~" | "!~~*" | "!~" | "!~*" => 1.0 - PATTERN,
+            _ => OTHER,
+        }
     }
 }
 

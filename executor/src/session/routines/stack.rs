@@ -1,7 +1,7 @@
 //! Futures that call each other deeply.
 //!
 //! A routine that calls itself is a chain of futures, and to poll the last one is to call through all of them. Each link
-//! looks how much stack is left and goes on on another piece when it is little.
+//! looks how much stack is left and goes on on another piece when that is less than a statement may need.
 
 use std::{
     future::Future,
@@ -10,11 +10,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-
-/// Stack that must be left for one routine: what lies between it and the next, the planner included.
-const AHEAD: usize = 1 << 20;
-/// Stack it is given when less is left.
-const MORE: usize = 8 << 20;
+use sharddb_planner::limits::with_stack;
 
 /// A future that finds enough stack whenever it is polled.
 pub(in crate::session) struct Deep<'a, T>(Work<'a, T>);
@@ -45,7 +41,7 @@ impl<T> Future for Deep<'_, T> {
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
         match &mut self.0 {
             Work::Done(value) => Poll::Ready(value.take().expect("a future is not polled after its end")),
-            Work::Left(inner) => stacker::maybe_grow(AHEAD, MORE, || inner.as_mut().poll(context)),
+            Work::Left(inner) => with_stack(|| inner.as_mut().poll(context)),
         }
     }
 }

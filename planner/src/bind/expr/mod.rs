@@ -41,7 +41,14 @@ use crate::{plan::Expr, show::collated};
 impl Binder<'_> {
     /// Binds an expression. Its type may be unknown when it is an untyped literal or parameter.
     pub(super) fn expr(&mut self, tree: &ast::Expr, scope: &Scope<'_>) -> SqlResult<Expr> {
-        self.nested(|binder| binder.expr_node(tree, scope)).map_err(|error| self.placed(tree, error))
+        let mark = self.budget.begin_expr()?;
+        let mut bound =
+            self.nested(|binder| binder.expr_node(tree, scope)).map_err(|error| self.placed(tree, error))?;
+        // An operator repeats no operand, and to measure each link of a chain would be quadratic.
+        if !matches!((tree, &bound), (ast::Expr::BinaryOp { .. }, Expr::Call { .. }) | (ast::Expr::Nested(_), _)) {
+            self.budget.end_expr(mark, &mut bound)?;
+        }
+        Ok(bound)
     }
 
     /// Binds several expressions.

@@ -7,7 +7,7 @@ use sharddb_schema as schema;
 use sqlparser::ast::{self, BinaryOperator, UnaryOperator};
 
 use super::super::{Binder, fold, scope::Scope};
-use crate::{plan::Expr, show::in_words};
+use crate::{limits::check_items, plan::Expr, show::in_words};
 
 impl Binder<'_> {
     pub(super) fn binary(
@@ -52,18 +52,17 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> SqlResult<Expr> {
         let clause = if *op == BinaryOperator::And { "AND" } else { "OR" };
-        // A chain leans to the left; walking down it in a loop spares the stack.
-        let mut trees = vec![right];
-        let mut rest = left;
-        while let ast::Expr::BinaryOp { left, op: inner, right } = without_brackets(rest)
-            && inner == op
-        {
-            trees.push(right);
-            rest = left;
-        }
-        trees.push(rest);
-        let mut conditions = Vec::with_capacity(trees.len());
-        for tree in trees.into_iter().rev() {
+        // The next operand is last. Brackets in front of a chain say nothing; those further right are kept for showing it.
+        let mut trees = vec![right, left];
+        let mut conditions = Vec::new();
+        while let Some(tree) = trees.pop() {
+            let bare = if conditions.is_empty() { without_brackets(tree) } else { tree };
+            if let ast::Expr::BinaryOp { left, op: inner, right } = bare
+                && inner == op
+            {
+                trees.extend([&**right, &**left]);
+                continue;
+            }
             match (self.boolean(tree, clause, scope)?, op) {
                 (Expr::And(inner), BinaryOperator::And) | (Expr::Or(inner), BinaryOperator::Or)
                     if !self.keeps_conversions =>
@@ -193,6 +192,7 @@ impl Binder<'_> {
 
     /// `(a, b) op (c, d)` spelled out.
     pub(super) fn compare_rows(&mut self, left: Vec<Expr>, symbol: &str, right: Vec<Expr>) -> SqlResult<Expr> {
+        check_items(left.len(), "columns in rows that are compared")?;
         let is_empty = left.is_empty();
         let pairs = left.into_iter().zip(right);
         match symbol {

@@ -155,7 +155,7 @@ impl Binder<'_> {
     /// `x = a OR x = b …`, each comparison by itself.
     fn equals_any(&mut self, mut all: Vec<Expr>, negated: bool) -> SqlResult<Expr> {
         let input = all.remove(0);
-        let equal = all.into_iter().map(|item| self.operator("=", input.clone(), item));
+        let equal = all.into_iter().map(|item| self.operator("=", self.budget.copy(&input)?, item));
         let any = combine(equal.collect::<SqlResult<_>>()?, false);
         Ok(if negated { Expr::Not(Box::new(any)) } else { any })
     }
@@ -174,7 +174,8 @@ impl Binder<'_> {
                 SqlError::new(proto::SqlState::SyntaxError, "unequal number of entries in row expressions")
             })?;
             let right = self.exprs(right, scope)?;
-            parts.push(self.compare_rows(left.clone(), "=", right)?);
+            let left = left.iter().map(|item| self.budget.copy(item)).collect::<SqlResult<_>>()?;
+            parts.push(self.compare_rows(left, "=", right)?);
         }
         let any = combine(parts, false);
         Ok(if negated { Expr::Not(Box::new(any)) } else { any })
@@ -227,7 +228,7 @@ impl Binder<'_> {
             let condition = match &operand {
                 Some(operand) => {
                     let value = self.expr(&branch.condition, scope)?;
-                    let equal = self.operator("=", operand.clone(), value)?;
+                    let equal = self.operator("=", self.budget.copy(operand)?, value)?;
                     if self.keeps_conversions { tested(equal) } else { equal }
                 }
                 None => self.boolean(&branch.condition, "CASE/WHEN", scope)?,

@@ -159,7 +159,7 @@ impl Binder<'_> {
             .into_iter()
             .enumerate()
             .map(|(at, (name, sql_type))| {
-                Ok((Field { name, sql_type, origin: (0, 0) }, self.field_at(record.clone(), at, sql_type)?))
+                Ok((Field { name, sql_type, origin: (0, 0) }, self.field_at(self.budget.copy(record)?, at, sql_type)?))
             })
             .collect()
     }

@@ -37,7 +37,8 @@ impl Binder<'_> {
             && routine.settings.is_empty()
             && call.types.iter().chain([&result]).all(is_simple)
             && self.inlining.len() < DEPTH_MAX
-            && !self.inlining.contains(&routine.oid);
+            && !self.inlining.contains(&routine.oid)
+            && self.budget.may_inline();
         if !may_be {
             return None;
         }
@@ -85,6 +86,8 @@ impl Binder<'_> {
             let mut inner = Binder::new(self.context, parsed.source());
             inner.variables = Some(&names);
             inner.inlines = true;
+            inner.budget = Rc::clone(&self.budget);
+            inner.depth.set(self.depth.get());
             inner.inlining = self.inlining.iter().copied().chain([routine.oid]).collect();
             let mut statement = inner.command(parsed.command())?;
             inner.convert_result(&mut statement, routine, Some(&[result]))?;

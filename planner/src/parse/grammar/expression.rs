@@ -1,9 +1,14 @@
 //! Expressions: operands and what binds them.
 
+use std::ops::ControlFlow;
+
 use proto::SqlResult;
 use sharddb_proto as proto;
 use sqlparser::{
-    ast::{BinaryOperator, CastKind, Expr, Ident, NormalizationForm, UnaryOperator, Value, ValueWithSpan},
+    ast::{
+        BinaryOperator, CastKind, Expr, Ident, NormalizationForm, UnaryOperator, Value, ValueWithSpan,
+        visit_expressions,
+    },
     tokenizer::Token,
 };
 
@@ -11,6 +16,13 @@ use super::{
     super::cursor::Cursor,
     operator::{Level, Prefix, binary, prefix},
 };
+use crate::limits::too_many;
+
+/// Operands of AND or OR up to which their tree leans to the left, as it is written.
+const LEANING_MAX: usize = 8;
+
+/// Nodes of the operands of BETWEEN SYMMETRIC, which are all repeated: one inside of another would double the tree each time.
+const SYMMETRIC_NODES_MAX: usize = 1_000;
 
 /// Which operators an expression may have outside of brackets.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -90,6 +102,7 @@ impl Cursor<'_> {
             }
             let ends_open = matches!(level, Level::Is | Level::Comparison | Level::Match);
             let (expr, open) = self.apply(left, infix, negated, level, extent)?;
+            self.deepen()?;
             left = expr;
             closed = (ends_open && open).then_some(level);
         }
@@ -165,8 +178,8 @@ impl Cursor<'_> {
         let left = Box::new(left);
         let right = |cursor: &mut Self| cursor.operand(level.tighter(), extent).map(Box::new);
         Ok(match infix {
-            Infix::And => (Expr::BinaryOp { left, op: BinaryOperator::And, right: right(self)? }, true),
-            Infix::Or => (Expr::BinaryOp { left, op: BinaryOperator::Or, right: right(self)? }, true),
+            Infix::And => (self.connected(*left, BinaryOperator::And, "and", level)?, true),
+            Infix::Or => (self.connected(*left, BinaryOperator::Or, "or", level)?, true),
             Infix::Is => self.test(left, extent)?,
             Infix::NullTest(true) => (Expr::IsNotNull(left), false),
             Infix::NullTest(false) => (Expr::IsNull(left), false),
@@ -189,6 +202,26 @@ impl Cursor<'_> {
                 (Expr::Cast { kind: CastKind::DoubleColon, expr: left, data_type, array: false, format: None }, false)
             }
         })
+    }
+
+    /// All further operands of AND or OR, behind the first such word. A long chain becomes a balanced tree: applications send
+    /// a hundred thousand alternatives, and the grouping makes no difference.
+    fn connected(&mut self, first: Expr, op: BinaryOperator, word: &str, level: Level) -> SqlResult<Expr> {
+        let mut operands = vec![first, self.operand(level.tighter(), Extent::All)?];
+        while self.take(word) {
+            operands.push(self.operand(level.tighter(), Extent::All)?);
+        }
+        let both = |left, right| Expr::BinaryOp { left: Box::new(left), op: op.clone(), right: Box::new(right) };
+        while operands.len() > LEANING_MAX {
+            let mut rest = std::mem::take(&mut operands).into_iter();
+            while let Some(left) = rest.next() {
+                operands.push(rest.next().into_iter().fold(left, both));
+            }
+            self.deepen()?;
+        }
+        (2..operands.len()).try_for_each(|_| self.deepen())?;
+        let first = operands.remove(0);
+        Ok(operands.into_iter().fold(first, both))
     }
 
     /// The right side of an operator: an operand, or ANY, SOME or ALL of something.
@@ -274,6 +307,9 @@ impl Cursor<'_> {
         let other = Box::new(self.operand(Level::Match.tighter(), Extent::All)?);
         if !symmetric {
             return Ok(Expr::Between { expr, negated, low: one, high: other });
+        }
+        if [&expr, &one, &other].into_iter().any(|operand| has_more_nodes(operand, SYMMETRIC_NODES_MAX)) {
+            return Err(too_many("expressions in an operand of BETWEEN SYMMETRIC", SYMMETRIC_NODES_MAX));
         }
         // The bounds may stand in either order.
         let between = |low: Box<Expr>, high: Box<Expr>| Expr::Between { expr: expr.clone(), negated, low, high };
@@ -387,6 +423,17 @@ impl Cursor<'_> {
             None => self.error(),
         }
     }
+}
+
+fn has_more_nodes(expr: &Expr, mut limit: usize) -> bool {
+    let count = |_: &Expr| match limit.checked_sub(1) {
+        Some(left) => {
+            limit = left;
+            ControlFlow::Continue(())
+        }
+        None => ControlFlow::Break(()),
+    };
+    visit_expressions(expr, count).is_break()
 }
 
 /// The call that makes a pattern with an escape character of its own one with the usual one.

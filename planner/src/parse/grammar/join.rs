@@ -72,7 +72,7 @@ impl Cursor<'_> {
             Kind::Natural => JoinConstraint::Natural,
             Kind::Qualified => {
                 // Joins in front of the condition belong to the right side.
-                let inner = self.joins_from(relation)?;
+                let inner = self.nested(|cursor| cursor.joins_from(relation))?;
                 relation = match inner.joins.is_empty() {
                     true => inner.relation,
                     false => TableFactor::NestedJoin { table_with_joins: Box::new(inner), alias: None },

@@ -145,6 +145,8 @@ impl Cursor<'_> {
             } else {
                 return Ok(Expr::CompoundFieldAccess { root: Box::new(root), access_chain: chain });
             }
+            // The binder makes a node of each link.
+            self.deepen()?;
         }
     }
 

@@ -97,6 +97,7 @@ impl Cursor<'_> {
                 () => SetQuantifier::None,
             };
             let right = Box::new(self.set_expr(level + 1)?);
+            self.deepen()?;
             left = SetExpr::SetOperation { left: Box::new(left), op, set_quantifier, right };
         }
     }

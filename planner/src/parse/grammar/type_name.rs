@@ -76,6 +76,7 @@ impl Cursor<'_> {
         }
         while self.take_token(&Token::LBracket) {
             let length = self.dimension()?;
+            self.deepen()?;
             data_type = array(data_type, length);
         }
         Ok(data_type)

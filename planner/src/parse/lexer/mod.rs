@@ -12,12 +12,17 @@ mod unicode;
 
 use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
+use sharddb_schema::interrupt;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 pub use conforming::conforming_text;
 pub use shape::{Shape, shape};
 
 use super::Positions;
+use crate::limits::TOKENS_MAX;
+
+/// Tokens for which room is made at first: a long text may be one literal.
+const TOKENS_AHEAD: usize = 4096;
 
 /// Bytes of a name; what is longer is cut off.
 const NAME_BYTES_MAX: usize = 63;
@@ -25,14 +30,19 @@ const NAME_BYTES_MAX: usize = 63;
 /// The tokens of a text.
 ///
 /// # Errors
-/// 42601 for what is no token, 22025 and 22021 for bad escapes.
+/// 42601 for what is no token, 22025 and 22021 for bad escapes, 54000 for too many tokens.
 pub(super) fn tokens(positions: &Positions<'_>) -> SqlResult<Vec<TokenWithSpan>> {
     let text = positions.text();
     let place = Location { line: 1, column: 1 };
     let mut lexer = Lexer { text, at: 0, place, plain: string::Kind::Plain, positions };
     // A token takes about five bytes.
-    let mut tokens = Vec::with_capacity(text.len() / 5 + 1);
+    let mut tokens = Vec::with_capacity((text.len() / 5 + 1).min(TOKENS_AHEAD));
     while let Some(token) = lexer.next()? {
+        if tokens.len() == TOKENS_MAX {
+            let message = format!("query string has more than {TOKENS_MAX} tokens");
+            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message).with_hint("Use COPY for many rows."));
+        }
+        interrupt::check()?;
         tokens.push(token);
     }
     Ok(tokens)

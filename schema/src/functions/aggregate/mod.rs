@@ -43,6 +43,11 @@ fn aggregate_named<'t>(table: &'t [Aggregate], name: &str, first: Oid) -> Option
 }
 
 impl Aggregate {
+    /// Whether its state grows with every row: the aggregates that are named for making a collection, and those over an ordered set.
+    pub fn collects(&self) -> bool {
+        self.name.contains("agg") || ORDERED.iter().any(|ordered| ordered.name == self.name)
+    }
+
     /// Sees NULLs too.
     pub(super) const fn lenient(mut self) -> Self {
         self.strict = false;

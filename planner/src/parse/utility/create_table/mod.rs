@@ -22,6 +22,7 @@ use super::{
     super::{Positions, cursor::Cursor, embedded},
     Command, RelationName, split_commas,
 };
+use crate::limits::{DEPTH_MAX, too_many};
 
 /// What was taken out of a CREATE TABLE.
 #[derive(Clone, Debug, Default)]
@@ -78,6 +79,10 @@ pub(super) fn read(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlRe
         return cursor.error();
     }
     let items = if cursor.take_token(&Token::LParen) { split_commas(cursor.inside_brackets()?) } else { Vec::new() };
+    // Beside at most 1,600 columns there are constraints, and all of them are compared with each other.
+    if items.len() > DEPTH_MAX {
+        return Err(too_many("columns and constraints", DEPTH_MAX));
+    }
     if items.is_empty() && !is_typed && cursor.looking_at(&["as"]) {
         return Ok(None);
     }
