@@ -1,0 +1,72 @@
+//! The tables that generated queries read: few values, so that rows meet, and many NULLs.
+
+use super::dice::Dice;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Type {
+    Int,
+    Text,
+    Numeric,
+    Bool,
+}
+
+/// Of every table.
+pub(super) const COLUMNS: [(&str, Type); 7] = [
+    ("id", Type::Int),
+    ("a", Type::Int),
+    ("b", Type::Int),
+    ("n", Type::Int),
+    ("s", Type::Text),
+    ("d", Type::Numeric),
+    ("f", Type::Bool),
+];
+
+pub(super) struct Table {
+    pub(super) name: &'static str,
+    /// At most.
+    pub(super) rows: usize,
+    key: &'static str,
+    indexes: &'static [&'static str],
+    /// Its options where tables are sharded.
+    sharding: &'static str,
+}
+
+pub(super) const TABLES: [Table; 5] = [
+    Table { name: "p", rows: 12, key: "id", indexes: &["a"], sharding: "shards = 8" },
+    Table { name: "q", rows: 20, key: "id", indexes: &["b, a", "s"], sharding: "colocate_with = 'p'" },
+    Table { name: "r", rows: 8, key: "n, id", indexes: &["d DESC"], sharding: "shards = 8" },
+    Table { name: "tiny", rows: 2, key: "id", indexes: &[], sharding: "" },
+    Table { name: "big", rows: 150, key: "id", indexes: &["a", "n, s"], sharding: "colocate_with = 'p'" },
+];
+
+pub(super) fn literal(dice: &Dice, of: Type) -> String {
+    match of {
+        Type::Int => dice.below(7).to_string(),
+        Type::Text => format!("'{}'::text", dice.pick(&["", "a", "ab", "b", "ba", "c"])),
+        Type::Numeric => (*dice.pick(&["0.0", "0.5", "1.0", "1.50", "2.0", "(-1.5)"])).to_owned(),
+        Type::Bool => dice.percent(50).to_string(),
+    }
+}
+
+/// Statements that make the tables anew, with the rows of a seed.
+pub(super) fn statements(seed: u64, sharded: bool) -> Vec<String> {
+    let dice = Dice::new(!seed);
+    let names: Vec<_> = TABLES.iter().map(|table| table.name).collect();
+    let mut statements = vec![format!("DROP TABLE IF EXISTS {}", names.join(", "))];
+    for Table { name, rows, key, indexes, sharding } in TABLES {
+        let options = if sharded && !sharding.is_empty() { format!(" WITH ({sharding})") } else { String::new() };
+        let columns = "id int, a int, b bigint, n int NOT NULL, s text, d numeric(6, 2), f bool";
+        statements.push(format!("CREATE TABLE {name} ({columns}, PRIMARY KEY ({key})){options}"));
+        statements.extend(indexes.iter().map(|columns| format!("CREATE INDEX ON {name} ({columns})")));
+        let value = |(column, of): &(&str, Type)| match *column != "n" && dice.percent(25) {
+            true => "NULL".to_owned(),
+            false => literal(&dice, *of),
+        };
+        let row = |id| format!("({id}, {})", COLUMNS[1..].iter().map(value).collect::<Vec<_>>().join(", "));
+        let rows: Vec<_> = (0..rows).filter(|_| dice.percent(75)).map(row).collect();
+        statements.extend((!rows.is_empty()).then(|| format!("INSERT INTO {name} VALUES {}", rows.join(", "))));
+        // Plans differ with what is known.
+        statements.extend(dice.percent(60).then(|| format!("ANALYZE {name}")));
+    }
+    statements
+}
