@@ -19,7 +19,7 @@ mod activity;
 mod bind;
 mod catalog;
 mod cluster_tables;
-mod copy;
+mod copy_writer;
 mod ddl;
 mod dml;
 mod engine;

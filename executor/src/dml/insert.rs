@@ -6,6 +6,7 @@ use bytes::Bytes;
 use planner::plan::{ConflictAction, ConflictTarget, Cte, Expr, Insert, InsertSource, Returning};
 use proto::SqlResult;
 use schema::{Catalog, Datum, SystemColumns, functions::EvalContext};
+use sharddb_copy::at_line;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
@@ -94,9 +95,9 @@ impl InsertPlan {
     }
 
     /// Rows of a batch by the tables that they go to.
-    fn shares(&self, rows: Vec<Vec<Datum>>, dml: &Dml<'_>) -> SqlResult<Vec<Share>> {
+    fn shares(&self, rows: Vec<Vec<Datum>>, lines: &[u64], dml: &Dml<'_>) -> SqlResult<Vec<Share>> {
         match &self.tree {
-            Some(tree) => dml.divide(tree, rows),
+            Some(tree) => dml.divide(tree, rows, lines),
             None => Ok(vec![Share { place: Place::itself(&self.table), rows, numbers: Vec::new() }]),
         }
     }
@@ -122,6 +123,8 @@ impl InsertPlan {
 pub(crate) struct Inserter {
     plan: Arc<InsertPlan>,
     rows: Vec<Vec<Datum>>,
+    /// The lines of COPY data that they come from; empty for INSERT.
+    lines: Vec<u64>,
     /// Of their values.
     bytes: usize,
     seen: super::conflict::Proposed,
@@ -137,17 +140,25 @@ pub(crate) struct Inserter {
 
 impl Inserter {
     pub(crate) fn new(plan: Arc<InsertPlan>) -> Self {
-        let (rows, seen, claimed, loads, deferred, written) = Default::default();
-        Self { plan, rows, bytes: 0, seen, claimed, loads, deferred, deferred_max: DEFERRED_MAX, written }
+        let (rows, lines, seen, claimed, loads, deferred, written) = Default::default();
+        Self { plan, rows, lines, bytes: 0, seen, claimed, loads, deferred, deferred_max: DEFERRED_MAX, written }
     }
 
     /// Adds a row of the source: values of `plan.columns`, already converted.
     pub(crate) async fn push(&mut self, values: Vec<Datum>, dml: &mut Dml<'_>) -> SqlResult<()> {
-        let row = dml.new_row(&self.plan, values)?;
+        self.push_line(values, 0, dml).await
+    }
+
+    /// The same for a line of COPY data, which errors then name.
+    pub(crate) async fn push_line(&mut self, values: Vec<Datum>, line: u64, dml: &mut Dml<'_>) -> SqlResult<()> {
+        let row = dml.new_row(&self.plan, values).map_err(|error| at_line(error, line))?;
         if let Some(condition) = &self.plan.condition
-            && !dml.context().condition(condition, &row)?
+            && !dml.context().condition(condition, &row).map_err(|error| at_line(error, line))?
         {
             return Ok(());
+        }
+        if line > 0 {
+            self.lines.push(line);
         }
         self.bytes += row.iter().map(Datum::heap_bytes).sum::<usize>();
         self.rows.push(row);
@@ -178,7 +189,7 @@ impl Inserter {
             Some(_) => {
                 let plan = self.plan.clone();
                 for row in rows {
-                    let Some(Share { place, mut rows, .. }) = plan.shares(vec![row], dml)?.pop() else { continue };
+                    let Some(Share { place, mut rows, .. }) = plan.shares(vec![row], &[], dml)?.pop() else { continue };
                     let row = rows.swap_remove(0);
                     dml.insert_or_resolve(&plan, &place, row, (&mut self.seen, &mut self.written)).await?;
                 }
@@ -196,12 +207,17 @@ impl Inserter {
 
     async fn insert(&mut self, rows: Vec<Vec<Datum>>, dml: &mut Dml<'_>) -> SqlResult<()> {
         let plan = self.plan.clone();
-        let mut shares = plan.shares(rows, dml)?;
+        let lines = std::mem::take(&mut self.lines);
+        let mut shares = plan.shares(rows, &lines, dml)?;
         let mut ready: Vec<(Arc<TablePlan>, Vec<NewRow>)> = Vec::with_capacity(shares.len());
         for share in &mut shares {
             let table = &share.place.table;
-            let rows = table.writer.prepare(std::mem::take(&mut share.rows), &dml.write_env()).await?;
-            rows.iter().try_for_each(|new| table.check_place(&new.row, &dml.context()))?;
+            let numbers = &share.numbers;
+            let line = |at: usize| lines.get(numbers.get(at).copied().unwrap_or(at)).copied().unwrap_or(0);
+            let rows = table.writer.prepare_lines(std::mem::take(&mut share.rows), line, &dml.write_env()).await?;
+            for new in &rows {
+                table.check_place(&new.row, &dml.context()).map_err(|error| at_line(error, new.line))?;
+            }
             ready.push((Arc::clone(table), rows));
         }
         ready.iter().for_each(|(table, rows)| table.writer.count_inserted(rows.len(), &dml.context()));

@@ -181,12 +181,13 @@ impl Dml<'_> {
     }
 
     /// Divides rows of a partitioned table among its partitions.
-    pub(super) fn divide(&self, tree: &Arc<Tree>, rows: Vec<Vec<Datum>>) -> SqlResult<Vec<Share>> {
+    pub(super) fn divide(&self, tree: &Arc<Tree>, rows: Vec<Vec<Datum>>, lines: &[u64]) -> SqlResult<Vec<Share>> {
         let context = self.context();
         let mut shares: Vec<Share> = Vec::new();
         let mut of_member: ahash::AHashMap<usize, usize> = ahash::AHashMap::new();
         for (number, row) in rows.into_iter().enumerate() {
-            let at = members::partition_of(&tree.members, &row, &context, self.catalog)?;
+            let in_line = |error| sharddb_copy::at_line(error, lines.get(number).copied().unwrap_or(0));
+            let at = members::partition_of(&tree.members, &row, &context, self.catalog).map_err(in_line)?;
             let share = match of_member.get(&at) {
                 Some(share) => *share,
                 None => {
@@ -198,7 +199,7 @@ impl Dml<'_> {
             };
             let share = &mut shares[share];
             let mut own = share.place.own_row(row);
-            share.place.table.generate(&mut own, &context)?;
+            share.place.table.generate(&mut own, &context).map_err(in_line)?;
             share.rows.push(own);
             share.numbers.push(number);
         }

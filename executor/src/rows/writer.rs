@@ -14,6 +14,7 @@ use bytes::Bytes;
 use planner::plan::{Expr, ViewCheck};
 use proto::{SqlError, SqlResult, Timestamp};
 use schema::{ConstraintDescriptor, Datum, IndexId, TableDescriptor, functions::RelationUse, key, row, system_column};
+use sharddb_copy::at_line;
 use sharddb_kv as kv;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
@@ -76,6 +77,8 @@ pub(crate) struct NewRow {
     pub(crate) row: Vec<Datum>,
     pub(crate) key: Bytes,
     pub(crate) entries: Vec<Entry>,
+    /// The line of COPY data that it comes from, or 0.
+    pub(crate) line: u64,
     /// The transaction's number.
     writer: u32,
 }
@@ -129,6 +132,16 @@ impl TableWriter {
 
     /// New rows with their keys. Tables without a primary key take fresh row ids, ascending as the rows come.
     pub(crate) async fn prepare(&self, rows: Vec<Vec<Datum>>, env: &WriteEnv<'_>) -> SqlResult<Vec<NewRow>> {
+        self.prepare_lines(rows, |_| 0, env).await
+    }
+
+    /// The same for rows of COPY: `line` tells where in the data the row at a position comes from.
+    pub(crate) async fn prepare_lines(
+        &self,
+        rows: Vec<Vec<Datum>>,
+        line: impl Fn(usize) -> u64,
+        env: &WriteEnv<'_>,
+    ) -> SqlResult<Vec<NewRow>> {
         let mut ids = Vec::new();
         if self.table.has_hidden_row_id() {
             let timestamps = env.client.timestamps(rows.len()).await?;
@@ -137,7 +150,8 @@ impl TableWriter {
         let ids = ids.into_iter().map(Some).chain(std::iter::repeat(None));
         let mut prepared = Vec::with_capacity(rows.len());
         for (row, id) in rows.into_iter().zip(ids) {
-            prepared.push(self.new_row(row, id, env)?);
+            let line = line(prepared.len());
+            prepared.push(NewRow { line, ..self.new_row(row, id, env).map_err(|error| at_line(error, line))? });
         }
         Ok(prepared)
     }
@@ -146,7 +160,7 @@ impl TableWriter {
         self.check(&row, &env.context)?;
         let key = Bytes::from(key::primary_key(&self.table, &row, id)?);
         let entries = self.entries(&row, &key, &env.context)?;
-        Ok(NewRow { row, key, entries, writer: system_column::writer(env.context.session)? })
+        Ok(NewRow { row, key, entries, line: 0, writer: system_column::writer(env.context.session)? })
     }
 
     /// Inserts rows; the first that is there already is 23505.
@@ -165,13 +179,15 @@ impl TableWriter {
                     continue;
                 }
                 if !self.may_wait(index) {
-                    return Err(self.duplicate(index, &new.row, &env.context));
+                    return Err(at_line(self.duplicate(index, &new.row, &env.context), new.line));
                 }
                 waiting.push(index);
             }
             self.put_new(new, &waiting, env)?;
             if self.has_exclusions() {
-                self.check_exclusions((&new.key, &new.row), None, env).await?;
+                self.check_exclusions((&new.key, &new.row), None, env)
+                    .await
+                    .map_err(|error| at_line(error, new.line))?;
             }
         }
         rows.iter().try_for_each(|new| self.check_shown(&new.row, &env.context))

@@ -3,25 +3,25 @@
 use std::{sync::Arc, time::Instant};
 
 use bytes::{Bytes, BytesMut};
-use planner::plan::{CopyFormat, CopyFrom, CopyTo, Field, Statement};
+use planner::plan::{CopyFrom, CopyTo, Field, Statement};
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{Datum, SqlType, TableDescriptor, functions::EvalContext};
+use schema::{Datum, TableDescriptor, datetime::Now, functions::EvalContext};
+use sharddb_copy::{Column, CopyFormat, Reader, Writer, at_lines, in_table};
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    CancelHandle, CommandTag, Outcome, RowBatch, RowStream, Session,
+    CancelHandle, CommandTag, Notice, Outcome, RowBatch, RowStream, Session, Severity,
     attended::{At, Attended, Inserting},
     copy_files::{copy_to_file, may_use_file},
-    copy_rows::{in_line, values},
     prepared::Plan,
     rewritten::part_of,
     routines::needs_session,
 };
 use crate::{
-    copy::{self, Reader, Writer},
-    dml::{InsertPlan, Inserter},
+    copy_writer::write_rows,
+    dml::{InsertPlan, Inserter, Written},
     statement_counts::Run,
 };
 
@@ -33,7 +33,6 @@ pub struct CopyIn {
     columns: usize,
     binary: bool,
     plan: Arc<Plan>,
-    types: Vec<(String, SqlType)>,
     table: String,
     eval: EvalContext,
     reader: Reader,
@@ -47,8 +46,8 @@ pub struct CopyIn {
 /// Takes the rows of a COPY.
 enum Taker {
     Plain(Inserter),
-    /// With triggers.
-    Attended(Inserting),
+    /// With triggers, and the line of the first row that is not written yet.
+    Attended(Inserting, u64),
 }
 
 impl CopyIn {
@@ -96,22 +95,32 @@ impl CopyIn {
     /// The last rows, and what a statement does at its end.
     pub(super) async fn end(&mut self, session: &mut Session) -> SqlResult<CommandTag> {
         self.take(session, &[], true).await?;
-        let written = match self.taker.take() {
-            None => return Err(SqlError::internal("the end of a copy that has failed")),
-            Some(Taker::Plain(inserter)) => session.dml(&self.plan, &self.eval, &[]).finish_insert(inserter).await?,
-            Some(Taker::Attended(inserting)) => {
-                let at = At { snapshot: &self.plan.snapshot, eval: &self.eval, params: &[] };
-                let written = session.end_insert(inserting, at).await?;
-                session.end_events(true, at).await?;
-                written
-            }
-        };
+        let written = self.write_last_rows(session).await.map_err(|error| self.placed(error))?;
+        for message in self.reader.remarks() {
+            let severity = if message.state() == SqlState::Warning { Severity::Warning } else { Severity::Notice };
+            session.notices.push(Notice { severity, message });
+        }
         let count = written.count;
         session.written(&self.plan, written, CommandTag::Copy).await?;
         if std::mem::take(&mut session.copy_commits) {
             session.commit_transaction().await?;
         }
         Ok(CommandTag::Copy(count))
+    }
+
+    async fn write_last_rows(&mut self, session: &mut Session) -> SqlResult<Written> {
+        match self.taker.take() {
+            None => Err(SqlError::internal("the end of a copy that has failed")),
+            Some(Taker::Plain(inserter)) => session.dml(&self.plan, &self.eval, &[]).finish_insert(inserter).await,
+            Some(Taker::Attended(inserting, first)) => {
+                let at = At { snapshot: &self.plan.snapshot, eval: &self.eval, params: &[] };
+                let first = if inserting.has_unwritten() { first } else { 0 };
+                let written = session.end_insert(inserting, at).await;
+                let written = written.map_err(|error| at_lines(error, first, self.reader.line()))?;
+                session.end_events(true, at).await?;
+                Ok(written)
+            }
+        }
     }
 
     /// The client gave up (CopyFail). The error to answer is 57014.
@@ -125,24 +134,36 @@ impl CopyIn {
             self.taker = None;
             return Err(error);
         }
-        self.reader.feed(data)?;
+        self.take_rows(session, data, last).await.map_err(|error| self.placed(error))
+    }
+
+    async fn take_rows(&mut self, session: &mut Session, data: &[u8], last: bool) -> SqlResult<()> {
         // Where a row fails, so does the copy.
         let mut taker = self.taker.take();
+        let Self { reader, plan, eval, .. } = self;
+        reader.feed(data)?;
+        if last {
+            reader.finish();
+        }
+        let now = Now(eval.transaction_time);
         match &mut taker {
             Some(Taker::Plain(inserter)) => {
-                let plan = Arc::clone(&self.plan);
-                let eval = self.eval.clone();
-                let mut dml = session.dml(&plan, &eval, &[]);
-                while let Some((row, line)) = self.next_row(last)? {
-                    let pushed = inserter.push(row, &mut dml).await;
-                    pushed.map_err(|error| in_line(error, &self.table, line))?;
+                let mut dml = session.dml(plan, eval, &[]);
+                while let Some(row) = reader.next_row(&eval.format, now)? {
+                    inserter.push_line(row, reader.line(), &mut dml).await?;
                 }
             }
-            Some(Taker::Attended(inserting)) => {
-                while let Some((row, line)) = self.next_row(last)? {
-                    let at = At { snapshot: &self.plan.snapshot, eval: &self.eval, params: &[] };
+            Some(Taker::Attended(inserting, first)) => {
+                while let Some(row) = reader.next_row(&eval.format, now)? {
+                    let (at, line) = (At { snapshot: &plan.snapshot, eval, params: &[] }, reader.line());
+                    if !inserting.has_unwritten() {
+                        *first = line;
+                    }
                     let taken = session.take_row(inserting, row, at).await;
-                    taken.map_err(|error| in_line(error, &self.table, line))?;
+                    // Rows that are still unwritten cannot have caused the error.
+                    taken.map_err(|error| {
+                        at_lines(error, if inserting.has_unwritten() { line } else { *first }, line)
+                    })?;
                 }
             }
             None => return Err(SqlError::internal("data for a copy that has failed")),
@@ -151,13 +172,9 @@ impl CopyIn {
         Ok(())
     }
 
-    /// The next whole row of the data, with its line.
-    fn next_row(&mut self, last: bool) -> SqlResult<Option<(Vec<Datum>, u64)>> {
-        let Self { reader, types, table, eval, .. } = self;
-        let row = reader.next_row(last, |fields, line| values(fields, line, types, eval));
-        let row = row.map_err(|error| in_line(error, table, reader.line() + 1))?;
-        let (Some(row), line) = (row, reader.line()) else { return Ok(None) };
-        Ok(Some((row.map_err(|error| in_line(error, table, line))?, line)))
+    /// Completes the context and the hint of an error.
+    fn placed(&self, error: SqlError) -> SqlError {
+        in_table(self.reader.explain(error), &self.table)
     }
 }
 
@@ -183,7 +200,7 @@ impl CopyOut {
 
     /// Whether the data is in the binary format.
     pub fn binary(&self) -> bool {
-        self.writer.options.format == CopyFormat::Binary
+        self.writer.is_binary()
     }
 
     /// Lets a cancel request or a deadline end it.
@@ -209,10 +226,9 @@ impl CopyOut {
         let mut out = BytesMut::with_capacity(CHUNK_BYTES + 1024);
         self.row_ends.clear();
         if !std::mem::replace(&mut self.started, true) {
-            if self.binary() {
-                copy::binary_header(&mut out);
-            } else if self.writer.options.header {
-                self.writer.header(&self.fields, &mut out)?;
+            self.writer.header(&mut out)?;
+            // The binary header goes out with the first row.
+            if !self.binary() && !out.is_empty() {
                 self.row_ends.push(out.len());
             }
         }
@@ -222,7 +238,7 @@ impl CopyOut {
             {
                 let first = std::mem::take(next);
                 let room = (&mut out, &mut self.row_ends);
-                *next = self.writer.rows(&self.fields, batch, first, CHUNK_BYTES, room)?;
+                *next = write_rows(&mut self.writer, (&self.fields, batch), first, CHUNK_BYTES, room)?;
                 self.count += (*next - first) as u64;
                 continue;
             }
@@ -231,7 +247,7 @@ impl CopyOut {
                 None => {
                     self.ended = true;
                     if self.binary() {
-                        copy::binary_trailer(&mut out);
+                        self.writer.trailer(&mut out);
                         self.row_ends.push(out.len());
                     }
                     break;
@@ -262,7 +278,7 @@ impl Session {
         let insert = Arc::new(insert);
         let table = &copy.insert.table;
         let names = insert.columns().iter().map(|at| table.columns[*at].name.clone());
-        let types = names.zip(copy.types.iter().copied()).collect();
+        let read = names.zip(copy.types.iter().copied()).map(|(name, sql_type)| Column { name, sql_type }).collect();
         let columns = copy.types.len();
         let asks = copy.condition.as_ref().is_some_and(needs_session);
         let taker = match Attended::of_insert(&copy.insert, asks, &plan.snapshot.catalog, eval)? {
@@ -270,17 +286,17 @@ impl Session {
             Some(attended) => {
                 let attended = attended.with_plan(insert);
                 self.begin_events();
-                Taker::Attended(self.begin_insert(&attended, At { snapshot: &plan.snapshot, eval, params: &[] }).await?)
+                let at = At { snapshot: &plan.snapshot, eval, params: &[] };
+                Taker::Attended(self.begin_insert(&attended, at).await?, 0)
             }
         };
         let taking = Box::new(CopyIn {
             columns,
             binary: copy.options.format == CopyFormat::Binary,
             plan: plan.clone(),
-            types,
             table: table.name.clone(),
             eval: eval.clone(),
-            reader: Reader::new(copy.options.clone(), columns, eval.format.encoding),
+            reader: Reader::new(copy.options.clone(), read, eval.format.encoding),
             taker: Some(taker),
             run: None,
             refused,
@@ -325,10 +341,11 @@ impl Session {
                 }
             }
         };
+        let column = |field: &Field| Column { name: field.name.clone(), sql_type: field.sql_type };
         let giving = Box::new(CopyOut {
             fields: copy.fields.as_slice().into(),
             rows,
-            writer: Writer::new(copy.options.clone(), self.format().clone()),
+            writer: Writer::new(copy.options.clone(), copy.fields.iter().map(column).collect(), self.format().clone()),
             batch: None,
             count: 0,
             row_ends: Vec::new(),

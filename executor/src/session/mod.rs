@@ -14,7 +14,6 @@ mod conforming;
 mod constraints;
 mod control;
 mod copy_files;
-mod copy_rows;
 mod copy_streams;
 mod core;
 mod counting;

@@ -2,6 +2,7 @@
 
 use proto::{SqlError, SqlResult, SqlState};
 use schema::{Encoding, PolicyCommand, SqlType, TableDescriptor, rights::Privileges};
+use sharddb_copy::{CopyFormat, CopyOptions};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 use sqlparser::{ast, tokenizer::Span};
@@ -16,7 +17,7 @@ use super::{
 };
 use crate::{
     parse::{Copy, CopySource, RawCopyOptions},
-    plan::{CopyFormat, CopyFrom, CopyOptions, CopyTo, Expr, Field, Insert, InsertSource, Query, Relation, Statement},
+    plan::{CopyFrom, CopyTo, Expr, Field, Insert, InsertSource, Query, Relation, Statement},
 };
 
 impl Binder<'_> {
@@ -33,7 +34,7 @@ impl Binder<'_> {
         let name = self.name_of_parts(name.clone(), Span::empty()).ok()?;
         let known = self.relation_columns(&name).ok().filter(|known| !known.is_empty())?;
         let RawCopyOptions { force_quote, force_not_null, force_null, .. } = &copy.options;
-        let mut named = columns.iter().chain(force_quote.iter().flatten()).chain(force_not_null).chain(force_null);
+        let mut named = columns.iter().chain([force_quote, force_not_null, force_null].into_iter().flatten().flatten());
         let unknown = named.find(|column| !known.iter().any(|(known, _)| known == *column))?;
         let message = format!("column \"{unknown}\" of relation \"{}\" does not exist", name.name);
         Some(SqlError::new(SqlState::UndefinedColumn, message))
@@ -200,65 +201,83 @@ fn format_of(raw: &RawCopyOptions) -> SqlResult<CopyFormat> {
     }
 }
 
-/// Options with the format's defaults, checked as PostgreSQL checks them.
-fn options(raw: &RawCopyOptions, names: &[String], to: bool) -> SqlResult<CopyOptions> {
-    let format = format_of(raw)?;
-    let csv = format == CopyFormat::Csv;
-    let encoding = raw.encoding.as_deref().map(encoding).transpose()?;
-    if format == CopyFormat::Binary && (raw.delimiter.is_some() || raw.null.is_some() || raw.header.is_some()) {
-        let (state, what) = match (&raw.delimiter, &raw.null) {
-            (Some(_), _) => (SqlState::SyntaxError, "DELIMITER"),
-            (_, Some(_)) => (SqlState::SyntaxError, "NULL"),
-            _ => (SqlState::FeatureNotSupported, "HEADER"),
-        };
-        return Err(SqlError::new(state, format!("cannot specify {what} in BINARY mode")));
+/// Refuses options that the format or the direction has no use for, as PostgreSQL does.
+fn check_applicable(raw: &RawCopyOptions, format: CopyFormat, to: bool) -> SqlResult<()> {
+    let unsupported = |message: String| Err(SqlError::new(SqlState::FeatureNotSupported, message));
+    let not_binary = [
+        (raw.delimiter.is_some(), SqlState::SyntaxError, "DELIMITER"),
+        (raw.null.is_some(), SqlState::SyntaxError, "NULL"),
+        (raw.header.is_some_and(|lines| lines > 0), SqlState::FeatureNotSupported, "HEADER"),
+        (raw.decimal_separator.is_some(), SqlState::FeatureNotSupported, "DECIMAL_SEPARATOR"),
+        (raw.skip_blank_lines.is_some(), SqlState::FeatureNotSupported, "SKIP_BLANK_LINES"),
+    ];
+    if let Some((_, state, what)) = not_binary.iter().find(|(given, ..)| *given && format == CopyFormat::Binary) {
+        return Err(SqlError::new(*state, format!("cannot specify {what} in BINARY mode")));
     }
     let csv_only = [
         (raw.quote.is_some(), "quote"),
         (raw.escape.is_some(), "escape"),
         (raw.force_quote.is_some(), "force quote"),
-        (!raw.force_not_null.is_empty(), "force not null"),
-        (!raw.force_null.is_empty(), "force null"),
+        (raw.force_not_null.is_some(), "force not null"),
+        (raw.force_null.is_some(), "force null"),
     ];
-    if let Some((_, what)) = csv_only.iter().find(|(given, _)| *given && !csv) {
-        let message = format!("COPY {what} available only in CSV mode");
-        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+    if let Some((_, what)) = csv_only.iter().find(|(given, _)| *given && format != CopyFormat::Csv) {
+        return unsupported(format!("COPY {what} available only in CSV mode"));
     }
     if to && raw.header_matches {
-        return Err(SqlError::new(SqlState::FeatureNotSupported, "cannot use \"match\" with HEADER in COPY TO"));
+        return unsupported("cannot use \"match\" with HEADER in COPY TO".to_owned());
+    }
+    if to && raw.header.is_some_and(|lines| lines > 1) {
+        return unsupported("cannot use multi-line header in COPY TO".to_owned());
     }
     let of_one_way = [
-        (to && !raw.force_not_null.is_empty(), "force not null", "FROM"),
-        (to && !raw.force_null.is_empty(), "force null", "FROM"),
+        (to && raw.force_not_null.is_some(), "force not null", "FROM"),
+        (to && raw.force_null.is_some(), "force null", "FROM"),
+        (to && raw.decimal_separator.is_some(), "decimal separator", "FROM"),
+        (to && raw.skip_blank_lines.is_some(), "skip blank lines", "FROM"),
         (!to && raw.force_quote.is_some(), "force quote", "TO"),
     ];
-    if let Some((_, what, way)) = of_one_way.iter().find(|(wrong, ..)| *wrong) {
-        let message = format!("COPY {what} only available using COPY {way}");
-        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+    match of_one_way.iter().find(|(wrong, ..)| *wrong) {
+        Some((_, what, way)) => unsupported(format!("COPY {what} only available using COPY {way}")),
+        None => Ok(()),
     }
-    let quote = single_byte(raw.quote.as_deref(), "quote", b'"')?;
-    let force_quote = match &raw.force_quote {
-        None => Vec::new(),
-        Some(all) if all.is_empty() => (0..names.len()).collect(),
-        Some(listed) => positions(listed, names)?,
-    };
+}
+
+/// Options with the format's defaults, checked as PostgreSQL checks them.
+fn options(raw: &RawCopyOptions, names: &[String], to: bool) -> SqlResult<CopyOptions> {
+    let format = format_of(raw)?;
+    let encoding = raw.encoding.as_deref().map(encoding).transpose()?;
+    check_applicable(raw, format, to)?;
+    let defaults = CopyOptions::new(format);
+    let quote = single_byte(raw.quote.as_deref(), "quote", defaults.quote)?;
+    let force_quote = positions(raw.force_quote.as_deref(), names)?;
     let options = CopyOptions {
         format,
-        delimiter: single_byte(raw.delimiter.as_deref(), "delimiter", if csv { b',' } else { b'\t' })?,
-        null: raw.null.clone().unwrap_or_else(|| if csv { String::new() } else { "\\N".to_owned() }),
-        header: raw.header.unwrap_or(false),
-        header_names: raw.header_matches.then(|| names.to_vec()),
+        delimiter: single_byte(raw.delimiter.as_deref(), "delimiter", defaults.delimiter)?,
+        null: raw.null.clone().unwrap_or(defaults.null),
+        header_lines: raw.header.unwrap_or(0),
+        header_matches: raw.header_matches,
         quote,
         escape: single_byte(raw.escape.as_deref(), "escape", quote)?,
         force_quote,
-        force_not_null: positions(&raw.force_not_null, names)?,
-        force_null: positions(&raw.force_null, names)?,
+        force_not_null: positions(raw.force_not_null.as_deref(), names)?,
+        force_null: positions(raw.force_null.as_deref(), names)?,
         // What is read has no use for it.
         freeze: !to && raw.freeze == Some(true),
         encoding,
+        decimal_comma: is_decimal_comma(raw.decimal_separator.as_deref())?,
+        skip_blank_lines: raw.skip_blank_lines == Some(true),
     };
-    check_delimiter(&options)?;
+    options.check()?;
     Ok(options)
+}
+
+fn is_decimal_comma(separator: Option<&str>) -> SqlResult<bool> {
+    match separator {
+        None | Some(".") => Ok(false),
+        Some(",") => Ok(true),
+        Some(_) => Err(SqlError::new(SqlState::InvalidParameterValue, "COPY decimal separator must be \".\" or \",\"")),
+    }
 }
 
 /// The encoding of this name, if there is a conversion for it.
@@ -273,35 +292,6 @@ fn encoding(name: &str) -> SqlResult<Encoding> {
     Err(SqlError::unsupported(format!("conversion between {} and UTF8", encoding.name())))
 }
 
-fn check_delimiter(options: &CopyOptions) -> SqlResult<()> {
-    let delimiter = char::from(options.delimiter);
-    if matches!(delimiter, '\r' | '\n') {
-        let message = "COPY delimiter cannot be newline or carriage return";
-        return Err(SqlError::new(SqlState::InvalidParameterValue, message));
-    }
-    if options.null.contains(['\r', '\n']) {
-        let message = "COPY null representation cannot use newline or carriage return";
-        return Err(SqlError::new(SqlState::InvalidParameterValue, message));
-    }
-    if options.format == CopyFormat::Text && "\\.abcdefghijklmnopqrstuvwxyz0123456789".contains(delimiter) {
-        let message = format!("COPY delimiter cannot be \"{delimiter}\"");
-        return Err(SqlError::new(SqlState::InvalidParameterValue, message));
-    }
-    if options.format == CopyFormat::Csv && options.delimiter == options.quote {
-        let message = "COPY delimiter and quote must be different";
-        return Err(SqlError::new(SqlState::InvalidParameterValue, message));
-    }
-    if options.null.contains(delimiter) {
-        let message = "COPY delimiter must not appear in the NULL specification";
-        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-    }
-    if options.format == CopyFormat::Csv && options.null.contains(char::from(options.quote)) {
-        let message = "CSV quote character must not appear in the NULL specification";
-        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-    }
-    Ok(())
-}
-
 fn single_byte(text: Option<&str>, what: &str, default: u8) -> SqlResult<u8> {
     match text.map(str::as_bytes) {
         None => Ok(default),
@@ -313,12 +303,17 @@ fn single_byte(text: Option<&str>, what: &str, default: u8) -> SqlResult<u8> {
     }
 }
 
-fn positions(listed: &[String], names: &[String]) -> SqlResult<Vec<usize>> {
+/// An empty list stands for all columns.
+fn positions(listed: Option<&[String]>, names: &[String]) -> SqlResult<Vec<usize>> {
     let position = |name: &String| {
         names.iter().position(|known| known == name).ok_or_else(|| {
             let message = format!("column \"{name}\" not referenced by COPY");
             SqlError::new(SqlState::InvalidColumnReference, message)
         })
     };
-    listed.iter().map(position).collect()
+    match listed {
+        None => Ok(Vec::new()),
+        Some([]) => Ok((0..names.len()).collect()),
+        Some(listed) => listed.iter().map(position).collect(),
+    }
 }

@@ -41,8 +41,8 @@ pub use query::{
 pub use routine::*;
 pub use rule::{AlterRule, CreateRule, Rewritten, RuleChange};
 pub use statement::{
-    AlterSystem, CopyFormat, CopyFrom, CopyOptions, CopyTo, CreateAsExecute, Explain, ExplainFormat, IsolationLevel,
-    NodeAction, Statement, TransactionMode, WithChanges,
+    AlterSystem, CopyFrom, CopyTo, CreateAsExecute, Explain, ExplainFormat, IsolationLevel, NodeAction, Statement,
+    TransactionMode, WithChanges,
 };
 pub use text_search::{MappingChange, SearchAlteration, SearchChange, SearchKind};
 pub use types::{AttributeChange, DomainDefinition, Neighbour, TypeChange, TypeDefinition};

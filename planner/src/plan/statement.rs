@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use schema::{SqlType, TableDescriptor, rights::Privileges};
+use sharddb_copy::CopyOptions;
 use sharddb_schema as schema;
 
 use super::{Ddl, DeclareCursor, Delete, FetchDirection, Insert, Merge, Query, Rewritten, RoutineCall, Update};
@@ -278,46 +279,6 @@ pub struct CopyTo {
     pub options: CopyOptions,
     /// The file of the session's node that takes the rows instead of the client.
     pub file: Option<String>,
-}
-
-/// Data formats of COPY.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CopyFormat {
-    /// text
-    Text,
-    /// csv
-    Csv,
-    /// binary
-    Binary,
-}
-
-/// Options of COPY with PostgreSQL's defaults for the format filled in.
-#[derive(Clone, Debug)]
-pub struct CopyOptions {
-    /// FORMAT.
-    pub format: CopyFormat,
-    /// DELIMITER.
-    pub delimiter: u8,
-    /// NULL.
-    pub null: String,
-    /// HEADER.
-    pub header: bool,
-    /// HEADER MATCH: the names that the first line must have.
-    pub header_names: Option<Vec<String>>,
-    /// QUOTE (csv).
-    pub quote: u8,
-    /// ESCAPE (csv).
-    pub escape: u8,
-    /// FORCE_QUOTE: positions of columns; all with `*`.
-    pub force_quote: Vec<usize>,
-    /// FORCE_NOT_NULL: positions of columns.
-    pub force_not_null: Vec<usize>,
-    /// FORCE_NULL: positions of columns.
-    pub force_null: Vec<usize>,
-    /// FREEZE: nobody else may see the table's rows yet, which then need no check of their own.
-    pub freeze: bool,
-    /// ENCODING; without it the data is in the client's.
-    pub encoding: Option<schema::Encoding>,
 }
 
 /// A statement with data-modifying statements in its WITH.

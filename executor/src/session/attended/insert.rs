@@ -53,6 +53,11 @@ impl Inserting {
         Self { table, behind, plan, rows, bytes: 0, batch_rows, seen, written }
     }
 
+    /// Whether rows wait for their batch to be written.
+    pub(in crate::session) fn has_unwritten(&self) -> bool {
+        !self.rows.is_empty()
+    }
+
     pub(super) fn table(&self) -> &Arc<AttendedTable> {
         &self.table
     }

@@ -40,17 +40,20 @@ pub(crate) struct RawCopyOptions {
     pub(crate) format: Option<String>,
     pub(crate) delimiter: Option<String>,
     pub(crate) null: Option<String>,
-    pub(crate) header: Option<bool>,
+    /// How many lines.
+    pub(crate) header: Option<u64>,
     /// HEADER MATCH.
     pub(crate) header_matches: bool,
     pub(crate) quote: Option<String>,
     pub(crate) escape: Option<String>,
-    /// `Some(empty)` is `*`.
+    /// Here and in the next two, `Some(empty)` is `*`.
     pub(crate) force_quote: Option<Vec<String>>,
-    pub(crate) force_not_null: Vec<String>,
-    pub(crate) force_null: Vec<String>,
+    pub(crate) force_not_null: Option<Vec<String>>,
+    pub(crate) force_null: Option<Vec<String>>,
     pub(crate) encoding: Option<String>,
     pub(crate) freeze: Option<bool>,
+    pub(crate) decimal_separator: Option<String>,
+    pub(crate) skip_blank_lines: Option<bool>,
 }
 
 pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Copy> {
@@ -125,19 +128,13 @@ fn option(cursor: &mut Cursor<'_>, options: &mut RawCopyOptions) -> SqlResult<()
         "quote" => set(&mut options.quote, cursor.string()?)?,
         "escape" => set(&mut options.escape, cursor.string()?)?,
         "encoding" => set(&mut options.encoding, cursor.string()?)?,
-        "header" => {
-            options.header_matches = cursor.take("match");
-            let on = matches!(cursor.peek(), None | Some(Token::Comma)) || cursor.flag();
-            set(&mut options.header, on)?;
-        }
-        "freeze" => {
-            let on = matches!(cursor.peek(), None | Some(Token::Comma)) || cursor.flag();
-            set(&mut options.freeze, on)?;
-        }
-        "force_quote" if cursor.take_token(&Token::Mul) => set(&mut options.force_quote, Vec::new())?,
+        "decimal_separator" => set(&mut options.decimal_separator, cursor.string()?)?,
+        "header" => header(cursor, options)?,
+        "freeze" => set(&mut options.freeze, switch(cursor))?,
+        "skip_blank_lines" => set(&mut options.skip_blank_lines, cursor.boolean(&name)?)?,
         "force_quote" => set(&mut options.force_quote, bracketed(cursor, &name)?)?,
-        "force_not_null" => options.force_not_null = bracketed(cursor, &name)?,
-        "force_null" => options.force_null = bracketed(cursor, &name)?,
+        "force_not_null" => set(&mut options.force_not_null, bracketed(cursor, &name)?)?,
+        "force_null" => set(&mut options.force_null, bracketed(cursor, &name)?)?,
         _ => {
             let message = format!("option \"{name}\" not recognized");
             return Err(SqlError::new(SqlState::SyntaxError, message));
@@ -146,7 +143,28 @@ fn option(cursor: &mut Cursor<'_>, options: &mut RawCopyOptions) -> SqlResult<()
     Ok(())
 }
 
+/// A Boolean value, MATCH, or a number of lines.
+fn header(cursor: &mut Cursor<'_>, options: &mut RawCopyOptions) -> SqlResult<()> {
+    let is_match = matches!(cursor.peek(), Some(Token::SingleQuotedString(text)) if text.eq_ignore_ascii_case("match"));
+    options.header_matches = cursor.take("match") || (is_match && cursor.next().is_some());
+    let lines = match cursor.peek() {
+        _ if options.header_matches => 1,
+        Some(Token::Number(..)) => cursor.integer()?.unsigned_abs(),
+        _ => u64::from(switch(cursor)),
+    };
+    set(&mut options.header, lines)
+}
+
+/// An option without a value is on.
+fn switch(cursor: &mut Cursor<'_>) -> bool {
+    matches!(cursor.peek(), None | Some(Token::Comma)) || cursor.flag()
+}
+
+/// Columns in brackets, or none for `*`.
 fn bracketed(cursor: &mut Cursor<'_>, option: &str) -> SqlResult<Vec<String>> {
+    if cursor.take_token(&Token::Mul) {
+        return Ok(Vec::new());
+    }
     if !cursor.take_token(&Token::LParen) {
         let message = format!("argument to option \"{option}\" must be a list of column names");
         return Err(SqlError::new(SqlState::InvalidParameterValue, message));
@@ -176,14 +194,14 @@ fn old_option(cursor: &mut Cursor<'_>, options: &mut RawCopyOptions) -> SqlResul
             };
             set(option, cursor.string()?)?;
         }
-        "header" => set(&mut options.header, true)?,
+        "header" => set(&mut options.header, 1)?,
         "freeze" => set(&mut options.freeze, true)?,
         "force" if cursor.take("quote") => {
             let columns = if cursor.take_token(&Token::Mul) { Vec::new() } else { cursor.names()? };
             set(&mut options.force_quote, columns)?;
         }
-        "force" if cursor.take_all(&["not", "null"]) => options.force_not_null = cursor.names()?,
-        "force" if cursor.take("null") => options.force_null = cursor.names()?,
+        "force" if cursor.take_all(&["not", "null"]) => set(&mut options.force_not_null, cursor.names()?)?,
+        "force" if cursor.take("null") => set(&mut options.force_null, cursor.names()?)?,
         _ => return cursor.error(),
     }
     Ok(())

@@ -60,6 +60,47 @@ fn errors_say_where_in_the_data_they_are() {
 }
 
 #[test]
+fn a_constraint_names_the_line_of_its_row_in_any_batch() {
+    let server = Server::start();
+    let mut raw = server.with_table(0);
+    let rest: String = (10..5000).map(|id| format!("{id}\tx\n")).collect();
+    for (first, expected) in [("1\ta\n1\tb\n", "23505"), ("1\ta\n\\N\tb\n", "23502")] {
+        for rest in ["3\tc\n", &rest] {
+            begin(&mut raw, &server);
+            raw.send(&[data(first), data(rest), copy_done()].concat());
+            let answers = raw.until_ready();
+            assert_eq!(state(&answers), expected);
+            assert_eq!(answers[0].field(b'W'), Some(format!("COPY {}, line 2", server.table)));
+        }
+    }
+}
+
+#[test]
+fn the_options_that_hints_name_load_a_spreadsheet() {
+    let server = Server::start();
+    let mut raw = server.with_table(0);
+    done(&raw.query(&format!("alter table {} add price numeric", server.table)));
+    let file = b"Prices;;\r\nid;name;price\r\n1;Ren\xe9e;3,50\r\n;;\r\n\r\n";
+    let mut options = String::from("format csv");
+    let mut load = |options: &str| {
+        raw.send(&message(b'Q', &text(&format!("copy {} from stdin ({options})", server.table))));
+        assert_eq!(raw.answer().map(|answer| answer.tag), Some(b'G'));
+        raw.send(&[message(b'd', file), copy_done()].concat());
+        raw.until_ready()
+    };
+    for option in ["DELIMITER ';'", "HEADER 2", "ENCODING 'WIN1252'", "DECIMAL_SEPARATOR ','", "SKIP_BLANK_LINES"] {
+        let hint = load(&options)[0].field(b'H').unwrap_or_default();
+        assert!(hint.contains(option), "{option} in: {hint}");
+        options = format!("{options}, {option}");
+    }
+    let answers = load(&options);
+    assert_eq!(answers[0].field(b'M').as_deref(), Some("2 blank lines were skipped"));
+    assert_eq!(completed(&answers), ["COPY 1"]);
+    let loaded = raw.query(&format!("select name || ' ' || price from {}", server.table));
+    assert_eq!(value(&loaded).as_deref(), Some("Renée 3.50"));
+}
+
+#[test]
 fn bad_data_ends_the_copy_and_the_rest_is_passed_over() {
     let server = Server::start();
     let mut raw = server.with_table(1);

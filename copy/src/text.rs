@@ -2,35 +2,13 @@
 
 use std::borrow::Cow;
 
-use planner::plan::CopyOptions;
-use proto::SqlResult;
-use schema::wire::decode_utf8;
-use sharddb_planner as planner;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
+use sharddb_proto::SqlResult;
+use sharddb_schema::wire::decode_utf8;
 
-use super::{Text, csv::Scanned};
-
-/// Length of the first line and of its line break, if the line is complete. A backslash takes a line break along.
-pub(super) fn line_end(buffer: &[u8], scanned: &mut Scanned) -> Option<(usize, usize)> {
-    let mut at = scanned.position;
-    while let Some(found) = memchr(buffer, at) {
-        let backslashes = buffer[..found].iter().rev().take_while(|byte| **byte == b'\\').count();
-        if backslashes % 2 == 0 {
-            return Some((found, 1));
-        }
-        at = found + 1;
-    }
-    scanned.position = buffer.len();
-    None
-}
-
-fn memchr(buffer: &[u8], from: usize) -> Option<usize> {
-    buffer.get(from..)?.iter().position(|byte| *byte == b'\n').map(|found| found + from)
-}
+use crate::{CopyOptions, Text};
 
 /// The fields of a line, which should be so many; `None` is NULL. 22021 for escaped bytes that are no characters.
-pub(super) fn fields<'l>(line: &'l str, columns: usize, options: &CopyOptions) -> SqlResult<Vec<Text<'l>>> {
+pub(crate) fn fields<'l>(line: &'l str, columns: usize, options: &CopyOptions) -> SqlResult<Vec<Text<'l>>> {
     let delimiter = char::from(options.delimiter);
     let mut fields = Vec::with_capacity(columns);
     if !line.contains('\\') {
@@ -76,7 +54,8 @@ fn unescape(raw: &str) -> SqlResult<Cow<'_, str>> {
             continue;
         }
         match rest.next() {
-            None => bytes.push(b'\\'),
+            // PostgreSQL drops a backslash at the end of the data.
+            None => {}
             Some(b'b') => bytes.push(8),
             Some(b'f') => bytes.push(12),
             Some(b'n') => bytes.push(b'\n'),

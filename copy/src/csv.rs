@@ -2,42 +2,10 @@
 
 use std::borrow::Cow;
 
-use planner::plan::CopyOptions;
-use sharddb_planner as planner;
-
-use super::Text;
-
-/// How far the search for the end of a row has come.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Scanned {
-    pub(super) position: usize,
-    /// Inside quotes there.
-    pub(super) quoted: bool,
-    /// The byte before was an escape.
-    escaped: bool,
-}
-
-/// Length of the first line and of its line break, if the line is complete.
-pub(super) fn line_end(buffer: &[u8], scanned: &mut Scanned, options: &CopyOptions) -> Option<(usize, usize)> {
-    let Scanned { position, mut quoted, mut escaped } = *scanned;
-    let separate_escape = options.escape != options.quote;
-    for (at, byte) in buffer.iter().enumerate().skip(position) {
-        if escaped {
-            escaped = false;
-        } else if quoted && separate_escape && *byte == options.escape {
-            escaped = true;
-        } else if *byte == options.quote {
-            quoted = !quoted;
-        } else if *byte == b'\n' && !quoted {
-            return Some((at, 1));
-        }
-    }
-    *scanned = Scanned { position: buffer.len(), quoted, escaped };
-    None
-}
+use crate::{CopyOptions, Text};
 
 /// The fields of a line, which should be so many; `None` is NULL. A quoted field is never NULL unless FORCE_NULL says so.
-pub(super) fn fields<'l>(line: &'l str, columns: usize, options: &CopyOptions) -> Vec<Text<'l>> {
+pub(crate) fn fields<'l>(line: &'l str, columns: usize, options: &CopyOptions) -> Vec<Text<'l>> {
     let (delimiter, quote) = (char::from(options.delimiter), char::from(options.quote));
     let escape = char::from(options.escape);
     let mut fields = Vec::with_capacity(columns);
