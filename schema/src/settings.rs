@@ -4,7 +4,7 @@
 #[derive(Clone, Debug, PartialEq)]
 pub enum TimeZone {
     /// A zone of the IANA database.
-    Named(chrono_tz::Tz),
+    Named(crate::datetime::NamedZone),
     /// A fixed offset in seconds east of Greenwich, with the text it was set by.
     Fixed(i32, String),
     /// A POSIX specification such as `CST6CDT,M3.2.0,M11.1.0`.
@@ -78,7 +78,7 @@ pub enum IntervalStyle {
 impl Default for FormatSettings {
     fn default() -> Self {
         Self {
-            time_zone: TimeZone::Named(chrono_tz::UTC),
+            time_zone: TimeZone::Named(crate::datetime::NamedZone::utc()),
             date_style: DateStyle::Iso,
             date_order: DateOrder::Mdy,
             interval_style: IntervalStyle::Postgres,

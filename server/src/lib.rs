@@ -22,6 +22,7 @@ mod identity;
 mod instance;
 mod local;
 mod system;
+mod time_zones;
 mod volume;
 
 pub use cert::Cert;
@@ -33,4 +34,5 @@ pub use directory::{DataDirectory, DirectoryError};
 pub use identity::IdentityError;
 pub use instance::{Instance, InstanceError};
 pub use system::{end_with, raise_file_limit};
+pub use time_zones::load_time_zones;
 pub use volume::{StartError, Volume, VolumeOptions};

@@ -107,6 +107,7 @@ fn start(flags: Flags) -> Result<(), Failure> {
     let config = Config::read(flags)?;
     start_logging(&config.log)?;
     sharddb_server::raise_file_limit();
+    sharddb_server::load_time_zones();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let workers = builder.enable_all().thread_name("sharddb").thread_stack_size(THREAD_STACK_BYTES).build()?;
     let lifecycle = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

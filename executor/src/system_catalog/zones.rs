@@ -2,7 +2,7 @@
 
 use schema::{
     Datum, Interval, TimeZone,
-    datetime::{abbreviations, is_daylight, offset_at, zone_abbreviation},
+    datetime::{NamedZone, abbreviations, is_daylight, offset_at, zone_abbreviation},
 };
 use sharddb_schema as schema;
 
@@ -14,7 +14,7 @@ fn offset(east: i32) -> Datum {
 
 pub(super) fn fill_names(source: &Source<'_>, rows: &mut Rows) {
     let now = source.eval.statement_time;
-    for zone in chrono_tz::TZ_VARIANTS {
+    for zone in NamedZone::all() {
         let name = zone.name();
         let zone = TimeZone::Named(zone);
         rows.add([

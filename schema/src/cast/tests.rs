@@ -11,7 +11,10 @@ use crate::{
 };
 
 fn env() -> EvalContext {
-    let format = FormatSettings { time_zone: TimeZone::Named(chrono_tz::Europe::Berlin), ..FormatSettings::default() };
+    let format = FormatSettings {
+        time_zone: TimeZone::Named(crate::datetime::NamedZone::named("Europe/Berlin").expect("a zone")),
+        ..FormatSettings::default()
+    };
     EvalContext {
         transaction_time: 1_700_000_000_000_000,
         statement_time: 1_700_000_000_000_000,

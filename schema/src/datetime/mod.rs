@@ -19,6 +19,7 @@ mod reader;
 mod words;
 mod zone;
 mod zone_name;
+mod zone_rules;
 
 #[cfg(test)]
 mod tests;
@@ -38,6 +39,7 @@ pub use posix::PosixZone;
 pub use zone::{is_daylight, local_to_utc, offset_at, parse_zone, parse_zone_setting, zone_abbreviation};
 pub(crate) use zone_name::ZoneName;
 pub use zone_name::abbreviations;
+pub use zone_rules::{NamedZone, ZoneFiles};
 
 /// Seconds east of Greenwich of `+hh[:mm]`; `None` if the text is no offset, an error if it is too great.
 pub(crate) fn parse_offset(text: &str) -> Result<Option<i32>, ()> {

@@ -5,9 +5,7 @@
 
 use std::sync::LazyLock;
 
-use chrono_tz::Tz;
-
-use super::zone::parse_zone;
+use super::{NamedZone, zone::parse_zone};
 use crate::TimeZone;
 
 /// Name, the zone that it is like since a moment, that moment, and the periods before: start, seconds east, abbreviation.
@@ -16,7 +14,7 @@ static ZONES: LazyLock<Vec<OldZone>> =
     LazyLock::new(|| include_str!("old_zones.tsv").lines().filter_map(OldZone::read).collect());
 
 struct OldZone {
-    zone: Tz,
+    zone: NamedZone,
     after: TimeZone,
     since: i64,
     before: Vec<Period>,
@@ -40,7 +38,7 @@ pub(super) enum Reading {
 impl OldZone {
     fn read(line: &'static str) -> Option<Self> {
         let mut fields = line.split('\t');
-        let (zone, after) = (fields.next()?.parse().ok()?, parse_zone(fields.next()?)?);
+        let (zone, after) = (NamedZone::named(fields.next()?)?, parse_zone(fields.next()?)?);
         let since = fields.next()?.parse().unwrap_or(i64::MIN);
         let mut before: Vec<Period> = Vec::new();
         for period in fields.next()?.split_terminator(';') {
@@ -54,13 +52,8 @@ impl OldZone {
     }
 }
 
-/// Whether a name is one of these.
-pub(super) fn is_old(zone: Tz) -> bool {
-    ZONES.iter().any(|old| old.zone == zone)
-}
-
 /// What clocks show; `None` in a zone that is what the database says.
-pub(super) fn reading(zone: Tz, utc_micros: i64) -> Option<Reading> {
+pub(super) fn reading(zone: NamedZone, utc_micros: i64) -> Option<Reading> {
     let old = ZONES.iter().find(|old| old.zone == zone)?;
     let seconds = utc_micros.div_euclid(1_000_000);
     if seconds >= old.since {

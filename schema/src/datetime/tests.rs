@@ -139,7 +139,7 @@ fn adding_months_stays_in_the_month() {
 
 #[test]
 fn zones_are_named_in_any_case() {
-    assert_eq!(parse_zone("europe/berlin"), Some(TimeZone::Named(chrono_tz::Europe::Berlin)));
+    assert_eq!(parse_zone("europe/berlin"), Some(TimeZone::Named(NamedZone::named("Europe/Berlin").expect("a zone"))));
     // As in POSIX, what is west counts.
     assert_eq!(parse_zone("+05:30").map(|zone| offset_at(&zone, 0)), Some(-19_800));
     assert_eq!(parse_zone("nowhere"), None);

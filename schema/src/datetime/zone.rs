@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
-use chrono::{MappedLocalTime, NaiveDateTime, Offset, TimeZone as _};
-use chrono_tz::{OffsetComponents, OffsetName, Tz};
-
 use super::{
-    civil::{DAY_MICROS, civil_from_days, days_from_civil, days_in_month},
-    old_zones::{Reading, is_old, reading},
+    NamedZone,
+    civil::DAY_MICROS,
+    old_zones::{Reading, reading},
     posix::PosixZone,
 };
 use crate::TimeZone;
 
 /// A zone by its IANA name in any case or as a POSIX specification.
 pub fn parse_zone(text: &str) -> Option<TimeZone> {
-    if let Ok(zone) = text.parse::<Tz>().or_else(|_| Tz::from_str_insensitive(text)) {
+    if let Some(zone) = NamedZone::named(text) {
         return Some(TimeZone::Named(zone));
     }
     PosixZone::parse(text).map(|zone| TimeZone::Posix(Arc::new(zone)))
@@ -29,38 +27,16 @@ pub fn parse_zone_setting(text: &str) -> Option<TimeZone> {
     parse_zone(text)
 }
 
-/// Years from here on repeat the rules of earlier ones: the compiled zones end with this year.
-const RULES_END: i32 = 2100;
-
-fn naive(micros: i64) -> Option<NaiveDateTime> {
-    let micros = repeated(micros).unwrap_or(micros);
-    chrono::DateTime::from_timestamp_micros(micros).map(|instant| instant.naive_utc())
-}
-
-/// For a moment after the zones' rules, the same day of a year in them that begins on the same weekday and has as many
-/// days.
-fn repeated(micros: i64) -> Option<i64> {
-    let start = |year: i32| days_from_civil(year, 1, 1);
-    if micros < start(RULES_END) * DAY_MICROS {
-        return None;
-    }
-    let (year, ..) = civil_from_days(micros.div_euclid(DAY_MICROS));
-    let alike =
-        |other: &i32| (start(*other) - start(year)) % 7 == 0 && days_in_month(*other, 2) == days_in_month(year, 2);
-    // 28 years without a century among them have every kind of year.
-    let other = (RULES_END - 28..RULES_END).find(alike)?;
-    micros.checked_sub((start(year) - start(other)) * DAY_MICROS)
-}
-
-/// Seconds east of Greenwich at an instant. Instants beyond the calendar library's range use the standard offset 0.
+/// Seconds east of Greenwich at an instant.
 pub fn offset_at(zone: &TimeZone, utc_micros: i64) -> i32 {
     match zone {
         TimeZone::Fixed(offset, _) => *offset,
+        TimeZone::Named(zone) if *zone == NamedZone::utc() => 0,
         TimeZone::Posix(zone) => zone.at(utc_micros).1,
         TimeZone::Named(zone) => match reading(*zone, utc_micros) {
             Some(Reading::Period(period)) => period.east,
             Some(Reading::As(other)) => offset_at(other, utc_micros),
-            None => naive(utc_micros).map_or(0, |utc| zone.offset_from_utc_datetime(&utc).fix().local_minus_utc()),
+            None => zone.offset(utc_micros),
         },
     }
 }
@@ -73,7 +49,7 @@ pub fn is_daylight(zone: &TimeZone, utc_micros: i64) -> bool {
         TimeZone::Named(zone) => match reading(*zone, utc_micros) {
             Some(Reading::Period(period)) => period.is_daylight,
             Some(Reading::As(other)) => is_daylight(other, utc_micros),
-            None => naive(utc_micros).is_some_and(|utc| !zone.offset_from_utc_datetime(&utc).dst_offset().is_zero()),
+            None => zone.is_daylight(utc_micros),
         },
     }
 }
@@ -83,24 +59,12 @@ pub fn zone_abbreviation(zone: &TimeZone, utc_micros: i64) -> Option<String> {
     match zone {
         TimeZone::Fixed(..) => None,
         TimeZone::Posix(zone) => Some(zone.at(utc_micros).0.to_owned()),
-        TimeZone::Named(zone) => {
-            match reading(*zone, utc_micros) {
-                Some(Reading::Period(period)) => return Some(period.name.to_owned()),
-                Some(Reading::As(other)) => return zone_abbreviation(other, utc_micros),
-                None => {}
-            }
-            let offset = zone.offset_from_utc_datetime(&naive(utc_micros)?);
-            let letters = offset.abbreviation().filter(|name| name.starts_with(|c: char| c.is_ascii_alphabetic()));
-            Some(letters.map_or_else(|| numeric_abbreviation(offset.fix().local_minus_utc()), ToOwned::to_owned))
-        }
+        TimeZone::Named(zone) => match reading(*zone, utc_micros) {
+            Some(Reading::Period(period)) => Some(period.name.to_owned()),
+            Some(Reading::As(other)) => zone_abbreviation(other, utc_micros),
+            None => Some(zone.abbreviation(utc_micros)),
+        },
     }
-}
-
-/// Zones without letters are called by their offset: +03, +0545.
-fn numeric_abbreviation(east: i32) -> String {
-    let sign = if east < 0 { '-' } else { '+' };
-    let (hours, minutes) = (east.abs() / 3600, east.abs() / 60 % 60);
-    if minutes == 0 { format!("{sign}{hours:02}") } else { format!("{sign}{hours:02}{minutes:02}") }
 }
 
 /// The instant of a local time. In a gap the clock is taken to have gone on with the offset before it, in an overlap the
@@ -108,16 +72,8 @@ fn numeric_abbreviation(east: i32) -> String {
 pub fn local_to_utc(zone: &TimeZone, local_micros: i64) -> Option<i64> {
     let offset = match zone {
         TimeZone::Fixed(offset, _) => *offset,
-        TimeZone::Posix(_) => around(zone, local_micros),
-        TimeZone::Named(named) if is_old(*named) => around(zone, local_micros),
-        TimeZone::Named(named) => match naive(local_micros) {
-            None => 0,
-            Some(local) => match named.offset_from_local_datetime(&local) {
-                MappedLocalTime::Single(offset) => offset.fix().local_minus_utc(),
-                MappedLocalTime::Ambiguous(_, later) => later.fix().local_minus_utc(),
-                MappedLocalTime::None => offset_at(zone, local_micros - 2 * DAY_MICROS),
-            },
-        },
+        TimeZone::Named(zone) if *zone == NamedZone::utc() => 0,
+        TimeZone::Posix(_) | TimeZone::Named(_) => around(zone, local_micros),
     };
     local_micros.checked_sub(i64::from(offset) * 1_000_000)
 }
@@ -127,5 +83,5 @@ fn around(zone: &TimeZone, local_micros: i64) -> i32 {
     let before = offset_at(zone, local_micros.saturating_sub(DAY_MICROS));
     let after = offset_at(zone, local_micros.saturating_add(DAY_MICROS));
     let holds = |offset: i32| offset_at(zone, local_micros.saturating_sub(i64::from(offset) * 1_000_000)) == offset;
-    if holds(after) { after } else { before }
+    if before == after || holds(after) { after } else { before }
 }

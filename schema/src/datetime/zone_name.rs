@@ -5,9 +5,8 @@
 
 use std::{collections::HashMap, sync::LazyLock};
 
-use chrono_tz::Tz;
-
 use super::{
+    NamedZone,
     civil::DAY_MICROS,
     zone::{is_daylight, local_to_utc, offset_at, parse_zone, zone_abbreviation},
 };
@@ -19,7 +18,7 @@ pub(crate) enum ZoneName {
     /// An offset in seconds east of Greenwich, and whether it is one of daylight saving time.
     Offset(i32, bool),
     /// A zone, and the abbreviation that stands for it.
-    Abbreviation(Tz, String),
+    Abbreviation(NamedZone, String),
     /// A zone by its own name.
     Zone(TimeZone),
 }
@@ -32,7 +31,7 @@ fn abbreviation(line: &'static str) -> Option<(&'static str, ZoneName)> {
     let (name, value) = (fields.next()?, fields.next()?);
     let zone = match value.parse() {
         Ok(east) => ZoneName::Offset(east, fields.next().is_some()),
-        Err(_) => ZoneName::Abbreviation(value.parse().ok()?, name.to_ascii_uppercase()),
+        Err(_) => ZoneName::Abbreviation(NamedZone::named(value)?, name.to_ascii_uppercase()),
     };
     Some((name, zone))
 }
@@ -57,7 +56,7 @@ pub fn abbreviations(utc_micros: i64) -> impl Iterator<Item = (String, i32, bool
 const PROBES: [(i64, i64); 2] = [(20, -20), (200, 200)];
 
 /// A moment near an instant at which a zone has an abbreviation; the instant itself if it never has.
-fn moment_named(zone: Tz, name: &str, utc_micros: i64) -> i64 {
+fn moment_named(zone: NamedZone, name: &str, utc_micros: i64) -> i64 {
     let zone = TimeZone::Named(zone);
     let named = |micros: &i64| zone_abbreviation(&zone, *micros).as_deref() == Some(name);
     let mut moments = PROBES

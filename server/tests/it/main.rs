@@ -27,4 +27,5 @@ mod startup;
 mod stretch;
 mod terminal;
 mod through;
+mod time_zones;
 mod transactions;

@@ -49,8 +49,8 @@ impl Effective {
         let defaults = FormatSettings::default();
         let style = (defaults.date_style, defaults.date_order);
         let (date_style, date_order) = text::date_style(value("DateStyle"), style).unwrap_or(style);
-        let time_zone =
-            time_zone::parse(value("TimeZone")).map_or(TimeZone::Named(chrono_tz::UTC), |(time_zone, _)| time_zone);
+        let time_zone = time_zone::parse(value("TimeZone"))
+            .map_or(TimeZone::Named(schema::datetime::NamedZone::utc()), |(time_zone, _)| time_zone);
         Self {
             format: FormatSettings {
                 time_zone,

@@ -7,7 +7,7 @@ use sharddb_schema as schema;
 pub(crate) fn parse(text: &str) -> Option<(TimeZone, String)> {
     let text = text.trim();
     let own = text.eq_ignore_ascii_case("default") || text.eq_ignore_ascii_case("local");
-    let zone = if own { TimeZone::Named(chrono_tz::UTC) } else { parse_zone_setting(text)? };
+    let zone = if own { TimeZone::Named(schema::datetime::NamedZone::utc()) } else { parse_zone_setting(text)? };
     let shown = match &zone {
         TimeZone::Named(zone) => zone.name().to_owned(),
         TimeZone::Posix(zone) => zone.name.clone(),
