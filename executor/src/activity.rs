@@ -162,6 +162,11 @@ impl Activity {
         }
     }
 
+    /// The text of its running or last statement.
+    pub(crate) fn query(&self) -> Arc<str> {
+        Arc::clone(&self.present.lock().query)
+    }
+
     fn present(&self) -> Present {
         self.present.lock().clone()
     }

@@ -4,7 +4,7 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicI64, AtomicU64, Ordering},
     },
 };
 
@@ -59,6 +59,8 @@ struct Inner {
     relations: RelationCounts,
     /// When the process began: microseconds since 1970.
     began: i64,
+    /// When it last read its configuration files.
+    reloaded: AtomicI64,
     /// Transactions committed, and those rolled back or refused at their commit.
     ended: (AtomicU64, AtomicU64),
 }
@@ -113,6 +115,7 @@ impl Engine {
             statements,
             relations: RelationCounts::default(),
             began,
+            reloaded: AtomicI64::new(began),
             ended,
         };
         let engine = Self { inner: Arc::new(inner) };
@@ -156,6 +159,7 @@ impl Engine {
 
     /// Reads again what is read from files.
     pub fn reload(&self) {
+        self.inner.reloaded.store(micros_now(), Ordering::Relaxed);
         if let Some(file) = self.inner.access_file.get() {
             file.reload();
         }
@@ -199,6 +203,11 @@ impl Engine {
     /// When the process began: microseconds since 1970.
     pub(crate) fn began(&self) -> i64 {
         self.inner.began
+    }
+
+    /// When the configuration files were last read: microseconds since 1970.
+    pub(crate) fn reloaded(&self) -> i64 {
+        self.inner.reloaded.load(Ordering::Relaxed)
     }
 
     /// Notifications.

@@ -16,7 +16,7 @@ use proto::{SqlError, SqlResult, SqlState, kv::ForgetStatements};
 use schema::{
     Catalog, ColumnId, Datum, Descriptor, Domain, Oid, RoleDescriptor, SequenceDescriptor, SqlType, TableDescriptor,
     TriggerDescriptor, ViewDescriptor,
-    functions::{AdvisoryLock, CatalogCall, EvalContext, Host, RunningTransactions},
+    functions::{AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, RunningTransactions},
     rights::{Privileges, Rights},
 };
 use sharddb_planner as planner;
@@ -86,6 +86,7 @@ pub(crate) struct SessionHost {
     pub(super) read_only: AtomicBool,
     /// Whether all its statements see the same rows.
     pub(super) snapshot_stays: AtomicBool,
+    pub(super) functions: Arc<FunctionState>,
 }
 
 /// Privileges on a sequence that a role was found to have.
@@ -148,6 +149,7 @@ impl SessionHost {
             notices,
             read_only,
             snapshot_stays,
+            functions: Arc::default(),
         }
     }
 
@@ -527,6 +529,18 @@ impl Host for SessionHost {
 
     fn process_start(&self) -> Option<i64> {
         Some(self.engine.began())
+    }
+
+    fn configuration_time(&self) -> Option<i64> {
+        Some(self.engine.reloaded())
+    }
+
+    fn function_state(&self) -> Option<Arc<FunctionState>> {
+        Some(Arc::clone(&self.functions))
+    }
+
+    fn query_text(&self, backend_pid: i32) -> Option<Arc<str>> {
+        Some(self.engine.sessions().get(backend_pid)?.query())
     }
 
     fn notify(&self, channel: &str, payload: &str) -> SqlResult<()> {

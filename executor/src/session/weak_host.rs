@@ -8,7 +8,7 @@ use std::{
 use proto::{SqlError, SqlResult};
 use schema::{
     Catalog, ColumnId, Datum, Domain, Oid, SqlType, TableDescriptor, TriggerDescriptor, ViewDescriptor,
-    functions::{AdvisoryLock, CatalogCall, EvalContext, Host, RunningTransactions},
+    functions::{AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, RunningTransactions},
     rights::Privileges,
 };
 use sharddb_proto as proto;
@@ -197,6 +197,18 @@ impl Host for WeakHost {
 
     fn advisory_unlock(&self, lock: Option<AdvisoryLock>) -> SqlResult<bool> {
         self.host()?.advisory_unlock(lock)
+    }
+
+    fn configuration_time(&self) -> Option<i64> {
+        self.0.upgrade()?.configuration_time()
+    }
+
+    fn function_state(&self) -> Option<Arc<FunctionState>> {
+        self.0.upgrade()?.function_state()
+    }
+
+    fn query_text(&self, backend_pid: i32) -> Option<Arc<str>> {
+        self.0.upgrade()?.query_text(backend_pid)
     }
 
     fn notify(&self, channel: &str, payload: &str) -> SqlResult<()> {

@@ -27,6 +27,7 @@ mod search;
 mod send;
 mod set;
 mod spread;
+mod state;
 mod system;
 mod table;
 mod template;
@@ -39,7 +40,9 @@ pub use aggregate::ROWS_JSON_AGG;
 pub use array::array_assign;
 pub use enums::is_enum_support;
 pub(crate) use enums::value_of as enum_value_of;
-pub use extension::{EXTENSIONS, Extension, Extensions, extension_functions, extension_named, hstore_of_row};
+pub use extension::{
+    EXTENSIONS, Extension, Extensions, extension_functions, extension_named, hstore_assign, hstore_of_row,
+};
 pub(crate) use extension::{hstore_from_array, hstore_to_json, hstore_to_jsonb, without_accents};
 pub use geometry::{shape_assign, subscript_type, subscripted};
 pub use json::{json_assign, json_record};
@@ -53,6 +56,7 @@ pub use resolve::{
 pub use resolve::{resolve_function_with, resolve_operator_with, resolve_set_function_with};
 pub use set::{ROUTINE_ROWS, ROW_LIST};
 pub use spread::variadic_spread;
+pub use state::{FunctionState, InTrigger};
 pub use system::{
     COLLATIONS, Keyword, KeywordClass, ObjectNames, argument_default, check_returned_row, collation_named,
     constraint_definition, default_oid, defined_record, domain_check, expression_text, format_type, identity_value,
@@ -388,6 +392,19 @@ pub trait Host: Send + Sync + std::fmt::Debug {
     }
     /// When the process began: microseconds since 1970-01-01 UTC (`pg_postmaster_start_time`).
     fn process_start(&self) -> Option<i64> {
+        None
+    }
+    /// When the configuration files were last read: microseconds since 1970-01-01 UTC (`pg_conf_load_time`).
+    fn configuration_time(&self) -> Option<i64> {
+        None
+    }
+    /// The state of the session that functions of this crate keep themselves.
+    fn function_state(&self) -> Option<std::sync::Arc<FunctionState>> {
+        None
+    }
+    /// The text of the running statement of the session with this process id, which is on this node (`current_query`).
+    fn query_text(&self, backend_pid: i32) -> Option<std::sync::Arc<str>> {
+        let _ = backend_pid;
         None
     }
     /// Waits, ending early with an error when the statement is cancelled (`pg_sleep`).

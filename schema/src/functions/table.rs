@@ -108,7 +108,7 @@ static TABLES: &[&[Function]] = &[
     system::DESCRIPTIONS,
     system::PARTITION,
     system::SATISFIES,
-    system::ASKED,
+    system::VISIBLE_MEMBERS,
     system::TRIGGER,
     system::ROUTINE,
     system::SIZES,
@@ -289,7 +289,13 @@ static SETS_BY_NAME: LazyLock<Index<SetFunction>> =
     LazyLock::new(|| index(all_set_functions(), |function| Some(function.name)));
 static BY_KEY: LazyLock<HashMap<String, &'static Function>> = LazyLock::new(|| {
     // No call can name these, but the values of an UPDATE inside of WITH are computed by a query.
-    let unnamed = [super::array_assign(), super::json_assign(), super::shape_assign(), super::record_assign()];
+    let unnamed = [
+        super::array_assign(),
+        super::json_assign(),
+        super::hstore_assign(),
+        super::shape_assign(),
+        super::record_assign(),
+    ];
     let all = all_functions().chain(extension::extension_functions()).chain(unnamed);
     all.map(|function| (function.key(), function)).collect()
 });

@@ -188,6 +188,8 @@ impl Session {
     async fn settle_events(&mut self, at: At<'_>) -> SqlResult<()> {
         while let Some(cascade) = self.attendance.after.as_mut().and_then(|after| after.cascades.pop_front()) {
             self.cancel.check()?;
+            // PostgreSQL runs referential actions as triggers, and `pg_trigger_depth()` is how users tell them apart.
+            let _running = self.host.functions.enter_trigger();
             self.cascade(&cascade, at).await?;
         }
         let checks = self.transaction().deferral.end_parts();

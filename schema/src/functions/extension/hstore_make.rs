@@ -112,6 +112,24 @@ pub fn hstore_of_row() -> &'static Function {
     &OF_ROW
 }
 
+/// The name is one that no call can have. Arguments: the hstore, the new value and its key.
+static ASSIGN: Function = function("hstore.assign", &[H, Oid::TEXT, Oid::TEXT], H, |_, args| {
+    let [before, value, key] = args else { return Err(mismatch(args)) };
+    let message = "hstore subscript in assignment must not be null";
+    let key = text(key).ok_or_else(|| SqlError::new(SqlState::NullValueNotAllowed, message))?;
+    let mut pairs = vec![(key, text(value))];
+    if let Datum::Extended(crate::Extended::Hstore(before)) = before {
+        pairs.extend_from_slice(before.pairs());
+    }
+    Ok(Hstore::new(pairs).into_datum())
+})
+.lenient();
+
+/// The function behind `SET pairs['key'] = …`.
+pub fn hstore_assign() -> &'static Function {
+    &ASSIGN
+}
+
 /// Whether a text is a number as JSON writes them.
 fn is_number(text: &str) -> bool {
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());

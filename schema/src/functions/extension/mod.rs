@@ -16,8 +16,8 @@ mod trigram;
 mod unaccent;
 
 pub(super) use granted::{DIGESTS, UUIDS};
-pub use hstore_make::hstore_of_row;
 pub(crate) use hstore_make::{from_array as hstore_from_array, to_json as hstore_to_json, to_jsonb as hstore_to_jsonb};
+pub use hstore_make::{hstore_assign, hstore_of_row};
 pub(crate) use unaccent::without_accents;
 
 use std::{borrow::Cow, collections::HashMap, sync::LazyLock};

@@ -5,9 +5,9 @@ use sharddb_proto as proto;
 
 use super::invalid;
 use crate::{
-    ArrayValue, Datum, FormatSettings, Oid, Record,
+    ArrayValue, Datum, Extended, FormatSettings, Oid, Record,
     datetime::{offset_at, write_date, write_timestamp},
-    functions::{EvalContext, object_name, text::write_output},
+    functions::{EvalContext, hstore_to_json, object_name, text::write_output},
 };
 
 /// Appends a JSON string.
@@ -56,6 +56,7 @@ fn write_typed(env: &EvalContext, oid: Oid, value: &Datum, lines: bool, out: &mu
         Datum::Date(_) | Datum::Timestamp(_) | Datum::TimestampTz(_) => write_string(&iso_8601(env, value), out),
         Datum::Array(array) => write_array(env, array, lines, out),
         Datum::Record(record) => write_record(env, oid, record, lines, out),
+        Datum::Extended(Extended::Hstore(pairs)) => write_typed(env, Oid::JSON, &hstore_to_json(pairs), lines, out),
         Datum::Oid(object) if oid.is_object_name() => {
             let names = env.format.names.as_ref();
             write_string(&names.map_or_else(|| object_name(env, oid, *object), |names| names.show(oid, *object)), out);

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     Oid,
     functions::{
-        Function,
+        EvalContext, Function,
         table::{function, operator},
         value::{four, one, two},
     },
@@ -60,8 +60,8 @@ pub(in crate::functions) static MATH: &[Function] = &[
     operator("dsqrt", "|/", SINGLE, F, |_, args| one(args, square_root)),
     operator("dcbrt", "||/", SINGLE, F, |_, args| one(args, f64::cbrt)),
     function("pi", &[], F, |_, _| Ok(crate::Datum::Float8(std::f64::consts::PI))),
-    function("random", &[], F, |_, _| Ok(crate::Datum::Float8(rand::random()))).volatile(),
-    function("setseed", SINGLE, Oid::VOID, |_, args| one(args, set_seed)).volatile(),
+    function("random", &[], F, |env, _| Ok(crate::Datum::Float8(random(env)))).volatile(),
+    function("setseed", SINGLE, Oid::VOID, |env, args| one(args, |seed: f64| set_seed(env, seed))).volatile(),
     function("width_bucket", &[F, F, F, Oid::INT4], Oid::INT4, |_, args| four(args, width_bucket)),
 ];
 
@@ -154,9 +154,16 @@ fn within_one(x: f64, compute: fn(f64) -> f64) -> SqlResult<f64> {
     if x.abs() > 1.0 { Err(input_out_of_range()) } else { Ok(compute(x)) }
 }
 
-/// The sequence of random() is not promised to anybody: the seed is only checked.
-fn set_seed(seed: f64) -> SqlResult<&'static str> {
+fn random(env: &EvalContext) -> f64 {
+    let seeded = env.host.as_deref().and_then(|host| host.function_state()?.next_random());
+    seeded.unwrap_or_else(rand::random)
+}
+
+fn set_seed(env: &EvalContext, seed: f64) -> SqlResult<&'static str> {
     if (-1.0..=1.0).contains(&seed) {
+        if let Some(state) = env.host.as_deref().and_then(|host| host.function_state()) {
+            state.set_seed(seed);
+        }
         return Ok("");
     }
     let message = format!("setseed parameter {seed} is out of allowed range [-1,1]");

@@ -22,7 +22,6 @@ const O: Oid = Oid::OID;
 const T: Oid = Oid::TEXT;
 const B: Oid = Oid::BOOL;
 const I: Oid = Oid::INT4;
-const C: Oid = Oid::REGCLASS;
 const TEXTS: Oid = Oid(1009);
 
 /// What the session says, else what the catalog says; NULL if neither knows.
@@ -182,19 +181,6 @@ fn rule(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let oid = first_oid(args)?;
     ask(env, "pg_get_ruledef", args, |catalog| rule_definition(env, catalog, oid, is_pretty(args, 1)))
 }
-
-/// Objects that there are none of, unless the session knows some.
-macro_rules! asked {
-    ($($name:literal [$($arg:ident),*];)*) => { &[$(
-        function($name, &[$($arg),*], T, |env, args| ask(env, $name, args, |_| None)).stable(),
-    )*] };
-}
-
-/// Definitions that only the session may know.
-pub(in crate::functions) static ASKED: &[Function] = asked! {
-    "pg_tablespace_location" [O];
-    "pg_relation_filepath" [C];
-};
 
 /// Definitions and comments of what the catalog keeps.
 pub(in crate::functions) static DESCRIBE: &[Function] = &[

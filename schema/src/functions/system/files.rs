@@ -1,6 +1,6 @@
 //! Numbers of the files that relations would have: new ones whenever their rows or entries are written anew.
 
-use proto::SqlResult;
+use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
 
 use super::host;
@@ -61,8 +61,29 @@ fn relation_of_file(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     Ok(found.or_else(|| system_table(host, file)).map_or(Datum::Null, |relation| Datum::Oid(relation.0)))
 }
 
+/// NULL for a relation without rows of its own, as in PostgreSQL. The others share the files of the storage engine.
+fn file_path(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
+    match file_number(env, args)? {
+        Datum::Null => Ok(Datum::Null),
+        _ => Err(SqlError::unsupported("pg_relation_filepath").with_detail("Relations have no files of their own.")),
+    }
+}
+
+/// Empty for the two built-in tablespaces, which are all there are, and for 0, which means the database's.
+fn tablespace_location(_: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
+    match args {
+        [Datum::Oid(0 | 1663 | 1664)] => Ok(Datum::text("")),
+        [Datum::Oid(oid)] => {
+            Err(SqlError::new(SqlState::UndefinedFile, format!("tablespace with OID {oid} does not exist")))
+        }
+        _ => Err(mismatch(args)),
+    }
+}
+
 /// Relations and their files.
 pub(in crate::functions) static FILES: &[Function] = &[
+    function("pg_tablespace_location", &[Oid::OID], Oid::TEXT, tablespace_location).stable(),
+    function("pg_relation_filepath", &[Oid::REGCLASS], Oid::TEXT, file_path).stable(),
     function("pg_relation_filenode", &[Oid::REGCLASS], Oid::OID, file_number).stable(),
     function("pg_filenode_relation", &[Oid::OID, Oid::OID], Oid::REGCLASS, relation_of_file).stable(),
 ];

@@ -21,11 +21,13 @@ const N: Oid = Oid::NAME;
 const NAMES: Oid = Oid(1003);
 
 /// The version of PostgreSQL whose behaviour is followed, and ours.
-const VERSION: &str = concat!(
-    "PostgreSQL 15.0 (ShardDB ",
-    env!("CARGO_PKG_VERSION"),
-    ") on x86_64-pc-linux-gnu, compiled by rustc, 64-bit"
-);
+fn version() -> Datum {
+    let (ours, processor) = (env!("CARGO_PKG_VERSION"), std::env::consts::ARCH);
+    let vendor = if processor == "x86_64" { "pc" } else { "unknown" };
+    Datum::text(format!(
+        "PostgreSQL 15.0 (ShardDB {ours}) on {processor}-{vendor}-linux-gnu, compiled by rustc, 64-bit"
+    ))
+}
 
 fn name(value: &Arc<str>) -> SqlResult<Datum> {
     Ok(Datum::Text(value.clone()))
@@ -75,11 +77,25 @@ fn process_start(env: &EvalContext, _: &[Datum]) -> SqlResult<Datum> {
     Ok(host(env)?.process_start().map_or(Datum::Null, Datum::TimestampTz))
 }
 
-fn no_rows(_: &EvalContext, _: &[Datum]) -> SqlResult<Datum> {
-    Ok(Datum::Null)
+fn current_query(env: &EvalContext, _: &[Datum]) -> SqlResult<Datum> {
+    Ok(host(env)?.query_text(env.backend_pid).map_or(Datum::Null, Datum::Text))
 }
 
-/// The session and its parameters. There are no network addresses to tell.
+fn configuration_time(env: &EvalContext, _: &[Datum]) -> SqlResult<Datum> {
+    Ok(host(env)?.configuration_time().map_or(Datum::Null, Datum::TimestampTz))
+}
+
+fn trigger_depth(env: &EvalContext, _: &[Datum]) -> SqlResult<Datum> {
+    Ok(Datum::Int4(host(env)?.function_state().map_or(0, |state| state.trigger_depth())))
+}
+
+/// What a primary server of PostgreSQL answers.
+fn not_in_recovery(_: &EvalContext, _: &[Datum]) -> SqlResult<Datum> {
+    Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, "recovery is not in progress")
+        .with_hint("Recovery control functions can only be executed during recovery."))
+}
+
+/// The session and its parameters.
 pub(in crate::functions) static SESSION: &[Function] = &[
     function("current_user", &[], N, |env, _| name(&env.user)).stable(),
     function("current_role", &[], N, |env, _| name(&env.user)).stable(),
@@ -93,7 +109,7 @@ pub(in crate::functions) static SESSION: &[Function] = &[
         one(args, |implicit: bool| current_schemas(env, implicit))
     })
     .stable(),
-    function("version", &[], T, |_, _| Ok(Datum::text(VERSION))).stable(),
+    function("version", &[], T, |_, _| Ok(version())).stable(),
     function("pg_backend_pid", &[], Oid::INT4, |env, _| Ok(Datum::Int4(env.backend_pid))).stable(),
     function("getdatabaseencoding", &[], N, |_, _| Ok(Datum::text("UTF8"))).stable(),
     function("pg_client_encoding", &[], N, |env, _| Ok(Datum::text(env.format.encoding.name()))).stable(),
@@ -104,19 +120,19 @@ pub(in crate::functions) static SESSION: &[Function] = &[
     })
     .stable(),
     function("set_config", &[T, T, Oid::BOOL], T, set_config).lenient().volatile(),
-    function("current_query", &[], T, no_rows).lenient().volatile(),
+    function("current_query", &[], T, current_query).lenient().volatile(),
     function("pg_postmaster_start_time", &[], Oid::TIMESTAMPTZ, process_start).stable(),
-    // Settings are read once, when the process begins.
-    function("pg_conf_load_time", &[], Oid::TIMESTAMPTZ, process_start).stable(),
-    function("pg_trigger_depth", &[], Oid::INT4, |_, _| Ok(Datum::Int4(0))).stable(),
+    function("pg_conf_load_time", &[], Oid::TIMESTAMPTZ, configuration_time).stable(),
+    function("pg_trigger_depth", &[], Oid::INT4, trigger_depth).stable(),
     function("pg_my_temp_schema", &[], Oid::OID, |env, _| {
         let catalog = env.host.as_deref().map(|host| host.catalog());
         let schema = catalog.and_then(|catalog| catalog.schema(&env.temp_schema()).map(|schema| schema.oid.0));
         Ok(Datum::Oid(schema.unwrap_or(0)))
     })
     .stable(),
+    // Every node takes writes.
     function("pg_is_in_recovery", &[], Oid::BOOL, |_, _| Ok(Datum::Bool(false))).volatile(),
-    function("pg_is_wal_replay_paused", &[], Oid::BOOL, |_, _| Ok(Datum::Bool(false))).volatile(),
+    function("pg_is_wal_replay_paused", &[], Oid::BOOL, not_in_recovery).volatile(),
     function("pg_jit_available", &[], Oid::BOOL, |_, _| Ok(Datum::Bool(false))).volatile(),
 ];
 

@@ -60,6 +60,30 @@ fn send(env: &EvalContext, pid: i32, signal: Signal) -> SqlResult<bool> {
     Ok(host.signal(pid, matches!(signal, Signal::Terminate)))
 }
 
+/// With a timeout, the answer is whether the session has ended by then.
+fn terminate_within(env: &EvalContext, pid: i32, timeout_ms: i64) -> SqlResult<bool> {
+    /// Between two looks, each of which may ask every node.
+    const POLL_MS: i64 = 50;
+    if timeout_ms < 0 {
+        return Err(SqlError::new(SqlState::NumericValueOutOfRange, "\"timeout\" must not be negative"));
+    }
+    let is_sent = send(env, pid, Signal::Terminate)?;
+    if !is_sent || timeout_ms == 0 {
+        return Ok(is_sent);
+    }
+    let (host, mut left) = (host(env)?, timeout_ms);
+    while host.session_role(pid).is_some() {
+        if left <= 0 {
+            let message = format!("backend with PID {pid} did not terminate within {timeout_ms} milliseconds");
+            host.warn(SqlError::new(SqlState::Warning, message));
+            return Ok(false);
+        }
+        host.sleep(left.min(POLL_MS) * 1000)?;
+        left -= POLL_MS;
+    }
+    Ok(true)
+}
+
 fn check_execute(env: &EvalContext, function: Oid, name: &str) -> SqlResult<()> {
     let catalog = host(env)?.catalog();
     let granted = Rights::of(&catalog, &env.user).on_system(SystemObject::Function(function), "", Privileges::EXECUTE);
@@ -91,7 +115,7 @@ pub(in crate::functions) static SIGNALS: &[Function] = &[
     })
     .volatile(),
     function("pg_terminate_backend", &[Oid::INT4, Oid::INT8], Oid::BOOL, |env, args| {
-        two(args, |pid: i32, _: i64| send(env, pid, Signal::Terminate))
+        two(args, |pid: i32, timeout_ms: i64| terminate_within(env, pid, timeout_ms))
     })
     .volatile(),
 ];

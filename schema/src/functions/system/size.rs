@@ -3,7 +3,10 @@
 use proto::{SqlError, SqlResult, SqlState};
 use sharddb_proto as proto;
 
-use super::host;
+use super::{
+    host,
+    index_size::{index_size, indexes_size},
+};
 use crate::{
     Datum, Descriptor, Numeric, Oid,
     functions::{
@@ -43,6 +46,44 @@ fn database_size(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
         }
         _ => Ok(Datum::Null),
     }
+}
+
+/// Bytes of a table's rows or of an index's entries.
+fn own_size(env: &EvalContext, oid: u32) -> SqlResult<Option<i64>> {
+    let entries = index_size(&host(env)?.catalog(), Oid(oid));
+    Ok(relation_size(env, oid)?.map(|rows| rows + entries))
+}
+
+fn size_of_indexes(env: &EvalContext, oid: u32) -> SqlResult<Option<i64>> {
+    let entries = indexes_size(&host(env)?.catalog(), Oid(oid));
+    Ok(relation_size(env, oid)?.map(|_| entries))
+}
+
+fn total_size(env: &EvalContext, oid: u32) -> SqlResult<Option<i64>> {
+    Ok(own_size(env, oid)?.zip(size_of_indexes(env, oid)?).map(|(own, indexes)| own.saturating_add(indexes)))
+}
+
+/// There are no free space maps, visibility maps or initial forks.
+fn fork_size(env: &EvalContext, oid: u32, fork: &str) -> SqlResult<Option<i64>> {
+    match fork {
+        "main" => own_size(env, oid),
+        "fsm" | "vm" | "init" => Ok(relation_size(env, oid)?.map(|_| 0)),
+        _ => Err(SqlError::new(SqlState::InvalidParameterValue, "invalid fork name")
+            .with_hint("Valid fork names are \"main\", \"fsm\", \"vm\", and \"init\".")),
+    }
+}
+
+/// All tables are in `pg_default`; those of other databases are not counted.
+fn tablespace_size(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
+    let is_default = match args {
+        [Datum::Oid(oid @ (1663 | 1664))] => *oid == 1663,
+        [Datum::Text(name)] if matches!(&**name, "pg_default" | "pg_global") => &**name == "pg_default",
+        [Datum::Text(name)] => {
+            return Err(SqlError::new(SqlState::UndefinedObject, format!("tablespace \"{name}\" does not exist")));
+        }
+        _ => return Ok(Datum::Null),
+    };
+    Ok(Datum::Int8(if is_default { tables_size(env)? } else { 0 }))
 }
 
 /// Bytes of the rows of all tables.
@@ -146,17 +187,18 @@ fn size_bytes(text: &str) -> SqlResult<i64> {
 
 macro_rules! relations {
     ($($name:literal)*) => { &[
-        $(function($name, &[C], N, |env, args| one(args, |oid: ObjectId| relation_size(env, oid.0))).volatile(),)*
+        $(function($name, &[C], N, |env, args| one(args, |oid: ObjectId| own_size(env, oid.0))).volatile(),)*
         function("pg_relation_size", &[C, T], N, |env, args| {
-            two(args, |oid: ObjectId, _: &str| relation_size(env, oid.0))
+            two(args, |oid: ObjectId, fork: &str| fork_size(env, oid.0, fork))
         })
         .volatile(),
-        // ANALYZE does not count the entries of indexes.
-        function("pg_indexes_size", &[C], N, |_, _| Ok(Datum::Int8(0))).volatile(),
+        function("pg_indexes_size", &[C], N, |env, args| one(args, |oid: ObjectId| size_of_indexes(env, oid.0))).volatile(),
+        function("pg_total_relation_size", &[C], N, |env, args| one(args, |oid: ObjectId| total_size(env, oid.0)))
+            .volatile(),
         function("pg_database_size", &[Oid::NAME], N, database_size).volatile(),
         function("pg_database_size", &[Oid::OID], N, database_size).volatile(),
-        function("pg_tablespace_size", &[Oid::NAME], N, |env, _| tables_size(env).map(Datum::Int8)).volatile(),
-        function("pg_tablespace_size", &[Oid::OID], N, |env, _| tables_size(env).map(Datum::Int8)).volatile(),
+        function("pg_tablespace_size", &[Oid::NAME], N, tablespace_size).volatile(),
+        function("pg_tablespace_size", &[Oid::OID], N, tablespace_size).volatile(),
         function("pg_column_size", &[Oid::ANY], Oid::INT4, |_, args| match args {
             [value] => Ok(Datum::Int4(value_size(value))),
             _ => Err(mismatch(args)),
@@ -170,5 +212,5 @@ macro_rules! relations {
 
 /// Sizes.
 pub(in crate::functions) static SIZES: &[Function] = relations! {
-    "pg_relation_size" "pg_table_size" "pg_total_relation_size"
+    "pg_relation_size" "pg_table_size"
 };

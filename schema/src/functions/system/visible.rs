@@ -21,61 +21,71 @@ const O: Oid = Oid::OID;
 const B: Oid = Oid::BOOL;
 const T: Oid = Oid::TEXT;
 
-/// Objects other than relations are all in pg_catalog, which is always searched.
-macro_rules! always {
-    ($($name:literal)*) => { &[
-        function("pg_table_is_visible", &[O], B, |env, args| one(args, |oid: ObjectId| is_visible(env, Oid(oid.0))))
-            .stable(),
-        function("pg_function_is_visible", &[O], B, |env, args| {
-            one(args, |oid: ObjectId| is_visible_function(env, Oid(oid.0)))
-        })
+/// Visibility and names.
+pub(in crate::functions) static VISIBLE: &[Function] = &[
+    function("pg_table_is_visible", &[O], B, |env, args| one(args, |oid: ObjectId| is_visible(env, Oid(oid.0))))
         .stable(),
-        function("pg_ts_config_is_visible", &[O], B, |env, args| {
-            one(args, |oid: ObjectId| is_search_object_visible(env, Oid::REGCONFIG, Oid(oid.0)))
-        })
+    function("pg_function_is_visible", &[O], B, |env, args| {
+        one(args, |oid: ObjectId| is_visible_function(env, Oid(oid.0)))
+    })
+    .stable(),
+    function("pg_ts_config_is_visible", &[O], B, |env, args| {
+        one(args, |oid: ObjectId| is_search_object_visible(env, Oid::REGCONFIG, Oid(oid.0)))
+    })
+    .stable(),
+    function("pg_ts_dict_is_visible", &[O], B, |env, args| {
+        one(args, |oid: ObjectId| is_search_object_visible(env, Oid::REGDICTIONARY, Oid(oid.0)))
+    })
+    .stable(),
+    function("pg_statistics_obj_is_visible", &[O], B, |env, args| {
+        one(args, |oid: ObjectId| are_statistics_visible(env, Oid(oid.0)))
+    })
+    .stable(),
+    function("pg_type_is_visible", &[O], B, |env, args| {
+        one(args, |oid: ObjectId| env.format.names.as_ref()?.is_type_visible(Oid(oid.0)))
+    })
+    .stable(),
+    function("pg_get_userbyid", &[O], Oid::NAME, |env, args| one(args, |oid: ObjectId| user_name(env, oid.0))).stable(),
+    function("pg_is_other_temp_schema", &[O], B, |env, args| {
+        one(args, |oid: ObjectId| temp_schema(env, oid.0).is_some_and(|schema| schema != env.temp_schema()))
+    })
+    .stable(),
+    function("row_security_active", &[O], B, |env, args| one(args, |oid: ObjectId| is_filtered(env, Oid(oid.0))))
         .stable(),
-        function("pg_ts_dict_is_visible", &[O], B, |env, args| {
-            one(args, |oid: ObjectId| is_search_object_visible(env, Oid::REGDICTIONARY, Oid(oid.0)))
+    function("row_security_active", &[T], B, |env, args| match args {
+        [Datum::Text(name)] => {
+            let missing = || SqlError::new(SqlState::UndefinedTable, format!("relation \"{name}\" does not exist"));
+            let relation = relation(env, name)?.ok_or_else(missing)?;
+            Ok(is_filtered(env, relation).map_or(Datum::Null, Datum::Bool))
+        }
+        _ => Err(mismatch(args)),
+    })
+    .stable(),
+    function("pg_relation_is_updatable", &[Oid::REGCLASS, B], Oid::INT4, |env, args| {
+        two(args, |oid: ObjectId, triggers: bool| updatable_events(env, oid.0, triggers))
+    })
+    .stable(),
+    function("pg_column_is_updatable", &[Oid::REGCLASS, Oid::INT2, B], B, |env, args| {
+        crate::functions::value::three(args, |oid: ObjectId, column: i16, triggers: bool| {
+            is_column_writable(env, oid.0, column, triggers)
         })
-        .stable(),
-        function("pg_statistics_obj_is_visible", &[O], B, |env, args| {
-            one(args, |oid: ObjectId| are_statistics_visible(env, Oid(oid.0)))
-        })
-        .stable(),
-        function("pg_type_is_visible", &[O], B, |env, args| {
-            one(args, |oid: ObjectId| env.format.names.as_ref()?.is_type_visible(Oid(oid.0)))
-        })
-        .stable(),
-        function("pg_get_userbyid", &[O], Oid::NAME, |env, args| one(args, |oid: ObjectId| user_name(env, oid.0)))
-            .stable(),
-        function("pg_is_other_temp_schema", &[O], B, |env, args| {
-            one(args, |oid: ObjectId| temp_schema(env, oid.0).is_some_and(|schema| schema != env.temp_schema()))
-        })
-        .stable(),
-        function("row_security_active", &[O], B, |env, args| one(args, |oid: ObjectId| is_filtered(env, Oid(oid.0))))
-            .stable(),
-        function("row_security_active", &[T], B, |env, args| match args {
-            [Datum::Text(name)] => {
-                let missing = || SqlError::new(SqlState::UndefinedTable, format!("relation \"{name}\" does not exist"));
-                let relation = relation(env, name)?.ok_or_else(missing)?;
-                Ok(is_filtered(env, relation).map_or(Datum::Null, Datum::Bool))
-            }
-            _ => Err(mismatch(args)),
-        })
-        .stable(),
-        function("pg_relation_is_updatable", &[Oid::REGCLASS, B], Oid::INT4, |env, args| {
-            two(args, |oid: ObjectId, triggers: bool| updatable_events(env, oid.0, triggers))
-        })
-        .stable(),
-        function("pg_column_is_updatable", &[Oid::REGCLASS, Oid::INT2, B], B, |env, args| {
-            crate::functions::value::three(args, |oid: ObjectId, column: i16, triggers: bool| {
-                is_column_writable(env, oid.0, column, triggers)
-            })
-        })
-        .stable(),
-        function("pg_relation_is_publishable", &[Oid::REGCLASS], B, |_, _| Ok(Datum::Bool(false))).stable(),
-        $(function($name, &[O], B, |_, _| Ok(Datum::Bool(true))).stable(),)*
-    ] };
+    })
+    .stable(),
+    function("pg_relation_is_publishable", &[Oid::REGCLASS], B, |env, args| {
+        one(args, |oid: ObjectId| is_publishable(env, Oid(oid.0)))
+    })
+    .stable(),
+];
+
+/// Whether a relation is of the kind that a publication can hold: a permanent table that users have made.
+fn is_publishable(env: &EvalContext, oid: Oid) -> Option<bool> {
+    let catalog = env.host.as_deref()?.catalog();
+    match catalog.table(oid) {
+        Some(table) => {
+            Some(table.materialized.is_none() && !table.tuning.unlogged && temp_schema(env, table.schema.0).is_none())
+        }
+        None => super::names::relation_parts(env, oid).map(|_| false),
+    }
 }
 
 /// Whether policies stand between the present user and a relation's rows.
@@ -193,10 +203,3 @@ fn is_column_writable(env: &EvalContext, oid: u32, column: i16, triggers: bool) 
         _ => false,
     }
 }
-
-/// Visibility and names.
-pub(in crate::functions) static VISIBLE: &[Function] = always! {
-    "pg_operator_is_visible" "pg_opclass_is_visible"
-    "pg_opfamily_is_visible" "pg_collation_is_visible" "pg_conversion_is_visible"
-    "pg_ts_parser_is_visible" "pg_ts_template_is_visible"
-};

@@ -2,10 +2,14 @@
 
 use super::{Found, Kind, Mode, Source, file, number};
 
+/// No lexeme is longer. Without a bound, each word of `a_a_a…` would be read to the end of the text.
+const NAME_BYTES_MAX: usize = 2048;
+
 /// Where one is in a host's name. It ends in a domain: two letters or more after a dot.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
     Label,
+    /// After a hyphen or an underscore.
     AfterHyphen,
     AfterDot,
     /// After the first letter after a dot.
@@ -21,7 +25,7 @@ impl Place {
             ('a'..='z' | 'A'..='Z', Self::FirstLetter | Self::Domain) => Some(Self::Domain),
             ('a'..='z' | 'A'..='Z' | '0'..='9', _) => Some(Self::Label),
             ('.', Self::Label | Self::FirstLetter | Self::Domain) => Some(Self::AfterDot),
-            ('-', Self::Label | Self::FirstLetter | Self::Domain) => Some(Self::AfterHyphen),
+            ('-' | '_', Self::Label | Self::FirstLetter | Self::Domain) => Some(Self::AfterHyphen),
             _ => None,
         }
     }
@@ -35,7 +39,7 @@ pub(super) fn read(source: Source<'_>, mut at: usize, mut place: Place, mut in_u
         next: if in_url && source.at(end).is_some() { Mode::Path } else { Mode::Any },
     };
     let mut possible = None;
-    loop {
+    for _ in 0..NAME_BYTES_MAX {
         let c = source.at(at);
         let next = c.and_then(|c| place.after(c));
         if c == Some('@') && !matches!(place, Place::AfterDot | Place::AfterHyphen) {
@@ -53,7 +57,7 @@ pub(super) fn read(source: Source<'_>, mut at: usize, mut place: Place, mut in_u
                     );
                 }
                 Some('/') if !in_url => return finish(source, at, in_url).or_else(|| Some(host(at, in_url))),
-                Some('.' | '-') => possible = Some(host(at, in_url)),
+                Some('.' | '-' | '_') => possible = Some(host(at, in_url)),
                 _ if next.is_none() => return Some(host(at, in_url)),
                 _ => {}
             }
@@ -64,6 +68,7 @@ pub(super) fn read(source: Source<'_>, mut at: usize, mut place: Place, mut in_u
         }
         at += 1;
     }
+    possible
 }
 
 /// A host with the path after it, which is more than its slash.
@@ -87,7 +92,7 @@ pub(super) fn domain(source: Source<'_>, start: usize) -> Option<usize> {
     }
     let place = match source.at(at)? {
         '.' => Place::AfterDot,
-        '-' if !digits => Place::AfterHyphen,
+        '-' | '_' => Place::AfterHyphen,
         'e' | 'E' if digits && number::exponent(source, at + 1).is_some() => return None,
         c if c.is_ascii_alphanumeric() => Place::Label,
         _ => return None,

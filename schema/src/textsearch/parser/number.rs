@@ -12,6 +12,8 @@ pub(super) fn unsigned(source: Source<'_>, at: usize, in_url: bool) -> Found {
             .or_else(|| address::read(source, end + 1, address::Place::Label, in_url))
             .or_else(|| Some(word::with_digits(source, end, in_url))),
         Some(c) if is_letter(c) || is_joiner(c) => Some(word::with_digits(source, end, in_url)),
+        Some('-' | '_') => address::read(source, end + 1, address::Place::AfterHyphen, in_url),
+        Some('@') if !in_url => word::email(source, end + 1),
         Some('/') => file::read(source, end + 1, file::Place::AfterSlash),
         _ => None,
     };

@@ -11,6 +11,7 @@ pub(super) fn ascii(source: Source<'_>, at: usize, in_url: bool) -> Found {
             .or_else(|| file::read(source, after, file::Place::NameDot)),
         Some('-') => address::read(source, after, address::Place::AfterHyphen, in_url)
             .or_else(|| compound(source, after, Kind::AsciiCompound)),
+        Some('_') => address::read(source, after, address::Place::AfterHyphen, in_url),
         Some('@') if !in_url => email(source, after),
         Some(':') if source.rest(after).starts_with("//") => Some(Found::new(Kind::Protocol, after + 2)),
         Some('/') => file::read(source, after, file::Place::AfterSlash),
@@ -22,7 +23,7 @@ pub(super) fn ascii(source: Source<'_>, at: usize, in_url: bool) -> Found {
     found.unwrap_or_else(|| Found::new(Kind::AsciiWord, end))
 }
 
-fn email(source: Source<'_>, at: usize) -> Option<Found> {
+pub(super) fn email(source: Source<'_>, at: usize) -> Option<Found> {
     address::domain(source, at).map(|end| Found::new(Kind::Email, end))
 }
 

@@ -48,6 +48,7 @@ impl Session {
         let chain = Arc::clone(&self.routines.chain);
         Link::new(&chain, async move {
             let outside = self.enter(firing.routine)?;
+            let _running = self.host.functions.enter_trigger();
             let answer = self.run_trigger(firing).await;
             let left = self.leave(outside);
             let answer = answer?;
