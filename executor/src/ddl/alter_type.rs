@@ -100,6 +100,11 @@ impl Changes<'_> {
         }
         self.check_not_in_view(table, name)?;
         self.check_not_generated_from(table, at)?;
+        if let Some(trigger) = self.triggers_using(table, table.columns[at].id).first() {
+            let message = "cannot alter type of a column used in a trigger definition";
+            let detail = format!("trigger {} on table {} depends on column \"{name}\"", trigger.name, table.name);
+            return Err(SqlError::new(SqlState::FeatureNotSupported, message).with_detail(detail));
+        }
         Ok(at)
     }
 

@@ -35,6 +35,7 @@ impl Changes<'_> {
         for text in table.columns.iter_mut().filter_map(|column| column.generated.as_mut()) {
             renamed(text)?;
         }
+        table.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut()).try_for_each(renamed)?;
         let mut policies = std::mem::take(&mut table.access.rows.policies);
         let context = planner::BindContext { catalog: &self.catalog, eval: &self.eval };
         for text in policies.iter_mut().flat_map(|policy| policy.using.iter_mut().chain(&mut policy.check)) {

@@ -527,6 +527,9 @@ impl Changes<'_> {
                 found.push(normal(Target::Column(table, generated.id)));
             }
         }
+        // Copies go with the trigger of the whole table.
+        let triggers = self.triggers_using(descriptor, column).into_iter().filter(|trigger| trigger.parent.is_none());
+        found.extend(triggers.map(|trigger| normal(Target::Trigger(table, trigger.oid))));
         found.extend(self.policies_reading(descriptor, column)?);
         found.extend(self.statistics_of(table, Some(column)));
         for view in self.stored_queries().filter(|view| self.view_reads(view, descriptor, column)) {

@@ -8,8 +8,8 @@ use planner::{
 };
 use proto::{SqlError, SqlResult, SqlState};
 use schema::{
-    Catalog, Datum, Descriptor, Oid, RoutineDescriptor, SqlType, TableDescriptor, TriggerDescriptor, TriggerTiming,
-    ViewDescriptor, functions,
+    Catalog, ColumnId, Datum, Descriptor, Oid, RoutineDescriptor, SqlType, TableDescriptor, TriggerDescriptor,
+    TriggerTiming, ViewDescriptor, functions,
 };
 use sharddb_planner as planner;
 use sharddb_proto as proto;
@@ -111,6 +111,26 @@ impl Changes<'_> {
             Some(table) => self.spread_trigger(table, oid, create.or_replace).await,
             None => Ok(()),
         }
+    }
+
+    /// The triggers of a table that name a column in UPDATE OF or WHEN.
+    pub(super) fn triggers_using<'t>(
+        &self,
+        table: &'t TableDescriptor,
+        column: ColumnId,
+    ) -> Vec<&'t TriggerDescriptor> {
+        let context = BindContext { catalog: &self.catalog, eval: &self.eval };
+        let is_column = |node: &Expr| {
+            field_of_row(node).is_some_and(|(_, at)| table.columns.get(at).is_some_and(|found| found.id == column))
+        };
+        let reads = |trigger: &TriggerDescriptor| {
+            let Some(text) = &trigger.condition else { return false };
+            let columns = table.columns.iter().map(|column| (column.name.clone(), column.sql_type)).collect();
+            // A condition that no longer binds must not stand in the way of repairing the table.
+            let condition = planner::bind_trigger_condition(text, columns, trigger, &context);
+            condition.is_ok_and(|condition| general::any(&condition, &mut |node| is_column(node)))
+        };
+        table.triggers.iter().filter(|trigger| trigger.columns.contains(&column) || reads(trigger)).collect()
     }
 
     fn trigger_function(&mut self, create: &CreateTrigger) -> SqlResult<Arc<RoutineDescriptor>> {
@@ -270,20 +290,24 @@ impl Changes<'_> {
     }
 }
 
+/// For a field of OLD (0) or NEW (1): that number, and the position of its column.
+fn field_of_row(node: &Expr) -> Option<(usize, usize)> {
+    let Expr::Call { function, args, .. } = node else { return None };
+    let [Expr::Parameter { index, .. }, Expr::Constant { value: Datum::Int4(at), .. }] = args.as_slice() else {
+        return None;
+    };
+    std::ptr::eq(*function, functions::record_field()).then_some((*index, usize::try_from(*at).ok()?))
+}
+
 /// 42P17 for a condition of a trigger before a row that reads what is computed after it.
 fn check_reads_known(table: &TableDescriptor, condition: &Expr) -> SqlResult<()> {
     let is_new = |expr: &Expr| matches!(expr, Expr::Parameter { index: 1, .. });
     let (mut rows, mut fields, mut computed) = (0, 0, None);
     general::any(condition, &mut |node| {
         rows += usize::from(is_new(node));
-        if let Expr::Call { function, args, .. } = node
-            && std::ptr::eq(*function, functions::record_field())
-            && let [record, Expr::Constant { value: Datum::Int4(at), .. }] = args.as_slice()
-            && is_new(record)
-        {
+        if let Some((1, at)) = field_of_row(node) {
             fields += 1;
-            let column = usize::try_from(*at).ok().and_then(|at| table.columns.get(at));
-            computed = computed.or(column.filter(|column| column.generated.is_some()));
+            computed = computed.or(table.columns.get(at).filter(|column| column.generated.is_some()));
         }
         false
     });

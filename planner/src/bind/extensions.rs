@@ -55,12 +55,17 @@ impl Binder<'_> {
 
     /// `hstore['key']`
     pub(super) fn hstore_part(&mut self, pairs: Expr, subscripts: &[&Subscript], scope: &Scope<'_>) -> SqlResult<Expr> {
+        let key = self.hstore_key(subscripts, scope)?;
+        self.operator("->", pairs, key)
+    }
+
+    /// The one subscript of an hstore, as text.
+    pub(super) fn hstore_key(&mut self, subscripts: &[&Subscript], scope: &Scope<'_>) -> SqlResult<Expr> {
         let [Subscript::Index { index }] = subscripts else {
-            return Err(SqlError::new(SqlState::DatatypeMismatch, "hstore allows only one subscript"));
+            return Err(SqlError::new(SqlState::FeatureNotSupported, "hstore allows only one subscript"));
         };
         let key = self.expr(index, scope)?;
-        let key = self.coerce(key, SqlType::new(Oid::TEXT), CastContext::Assignment)?;
-        self.operator("->", pairs, key)
+        self.coerce(key, SqlType::new(Oid::TEXT), CastContext::Assignment)
     }
 
     /// `citext('text')`: a type of an extension called as a function.

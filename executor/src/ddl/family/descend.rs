@@ -3,7 +3,7 @@
 //! A child's column or condition counts the parents that have it too. It goes with the last of them, unless the child has defined
 //! it itself.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use futures::future::BoxFuture;
 use planner::plan::{AlterTable, ColumnChange, ColumnDefinition};
@@ -70,8 +70,51 @@ impl Changes<'_> {
             match &step {
                 Step::AddIndex(index) => self.spread_index(table, index.id, only).await?,
                 step if only => self.release(&after, step)?,
+                Step::Same(action) => self.repeat_below(&after, action).await?,
                 step => self.descend(&after, step).await?,
             }
+        }
+        Ok(())
+    }
+
+    /// Carries out an action on each descendant of a table once, however many paths of inheritance lead to it.
+    async fn repeat_below(&mut self, root: &TableDescriptor, action: &AlterTable) -> SqlResult<()> {
+        let mut descendants = self.partitions(root);
+        let mut family: HashSet<Oid> = descendants.iter().map(|child| child.oid).chain([root.oid]).collect();
+        let mut next = 0;
+        while let Some(parent) = descendants.get(next).cloned() {
+            descendants.extend(self.partitions(&parent).into_iter().filter(|child| family.insert(child.oid)));
+            next += 1;
+        }
+        let step = Step::Same(Box::new(action.clone()));
+        for child in descendants {
+            self.check_no_other_parent(&child, &family, action)?;
+            self.lock_table(&child).await?;
+            let mut changed = TableDescriptor::clone(self.table(child.oid)?.as_ref());
+            self.take(&mut changed, root, &step).await?;
+            self.put_table(changed)?;
+        }
+        Ok(())
+    }
+
+    /// 42P16 if a column would get another name or type than it has in a parent that the action does not reach.
+    fn check_no_other_parent(
+        &self,
+        child: &TableDescriptor,
+        family: &HashSet<Oid>,
+        action: &AlterTable,
+    ) -> SqlResult<()> {
+        let (name, message) = match action {
+            AlterTable::RenameColumn { name, .. } => (name, format!("cannot rename inherited column \"{name}\"")),
+            AlterTable::SetType { name, .. } => {
+                (name, format!("cannot alter inherited column \"{name}\" of relation \"{}\"", child.name))
+            }
+            _ => return Ok(()),
+        };
+        let others = child.family.parents.iter().filter(|parent| !family.contains(parent));
+        if others.filter_map(|parent| self.catalog.table(*parent)).any(|parent| parent.position_by_name(name).is_some())
+        {
+            return Err(SqlError::new(SqlState::InvalidTableDefinition, message));
         }
         Ok(())
     }

@@ -85,7 +85,11 @@ impl Frame {
                 let message = format!("cannot assign non-composite value to a {kind} variable");
                 return Err(SqlError::new(SqlState::DatatypeMismatch, message));
             }
-            Kind::Row(_, target) => reshaped(&value, columns.as_ref(), &Arc::clone(target), eval)?,
+            Kind::Row(of, target) => {
+                let row = reshaped(&value, columns.as_ref(), target, eval)?;
+                check_domain(*of, &row, &eval.format)?;
+                row
+            }
             Kind::Record(_) => {
                 let columns = columns.or_else(|| numbered(&value));
                 if let Some(columns) = columns {
@@ -127,8 +131,8 @@ impl Frame {
     }
 
     /// Sets a field of a row.
-    pub(super) fn assign_field(&mut self, at: usize, place: usize, value: Datum) {
-        let Some(columns) = self.slot(at).kind.columns().cloned() else { return };
+    pub(super) fn assign_field(&mut self, at: usize, place: usize, value: Datum, eval: &EvalContext) -> SqlResult<()> {
+        let Some(columns) = self.slot(at).kind.columns().cloned() else { return Ok(()) };
         let field = (columns[place].1.oid, value);
         let mut row = match &self.values[at] {
             Datum::Record(fields) => fields.to_vec(),
@@ -137,14 +141,24 @@ impl Frame {
         if let Some(known) = row.get_mut(place) {
             *known = field;
         }
-        self.values[at] = Datum::Record(row.into());
+        self.set_row(at, Datum::Record(row.into()), eval)
+    }
+
+    /// Sets a variable to a row that has its columns, unless its domain refuses the row.
+    pub(super) fn set_row(&mut self, at: usize, row: Datum, eval: &EvalContext) -> SqlResult<()> {
+        check_domain(self.slot(at).kind.sql_type(), &row, &eval.format)?;
+        self.values[at] = row;
+        Ok(())
     }
 }
 
-/// Fields without names.
+/// The columns of a row of no declared type: fields without names are numbered.
 pub(super) fn numbered(value: &Datum) -> Option<Columns> {
     let Datum::Record(fields) = value else { return None };
-    let named = fields.iter().enumerate().map(|(at, (oid, _))| (format!("f{}", at + 1), SqlType::new(*oid)));
+    let name = |at: usize| {
+        fields.names().and_then(|names| names.get(at)).map_or_else(|| format!("f{}", at + 1), ToString::to_string)
+    };
+    let named = fields.iter().enumerate().map(|(at, (oid, _))| (name(at), SqlType::new(*oid)));
     Some(named.collect())
 }
 

@@ -21,6 +21,8 @@ enum Step {
     Element(Vec<Bounds>),
     /// Keys and places within jsonb, as texts, and whether they are numbers.
     Keys(Vec<(Expr, bool)>),
+    /// A key of hstore.
+    Key(Expr),
 }
 
 /// What a target names.
@@ -59,6 +61,11 @@ impl Binder<'_> {
                 continue;
             }
             let subscript = grammar::subscript(part).ok_or_else(|| SqlError::unsupported("computed names"))?;
+            if table.columns[column].sql_type.oid == Oid::HSTORE {
+                let key = self.hstore_key(&vec![&subscript; steps.len() + 1], scope);
+                steps.push(Step::Key(key.map_err(|error| self.at(first.span, error))?));
+                continue;
+            }
             let within = steps.iter().any(|step| !matches!(step, Step::Keys(_)));
             if table.columns[column].sql_type.oid == Oid::JSONB && !within {
                 let key = self.json_key(&subscript, scope).map_err(|error| self.at(first.span, error))?;
@@ -113,6 +120,7 @@ impl Binder<'_> {
                 Step::Element(bounds) if bounds.iter().any(|(_, upper)| upper.is_some()) => sql_type.base(),
                 Step::Element(_) => sql_type.element()?,
                 Step::Keys(_) => SqlType::new(Oid::JSONB),
+                Step::Key(_) => SqlType::new(Oid::TEXT),
             };
         }
         Some(sql_type)
@@ -125,6 +133,14 @@ impl Binder<'_> {
             Step::Field(field) => self.assign_field(field, rest, before, value, name)?,
             Step::Element(bounds) => self.assign_element(bounds, rest, before, value, name)?,
             Step::Keys(keys) => self.assign_json(keys, before, value, name)?,
+            Step::Key(key) => {
+                let value = match rest {
+                    [] => self.element_value(value, SqlType::new(Oid::TEXT), name)?,
+                    _ => self.assign_inside(rest, key.clone(), value, name)?,
+                };
+                let args = vec![before, value, key.clone()];
+                Expr::Call { function: functions::hstore_assign(), args, sql_type: sql_type.base() }
+            }
         };
         if sql_type.domain == Oid::INVALID {
             return Ok(changed);

@@ -1,5 +1,7 @@
 //! Operators.
 
+use std::borrow::Cow;
+
 use proto::{SqlError, SqlResult};
 use schema::{Datum, Oid, SqlType, functions};
 use sharddb_proto as proto;
@@ -182,17 +184,21 @@ impl Binder<'_> {
             }
             return Ok(None);
         };
-        if left_items.len() != right_items.len() {
-            return Err(SqlError::new(proto::SqlState::SyntaxError, "unequal number of entries in row expressions"));
-        }
-        let left = self.exprs(left_items, scope)?;
-        let right = self.exprs(right_items, scope)?;
+        let (left, right) = (self.row_exprs(&left_items, scope)?, self.row_exprs(&right_items, scope)?);
         self.compare_rows(left, symbol, right).map(Some)
+    }
+
+    /// The items of a row constructor, with the columns of `t` for `t.*`.
+    pub(super) fn row_exprs(&mut self, items: &[RowItem<'_>], scope: &Scope<'_>) -> SqlResult<Vec<Expr>> {
+        self.expanded(items.iter().map(AsRef::as_ref), scope)
     }
 
     /// `(a, b) op (c, d)` spelled out.
     pub(super) fn compare_rows(&mut self, left: Vec<Expr>, symbol: &str, right: Vec<Expr>) -> SqlResult<Expr> {
         check_items(left.len(), "columns in rows that are compared")?;
+        if left.len() != right.len() {
+            return Err(SqlError::new(proto::SqlState::SyntaxError, "unequal number of entries in row expressions"));
+        }
         let is_empty = left.is_empty();
         let pairs = left.into_iter().zip(right);
         match symbol {
@@ -225,7 +231,7 @@ impl Binder<'_> {
         let (Some(left), Some(right)) = (row_of(left), row_of(right)) else {
             return Err(SqlError::new(proto::SqlState::SyntaxError, "OVERLAPS needs two rows of two values"));
         };
-        let args = self.exprs(left.into_iter().chain(right), scope)?;
+        let args = self.row_exprs(&[left, right].concat(), scope)?;
         let found = self.call("overlaps", args)?;
         Ok(if self.keeps_conversions { in_words(found) } else { found })
     }
@@ -247,17 +253,24 @@ fn without_brackets(tree: &ast::Expr) -> &ast::Expr {
     }
 }
 
+/// An item of a row constructor. In `ROW(t.*)` the syntax tree has no expression to borrow.
+pub(super) type RowItem<'t> = Cow<'t, ast::Expr>;
+
 /// Items of a row constructor.
-pub(super) fn row_of(tree: &ast::Expr) -> Option<Vec<&ast::Expr>> {
+pub(super) fn row_of(tree: &ast::Expr) -> Option<Vec<RowItem<'_>>> {
     match tree {
-        ast::Expr::Tuple(items) => Some(items.iter().collect()),
+        ast::Expr::Tuple(items) => Some(items.iter().map(Cow::Borrowed).collect()),
         ast::Expr::Nested(inner) => row_of(inner),
         ast::Expr::Function(function) if is_row(function) => match &function.args {
             ast::FunctionArguments::List(list) => list
                 .args
                 .iter()
                 .map(|arg| match arg {
-                    ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(expr)) => Some(expr),
+                    ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(expr)) => Some(Cow::Borrowed(expr)),
+                    ast::FunctionArg::Unnamed(ast::FunctionArgExpr::QualifiedWildcard(name)) => {
+                        let star = ast::helpers::attached_token::AttachedToken::empty();
+                        Some(Cow::Owned(ast::Expr::QualifiedWildcard(name.clone(), star)))
+                    }
                     _ => None,
                 })
                 .collect(),

@@ -12,7 +12,7 @@ use super::{
         scope::{CallKind, Scope},
         visit,
     },
-    operator::{combine, row_of},
+    operator::{RowItem, combine, row_of},
 };
 use crate::plan::Expr;
 
@@ -69,7 +69,7 @@ impl Binder<'_> {
     fn null_test(&mut self, tree: &ast::Expr, negated: bool, scope: &Scope<'_>) -> SqlResult<Expr> {
         if let Some(items) = row_of(tree) {
             // A row is null when all of it is, and not null when none of it is.
-            let items = self.exprs(items, scope)?;
+            let items = self.row_exprs(&items, scope)?;
             let tests = items.into_iter().map(|item| Expr::IsNull { input: Box::new(item), negated }).collect();
             return Ok(combine(tests, true));
         }
@@ -128,8 +128,10 @@ impl Binder<'_> {
     }
 
     fn in_list(&mut self, tree: &ast::Expr, list: &[ast::Expr], negated: bool, scope: &Scope<'_>) -> SqlResult<Expr> {
-        if let Some(items) = row_of(tree) {
-            return self.row_in_list(&items, list, negated, scope);
+        if let Some(items) = row_of(tree)
+            && let Some(rows) = list.iter().map(row_of).collect::<Option<Vec<_>>>()
+        {
+            return self.row_in_list(&items, &rows, negated, scope);
         }
         let input = self.expr(tree, scope)?;
         let items = self.exprs(list, scope)?;
@@ -162,18 +164,15 @@ impl Binder<'_> {
 
     fn row_in_list(
         &mut self,
-        items: &[&ast::Expr],
-        list: &[ast::Expr],
+        items: &[RowItem<'_>],
+        list: &[Vec<RowItem<'_>>],
         negated: bool,
         scope: &Scope<'_>,
     ) -> SqlResult<Expr> {
-        let left = self.exprs(items.iter().copied(), scope)?;
+        let left = self.row_exprs(items, scope)?;
         let mut parts = Vec::with_capacity(list.len());
         for candidate in list {
-            let right = row_of(candidate).filter(|right| right.len() == left.len()).ok_or_else(|| {
-                SqlError::new(proto::SqlState::SyntaxError, "unequal number of entries in row expressions")
-            })?;
-            let right = self.exprs(right, scope)?;
+            let right = self.row_exprs(candidate, scope)?;
             let left = left.iter().map(|item| self.budget.copy(item)).collect::<SqlResult<_>>()?;
             parts.push(self.compare_rows(left, "=", right)?);
         }

@@ -86,8 +86,10 @@ impl Binder<'_> {
         all: bool,
         scope: &Scope<'_>,
     ) -> SqlResult<Expr> {
-        let items = row_of(left).unwrap_or_else(|| vec![left]);
-        let inputs = self.exprs(items, scope)?;
+        let inputs = match row_of(left) {
+            Some(items) => self.row_exprs(&items, scope)?,
+            None => self.exprs([left], scope)?,
+        };
         let shown = self.shown_query(query, scope)?;
         let mut query = Query { shown, ..self.query(query, Some(scope))? };
         if inputs.len() != query.fields.len() {
@@ -179,12 +181,12 @@ impl Binder<'_> {
     /// `(a, b) = (SELECT …)`
     pub(super) fn row_subquery(
         &mut self,
-        items: &[&ast::Expr],
+        items: &[super::operator::RowItem<'_>],
         symbol: &str,
         query: &ast::Query,
         scope: &Scope<'_>,
     ) -> SqlResult<Expr> {
-        let left = self.exprs(items.iter().copied(), scope)?;
+        let left = self.row_exprs(items, scope)?;
         let right = self.subquery_columns(query, scope)?;
         if left.len() != right.len() {
             let which = if left.len() < right.len() { "many" } else { "few" };

@@ -238,7 +238,7 @@ impl Binder<'_> {
             Some(_) => self.exprs(&args, scope)?,
         };
         let mut given = Given { args: bound, names, variadic };
-        let mut chosen = match self.choose_routine(&name.name, aggregates, &given, RoutineKind::Aggregate) {
+        let mut chosen = match self.choose_routine(name, aggregates, &given, RoutineKind::Aggregate) {
             Ok(Some(chosen)) => chosen,
             Ok(None) => return Ok(None),
             Err(_) if !others.is_empty() || functions::is_aggregate(&name.name) || functions::is_scalar(&name.name) => {

@@ -3,8 +3,13 @@
 //! They are looked for when a name is no special form. Built-in functions of the same name compete by PostgreSQL's rules;
 //! built-in aggregates, window and set-returning functions win when the arguments fit them.
 
+use std::sync::Arc;
+
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{Oid, RoutineKind, SqlType, functions, large_object::functions_named, rights::Privileges};
+use schema::{
+    ArgumentMode, Oid, RoutineDescriptor, RoutineKind, SqlType, functions, large_object::functions_named,
+    rights::Privileges,
+};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 use sqlparser::ast;
@@ -90,8 +95,12 @@ impl Binder<'_> {
                 "No procedure matches the given name and argument types. You might need to add explicit type casts.",
             )
         };
-        let (given, outputs) = self.without_outputs(name, given);
-        let Found { mut call, columns } = match self.find_call(name, given, RoutineKind::Procedure)? {
+        let named = self.routines_of(name.schema.as_deref(), &name.name);
+        let (named, (given, outputs)) = match self.procedure_with_outputs(name, &named, &given)? {
+            Some((procedure, places)) => (vec![Arc::clone(&procedure)], without_outputs(&procedure, &places, given)),
+            None => (named, (given, Vec::new())),
+        };
+        let Found { mut call, columns } = match self.find_among(name, named, given, RoutineKind::Procedure)? {
             Ok(found) => found,
             Err(given) => return Err(missing(self, &given)),
         };
@@ -103,30 +112,56 @@ impl Binder<'_> {
         Ok(call)
     }
 
-    /// CALL gives something for arguments that are only outputs, too. It does not count.
-    fn without_outputs(&self, name: &Name, given: Given) -> (Given, Vec<Expr>) {
-        let is_output = |argument: &schema::RoutineArgument| argument.mode == schema::ArgumentMode::Out;
-        let procedures = self.routines_of(name.schema.as_deref(), &name.name);
-        let meant = procedures.iter().find(|procedure| {
-            procedure.arguments.iter().any(is_output) && procedure.arguments.len() == given.args.len()
-        });
-        let Some(meant) = meant.filter(|_| given.names.is_empty()) else { return (given, Vec::new()) };
-        let (mut args, mut outputs) = (Vec::new(), Vec::new());
-        for (arg, argument) in given.args.into_iter().zip(&meant.arguments) {
-            if is_output(argument) { outputs.push(arg) } else { args.push(arg) }
+    /// CALL gives something for OUT parameters too, so they count when the procedure is chosen. Answers the procedure, and
+    /// the position of each argument among all its parameters.
+    fn procedure_with_outputs(
+        &mut self,
+        name: &Name,
+        named: &[Arc<RoutineDescriptor>],
+        given: &Given,
+    ) -> SqlResult<Option<(Arc<RoutineDescriptor>, Vec<usize>)>> {
+        let procedures = named.iter().filter(|routine| routine.kind == RoutineKind::Procedure);
+        if !procedures.clone().flat_map(|procedure| &procedure.arguments).any(is_only_output) {
+            return Ok(None);
         }
-        (Given { args, ..given }, outputs)
+        let as_called = |procedure: &Arc<RoutineDescriptor>| {
+            let mut called = RoutineDescriptor::clone(procedure);
+            for argument in called.arguments.iter_mut().filter(|argument| is_only_output(argument)) {
+                (argument.mode, argument.of) = (ArgumentMode::In, SqlType::new(Oid::ANY));
+            }
+            Arc::new(called)
+        };
+        let chosen = match self.choose_routine(name, procedures.map(as_called).collect(), given, RoutineKind::Procedure)
+        {
+            Ok(Some(chosen)) => chosen,
+            Err(error) if error.state() != SqlState::UndefinedFunction => {
+                return Err(rename(error, RoutineKind::Procedure));
+            }
+            // Unlike in PostgreSQL, a call may leave all OUT parameters out.
+            Ok(None) | Err(_) => return Ok(None),
+        };
+        let procedure = named.iter().find(|procedure| procedure.oid == chosen.routine.oid);
+        Ok(procedure.map(|procedure| (Arc::clone(procedure), chosen.places)))
     }
 
     fn find_call(&mut self, name: &Name, given: Given, kind: RoutineKind) -> SqlResult<Result<Found, Given>> {
-        let named = self.routines_of(name.schema.as_deref(), &name.name);
+        self.find_among(name, self.routines_of(name.schema.as_deref(), &name.name), given, kind)
+    }
+
+    fn find_among(
+        &mut self,
+        name: &Name,
+        named: Vec<Arc<RoutineDescriptor>>,
+        given: Given,
+        kind: RoutineKind,
+    ) -> SqlResult<Result<Found, Given>> {
         let (routines, others): (Vec<_>, Vec<_>) = named.into_iter().partition(|routine| routine.kind == kind);
         if routines.is_empty() {
             return match others.first() {
                 Some(other) if name.schema.is_some() || !functions::is_scalar(&name.name) => {
                     if other.kind != RoutineKind::Aggregate {
                         // What takes other arguments is not meant at all.
-                        let chosen = self.choose_routine(&name.name, others.clone(), &given, kind);
+                        let chosen = self.choose_routine(name, others.clone(), &given, kind);
                         chosen.map_err(|error| rename(error, kind))?;
                     }
                     Err(self.wrong_kind(other, &given))
@@ -134,7 +169,7 @@ impl Binder<'_> {
                 _ => Ok(Err(given)),
             };
         }
-        let chosen = self.choose_routine(&name.name, routines, &given, kind);
+        let chosen = self.choose_routine(name, routines, &given, kind);
         let Some(chosen) = chosen.map_err(|error| rename(error, kind))? else { return Ok(Err(given)) };
         if !chosen.routine.is_of_session() {
             self.relations.push(chosen.routine.oid);
@@ -192,6 +227,28 @@ impl Binder<'_> {
             }
         }
     }
+}
+
+fn is_only_output(argument: &schema::RoutineArgument) -> bool {
+    argument.mode == ArgumentMode::Out
+}
+
+/// The arguments for a procedure's inputs, and those for its OUT parameters in the order of their declaration.
+fn without_outputs(procedure: &RoutineDescriptor, places: &[usize], given: Given) -> (Given, Vec<Expr>) {
+    let positional = given.args.len() - given.names.len();
+    let names = std::iter::repeat_n(None, positional).chain(given.names.into_iter().map(Some));
+    let mut inputs = Given { args: Vec::new(), names: Vec::new(), variadic: given.variadic };
+    let mut outputs = Vec::new();
+    for ((arg, name), place) in given.args.into_iter().zip(names).zip(places) {
+        if procedure.arguments.get(*place).is_some_and(is_only_output) {
+            outputs.push((*place, arg));
+        } else {
+            inputs.args.push(arg);
+            inputs.names.extend(name);
+        }
+    }
+    outputs.sort_by_key(|(place, _)| *place);
+    (inputs, outputs.into_iter().map(|(_, arg)| arg).collect())
 }
 
 /// Errors of resolution speak of functions.

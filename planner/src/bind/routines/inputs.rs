@@ -10,7 +10,7 @@ use schema::{
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::super::{Binder, types};
+use super::super::{Binder, names::Name, types};
 use crate::plan::Expr;
 
 /// The arguments of a call as it gives them.
@@ -50,17 +50,23 @@ impl Binder<'_> {
     /// 42883 if none fits, 42725 if several fit equally.
     pub(super) fn choose_routine(
         &mut self,
-        name: &str,
+        written: &Name,
         routines: Vec<Arc<RoutineDescriptor>>,
         given: &Given,
         kind: RoutineKind,
     ) -> SqlResult<Option<Chosen>> {
-        let mut signatures: Vec<Signature> = match given.names.is_empty() && kind == RoutineKind::Function {
-            true => signatures_of(name, self.extensions()),
-            false => Vec::new(),
-        };
+        let name = written.name.as_str();
+        let is_own_schema = written.schema.as_deref().is_some_and(|schema| schema != "pg_catalog");
+        let may_be_built_in = !is_own_schema || self.extension_function(written).is_some();
+        let mut signatures: Vec<Signature> =
+            match may_be_built_in && given.names.is_empty() && kind == RoutineKind::Function {
+                true => signatures_of(name, self.extensions()),
+                false => Vec::new(),
+            };
         let mut ways: Vec<Way> = Vec::new();
         let mut found: Vec<(Way, Vec<Oid>)> = routines.iter().flat_map(|routine| self.ways(routine, given)).collect();
+        // A built-in function hides one with the same arguments on any search path: stored expressions call it by its bare name.
+        found.retain(|(_, args)| !signatures.iter().any(|known| known.variadic.is_none() && known.args == *args));
         // Of two that take the same, the one whose arguments are written one by one is meant.
         found.sort_by_key(|(way, _)| way.spread_from.is_some());
         let twins = twins(&found);

@@ -143,7 +143,7 @@ impl Run {
                 let inner = session.inner().await?;
                 let kind = self.kind_of(of, &inner)?;
                 let value = self.default(session, default.as_ref(), &kind).await?;
-                let declared = if let Kind::Value(sql_type) = &kind { Some(*sql_type) } else { None };
+                let declared = kind.sql_type();
                 let slot = Slot { name: name.clone(), kind, constant: *constant, not_null: *not_null, cursor: None };
                 let at = self.frame.declare(slot, Datum::Null);
                 match value {
@@ -154,9 +154,7 @@ impl Run {
                         Err(SqlError::new(SqlState::NullValueNotAllowed, message))
                     }
                     // A domain may refuse NULL.
-                    None => declared.map_or(Ok(()), |sql_type| {
-                        schema::text::check_domain(sql_type, &Datum::Null, &inner.eval.format)
-                    }),
+                    None => schema::text::check_domain(declared, &Datum::Null, &inner.eval.format),
                 }
             }
         }

@@ -12,7 +12,8 @@ use sharddb_schema as schema;
 use super::{
     super::{
         super::{Outcome, Session},
-        frame::Kind,
+        assign::Typed,
+        frame::{Columns, Kind},
     },
     Flow, Run,
     queries::columns_of,
@@ -246,11 +247,12 @@ impl Run {
             return Err(SqlError::new(SqlState::ArraySubscriptError, message));
         }
         let oid = if slice == 0 { element } else { typed.sql_type.oid };
-        let columns = Arc::from([(String::new(), SqlType::new(oid))]);
+        let columns: Option<Columns> = session.inner().await?.snapshot.catalog.row_fields(oid).map(Into::into);
         let mut found = false;
         for value in slices(&array, slice as usize) {
             found = true;
-            self.assign_row(session, targets, &columns, Some(vec![value])).await?;
+            let element = Typed { value, sql_type: SqlType::new(oid), columns: columns.clone() };
+            self.assign_element(session, targets, element).await?;
             body!(self, session, body, label);
         }
         self.set_found(found);

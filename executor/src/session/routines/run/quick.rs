@@ -119,7 +119,12 @@ impl Run {
                 // Its plan has the field's type; what is left is what a domain demands.
                 let (place, wanted) = self.frame.field(slot, field)?;
                 let value = self.computed(inner, &planned)?;
-                self.frame.assign_field(slot, place, converted(value, wanted.base(), wanted, &inner.eval)?);
+                self.frame.assign_field(
+                    slot,
+                    place,
+                    converted(value, wanted.base(), wanted, &inner.eval)?,
+                    &inner.eval,
+                )?;
             }
             _ => return Ok(None),
         }

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use plpgsql::tree::{Sql, Step, Target};
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{Datum, Oid, SqlType};
+use schema::{
+    Datum, Oid, SqlType,
+    functions::{hstore_assign, json_assign},
+};
 use sharddb_planner as planner;
 use sharddb_plpgsql as plpgsql;
 use sharddb_proto as proto;
@@ -13,7 +16,7 @@ use sharddb_schema as schema;
 use super::{
     super::{
         super::Session,
-        assign::{Typed, converted, empty_row, reshaped, with_element},
+        assign::{Typed, converted, empty_row, numbered, reshaped, with_element},
         evaluate::Over,
         frame::{Columns, Kind},
     },
@@ -93,6 +96,11 @@ impl Run {
         if target.steps.iter().any(|step| is_slice(step) || matches!(step, Step::Field(_))) {
             return Err(SqlError::unsupported("assignment to a slice of an array or a field of an element"));
         }
+        match whole.oid {
+            Oid::HSTORE => return Ok(SqlType::new(Oid::TEXT)),
+            Oid::JSONB => return Ok(SqlType::new(Oid::JSONB)),
+            _ => {}
+        }
         whole.oid.element_type().map(|oid| SqlType::with_modifier(oid, whole.modifier)).ok_or_else(|| {
             let message = "cannot subscript type because it does not support subscripting";
             SqlError::new(SqlState::DatatypeMismatch, message)
@@ -107,6 +115,36 @@ impl Run {
         fields: &[String],
         value: Datum,
     ) -> SqlResult<()> {
+        let place = match fields {
+            [field] => Some(self.frame.field(slot, field)?.0),
+            _ => None,
+        };
+        let before = match (place, &self.frame.values[slot]) {
+            (Some(place), Datum::Record(row)) => row.get(place).map_or(Datum::Null, |(_, value)| value.clone()),
+            (Some(_), _) => Datum::Null,
+            (None, value) => value.clone(),
+        };
+        let whole = self.type_of(slot, fields)?;
+        let value = match whole.oid {
+            _ if target.steps.is_empty() => value,
+            Oid::HSTORE | Oid::JSONB => Box::pin(self.with_member(session, (whole, before), target, value)).await?,
+            _ => {
+                let indexes = self.indexes(session, target).await?;
+                with_element(&before, self.element_type(slot, target, fields)?.oid, &indexes, value)?
+            }
+        };
+        let inner = session.inner().await?;
+        // What a domain demands of a value as a whole.
+        let value = converted(value, whole.base(), whole, &inner.eval)?;
+        match place {
+            Some(place) => self.frame.assign_field(slot, place, value, &inner.eval)?,
+            None => self.frame.values[slot] = value,
+        }
+        Ok(())
+    }
+
+    /// The subscripts of an array's element.
+    async fn indexes(&mut self, session: &mut Session, target: &Target) -> SqlResult<Vec<i32>> {
         let mut indexes = Vec::with_capacity(target.steps.len());
         for step in &target.steps {
             let Step::Index { lower: Some(index), .. } = step else { continue };
@@ -118,27 +156,59 @@ impl Run {
                 }
             }
         }
-        let place = match fields {
-            [field] => Some(self.frame.field(slot, field)?.0),
-            _ => None,
-        };
-        let before = match (place, &self.frame.values[slot]) {
-            (Some(place), Datum::Record(row)) => row.get(place).map_or(Datum::Null, |(_, value)| value.clone()),
-            (Some(_), _) => Datum::Null,
-            (None, value) => value.clone(),
-        };
-        let value = match indexes.is_empty() {
-            true => value,
-            false => with_element(&before, self.element_type(slot, target, fields)?.oid, &indexes, value)?,
-        };
-        let whole = self.type_of(slot, fields)?;
-        // What a domain demands of a value as a whole.
-        let value = converted(value, whole.base(), whole, &session.inner().await?.eval)?;
-        match place {
-            Some(place) => self.frame.assign_field(slot, place, value),
-            None => self.frame.values[slot] = value,
+        Ok(indexes)
+    }
+
+    /// An hstore or jsonb value with another value under the target's subscripts, as UPDATE makes it.
+    async fn with_member(
+        &mut self,
+        session: &mut Session,
+        (sql_type, before): (SqlType, Datum),
+        target: &Target,
+        value: Datum,
+    ) -> SqlResult<Datum> {
+        let inner = session.inner().await?;
+        let (mut keys, mut is_array) = (Vec::with_capacity(target.steps.len()), None);
+        for step in &target.steps {
+            let Step::Index { lower: Some(key), .. } = step else { continue };
+            let key = self.typed(session, key, None).await?;
+            is_array.get_or_insert(matches!(key.sql_type.oid, Oid::INT2 | Oid::INT4));
+            keys.push(converted(key.value, key.sql_type, SqlType::new(Oid::TEXT), &inner.eval)?);
         }
-        Ok(())
+        let (function, first) = match sql_type.oid {
+            Oid::JSONB => (json_assign(), vec![before, value, Datum::Bool(is_array == Some(true))]),
+            _ if keys.len() == 1 => (hstore_assign(), vec![before, value]),
+            _ => return Err(SqlError::new(SqlState::FeatureNotSupported, "hstore allows only one subscript")),
+        };
+        (function.eval)(&inner.eval, &[first, keys].concat())
+    }
+
+    /// FOREACH gives the fields of an element to a row variable or a list of variables, and all of it to any other.
+    pub(super) async fn assign_element(
+        &mut self,
+        session: &mut Session,
+        targets: &[Target],
+        element: Typed,
+    ) -> SqlResult<()> {
+        let inner = session.inner().await?;
+        let Typed { value, sql_type, columns } = element;
+        if let [target] = targets {
+            let (slot, parts) = self.frame.variable(&target.name)?;
+            if parts == target.name.len() && target.steps.is_empty() {
+                return self.frame.assign(slot, Typed { value, sql_type, columns }, &inner.eval);
+            }
+            return self.assign_row(session, targets, &[(String::new(), sql_type)].into(), Some(vec![value])).await;
+        }
+        let fields = match &value {
+            Datum::Record(fields) => Some(fields.iter().map(|(_, field)| field.clone()).collect()),
+            Datum::Null => None,
+            _ => {
+                let message = "cannot assign non-composite value to a row variable";
+                return Err(SqlError::new(SqlState::DatatypeMismatch, message));
+            }
+        };
+        let columns = columns.or_else(|| numbered(&value)).unwrap_or_else(|| [].into());
+        self.assign_row(session, targets, &columns, fields).await
     }
 
     /// Gives a row to variables: to one record as a whole, to others column by column. Without a row they become NULL.
@@ -163,11 +233,11 @@ impl Run {
                 }
                 (Kind::Row(_, wanted), true) => {
                     let wanted = Arc::clone(wanted);
-                    self.frame.values[slot] = match record(row, columns) {
+                    let row = match record(row, columns) {
                         Some(row) => reshaped(&row, Some(columns), &wanted, &inner.eval)?,
                         None => empty_row(&wanted),
                     };
-                    return Ok(());
+                    return self.frame.set_row(slot, row, &inner.eval);
                 }
                 _ => {}
             }
