@@ -39,6 +39,7 @@ pub struct Reader {
     /// Records so far; the binary header counts as one.
     records: u64,
     line: u64,
+    /// A row that is not blank was read.
     has_rows: bool,
     /// The first line without values that was taken for a row.
     blank_row: Option<u64>,
@@ -103,7 +104,6 @@ impl Reader {
             let row = self.read_record(&record, format, now)?;
             self.buffer.advance(record.used);
             if row.is_some() {
-                self.has_rows = true;
                 return Ok(row);
             }
         }
@@ -189,7 +189,8 @@ impl Reader {
         if is_header && !self.options.header_matches {
             return Ok(None);
         }
-        if !is_header && hints::is_blank(text, self.options.delimiter) {
+        let is_blank = !is_header && hints::is_blank(text, self.options.delimiter);
+        if is_blank {
             if self.options.skip_blank_lines {
                 self.skipped_lines += 1;
                 return Ok(None);
@@ -202,6 +203,7 @@ impl Reader {
         } else {
             self.converter(format, now).text_row(&fields, text).map(Some)
         };
+        self.has_rows |= row.is_ok() && !is_header && !is_blank;
         row.map_err(|error| hints::with_cause(error, self.refused(record, text, &fields).cause()))
     }
 

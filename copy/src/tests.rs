@@ -135,7 +135,7 @@ fn errors_name_their_line() {
 #[test]
 fn hints_name_the_cause_and_the_option() {
     let semicolons = CopyOptions { delimiter: b';', ..csv(0) };
-    let cases: [(CopyOptions, &[u8], &str); 17] = [
+    let cases: [(CopyOptions, &[u8], &str); 18] = [
         (csv(1), b"id;name;price\n1;a;2\n", "semicolons. Use the option DELIMITER ';'"),
         (csv(0), b"1;a;2,5\n", "DELIMITER ';'"),
         (csv(0), b"1\ta\t2\n", "DELIMITER E'\\t'"),
@@ -146,6 +146,7 @@ fn hints_name_the_cause_and_the_option() {
         (csv(0), b"id,name,price\n1,a,2\n", "header, skip it with the option HEADER."),
         (csv(1), b"Prices\nid,name,price\n1,a,2\n", "title and a header, skip them with the option HEADER 2"),
         (csv(1), b"Prices 2024,,\n\nNo.,Article,EUR\n1,a,2\n", "HEADER 3"),
+        (csv(1), b"Prices,,\n,,\nid,name,price\n1,a,2\n", "HEADER 3"),
         (csv(0), b"Prices\n1,a,2\n", "title, skip it"),
         (csv(0), b"1,a,2\n\n", "blank. Remove it, or use the option SKIP_BLANK_LINES"),
         (csv(0), b"1,a,2,\n", "more delimiters"),
