@@ -64,6 +64,7 @@ impl Txn {
         if !self.settle_claim().await? {
             return Err(Error::Internal("a claim was not settled by who made it".to_owned()));
         }
+        new.iter().try_for_each(|new| crate::row_size::check(new.key.len() + new.value.len()))?;
         let mut writes: Vec<kv::Write> = new.into_iter().map(write).collect();
         sort_by_key(&mut writes, |write| &write.key[..]);
         if self.buffer.has_savepoints() || writes.windows(2).any(|pair| pair[0].key == pair[1].key) {

@@ -9,7 +9,7 @@ use arc_swap::Guard;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use proto::{
-    CatalogVersion, Coordinator, NodeId, Timestamp, TxnId,
+    CatalogVersion, ClusterVersion, Coordinator, NodeId, Timestamp, TxnId,
     kv::{self, failure, request, response},
 };
 use sharddb_proto as proto;
@@ -125,6 +125,11 @@ impl Client {
     /// The newest catalog version this process has heard of.
     pub fn catalog_version(&self) -> CatalogVersion {
         self.inner.meta.catalog_version()
+    }
+
+    /// The cluster version: what may be sent to other nodes and stored. Costs one atomic load, and never falls.
+    pub fn cluster_version(&self) -> ClusterVersion {
+        self.inner.meta.cluster_version()
     }
 
     /// The meta group.

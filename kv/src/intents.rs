@@ -71,6 +71,7 @@ impl Drop for Flushed {
 impl Txn {
     /// Sends the buffer as intents once it is large. Called after each batch of writes; without it the buffer grows.
     pub async fn relieve(&mut self) -> Result<()> {
+        crate::row_size::check(std::mem::take(&mut self.largest_write))?;
         if self.buffer.bytes() < self.flush_bytes {
             return Ok(());
         }

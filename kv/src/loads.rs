@@ -40,14 +40,16 @@ impl Txn {
     /// caller has seen to it that somebody removes them.
     ///
     /// Puts the keys in order. Answers false, and does nothing else, if they have to be written another way: where it
-    /// [may not load](Self::may_load), if a key comes twice, and if the transaction has written among them. Otherwise this goes on
+    /// [may not load](Self::may_load), if a key comes twice, if the transaction has written among them, and if one is
+    /// larger than a load: shards refuse a load that has been long on its way. Otherwise this goes on
     /// beside the caller until it is [settled](Self::settle_claim).
     pub async fn load(&mut self, new: &mut [NewKey]) -> Result<bool> {
         if !self.settle_claim().await? {
             return Err(Error::Internal("a claim was not settled by who made it".to_owned()));
         }
         sort_by_key(new, |new| &new.key[..]);
-        if !self.may_load() || new.is_empty() || new.windows(2).any(|pair| pair[0].key == pair[1].key) {
+        let has_large = new.iter().any(|new| new.key.len() + new.value.len() > LOAD_BYTES);
+        if !self.may_load() || has_large || new.is_empty() || new.windows(2).any(|pair| pair[0].key == pair[1].key) {
             return Ok(false);
         }
         let tables: Vec<&[NewKey]> = new.chunk_by(|a, b| table_part(&a.key) == table_part(&b.key)).collect();

@@ -1,6 +1,6 @@
 //! What the client needs of the meta group.
 
-use proto::{CatalogVersion, Timestamp, meta::RangeDescriptor};
+use proto::{CatalogVersion, ClusterVersion, Timestamp, meta::RangeDescriptor};
 use sharddb_proto as proto;
 
 use crate::{BoxFuture, ClusterClient, Result};
@@ -45,6 +45,9 @@ pub trait MetaClient: Send + Sync {
     /// Announces that this process needs no snapshot below this timestamp any more. Answers the timestamp of which the
     /// whole cluster has said so.
     fn raise_safe_point(&self, timestamp: Timestamp) -> BoxFuture<'_, Result<Timestamp>>;
+
+    /// The cluster version as this process knows it.
+    fn cluster_version(&self) -> ClusterVersion;
 
     /// What is asked by those who administer the cluster.
     fn cluster(&self) -> &dyn ClusterClient;

@@ -71,6 +71,8 @@ pub struct Txn {
     pub(crate) flushed: Option<Flushed>,
     /// Buffer size from which writes are flushed.
     pub(crate) flush_bytes: usize,
+    /// Bytes of the largest write since the last [`relieve`](Self::relieve), which refuses one that is too large.
+    pub(crate) largest_write: usize,
     /// New keys on their way to their shards.
     pub(crate) claim: Option<Claim>,
     pub(crate) fences: Vec<kv::Fence>,
@@ -100,6 +102,7 @@ impl Txn {
             read_spans: Vec::new(),
             flushed: None,
             flush_bytes: FLUSH_BYTES,
+            largest_write: 0,
             claim: None,
             fences: Vec::new(),
             guards: Vec::new(),
@@ -266,6 +269,7 @@ impl Txn {
 
     /// Buffers a write. The key must be locked, except where nobody else can know it.
     pub fn put(&mut self, key: Bytes, value: Bytes) {
+        self.largest_write = self.largest_write.max(key.len() + value.len());
         self.buffer.put(key, Some(value));
     }
 
@@ -276,6 +280,7 @@ impl Txn {
 
     /// Buffers a write of a key that the lock on another key protects, as a row's lock protects its index entries.
     pub fn put_guarded(&mut self, key: Bytes, value: Bytes) {
+        self.largest_write = self.largest_write.max(key.len() + value.len());
         self.buffer.put_guarded(key, Some(value));
     }
 
@@ -314,6 +319,7 @@ impl Txn {
 
     /// Undoes the writes since a savepoint, which stays open. Locks stay until the end of the transaction.
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
+        self.largest_write = 0;
         self.buffer.rollback_to(savepoint);
     }
 

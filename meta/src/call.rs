@@ -135,6 +135,7 @@ impl Meta {
         }
         let now_ms = self.inner.clock.uptime_ms();
         let want_leads = self.inner.registry.lock().heartbeat(id, heartbeat, now_ms);
+        let join_token = self.advance_upgrade(now_ms).await?;
         let meta_members = self.members();
         Ok(self.inner.shared.read(|state| HeartbeatAnswer {
             ranges_version: state.ranges.version(),
@@ -144,7 +145,23 @@ impl Meta {
             state: state.nodes.get(&id).map_or(NodeState::Gone, Node::state).into(),
             meta_members,
             safe_point: state[Counter::SafePoint],
+            cluster_version: state.cluster_version().0,
+            join_token,
         }))
+    }
+
+    /// Raises the cluster version if every node is ready for it. Answers the join token that nodes are to adopt, if any.
+    async fn advance_upgrade(&self, now_ms: u64) -> Result<String, Error> {
+        let state = self.inner.shared.read(State::clone);
+        let (next, token) = {
+            let binaries = &self.inner.registry.lock().binaries;
+            (binaries.next_version(&state, now_ms), binaries.common_token(&state, now_ms))
+        };
+        if let Some(version) = next {
+            self.raise_version(version).await?;
+            tracing::info!(%version, "every node runs a newer binary: the cluster version is raised");
+        }
+        Ok(token.unwrap_or_default())
     }
 
     fn node_reports(&self) -> Nodes {

@@ -9,6 +9,7 @@ use crate::{
     placement::factor::{REPLICATION_FACTOR, cluster_factor, counts, parse},
     ranges::RangeTable,
     state::{Counter, State},
+    upgrade,
 };
 
 /// Longest name of a setting.
@@ -72,6 +73,9 @@ fn put_setting(state: &mut State, index: u64, setting: Setting) -> Result<u64, S
     }
     if let (REPLICATION_FACTOR, Some(value)) = (&setting.name[..], &setting.value) {
         enough(parse(value)?, state.members())?;
+    }
+    if setting.name == upgrade::CLUSTER_VERSION && upgrade::parse(setting.value.as_deref()) < state.cluster_version() {
+        return Err("the cluster version cannot be lowered".to_owned());
     }
     if state.settings.get(&setting.name) == setting.value.as_ref() {
         return Ok(0);

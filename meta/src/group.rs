@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use prost::Message;
 use proto::{
-    CatalogVersion, SqlState, Timestamp,
+    CatalogVersion, ClusterVersion, SqlState, Timestamp,
     meta::{Bootstrap, Command, Node, PutRanges, RangeDescriptor, Setting, command},
 };
 use raft::{Fatal, RaftHost, StateMachine, log::GroupId};
@@ -245,6 +245,11 @@ impl Meta {
     /// Sets a cluster setting, or resets it.
     pub async fn put_setting(&self, name: String, value: Option<String>) -> Result<(), Error> {
         self.propose(command::Body::PutSetting(Setting { name, value })).await.map(drop)
+    }
+
+    /// Raises the cluster version. Every node must run a binary that knows it.
+    pub async fn raise_version(&self, version: ClusterVersion) -> Result<(), Error> {
+        self.propose(command::Body::PutSetting(crate::upgrade::setting(version))).await.map(drop)
     }
 
     /// Takes shard ids and answers the first.

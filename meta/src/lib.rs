@@ -21,6 +21,7 @@ mod remote;
 mod replicated;
 mod state;
 mod timestamps;
+mod upgrade;
 
 pub use group::{Clock, Error, GROUP, Meta};
 pub use ranges::RangeTable;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proto::meta::{NodeHeartbeat, NodeState, NodeStatistics};
 use sharddb_proto as proto;
 
-use crate::{deadlock::Detector, state::State};
+use crate::{deadlock::Detector, state::State, upgrade::Binaries};
 
 /// How often nodes send heartbeats.
 pub const HEARTBEAT_MS: u64 = 1000;
@@ -39,6 +39,7 @@ pub(crate) struct Registry {
     /// Changes whenever a shard is said to have another leader, or to be used elsewhere.
     leaders_version: u64,
     pub(crate) detector: Detector,
+    pub(crate) binaries: Binaries,
 }
 
 impl Registry {
@@ -60,6 +61,7 @@ impl Registry {
 
     /// Takes a heartbeat; answers whether the next one is to say which shards the node leads.
     pub(crate) fn heartbeat(&mut self, node: u64, heartbeat: NodeHeartbeat, now_ms: u64) -> bool {
+        self.binaries.note(node, &heartbeat, now_ms);
         self.note_uses(node, heartbeat.uses.iter().map(|used| (used.shard, used.node)).collect());
         let heard = self.heard(node, now_ms);
         heard.statistics = heartbeat.statistics;

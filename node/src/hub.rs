@@ -6,7 +6,7 @@ use fragment::{FragmentError, FragmentStream};
 use futures::{StreamExt, future::BoxFuture, stream};
 use meta::RemoteMeta;
 use proto::{
-    CatalogVersion, NodeId, TxnId,
+    CatalogVersion, ClusterVersion, NodeId, SqlState, TxnId,
     kv::{self, failure, request, response},
     meta as wire,
     raft::{FetchSnapshot, Message, SnapshotChunk},
@@ -149,7 +149,7 @@ impl Hub {
             // Whoever founds a cluster has set it up by the time that it has a client.
             let outcome = match layers.meta.get().filter(|_| layers.client.get().is_some()) {
                 None => join_answer::Outcome::Later("the node that was asked is starting".to_owned()),
-                Some(meta) => match admit(meta, request.node.unwrap_or_default()).await {
+                Some(meta) => match admit(meta, request).await {
                     Ok(joined) => join_answer::Outcome::Joined(joined),
                     Err(error @ sharddb_kv::Error::Unavailable { .. }) => {
                         join_answer::Outcome::Later(error.to_string())
@@ -186,13 +186,22 @@ fn starting() -> failure::Kind {
     failure::Kind::Unreachable("the node is starting".to_owned())
 }
 
-async fn admit(meta: &RemoteMeta, node: wire::Node) -> sharddb_kv::Result<Joined> {
-    let joined = meta.join(node).await?;
+async fn admit(meta: &RemoteMeta, request: JoinRequest) -> sharddb_kv::Result<Joined> {
+    // Asked of the leader: this node may not have heard of a raise yet.
+    let (version, binary) = (meta.read_cluster_version().await?, ClusterVersion::from_wire(request.version_max));
+    if binary < version {
+        let message =
+            format!("the cluster is at version {version}, and the binary knows only version {binary}: upgrade it");
+        return Err(sharddb_kv::Error::Refused { state: SqlState::ObjectNotInPrerequisiteState, message });
+    }
+    let joined = meta.join(request.node.unwrap_or_default()).await?;
     let nodes = meta.nodes().await?;
     Ok(Joined {
         cluster_id: joined.cluster_id,
         node: joined.node,
         members: nodes.nodes.into_iter().filter_map(|report| report.node).collect(),
         meta_members: nodes.meta_members,
+        cluster_version: version.0,
+        join_token: String::new(),
     })
 }

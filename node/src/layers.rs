@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use kv::Client;
 use meta::{Clock, GROUP, Meta, MetaTransport, RemoteMeta};
-use proto::{Coordinator, NodeId, kv as wire, meta::Node as NodeRecord};
+use proto::{ClusterVersion, Coordinator, NodeId, kv as wire, meta::Node as NodeRecord};
 use raft::{
     RaftHost,
     log::{GroupId, LogError, LogStatistics},
@@ -66,6 +66,8 @@ pub struct Place {
     pub cluster_id: String,
     /// Nodes that had a member of the meta group when they were heard of last.
     pub meta_members: Vec<u64>,
+    /// The cluster version that it heard of last, or that of the cluster that it founds.
+    pub version: ClusterVersion,
     /// The state of all groups.
     pub engine: Arc<dyn Engine>,
     /// What timestamps follow.
@@ -96,6 +98,7 @@ impl Layers {
         let raft = Arc::clone(hub.raft_host());
         let id = raft.node();
         let meta = start_meta(&raft, &place).await?;
+        meta.adopt_version(place.version);
         hub.serve_meta(meta.clone());
         let Place { record, incarnation, cluster_id, engine, clock, peers, .. } = place;
         let oracle = Arc::new(MetaOracle(meta.clone()));
@@ -229,6 +232,7 @@ async fn found(
     }
     if let Some(local) = meta.local().filter(|_| is_new) {
         local.bootstrap(cluster_id, record.clone(), node.descriptors()).await?;
+        local.raise_version(meta.cluster_version()).await?;
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::{future::Future, pin::Pin, time::Duration};
 use bytes::Bytes;
 use kv::BoxFuture;
 use meta::{MetaTransport, RemoteMeta};
-use proto::{NodeId, Timestamp, TxnId, kv as wire, meta as wire_meta};
+use proto::{ClusterVersion, NodeId, Timestamp, TxnId, kv as wire, meta as wire_meta};
 use shard::Node;
 use sharddb_kv as kv;
 use sharddb_meta as meta;
@@ -35,6 +35,10 @@ impl shard::Oracle for MetaOracle {
 
     fn has_reached(&self, ts: Timestamp) -> bool {
         self.0.has_reached(ts) || self.0.fresh() >= ts
+    }
+
+    fn cluster_version(&self) -> ClusterVersion {
+        self.0.cluster_version()
     }
 
     fn note(&self, ts: Timestamp) {

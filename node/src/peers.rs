@@ -1,6 +1,6 @@
 //! What a node knows of the others.
 
-use proto::{NodeId, meta::Node};
+use proto::{ClusterVersion, NodeId, meta::Node};
 use sharddb_proto as proto;
 
 /// The address book of a node and what its connections tell.
@@ -16,4 +16,13 @@ pub trait Peers: Send + Sync + 'static {
 
     /// Bytes that are free and bytes there are on the node's disk; zeros where that is not known.
     fn disk(&self) -> (u64, u64);
+
+    /// The secret by which nodes without certificates know each other; empty where they need none.
+    fn join_token(&self) -> String;
+
+    /// Stores another join token, and uses it from then on.
+    fn adopt_join_token(&self, token: &str) -> std::io::Result<()>;
+
+    /// Stores that the cluster has a higher version, and refuses older binaries from then on.
+    fn adopt_version(&self, version: ClusterVersion) -> std::io::Result<()>;
 }

@@ -9,7 +9,7 @@ use kv::Client;
 use meta::{RemoteMeta, Vitals};
 use parking_lot::Mutex;
 use proto::{
-    NodeId,
+    ClusterVersion, NodeId,
     meta::{HeartbeatAnswer, Node as NodeRecord, NodeStatistics, Nodes, RangeDescriptor},
 };
 use shard::Node;
@@ -84,7 +84,14 @@ impl Vitals for NodeVitals {
         self.node.descriptors()
     }
 
+    fn join_token(&self) -> String {
+        self.peers.as_ref().map(|peers| peers.join_token()).unwrap_or_default()
+    }
+
     fn heard(&self, answer: &HeartbeatAnswer) {
+        if let Err(error) = self.follow_upgrade(answer) {
+            tracing::warn!(%error, "could not store the cluster version or join token; the next heartbeat tries again");
+        }
         let mut heard = self.heard.lock();
         if heard.ranges != answer.ranges_version {
             heard.ranges = answer.ranges_version;
@@ -98,6 +105,23 @@ impl Vitals for NodeVitals {
             heard.meta_members.clone_from(&answer.meta_members);
             tokio::spawn(find_nodes(self.clone(), Arc::clone(peers)));
         }
+    }
+}
+
+impl NodeVitals {
+    /// Adopts the cluster's join token and version. The data directory names a version before any layer uses it.
+    fn follow_upgrade(&self, answer: &HeartbeatAnswer) -> std::io::Result<()> {
+        let version = ClusterVersion::from_wire(answer.cluster_version);
+        if let Some(peers) = &self.peers {
+            if !answer.join_token.is_empty() && answer.join_token != peers.join_token() {
+                peers.adopt_join_token(&answer.join_token)?;
+            }
+            if version > self.meta.cluster_version() {
+                peers.adopt_version(version)?;
+            }
+        }
+        self.meta.adopt_version(version);
+        Ok(())
     }
 }
 

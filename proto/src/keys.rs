@@ -6,6 +6,10 @@ use bytes::Bytes;
 /// as that on a row protects its index entries.
 pub const LOCKED_ELSEWHERE: u64 = u64::MAX;
 
+/// The storage id of the catalog and the system's other bookkeeping. Shards accept small writes to it on a full disk, so that
+/// DROP and TRUNCATE can free room.
+pub const SYSTEM_STORAGE: u32 = 10;
+
 /// Bytes of a table's id.
 const TABLE_ID: usize = 4;
 /// Where the id stands in the keys of a colocation group: behind the group's (u32) and the slot (u16).

@@ -11,15 +11,18 @@ mod ids;
 mod keys;
 mod sqlstate;
 mod timestamp;
+mod version;
 
 pub use entries::{NewEntries, NewEntry, ends_of_entries};
 pub use error::{ErrorFields, SqlError, SqlResult};
 pub use ids::{CatalogVersion, Coordinator, Epoch, NodeId, ShardId, TxnId};
 pub use keys::{
-    LOCKED_ELSEWHERE, after_prefix, cuts_slot, group_at, group_prefix, is_in_table, table_id, table_part, table_prefix,
+    LOCKED_ELSEWHERE, SYSTEM_STORAGE, after_prefix, cuts_slot, group_at, group_prefix, is_in_table, table_id,
+    table_part, table_prefix,
 };
 pub use sqlstate::SqlState;
 pub use timestamp::Timestamp;
+pub use version::ClusterVersion;
 
 /// Requests and answers between the transactional client and a shard, and replicated commands.
 pub mod kv {

@@ -27,6 +27,15 @@ pub(crate) enum Lost {
     Refused,
 }
 
+/// How a request travels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lane {
+    /// With heartbeats and other short messages.
+    Prompt,
+    /// With large messages, for as long as that takes.
+    Bulk,
+}
+
 /// What a group says to other nodes.
 pub(crate) struct Exchange {
     group: GroupId,
@@ -47,11 +56,12 @@ impl Exchange {
         self.host.send(node, Message { group: self.group.0, id, body: Some(body) });
     }
 
-    /// Sends a request at once, and waits for its answer when polled.
+    /// Sends a request at once, and waits for its answer when polled. On the bulk lane, `wait` counts from its arrival.
     pub(crate) fn ask<E: AsRef<Self>>(
         exchange: E,
         node: u64,
         body: Body,
+        lane: Lane,
         wait: Duration,
     ) -> impl Future<Output = Result<Body, Lost>> {
         let this = exchange.as_ref();
@@ -59,9 +69,18 @@ impl Exchange {
         let id = this.next.fetch_add(1, Ordering::Relaxed).max(1);
         let (answer, answered) = oneshot::channel();
         this.waiting.lock().insert(id, (node, answer));
-        this.tell(node, id, body);
+        let arrival = match lane {
+            Lane::Prompt => {
+                this.tell(node, id, body);
+                None
+            }
+            Lane::Bulk => Some(this.host.send_bulk(node, Message { group: this.group.0, id, body: Some(body) })),
+        };
         let waits = Waits { exchange, id };
         async move {
+            if let Some(arrival) = arrival {
+                arrival.await.map_err(|_| Lost::Late)?;
+            }
             let answer = timeout(wait, answered).await;
             drop(waits);
             match answer {

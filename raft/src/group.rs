@@ -29,8 +29,10 @@ use crate::{
     types::{Command, Leader, Types},
 };
 
-/// Largest proposal. One entry is written and applied as a whole, so a larger one would stall its neighbours.
-pub const PROPOSAL_BYTES_MAX: usize = 64 << 20;
+/// Largest proposal: the largest row, and the usual request's worth of others before it. One entry is written and applied as a
+/// whole, and holds up the node's log for that long.
+pub const PROPOSAL_BYTES_MAX: usize = 272 << 20;
+
 /// A group with one voter leads as soon as its vote is synced; this long means the disk has stopped.
 const ELECTION_WAIT: Duration = Duration::from_secs(30);
 /// Between looks whether a proposal under way still has a leader.

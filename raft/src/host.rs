@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use openraft::{Config, Raft, SnapshotPolicy, StepDownPolicy};
 use parking_lot::{Mutex, RwLock};
 use proto::raft::{FetchSnapshot, Message, Refused, Resigned, SnapshotChunk, message::Body, refused::Reason};
@@ -85,6 +85,12 @@ impl Host {
     pub(crate) fn send(&self, node: u64, message: Message) {
         self.messages.fetch_add(1, Ordering::Relaxed);
         self.surroundings.transport.send(node, message);
+    }
+
+    /// Sends a large one; the answer tells whether it has arrived.
+    pub(crate) fn send_bulk(&self, node: u64, message: Message) -> BoxFuture<'static, Result<(), TransportError>> {
+        self.messages.fetch_add(1, Ordering::Relaxed);
+        self.surroundings.transport.send_bulk(node, message)
     }
 }
 

@@ -21,11 +21,12 @@ use openraft::{
     },
 };
 use parking_lot::Mutex;
+use prost::Message;
 use proto::raft::{Transfer, message::Body};
 use sharddb_proto as proto;
 
 use crate::{
-    exchange::{Exchange, Lost},
+    exchange::{Exchange, Lane, Lost},
     host::Host,
     lease::Lease,
     log::GroupId,
@@ -38,6 +39,12 @@ use crate::{
 
 /// How long a follower has to make entries durable. Then they are sent again.
 const APPEND_WAIT: Duration = Duration::from_millis(1500);
+/// Appends above this take the bulk lane: on a slow link, heartbeats must not wait behind more.
+const BULK_BYTES: usize = 128 << 10;
+
+/// The slowest disk that a follower is given time for, beside [`APPEND_WAIT`].
+const DISK_BYTES_PER_SECOND: u64 = 4 << 20;
+
 /// How long a voter has to make its vote durable.
 const VOTE_WAIT: Duration = Duration::from_millis(1000);
 /// Requests on their way to one follower of one group. With the bound on their size (`store::READ_BYTES_MAX`) this bounds the
@@ -105,16 +112,27 @@ pub(crate) struct Link {
 impl Link {
     /// Sends a request at once.
     pub(crate) fn ask(&self, body: Body, wait: Duration) -> impl Future<Output = Result<Body, Lost>> + use<> {
-        Exchange::ask(Asking(Arc::clone(&self.channel)), self.target, body, wait)
+        Exchange::ask(Asking(Arc::clone(&self.channel)), self.target, body, Lane::Prompt, wait)
     }
 
-    /// Sends entries at once, and waits for the answer when polled.
-    fn append(&self, request: &AppendEntriesRequest<Types>) -> impl Future<Output = Appended> + use<> {
+    /// Sends entries at once, and waits for the answer when polled. Each append on the bulk lane holds a clone of `in_bulk` until
+    /// it is answered; later ones follow it there, so as not to overtake it.
+    fn append(
+        &self,
+        request: &AppendEntriesRequest<Types>,
+        in_bulk: &Arc<()>,
+    ) -> impl Future<Output = Appended> + use<> {
         let (channel, target) = (Arc::clone(&self.channel), self.target);
         let (term, generation) = (request.vote.leader_id.term, channel.lease.generation());
-        let answer = self.ask(Body::Append(wire::append(request, generation)), APPEND_WAIT);
+        let append = wire::append(request, generation);
+        let bytes = append.encoded_len();
+        let in_bulk = (bytes > BULK_BYTES || Arc::strong_count(in_bulk) > 1).then(|| Arc::clone(in_bulk));
+        let lane = if in_bulk.is_some() { Lane::Bulk } else { Lane::Prompt };
+        let wait = APPEND_WAIT + Duration::from_millis(bytes as u64 * 1000 / DISK_BYTES_PER_SECOND);
+        let answer = Exchange::ask(Asking(Arc::clone(&channel)), target, Body::Append(append), lane, wait);
         async move {
             let answer = answer.await;
+            drop(in_bulk);
             if answer.is_err() && channel.host.support.is_supported_by(target) {
                 channel.troubled.store(true, Ordering::Release);
                 channel.host.stir([channel.group]);
@@ -137,7 +155,7 @@ impl RaftNetworkV2<Types> for Link {
         request: AppendEntriesRequest<Types>,
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        Ok(self.append(&request).await?.into())
+        Ok(self.append(&request, &Arc::default()).await?.into())
     }
 
     fn stream_append<'s, S>(
@@ -148,8 +166,8 @@ impl RaftNetworkV2<Types> for Link {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        let link = self.clone();
-        let answers = input.map(move |request| link.append(&request)).buffered(APPENDS_IN_FLIGHT_MAX);
+        let (link, in_bulk) = (self.clone(), Arc::default());
+        let answers = input.map(move |request| link.append(&request, &in_bulk)).buffered(APPENDS_IN_FLIGHT_MAX);
         let mut matched = None;
         let answers = answers.map(move |answer| plausible(&mut matched, answer));
         Box::pin(async move { Ok(answers.boxed() as BoxStream<'s, _>) })

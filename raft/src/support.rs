@@ -209,7 +209,7 @@ impl Support {
         promise.until_ns = now + ns(PROMISE);
         let epoch = Epoch { incarnation: self.incarnation, counter: promise.counter };
         let Heartbeat { sent_ns, incarnation } = *heartbeat;
-        HeartbeatAnswer { sent_ns, incarnation, epoch: Some(epoch.encode()) }
+        HeartbeatAnswer { sent_ns, incarnation, epoch: Some(epoch.encode()), disk_room: None }
     }
 
     /// Counts a promise that this node got.

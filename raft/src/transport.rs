@@ -16,6 +16,13 @@ pub trait Transport: Send + Sync + 'static {
     /// the node cannot be reached or the queue is full. Never blocks.
     fn send(&self, node: u64, message: Message);
 
+    /// Queues a large message so that those of `send` do not wait behind it. Bulk messages keep their order among each other. The
+    /// answer tells when the message has arrived, or that it is lost. Never blocks.
+    fn send_bulk(&self, node: u64, message: Message) -> BoxFuture<'static, Result<(), TransportError>> {
+        self.send(node, message);
+        Box::pin(std::future::ready(Ok(())))
+    }
+
     /// Whether messages to a node can leave now, as far as is known. A node that is heard and cannot be answered gets no
     /// support: it could not use it, and would keep others from being elected.
     fn reaches(&self, node: u64) -> bool;
@@ -24,7 +31,7 @@ pub trait Transport: Send + Sync + 'static {
     fn fetch(&self, node: u64, request: FetchSnapshot) -> BoxFuture<'_, Result<SnapshotChunk, TransportError>>;
 }
 
-/// Why a part of a snapshot did not come.
+/// Why a part of a snapshot did not come, or a bulk message did not arrive.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
     /// The node cannot be reached, or the answer was lost. Asking again may help.

@@ -62,7 +62,8 @@ pub(crate) fn decode_vote(bytes: &Bytes) -> io::Result<RaftVote> {
 }
 
 pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
-    encode_entry_message(entry).encode_to_vec().into()
+    let message = encode_entry_message(entry);
+    sharddb_storage::blocking_if_large(message.encoded_len(), || message.encode_to_vec()).into()
 }
 
 pub(crate) fn encode_entry_message(entry: &Entry) -> stored::Entry {

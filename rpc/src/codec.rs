@@ -10,6 +10,7 @@ use prost::{
 };
 use proto::rpc::Envelope;
 use sharddb_proto as proto;
+use sharddb_storage::blocking_if_large;
 use tonic::{
     Status,
     codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
@@ -39,7 +40,7 @@ pub(crate) fn append(buffer: &mut BytesMut, envelope: &Envelope, length: usize) 
     buffer.put_u8(TAG);
     encode_varint(length as u64, buffer);
     let before = buffer.len();
-    envelope.encode_raw(buffer);
+    blocking_if_large(length, || envelope.encode_raw(buffer));
     debug_assert_eq!(buffer.len() - before, length);
 }
 
@@ -68,7 +69,7 @@ impl Encoder for LinkCodec {
 
     fn encode(&mut self, batch: Batch, into: &mut EncodeBuf<'_>) -> Result<(), Status> {
         match batch {
-            Batch::Encoded(bytes) => into.put_slice(&bytes),
+            Batch::Encoded(bytes) => blocking_if_large(bytes.len(), || into.put_slice(&bytes)),
             Batch::Received(_) => return Err(Status::internal("a batch that was received is not sent on")),
         }
         Ok(())

@@ -15,7 +15,7 @@ use hyper::{body::Incoming, server::conn::http2::Builder};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use proto::{
-    NodeId, kv,
+    ClusterVersion, NodeId, kv,
     raft::FetchSnapshot,
     rpc::{
         Cancel, Envelope, FragmentChunk, Hello, HelloAnswer, Identified, Identify, JoinAnswer, JoinRequest, Place,
@@ -25,7 +25,7 @@ use proto::{
 use raft::TransportError;
 use sharddb_proto as proto;
 use sharddb_raft as raft;
-use tokio::net::TcpStream;
+use tokio::{net::TcpStream, sync::SetOnce};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming, body::Body, codegen::Service as _};
 
@@ -33,12 +33,13 @@ use crate::{
     codec::Batch,
     fragments,
     generated::node_server::{Node, NodeServer},
-    limits::{
-        CONNECTION_WINDOW_BYTES, GREETING_BYTES_MAX, MESSAGE_BYTES_MAX, SEND_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
-    },
+    greeting::Caller,
+    lane::Lane,
+    limits::{CONNECTION_WINDOW_BYTES, GREETING_BYTES_MAX, MESSAGE_BYTES_MAX, SEND_BYTES, STREAMS_MAX},
     link::within,
     link_server::{self, LinkServer},
     server::{Shared, Stranger},
+    token::{Challenge, Claim, nonce},
 };
 
 /// Methods that strangers may call.
@@ -56,6 +57,9 @@ pub(crate) async fn serve(
         shared,
         closing,
         peer: OnceLock::new(),
+        lane: OnceLock::new(),
+        challenge: OnceLock::new(),
+        spoken: SetOnce::new(),
         stranger: Mutex::new(Some(stranger)),
         joining: AtomicBool::new(false),
         linked: AtomicBool::new(false),
@@ -63,18 +67,21 @@ pub(crate) async fn serve(
     tokio::select! {
         served = talk(&session, tcp) => served,
         () = session.overdue(timing.greeting, timing.join) => Err("it did not greet in time".to_owned()),
+        reason = session.outdated() => Err(reason),
     }
 }
 
-async fn talk(session: &Arc<Session>, tcp: TcpStream) -> Result<(), String> {
+async fn talk(session: &Arc<Session>, mut tcp: TcpStream) -> Result<(), String> {
     let process = &session.shared.nodes.process;
     tcp.set_nodelay(true).map_err(|error| error.to_string())?;
+    let lane = Lane::detect(&mut tcp).await.map_err(|error| error.to_string())?;
+    let lane = *session.lane.get_or_init(|| lane);
     let socket = process.security.accept(tcp).await.map_err(|error| error.to_string())?;
     let mut builder = Builder::new(TokioExecutor::new());
     builder
         .timer(TokioTimer::new())
         .auto_date_header(false)
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_stream_window_size(lane.window())
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_concurrent_streams(STREAMS_MAX)
         .max_send_buf_size(SEND_BYTES)
@@ -83,7 +90,7 @@ async fn talk(session: &Arc<Session>, tcp: TcpStream) -> Result<(), String> {
         .max_pending_accept_reset_streams(STREAMS_MAX as usize)
         // The other side pings more often; this only finds those that vanished.
         .keep_alive_interval(process.timing.ping_after + process.timing.ping_timeout)
-        .keep_alive_timeout(process.timing.ping_timeout);
+        .keep_alive_timeout(lane.ping_timeout(&process.timing));
     let door = Door::new(Arc::clone(session));
     builder.serve_connection(TokioIo::new(socket), door).await.map_err(|error| error.to_string())
 }
@@ -94,6 +101,11 @@ struct Session {
     closing: CancellationToken,
     /// Set by the greeting.
     peer: OnceLock<NodeId>,
+    /// The protocol version that the greeting agreed on.
+    spoken: SetOnce<u32>,
+    lane: OnceLock<Lane>,
+    /// Set when the caller begins the handshake of the join token.
+    challenge: OnceLock<Challenge>,
     stranger: Mutex<Option<Stranger>>,
     joining: AtomicBool,
     linked: AtomicBool,
@@ -109,6 +121,29 @@ impl Session {
         if self.peer.get().is_some() {
             std::future::pending::<()>().await;
         }
+    }
+
+    /// Ends when the cluster has moved beyond the version that the other side speaks.
+    async fn outdated(&self) -> String {
+        let spoken = *self.spoken.wait().await;
+        self.shared.nodes.process.terms.outdates(spoken).await
+    }
+
+    /// Whether the caller has shown a certificate, or this proof shows that it holds the join token.
+    fn authenticates(&self, claim: Claim<'_>, proof: &[u8]) -> bool {
+        let terms = &self.shared.nodes.process.terms;
+        let handshake = terms.token().zip(self.challenge.get());
+        terms.is_certified() || handshake.is_some_and(|(token, challenge)| token.accepts(challenge, claim, proof))
+    }
+
+    /// Whether the caller is believed to be a member.
+    fn trusts(&self, claim: Claim<'_>, proof: &[u8]) -> bool {
+        !self.shared.nodes.process.terms.requires_token() || self.authenticates(claim, proof)
+    }
+
+    /// The protocol version that the answers on this connection keep to.
+    fn version(&self) -> ClusterVersion {
+        ClusterVersion::from_wire(self.spoken.get().copied().unwrap_or(0))
     }
 
     /// Takes over where a node that was let in says that it is. Not every version says so.
@@ -170,10 +205,16 @@ impl Node for Calls {
         if session.peer.get().is_some() {
             return Err(Status::failed_precondition("the connection was greeted already"));
         }
-        let known = session.shared.nodes.knows(node);
-        let outcome = match process.roster.admit(&process.identity, &hello, known, &session.closing) {
+        let caller = Caller {
+            known: session.shared.nodes.knows(node),
+            trusted: session.trusts(Claim::Hello(&hello), &hello.proof),
+            cluster: process.terms.version(),
+            lane: session.lane.get().copied().unwrap_or(Lane::Main),
+        };
+        let outcome = match process.roster.admit(&process.identity, &hello, caller, &session.closing) {
             Ok(welcome) => {
                 // A second greeting at the same moment loses, and does no harm: it was as good.
+                let _ = session.spoken.set(welcome.version);
                 let _ = session.peer.set(node);
                 session.stranger.lock().take();
                 session.hear(hello);
@@ -188,20 +229,30 @@ impl Node for Calls {
     }
 
     async fn identify(&self, request: Request<Identify>) -> Result<Response<Identified>, Status> {
-        let own = &self.0.shared.nodes.process.identity;
-        let Identify { cluster_id, places } = request.into_inner();
-        let is_akin = cluster_id == own.cluster_id;
-        let places = if is_akin { self.0.shared.service.exchange(places) } else { Vec::new() };
-        Ok(Response::new(Identified { cluster_id: own.cluster_id.clone(), node: own.node.0, places }))
+        let (session, question) = (&self.0, request.into_inner());
+        let process = &session.shared.nodes.process;
+        let own = &process.identity;
+        let mut answer = Identified { cluster_id: own.cluster_id.clone(), node: own.node.0, ..Identified::default() };
+        if question.cluster_id == own.cluster_id && session.trusts(Claim::Places(&question.places), &question.proof) {
+            answer.places = session.shared.service.exchange(question.places);
+        }
+        if let Some(token) = process.terms.token().filter(|_| !question.nonce.is_empty()) {
+            let challenge = session.challenge.get_or_init(|| Challenge { caller: question.nonce, listener: nonce() });
+            answer.nonce = challenge.listener.clone();
+            answer.proof = token.prove(challenge, Claim::Listener(own.node));
+        }
+        Ok(Response::new(answer))
     }
 
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinAnswer>, Status> {
-        let request = request.into_inner();
-        if let Err(reason) = self.0.shared.nodes.process.identity.judge_wish(&request) {
+        let (session, request) = (&self.0, request.into_inner());
+        let process = &session.shared.nodes.process;
+        if let Err(reason) = process.identity.judge_wish(&request, process.terms.version()) {
             return Ok(Response::new(JoinAnswer { outcome: Some(join_answer::Outcome::Refused(reason)) }));
         }
-        self.0.joining.store(true, Ordering::Relaxed);
-        Ok(Response::new(self.0.shared.service.join(request).await))
+        session.joining.store(true, Ordering::Relaxed);
+        let authenticated = session.authenticates(Claim::Join(&request), &request.proof);
+        Ok(Response::new(session.shared.service.join(request, authenticated).await))
     }
 
     async fn link(&self, request: Request<Streaming<Batch>>) -> Result<Response<LinkServer>, Status> {
@@ -210,7 +261,7 @@ impl Node for Calls {
             return Err(Status::failed_precondition("the connection has a link already"));
         }
         let service = Arc::clone(&self.0.shared.service);
-        Ok(Response::new(LinkServer::new(request.into_inner(), from, service)))
+        Ok(Response::new(LinkServer::new(request.into_inner(), from, service, self.0.version())))
     }
 
     async fn call(&self, request: Request<Envelope>) -> Result<Response<Envelope>, Status> {
@@ -222,7 +273,7 @@ impl Node for Calls {
         let work = AssertUnwindSafe(async { self.0.shared.service.request(from, request).await }).catch_unwind();
         let answer = within(Duration::from_millis(envelope.deadline_ms.into()), work).await;
         let answer = answer.ok_or_else(|| Status::deadline_exceeded("no answer in time"))?;
-        Ok(Response::new(link_server::answer(envelope.id, link_server::done(answer.ok())).0))
+        Ok(Response::new(link_server::answer(envelope.id, link_server::done(answer.ok()), self.0.version()).0))
     }
 
     async fn fragment(&self, request: Request<kv::Fragment>) -> Result<Response<Self::FragmentStream>, Status> {

@@ -29,10 +29,11 @@ use tonic::{body::Body, codegen::Service};
 use crate::{
     Security, Timing,
     generated::node_client::NodeClient,
-    limits::{
-        CONNECTION_WINDOW_BYTES, GREETING_BYTES_MAX, MESSAGE_BYTES_MAX, SEND_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
-    },
+    lane::Lane,
+    limits::{CONNECTION_WINDOW_BYTES, GREETING_BYTES_MAX, MESSAGE_BYTES_MAX, SEND_BYTES, STREAMS_MAX},
     socket::Socket,
+    terms::Terms,
+    token::{Challenge, Claim, JoinToken, nonce},
 };
 
 /// Requests name an authority, which nobody looks at.
@@ -132,11 +133,16 @@ fn explain(error: &dyn std::error::Error) -> String {
 }
 
 /// Makes a connection to one of the addresses that a name has.
-pub(crate) async fn open(address: &str, security: &Security, timing: &Timing) -> Result<(Channel, Driver), String> {
+pub(crate) async fn open(
+    address: &str,
+    lane: Lane,
+    security: &Security,
+    timing: &Timing,
+) -> Result<(Channel, Driver), String> {
     let addresses = tokio::net::lookup_host(address).await.map_err(|error| format!("{address}: {error}"))?;
     let mut reason = format!("{address}: the name has no address");
     for address in addresses {
-        match open_at(address, security, timing).await {
+        match open_at(address, lane, security, timing).await {
             Ok(opened) => return Ok(opened),
             Err(failed) => reason = format!("{address}: {failed}"),
         }
@@ -144,25 +150,31 @@ pub(crate) async fn open(address: &str, security: &Security, timing: &Timing) ->
     Err(reason)
 }
 
-async fn open_at(address: SocketAddr, security: &Security, timing: &Timing) -> Result<(Channel, Driver), String> {
+async fn open_at(
+    address: SocketAddr,
+    lane: Lane,
+    security: &Security,
+    timing: &Timing,
+) -> Result<(Channel, Driver), String> {
     if !security.allows(address.ip()) {
         return Err("without certificates only addresses of this machine are connected to".to_owned());
     }
-    let tcp = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
+    let mut tcp = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
     tcp.set_nodelay(true).map_err(|error| error.to_string())?;
+    lane.announce(&mut tcp).await.map_err(|error| error.to_string())?;
     let socket = security.connect(tcp).await.map_err(|error| error.to_string())?;
     let inside = Inside::default();
     let mut builder = Builder::new(inside.clone());
     builder
         .timer(TokioTimer::new())
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_stream_window_size(lane.window())
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_send_buf_size(SEND_BYTES)
         // Rows of fragments that nobody reads any more still arrive for a while.
         .max_concurrent_reset_streams(STREAMS_MAX as usize)
         .max_local_error_reset_streams(None)
         .keep_alive_interval(timing.ping_after)
-        .keep_alive_timeout(timing.ping_timeout)
+        .keep_alive_timeout(lane.ping_timeout(timing))
         .keep_alive_while_idle(true);
     let (channel, connection) = builder.handshake(TokioIo::new(socket)).await.map_err(|error| explain(&error))?;
     let driver = Driver { connection: Box::pin(connection), tasks: FuturesUnordered::new(), inside };
@@ -181,15 +193,53 @@ pub(crate) async fn alongside<T>(
     }
 }
 
-/// Greets the node at the other end.
-pub(crate) async fn greet(channel: &Channel, driver: &mut Driver, hello: Hello) -> Result<(), String> {
+/// A listener that has proven that it holds the join token.
+pub(crate) struct Proven {
+    node: NodeId,
+    token: JoinToken,
+    challenge: Challenge,
+}
+
+impl Proven {
+    /// The caller's proof for its next message.
+    pub(crate) fn prove(&self, claim: Claim<'_>) -> bytes::Bytes {
+        self.token.prove(&self.challenge, claim)
+    }
+}
+
+/// Has the listener prove that it holds a token; `None` if it does not, or if there is no token to prove.
+pub(crate) async fn challenge(
+    channel: &Channel,
+    driver: &mut Driver,
+    token: Option<JoinToken>,
+) -> Result<Option<Proven>, String> {
+    let Some(token) = token else { return Ok(None) };
+    let caller = nonce();
+    let answer = ask_identity(channel, driver, Identify { nonce: caller.clone(), ..Identify::default() }).await?;
+    let (node, challenge) = (NodeId(answer.node), Challenge { caller, listener: answer.nonce });
+    Ok(token.accepts(&challenge, Claim::Listener(node), &answer.proof).then_some(Proven { node, token, challenge }))
+}
+
+/// Greets the node at the other end; answers the protocol version that both speak.
+pub(crate) async fn greet(
+    channel: &Channel,
+    driver: &mut Driver,
+    mut hello: Hello,
+    terms: &Terms,
+) -> Result<u32, String> {
     let to = NodeId(hello.to);
+    let proven = challenge(channel, driver, terms.token()).await?.filter(|proven| proven.node == to);
+    // Greeted without a proof, too: its refusal says best what is wrong.
+    hello.proof = proven.as_ref().map(|proven| proven.prove(Claim::Hello(&hello))).unwrap_or_default();
     let mut client = channel.stranger();
     let answer = alongside(driver, client.hello(hello)).await?.into_inner();
     match answer.outcome {
+        Some(Outcome::Welcome(_)) if proven.is_none() && terms.requires_token() => {
+            Err("who listens there does not hold the cluster's join token".to_owned())
+        }
         Some(Outcome::Welcome(welcome)) => {
             tracing::debug!(node = to.0, incarnation = welcome.incarnation, version = welcome.version, "connected");
-            Ok(())
+            Ok(welcome.version)
         }
         Some(Outcome::Refused(reason)) => Err(format!("refused: {reason}")),
         None => Err("the node answers in a way this version does not know".to_owned()),

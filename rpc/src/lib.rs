@@ -3,7 +3,8 @@
 //! A process has one [`Server`], which hands what others ask to a [`Service`], and one [`Nodes`], which carries requests to
 //! others. `Nodes` keeps one connection to each node it was asked to reach. On it runs one *link*, a stream of envelopes in
 //! both directions that carries requests of `kv` with their answers and messages of `raft`; whatever waits leaves in one
-//! message. Fragments, snapshots and large requests have streams of their own beside it.
+//! message. Fragments and snapshots have streams of their own beside it; large entries, requests and answers take a second
+//! connection (`lane`).
 //!
 //! # Invariants
 //! * Nothing but a greeting or a wish to join is read before the greeting: cluster, node, incarnation, protocol version.
@@ -20,6 +21,7 @@ mod dial;
 mod error;
 mod fragments;
 mod greeting;
+mod lane;
 pub mod limits;
 mod link;
 mod link_server;
@@ -32,6 +34,8 @@ mod server;
 mod service;
 mod socket;
 mod sql_error;
+mod terms;
+mod token;
 
 pub use certificates::{create_ca, create_node};
 pub use error::{CallError, CertificateError, SecurityError, ServerError};
@@ -42,6 +46,7 @@ pub use nodes::{Nodes, PeerState, identify, join};
 pub use security::Security;
 pub use server::Server;
 pub use service::Service;
+pub use token::JoinToken;
 
 /// Generated client and server.
 mod generated {

@@ -2,13 +2,31 @@
 
 use std::time::Duration;
 
-/// Oldest version of the protocol that this process speaks.
-pub const VERSION_MIN: u32 = 1;
-/// Newest version of the protocol that this process speaks.
-pub const VERSION_MAX: u32 = 1;
+use sharddb_proto::ClusterVersion;
 
-/// Largest request or answer: a proposal may have 64 MiB, and its keys and frame need a little more.
-pub const ENVELOPE_BYTES_MAX: usize = 72 << 20;
+/// Largest request or answer: the largest proposal, and a little more for its keys and frame.
+pub const ENVELOPE_BYTES_MAX: usize = sharddb_raft::PROPOSAL_BYTES_MAX + (8 << 20);
+
+/// The largest one that a node of this version reads.
+pub(crate) fn envelope_bytes_max(version: ClusterVersion) -> usize {
+    if version >= ClusterVersion::LARGE_VALUES { ENVELOPE_BYTES_MAX } else { 72 << 20 }
+}
+
+/// Largest answer on the main link: a full page of a scan. A larger one is asked for again on the bulk connection.
+pub const LINK_ANSWER_BYTES_MAX: usize = 5 << 20;
+
+/// Waiting bytes of a bulk link above which further log entries are refused: all that one group has in flight.
+pub const OUTBOX_BULK_BYTES_MAX: usize = 64 << 20;
+
+/// Bytes in flight on one stream of a bulk connection: fills a gigabit link with a round trip of 130 ms.
+pub const BULK_WINDOW_BYTES: u32 = 16 << 20;
+
+/// How long a ping may wait behind data on a bulk connection. The main connection notices a dead peer for both.
+pub const BULK_PING_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The slowest link that large requests and answers are given time for.
+pub const BULK_BYTES_PER_SECOND: usize = 1 << 20;
+
 /// Waiting bytes of a link above which requests wait before they enter it; some milliseconds of a fast network.
 pub const OUTBOX_BYTES_MAX: usize = 8 << 20;
 /// Waiting bytes of a link above which messages of consensus are dropped. Above the former, so that requests cannot crowd
@@ -20,7 +38,7 @@ pub const BATCH_BYTES: usize = 256 << 10;
 pub const MESSAGE_BYTES_MAX: usize = ENVELOPE_BYTES_MAX + BATCH_BYTES + (1 << 10);
 /// Largest message that is read from a stranger: greetings are short.
 pub const GREETING_BYTES_MAX: usize = 16 << 10;
-/// Requests above this leave in a stream of their own, so that messages of consensus do not wait behind them.
+/// Requests above this leave in a stream of their own on the bulk connection, so that messages of consensus do not wait behind them.
 pub const BULK_BYTES: usize = 256 << 10;
 /// Envelopes up to this are copied out of the message they came in: a key that is kept (of a row lock, say) then keeps its
 /// own envelope in memory and not everybody's.
@@ -31,7 +49,7 @@ pub const REQUESTS_MAX: usize = 20_000;
 pub const CHUNK_BYTES: usize = 1 << 20;
 /// Connections that have not been greeted. Nodes greet at once, so few suffice; more would only serve strangers.
 pub const STRANGERS_MAX: usize = 64;
-/// Connections of one node. It keeps one; the others are those whose end was not noticed yet.
+/// Main connections of one node. It keeps one; the others are those whose end was not noticed yet.
 pub const CONNECTIONS_PER_NODE_MAX: usize = 4;
 /// Streams of a connection: the link, fragments, snapshots, large requests.
 pub const STREAMS_MAX: u32 = 2_000;

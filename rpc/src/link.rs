@@ -15,6 +15,7 @@ use futures::Stream;
 use parking_lot::Mutex;
 use prost::Message as _;
 use proto::{
+    kv,
     raft::Message,
     rpc::{Cancel, Envelope, envelope::Body},
 };
@@ -57,9 +58,12 @@ pub(crate) enum Progress {
     Lost(String),
 }
 
+/// Brings the answer to a request, or why there is none.
+pub(crate) type Receipt = oneshot::Receiver<Result<Body, CallError>>;
+
 /// What became of the attempt to put an envelope into the outbox.
 enum Submitted {
-    Waits(u64, oneshot::Receiver<Result<Body, CallError>>),
+    Waits(u64, Receipt),
     Full,
 }
 
@@ -72,20 +76,20 @@ impl Link {
     /// Sends a request, still unnumbered, of this encoded length and waits for its answer. A deadline of zero is none.
     pub(crate) async fn call(
         &self,
-        mut envelope: Envelope,
+        envelope: &mut Envelope,
         length: usize,
         deadline: Duration,
     ) -> Result<Body, CallError> {
         let (id, answer) = loop {
             let room = self.room.notified();
-            match self.submit(&mut envelope, length)? {
+            match self.submit(envelope, length)? {
                 Submitted::Waits(id, answer) => break (id, answer),
                 Submitted::Full => {
                     within(deadline, room).await.ok_or_else(|| late(deadline, CallError::Unreachable))?
                 }
             }
         };
-        drop(envelope);
+
         let _interest = Interest { link: self, id };
         match within(deadline, answer).await {
             Some(Ok(answer)) => answer,
@@ -128,6 +132,30 @@ impl Link {
         let waker = state.outbox.push(&envelope, length);
         drop(state);
         wake(waker);
+    }
+
+    /// Queues a message of consensus and, behind it, an empty request whose answer shows that the message has arrived. Refused
+    /// while `waiting_max` bytes wait.
+    pub(crate) fn send_confirmed(&self, message: Message, waiting_max: usize) -> Result<Receipt, CallError> {
+        let envelope = Envelope { id: 0, deadline_ms: 0, body: Some(Body::Raft(message)) };
+        let length = envelope.encoded_len();
+        let (sender, receipt) = oneshot::channel();
+        let mut state = self.state.lock();
+        if let Some(reason) = &state.lost {
+            return Err(CallError::Unreachable(reason.clone()));
+        }
+        if state.outbox.bytes() >= waiting_max {
+            return Err(CallError::Unreachable("too many log entries wait for the node already".to_owned()));
+        }
+        state.last_id += 1;
+        let id = state.last_id;
+        state.waiting.insert(id, sender);
+        let empty = kv::Request { header: None, body: Some(kv::request::Body::Hear(kv::Done {})) };
+        let empty = Envelope { id, deadline_ms: 0, body: Some(Body::Request(empty)) };
+        let wakers = [state.outbox.push(&envelope, length), state.outbox.push(&empty, empty.encoded_len())];
+        drop(state);
+        wakers.into_iter().for_each(wake);
+        Ok(receipt)
     }
 
     /// Nobody waits for the answer any more.
@@ -255,7 +283,6 @@ pub(crate) async fn within<T>(deadline: Duration, future: impl Future<Output = T
 #[cfg(test)]
 mod tests {
     use futures::{FutureExt, StreamExt};
-    use proto::kv;
 
     use super::*;
 
@@ -268,8 +295,8 @@ mod tests {
     }
 
     fn call(link: &Arc<Link>, bytes: usize) -> impl Future<Output = Result<Body, CallError>> + Unpin + use<> {
-        let (link, (envelope, length)) = (Arc::clone(link), request(bytes));
-        Box::pin(async move { link.call(envelope, length, Duration::ZERO).await })
+        let (link, (mut envelope, length)) = (Arc::clone(link), request(bytes));
+        Box::pin(async move { link.call(&mut envelope, length, Duration::ZERO).await })
     }
 
     fn answer(id: u64) -> Envelope {

@@ -17,10 +17,10 @@ use futures::{FutureExt, Stream, StreamExt, future::BoxFuture};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::{
-    NodeId,
+    ClusterVersion, NodeId,
     kv::{self, failure, request, response},
     meta,
-    rpc::{Envelope, envelope::Body},
+    rpc::{Cancel, Envelope, envelope::Body},
 };
 use sharddb_proto as proto;
 use tokio::{sync::Notify, task::AbortHandle};
@@ -29,7 +29,7 @@ use tonic::{Status, Streaming};
 use crate::{
     Service,
     codec::Batch,
-    limits::{ENVELOPE_BYTES_MAX, OUTBOX_BYTES_MAX, REQUESTS_MAX},
+    limits::{LINK_ANSWER_BYTES_MAX, OUTBOX_BYTES_MAX, REQUESTS_MAX, envelope_bytes_max},
     link::within,
     outbox::Outbox,
 };
@@ -43,8 +43,9 @@ pub(crate) struct LinkServer {
 }
 
 /// Answers on their way, and what is still running.
-#[derive(Default)]
 struct Answers {
+    /// The protocol version that the requester speaks.
+    version: ClusterVersion,
     state: Mutex<State>,
     /// Told when answers have left.
     room: Notify,
@@ -57,8 +58,14 @@ struct State {
 }
 
 impl LinkServer {
-    pub(crate) fn new(incoming: Streaming<Batch>, from: NodeId, service: Arc<dyn Service>) -> Self {
-        Self { incoming, from, service, answers: Arc::default() }
+    pub(crate) fn new(
+        incoming: Streaming<Batch>,
+        from: NodeId,
+        service: Arc<dyn Service>,
+        version: ClusterVersion,
+    ) -> Self {
+        let answers = Arc::new(Answers { version, state: Mutex::default(), room: Notify::new() });
+        Self { incoming, from, service, answers }
     }
 
     fn receive(&self, envelope: Envelope, context: &mut Context<'_>) -> Result<(), Status> {
@@ -74,7 +81,10 @@ impl LinkServer {
                 self.start(begin, answered_by_meta, true, (envelope.id, envelope.deadline_ms), context);
             }
             Some(Body::Cancel(_)) => self.answers.cancel(envelope.id),
-            Some(Body::Answer(_) | Body::MetaAnswer(_) | Body::MetaFailed(_) | Body::TurnedAway(_)) | None => {
+            Some(
+                Body::Answer(_) | Body::MetaAnswer(_) | Body::MetaFailed(_) | Body::TurnedAway(_) | Body::UseBulk(_),
+            )
+            | None => {
                 return Err(Status::invalid_argument("an envelope that does not belong here"));
             }
         }
@@ -152,8 +162,18 @@ impl Drop for LinkServer {
 }
 
 impl Answers {
+    /// The envelope of an answer and its length. Only reads and locks have long answers, and both may be repeated.
+    fn envelope(&self, id: u64, body: Body) -> (Envelope, usize) {
+        let (envelope, length) = answer(id, body, self.version);
+        let is_long = length > LINK_ANSWER_BYTES_MAX && matches!(envelope.body, Some(Body::Answer(_)));
+        if is_long && self.version >= ClusterVersion::LARGE_VALUES {
+            return answer(id, Body::UseBulk(Cancel {}), self.version);
+        }
+        (envelope, length)
+    }
+
     fn push(&self, id: u64, body: Body) {
-        let (envelope, length) = answer(id, body);
+        let (envelope, length) = self.envelope(id, body);
         let waker = self.state.lock().outbox.push(&envelope, length);
         if let Some(waker) = waker {
             waker.wake();
@@ -167,7 +187,7 @@ impl Answers {
             self.state.lock().running.remove(&id);
             return;
         };
-        let (envelope, length) = answer(id, body);
+        let (envelope, length) = self.envelope(id, body);
         loop {
             let room = self.room.notified();
             if let Some(waker) = self.push_task(&envelope, length) {
@@ -229,13 +249,14 @@ fn answered_by_meta(answer: Option<meta::Answer>) -> Body {
 }
 
 /// The envelope of an answer and its length; an answer that is too large is told of instead.
-pub(crate) fn answer(id: u64, body: Body) -> (Envelope, usize) {
+pub(crate) fn answer(id: u64, body: Body, version: ClusterVersion) -> (Envelope, usize) {
     let envelope = Envelope { id, deadline_ms: 0, body: Some(body) };
     let length = envelope.encoded_len();
-    if length <= ENVELOPE_BYTES_MAX {
+    let bytes_max = envelope_bytes_max(version);
+    if length <= bytes_max {
         return (envelope, length);
     }
-    let message = format!("the answer has {length} bytes, and {ENVELOPE_BYTES_MAX} are allowed");
+    let message = format!("the answer has {length} bytes, and {bytes_max} are allowed");
     let refused = kv::Refused { sqlstate: proto::SqlState::ProgramLimitExceeded.code().to_owned(), message };
     let body = Some(Body::Answer(failed(failure::Kind::Refused(refused))));
     let envelope = Envelope { id, deadline_ms: 0, body };

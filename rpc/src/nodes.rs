@@ -9,11 +9,13 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use prost::Message as _;
 use proto::{
-    NodeId, SqlState,
+    ClusterVersion, NodeId, SqlState,
     kv::{self, failure, request},
     meta::{Answer, Call, Node},
     raft::{FetchSnapshot, Message, SnapshotChunk},
-    rpc::{Envelope, Identified, Identify, JoinAnswer, JoinRequest, Place, envelope::Body, snapshot_answer},
+    rpc::{
+        Envelope, Identified, Identify, JoinAnswer, JoinRequest, Place, envelope::Body, join_answer, snapshot_answer,
+    },
 };
 use raft::TransportError;
 use sharddb_fragment as fragment;
@@ -24,12 +26,18 @@ use sharddb_raft as raft;
 use tokio::runtime::Handle;
 
 use crate::{
-    CallError, Identity, Security, Timing, dial, fragments,
+    CallError, Identity, JoinToken, Security, Timing, dial, fragments,
     greeting::Roster,
-    limits::{BULK_BYTES, ENVELOPE_BYTES_MAX, VERSION_MAX, VERSION_MIN},
+    lane::Lane,
+    limits::{
+        BULK_BYTES, BULK_BYTES_PER_SECOND, ENVELOPE_BYTES_MAX, OUTBOX_BULK_BYTES_MAX, OUTBOX_BYTES_MAX,
+        envelope_bytes_max,
+    },
     link::{Link, UNNUMBERED, within},
     link_server::failed,
     peer::Peer,
+    terms::Terms,
+    token::Claim,
 };
 
 /// The other nodes as this process reaches them. Cheap to clone; the connections end with the last clone.
@@ -63,6 +71,7 @@ pub(crate) struct Process {
     pub(crate) security: Security,
     pub(crate) timing: Timing,
     pub(crate) roster: Roster,
+    pub(crate) terms: Terms,
     /// Where connections are kept, whoever sends first: long queries have threads of their own, and keep those busy.
     pub(crate) runtime: Option<Handle>,
 }
@@ -84,13 +93,24 @@ impl Nodes {
     /// This process, which knows no other node yet.
     pub fn new(identity: Identity, security: Security, timing: Timing) -> Self {
         let (number, roster, runtime) = (rand::random(), Roster::default(), Handle::try_current().ok());
-        let process = Arc::new(Process { identity, number, security, timing, roster, runtime });
+        let terms = Terms::new(security.is_certified());
+        let process = Arc::new(Process { identity, number, security, timing, roster, terms, runtime });
         Self { process, book: Arc::default() }
     }
 
     /// This node.
     pub fn own(&self) -> NodeId {
         self.process.identity.node
+    }
+
+    /// Raises the cluster version. Binaries that do not know it are disconnected and refused from now on.
+    pub fn raise_version(&self, version: ClusterVersion) {
+        self.process.terms.raise_version(version);
+    }
+
+    /// Sets the token that new connections prove, unless they have certificates.
+    pub fn set_join_token(&self, token: JoinToken) {
+        self.process.terms.set_token(token);
     }
 
     /// Replaces the address book: every node of the cluster and its RPC address. A node that is not in it is no member: it is
@@ -105,7 +125,7 @@ impl Nodes {
                     peer.move_to(&address);
                     Arc::clone(peer)
                 }
-                None => Arc::new(Peer::new(node, address)),
+                None => Arc::new(Peer::new(node, address, Lane::Main)),
             };
             after.insert(node.0, peer);
         }
@@ -139,8 +159,17 @@ impl Nodes {
 
     /// Tells whoever listens at an address where nodes are; a node of the same cluster answers what it knows of that.
     pub async fn exchange(&self, address: &str, places: Vec<Place>) -> Result<Identified, CallError> {
-        let question = Identify { cluster_id: self.process.identity.cluster_id.clone(), places };
-        ask(address, question, &self.process.security, &self.process.timing).await
+        let Process { identity, security, timing, terms, .. } = &*self.process;
+        ask(address, security, timing, async |channel, driver| {
+            let proven = dial::challenge(channel, driver, terms.token()).await?;
+            if proven.is_none() && terms.requires_token() {
+                return Err(format!("{address}: who listens there does not hold the cluster's join token"));
+            }
+            let proof = proven.map(|proven| proven.prove(Claim::Places(&places))).unwrap_or_default();
+            let question = Identify { cluster_id: identity.cluster_id.clone(), places, proof, ..Identify::default() };
+            dial::ask_identity(channel, driver, question).await
+        })
+        .await
     }
 
     /// The incarnation of a node that connected to this one last, and whether it still is.
@@ -154,24 +183,57 @@ impl Nodes {
     }
 
     pub(crate) fn link(&self, node: NodeId) -> Result<Arc<Link>, CallError> {
+        self.link_on(node, Lane::Main)
+    }
+
+    fn link_on(&self, node: NodeId, lane: Lane) -> Result<Arc<Link>, CallError> {
         let peers = self.book.peers.load();
         let peer = peers.get(&node.0);
         let peer = peer.ok_or_else(|| CallError::Unreachable(format!("{node} is not known here")))?;
-        peer.link(&self.process).map_err(CallError::Unreachable)
+        let link = if lane == Lane::Bulk { peer.bulk_link(&self.process) } else { peer.link(&self.process) };
+        link.map_err(CallError::Unreachable)
     }
 
-    async fn request(&self, link: Arc<Link>, request: kv::Request) -> kv::Response {
-        let deadline = self.deadline(&request);
-        let envelope = Envelope { id: UNNUMBERED, deadline_ms: millis(deadline), body: Some(Body::Request(request)) };
-        let length = envelope.encoded_len();
-        if length > ENVELOPE_BYTES_MAX {
-            return failed(too_large(length));
+    /// The lane for large messages: older nodes have only the main one.
+    fn large_lane(&self) -> Lane {
+        if self.process.terms.version() >= ClusterVersion::LARGE_VALUES { Lane::Bulk } else { Lane::Main }
+    }
+
+    /// Sends a request in a stream of its own, with time for so many bytes to travel.
+    async fn alone(&self, node: NodeId, lane: Lane, mut envelope: Envelope, bytes: usize) -> Result<Body, CallError> {
+        if envelope.deadline_ms > 0 {
+            let travel = Duration::from_secs((bytes / BULK_BYTES_PER_SECOND) as u64);
+            envelope.deadline_ms = envelope.deadline_ms.saturating_add(millis(travel));
         }
+        let deadline = Duration::from_millis(envelope.deadline_ms.into());
+        let mut client = self.link_on(node, lane)?.channel().await?.client();
+        let answer = within(deadline, client.call(envelope)).await;
+        let answer = answer.ok_or_else(|| CallError::Ambiguous(format!("no answer within {deadline:?}")))?;
+        let answer = answer.map_err(|status| CallError::Ambiguous(status.message().to_owned()))?.into_inner();
+        answer.body.ok_or_else(|| CallError::Ambiguous("an empty answer".to_owned()))
+    }
+
+    async fn request(&self, node: NodeId, link: Arc<Link>, request: kv::Request) -> kv::Response {
+        let deadline = self.deadline(&request);
+        let mut envelope =
+            Envelope { id: UNNUMBERED, deadline_ms: millis(deadline), body: Some(Body::Request(request)) };
+        let length = envelope.encoded_len();
+        // `alone` is boxed, so that the many small requests do not carry its room around.
         let answer = if length > BULK_BYTES {
-            // Boxed, so that the many small requests do not carry its room around.
-            Box::pin(alone(&link, envelope, deadline)).await
+            let bytes_max = envelope_bytes_max(self.process.terms.version());
+            if length > bytes_max {
+                return failed(too_large(length, bytes_max));
+            }
+            Box::pin(self.alone(node, self.large_lane(), envelope, length)).await
         } else {
-            link.call(envelope, length, deadline).await
+            match link.call(&mut envelope, length, deadline).await {
+                Ok(Body::UseBulk(_)) => {
+                    let again = Box::pin(self.alone(node, Lane::Bulk, envelope, ENVELOPE_BYTES_MAX)).await;
+                    // The first attempt was carried out.
+                    again.map_err(|error| CallError::Ambiguous(error.to_string()))
+                }
+                answer => answer,
+            }
         };
         match answer {
             Ok(Body::Answer(answer)) => answer,
@@ -202,24 +264,15 @@ fn millis(deadline: Duration) -> u32 {
     u32::try_from(deadline.as_millis()).unwrap_or(u32::MAX)
 }
 
-fn too_large(length: usize) -> failure::Kind {
-    let message = format!("the request has {length} bytes, and {ENVELOPE_BYTES_MAX} are allowed");
+fn too_large(length: usize, bytes_max: usize) -> failure::Kind {
+    let message = format!("the request has {length} bytes, and {bytes_max} are allowed");
     failure::Kind::Refused(kv::Refused { sqlstate: SqlState::ProgramLimitExceeded.code().to_owned(), message })
-}
-
-/// Sends a large request in a stream of its own.
-async fn alone(link: &Link, envelope: Envelope, deadline: Duration) -> Result<Body, CallError> {
-    let mut client = link.channel().await?.client();
-    let answer = within(deadline, client.call(envelope)).await;
-    let answer = answer.ok_or_else(|| CallError::Ambiguous(format!("no answer within {deadline:?}")))?;
-    let answer = answer.map_err(|status| CallError::Ambiguous(status.message().to_owned()))?.into_inner();
-    answer.body.ok_or_else(|| CallError::Ambiguous("an empty answer".to_owned()))
 }
 
 impl kv_client::Transport for Nodes {
     fn call<'a>(&'a self, node: NodeId, request: kv::Request) -> BoxFuture<'a, kv::Response> {
         match self.link(node) {
-            Ok(link) => Box::pin(self.request(link, request)),
+            Ok(link) => Box::pin(self.request(node, link, request)),
             Err(error) => Box::pin(std::future::ready(failed(error.into()))),
         }
     }
@@ -235,10 +288,10 @@ impl MetaTransport for Nodes {
     fn call(&self, node: u64, call: Call, patience: Duration) -> BoxFuture<'_, Result<Answer, String>> {
         Box::pin(async move {
             let body = Some(Body::MetaCall(call));
-            let envelope = Envelope { id: UNNUMBERED, deadline_ms: millis(patience), body };
+            let mut envelope = Envelope { id: UNNUMBERED, deadline_ms: millis(patience), body };
             let length = envelope.encoded_len();
             let link = self.link(NodeId(node)).map_err(|error| error.to_string())?;
-            match link.call(envelope, length, patience).await {
+            match link.call(&mut envelope, length, patience).await {
                 Ok(Body::MetaAnswer(answer)) => Ok(answer),
                 Ok(_) => Err("an answer of the wrong kind".to_owned()),
                 Err(error) => Err(error.to_string()),
@@ -252,6 +305,14 @@ impl raft::Transport for Nodes {
         if let Ok(link) = self.link(NodeId(node)) {
             link.send(message);
         }
+    }
+
+    fn send_bulk(&self, node: u64, message: Message) -> BoxFuture<'static, Result<(), TransportError>> {
+        let lane = self.large_lane();
+        let waiting_max = if lane == Lane::Bulk { OUTBOX_BULK_BYTES_MAX } else { OUTBOX_BYTES_MAX };
+        let receipt = self.link_on(NodeId(node), lane).and_then(|link| link.send_confirmed(message, waiting_max));
+        let arrival = async move { receipt?.await.map_err(|_| CallError::Ambiguous("the link ended".to_owned()))? };
+        Box::pin(async move { arrival.await.map(drop).map_err(|error| TransportError::Unreachable(error.to_string())) })
     }
 
     fn reaches(&self, node: u64) -> bool {
@@ -278,13 +339,22 @@ impl raft::Transport for Nodes {
 
 /// Asks which node listens at an address. An error if none does, or none that can be talked to.
 pub async fn identify(address: &str, security: &Security, timing: &Timing) -> Result<Identified, CallError> {
-    ask(address, Identify::default(), security, timing).await
+    ask(address, security, timing, async |channel, driver| {
+        dial::ask_identity(channel, driver, Identify::default()).await
+    })
+    .await
 }
 
-async fn ask(address: &str, question: Identify, security: &Security, timing: &Timing) -> Result<Identified, CallError> {
+/// Opens a connection for one question.
+async fn ask(
+    address: &str,
+    security: &Security,
+    timing: &Timing,
+    question: impl AsyncFnOnce(&dial::Channel, &mut dial::Driver) -> Result<Identified, String>,
+) -> Result<Identified, CallError> {
     let asking = async {
-        let (channel, mut driver) = dial::open(address, security, timing).await?;
-        dial::ask_identity(&channel, &mut driver, question).await
+        let (channel, mut driver) = dial::open(address, Lane::Main, security, timing).await?;
+        question(&channel, &mut driver).await
     };
     let late = |_| Err(format!("{address}: no answer within {:?}", timing.connect));
     tokio::time::timeout(timing.connect, asking).await.unwrap_or_else(late).map_err(CallError::Unreachable)
@@ -296,14 +366,28 @@ pub async fn join(
     address: &str,
     cluster_id: String,
     node: Node,
+    token: Option<&JoinToken>,
     security: &Security,
     timing: &Timing,
 ) -> Result<JoinAnswer, CallError> {
-    let request = JoinRequest { cluster_id, version_min: VERSION_MIN, version_max: VERSION_MAX, node: Some(node) };
-    let opening = tokio::time::timeout(timing.connect, dial::open(address, security, timing)).await;
+    let (version_min, version_max) = (ClusterVersion::OLDEST.0, ClusterVersion::NEWEST.0);
+    let mut request = JoinRequest { cluster_id, version_min, version_max, node: Some(node), ..JoinRequest::default() };
+    let token = token.filter(|_| !security.is_certified());
+    let opening = tokio::time::timeout(timing.connect, dial::open(address, Lane::Main, security, timing)).await;
     let opening = opening.unwrap_or_else(|_| Err(format!("{address}: no connection within {:?}", timing.connect)));
     let (channel, mut driver) = opening.map_err(CallError::Unreachable)?;
-    let asking = tokio::time::timeout(timing.join, dial::ask_to_join(&channel, &mut driver, request)).await;
+    let asking = async {
+        match dial::challenge(&channel, &mut driver, token.cloned()).await? {
+            Some(proven) => request.proof = proven.prove(Claim::Join(&request)),
+            None if token.is_some() => {
+                let reason = "the join token is not that of the node there".to_owned();
+                return Ok(JoinAnswer { outcome: Some(join_answer::Outcome::Refused(reason)) });
+            }
+            None => {}
+        }
+        dial::ask_to_join(&channel, &mut driver, request).await
+    };
+    let asking = tokio::time::timeout(timing.join, asking).await;
     let answer = asking.unwrap_or_else(|_| Err(format!("no answer within {:?}", timing.join)));
     let foreign = |reason| format!("{address}: who listens there does not answer as a node does ({reason})");
     answer.map_err(|reason| CallError::Ambiguous(foreign(reason)))

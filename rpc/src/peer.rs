@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     codec::Batch,
     dial::{self, Channel, Driver},
+    lane::Lane,
     link::{Link, Outgoing},
     nodes::Process,
 };
@@ -25,6 +26,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Peer {
     node: NodeId,
+    lane: Lane,
     /// Absent while the breaker is open, and before the first request.
     link: ArcSwapOption<Link>,
     state: Mutex<State>,
@@ -39,12 +41,21 @@ struct State {
     started: bool,
     /// Why the breaker is open.
     down: Option<String>,
+    /// The bulk connection beside a main one, once it is needed.
+    bulk: Option<Arc<Peer>>,
 }
 
 impl Peer {
-    pub(crate) fn new(node: NodeId, address: String) -> Self {
-        let state = Mutex::new(State { address, started: false, down: None });
-        Self { node, link: ArcSwapOption::empty(), state, moved: Notify::new(), removed: CancellationToken::new() }
+    pub(crate) fn new(node: NodeId, address: String, lane: Lane) -> Self {
+        let state = Mutex::new(State { address, started: false, down: None, bulk: None });
+        Self {
+            node,
+            lane,
+            link: ArcSwapOption::empty(),
+            state,
+            moved: Notify::new(),
+            removed: CancellationToken::new(),
+        }
     }
 
     /// The link to send on; why not, if there is none.
@@ -64,6 +75,19 @@ impl Peer {
         }
         // It has just been made, or the breaker has just closed.
         self.link.load_full().ok_or_else(|| format!("{} is being connected to", self.node))
+    }
+
+    /// The link of the bulk connection, while the main one has no trouble.
+    pub(crate) fn bulk_link(self: &Arc<Self>, process: &Arc<Process>) -> Result<Arc<Link>, String> {
+        self.link(process)?;
+        let mut state = self.state.lock();
+        if let Some(reason) = &state.down {
+            return Err(reason.clone());
+        }
+        let address = state.address.clone();
+        let bulk = Arc::clone(state.bulk.get_or_insert_with(|| Arc::new(Self::new(self.node, address, Lane::Bulk))));
+        drop(state);
+        bulk.link(process)
     }
 
     /// Whether it is connected, and if not, why.
@@ -90,6 +114,7 @@ impl Peer {
         let removed = self.removed.clone();
         let reason = match removed.run_until_cancelled(self.keep(&process, first)).await {
             Some(never) => match never {},
+            None if self.lane == Lane::Bulk => "the connection to the node was lost",
             None => "the node is not a member of the cluster any more",
         };
         self.open_breaker(reason);
@@ -107,12 +132,16 @@ impl Peer {
                     self.give_up(&link, &format!("{} cannot be reached: {reason}", self.node));
                     self.pause(process, failures).await;
                 }
-                Ok((channel, driver)) => {
+                Ok((channel, driver, version)) => {
                     failures = 0;
                     link.connected(channel.clone());
                     self.link.store(Some(Arc::clone(&link)));
                     self.state.lock().down = None;
-                    let reason = serve(&channel, driver, &link).await;
+                    let reason = tokio::select! {
+                        biased;
+                        reason = serve(&channel, driver, &link) => reason,
+                        reason = process.terms.outdates(version) => reason,
+                    };
                     self.give_up(&link, &format!("the connection to {} was lost: {reason}", self.node));
                 }
             }
@@ -129,24 +158,27 @@ impl Peer {
         link.lose(reason);
     }
 
-    async fn connect(&self, process: &Process) -> Result<(Channel, Driver), String> {
+    async fn connect(&self, process: &Process) -> Result<(Channel, Driver, u32), String> {
         let address = self.state.lock().address.clone();
         let connecting = async {
-            let (channel, mut driver) = dial::open(&address, &process.security, &process.timing).await?;
-            let hello = process.identity.hello(self.node, process.number);
-            dial::greet(&channel, &mut driver, hello).await?;
-            Ok((channel, driver))
+            let (channel, mut driver) = dial::open(&address, self.lane, &process.security, &process.timing).await?;
+            let hello = process.identity.hello(self.node, process.number, process.terms.version());
+            let version = dial::greet(&channel, &mut driver, hello, &process.terms).await?;
+            Ok((channel, driver, version))
         };
         let limit = process.timing.connect;
         let connected = tokio::time::timeout(limit, connecting).await;
         connected.unwrap_or_else(|_| Err(format!("{address}: no connection within {limit:?}")))
     }
 
-    /// Answers whether the reason is another one than before.
+    /// Ends the bulk connection, too. Answers whether the reason is another one than before.
     fn open_breaker(&self, reason: &str) -> bool {
         let mut state = self.state.lock();
         let news = state.down.as_deref() != Some(reason);
         state.down = Some(reason.to_owned());
+        if let Some(bulk) = state.bulk.take() {
+            bulk.remove();
+        }
         news
     }
 

@@ -76,6 +76,11 @@ impl Security {
         }
     }
 
+    /// Whether both ends of every connection show a certificate.
+    pub(crate) fn is_certified(&self) -> bool {
+        matches!(self.0, Kind::Tls { .. })
+    }
+
     /// The accepting end of a handshake.
     pub(crate) async fn accept(&self, tcp: TcpStream) -> io::Result<Socket> {
         let Kind::Tls { accept, .. } = &self.0 else { return Ok(Socket::Plain(tcp)) };

@@ -39,7 +39,7 @@ pub trait Service: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Decides about a process that wants to become a node. It means this cluster and speaks its protocol, and if the cluster
-    /// has certificates it holds one; nothing else is known about it.
-    fn join(&self, request: JoinRequest) -> BoxFuture<'static, JoinAnswer>;
+    /// Decides about a process that wants to become a node. It means this cluster and speaks its protocol. It is `authenticated`
+    /// if it has shown a certificate or proven the join token; otherwise it may be anybody who reaches the port.
+    fn join(&self, request: JoinRequest, authenticated: bool) -> BoxFuture<'static, JoinAnswer>;
 }

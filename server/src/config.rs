@@ -38,6 +38,9 @@ struct Settings {
     /// Nodes of a cluster to become a node of, separated by commas; only looked at by the first start
     #[arg(long, env = "SHARDDB_JOIN", value_name = "ADDR,…", value_delimiter = ',')]
     join: Option<Vec<String>>,
+    /// File with the cluster's join token (JOIN_TOKEN in any node's data directory); needed to join without certificates once a role has a password
+    #[arg(long, env = "SHARDDB_JOIN_TOKEN_FILE", value_name = "FILE")]
+    join_token_file: Option<PathBuf>,
     /// Address under which other nodes reach this one [default: that of --rpc-addr]
     #[arg(long, env = "SHARDDB_ADVERTISE_RPC", value_name = "ADDR")]
     advertise_rpc: Option<String>,
@@ -119,6 +122,8 @@ pub struct Config {
     pub rpc_addr: String,
     /// Nodes of the cluster to join; empty to found one.
     pub join: Vec<String>,
+    /// File with the cluster's join token.
+    pub join_token_file: Option<PathBuf>,
     /// Where other nodes reach this one, if not at `rpc_addr`.
     pub advertise_rpc: Option<String>,
     /// Tiers of its place.
@@ -182,6 +187,7 @@ impl Settings {
             sql_addr: self.sql_addr.or(lower.sql_addr),
             rpc_addr: self.rpc_addr.or(lower.rpc_addr),
             join: self.join.or(lower.join),
+            join_token_file: self.join_token_file.or(lower.join_token_file),
             advertise_rpc: self.advertise_rpc.or(lower.advertise_rpc),
             locality: self.locality.or(lower.locality),
             certs_dir: self.certs_dir.or(lower.certs_dir),
@@ -218,6 +224,7 @@ impl Settings {
             sql_addr: self.sql_addr.unwrap_or_else(|| "127.0.0.1:5433".to_owned()),
             rpc_addr: self.rpc_addr.unwrap_or_else(|| "127.0.0.1:7433".to_owned()),
             join: self.join.unwrap_or_default(),
+            join_token_file: self.join_token_file,
             advertise_rpc: self.advertise_rpc,
             locality: self.locality.unwrap_or_default(),
             certs_dir: self.certs_dir,

@@ -3,12 +3,21 @@
 use std::{
     fs::{self, File, OpenOptions, TryLockError},
     io::{self, Write},
-    os::unix::fs::{DirBuilderExt, PermissionsExt},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
 };
 
-/// What the file FORMAT holds: the layout of the directory. Grows with every change that an older server cannot read.
-const FORMAT_VERSION: u32 = 2;
+use sharddb_proto::ClusterVersion;
+
+/// What the file FORMAT holds at a cluster version. It rises with the version, so a binary refuses a directory that may hold
+/// what it cannot read.
+const fn format_of(version: ClusterVersion) -> u32 {
+    version.0 + 1
+}
+
+const FORMAT_MIN: u32 = format_of(ClusterVersion::OLDEST);
+const FORMAT_MAX: u32 = format_of(ClusterVersion::NEWEST);
+
 const FORMAT_FILE: &str = "FORMAT";
 const LOCK_FILE: &str = "LOCK";
 const TEMPORARY_DIRECTORY: &str = "tmp";
@@ -51,7 +60,7 @@ pub enum DirectoryError {
     },
     /// A format this program does not know.
     #[error(
-        "the data directory \"{}\" has format {found:?}, this sharddb knows format {FORMAT_VERSION}; use the version \
+        "the data directory \"{}\" has format {found:?}, this sharddb knows formats {FORMAT_MIN} to {FORMAT_MAX}; use the version \
          of sharddb that wrote it, or a newer one",
         path.display()
     )]
@@ -71,6 +80,7 @@ fn process(holder: &str) -> String {
 #[derive(Debug)]
 pub struct DataDirectory {
     path: PathBuf,
+    version: ClusterVersion,
     /// Holds the lock.
     _lock: File,
 }
@@ -80,11 +90,11 @@ impl DataDirectory {
     pub fn open(path: &Path) -> Result<Self, DirectoryError> {
         make(path).map_err(|source| io("create the data directory", path, source))?;
         let lock = lock(path)?;
-        check_format(path)?;
+        let version = check_format(path)?;
         if let Err(error) = close_to_others(path) {
             tracing::warn!(path = %path.display(), %error, "others may read the data directory");
         }
-        Ok(Self { path: path.to_owned(), _lock: lock })
+        Ok(Self { path: path.to_owned(), version, _lock: lock })
     }
 
     /// A place for temporary files, without those of earlier processes.
@@ -96,6 +106,11 @@ impl DataDirectory {
         }
         fs::create_dir(&path).map_err(|source| io("create", &path, source))?;
         Ok(path)
+    }
+
+    /// The cluster version that it was at when it was opened.
+    pub(crate) fn version(&self) -> ClusterVersion {
+        self.version
     }
 
     /// Where it is.
@@ -154,25 +169,30 @@ fn lock(directory: &Path) -> Result<File, DirectoryError> {
 }
 
 /// Checks the FORMAT file, which an empty directory gets now.
-fn check_format(directory: &Path) -> Result<(), DirectoryError> {
+fn check_format(directory: &Path) -> Result<ClusterVersion, DirectoryError> {
     let path = directory.join(FORMAT_FILE);
     match fs::read(&path) {
         Ok(found) => {
             let found = String::from_utf8_lossy(&found).trim().to_owned();
-            if found == FORMAT_VERSION.to_string() {
-                return Ok(());
-            }
-            Err(DirectoryError::Format { path: directory.to_owned(), found })
+            let mut known = (ClusterVersion::OLDEST.0..=ClusterVersion::NEWEST.0).map(ClusterVersion);
+            let version = known.find(|version| format_of(*version).to_string() == found);
+            version.ok_or_else(|| DirectoryError::Format { path: directory.to_owned(), found })
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             if !is_empty(directory)? {
                 return Err(DirectoryError::Foreign { path: directory.to_owned() });
             }
-            let content = format!("{FORMAT_VERSION}\n");
-            write_whole(directory, FORMAT_FILE, &content).map_err(|source| io("write", &path, source))
+            // It may yet join a cluster of any version.
+            record_version(directory, ClusterVersion::OLDEST).map_err(|source| io("write", &path, source))?;
+            Ok(ClusterVersion::OLDEST)
         }
         Err(source) => Err(io("read", &path, source)),
     }
+}
+
+/// Writes the FORMAT file for a cluster version.
+pub(crate) fn record_version(directory: &Path, version: ClusterVersion) -> io::Result<()> {
+    write_whole(directory, FORMAT_FILE, &format!("{}\n", format_of(version)))
 }
 
 /// Whether there is nothing but what a start that was cut short left behind.
@@ -193,8 +213,17 @@ fn temporary(name: &str) -> String {
 
 /// Writes a file of the directory so that it is there whole or not at all, and survives a power failure.
 pub(crate) fn write_whole(directory: &Path, name: &str, content: &str) -> io::Result<()> {
+    write_with_mode(directory, name, content, 0o666)
+}
+
+/// The same for a file that only the server's user may read.
+pub(crate) fn write_secret(directory: &Path, name: &str, content: &str) -> io::Result<()> {
+    write_with_mode(directory, name, content, 0o600)
+}
+
+fn write_with_mode(directory: &Path, name: &str, content: &str, mode: u32) -> io::Result<()> {
     let temporary = directory.join(temporary(name));
-    let mut file = File::create(&temporary)?;
+    let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&temporary)?;
     file.write_all(content.as_bytes())?;
     file.sync_all()?;
     fs::rename(&temporary, directory.join(name))?;
@@ -219,7 +248,9 @@ mod tests {
     #[test]
     fn other_formats_and_foreign_directories_are_refused() {
         let parent = tempfile::tempdir().expect("a temporary directory");
-        for (content, known) in [("2\n", true), ("1\n", false), ("3\n", false), ("", false), ("\u{0}", false)] {
+        for (content, known) in
+            [("2\n", true), ("1\n", false), ("3\n", true), ("4\n", false), ("", false), ("\u{0}", false)]
+        {
             fs::write(parent.path().join(FORMAT_FILE), content).expect("written");
             let opened = DataDirectory::open(parent.path());
             assert_eq!(opened.is_ok(), known, "{content:?}");

@@ -50,6 +50,11 @@ impl Exposition {
         self.number("intents", "Provisional writes that are not resolved", Kind::Gauge, node.intents);
         let (name, help) = ("follower_reads", "Reads that replicas answered without leading");
         self.number(name, help, Kind::Counter, node.follower_reads);
+        let version = volume.client().cluster_version().0;
+        self.number("cluster_version", "The cluster version that this node has adopted", Kind::Gauge, version.into());
+        let (help, newest) =
+            ("The newest cluster version that this binary knows", sharddb_proto::ClusterVersion::NEWEST.0);
+        self.number("binary_version", help, Kind::Gauge, newest.into());
         let failed = u64::from(volume.failure().is_some());
         self.number("storage_failed", "1 after a write or sync has failed", Kind::Gauge, failed);
         if let Some(bytes) = resident_bytes() {

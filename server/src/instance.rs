@@ -10,7 +10,7 @@ use std::{
 
 use executor::{Engine, EngineOptions, GeneralOptions};
 use frontend::AuthMode;
-use proto::{NodeId, SqlError, SqlState};
+use proto::{SqlError, SqlState};
 use sharddb_executor as executor;
 use sharddb_frontend as frontend;
 use sharddb_proto as proto;
@@ -24,11 +24,10 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Config, DataDirectory, DirectoryError, IdentityError, StartError, Volume, VolumeOptions, cluster,
+    Config, DataDirectory, DirectoryError, IdentityError, StartError, TokenError, Volume, VolumeOptions,
+    cluster::{Addresses, Membership},
     http::{self, Status},
-    identity::{KnownNode, NodeIdentity},
     system,
-    volume::Membership,
 };
 
 /// Files of dictionaries for text search, in the data directory.
@@ -52,6 +51,9 @@ pub enum InstanceError {
     /// Who this node is.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    /// The join token.
+    #[error(transparent)]
+    Token(#[from] TokenError),
     /// The certificates for other nodes.
     #[error("could not set up the connections between nodes: {0}")]
     Security(#[from] rpc::SecurityError),
@@ -116,13 +118,14 @@ impl Instance {
         let [sql_addr, rpc_addr, http_addr] = [local_addr(&sql)?, local_addr(&rpc)?, local_addr(&http)?];
 
         let addresses = Addresses { sql: sql_addr, rpc: rpc_addr, http: http_addr };
-        let membership = membership(&directory, &config, rpc, &addresses).await?;
+        let membership = Membership::establish(&directory, &config, rpc, &addresses).await?;
         let volume = Arc::new(open_volume(&directory, &config, membership).await?);
         let (engine, ready) = Default::default();
         let status = Arc::new(Status { volume: Arc::clone(&volume), engine, ready });
         let stop_http = CancellationToken::new();
         let http = tokio::spawn(http::serve(http, Arc::clone(&status), stop_http.clone().cancelled_owned()));
         let engine = open_engine(&volume, &directory, &config).await?;
+        volume.admit_by_roles(&engine);
         let rules = Arc::new(frontend::RuleFile::open(&directory.path().join(RULES_FILE))?);
         let has_rules = rules.is_used() || engine.cluster_rules().await.is_some();
         let guarded = config.auth != AuthMode::Auto || has_rules || tls.is_some() || engine.has_passwords().await?;
@@ -193,71 +196,6 @@ impl Instance {
         self.http.abort();
         self.status.volume.shutdown().await;
     }
-}
-
-/// Where a server listens.
-struct Addresses {
-    sql: SocketAddr,
-    rpc: SocketAddr,
-    http: SocketAddr,
-}
-
-/// Finds out which node this is: the one of the file NODE, a new one of a cluster to join, or the first of a new cluster.
-async fn membership(
-    directory: &DataDirectory,
-    config: &Config,
-    listener: TcpListener,
-    addresses: &Addresses,
-) -> Result<Membership, InstanceError> {
-    let path = directory.path().to_owned();
-    let mut identity = NodeIdentity::begin(&path, || format!("{:032x}", rand::random::<u128>()))?;
-    let security = security(config)?;
-    let mut record = proto::meta::Node {
-        id: identity.node,
-        rpc_addr: config.advertise_rpc.clone().unwrap_or_else(|| addresses.rpc.to_string()),
-        sql_addr: addresses.sql.to_string(),
-        http_addr: addresses.http.to_string(),
-        locality: config.locality.clone(),
-        store: identity.store.clone(),
-        ..proto::meta::Node::default()
-    };
-    let timing = rpc::Timing::default();
-    if identity.node == 0 {
-        if config.join.is_empty() {
-            (identity.node, identity.cluster_id) =
-                (sharddb_node::FIRST_NODE, format!("{:032x}", rand::random::<u128>()));
-            identity.meta_members = vec![sharddb_node::FIRST_NODE];
-        } else {
-            let joined = cluster::join(&config.join, &record, &security, &timing).await.map_err(StartError::from)?;
-            (identity.node, identity.cluster_id) = (joined.node, joined.cluster_id);
-            identity.meta_members = joined.meta_members;
-            let others = joined.members.into_iter().filter(|member| member.id != joined.node);
-            identity.nodes = others.map(|member| KnownNode { id: member.id, rpc_addr: member.rpc_addr }).collect();
-        }
-    } else {
-        let checked = cluster::refuse_doubles(&identity, &record.rpc_addr, &config.join, &security, &timing).await;
-        checked.map_err(StartError::from)?;
-    }
-    identity.rpc_addr.clone_from(&record.rpc_addr);
-    identity.save(&path)?;
-    record.id = identity.node;
-    let own = rpc::Identity {
-        cluster_id: identity.cluster_id.clone(),
-        node: NodeId(identity.node),
-        incarnation: identity.incarnation,
-        rpc_addr: identity.rpc_addr.clone(),
-    };
-    let nodes = rpc::Nodes::new(own, security, timing);
-    nodes.set_members(identity.nodes.iter().map(|node| (NodeId(node.id), node.rpc_addr.clone())));
-    Ok(Membership { identity, nodes, listener, record, directory: path, join: config.join.clone() })
-}
-
-fn security(config: &Config) -> Result<rpc::Security, InstanceError> {
-    Ok(match &config.certs_dir {
-        Some(directory) => rpc::Security::load(directory)?,
-        None if config.insecure_rpc => rpc::Security::trusted_network(),
-        None => rpc::Security::loopback_only(),
-    })
 }
 
 async fn open_volume(directory: &DataDirectory, config: &Config, membership: Membership) -> Result<Volume, StartError> {

@@ -26,7 +26,7 @@ mod time_zones;
 mod volume;
 
 pub use cert::Cert;
-pub use cluster::{DoubleError, JoinError};
+pub use cluster::{DoubleError, JoinError, TokenError};
 pub use command::{ClusterCommand, CommandError, NodeCommand};
 pub use config::{Config, ConfigError, Flags};
 pub use demo::{Demo, DemoError};

@@ -3,19 +3,19 @@
 use std::{
     fs::File,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, OnceLock, Weak},
 };
 
 use fragment::FragmentTransport;
 use kv::Client;
 use meta::RemoteMeta;
 use node::{FIRST_NODE, Hub, Layers, LocalTransport, NobodyElse, Place};
-use proto::meta::Node as NodeRecord;
+use proto::{ClusterVersion, meta::Node as NodeRecord};
 use raft::{
     Blocking, RaftHost, Surroundings,
     log::{Files, LogError, LogOptions, LogStatistics, RealFiles, SharedLog},
 };
-use rpc::{NearAndFar, Nodes};
+use rpc::NearAndFar;
 use shard::Node;
 use sharddb_fragment as fragment;
 use sharddb_kv as kv;
@@ -27,12 +27,11 @@ use sharddb_rpc as rpc;
 use sharddb_shard as shard;
 use sharddb_storage as storage;
 use storage::{Engine, RocksEngine, RocksOptions};
-use tokio::net::TcpListener;
 
 use crate::{
     clock::{BootClock, SystemClock},
-    cluster::{DoubleError, JoinError, Peers, Search, Served},
-    identity::{IdentityError, NodeIdentity},
+    cluster::{DoubleError, JoinError, Membership, Peers, Search, Served},
+    identity::IdentityError,
     local::LocalFragments,
 };
 
@@ -85,17 +84,6 @@ pub enum StartError {
     Node(#[from] node::StartError),
 }
 
-/// A node's place among others.
-pub(crate) struct Membership {
-    pub(crate) identity: NodeIdentity,
-    pub(crate) nodes: Nodes,
-    pub(crate) listener: TcpListener,
-    pub(crate) record: NodeRecord,
-    pub(crate) directory: PathBuf,
-    /// Where others may know where the nodes are.
-    pub(crate) join: Vec<String>,
-}
-
 /// Makes the directories of engine, log and snapshots. What is synced within them is durable only if they are.
 fn make_parts(directory: &Path) -> std::io::Result<[PathBuf; 3]> {
     let parts = ["data", "raft", SNAPSHOTS].map(|name| directory.join(name));
@@ -110,6 +98,8 @@ pub struct Volume {
     fragments: Arc<dyn FragmentTransport>,
     rpc: parking_lot::Mutex<Option<rpc::Server>>,
     _search: Option<Search>,
+    /// Where the calls of other nodes find the SQL engine, for as long as they are served.
+    engine_slot: Weak<OnceLock<sharddb_executor::Engine>>,
 }
 
 impl Volume {
@@ -138,17 +128,19 @@ impl Volume {
         let surroundings = membership.as_ref().map_or_else(Surroundings::alone, surroundings);
         let raft = Arc::new(RaftHost::connected(id, log, surroundings).with_one_engine());
         let hub = Hub::new(raft);
+        let version = membership.as_ref().map_or(ClusterVersion::NEWEST, |membership| membership.version);
+        let slot = Arc::new(OnceLock::new());
         let (record, peers, rpc, search) = match membership {
             None => (NodeRecord { id, ..NodeRecord::default() }, None, None, None),
-            Some(Membership { identity, nodes, listener, record, directory, join }) => {
-                let peers = Arc::new(Peers::new(nodes.clone(), directory, identity));
-                let served = Served { hub: hub.clone(), peers: Arc::clone(&peers) };
+            Some(Membership { identity, nodes, listener, record, directory, join, token, .. }) => {
+                let peers = Arc::new(Peers::new(nodes.clone(), directory, identity, token));
+                let served = Served { hub: hub.clone(), peers: Arc::clone(&peers), engine: Arc::clone(&slot) };
                 let server = rpc::Server::start(listener, nodes, Arc::new(served))?;
                 let search = Search::start(Arc::clone(&peers), join);
                 (record, Some(peers), Some(server), Some(search))
             }
         };
-        let place = place(record, engine, peers.as_ref());
+        let place = place(record, version, engine, peers.as_ref());
         let mut fragments: Option<Arc<dyn FragmentTransport>> = None;
         let layers = Layers::start(&hub, place, |node| {
             let ways = ways(node, peers.as_deref());
@@ -157,7 +149,20 @@ impl Volume {
         });
         let layers = layers.await?;
         let fragments = fragments.expect("a node that has started was given its ways");
-        Ok(Self { layers, fragments, rpc: parking_lot::Mutex::new(rpc), _search: search })
+        Ok(Self {
+            layers,
+            fragments,
+            rpc: parking_lot::Mutex::new(rpc),
+            _search: search,
+            engine_slot: Arc::downgrade(&slot),
+        })
+    }
+
+    /// Begins to decide, by the catalog's roles, about nodes that ask to join without a certificate or token.
+    pub(crate) fn admit_by_roles(&self, engine: &sharddb_executor::Engine) {
+        if let Some(slot) = self.engine_slot.upgrade() {
+            slot.get_or_init(|| engine.clone());
+        }
     }
 
     /// The transactional client of this process.
@@ -241,14 +246,14 @@ fn surroundings(membership: &Membership) -> Surroundings {
 }
 
 /// What the layers are given.
-fn place(record: NodeRecord, engine: Arc<dyn Engine>, peers: Option<&Arc<Peers>>) -> Place {
+fn place(record: NodeRecord, version: ClusterVersion, engine: Arc<dyn Engine>, peers: Option<&Arc<Peers>>) -> Place {
     let clock = Arc::new(SystemClock::new());
     let Some(peers) = peers else {
         let cluster_id = format!("{:032x}", rand::random::<u128>());
         let meta_members = vec![record.id];
         let (incarnation, founds, peers) = (1, true, None);
         let meta = Arc::new(NobodyElse);
-        return Place { record, incarnation, founds, cluster_id, meta_members, engine, clock, meta, peers };
+        return Place { record, incarnation, founds, cluster_id, meta_members, version, engine, clock, meta, peers };
     };
     let identity = peers.identity.lock().clone();
     Place {
@@ -256,6 +261,7 @@ fn place(record: NodeRecord, engine: Arc<dyn Engine>, peers: Option<&Arc<Peers>>
         founds: record.id == FIRST_NODE && identity.nodes.is_empty(),
         cluster_id: identity.cluster_id,
         meta_members: identity.meta_members,
+        version,
         record,
         engine,
         clock,

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use parking_lot::RwLock;
 use prost::Message;
-use proto::{ShardId, Timestamp, TxnId, kv, meta::RangeDescriptor};
+use proto::{ClusterVersion, ShardId, Timestamp, TxnId, kv, meta::RangeDescriptor};
 use raft::{RaftHost, Written, log::GroupId};
 use sharddb_proto as proto;
 use sharddb_raft as raft;
@@ -68,6 +68,9 @@ pub trait Oracle: Send + Sync {
 
     /// Sees to it that they are.
     fn reach(&self, ts: Timestamp) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send + '_>>;
+
+    /// The cluster version: which commands may be proposed.
+    fn cluster_version(&self) -> ClusterVersion;
 }
 
 /// Asks how a transaction ended, and ends it where its coordinator did not.

@@ -8,7 +8,7 @@ use std::sync::{
 use bytes::Bytes;
 use prost::Message;
 use proto::{
-    Epoch, Timestamp,
+    ClusterVersion, Epoch, Timestamp,
     kv::{self, command, failure, response},
 };
 use raft::{Group, Written, log::GroupId};
@@ -26,6 +26,9 @@ use crate::{
     serving::{self, At},
     usage::Usage,
 };
+
+/// Largest proposal that nodes take below [`ClusterVersion::LARGE_VALUES`].
+const OLDEST_PROPOSAL_BYTES_MAX: usize = 64 << 20;
 
 /// Why a request was not carried out, as the client is told.
 pub(crate) type Failure = failure::Kind;
@@ -175,7 +178,14 @@ impl Replica {
 
     /// Replicates a command and answers its outcome, however long it stays open.
     pub(crate) async fn propose_to_end(&self, at: At, body: command::Body) -> Result<response::Body, Failure> {
-        let command = kv::Command { epoch: at.epoch.0, body: Some(body) }.encode_to_vec().into();
+        let command = kv::Command { epoch: at.epoch.0, body: Some(body) };
+        let bytes = command.encoded_len();
+        if bytes > OLDEST_PROPOSAL_BYTES_MAX && self.environment.oracle.cluster_version() < ClusterVersion::LARGE_VALUES
+        {
+            let message = format!("a write of {bytes} bytes is too large until every node of the cluster is upgraded");
+            return Err(Failure::Refused(kv::Refused { sqlstate: "54000".to_owned(), message }));
+        }
+        let command = storage::blocking_if_large(bytes, || command.encode_to_vec()).into();
         let outcome = self.group.propose_in(at.term, command).await.map_err(|error| serving::refusal(self, &error))?;
         let response = kv::Response::decode(outcome).map_err(|error| Failure::Internal(error.to_string()))?;
         match response.body {

@@ -118,7 +118,8 @@ impl Cluster {
 
     async fn join(&self, id: u64) -> Joined {
         let node = Some(proto::meta::Node { id: 0, ..record(id) });
-        let request = JoinRequest { node, ..JoinRequest::default() };
+        let request =
+            JoinRequest { node, version_max: sharddb_proto::ClusterVersion::NEWEST.0, ..JoinRequest::default() };
         let answer = self.network.call((id, 0), FIRST_NODE, "join", move |hub| hub.join(request)).await;
         match answer.ok().and_then(|answer| answer.outcome) {
             Some(Outcome::Joined(joined)) if joined.node == id => joined,

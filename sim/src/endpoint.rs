@@ -156,4 +156,16 @@ impl Peers for Endpoint {
     fn disk(&self) -> (u64, u64) {
         (0, 0)
     }
+
+    fn join_token(&self) -> String {
+        String::new()
+    }
+
+    fn adopt_join_token(&self, _token: &str) -> std::io::Result<()> {
+        Ok(())
+    }
+
+    fn adopt_version(&self, _version: proto::ClusterVersion) -> std::io::Result<()> {
+        Ok(())
+    }
 }

@@ -130,6 +130,8 @@ impl Machine {
             founds: self.id == FIRST_NODE && identity.known.is_empty(),
             cluster_id: identity.cluster_id,
             meta_members: identity.meta_members,
+            // Heartbeats raise it, as after an upgrade.
+            version: sharddb_proto::ClusterVersion::OLDEST,
             engine,
             clock: Arc::clone(&self.clocks) as Arc<dyn sharddb_meta::Clock>,
             meta: Arc::new(endpoint.clone()),

@@ -9,6 +9,7 @@
 //! Does not: know versions, transactions or shards.
 
 mod batch;
+mod blocking;
 pub mod conformance;
 mod engine;
 mod error;
@@ -22,6 +23,7 @@ mod rocks_load;
 mod rocks_view;
 
 pub use batch::{Batch, Operation};
+pub use blocking::{blocking, blocking_if_large};
 pub use engine::{Cf, Cursor, Engine, Entry, Snapshot, Source, Span};
 pub use error::{Error, Result};
 pub use export::export;

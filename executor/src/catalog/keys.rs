@@ -5,8 +5,6 @@ use schema::{IndexId, Oid};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-/// Storage ids below 100 are the system's.
-const SYSTEM_STORAGE: u32 = 10;
 const DESCRIPTORS: u32 = 1;
 const VERSION: u32 = 2;
 const SEQUENCES: u32 = 3;
@@ -27,7 +25,7 @@ const WHOLE_TABLE: u32 = 0;
 
 fn key(index: u32, parts: &[u32]) -> Bytes {
     let mut key = BytesMut::with_capacity(8 + 4 * parts.len());
-    key.put_u32(SYSTEM_STORAGE);
+    key.put_u32(proto::SYSTEM_STORAGE);
     key.put_u32(index);
     for part in parts {
         key.put_u32(*part);

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use proto::{
-    CatalogVersion, Timestamp,
+    CatalogVersion, ClusterVersion, Timestamp,
     meta::{
         Empty, HeartbeatAnswer, Job, Joined, Node, NodeHeartbeat, NodeState, Nodes, PutRanges, PutReplication,
         RangeDescriptor, ReadRanges, ReportSafePoint, SetNodeState, Setting, Settings, WaitAnswer, WaitReport, answer,
@@ -15,7 +15,7 @@ use sharddb_proto as proto;
 use tokio::time::Instant;
 
 use super::{CALL_DEADLINE, RemoteMeta};
-use crate::RangeTable;
+use crate::{RangeTable, upgrade};
 
 /// How long the leader is asked for the range map before any member will do.
 const RANGES_PATIENCE: std::time::Duration = std::time::Duration::from_secs(3);
@@ -59,6 +59,13 @@ impl RemoteMeta {
     /// The cluster settings that are set.
     pub async fn settings(&self) -> kv::Result<Settings> {
         ask!(self, call::Body::Settings(Empty {}), Settings)
+    }
+
+    /// The cluster version as the leader has it now.
+    pub async fn read_cluster_version(&self) -> kv::Result<ClusterVersion> {
+        let settings = self.settings().await?.settings;
+        let stored = settings.iter().find(|setting| setting.name == upgrade::CLUSTER_VERSION);
+        Ok(upgrade::parse(stored.and_then(|setting| setting.value.as_deref())))
     }
 
     /// Sets a cluster setting, or resets it.

@@ -2,7 +2,7 @@
 
 use kv::{BoxFuture, ClusterClient, MetaClient};
 use proto::{
-    CatalogVersion, Timestamp,
+    CatalogVersion, ClusterVersion, Timestamp,
     meta::{Job, Nodes, PutReplication, RangeDescriptor, SetNodeState, Setting, call},
 };
 use sharddb_kv as kv;
@@ -49,6 +49,10 @@ impl MetaClient for RemoteMeta {
 
     fn raise_safe_point(&self, timestamp: Timestamp) -> BoxFuture<'_, kv::Result<Timestamp>> {
         Box::pin(self.report_snapshot(timestamp))
+    }
+
+    fn cluster_version(&self) -> ClusterVersion {
+        self.cluster_version()
     }
 
     fn cluster(&self) -> &dyn ClusterClient {

@@ -13,7 +13,7 @@ mod reports;
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicU32, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -22,7 +22,7 @@ use arc_swap::ArcSwapOption;
 use kv::BoxFuture;
 use parking_lot::RwLock;
 use proto::{
-    CatalogVersion, SqlState, Timestamp,
+    CatalogVersion, ClusterVersion, SqlState, Timestamp,
     meta::{Answer, Call, answer, call},
 };
 use sharddb_kv as kv;
@@ -69,6 +69,8 @@ struct Inner {
     latest: AtomicU64,
     /// The newest catalog version heard of.
     catalog_version: AtomicU64,
+    /// The cluster version that this node has adopted.
+    cluster_version: AtomicU32,
     batch: Batch,
     /// The range map as read last. Held while it is read, so that everybody who asks meanwhile shares what changed.
     ranges: tokio::sync::Mutex<RangeTable>,
@@ -91,8 +93,9 @@ impl RemoteMeta {
     pub fn new(node: u64, local: Option<Meta>, members: Vec<u64>, transport: Arc<dyn MetaTransport>) -> Self {
         let local = ArcSwapOption::from(local.map(Arc::new));
         let members = RwLock::new(members);
-        let (leader, latest, catalog_version, batch, ranges) = Default::default();
-        let inner = Inner { node, transport, local, members, leader, latest, catalog_version, batch, ranges };
+        let (leader, latest, catalog_version, cluster_version, batch, ranges) = Default::default();
+        let inner =
+            Inner { node, transport, local, members, leader, latest, catalog_version, cluster_version, batch, ranges };
         Self { inner: Arc::new(inner) }
     }
 
@@ -147,6 +150,16 @@ impl RemoteMeta {
     pub fn newest_catalog_version(&self) -> CatalogVersion {
         let local = self.inner.local.load().as_ref().map_or(0, |meta| meta.catalog_version().0);
         CatalogVersion(self.inner.catalog_version.load(Ordering::SeqCst).max(local))
+    }
+
+    /// The cluster version that this node has adopted.
+    pub fn cluster_version(&self) -> ClusterVersion {
+        ClusterVersion::from_wire(self.inner.cluster_version.load(Ordering::Acquire))
+    }
+
+    /// Lets the layers of this node use what a version allows.
+    pub fn adopt_version(&self, version: ClusterVersion) {
+        self.inner.cluster_version.fetch_max(version.0, Ordering::Release);
     }
 
     /// Asks the leader, whoever that is, until the deadline has passed.

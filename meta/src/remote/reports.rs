@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use proto::ClusterVersion;
 use proto::meta::{
     HeartbeatAnswer, Node, NodeHeartbeat, NodeStatistics, RangeDescriptor, ShardUse, Shards, Victim, Wait, WaitReport,
 };
@@ -44,6 +45,11 @@ pub trait Vitals: Send + Sync + 'static {
 
     /// The ranges of all its replicas, as they know them.
     fn ranges(&self) -> Vec<RangeDescriptor>;
+
+    /// Its join token; empty where nodes need none.
+    fn join_token(&self) -> String {
+        String::new()
+    }
 
     /// Takes note of what the meta group answered.
     fn heard(&self, answer: &HeartbeatAnswer);
@@ -108,7 +114,11 @@ impl RemoteMeta {
         let shards = news.map(|leads| Shards { shards: leads.iter().copied().collect() });
         let (node, statistics) = (Some(vitals.node()), Some(vitals.statistics()));
         let uses = said.lasting_uses(vitals.used_elsewhere());
-        let answer = self.heartbeat(NodeHeartbeat { node, statistics, leads: shards, uses }).await?;
+        let binary_version = ClusterVersion::NEWEST.0;
+        let agreed = self.cluster_version() >= ClusterVersion::JOIN_TOKENS;
+        let join_token = if agreed { String::new() } else { vitals.join_token() };
+        let heartbeat = NodeHeartbeat { node, statistics, leads: shards, uses, binary_version, join_token };
+        let answer = self.heartbeat(heartbeat).await?;
         said.leads = (!answer.want_leads).then_some(leads);
         let version = Some(vitals.ranges_version());
         if said.ranges != version && self.put_news(vitals.ranges()).await? {

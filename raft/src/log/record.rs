@@ -24,8 +24,8 @@ const BODY_HEADER: usize = 17;
 const BODY_FRAME: usize = BODY_HEADER + 1;
 /// First and last byte of a record.
 const MARK: u8 = 0xb5;
-/// Longest body accepted: longer lengths are garbage. Raft entries are bounded far below this.
-pub(super) const BODY_MAX: usize = 256 << 20;
+/// Longest body accepted: longer lengths are garbage. Raft entries are bounded below this.
+pub(super) const BODY_MAX: usize = 2 * crate::PROPOSAL_BYTES_MAX;
 /// Bytes of a segment header.
 pub(super) const SEGMENT_HEADER: usize = 32;
 const MAGIC: &[u8; 8] = b"SHLOG\0\0\x01";

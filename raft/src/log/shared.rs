@@ -215,7 +215,10 @@ impl SharedLog {
         let found = self.locate(group, start, end);
         let read = found.into_iter().map(|(index, place)| match place {
             Place::Cached(payload) => Ok((index, payload)),
-            Place::Stored(segment, position) => Ok((index, read_entry(&segment, position)?)),
+            Place::Stored(segment, position) => {
+                let read = || read_entry(&segment, position);
+                Ok((index, sharddb_storage::blocking_if_large(position.length as usize, read)?))
+            }
         });
         read.collect()
     }

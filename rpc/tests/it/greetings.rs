@@ -1,8 +1,8 @@
 //! Who may connect.
 
-use proto::{NodeId, meta::Node, rpc::join_answer};
+use proto::{ClusterVersion, NodeId, meta::Node, rpc::join_answer};
 use sharddb_proto as proto;
-use sharddb_rpc::{Identity, Nodes, PeerState, Security, Timing, join};
+use sharddb_rpc::{Identity, JoinToken, Nodes, PeerState, Security, Timing, join};
 
 use crate::cluster::{Running, identity, pair, patient, start_plain, until, until_down, until_told};
 
@@ -61,7 +61,7 @@ async fn a_process_without_an_id_can_ask_for_one() {
     let two = start_plain(2).await;
     let ask = async |address: String, cluster: &str| {
         let node = Node { rpc_addr: "here:1".to_owned(), ..Node::default() };
-        join(&address, cluster.to_owned(), node, &Security::loopback_only(), &Timing::default()).await
+        join(&address, cluster.to_owned(), node, None, &Security::loopback_only(), &Timing::default()).await
     };
     for cluster in ["", "cluster"] {
         let answer = ask(two.address(), cluster).await.expect("an answer");
@@ -72,4 +72,50 @@ async fn a_process_without_an_id_can_ask_for_one() {
     let Some(join_answer::Outcome::Refused(reason)) = answer.outcome else { panic!("{answer:?}") };
     assert!(reason.contains("cluster \"another\" was meant"), "{reason}");
     assert!(ask(crate::cluster::nowhere().await.to_string(), "").await.is_err());
+}
+
+/// Gives a node a token, at a cluster version.
+fn equip(nodes: &Nodes, token: &JoinToken, version: ClusterVersion) {
+    nodes.set_join_token(token.clone());
+    nodes.raise_version(version);
+}
+
+#[tokio::test]
+async fn both_ends_of_a_connection_must_hold_the_join_token() {
+    let ((one, two), token) = (pair().await, JoinToken::generate());
+    equip(&two.nodes, &token, ClusterVersion::JOIN_TOKENS);
+    let reason = refusal(identity(1, 9), &two, 2).await;
+    assert!(reason.contains("node 1 does not hold the join token of node 2"), "{reason}");
+    two.nodes.reach(NodeId(1)).await.expect_err("node 1 has no token");
+    until_told(&two.nodes, 1, "does not hold the cluster's join token").await;
+
+    // Node 1 has the token and has not heard of the raise yet.
+    equip(&one.nodes, &token, ClusterVersion::OLDEST);
+    one.nodes.reach(NodeId(2)).await.expect("the refused incarnation has not displaced it");
+    until("it is connected", || two.nodes.state(NodeId(1)) == PeerState::Up).await;
+}
+
+#[tokio::test]
+async fn different_tokens_part_nobody_during_an_upgrade() {
+    let (one, two) = pair().await;
+    equip(&one.nodes, &JoinToken::generate(), ClusterVersion::OLDEST);
+    equip(&two.nodes, &JoinToken::generate(), ClusterVersion::OLDEST);
+    one.nodes.reach(NodeId(2)).await.expect("connected");
+}
+
+#[tokio::test]
+async fn only_the_right_token_authenticates_a_new_node() {
+    let (two, token) = (start_plain(2).await, JoinToken::generate());
+    equip(&two.nodes, &token, ClusterVersion::NEWEST);
+    let ask = async |token: Option<&JoinToken>| {
+        let (address, security) = (two.address(), Security::loopback_only());
+        let answer = join(&address, String::new(), Node::default(), token, &security, &patient()).await;
+        match answer.expect("an answer").outcome {
+            Some(join_answer::Outcome::Joined(joined)) => Some(joined.node),
+            _ => None,
+        }
+    };
+    assert_eq!(ask(Some(&token)).await, Some(8));
+    assert_eq!(ask(None).await, Some(9));
+    assert_eq!(ask(Some(&JoinToken::generate())).await, None);
 }

@@ -1,5 +1,6 @@
 //! Nodes of one process that call each other over loopback.
 
+mod bulk;
 mod cluster;
 mod cost;
 mod fragments;

@@ -101,6 +101,9 @@ pub(crate) fn echo(from: NodeId, key: &[u8]) -> Bytes {
 impl Service for Probed {
     fn request(&self, from: NodeId, request: kv::Request) -> BoxFuture<'static, kv::Response> {
         let probe = Arc::clone(&self.0);
+        if matches!(request.body, Some(request::Body::Hear(_))) {
+            return std::future::ready(found(Bytes::new())).boxed();
+        }
         let Some(request::Body::Get(get)) = request.body else { panic!("{request:?}") };
         let key = get.keys[0].clone();
         assert!(key != b"panic at once"[..], "asked to");
@@ -172,9 +175,12 @@ impl Service for Probed {
         std::future::ready(meta::Answer { body }).boxed()
     }
 
-    fn join(&self, request: JoinRequest) -> BoxFuture<'static, JoinAnswer> {
+    fn join(&self, request: JoinRequest, authenticated: bool) -> BoxFuture<'static, JoinAnswer> {
         let node = request.node.expect("a record");
-        let joined = Joined { cluster_id: "cluster".to_owned(), node: 9, members: vec![node], meta_members: vec![1] };
+        // Tests tell by the number whether the caller was authenticated.
+        let number = if authenticated { 8 } else { 9 };
+        let joined =
+            Joined { cluster_id: "cluster".to_owned(), node: number, members: vec![node], ..Joined::default() };
         async move {
             tokio::time::sleep(Duration::from_millis(1)).await;
             JoinAnswer { outcome: Some(join_answer::Outcome::Joined(joined)) }

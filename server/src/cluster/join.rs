@@ -6,7 +6,7 @@ use proto::{
     meta::Node,
     rpc::{Joined, join_answer::Outcome},
 };
-use rpc::{Security, Timing};
+use rpc::{JoinToken, Security, Timing};
 use sharddb_proto as proto;
 use sharddb_rpc as rpc;
 
@@ -37,6 +37,7 @@ pub enum JoinError {
 pub(crate) async fn join(
     addresses: &[String],
     record: &Node,
+    token: Option<&JoinToken>,
     security: &Security,
     timing: &Timing,
 ) -> Result<Joined, JoinError> {
@@ -46,7 +47,7 @@ pub(crate) async fn join(
             tokio::time::sleep(PAUSE).await;
         }
         for address in addresses {
-            match ask(address, record, security, timing).await? {
+            match ask(address, record, token, security, timing).await? {
                 Ok(joined) => return Ok(joined),
                 Err(reason) => last = reason,
             }
@@ -60,12 +61,13 @@ pub(crate) async fn join(
 async fn ask(
     address: &str,
     record: &Node,
+    token: Option<&JoinToken>,
     security: &Security,
     timing: &Timing,
 ) -> Result<Result<Joined, String>, JoinError> {
     let mut address = address.to_owned();
     for _ in 0..ELSEWHERE_MAX {
-        let answer = match rpc::join(&address, String::new(), record.clone(), security, timing).await {
+        let answer = match rpc::join(&address, String::new(), record.clone(), token, security, timing).await {
             Ok(answer) => answer,
             Err(error) => return Ok(Err(error.to_string())),
         };

@@ -2,14 +2,17 @@
 
 mod doubles;
 mod join;
+mod membership;
 mod peers;
 mod search;
 mod service;
+mod token;
 
 pub use doubles::DoubleError;
-pub(crate) use doubles::refuse_doubles;
+
 pub use join::JoinError;
-pub(crate) use join::join;
+pub(crate) use membership::{Addresses, Membership};
 pub(crate) use peers::Peers;
 pub(crate) use search::Search;
 pub(crate) use service::Served;
+pub use token::TokenError;

@@ -3,12 +3,14 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use parking_lot::Mutex;
-use proto::{NodeId, meta::Node as NodeRecord, rpc::Place};
-use rpc::{Nodes, PeerState};
+use proto::{ClusterVersion, NodeId, meta::Node as NodeRecord, rpc::Place};
+use rpc::{JoinToken, Nodes, PeerState};
 use sharddb_proto as proto;
 use sharddb_rpc as rpc;
 
+use super::token;
 use crate::{
+    directory::record_version,
     identity::{KnownNode, NodeIdentity},
     system,
 };
@@ -20,6 +22,7 @@ pub(crate) struct Peers {
     pub(crate) identity: Mutex<NodeIdentity>,
     /// By node; locked after the identity.
     said: Mutex<BTreeMap<u64, Said>>,
+    token: Mutex<JoinToken>,
 }
 
 /// What a node has said of its place since this process began.
@@ -31,9 +34,10 @@ struct Said {
 }
 
 impl Peers {
-    pub(crate) fn new(nodes: Nodes, directory: PathBuf, identity: NodeIdentity) -> Self {
+    pub(crate) fn new(nodes: Nodes, directory: PathBuf, identity: NodeIdentity, token: JoinToken) -> Self {
         suit(&identity);
-        Self { nodes, directory, identity: Mutex::new(identity), said: Mutex::default() }
+        nodes.set_join_token(token.clone());
+        Self { nodes, directory, identity: Mutex::new(identity), said: Mutex::default(), token: Mutex::new(token) }
     }
 
     /// Where this node is, and where others have said that they are.
@@ -152,6 +156,24 @@ impl sharddb_node::Peers for Peers {
 
     fn disk(&self) -> (u64, u64) {
         system::disk(&self.directory)
+    }
+
+    fn join_token(&self) -> String {
+        self.token.lock().reveal().to_owned()
+    }
+
+    fn adopt_join_token(&self, text: &str) -> std::io::Result<()> {
+        let adopted = token::parse(text)?;
+        token::store(&self.directory, &adopted)?;
+        self.nodes.set_join_token(adopted.clone());
+        *self.token.lock() = adopted;
+        Ok(())
+    }
+
+    fn adopt_version(&self, version: ClusterVersion) -> std::io::Result<()> {
+        record_version(&self.directory, version)?;
+        self.nodes.raise_version(version);
+        Ok(())
     }
 }
 

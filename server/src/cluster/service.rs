@@ -1,6 +1,6 @@
 //! The calls of other nodes, as they come from their connections.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use fragment::FragmentStream;
 use futures::future::BoxFuture;
@@ -9,11 +9,12 @@ use proto::{
     kv::{Fragment, Request, Response},
     meta::{Answer, Call},
     raft::{FetchSnapshot, Message, SnapshotChunk},
-    rpc::{JoinAnswer, JoinRequest, Place},
+    rpc::{JoinAnswer, JoinRequest, Place, join_answer::Outcome},
 };
 use raft::TransportError;
+use sharddb_executor::Engine;
 use sharddb_fragment as fragment;
-use sharddb_node::Hub;
+use sharddb_node::{Hub, Peers as _};
 use sharddb_proto as proto;
 use sharddb_raft as raft;
 use sharddb_rpc as rpc;
@@ -24,6 +25,23 @@ use super::Peers;
 pub(crate) struct Served {
     pub(crate) hub: Hub,
     pub(crate) peers: Arc<Peers>,
+    /// Set once the catalog is open.
+    pub(crate) engine: Arc<OnceLock<Engine>>,
+}
+
+/// Why a caller without certificate or token may not join. A node reads and writes everything, so it is let in only where any
+/// client would be.
+async fn objection(engine: Option<Engine>) -> Option<Outcome> {
+    let Some(engine) = engine else { return Some(Outcome::Later("the node that was asked is starting".to_owned())) };
+    match engine.has_passwords().await {
+        Ok(false) => None,
+        Ok(true) => Some(Outcome::Refused(
+            "a role has a password, so a new node needs certificates (--certs-dir) or the join token: name the file \
+             JOIN_TOKEN of a node's data directory, or a copy of it, with --join-token-file"
+                .to_owned(),
+        )),
+        Err(error) => Some(Outcome::Later(error.to_string())),
+    }
 }
 
 impl rpc::Service for Served {
@@ -56,7 +74,18 @@ impl rpc::Service for Served {
         self.peers.places()
     }
 
-    fn join(&self, request: JoinRequest) -> BoxFuture<'static, JoinAnswer> {
-        self.hub.join(request)
+    fn join(&self, request: JoinRequest, authenticated: bool) -> BoxFuture<'static, JoinAnswer> {
+        let (hub, peers, engine) = (self.hub.clone(), Arc::clone(&self.peers), self.engine.get().cloned());
+        Box::pin(async move {
+            if !authenticated && let Some(outcome) = objection(engine).await {
+                return JoinAnswer { outcome: Some(outcome) };
+            }
+            let holds_token = authenticated && !request.proof.is_empty();
+            let mut answer = hub.join(request).await;
+            if !holds_token && let Some(Outcome::Joined(joined)) = &mut answer.outcome {
+                joined.join_token = peers.join_token();
+            }
+            answer
+        })
     }
 }

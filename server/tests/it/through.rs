@@ -1,7 +1,7 @@
 //! The meta group as another client of the same process reaches it.
 
 use sharddb_kv::{BoxFuture, Client, ClusterClient, MetaClient, Result};
-use sharddb_proto::{CatalogVersion, Timestamp, meta::RangeDescriptor};
+use sharddb_proto::{CatalogVersion, ClusterVersion, Timestamp, meta::RangeDescriptor};
 
 /// Asks what a client asks.
 pub(crate) struct Through(pub(crate) Client);
@@ -45,6 +45,10 @@ impl MetaClient for Through {
 
     fn raise_safe_point(&self, timestamp: Timestamp) -> BoxFuture<'_, Result<Timestamp>> {
         self.0.meta().raise_safe_point(timestamp)
+    }
+
+    fn cluster_version(&self) -> ClusterVersion {
+        self.0.cluster_version()
     }
 
     fn cluster(&self) -> &dyn ClusterClient {

@@ -1,0 +1,37 @@
+//! The cluster version: which commands, messages and stored formats the nodes of a cluster may use.
+//!
+//! A binary reads everything up to [`ClusterVersion::NEWEST`], and sends or writes only what the cluster's present version
+//! allows. The meta group raises that version once every node runs a binary that knows the next one.
+//!
+//! To add a format: name a constant for it here, with a new version if the newest one has been released, and write the format
+//! only where `cluster_version() >= ClusterVersion::THAT`. Readers accept it at once, because nodes hear of a raise at different
+//! times. A state machine never asks for the version: the proposer decides.
+
+use std::fmt;
+
+/// A cluster version. It is also the version of the protocol between nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClusterVersion(pub u32);
+
+impl ClusterVersion {
+    /// The oldest version that this binary runs at, and that of a cluster that has recorded none.
+    pub const OLDEST: Self = Self(1);
+    /// The newest version that this binary knows. New clusters start at it.
+    pub const NEWEST: Self = Self(2);
+
+    /// Log entries and messages above 64 MiB, and the bulk connection that carries them.
+    pub const LARGE_VALUES: Self = Self(2);
+    /// Nodes without certificates prove to each other that they hold the cluster's join token.
+    pub const JOIN_TOKENS: Self = Self(2);
+
+    /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
+    pub fn from_wire(number: u32) -> Self {
+        Self(number).max(Self::OLDEST)
+    }
+}
+
+impl fmt::Display for ClusterVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}

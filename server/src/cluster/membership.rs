@@ -1,0 +1,131 @@
+//! Finds out which node of which cluster this process is: the one of the file NODE, a new one of a cluster to join, or the first
+//! of a new cluster.
+
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
+
+use proto::{ClusterVersion, NodeId, meta::Node as NodeRecord, rpc::Joined};
+use rpc::{JoinToken, Nodes, Security, Timing};
+use sharddb_node::FIRST_NODE;
+use sharddb_proto as proto;
+use sharddb_rpc as rpc;
+use tokio::net::TcpListener;
+
+use super::{doubles::refuse_doubles, join::join, token};
+use crate::{
+    Config, DataDirectory, InstanceError, StartError,
+    directory::record_version,
+    identity::{KnownNode, NodeIdentity},
+};
+
+/// Where a server listens.
+pub(crate) struct Addresses {
+    pub(crate) sql: SocketAddr,
+    pub(crate) rpc: SocketAddr,
+    pub(crate) http: SocketAddr,
+}
+
+/// A node's place among others.
+pub(crate) struct Membership {
+    pub(crate) identity: NodeIdentity,
+    pub(crate) nodes: Nodes,
+    pub(crate) listener: TcpListener,
+    pub(crate) record: NodeRecord,
+    pub(crate) directory: PathBuf,
+    /// Where others may know where the nodes are.
+    pub(crate) join: Vec<String>,
+    pub(crate) version: ClusterVersion,
+    pub(crate) token: JoinToken,
+}
+
+impl Membership {
+    /// Founds or joins a cluster, unless the directory belongs to one already.
+    pub(crate) async fn establish(
+        directory: &DataDirectory,
+        config: &Config,
+        listener: TcpListener,
+        addresses: &Addresses,
+    ) -> Result<Self, InstanceError> {
+        let path = directory.path().to_owned();
+        let mut identity = NodeIdentity::begin(&path, random_id)?;
+        let (security, timing) = (security(config)?, Timing::default());
+        let mut record = record(&identity, config, addresses);
+        let mut given = config.join_token_file.as_deref().map(token::read).transpose()?;
+        let mut version = directory.version();
+        if identity.node != 0 {
+            let checked = refuse_doubles(&identity, &record.rpc_addr, &config.join, &security, &timing).await;
+            checked.map_err(StartError::from)?;
+        } else if config.join.is_empty() {
+            (identity.node, identity.cluster_id, identity.meta_members) = (FIRST_NODE, random_id(), vec![FIRST_NODE]);
+            version = ClusterVersion::NEWEST;
+        } else {
+            let joined = join(&config.join, &record, given.as_ref(), &security, &timing).await;
+            let joined = joined.map_err(StartError::from)?;
+            given = JoinToken::parse(&joined.join_token).or(given);
+            version = ClusterVersion::from_wire(joined.cluster_version);
+            enter(&mut identity, joined);
+        }
+        // Both before NODE names the node: a start that is cut short joins again and is told them again.
+        let token = token::settle(&path, given)?;
+        keep_version(&path, directory.version(), version)?;
+        identity.rpc_addr.clone_from(&record.rpc_addr);
+        identity.save(&path)?;
+        record.id = identity.node;
+        let nodes = address_book(&identity, security, timing);
+        nodes.raise_version(version);
+        Ok(Self { identity, nodes, listener, record, directory: path, join: config.join.clone(), version, token })
+    }
+}
+
+fn random_id() -> String {
+    format!("{:032x}", rand::random::<u128>())
+}
+
+fn record(identity: &NodeIdentity, config: &Config, addresses: &Addresses) -> NodeRecord {
+    NodeRecord {
+        id: identity.node,
+        rpc_addr: config.advertise_rpc.clone().unwrap_or_else(|| addresses.rpc.to_string()),
+        sql_addr: addresses.sql.to_string(),
+        http_addr: addresses.http.to_string(),
+        locality: config.locality.clone(),
+        store: identity.store.clone(),
+        ..NodeRecord::default()
+    }
+}
+
+fn enter(identity: &mut NodeIdentity, joined: Joined) {
+    (identity.node, identity.cluster_id) = (joined.node, joined.cluster_id);
+    identity.meta_members = joined.meta_members;
+    let others = joined.members.into_iter().filter(|member| member.id != joined.node);
+    identity.nodes = others.map(|member| KnownNode { id: member.id, rpc_addr: member.rpc_addr }).collect();
+}
+
+fn keep_version(directory: &Path, stored: ClusterVersion, version: ClusterVersion) -> Result<(), StartError> {
+    if version == stored {
+        return Ok(());
+    }
+    record_version(directory, version)
+        .map_err(|source| StartError::Io { action: "store the cluster version".to_owned(), source })
+}
+
+fn address_book(identity: &NodeIdentity, security: Security, timing: Timing) -> Nodes {
+    let own = rpc::Identity {
+        cluster_id: identity.cluster_id.clone(),
+        node: NodeId(identity.node),
+        incarnation: identity.incarnation,
+        rpc_addr: identity.rpc_addr.clone(),
+    };
+    let nodes = Nodes::new(own, security, timing);
+    nodes.set_members(identity.nodes.iter().map(|node| (NodeId(node.id), node.rpc_addr.clone())));
+    nodes
+}
+
+fn security(config: &Config) -> Result<Security, InstanceError> {
+    Ok(match &config.certs_dir {
+        Some(directory) => Security::load(directory)?,
+        None if config.insecure_rpc => Security::trusted_network(),
+        None => Security::loopback_only(),
+    })
+}
