@@ -279,7 +279,7 @@ impl Engine {
 
     /// A number for a transaction.
     pub(crate) fn new_transaction_number(&self) -> u64 {
-        self.inner.transactions.next(micros_now(), self.client().node())
+        self.inner.transactions.next(micros_now(), self.client().node(), self.client().node_modulus())
     }
 
     /// An OID or storage id that was never used before.

@@ -47,8 +47,9 @@ struct Closed {
 }
 
 impl Client {
-    /// Sums up what every replica of every shard holds now. Reads everything there is.
+    /// Sums up what every replica of every shard holds now. Reads everything there is, so callers in one process take turns.
     pub async fn check_replicas(&self) -> Result<Vec<ReplicaChecksum>> {
+        let _turn = self.inner.checking.lock().await;
         let ts = self.timestamp().await?;
         let _kept = SnapshotPin::new(self.clone(), ts);
         let (mut sums, mut start) = (Vec::new(), Bytes::new());

@@ -1,7 +1,7 @@
 //! The client: shared by every session of a process.
 
 use std::{
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, atomic::AtomicU64},
     time::Duration,
 };
 
@@ -48,6 +48,10 @@ pub(crate) struct Inner {
     pub(crate) notified: tokio::sync::watch::Sender<u64>,
     /// Answers for the sessions of this process, once there are some.
     pub(crate) sessions: OnceLock<Box<SessionsHost>>,
+    /// Held while replicas are compared.
+    pub(crate) checking: tokio::sync::Mutex<()>,
+    /// See [`Client::node_modulus`].
+    pub(crate) node_modulus: AtomicU64,
 }
 
 /// Whether a failed attempt may be routed anew.
@@ -65,6 +69,8 @@ impl Client {
         coordinator: Coordinator,
     ) -> Result<Self> {
         let router = Router::open(meta.as_ref()).await?;
+        let modulus =
+            crate::node_modulus::separating(transport.others().iter().map(|node| node.0).chain([coordinator.node]));
         let resolving = Arc::new(tokio::sync::Semaphore::new(crate::commit::RESOLVING_MAX));
         Ok(Self {
             inner: Arc::new(Inner {
@@ -78,6 +84,8 @@ impl Client {
                 resolving,
                 notified: Default::default(),
                 sessions: OnceLock::new(),
+                checking: tokio::sync::Mutex::default(),
+                node_modulus: AtomicU64::new(modulus),
             }),
         })
     }

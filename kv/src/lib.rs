@@ -29,6 +29,7 @@ mod kept_locks;
 mod loads;
 mod locks;
 mod meta_client;
+mod node_modulus;
 mod notified;
 mod one_phase;
 mod order;

@@ -165,7 +165,7 @@ impl Layers {
     }
 
     /// The Raft groups.
-    pub fn raft(&self) -> &RaftHost {
+    pub fn raft(&self) -> &Arc<RaftHost> {
         &self.raft
     }
 

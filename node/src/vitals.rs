@@ -10,7 +10,7 @@ use meta::{RemoteMeta, Vitals};
 use parking_lot::Mutex;
 use proto::{
     ClusterVersion, NodeId,
-    meta::{HeartbeatAnswer, Node as NodeRecord, NodeStatistics, Nodes, RangeDescriptor},
+    meta::{HeartbeatAnswer, Node as NodeRecord, NodeState, NodeStatistics, Nodes, RangeDescriptor},
 };
 use shard::Node;
 use sharddb_kv as kv;
@@ -155,5 +155,6 @@ fn learn(nodes: Nodes, locality: &str, client: &Client, peers: &dyn Peers) {
     let records: Vec<NodeRecord> = nodes.nodes.into_iter().filter_map(|report| report.node).collect();
     let near = |node: &&NodeRecord| !locality.is_empty() && node.locality == locality;
     client.set_neighbours(records.iter().filter(near).map(|node| NodeId(node.id)).collect());
+    client.note_members(records.iter().filter(|node| node.state() != NodeState::Gone).map(|node| NodeId(node.id)));
     peers.learn(records, nodes.meta_members);
 }

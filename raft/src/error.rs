@@ -17,6 +17,12 @@ pub enum Error {
         /// Its size.
         bytes: usize,
     },
+    /// A replica's disk has no room for a write, which was not proposed.
+    #[error("could not write: no space left on the disk of node {node}")]
+    DiskFull {
+        /// The replica's node.
+        node: u64,
+    },
     /// The log refuses writes. The proposal was not submitted and has no effect, now or later.
     #[error(transparent)]
     Log(#[from] LogError),
@@ -51,6 +57,7 @@ impl Error {
         match self {
             Self::NotLeader { .. } => "57P03",
             Self::TooLarge { .. } => "54000",
+            Self::DiskFull { .. } => "53100",
             Self::Log(error) | Self::Unknown(error) => error.sqlstate(),
             Self::Lost => "40003",
             Self::Stopped(_) => "58000",

@@ -27,6 +27,7 @@ use crate::{
     link::{Channel, Links},
     log::{Done, GroupId, LogError, LogStatistics, SharedLog},
     pulse::Pulse,
+    room::Room,
     snapshot::{Offers, clean},
     state_machine::{Driver, StateMachine},
     store::GroupLog,
@@ -49,6 +50,7 @@ pub(crate) struct Host {
     pub(crate) surroundings: Surroundings,
     pub(crate) support: Support,
     pub(crate) offers: Offers,
+    pub(crate) room: Room,
     random: Mutex<StdRng>,
     woken: Notify,
     /// Groups that the pulse is to look at.
@@ -124,8 +126,8 @@ impl RaftHost {
         let support = Support::new(Arc::clone(&surroundings.clock), random.next_u64().max(1));
         let offers = Offers::default();
         let (random, woken) = (Mutex::new(random), Notify::new());
-        let (restless, messages) = Default::default();
-        let host = Arc::new(Host { node, log, surroundings, support, offers, random, woken, restless, messages });
+        let (room, restless, messages) = Default::default();
+        let host = Arc::new(Host { node, log, surroundings, support, offers, room, random, woken, restless, messages });
         let (groups, started, pulse) = Default::default();
         Self { host, groups, started, flushes: None, pulse }
     }
@@ -160,12 +162,17 @@ impl RaftHost {
             Some(Body::Heartbeat(heartbeat)) => {
                 let transport = &self.host.surroundings.transport;
                 if transport.reaches(from) {
-                    let body = Some(Body::HeartbeatAnswer(self.host.support.promise(from, heartbeat)));
+                    let mut answer = self.host.support.promise(from, heartbeat);
+                    answer.disk_room = self.host.room.to_tell();
+                    let body = Some(Body::HeartbeatAnswer(answer));
                     transport.send(from, Message { group: 0, id, body });
                 }
                 return;
             }
-            Some(Body::HeartbeatAnswer(answer)) => return self.host.support.count(from, answer),
+            Some(Body::HeartbeatAnswer(answer)) => {
+                self.host.room.note(from, answer.disk_room);
+                return self.host.support.count(from, answer);
+            }
             _ => {}
         }
         let request = is_request(&message);

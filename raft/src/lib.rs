@@ -23,6 +23,7 @@ mod members;
 mod pulse;
 mod removal;
 mod replica;
+mod room;
 mod snapshot;
 mod state_machine;
 mod store;

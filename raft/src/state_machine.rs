@@ -5,12 +5,13 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
     sync::Arc,
+    time::Duration,
 };
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use openraft::{EntryPayload, RaftSnapshotBuilder, Snapshot, storage::RaftStateMachine};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use sharddb_storage as storage;
 use tokio::sync::{oneshot, watch};
@@ -29,6 +30,9 @@ use crate::{
 
 /// Entries applied in one batch. More would only delay the first of them.
 const APPLY_ENTRIES_MAX: usize = 256;
+
+/// Longer than applying a usual batch takes.
+const APPLY_TIME: Duration = Duration::from_millis(1);
 
 /// A failure that must stop the node: its state may no longer follow the log.
 #[derive(Debug, thiserror::Error)]
@@ -185,15 +189,20 @@ impl Driver {
         });
     }
 
+    /// The lock is held while the engine stalls a write: whoever waits that long hands the worker's other tasks over.
+    fn lock_applied(&self) -> MutexGuard<'_, Applied> {
+        self.applied.try_lock_for(APPLY_TIME).unwrap_or_else(|| storage::blocking(|| self.applied.lock()))
+    }
+
     /// Id of the last applied entry.
     pub(crate) fn applied_id(&self) -> Option<EntryId> {
-        self.applied.lock().last
+        self.lock_applied().last
     }
 
     /// Applies a run of entries and answers the outcome of each; blank and membership entries have empty ones.
     fn apply_run(&self, entries: &[Entry]) -> io::Result<Vec<Bytes>> {
         let Some(last) = entries.last() else { return Ok(Vec::new()) };
-        let mut applied = self.applied.lock();
+        let mut applied = self.lock_applied();
         self.flushed.check()?;
         assert!(applied.last < Some(last.log_id), "entries are applied in order");
         let mut members = applied.members.clone();
@@ -211,7 +220,8 @@ impl Driver {
         }
         let position = encode_applied(Some(&last.log_id), &members);
         // openraft does not notice that the task that applies is gone: a panic would leave every proposer waiting.
-        let apply = AssertUnwindSafe(|| self.machine.apply(&commands, position));
+        let bytes = commands.iter().map(|committed| committed.command.len()).sum();
+        let apply = AssertUnwindSafe(|| storage::blocking_if_large(bytes, || self.machine.apply(&commands, position)));
         let outcomes = catch_unwind(apply).unwrap_or_else(|_| Err(Fatal::panic("apply")));
         let outcomes = outcomes.map_err(|fatal| self.stop_host(&fatal))?;
         assert_eq!(outcomes.len(), commands.len(), "every command has an outcome");
@@ -230,12 +240,12 @@ impl Driver {
     pub(crate) async fn stop(&self) {
         self.flushed.stop();
         drop(self.installing.lock().await);
-        drop(self.applied.lock());
+        drop(self.lock_applied());
     }
 
     /// Captures the state and where it is. It may be later than what was announced: the machine has gone on since.
     pub(crate) fn capture(&self) -> io::Result<(SnapshotMeta, Capture)> {
-        let applied = self.applied.lock();
+        let applied = self.lock_applied();
         let capture = self.machine.snapshot().map_err(io::Error::other)?;
         Ok((applied.meta(), capture))
     }
@@ -272,7 +282,7 @@ impl Driver {
     }
 
     fn restore(&self, meta: SnapshotMeta, directory: &Path, position: Bytes) -> io::Result<()> {
-        let mut applied = self.applied.lock();
+        let mut applied = self.lock_applied();
         self.machine.restore(directory, position).map_err(|fatal| self.stop_host(&fatal))?;
         let SnapshotMeta { last_log_id: last, last_membership: members } = meta;
         self.note_terms(last.into_iter());
@@ -282,7 +292,7 @@ impl Driver {
 
     /// Makes everything up to the answered position durable.
     async fn flush(&self) -> io::Result<SnapshotMeta> {
-        let Applied { last, members, flushes } = self.applied.lock().clone();
+        let Applied { last, members, flushes } = self.lock_applied().clone();
         flush(&self.host, &self.flushes, &self.machine, flushes).await?;
         let meta = SnapshotMeta { last_log_id: last, last_membership: members };
         *self.durable.lock() = Some(meta.clone());
@@ -321,7 +331,7 @@ impl RaftStateMachine<Types> for Driver {
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> Result<(Option<EntryId>, Members), io::Error> {
-        let applied = self.applied.lock();
+        let applied = self.lock_applied();
         Ok((applied.last, applied.members.clone()))
     }
 

@@ -5,9 +5,11 @@ use std::{
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use sharddb_proto::ClusterVersion;
+use sharddb_storage::DiskSpace;
 
 /// What the file FORMAT holds at a cluster version. It rises with the version, so a binary refuses a directory that may hold
 /// what it cannot read.
@@ -81,6 +83,7 @@ fn process(holder: &str) -> String {
 pub struct DataDirectory {
     path: PathBuf,
     version: ClusterVersion,
+    space: Arc<DiskSpace>,
     /// Holds the lock.
     _lock: File,
 }
@@ -91,10 +94,11 @@ impl DataDirectory {
         make(path).map_err(|source| io("create the data directory", path, source))?;
         let lock = lock(path)?;
         let version = check_format(path)?;
+        let space = Arc::new(DiskSpace::open(path).map_err(|source| io("measure the disk of", path, source))?);
         if let Err(error) = close_to_others(path) {
             tracing::warn!(path = %path.display(), %error, "others may read the data directory");
         }
-        Ok(Self { path: path.to_owned(), version, _lock: lock })
+        Ok(Self { path: path.to_owned(), version, space, _lock: lock })
     }
 
     /// A place for temporary files, without those of earlier processes.
@@ -111,6 +115,11 @@ impl DataDirectory {
     /// The cluster version that it was at when it was opened.
     pub(crate) fn version(&self) -> ClusterVersion {
         self.version
+    }
+
+    /// The space on its disk.
+    pub(crate) fn space(&self) -> &Arc<DiskSpace> {
+        &self.space
     }
 
     /// Where it is.
@@ -164,8 +173,11 @@ fn lock(directory: &Path) -> Result<File, DirectoryError> {
         Err(TryLockError::Error(source)) => return Err(io("lock", &path, source)),
     }
     let written = file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id()));
-    written.map_err(|source| io("write the lock file", &path, source))?;
-    Ok(file)
+    match written {
+        // The process id only serves a message.
+        Err(source) if source.kind() != io::ErrorKind::StorageFull => Err(io("write the lock file", &path, source)),
+        _ => Ok(file),
+    }
 }
 
 /// Checks the FORMAT file, which an empty directory gets now.

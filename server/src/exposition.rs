@@ -55,6 +55,14 @@ impl Exposition {
         let (help, newest) =
             ("The newest cluster version that this binary knows", sharddb_proto::ClusterVersion::NEWEST.0);
         self.number("binary_version", help, Kind::Gauge, newest.into());
+        if let Some(space) = volume.space() {
+            self.number(
+                "disk_room_bytes",
+                "Disk space that writes may still use; at 0 they are refused",
+                Kind::Gauge,
+                space.room(),
+            );
+        }
         let failed = u64::from(volume.failure().is_some());
         self.number("storage_failed", "1 after a write or sync has failed", Kind::Gauge, failed);
         if let Some(bytes) = resident_bytes() {

@@ -16,7 +16,7 @@ use sharddb_frontend as frontend;
 use sharddb_proto as proto;
 use sharddb_raft::log::{LogError, LogOptions};
 use sharddb_rpc as rpc;
-use sharddb_storage::RocksOptions;
+use sharddb_storage::{DiskSpace, RocksOptions};
 use tokio::{
     net::{TcpListener, TcpSocket},
     task::JoinHandle,
@@ -36,6 +36,9 @@ const SEARCH_FOLDER: &str = "tsearch_data";
 const BACKLOG: u32 = 4096;
 /// Time between rounds of removing dropped tables.
 const RECLAIM_INTERVAL: Duration = Duration::from_secs(60);
+/// The same while the disk is short of room.
+const URGENT_RECLAIM_INTERVAL: Duration = Duration::from_secs(3);
+
 /// Time between attempts to open the catalog while too few nodes of the cluster run.
 const CATALOG_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -142,7 +145,7 @@ impl Instance {
         // Set once, here.
         let _ = status.engine.set(engine.clone());
         status.ready.store(true, Ordering::Release);
-        let reclaim = tokio::spawn(reclaim(engine.clone()));
+        let reclaim = tokio::spawn(reclaim(engine.clone(), Arc::clone(directory.space())));
         Ok(Self {
             _directory: directory,
             status,
@@ -203,7 +206,7 @@ async fn open_volume(directory: &DataDirectory, config: &Config, membership: Mem
     let block_cache_bytes = config.cache_bytes - newest_bytes;
     let engine = RocksOptions { block_cache_bytes, newest_bytes, ..RocksOptions::default() };
     let options = VolumeOptions { directory: directory.path().to_owned(), engine, log: LogOptions::default() };
-    Volume::open(options, membership).await
+    Volume::open(options, Arc::clone(directory.space()), membership).await
 }
 
 /// Opens the SQL engine, however long that takes: after a failure of all nodes the first one to start waits for the others.
@@ -246,12 +249,17 @@ fn comes_back(state: SqlState) -> bool {
 }
 
 /// Removes indexes that were left half built, old plans and the rows of dropped tables, now and then.
-async fn reclaim(engine: Engine) {
+async fn reclaim(engine: Engine, space: Arc<DiskSpace>) {
     loop {
         if let Err(error) = engine.drop_abandoned_indexes().await {
             tracing::warn!(%error, "could not drop indexes that nobody builds any more");
         }
-        tokio::time::sleep(RECLAIM_INTERVAL).await;
+        for _ in 0..RECLAIM_INTERVAL.as_secs() / URGENT_RECLAIM_INTERVAL.as_secs() {
+            tokio::time::sleep(URGENT_RECLAIM_INTERVAL).await;
+            if space.is_short() {
+                break;
+            }
+        }
         engine.forget_old_plans();
         let Ok(safe) = engine.client().report_safe_point().await else { continue };
         if let Err(error) = engine.reclaim(safe).await {

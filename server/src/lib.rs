@@ -21,6 +21,7 @@ mod http;
 mod identity;
 mod instance;
 mod local;
+mod space;
 mod system;
 mod time_zones;
 mod volume;

@@ -26,17 +26,22 @@ use sharddb_raft as raft;
 use sharddb_rpc as rpc;
 use sharddb_shard as shard;
 use sharddb_storage as storage;
-use storage::{Engine, RocksEngine, RocksOptions};
+use storage::{DiskSpace, Engine, RocksEngine, RocksOptions};
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
     clock::{BootClock, SystemClock},
     cluster::{DoubleError, JoinError, Membership, Peers, Search, Served},
     identity::IdentityError,
     local::LocalFragments,
+    space::{self, Reserved},
 };
 
 /// Directory of snapshots on their way between nodes.
 const SNAPSHOTS: &str = "snapshots";
+
+/// Smallest memtable and log segment.
+const FILE_BYTES_MIN: u64 = 1 << 20;
 
 /// Where and how a volume is opened.
 #[derive(Clone, Debug)]
@@ -98,18 +103,36 @@ pub struct Volume {
     fragments: Arc<dyn FragmentTransport>,
     rpc: parking_lot::Mutex<Option<rpc::Server>>,
     _search: Option<Search>,
+    /// The space on its disk, and the task that watches it.
+    space: Option<(Arc<DiskSpace>, AbortOnDropHandle<()>)>,
     /// Where the calls of other nodes find the SQL engine, for as long as they are served.
     engine_slot: Weak<OnceLock<sharddb_executor::Engine>>,
 }
 
 impl Volume {
     /// Opens the volume of a node.
-    pub(crate) async fn open(options: VolumeOptions, membership: Membership) -> Result<Self, StartError> {
+    pub(crate) async fn open(
+        mut options: VolumeOptions,
+        space: Arc<DiskSpace>,
+        membership: Membership,
+    ) -> Result<Self, StartError> {
         let [data, raft, _] =
             make_parts(&options.directory).map_err(|source| io("create the data directory", source))?;
-        let engine: Arc<dyn Engine> = Arc::new(RocksEngine::open(&data, &options.engine)?);
+        // On a small disk, flushes, compactions and the log's last segment must still fit into the reserve.
+        options.engine.memtable_bytes = space.share(64, FILE_BYTES_MIN..=options.engine.memtable_bytes as u64) as usize;
+        options.log.segment_bytes = space.share(32, FILE_BYTES_MIN..=options.log.segment_bytes);
+        options.engine.space = Some(Arc::clone(&space));
+        let engine = Arc::new(RocksEngine::open(&data, &options.engine)?);
         let files = RealFiles::open(&raft).map_err(|source| io("open the Raft log", source))?;
-        Self::start(engine, Arc::new(files), options.log, Some(membership)).await
+        let files = Arc::new(Reserved { inner: files, space: Arc::clone(&space) });
+        let mut volume =
+            Self::start(Arc::clone(&engine) as Arc<dyn Engine>, files, options.log, Some(membership)).await?;
+        storage::blocking(|| space.measure(engine.unflushed_bytes()));
+        let raft = Arc::clone(volume.layers.raft());
+        raft.watch_space(Arc::clone(&space));
+        let watching = tokio::spawn(space::watch(Arc::clone(&space), engine, raft));
+        volume.space = Some((space, AbortOnDropHandle::new(watching)));
+        Ok(volume)
     }
 
     /// Puts the layers of a node that stands alone together over an engine and a log's files.
@@ -154,6 +177,7 @@ impl Volume {
             fragments,
             rpc: parking_lot::Mutex::new(rpc),
             _search: search,
+            space: None,
             engine_slot: Arc::downgrade(&slot),
         })
     }
@@ -173,6 +197,11 @@ impl Volume {
     /// Where the executor sends fragments.
     pub fn fragments(&self) -> Arc<dyn FragmentTransport> {
         Arc::clone(&self.fragments)
+    }
+
+    /// The space on its disk, if it is on one.
+    pub(crate) fn space(&self) -> Option<&DiskSpace> {
+        self.space.as_ref().map(|(space, _)| &**space)
     }
 
     /// The meta group.
@@ -224,6 +253,7 @@ impl Volume {
 
     async fn stop_serving(&self) {
         self.layers.end_tasks();
+        self.space.iter().for_each(|(_, watching)| watching.abort());
         let server = self.rpc.lock().take();
         if let Some(server) = server {
             server.stop().await;

@@ -19,6 +19,9 @@ use crate::{
 
 /// Bytes of keys and values in one part: a fraction of a second's work.
 const PART_BYTES_MAX: u64 = 16 << 20;
+/// Parts that a node sums up at once, for all who ask: checksums take one processor and leave the others to clients.
+pub(crate) const PARTS_AT_ONCE: usize = 1;
+
 /// Rows in one part, where they are small.
 const PART_ROWS_MAX: u64 = 1 << 17;
 /// How long a replica may lag behind the position that it is asked for.
@@ -36,12 +39,20 @@ pub(crate) async fn part(
         let message = format!("the replica has applied its log up to {} only", replica.group.applied());
         return Err(Failure::Refused(kv::Refused { sqlstate: "55000".to_owned(), message }));
     }
+    let turn = Arc::clone(&replica.environment.checksums).acquire_owned().await;
+    let turn = turn.map_err(|error| Failure::Internal(error.to_string()))?;
     let span = checksum.span.unwrap_or_default();
     let applied_index = replica.group.applied();
     let view = replica.view(header, std::slice::from_ref(&span), checksum.min_index)?;
     let (ts, before) = (Timestamp(checksum.read_ts), checksum.before);
     let blocking = replica.environment.raft.blocking();
-    let summed = blocking.run(move || sum(view.as_ref(), &span, ts, before)).await;
+    let summed = blocking
+        .run(move || {
+            // Held here: the work goes on when whoever asked has given up.
+            let _turn = turn;
+            sum(view.as_ref(), &span, ts, before)
+        })
+        .await;
     let summed = summed.ok_or_else(|| Failure::Internal("computing a checksum panicked".to_owned()))?;
     let part = summed.map_err(|error| read_failure(&error))?;
     Ok(kv::ChecksumPart { applied_index, ..part })

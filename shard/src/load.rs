@@ -42,6 +42,7 @@ impl Replica {
         if begun.millis() + AGE_MAX_MS < self.fresh().millis() {
             return Err(Failure::Internal("a load has been under way for too long".to_owned()));
         }
+        self.admit(load.entries.len(), false)?;
         self.environment.oracle.note(begun);
         self.check_free(&load.entries, (&first, &last), begun)?;
         let txn = TxnId(header.txn);

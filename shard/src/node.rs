@@ -22,7 +22,7 @@ use sharddb_raft as raft;
 use sharddb_storage as storage;
 use storage::{Batch, Cf, Engine, Span};
 use tokio::{
-    sync::Notify,
+    sync::{Notify, Semaphore},
     time::{Instant, timeout},
 };
 
@@ -110,6 +110,8 @@ pub struct Environment {
     pub(crate) late_takeovers: LateTakeovers,
     /// Told whenever a new leader here has taken over locks.
     pub(crate) inherited: Notify,
+    /// Turns at computing a part of a checksum.
+    pub(crate) checksums: Arc<Semaphore>,
 }
 
 /// Why shards could not be opened.
@@ -189,6 +191,7 @@ impl Environment {
             ranges_version: Arc::default(),
             late_takeovers: LateTakeovers::default(),
             inherited: Notify::new(),
+            checksums: Arc::new(Semaphore::new(crate::checksum::PARTS_AT_ONCE)),
         }
     }
 

@@ -76,7 +76,8 @@ impl Node {
 
     pub(crate) async fn remove(&self, replica: &Arc<Replica>) -> Result<(), OpenError> {
         let shared = &replica.shared;
-        let span = shared.retire();
+        // Waits for an apply under way, which a write stall may hold up.
+        let span = storage::blocking(|| shared.retire());
         let mut batch = Batch::default();
         for (cf, span) in [
             (Cf::Data, span.clone()),

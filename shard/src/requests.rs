@@ -14,6 +14,9 @@ use crate::{
     replica::{Failure, Replica},
 };
 
+/// About what an empty shard takes in the log and the engine.
+const NEW_SHARD_BYTES: usize = 512;
+
 impl Node {
     /// Carries out a request and answers it. Never fails: what goes wrong is told in the response.
     pub async fn execute(&self, request: kv::Request) -> kv::Response {
@@ -105,6 +108,8 @@ impl Node {
     async fn split(&self, header: &kv::Header, split: kv::Split) -> Result<response::Body, Failure> {
         let replica = self.replica(header.shard).ok_or(Failure::UnknownShard(kv::Done {}))?;
         let at = replica.check(header, split.at.iter())?;
+        // TRUNCATE may split for its new storage.
+        replica.admit(split.at.len() * NEW_SHARD_BYTES, true)?;
         replica.propose(at, command::Body::Split(split)).await?;
         self.start_known().await.map_err(|error| Failure::Internal(error.to_string()))?;
         Ok(done())

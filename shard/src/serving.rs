@@ -226,7 +226,7 @@ pub(crate) fn refusal(replica: &Replica, error: &raft::Error) -> Failure {
     let reason = || kv::Refused { sqlstate: error.sqlstate().to_owned(), message: error.to_string() };
     match error {
         raft::Error::NotLeader { .. } => replica.not_leader(),
-        raft::Error::TooLarge { .. } | raft::Error::Log(_) => Failure::Refused(reason()),
+        raft::Error::TooLarge { .. } | raft::Error::DiskFull { .. } | raft::Error::Log(_) => Failure::Refused(reason()),
         raft::Error::Unknown(_) if replica.group.failure().is_some() => Failure::Unknown(reason()),
         raft::Error::Unknown(_) | raft::Error::Lost => Failure::Ambiguous(error.to_string()),
         raft::Error::Stopped(_)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use proto::{
-    LOCKED_ELSEWHERE, Timestamp, TxnId,
+    LOCKED_ELSEWHERE, SYSTEM_STORAGE, Timestamp, TxnId,
     kv::{self, command, response, txn_status},
 };
 use sharddb_proto as proto;
@@ -15,7 +15,7 @@ use crate::{
     marks::Mark,
     mvcc,
     replica::{Failure, Replica, is_open, read_failure},
-    serving::At,
+    serving::{At, refusal},
 };
 
 impl Replica {
@@ -44,6 +44,17 @@ impl Replica {
         self.propose(at, command::Body::Resolve(resolve)).await.map(drop)
     }
 
+    /// 53100 unless the replicas' disks have room for so many bytes. What ends a transaction is never refused.
+    pub(crate) fn admit(&self, bytes: usize, essential: bool) -> Result<(), Failure> {
+        self.group.admit(bytes, essential).map_err(|error| refusal(self, &error))
+    }
+
+    /// Changes of the catalog alone are essential: DROP and TRUNCATE are such.
+    fn admit_writes(&self, writes: &[kv::Write]) -> Result<(), Failure> {
+        let bytes = writes.iter().map(|write| write.key.len() + write.value.as_ref().map_or(0, Bytes::len)).sum();
+        self.admit(bytes, writes.iter().all(|write| proto::table_id(&write.key) == Some(SYSTEM_STORAGE)))
+    }
+
     pub(crate) async fn commit(
         self: &Arc<Self>,
         header: &kv::Header,
@@ -56,6 +67,7 @@ impl Replica {
         {
             return Ok(earlier);
         }
+        self.admit_writes(&commit.writes)?;
         self.environment.oracle.note(Timestamp(commit.handed_out_ts));
         let floor = self.fresh().max(Timestamp(commit.min_commit_ts)).max(Timestamp(commit.handed_out_ts));
         let (commit_ts, mut marked) = Marked::enter(self, txn, &commit.writes, floor);
@@ -107,6 +119,7 @@ impl Replica {
         prepare: kv::Prepare,
         lent: Option<Lent>,
     ) -> Result<kv::PrepareResult, Failure> {
+        self.admit_writes(&prepare.writes)?;
         let floor = Timestamp(prepare.min_commit_ts);
         self.environment.oracle.note(floor);
         let floor = floor.max(self.fresh());

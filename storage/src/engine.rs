@@ -101,6 +101,12 @@ pub trait Engine: Send + Sync + 'static {
         self.write(&batch)
     }
 
+    /// Frees at once what it cheaply can of a span that nobody reads any more. Any of its entries may be gone afterwards, also
+    /// from snapshots; the caller deletes the span next.
+    fn discard(&self, _cf: Cf, _span: &Span) -> Result<()> {
+        Ok(())
+    }
+
     /// Roughly how many bytes a span takes on disk and in memory.
     fn approximate_size(&self, cf: Cf, span: &Span) -> u64;
 
@@ -112,6 +118,11 @@ pub trait Engine: Send + Sync + 'static {
 pub trait Source {
     /// The next key and its value.
     fn next(&mut self) -> Result<Option<(&[u8], &[u8])>>;
+
+    /// About how many bytes are left, for making room; 0 if that is not known.
+    fn bytes(&self) -> u64 {
+        0
+    }
 }
 
 /// An engine at one moment. Cheap to take; one that is kept for long keeps old versions on disk.

@@ -21,6 +21,8 @@ mod plain_table;
 mod rocks;
 mod rocks_load;
 mod rocks_view;
+mod rocks_write;
+mod space;
 
 pub use batch::{Batch, Operation};
 pub use blocking::{blocking, blocking_if_large};
@@ -30,3 +32,4 @@ pub use export::export;
 pub use faulty::{Fault, FaultyEngine};
 pub use memory::MemoryEngine;
 pub use rocks::{RocksEngine, RocksOptions};
+pub use space::DiskSpace;

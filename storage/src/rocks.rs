@@ -9,18 +9,19 @@ use std::{
     sync::Arc,
 };
 
+use parking_lot::Mutex;
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBRawIterator, ErrorKind, FlushOptions,
-    IngestExternalFileOptions, Options, ReadOptions, SliceTransform, SstFileWriter, WriteBatch, WriteOptions,
-    checkpoint::Checkpoint,
+    IngestExternalFileOptions, Options, ReadOptions, SliceTransform, SstFileWriter, WriteBatch, checkpoint::Checkpoint,
 };
 
 use crate::{
-    Batch, Cf, Cursor, Engine, Entry, Error, Operation, Result, Snapshot, Source, Span,
+    Batch, Cf, Cursor, DiskSpace, Engine, Entry, Error, Operation, Result, Snapshot, Source, Span, blocking,
     newest::{Known, Newest, before_all},
     plain_table,
     rocks_load::Loading,
     rocks_view::{RocksCursor, RocksSnapshot},
+    rocks_write::Writes,
 };
 
 /// Sizes of an engine on disk.
@@ -30,20 +31,28 @@ pub struct RocksOptions {
     pub block_cache_bytes: usize,
     /// Bytes of the newest versions of keys that are kept beside the blocks.
     pub newest_bytes: usize,
-    /// Bytes of one memtable.
+    /// Bytes of one memtable, and of the files that compactions write.
     pub memtable_bytes: usize,
     /// Background threads for flushes and compactions.
     pub background_jobs: i32,
+    /// The reserve that flushes and compactions draw on when the disk is full.
+    pub space: Option<Arc<DiskSpace>>,
 }
 
 impl Default for RocksOptions {
     fn default() -> Self {
-        Self { block_cache_bytes: 384 << 20, newest_bytes: 128 << 20, memtable_bytes: 64 << 20, background_jobs: 2 }
+        Self {
+            block_cache_bytes: 384 << 20,
+            newest_bytes: 128 << 20,
+            memtable_bytes: 64 << 20,
+            background_jobs: 2,
+            space: None,
+        }
     }
 }
 
 /// Sorts after every key in use: the first four bytes of a key are a storage id, and those are below 2^32 - 1.
-const LAST: [u8; 8] = [0xff; 8];
+pub(crate) const LAST: [u8; 8] = [0xff; 8];
 /// Bytes up to which entries are copied into the memtable instead of being taken in as a table: a shard for each of
 /// thousands would be a file for each, which no compaction joins.
 pub(crate) const SMALL_TABLE_BYTES: u64 = 64 << 10;
@@ -61,8 +70,12 @@ const DELETIONS_WINDOW: usize = 16 << 10;
 
 /// RocksDB behind the engine trait.
 pub struct RocksEngine {
-    db: Arc<DB>,
-    write_options: WriteOptions,
+    pub(crate) db: Arc<DB>,
+    pub(crate) writes: Writes,
+    pub(crate) space: Option<Arc<DiskSpace>>,
+    pub(crate) memtable_bytes: u64,
+    /// Spans of versions that were deleted and not compacted since.
+    pub(crate) deleted: Mutex<Vec<Span>>,
     newest: Newest,
     /// How each family's files are written, in the order of `Cf::ALL`.
     tables: [Options; 3],
@@ -72,16 +85,33 @@ pub struct RocksEngine {
 impl RocksEngine {
     /// Opens the engine in a directory, creating it if there is none.
     pub fn open(path: &Path, options: &RocksOptions) -> Result<Self> {
+        Self::open_tuned(path, options, |_| {})
+    }
+
+    /// The same, with a say in the options of each column family.
+    pub(crate) fn open_tuned(path: &Path, options: &RocksOptions, tune: impl Fn(&mut Options)) -> Result<Self> {
         // The clock cache is read without locks; 0 lets it learn the size of blocks.
         let cache = Cache::new_hyper_clock_cache(options.block_cache_bytes, 0);
-        let families = Cf::ALL.map(|cf| ColumnFamilyDescriptor::new(name(cf), family_options(cf, options, &cache)));
+        let families = Cf::ALL.map(|cf| {
+            let mut family = family_options(cf, options, &cache);
+            tune(&mut family);
+            ColumnFamilyDescriptor::new(name(cf), family)
+        });
         let db = DB::open_cf_descriptors(&database_options(options), path, families)
             .map_err(|error| Error::Open { path: path.to_owned(), reason: error.to_string() })?;
-        let mut write_options = WriteOptions::default();
-        write_options.disable_wal(true);
+        let (space, memtable_bytes) = (options.space.clone(), options.memtable_bytes as u64);
         let tables = Cf::ALL.map(|cf| family_options(cf, options, &cache));
         let (newest, loading) = (Newest::new(options.newest_bytes), Loading::open(path)?);
-        Ok(Self { db: Arc::new(db), write_options, newest, tables, loading })
+        Ok(Self {
+            db: Arc::new(db),
+            writes: Writes::new(),
+            space,
+            memtable_bytes,
+            deleted: Mutex::default(),
+            newest,
+            tables,
+            loading,
+        })
     }
 
     /// How files of a family are written.
@@ -89,7 +119,7 @@ impl RocksEngine {
         &self.tables[cf as usize]
     }
 
-    fn family(&self, cf: Cf) -> &ColumnFamily {
+    pub(crate) fn family(&self, cf: Cf) -> &ColumnFamily {
         self.db.cf_handle(name(cf)).expect("every column family is opened with the database")
     }
 
@@ -101,6 +131,11 @@ impl RocksEngine {
 
     /// The same where no key has a version yet.
     pub(crate) fn move_in(&self, cf: Cf, tables: &[&PathBuf]) -> Result<()> {
+        // RocksDB flushes first where a memtable has keys among those of the tables.
+        self.writes.exclusively(|| self.until_room(self.unflushed_bytes(), || self.ingest_links(cf, tables)))
+    }
+
+    fn ingest_links(&self, cf: Cf, tables: &[&PathBuf]) -> Result<()> {
         let links: Vec<PathBuf> = tables.iter().map(|table| table.with_added_extension("ingested")).collect();
         let mut attempts = 1;
         loop {
@@ -122,6 +157,27 @@ impl RocksEngine {
         let mut options = ReadOptions::default();
         options.set_prefix_same_as_start(true);
         self.db.raw_iterator_cf_opt(self.family(Cf::Data), options)
+    }
+
+    /// A batch in RocksDB's form.
+    pub(crate) fn translate(&self, batch: &Batch) -> Result<WriteBatch> {
+        // Grown as it is filled, that of a large commit would be copied again and again into memory that is new to the process.
+        let mut writes = WriteBatch::with_capacity_bytes(WRITE_BATCH_BYTES + batch.bytes() + batch.len() * WRITE_BYTES);
+        let families = Cf::ALL.map(|cf| self.family(cf));
+        for (at, operation) in batch.operations().enumerate() {
+            match operation {
+                Operation::Put(cf, key, value) => writes.put_cf(families[cf as usize], key, value),
+                Operation::Delete(cf, key) => writes.delete_cf(families[cf as usize], key),
+                Operation::DeleteRange(cf, start, []) => {
+                    self.delete_rest(&mut writes, cf, start, batch.operations().take(at))?;
+                }
+                Operation::DeleteRange(cf, start, end) if start < end => {
+                    writes.delete_range_cf(families[cf as usize], start, end);
+                }
+                Operation::DeleteRange(..) => {}
+            }
+        }
+        Ok(writes)
     }
 
     /// Removes every key from `start` on, those that `earlier` operations of the same batch put among them. A range
@@ -174,6 +230,8 @@ fn database_options(options: &RocksOptions) -> Options {
     database.set_bytes_per_sync(1 << 20);
     database.set_max_open_files(1024);
     database.set_keep_log_file_num(4);
+    // RocksDB's own choice, 4 MiB, would take the reserve of a small disk at each start.
+    database.set_manifest_preallocation_size(64 << 10);
     database.set_paranoid_checks(true);
     database
 }
@@ -189,6 +247,8 @@ fn family_options(cf: Cf, options: &RocksOptions, cache: &Cache) -> Options {
     let mut family = Options::default();
     family.set_write_buffer_size(if cf == Cf::Data { options.memtable_bytes } else { options.memtable_bytes / 4 });
     family.set_max_write_buffer_number(4);
+    family.set_target_file_size_base(options.memtable_bytes as u64);
+    family.set_max_bytes_for_level_base(4 * options.memtable_bytes as u64);
     family.set_compression_type(rocksdb::DBCompressionType::Lz4);
     family.set_level_compaction_dynamic_level_bytes(true);
     if cf == Cf::Data {
@@ -251,23 +311,12 @@ impl Engine for RocksEngine {
 
     fn write(&self, batch: &Batch) -> Result<()> {
         let writing = self.newest.write(batch);
-        // Grown as it is filled, that of a large commit would be copied again and again into memory that is new to the process.
-        let mut writes = WriteBatch::with_capacity_bytes(WRITE_BATCH_BYTES + batch.bytes() + batch.len() * WRITE_BYTES);
-        let families = Cf::ALL.map(|cf| self.family(cf));
-        for (at, operation) in batch.operations().enumerate() {
-            match operation {
-                Operation::Put(cf, key, value) => writes.put_cf(families[cf as usize], key, value),
-                Operation::Delete(cf, key) => writes.delete_cf(families[cf as usize], key),
-                Operation::DeleteRange(cf, start, []) => {
-                    self.delete_rest(&mut writes, cf, start, batch.operations().take(at))?;
-                }
-                Operation::DeleteRange(cf, start, end) if start < end => {
-                    writes.delete_range_cf(families[cf as usize], start, end);
-                }
-                Operation::DeleteRange(..) => {}
+        self.write_batch(batch)?;
+        for operation in batch.operations() {
+            if let Operation::DeleteRange(Cf::Data, start, end) = operation {
+                self.note_deleted(start, end);
             }
         }
-        self.db.write_opt(writes, &self.write_options).map_err(|error| convert(error, "write a batch"))?;
         writing.succeeded();
         Ok(())
     }
@@ -317,7 +366,9 @@ impl Engine for RocksEngine {
 
     fn flush(&self) -> Result<()> {
         let families: Vec<&ColumnFamily> = Cf::ALL.iter().map(|cf| self.family(*cf)).collect();
-        self.db.flush_cfs_opt(&families, &FlushOptions::default()).map_err(|error| convert(error, "flush"))
+        let flush =
+            || self.db.flush_cfs_opt(&families, &FlushOptions::default()).map_err(|error| convert(error, "flush"));
+        blocking(|| self.until_room(self.unflushed_bytes(), flush))
     }
 
     fn checkpoint(&self, directory: &Path) -> Result<()> {
@@ -361,7 +412,21 @@ impl Engine for RocksEngine {
     }
 
     fn load(&self, cf: Cf, entries: &mut dyn Source) -> Result<()> {
-        self.load_entries(cf, entries)
+        let bytes = entries.bytes();
+        if bytes < SMALL_TABLE_BYTES {
+            return self.load_entries(cf, entries);
+        }
+        blocking(|| self.with_room(bytes, || self.load_entries(cf, entries)))
+    }
+
+    /// Deletes the files that lie wholly within the span: unlike a compaction, that needs no room.
+    fn discard(&self, cf: Cf, span: &Span) -> Result<()> {
+        let end = if span.end.is_empty() { &LAST[..] } else { &span.end[..] };
+        if self.approximate_size(cf, span) == 0 {
+            return Ok(());
+        }
+        let delete = || self.db.delete_file_in_range_cf(self.family(cf), &span.start[..], end);
+        blocking(|| self.until_room(SMALL_TABLE_BYTES, || delete().map_err(|error| convert(error, "delete files"))))
     }
 
     fn approximate_size(&self, cf: Cf, span: &Span) -> u64 {

@@ -24,7 +24,7 @@ use crate::{
     replica::Replica,
     state_machine::SnapshotSource,
     transport::{SNAPSHOT_CHUNK_BYTES, TransportError},
-    types::{RaftVote, SnapshotMeta, invalid},
+    types::{EntryId, RaftVote, SnapshotMeta, invalid},
     wire,
 };
 
@@ -38,6 +38,12 @@ const FETCH_WAIT: Duration = Duration::from_secs(5);
 const FETCH_AGAIN: Duration = Duration::from_millis(200);
 /// How often. Beyond that the sender has found another way or is gone.
 const FETCH_TRIES: u32 = 25;
+/// How long the entries that make a snapshot needless may take to be applied. Then the sender is told of a failure.
+const APPLY_WAIT: Duration = Duration::from_secs(10);
+
+/// Between looks whether they are.
+const APPLY_CHECK: Duration = Duration::from_millis(5);
+
 /// Files of one snapshot. Far more than any state has, and few enough to list in a message.
 const FILES_MAX: usize = 100_000;
 
@@ -127,10 +133,32 @@ async fn receive(
     // From here on the directory belongs to the installation.
     directory.keep = true;
     let snapshot = SnapshotSource::Files(Arc::from(directory.path.as_path()));
+    let last = meta.last_log_id;
     let installed = replica.raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
     // It is still there if the snapshot was not needed any more.
     directory.keep = installed.is_err();
-    Ok(installed.map_err(io::Error::other)?.vote)
+    let answered = installed.map_err(io::Error::other)?.vote;
+    if answered == vote {
+        await_applied(replica, last).await?;
+    }
+    Ok(answered)
+}
+
+/// The leader counts the answer to a snapshot as everything up to its position being durable here. openraft skips a snapshot
+/// whose entries this replica knows to be committed, and answers at once although they may not be synced yet. An entry is applied
+/// only once it is durable, so waiting for that closes the gap.
+async fn await_applied(replica: &Replica, last: Option<EntryId>) -> io::Result<()> {
+    let deadline = Instant::now() + APPLY_WAIT;
+    while replica.machine.applied_id() < last {
+        if Instant::now() >= deadline {
+            return Err(io::Error::new(
+                io::ErrorKind::TimedOut,
+                "the entries that a snapshot covers are not durable yet",
+            ));
+        }
+        sleep(APPLY_CHECK).await;
+    }
+    Ok(())
 }
 
 /// A directory that goes unless it is kept.
@@ -171,7 +199,7 @@ impl Fetch<'_> {
         if crc != file.crc32c {
             return Err(invalid("a file of a snapshot was damaged on its way"));
         }
-        out.sync_all()
+        sharddb_storage::blocking(|| out.sync_all())
     }
 
     async fn part(&mut self, file: &SnapshotFile, offset: u64) -> io::Result<bytes::Bytes> {

@@ -130,3 +130,10 @@ pub(crate) fn refusal(mut command: Command) -> String {
     assert!(!status.success(), "it started: {said}");
     said
 }
+
+/// Says why a test checks nothing on this machine.
+pub(crate) fn skip(reason: &str) {
+    use std::io::Write;
+    // Past the harness, which captures only the printing macros.
+    writeln!(std::io::stderr(), "SKIPPED: {reason}").expect("stderr is open");
+}

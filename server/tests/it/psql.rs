@@ -18,7 +18,7 @@ pub(crate) fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/psql").join(name)
 }
 
-fn psql() -> Command {
+pub(crate) fn psql() -> Command {
     let mut command = Command::new("psql");
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("PG") {

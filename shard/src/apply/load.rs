@@ -31,6 +31,10 @@ impl Source for Versions<'_> {
         mvcc::fill_put((entry.key, entry.value), self.ts, (&mut self.key, &mut self.value));
         Ok(Some((&self.key, &self.value)))
     }
+
+    fn bytes(&self) -> u64 {
+        self.entries.left() as u64
+    }
 }
 
 impl Run<'_> {

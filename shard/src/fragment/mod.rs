@@ -1,7 +1,7 @@
 //! Runs serialized plan fragments over the shard's rows.
 //!
-//! A fragment is decoded, its spans are made readable at the snapshot as for a scan, and then it runs start to end on
-//! one thread for blocking work: reading, filtering and aggregating happen without handing rows between tasks. Batches
+//! A fragment is decoded, its spans are made readable at the snapshot as for a scan, and then it runs on a
+//! thread for blocking work, which it gives back while it waits for its reader: reading, filtering and aggregating happen without handing rows between tasks. Batches
 //! leave through a bounded channel, so a slow reader holds the scan back; a reader that goes away ends it. The rows are read
 //! from one view of the storage: who leads the shard meanwhile does not matter.
 //!
@@ -10,6 +10,7 @@
 mod above;
 mod leaf;
 mod memory;
+mod pooled;
 mod run;
 mod spans;
 
@@ -94,7 +95,7 @@ async fn start(
         source.fill(leaf, reader, run::is_resumable(&plan));
     }
     let run = Run { plan, context: context?, source, sender, time: since.elapsed() };
-    tokio::task::spawn_blocking(move || run.run());
+    pooled::spawn(run.run());
     Ok(stream::unfold(Some(receiver), |receiver| async move {
         let mut receiver = receiver?;
         match receiver.recv().await {

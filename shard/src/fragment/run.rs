@@ -53,21 +53,19 @@ impl From<DataFusionError> for Stop {
 }
 
 impl Run {
-    /// Runs until the plan ends, fails or nobody listens. Blocks.
-    pub(super) fn run(mut self) {
-        futures::executor::block_on(async {
-            let since = Instant::now();
-            let last = match self.drive().await {
-                Ok(waited) => {
-                    self.time += since.elapsed().saturating_sub(waited);
-                    let rows_scanned = self.source.progress().rows_scanned;
-                    Ok(FragmentPart::End(FragmentEnd { rows_scanned, time: self.time, bytes: 0 }))
-                }
-                Err(Stop::Failed(error)) => Err(error),
-                Err(Stop::Abandoned) => return,
-            };
-            let _gone = self.sender.send(last).await;
-        });
+    /// Runs until the plan ends, fails or nobody listens. Blocks while it reads.
+    pub(super) async fn run(mut self) {
+        let since = Instant::now();
+        let last = match self.drive().await {
+            Ok(waited) => {
+                self.time += since.elapsed().saturating_sub(waited);
+                let rows_scanned = self.source.progress().rows_scanned;
+                Ok(FragmentPart::End(FragmentEnd { rows_scanned, time: self.time, bytes: 0 }))
+            }
+            Err(Stop::Failed(error)) => Err(error),
+            Err(Stop::Abandoned) => return,
+        };
+        let _gone = self.sender.send(last).await;
     }
 
     /// Answers how long the reader kept it waiting.

@@ -8,7 +8,13 @@ use std::sync::Arc;
 use sharddb_storage::{Batch, Cf, Engine, FaultyEngine, MemoryEngine, RocksEngine, RocksOptions, Span, conformance};
 
 fn small() -> RocksOptions {
-    RocksOptions { block_cache_bytes: 1 << 20, newest_bytes: 1 << 20, memtable_bytes: 1 << 20, background_jobs: 1 }
+    RocksOptions {
+        block_cache_bytes: 1 << 20,
+        newest_bytes: 1 << 20,
+        memtable_bytes: 1 << 20,
+        background_jobs: 1,
+        space: None,
+    }
 }
 
 #[test]

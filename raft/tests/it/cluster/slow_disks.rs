@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use sharddb_proto::raft::{Applied, LogId, Message, SnapshotOffer, Vote, message::Body};
 use sharddb_raft::StateMachine;
 use tokio::time::sleep;
 
@@ -58,5 +59,32 @@ fn a_leader_that_lost_what_its_followers_have_is_replaced_after_all_have_crashed
         }
         cluster.propose(GROUP, "command 2").await;
         assert_eq!(cluster.agreed(GROUP, &[1, 2, 3]).await, ["command 1", "command 2"]);
+    });
+}
+
+#[test]
+fn a_snapshot_that_is_skipped_is_acknowledged_only_once_its_entries_are_durable() {
+    simulate(|| async {
+        let mut cluster = Cluster::new(3, 3);
+        cluster.nodes.get_mut(&3).expect("there is a node 3").round = SYNC;
+        cluster.crash(3).await;
+        cluster.restart(3).await;
+        cluster.form_group(GROUP, 1..=3).await;
+        sleep(Duration::from_secs(2)).await;
+        assert_eq!(cluster.propose(GROUP, "command 1").await, 1);
+        // Node 3 has the entry and knows that it is committed; its disk does not have it yet.
+        sleep(MEANWHILE).await;
+        let leader = cluster.group(1, GROUP);
+        let (term, index) = (leader.term(), leader.applied());
+        let position = Applied { log_id: Some(LogId { term, node: 1, index }), membership: None };
+        let vote = Some(Vote { term, node: 1, committed: true });
+        let offer = SnapshotOffer { vote, position: Some(position), snapshot: 1, files: Vec::new() };
+        cluster.host(3).receive(1, Message { group: GROUP.0, id: 1, body: Some(Body::SnapshotOffer(offer)) });
+        cluster.until("the offer is answered", || cluster.network.sent().contains_key("snapshot answer")).await;
+
+        cluster.network.isolate(3, [1, 2]);
+        cluster.crash(3).await;
+        cluster.restart(3).await;
+        assert_eq!(cluster.host(3).log_end(GROUP).await.ok(), cluster.host(1).log_end(GROUP).await.ok());
     });
 }

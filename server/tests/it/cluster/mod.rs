@@ -3,6 +3,7 @@
 mod checksums;
 mod demo;
 mod joining;
+mod large_values;
 mod leaving;
 mod messages;
 mod past;
@@ -12,6 +13,7 @@ mod scans;
 mod settings;
 mod statistics;
 mod strays;
+mod tokens;
 
 use std::{path::Path, process::Output, time::Duration};
 
