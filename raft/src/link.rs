@@ -33,7 +33,7 @@ use crate::{
     snapshot::send,
     state_machine::SnapshotSource,
     support::Epoch,
-    types::{EntryId, RaftVote, Types, invalid},
+    types::{EntryId, RaftVote, Types, decode_vote, invalid},
     wire,
 };
 
@@ -78,6 +78,12 @@ impl Channel {
         let exchange = Exchange::new(group, Arc::clone(&host), host.random() >> 1);
         let (lease, leave, has_past) = (Lease::default(), Mutex::default(), host.log.vote(group).is_some());
         Arc::new(Self { group, host, exchange, lease, troubled: AtomicBool::new(false), has_past, leave })
+    }
+
+    /// Whether this replica knows of a later leader or candidate. The log has its vote before anything is committed under it.
+    fn has_voted_after(&self, vote: &RaftVote) -> bool {
+        let stored = self.host.log.vote(self.group).and_then(|stored| decode_vote(&stored).ok());
+        stored.is_some_and(|stored| stored.leader_id > vote.leader_id)
     }
 }
 
@@ -124,7 +130,11 @@ impl Link {
     ) -> impl Future<Output = Appended> + use<> {
         let (channel, target) = (Arc::clone(&self.channel), self.target);
         let (term, generation) = (request.vote.leader_id.term, channel.lease.generation());
-        let append = wire::append(request, generation);
+        let mut append = wire::append(request, generation);
+        // openraft checks that it leads and then reads the commit position, which may be a later leader's by then.
+        if channel.has_voted_after(&request.vote) {
+            append.committed = None;
+        }
         let bytes = append.encoded_len();
         let in_bulk = (bytes > BULK_BYTES || Arc::strong_count(in_bulk) > 1).then(|| Arc::clone(in_bulk));
         let lane = if in_bulk.is_some() { Lane::Bulk } else { Lane::Prompt };

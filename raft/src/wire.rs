@@ -50,7 +50,9 @@ pub(crate) fn read_append(append: stored::Append) -> io::Result<AppendEntriesReq
     if !vote.committed {
         return Err(invalid("entries of a node that does not lead"));
     }
-    Ok(AppendEntriesRequest { vote, prev_log_id: previous, leader_commit: read_id(append.committed.as_ref()), entries })
+    // A deposed leader's last append may name its successor's commit position, up to which its own entries were replaced.
+    let leader_commit = read_id(append.committed.as_ref()).filter(|committed| committed.leader_id <= vote.leader_id);
+    Ok(AppendEntriesRequest { vote, prev_log_id: previous, leader_commit, entries })
 }
 
 pub(crate) fn append_answer(result: &StreamAppendResult<Types>, epoch: stored::SupportEpoch) -> stored::AppendAnswer {
@@ -109,4 +111,21 @@ pub(crate) fn read_position(position: &stored::Applied) -> io::Result<SnapshotMe
     let last_log_id = read_id(position.log_id.as_ref()).ok_or_else(|| invalid("a snapshot without a position"))?;
     let members = decode_stored_membership(position.membership.as_ref())?;
     Ok(SnapshotMeta { last_log_id: Some(last_log_id), last_membership: members })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_commits_nothing_by_the_position_of_a_later_one() {
+        let committed = |term| {
+            let vote = Some(stored::Vote { term: 5, node: 1, committed: true });
+            let committed = Some(stored::LogId { term, node: 1, index: 9 });
+            read_append(stored::Append { vote, committed, ..stored::Append::default() })
+                .expect("an append")
+                .leader_commit
+        };
+        assert_eq!([4, 5, 6].map(|term| committed(term).is_some()), [true, true, false]);
+    }
 }
