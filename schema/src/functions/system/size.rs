@@ -21,11 +21,15 @@ const C: Oid = Oid::REGCLASS;
 const N: Oid = Oid::INT8;
 const T: Oid = Oid::TEXT;
 
-/// Bytes of a table's rows as ANALYZE found them; NULL if there is no such relation.
+const BLOCK_BYTES: u64 = 8192;
+
+/// Bytes of a table's rows as ANALYZE found them, in whole blocks; NULL if there is no such relation. Whatever ANALYZE has seen
+/// there is a first block, since tools read by ranges of `ctid` up to this size and all rows are in that one.
 fn relation_size(env: &EvalContext, oid: u32) -> SqlResult<Option<i64>> {
     let catalog = host(env)?.catalog();
     if let Some(table) = catalog.table(Oid(oid)) {
-        return Ok(Some(table.statistics.as_ref().map_or(0, |found| found.bytes as i64)));
+        let blocks = table.statistics.as_ref().map_or(0, |found| found.bytes / BLOCK_BYTES) + 1;
+        return Ok(Some(table.file().map_or(0, |_| (blocks * BLOCK_BYTES) as i64)));
     }
     Ok(super::names::relation_parts(env, Oid(oid)).map(|_| 0))
 }
