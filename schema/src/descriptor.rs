@@ -12,6 +12,7 @@ use crate::{
     RuleDescriptor, SqlType, TableStatistics, TriggerDescriptor, ViewDescriptor,
     partition::{Family, Inheritance},
     rights::{Acl, DefaultAcl, Membership, SystemObject},
+    sharding_hint::PendingSharding,
     textsearch::SearchObjects,
     tuning::{ColumnTuning, TableTuning},
 };
@@ -386,6 +387,9 @@ pub struct TableDescriptor {
     /// Replicas that its shards are to have; 0 is the cluster's number.
     #[serde(default)]
     pub replication_factor: u32,
+    /// Set on a table whose dump has said more about its sharding than could be settled at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending_sharding: Option<PendingSharding>,
     /// Last ANALYZE.
     pub statistics: Option<TableStatistics>,
     /// COMMENT ON TABLE.
@@ -513,6 +517,7 @@ impl TableDescriptor {
             materialized: None,
             sharding: Sharding::Range { shards: 1 },
             replication_factor: 0,
+            pending_sharding: None,
             statistics: None,
             comment: None,
             family: Family::default(),

@@ -32,6 +32,7 @@ mod routine;
 pub mod row;
 mod rule;
 mod settings;
+pub mod sharding_hint;
 mod shared_map;
 pub mod system_column;
 mod table_statistics;

@@ -11,8 +11,8 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    Changes, constraints::Work, create_table::check_column_name, errors, lookup::Found, names, rewrite::Change,
-    tuning::set_replica_identity,
+    Changes, constraints::Work, create_table::check_column_name, errors, lookup::Found, names,
+    restored_sharding::hash_by_primary_key, rewrite::Change, tuning::set_replica_identity,
 };
 use crate::{bind, rows::TableScanner};
 
@@ -114,6 +114,7 @@ impl Changes<'_> {
                 table.replication_factor = *factor;
                 self.replicate(table).await
             }
+            AlterTable::RestoreSharding(hint) => self.restore_sharding(table, hint).await,
             AlterTable::SetUnlogged(unlogged) => self.set_unlogged(table, *unlogged),
             AlterTable::ReplicaIdentity(choice) => set_replica_identity(table, choice),
             AlterTable::SetOption { name, value } => {
@@ -222,7 +223,7 @@ impl Changes<'_> {
             }
             Work::Rekey => {
                 self.check_new_not_nulls(&old, table).await?;
-                self.rekey_sharding(table);
+                hash_by_primary_key(table);
                 self.rewrite(&old, table, &Change::None).await
             }
             Work::Validate(constraint) => self.validate_rows(table, constraint).await,
@@ -237,16 +238,6 @@ impl Changes<'_> {
             }
         }
         Ok(())
-    }
-
-    /// A table spread by its hidden row id is spread by its primary key once it has one.
-    fn rekey_sharding(&self, table: &mut TableDescriptor) {
-        let key: Vec<_> = table.primary().columns.iter().map(|column| column.column).collect();
-        if let schema::Sharding::Hash { columns, .. } = &mut table.sharding
-            && columns.is_empty()
-        {
-            *columns = key;
-        }
     }
 
     /// 23502 if a column that takes no NULL has one in some row.
@@ -366,7 +357,7 @@ fn check_action(kind: RelationKind, name: &str, action: &AlterTable) -> SqlResul
     let plain_view = kind == RelationKind::View;
     let word = match action {
         AlterTable::RenameColumn { .. } if plain_view || kind == RelationKind::MaterializedView => return Ok(()),
-        AlterTable::OwnerTo(_) | AlterTable::ReplicationFactor(_) => return Ok(()),
+        AlterTable::OwnerTo(_) | AlterTable::ReplicationFactor(_) | AlterTable::RestoreSharding(_) => return Ok(()),
         AlterTable::SetDefault { .. } if plain_view => return Ok(()),
         AlterTable::ClusterOn(_) | AlterTable::SetOption { .. } | AlterTable::TuneColumn { .. }
             if kind == RelationKind::MaterializedView =>

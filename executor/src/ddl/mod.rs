@@ -43,6 +43,7 @@ mod owned_parts;
 mod owners;
 mod policies;
 mod rename;
+mod restored_sharding;
 mod rewrite;
 mod role_uses;
 mod roles;

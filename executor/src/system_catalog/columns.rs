@@ -13,6 +13,7 @@ use super::{
     classes::{tables, texts, visible_indexes},
     code, name, oid,
     roles::acl,
+    sharding_hints::ShardingHints,
     user_types::{collation_of, facts_of},
 };
 use crate::ddl::{attribute_names, is_shared_class};
@@ -79,9 +80,10 @@ pub(super) fn default_of(column: &ColumnDescriptor) -> Option<&str> {
 }
 
 pub(super) fn fill(source: &Source<'_>, rows: &mut Rows) {
+    let hints = ShardingHints::for_dump(source);
     for object in source.objects() {
         match object {
-            Descriptor::Table(table) => fill_table(source, table, rows),
+            Descriptor::Table(table) => fill_table(source, table, hints.as_ref(), rows),
             Descriptor::View(view) => {
                 for ((column, sql_type), number) in view.columns.iter().zip(1..) {
                     let has_default = view.defaults.iter().any(|(column, _)| column.0 == number);
@@ -123,7 +125,7 @@ fn column_acl(source: &Source<'_>, access: &RelationAccess, column: u16) -> Datu
     acl(source, access.columns.iter().find(|(known, _)| *known == column).map(|(_, acl)| acl))
 }
 
-fn fill_table(source: &Source<'_>, table: &TableDescriptor, rows: &mut Rows) {
+fn fill_table(source: &Source<'_>, table: &TableDescriptor, mut hints: Option<&ShardingHints>, rows: &mut Rows) {
     for column in &table.columns {
         add(rows, table.oid, column.id.0, &column.name, column.sql_type, &attribute(column));
         let tuning = &column.tuning;
@@ -140,7 +142,11 @@ fn fill_table(source: &Source<'_>, table: &TableDescriptor, rows: &mut Rows) {
         if let Some(collation) = collation.or_else(|| collation_of(source, column.sql_type)) {
             rows.set([("attcollation", oid(collation))]);
         }
-        rows.set([("attoptions", texts(&tuning.options))]);
+        let mut options = tuning.options.clone();
+        if let Some(hints) = hints.take() {
+            hints.append(table, &mut options);
+        }
+        rows.set([("attoptions", texts(&options))]);
         rows.set([("attacl", column_acl(source, &table.access, column.id.0))]);
     }
     fill_dropped(table, rows);

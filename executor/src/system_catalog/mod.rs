@@ -29,6 +29,7 @@ mod routines;
 mod rows;
 mod rules;
 mod settings;
+mod sharding_hints;
 mod shared_dependencies;
 mod statements;
 mod statistics;

@@ -395,7 +395,7 @@ impl ColumnDefinition {
 
 impl CreateTable {
     /// A table of these columns and nothing else.
-    pub(crate) fn of_columns(name: QualifiedName, columns: Vec<ColumnDefinition>) -> Self {
+    pub fn of_columns(name: QualifiedName, columns: Vec<ColumnDefinition>) -> Self {
         Self {
             name,
             if_not_exists: false,
@@ -528,6 +528,8 @@ pub enum AlterTable {
     ClusterOn(Option<String>),
     /// SET (replication_factor = …); 0 is the cluster's, as after RESET.
     ReplicationFactor(u32),
+    /// The sharding that a dump has in a comment among a column's options.
+    RestoreSharding(schema::sharding_hint::ShardingHint),
     /// ADD GENERATED, SET GENERATED, RESTART, DROP IDENTITY.
     Identity { name: String, change: IdentityChange },
     /// ATTACH PARTITION.

@@ -162,3 +162,50 @@ fn a_dump_restores_in_every_form() {
     script(&target, &made.write("inserts.sql", &["--inserts"]));
     assert_same(&made.dump, &dump(&target, &[]), "--inserts");
 }
+
+/// Tables of every kind of sharding. The table that others are colocated with is neither the first nor the last in the dump.
+const SHARDED: &str = r#"
+    CREATE TABLE plain (id int PRIMARY KEY);
+    CREATE TABLE heap (line text) WITH (shards = 2);
+    CREATE TABLE ranged (id int PRIMARY KEY) WITH (shards = 2, shard_by = 'range');
+    CREATE TABLE single (id int PRIMARY KEY) WITH (replication_factor = 1);
+    CREATE TABLE owners (id int PRIMARY KEY) WITH (shards = 4);
+    CREATE TABLE "a */ b" (note text, owner int, n int, PRIMARY KEY (owner, n)) WITH (colocate_with = 'owners');
+    CREATE TABLE visits (owner int, n int, PRIMARY KEY (owner, n)) WITH (colocate_with = 'owners');
+    CREATE TABLE events (kind int, n int, PRIMARY KEY (kind, n)) PARTITION BY RANGE (n) WITH (shards = 3, shard_key = 'kind');
+    CREATE TABLE early PARTITION OF events FOR VALUES FROM (0) TO (100);
+    ALTER TABLE visits ALTER owner SET (n_distinct = 50);
+    INSERT INTO owners SELECT generate_series(1, 50);
+    INSERT INTO visits SELECT id, n FROM owners, generate_series(1, 2) n;
+    INSERT INTO events SELECT id, 1 FROM owners"#;
+
+#[test]
+fn a_dump_keeps_the_sharding_of_tables() {
+    if !is_installed() {
+        return;
+    }
+    let files = tempfile::tempdir().expect("a temporary directory");
+    let made = Dumped { server: Process::start(), dump: String::new(), files };
+    let source = made.database("sharded");
+    sql(&source, SHARDED);
+    let dumped = dump(&source, &[]);
+    let hints: Vec<&str> = dumped.lines().filter(|line| line.contains("/* sharddb:")).collect();
+    assert_eq!(hints.len(), 8, "{dumped}");
+    let visits = "ALTER TABLE ONLY public.visits ALTER COLUMN owner SET (n_distinct=50 \
+                  /* sharddb: shard_by=hash shards=4 key_columns=1 colocate_with=public.a%20%2A%2F%20b */);";
+    assert!(hints.contains(&visits), "{hints:#?}");
+
+    let (plain, archive) = (made.path("sharded.sql"), made.path("sharded.archive"));
+    run("pg_dump", &source, &["-f", &plain]);
+    run("pg_dump", &source, &["-Fc", "--no-comments", "-f", &archive]);
+    let targets = [made.database("from_script"), made.database("from_archive")];
+    script(&targets[0], Path::new(&plain));
+    run("pg_restore", &targets[1], &["-j", "2", &archive]);
+    for target in &targets {
+        assert_same(&dumped, &dump(target, &[]), "restored with its sharding");
+        let shards = "SELECT count(DISTINCT shard_id) FROM sharddb.ranges WHERE table_name IN ('owners', 'visits')";
+        assert_eq!(sql(target, shards), "4\n");
+        let options = "SELECT attrelid::regclass, attoptions FROM pg_attribute WHERE attoptions IS NOT NULL";
+        assert_eq!(sql(target, options), "visits|{n_distinct=50}\n");
+    }
+}

@@ -1,6 +1,7 @@
 //! ALTER TABLE.
 
 use proto::{SqlError, SqlResult, SqlState};
+use schema::sharding_hint::{CARRIER, ShardingHint};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 use sqlparser::{
@@ -61,13 +62,8 @@ impl Binder<'_> {
                 }
                 AlterTableAction::SetUnlogged(unlogged) => bound.push(AlterTable::SetUnlogged(*unlogged)),
                 AlterTableAction::ReplicaIdentity(choice) => bound.push(AlterTable::ReplicaIdentity(choice.clone())),
-                AlterTableAction::TuneColumn { column, changes } => {
-                    for change in changes {
-                        if let ColumnChange::Option { name, value } = change {
-                            column_parameter(name, value.as_deref())?;
-                        }
-                        bound.push(AlterTable::TuneColumn { name: column.clone(), change: change.clone() });
-                    }
+                AlterTableAction::TuneColumn { column, changes, sharding } => {
+                    bound.extend(tune_column(column, changes, sharding.as_ref())?);
                 }
                 AlterTableAction::DropExpression { column, if_exists } => {
                     bound.push(AlterTable::DropExpression { name: column.clone(), if_exists: *if_exists });
@@ -233,4 +229,25 @@ fn parameter(name: &str, value: Option<&str>) -> SqlResult<AlterTable> {
 
 fn cascades(behavior: Option<&ast::DropBehavior>) -> bool {
     matches!(behavior, Some(ast::DropBehavior::Cascade))
+}
+
+/// Changes of a column's settings, and the sharding that a dump has put among them.
+fn tune_column(column: &str, changes: &[ColumnChange], sharding: Option<&ShardingHint>) -> SqlResult<Vec<AlterTable>> {
+    let mut bound = Vec::new();
+    for change in changes {
+        let mut change = change.clone();
+        if let ColumnChange::Option { name, value } = &mut change {
+            column_parameter(name, value.as_deref())?;
+            // The option that only carries the hint is not kept.
+            value.take_if(|value| sharding.is_some() && (name.as_str(), value.as_str()) == CARRIER);
+        }
+        bound.push(AlterTable::TuneColumn { name: column.to_owned(), change });
+    }
+    if let Some(hint) = sharding {
+        if hint.replication_factor != 0 {
+            replication_factor(&hint.replication_factor.to_string())?;
+        }
+        bound.push(AlterTable::RestoreSharding(hint.clone()));
+    }
+    Ok(bound)
 }

@@ -38,6 +38,7 @@ pub(crate) enum AlterTableAction {
     TuneColumn {
         column: String,
         changes: Vec<ColumnChange>,
+        sharding: Option<sharddb_schema::sharding_hint::ShardingHint>,
     },
     DropExpression {
         column: String,

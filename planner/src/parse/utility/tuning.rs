@@ -2,6 +2,7 @@
 
 use proto::SqlResult;
 use sharddb_proto as proto;
+use sharddb_schema::sharding_hint::ShardingHint;
 use sqlparser::tokenizer::Token;
 
 use super::{super::cursor::Cursor, AlterTableAction};
@@ -48,8 +49,20 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterTableAction
         }
         None => return Ok(None),
     };
+    let sharding = sharding_hint(cursor, cursor.rest().len() - ahead.rest().len())?;
     *cursor = ahead;
-    Ok(Some(AlterTableAction::TuneColumn { column, changes }))
+    Ok(Some(AlterTableAction::TuneColumn { column, changes, sharding }))
+}
+
+/// The hint in a comment before the closing bracket of an action of so many tokens.
+fn sharding_hint(cursor: &Cursor<'_>, tokens: usize) -> SqlResult<Option<ShardingHint>> {
+    match &cursor.rest()[..tokens] {
+        [.., last, bracket] if bracket.token == Token::RParen => {
+            let (start, end) = (cursor.positions.offset(last.span.end), cursor.positions.offset(bracket.span.start));
+            ShardingHint::parse(cursor.positions.text().get(start..end).unwrap_or_default())
+        }
+        _ => Ok(None),
+    }
 }
 
 /// What follows REPLICA IDENTITY.
