@@ -165,7 +165,7 @@ impl Client {
     pub(crate) async fn newest_version(&self, key: &Bytes, txn: TxnId) -> Result<kv::Version> {
         let mut attempts = Attempts::default();
         loop {
-            let body = request::Body::Get(kv::Get { keys: vec![key.clone()], read_ts: 0 });
+            let body = request::Body::Get(kv::Get { keys: vec![key.clone()], ..kv::Get::default() });
             let route = self.ranges().route(key).clone();
             match self.send(&route, txn, body).await? {
                 Routed::Done(response::Body::Get(mut got)) if got.versions.len() == 1 => {

@@ -8,13 +8,13 @@ use proto::{
 use sharddb_proto as proto;
 
 use crate::{
-    Attempts, Client, Result, Route, Txn,
+    Attempts, Client, Result, Route, Scanner, Txn,
     client::{Routed, unexpected},
     past::ReadAt,
 };
 
 /// Keys of one request. The shard has its own bound; this keeps a request's answer within memory.
-const GET_KEYS_MAX: usize = 4096;
+pub(crate) const GET_KEYS_MAX: usize = 4096;
 
 /// Positions of `keys` grouped by the shard that holds them, in order of first appearance.
 pub(crate) fn group_by_route<'k>(
@@ -62,6 +62,14 @@ impl Txn {
         }
         let read_ts = if keys.len() > 1 { self.client.timestamp().await?.0 } else { 0 };
         self.get_at(keys, read_ts).await
+    }
+
+    /// Values as of the same moment as a scan, own writes first: the rows that the entries of an index lead to.
+    pub async fn get_beside(&mut self, scanner: &Scanner, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
+        for key in keys {
+            self.note_read(point_span(key));
+        }
+        self.get_at(keys, scanner.read_ts).await
     }
 
     async fn get_at(&mut self, keys: &[Bytes], read_ts: u64) -> Result<Vec<Option<Bytes>>> {
@@ -118,7 +126,7 @@ pub(crate) async fn fetch_missing(
 
 async fn fetch(client: &Client, route: &Route, at: ReadAt, keys: Vec<Bytes>) -> Result<Routed<Vec<kv::Version>>> {
     let count = keys.len();
-    match client.send_read(route, at, request::Body::Get(kv::Get { keys, read_ts: at.ts })).await? {
+    match client.send_read(route, at, request::Body::Get(kv::Get { keys, read_ts: at.ts, deleted_since: 0 })).await? {
         Routed::Done(response::Body::Get(got)) if got.versions.len() == count => Ok(Routed::Done(got.versions)),
         Routed::Done(_) => Err(unexpected("Get")),
         Routed::Stale(reason) => Ok(Routed::Stale(reason)),

@@ -27,7 +27,7 @@ pub struct Scanner {
     /// What is left.
     rest: VecDeque<kv::Span>,
     options: ScanOptions,
-    read_ts: u64,
+    pub(crate) read_ts: u64,
     /// Of a snapshot that is not the transaction's.
     _pin: Option<SnapshotPin>,
 }

@@ -64,6 +64,8 @@ pub struct Txn {
     /// Commit timestamp of the newest version it has seen without a snapshot.
     pub(crate) observed: Timestamp,
     pub(crate) buffer: WriteBuffer,
+    /// The last answer of [`Self::next_step`].
+    steps: u64,
     pub(crate) locks: AHashMap<Bytes, Grant>,
     pub(crate) holdings: Holdings,
     /// Spans read, for SERIALIZABLE.
@@ -97,6 +99,7 @@ impl Txn {
             handed_out: Timestamp::ZERO,
             observed: Timestamp::ZERO,
             buffer: WriteBuffer::default(),
+            steps: 0,
             locks: AHashMap::new(),
             holdings: Holdings::default(),
             read_spans: Vec::new(),
@@ -259,12 +262,15 @@ impl Txn {
         self.snapshot
     }
 
-    /// Takes a newer snapshot in the middle of a READ COMMITTED statement, to look again at changed rows.
-    pub async fn refresh_snapshot(&mut self) -> Result<Timestamp> {
-        if self.options.isolation == Isolation::ReadCommitted && !self.past {
-            self.forget_snapshot();
-        }
-        self.snapshot().await
+    /// A number above all that it has answered before, from 1: it orders writes that commit at one timestamp.
+    pub fn next_step(&mut self) -> u64 {
+        self.steps += 1;
+        self.steps
+    }
+
+    /// Whether the deletion of a key is among its buffered writes.
+    pub fn has_buffered_deletion(&self, key: &[u8]) -> bool {
+        matches!(self.buffer.get(key), Some(None))
     }
 
     /// Buffers a write. The key must be locked, except where nobody else can know it.

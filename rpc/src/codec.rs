@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     fn envelope(id: u64, bytes: usize) -> Envelope {
-        let get = proto::kv::Get { keys: vec![vec![7; bytes].into()], read_ts: 0 };
+        let get = proto::kv::Get { keys: vec![vec![7; bytes].into()], ..Default::default() };
         let body = Some(proto::kv::request::Body::Get(get));
         Envelope { id, deadline_ms: 5, body: Some(Body::Request(proto::kv::Request { header: None, body })) }
     }

@@ -287,7 +287,7 @@ mod tests {
     use super::*;
 
     fn request(bytes: usize) -> (Envelope, usize) {
-        let get = kv::Get { keys: vec![vec![0; bytes].into()], read_ts: 0 };
+        let get = kv::Get { keys: vec![vec![0; bytes].into()], ..kv::Get::default() };
         let request = kv::Request { header: None, body: Some(kv::request::Body::Get(get)) };
         let envelope = Envelope { id: UNNUMBERED, deadline_ms: 0, body: Some(Body::Request(request)) };
         let length = envelope.encoded_len();

@@ -16,6 +16,7 @@ mod apply;
 mod checks;
 mod checksum;
 mod closing;
+mod deletions;
 mod fragment;
 mod housekeeping;
 mod intent_keys;

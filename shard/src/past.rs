@@ -47,7 +47,7 @@ impl Replica {
         let view = self.past_view(header, std::slice::from_ref(&span), get.read_ts).await?;
         let versions = get.keys.iter().map(|key| version(view.as_ref(), key, Timestamp(get.read_ts)));
         let versions = versions.collect::<storage::Result<Vec<_>>>().map_err(|error| read_failure(&error))?;
-        Ok(kv::GetResult { versions })
+        Ok(kv::GetResult { versions, deletions: Vec::new() })
     }
 
     pub(crate) async fn scan_past(&self, header: &kv::Header, scan: kv::Scan) -> Result<kv::ScanResult, Failure> {

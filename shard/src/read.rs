@@ -28,7 +28,7 @@ impl Replica {
             self.read_keys(&get.keys, ts, txn).await?
         };
         self.check_still(at)?;
-        Ok(kv::GetResult { versions })
+        Ok(kv::GetResult { versions, deletions: Vec::new() })
     }
 
     async fn read_keys(&self, keys: &[Bytes], ts: Timestamp, txn: TxnId) -> Result<Vec<kv::Version>, Failure> {

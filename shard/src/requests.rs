@@ -56,6 +56,9 @@ impl Node {
             request::Body::Scan(scan) if header.past_index > 0 => {
                 replica.scan_past(&header, scan).await.map(response::Body::Scan)
             }
+            request::Body::Get(get) if get.deleted_since > 0 => {
+                replica.deletions(&header, get).await.map(response::Body::Get)
+            }
             request::Body::Get(get) => replica.get(&header, get).await.map(response::Body::Get),
             request::Body::Scan(scan) => replica.scan(&header, scan).await.map(response::Body::Scan),
             request::Body::Lock(lock) => replica.lock(&header, lock).await.map(response::Body::Lock),

@@ -16,7 +16,7 @@ use super::{Changes, lookup::Found, names, rewrite::Change, unique_keys::Seen};
 use crate::{
     bind, catalog,
     online_index::Build,
-    rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated},
+    rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, yield_point},
 };
 
 /// PostgreSQL's bound on the columns of an index.
@@ -187,6 +187,7 @@ impl Changes<'_> {
         while let Some(batch) = scanner.next(&self.txn.kv).await? {
             let (mut entries, mut of_row) = (Vec::with_capacity(batch.len()), Vec::new());
             for (row_key, value) in batch {
+                yield_point().await?;
                 let row = decoder.decode(&value)?;
                 plan.add_entries(table, (row, &row_key), &self.eval_context(), &mut of_row)?;
                 for entry in of_row.drain(..) {

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     bind, catalog,
-    rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, new_row_id},
+    rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, new_row_id, yield_point},
 };
 
 /// What becomes of a row in a rewrite.
@@ -68,6 +68,7 @@ impl Changes<'_> {
         while let Some(batch) = scanner.next(&self.txn.kv).await? {
             let (mut new, mut entries) = (Vec::with_capacity(batch.len() * (1 + plans.len())), Vec::new());
             for (old_key, value) in batch {
+                yield_point().await?;
                 let row = self.changed_row(table, change, &mut decoder, &value)?;
                 let row_key = self.rewritten_key(old, table, row, &old_key).await?;
                 if !table.has_hidden_row_id() && !seen[0].insert(&row_key) {
@@ -138,6 +139,7 @@ impl Changes<'_> {
             let mut scanner = TableScanner::new(&mut self.txn.kv, old).await?;
             while let Some(batch) = scanner.next(&self.txn.kv).await? {
                 for (old_key, value) in batch {
+                    yield_point().await?;
                     let row = self.changed_row(table, change, decoder, &value)?;
                     let row_key = self.rewritten_key(old, table, row, &old_key).await?;
                     let key = match plan.index.id == key::PRIMARY_INDEX {

@@ -11,7 +11,7 @@ use super::{Changes, errors};
 use crate::{
     bind,
     members::with_children,
-    rows::{ForeignKey, TableScanner},
+    rows::{ForeignKey, TableScanner, yield_point},
     session::needs_session,
 };
 
@@ -75,6 +75,7 @@ impl Changes<'_> {
         let mut scanner = TableScanner::new(&mut self.txn.kv, table).await?;
         while let Some(batch) = scanner.next(&self.txn.kv).await? {
             for (_, value) in batch {
+                yield_point().await?;
                 let row = decoder.decode(&value)?;
                 if matches!(self.eval_context().value(&condition, &row)?, Datum::Bool(false)) {
                     let schema = self.catalog.schema_name(table.schema).unwrap_or_default();
@@ -102,6 +103,7 @@ impl Changes<'_> {
             // Many rows refer to few parents: each is asked for once in a batch, and all of them together.
             let mut children = BTreeMap::new();
             for (_, value) in batch {
+                yield_point().await?;
                 let row = decoder.decode(&value)?;
                 let Some(at) = key.at_parent_of(&row, &self.catalog, &self.eval)? else {
                     return Err(key.missing_parent(&row, &self.catalog, &self.eval.format));

@@ -10,12 +10,13 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    Cascade, Dml, TablePlan,
+    BATCH_ROWS, Cascade, Dml, TablePlan,
     conflict::{Proposed, ROUNDS_MAX},
     references::same,
     target::{LockRequest, TargetPlan, TargetRow},
     update::UpdatePlan,
 };
+use crate::rows::yield_point;
 
 /// What has become of a row that was proposed for insertion.
 pub(crate) enum Proposal {
@@ -54,6 +55,7 @@ impl Dml<'_> {
         arbiters: Option<&[IndexId]>,
         seen: &mut Proposed,
     ) -> SqlResult<Proposal> {
+        self.fix_snapshot().await?;
         let new = plan.writer.prepare(vec![row], &self.write_env()).await?.swap_remove(0);
         plan.check_place(&new.row, &self.context())?;
         for _ in 0..ROUNDS_MAX {
@@ -79,11 +81,13 @@ impl Dml<'_> {
     /// The rows that an UPDATE of one table is about, locked, with their new values.
     pub(crate) async fn updated_rows(&mut self, plan: &UpdatePlan) -> SqlResult<Vec<Replaced>> {
         let rows = self.targets(&plan.target, plan.lock).await?;
-        let assigned = |(key, old): TargetRow| {
+        let mut replaced = Vec::with_capacity(rows.len());
+        for (key, old) in rows {
+            yield_point().await?;
             let new = self.assigned(&plan.table, &plan.assignments, &old, &old)?;
-            Ok((key, old, new))
-        };
-        rows.into_iter().map(assigned).collect()
+            replaced.push((key, old, new));
+        }
+        Ok(replaced)
     }
 
     /// The rows of one table that satisfy a condition, locked, in their newest version.
@@ -92,10 +96,13 @@ impl Dml<'_> {
         if plan.is_point() {
             return Ok(self.point(plan, lock).await?.into_iter().collect());
         }
-        let mut found = Vec::new();
+        let (mut found, mut moved) = (Vec::new(), Vec::new());
         let mut walk = self.candidates(plan).await?;
         while let Some(rows) = self.next_candidates(plan, &mut walk).await? {
-            found.extend(self.lock_candidates(plan, rows, lock).await?);
+            found.extend(self.lock_candidates(plan, rows, lock, &mut moved).await?);
+        }
+        for rows in moved.chunks(BATCH_ROWS) {
+            found.extend(self.locked_rows(plan, rows, lock).await?);
         }
         Ok(found)
     }

@@ -35,6 +35,7 @@ impl Dml<'_> {
         let plan = &*place.table;
         let arbiters = place.arbiters(target, &insert.table, self)?;
         let arbiters = arbiters.as_deref();
+        self.fix_snapshot().await?;
         let new = plan.writer.prepare(vec![row], &self.write_env()).await?.swap_remove(0);
         plan.check_place(&new.row, &self.context())?;
         for _ in 0..ROUNDS_MAX {
@@ -49,7 +50,9 @@ impl Dml<'_> {
                 )?);
                 return Ok(());
             };
-            let ConflictAction::Update { assignments, condition, .. } = action else { return Ok(()) };
+            let ConflictAction::Update { assignments, condition, .. } = action else {
+                return self.check_seen(&conflict.row_key).await;
+            };
             if !self.can_resolve(&conflict.row_key, seen, action)? {
                 return Ok(());
             }
@@ -73,6 +76,27 @@ impl Dml<'_> {
             return Ok(());
         }
         Err(SqlError::new(SqlState::SerializationFailure, "could not insert a row because of concurrent changes"))
+    }
+
+    /// Takes the snapshot of a transaction that keeps one, if this is its first statement: the row in the way is judged by it.
+    pub(super) async fn fix_snapshot(&mut self) -> SqlResult<()> {
+        if self.txn.isolation() != kv::Isolation::ReadCommitted {
+            self.txn.snapshot().await?;
+        }
+        Ok(())
+    }
+
+    /// 40001 if DO NOTHING gives way to a row version that the transaction's snapshot does not show: a query would find neither
+    /// that row nor the proposed one.
+    async fn check_seen(&mut self, key: &Bytes) -> SqlResult<()> {
+        if self.txn.isolation() == kv::Isolation::ReadCommitted {
+            return Ok(());
+        }
+        let found = self.write_env().lock(std::slice::from_ref(key), LockMode::KeyShare).await?.swap_remove(0);
+        if !found.was_held {
+            self.txn.unlock(key).await?;
+        }
+        self.check_serializable(found.newer_than_snapshot, false)
     }
 
     /// Whether DO UPDATE can change a row: not a second time in one statement. A change in WITH that only its expressions read runs

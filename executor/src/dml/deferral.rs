@@ -9,7 +9,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{Dml, references::Deferred};
-use crate::rows::{ForeignKey, WaitingEntries, WaitingEntry};
+use crate::rows::{ForeignKey, WaitingEntries, WaitingEntry, yield_point};
 
 /// What a transaction still has to check.
 #[derive(Debug, Default)]
@@ -170,7 +170,7 @@ impl Dml<'_> {
     /// Makes checks that have waited.
     pub(crate) async fn check_waiting(&mut self, waiting: Waiting) -> SqlResult<()> {
         for check in waiting.0 {
-            self.cancel.check()?;
+            yield_point().await?;
             match check {
                 Deferred::Parent(foreign, row) => {
                     let Some(now) = self.present(&foreign)? else { continue };

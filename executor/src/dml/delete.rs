@@ -10,9 +10,10 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    Dml, TablePlan, Written,
+    BATCH_ROWS, Dml, TablePlan, Written,
     target::{LockRequest, TargetPlan, TargetRow},
 };
+use crate::rows::yield_point;
 
 /// A DELETE from one table ready to run.
 #[derive(Clone, Debug)]
@@ -58,15 +59,18 @@ impl Dml<'_> {
         let mut walk = self.candidates(&plan.target).await?;
         // Where a row takes others of the table along, all are found before the first goes.
         let refers_to_itself = plan.table.incoming.iter().any(|key| key.child.oid == key.parent.oid);
-        let mut found = Vec::new();
+        let (mut found, mut moved) = (Vec::new(), Vec::new());
         while let Some(rows) = self.next_candidates(&plan.target, &mut walk).await? {
-            let rows = self.lock_candidates(&plan.target, rows, lock).await?;
+            let rows = self.lock_candidates(&plan.target, rows, lock, &mut moved).await?;
             if refers_to_itself {
                 found.extend(rows);
                 continue;
             }
             self.delete_batch(plan, rows, written).await?;
             self.txn.relieve().await?;
+        }
+        for rows in moved.chunks(BATCH_ROWS) {
+            found.extend(self.locked_rows(&plan.target, rows, lock).await?);
         }
         self.delete_batch(plan, found, written).await
     }
@@ -75,6 +79,7 @@ impl Dml<'_> {
         written.count += rows.len() as u64;
         if plan.returning.is_some() {
             for (_, row) in &rows {
+                yield_point().await?;
                 self.returned(plan.returning.as_ref(), row, written)?;
             }
         }

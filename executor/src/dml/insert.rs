@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     catalog,
-    rows::{LOADED_MIN, NewRow},
+    rows::{LOADED_MIN, NewRow, yield_point},
 };
 
 /// Rows of an INSERT that are locked and written together. They go to several shards, and each request costs the same
@@ -151,6 +151,7 @@ impl Inserter {
 
     /// The same for a line of COPY data, which errors then name.
     pub(crate) async fn push_line(&mut self, values: Vec<Datum>, line: u64, dml: &mut Dml<'_>) -> SqlResult<()> {
+        yield_point().await?;
         let row = dml.new_row(&self.plan, values).map_err(|error| at_line(error, line))?;
         if let Some(condition) = &self.plan.condition
             && !dml.context().condition(condition, &row).map_err(|error| at_line(error, line))?
@@ -181,6 +182,7 @@ impl Inserter {
         let (policies, table) = (&self.plan.policies[0], &self.plan.table.table().name);
         if !policies.is_empty() {
             for row in &rows {
+                yield_point().await?;
                 dml.check_policies(policies, (Checked::New, table), row, &mut self.written)?;
             }
         }
@@ -235,6 +237,7 @@ impl Inserter {
             dml.check_parents(table, &values, None).await?;
             self.written.count += rows.len() as u64;
             for (at, new) in rows.iter().enumerate().filter(|_| plan.returning.is_some()) {
+                yield_point().await?;
                 let number = share.numbers.get(at).copied().unwrap_or(at);
                 let stored = Stored { key: &new.key, row: &new.row, was_there: false };
                 answers.extend(plan.answer(&share.place, stored, dml)?.map(|answer| (number, answer)));

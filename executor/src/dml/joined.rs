@@ -6,7 +6,6 @@ use bytes::Bytes;
 use planner::plan::{Returning, TableScan, ViewCheck};
 use proto::{SqlError, SqlResult, kv::LockMode};
 use schema::{Catalog, Datum, SystemColumns, TableDescriptor, functions::EvalContext};
-use sharddb_kv as kv;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
@@ -15,7 +14,7 @@ use super::{
     BATCH_ROWS, Checked, Dml, Place, RowPolicies, Stored, TablePlan, Written, moving::Changed, target::TargetRow,
     tree::Tree,
 };
-use crate::members;
+use crate::{members, rows::yield_point};
 
 /// A row found: its key, the target's columns, those of FROM, and assigned values.
 #[derive(Clone, Debug)]
@@ -128,18 +127,6 @@ impl JoinedTarget {
 }
 
 impl Dml<'_> {
-    /// Locks rows; answers whether one of them is not any more what the query saw.
-    pub(crate) async fn lock_joined(&mut self, rows: &[JoinedRow], mode: LockMode) -> SqlResult<bool> {
-        let keys: Vec<Bytes> = rows.iter().map(|row| row.key.clone()).collect();
-        let locked = self.write_env().lock(&keys, mode).await?;
-        let mut changed = false;
-        for found in locked {
-            self.check_serializable(found.newer_than_snapshot, found.value.is_none())?;
-            changed |= found.newer_than_snapshot;
-        }
-        Ok(changed && self.txn.isolation() == kv::Isolation::ReadCommitted)
-    }
-
     /// Changes rows that are locked and known in their newest version.
     pub(crate) async fn change_joined(
         &mut self,
@@ -175,11 +162,13 @@ impl Dml<'_> {
                     None => self.update_found(target, batch, assigned, written).await?,
                 };
                 for row in answers {
+                    yield_point().await?;
                     self.returned(*returning, &row, written)?;
                 }
             }
             JoinedChange::Delete { returning } => {
                 for row in &batch {
+                    yield_point().await?;
                     self.returned(*returning, &row.values, written)?;
                 }
                 self.delete_found(target, batch).await?;
@@ -201,6 +190,7 @@ impl Dml<'_> {
         let mut changes = Vec::with_capacity(batch.len());
         let mut answers = Vec::with_capacity(batch.len());
         for JoinedRow { key, mut values } in batch {
+            yield_point().await?;
             let assigned = values.split_off(values.len() - columns.len());
             let old = values[..target.columns()].to_vec();
             let mut new = old.clone();
@@ -231,6 +221,7 @@ impl Dml<'_> {
         let mut changes = Vec::with_capacity(batch.len());
         let mut answers = Vec::with_capacity(batch.len());
         for (JoinedRow { mut values, .. }, (from, (key, old))) in batch.into_iter().zip(stored) {
+            yield_point().await?;
             let assigned = values.split_off(values.len() - columns.len());
             let mut whole = values[..target.columns()].to_vec();
             let mut new = old.clone();

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use ahash::AHashSet;
 use bytes::Bytes;
 use planner::plan::MergeAction;
-use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
+use proto::{SqlError, SqlResult, SqlState};
 use schema::Datum;
-use sharddb_kv as kv;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
@@ -39,19 +38,6 @@ pub(crate) struct MergePlan<'p> {
 }
 
 impl Dml<'_> {
-    /// Locks the rows that matched; answers whether one of them is not any more what the query saw.
-    pub(crate) async fn lock_merged(&mut self, rows: &[MergeRow]) -> SqlResult<bool> {
-        let keys: Vec<Bytes> = rows.iter().filter_map(|row| row.key.clone()).collect();
-        let mut changed = false;
-        for keys in keys.chunks(BATCH_ROWS) {
-            for found in self.write_env().lock(keys, LockMode::Update).await? {
-                self.check_serializable(found.newer_than_snapshot, found.value.is_none())?;
-                changed |= found.newer_than_snapshot;
-            }
-        }
-        Ok(changed && self.txn.isolation() == kv::Isolation::ReadCommitted)
-    }
-
     /// Does what was chosen for rows that are locked, in their order.
     pub(crate) async fn merge(&mut self, plan: &MergePlan<'_>, rows: Vec<MergeRow>) -> SqlResult<Written> {
         let mut written = Written::default();

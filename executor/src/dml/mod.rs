@@ -4,6 +4,7 @@
 //! writer. Foreign keys are checked as rows are written or, as PostgreSQL does, when the statement ends.
 
 mod attended;
+mod cascade;
 mod conflict;
 mod deferral;
 mod delete;
@@ -75,6 +76,7 @@ pub(crate) struct Dml<'a> {
     own_storage: &'a mut OwnStorage,
     /// What foreign keys do to rows of other tables is left to the session, which fires their triggers.
     pub(crate) cascades: Option<Vec<Cascade>>,
+    nesting: cascade::Nesting,
     /// What was written before the statement, where several parts of it change rows.
     pub(crate) before: Option<Arc<Frozen>>,
     /// Tables that cascades reached.
@@ -200,7 +202,7 @@ impl<'a> Dml<'a> {
         deferral: &'a mut Deferral,
         own_storage: &'a mut OwnStorage,
     ) -> Self {
-        let (deferred, cascades, before, tables) = Default::default();
+        let (deferred, cascades, nesting, before, tables) = Default::default();
         Self {
             txn,
             client,
@@ -213,6 +215,7 @@ impl<'a> Dml<'a> {
             deferral,
             own_storage,
             cascades,
+            nesting,
             before,
             tables,
         }
@@ -262,8 +265,12 @@ impl<'a> Dml<'a> {
         if !newer || self.txn.isolation() == kv::Isolation::ReadCommitted {
             return Ok(());
         }
-        let what = if gone { "delete" } else { "update" };
-        let message = format!("could not serialize access due to concurrent {what}");
-        Err(SqlError::new(SqlState::SerializationFailure, message))
+        Err(concurrent_change(gone))
     }
+}
+
+/// 40001 of REPEATABLE READ and SERIALIZABLE for a row with a version that is newer than the snapshot.
+pub(crate) fn concurrent_change(deleted: bool) -> SqlError {
+    let what = if deleted { "delete" } else { "update" };
+    SqlError::new(SqlState::SerializationFailure, format!("could not serialize access due to concurrent {what}"))
 }

@@ -7,13 +7,16 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{Datum, TableDescriptor};
+use schema::{Datum, TableDescriptor, key::forwarding::Fate};
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{Dml, Place, Replaced, TablePlan, tree::Tree};
-use crate::{members, rows::ForeignKey};
+use crate::{
+    members,
+    rows::{ForeignKey, forward},
+};
 
 /// A row with its table, before and after.
 #[derive(Debug)]
@@ -63,6 +66,7 @@ impl Dml<'_> {
         for change in &changes {
             let plan = tree.plan(change.from, self.catalog, self.eval)?;
             check_ancestors(tree, &plan)?;
+            forward(self.txn, &change.key, Fate::LeftPartition);
             plan.writer.delete(&change.key, &change.old, &mut self.write_env()).await?;
             arriving.entry(change.to).or_default().push(change.new.clone());
         }

@@ -1,18 +1,21 @@
 //! Foreign keys: parents of new rows, and what becomes of children when a parent goes or changes.
 
-use std::{future::Future, ops::Bound, pin::Pin, sync::Arc};
+use std::{ops::Bound, sync::Arc};
 
 use bytes::Bytes;
-use proto::{SqlResult, SqlState, kv::LockMode};
+use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
 use schema::{Datum, Deferrable, Oid, ReferentialAction, TableDescriptor, compare, functions::RelationUse, key};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::{Dml, TablePlan, target::TargetRow};
+use super::{Dml, TablePlan, cascade::ChildChange, target::TargetRow};
 use crate::{
     relation_counts::Counted,
-    rows::{ForeignKey, WaitingEntry, wire_span},
+    rows::{ForeignKey, WaitingEntry, wire_span, yield_point},
 };
+
+/// How often rows are looked for again because others have given them new keys. Each round follows a commit of theirs.
+const ROUNDS_MAX: usize = 1000;
 
 /// A check that waits for the end of the statement.
 #[derive(Clone, Debug)]
@@ -63,9 +66,9 @@ pub(crate) struct Followed {
 }
 
 impl Dml<'_> {
-    /// Leaves the children of a row to the session, if it wants them.
-    fn leave_to_session(&mut self, foreign: &ForeignKey, old: &[Datum], new: Option<&[Datum]>) -> bool {
-        let Some(cascades) = &mut self.cascades else { return false };
+    /// Leaves the children of a row to the session, if it wants them, or to the outermost cascade.
+    fn postpone(&mut self, foreign: &ForeignKey, old: &[Datum], new: Option<&[Datum]>) -> bool {
+        let Some(cascades) = self.cascades.as_mut().or(self.nesting.queue()) else { return false };
         cascades.push(Cascade { foreign: foreign.clone(), old: old.to_vec(), new: new.map(<[Datum]>::to_vec) });
         true
     }
@@ -114,6 +117,7 @@ impl Dml<'_> {
     ) -> SqlResult<()> {
         for foreign in &plan.outgoing {
             for (at, row) in rows.iter().enumerate() {
+                yield_point().await?;
                 let same = |old: &&[Datum]| foreign.columns.iter().all(|column| same(&old[*column], &row[*column]));
                 if olds.and_then(|olds| olds.get(at)).is_some_and(same) {
                     continue;
@@ -133,6 +137,7 @@ impl Dml<'_> {
     pub(super) async fn unmet(&mut self, checks: Vec<Deferred>) -> SqlResult<Vec<Deferred>> {
         let mut unmet = Vec::new();
         for check in checks {
+            yield_point().await?;
             let met = match &check {
                 Deferred::Parent(foreign, row) => self.check_parent(foreign, row).await,
                 Deferred::NoChildren(..) | Deferred::Alone(_) => {
@@ -167,18 +172,29 @@ impl Dml<'_> {
 
     /// Locks the parent's row FOR KEY SHARE; answers whether it is there.
     async fn lock_parent(&mut self, foreign: &ForeignKey, entry: Bytes, row: &[Datum]) -> SqlResult<bool> {
-        let mut env = self.write_env();
-        let locked = env.lock(std::slice::from_ref(&entry), LockMode::KeyShare).await?.swap_remove(0);
-        let Some(value) = locked.value else {
-            if !locked.was_held {
-                self.txn.unlock(&entry).await?;
+        let mut row_key = None;
+        for _ in 0..ROUNDS_MAX {
+            let locked = self.write_env().lock(std::slice::from_ref(&entry), LockMode::KeyShare).await?.swap_remove(0);
+            let Some(value) = locked.value else {
+                if !locked.was_held {
+                    self.txn.unlock(&entry).await?;
+                }
+                return Ok(false);
+            };
+            if foreign.is_primary() || self.lock_parent_row(foreign, &value, row).await? {
+                return Ok(true);
             }
-            return Ok(false);
-        };
-        if foreign.is_primary() {
-            return Ok(true);
+            // While this transaction waited the parent may have got another primary key, which the entry has by now.
+            if row_key.replace(value.clone()) == Some(value) {
+                return Ok(false);
+            }
         }
-        let locked = env.lock(std::slice::from_ref(&value), LockMode::KeyShare).await?.swap_remove(0);
+        Err(keys_keep_changing())
+    }
+
+    /// Locks the row at a key FOR KEY SHARE; answers whether it is the parent of a row.
+    async fn lock_parent_row(&mut self, foreign: &ForeignKey, key: &Bytes, row: &[Datum]) -> SqlResult<bool> {
+        let locked = self.write_env().lock(std::slice::from_ref(key), LockMode::KeyShare).await?.swap_remove(0);
         let Some(value) = locked.value else { return Ok(false) };
         let parent = schema::row::decode_row(&foreign.parent, &value)?;
         let Some(values) = foreign.child_values(&parent, self.eval) else { return Ok(false) };
@@ -188,15 +204,16 @@ impl Dml<'_> {
     /// A row of the table was deleted.
     pub(super) async fn follow_delete(&mut self, incoming: &[ForeignKey], old: &[Datum]) -> SqlResult<()> {
         for foreign in incoming {
+            yield_point().await?;
             let Some(values) = foreign.child_values(old, self.eval) else { continue };
             match foreign.on_delete {
                 ReferentialAction::NoAction => self.defer(Deferred::NoChildren(foreign.clone(), old.to_vec())),
                 ReferentialAction::Restrict => self.check_no_children(foreign, old).await?,
-                _ if self.leave_to_session(foreign, old, None) => {}
+                _ if self.postpone(foreign, old, None) => {}
                 ReferentialAction::Cascade => {
                     let children = self.locked_children(foreign, &values, LockMode::Update).await?;
                     let child = self.table_plan(&foreign.child)?;
-                    self.boxed_delete(child, children).await?;
+                    self.change_children(child, ChildChange::Delete(children)).await?;
                 }
                 ReferentialAction::SetNull | ReferentialAction::SetDefault => {
                     let null = foreign.on_delete == ReferentialAction::SetNull;
@@ -220,6 +237,7 @@ impl Dml<'_> {
         new: &[Datum],
     ) -> SqlResult<()> {
         for foreign in incoming {
+            yield_point().await?;
             // Children follow a key that is only written otherwise.
             let unchanged =
                 |old: &Datum, new: &Datum| same(old, new) && (old.is_null() || compare::identical(old, new));
@@ -230,7 +248,7 @@ impl Dml<'_> {
             match foreign.on_update {
                 ReferentialAction::NoAction => self.defer(Deferred::NoChildren(foreign.clone(), old.to_vec())),
                 ReferentialAction::Restrict => self.check_no_children(foreign, old).await?,
-                _ if self.leave_to_session(foreign, old, Some(new)) => {}
+                _ if self.postpone(foreign, old, Some(new)) => {}
                 ReferentialAction::Cascade => {
                     let replaced = foreign.child_values(new, self.eval);
                     let columns = foreign.columns.clone();
@@ -272,6 +290,7 @@ impl Dml<'_> {
         self.defer_entries();
         self.deferral.take_part(&mut self.deferred);
         while let Some(check) = self.deferred.pop() {
+            yield_point().await?;
             match check {
                 Deferred::Parent(foreign, row) => self.check_parent(&foreign, &row).await?,
                 Deferred::NoChildren(foreign, old) => self.check_no_children(&foreign, &old).await?,
@@ -306,7 +325,7 @@ impl Dml<'_> {
     ) -> SqlResult<()> {
         let child = self.table_plan(&foreign.child)?;
         let changes = self.changed_children(foreign, (columns, values), &child, value).await?;
-        self.boxed_update(child, changes).await
+        self.change_children(child, ChildChange::Update(changes)).await
     }
 
     /// Children with other values in their referencing columns.
@@ -320,6 +339,7 @@ impl Dml<'_> {
         let children = self.locked_children(foreign, values, LockMode::Update).await?;
         let mut changes = Vec::with_capacity(children.len());
         for (key, old) in children {
+            yield_point().await?;
             let mut new = old.clone();
             for column in columns {
                 new[*column] = value(self, child, *column)?;
@@ -333,23 +353,6 @@ impl Dml<'_> {
         Ok(changes)
     }
 
-    /// Cascades lead from table to table, so these futures hold themselves.
-    fn boxed_delete<'f>(
-        &'f mut self,
-        plan: Arc<TablePlan>,
-        rows: Vec<TargetRow>,
-    ) -> Pin<Box<dyn Future<Output = SqlResult<()>> + Send + 'f>> {
-        Box::pin(async move { self.delete_rows(&plan, rows).await })
-    }
-
-    fn boxed_update<'f>(
-        &'f mut self,
-        plan: Arc<TablePlan>,
-        rows: Vec<(Bytes, Vec<Datum>, Vec<Datum>)>,
-    ) -> Pin<Box<dyn Future<Output = SqlResult<()>> + Send + 'f>> {
-        Box::pin(async move { self.update_anywhere(&plan, rows).await })
-    }
-
     /// Children with these values, locked, in their newest version.
     async fn locked_children(
         &mut self,
@@ -357,18 +360,22 @@ impl Dml<'_> {
         values: &[Datum],
         mode: LockMode,
     ) -> SqlResult<Vec<TargetRow>> {
-        let found = self.children(foreign, values).await?;
-        let keys: Vec<Bytes> = found.into_iter().map(|(key, _)| key).collect();
-        let locked = self.write_env().lock(&keys, mode).await?;
-        let mut rows = Vec::with_capacity(keys.len());
-        for (key, locked) in keys.into_iter().zip(locked) {
-            let Some(value) = locked.value else { continue };
-            let row = schema::row::decode_row(&foreign.child, &value)?;
-            if refers(foreign, &row, values) {
-                rows.push((key, row));
+        for _ in 0..ROUNDS_MAX {
+            let found = self.children(foreign, values).await?;
+            let keys: Vec<Bytes> = found.into_iter().map(|(key, _)| key).collect();
+            let locked = self.write_env().lock(&keys, mode).await?;
+            let mut rows = Vec::with_capacity(keys.len());
+            for (key, locked) in keys.iter().zip(locked) {
+                yield_point().await?;
+                let row = locked.value.map(|value| schema::row::decode_row(&foreign.child, &value)).transpose()?;
+                rows.extend(row.filter(|row| refers(foreign, row, values)).map(|row| (key.clone(), row)));
+            }
+            // A child that is missing may only have got another primary key, which takes no lock on its parent.
+            if rows.len() == keys.len() {
+                return Ok(rows);
             }
         }
-        Ok(rows)
+        Err(keys_keep_changing())
     }
 
     /// Children with these values as of now, whatever this transaction's snapshot.
@@ -381,17 +388,18 @@ impl Dml<'_> {
         let mut rows = Vec::new();
         let mut scanner = self.txn.scan_newest(spans.into_iter().map(wire_span)).await?;
         while let Some(batch) = self.txn.next_batch(&mut scanner).await? {
-            self.cancel.check()?;
+            yield_point().await?;
             let stored = match index == key::PRIMARY_INDEX {
                 true => batch,
                 false => {
                     let keys: Vec<Bytes> = batch.into_iter().map(|(_, key)| key).collect();
-                    let values = self.txn.get_newest(&keys).await?;
+                    let values = self.txn.get_beside(&scanner, &keys).await?;
                     keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect()
                 }
             };
             counted.add(self.eval, RelationUse::RowsRead, stored.len());
             for (key, value) in stored {
+                yield_point().await?;
                 let row = schema::row::decode_row(child, &value)?;
                 if refers(foreign, &row, values) {
                     rows.push((key, row));
@@ -400,6 +408,10 @@ impl Dml<'_> {
         }
         Ok(rows)
     }
+}
+
+fn keys_keep_changing() -> SqlError {
+    SqlError::new(SqlState::SerializationFailure, "could not check a foreign key because of concurrent updates")
 }
 
 pub(super) fn same(a: &Datum, b: &Datum) -> bool {

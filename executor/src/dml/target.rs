@@ -2,6 +2,9 @@
 //!
 //! READ COMMITTED looks at a row's newest version once it is locked and leaves it alone when the condition no longer
 //! holds; the stricter levels fail with 40001 when that version is newer than the snapshot.
+//!
+//! A row whose key has changed meanwhile is written after all others: the walk sees the transaction's own writes, and could
+//! meet the row a second time at its new key.
 
 use std::sync::Arc;
 
@@ -21,10 +24,8 @@ use super::{BATCH_ROWS, Dml};
 use crate::{
     access::{self, Access, Inverted, Postings},
     relation_counts::Counted,
+    rows::{Latest, lock_latest, yield_point},
 };
-
-/// Rows beside whose work a pause costs nothing.
-const MANY_ROWS: usize = 64;
 
 /// The rows of one table that satisfy a condition.
 #[derive(Clone, Debug)]
@@ -56,6 +57,9 @@ impl LockRequest {
 /// A row with its key.
 pub(crate) type TargetRow = (Bytes, Vec<Datum>);
 
+/// A row's key, and the stored version that has satisfied the condition; empty if none has.
+pub(crate) type Candidate = kv::KeyValue;
+
 /// A walk over candidates, batch by batch.
 pub(crate) struct Candidates {
     spans: std::vec::IntoIter<(Bytes, Bytes)>,
@@ -83,12 +87,8 @@ impl TargetPlan {
     }
 }
 
-/// Pauses before many rows. Shards of this process answer at once: without that a long statement would keep its thread from other
-/// sessions, and nobody would see that its time is over.
-async fn give_way(rows: usize) {
-    if rows >= MANY_ROWS {
-        tokio::task::yield_now().await;
-    }
+fn keys_of(rows: &[Candidate]) -> Vec<Bytes> {
+    rows.iter().map(|(key, _)| key.clone()).collect()
 }
 
 impl Dml<'_> {
@@ -103,7 +103,10 @@ impl Dml<'_> {
         let Some(entry) = plan.access.point(&plan.table, &self.context())? else { return Ok(None) };
         let newest_counts = self.txn.isolation() == kv::Isolation::ReadCommitted;
         if newest_counts && plan.access.reads_rows() {
-            return Ok(self.lock_newest(plan, vec![entry], lock, plan.residual.as_ref()).await?.pop());
+            // The condition names the key, so a row that has left it would not qualify.
+            let request = self.row_lock(lock);
+            let found = self.txn.lock(std::slice::from_ref(&entry), request).await?.swap_remove(0);
+            return Ok(self.qualifying(plan, [((entry, Bytes::new()), found)], plan.residual.as_ref()).await?.pop());
         }
         let Some(value) = self.txn.get(std::slice::from_ref(&entry)).await?.swap_remove(0) else { return Ok(None) };
         let row_key = if plan.access.reads_rows() { entry } else { value.clone() };
@@ -118,7 +121,9 @@ impl Dml<'_> {
         if !self.holds(plan.residual.as_ref(), &row)? {
             return Ok(None);
         }
-        Ok(self.lock_newest(plan, vec![row_key], lock, plan.condition.as_ref()).await?.pop())
+        let request = self.row_lock(lock);
+        let (key, found) = lock_latest(self.txn, &[row_key], request).await?.swap_remove(0);
+        Ok(self.qualifying(plan, [((key, value), found)], plan.condition.as_ref()).await?.pop())
     }
 
     /// Starts a walk over the rows that the snapshot shows.
@@ -157,8 +162,9 @@ impl Dml<'_> {
         &mut self,
         plan: &TargetPlan,
         walk: &mut Candidates,
-    ) -> SqlResult<Option<Vec<TargetRow>>> {
-        self.cancel.check()?;
+    ) -> SqlResult<Option<Vec<Candidate>>> {
+        yield_point().await?;
+
         if walk.names_keys {
             let keys: Vec<Bytes> = walk.spans.by_ref().take(BATCH_ROWS).map(|(key, _)| key).collect();
             if keys.is_empty() {
@@ -186,8 +192,7 @@ impl Dml<'_> {
     }
 
     /// The rows of some entries for which the condition holds.
-    async fn satisfying(&mut self, plan: &TargetPlan, entries: Vec<kv::KeyValue>) -> SqlResult<Vec<TargetRow>> {
-        give_way(entries.len()).await;
+    async fn satisfying(&mut self, plan: &TargetPlan, entries: Vec<kv::KeyValue>) -> SqlResult<Vec<Candidate>> {
         let stored = match plan.access.reads_rows() {
             true => entries,
             false => {
@@ -198,41 +203,83 @@ impl Dml<'_> {
         };
         let mut rows = Vec::with_capacity(stored.len());
         for (key, value) in stored {
-            let row = plan.decoder.decode(&value)?;
-            if self.holds(plan.residual.as_ref(), &row)? {
-                rows.push((key, row));
+            yield_point().await?;
+            if plan.residual.is_none() || self.holds(plan.residual.as_ref(), &plan.decoder.decode(&value)?)? {
+                rows.push((key, value));
             }
         }
         Ok(rows)
     }
 
-    /// Locks candidates and answers those that still count, in their newest version.
+    /// Locks candidates and answers those that still count, in their newest version. Those that have another key by now go to
+    /// `later` instead, for [`Self::locked_rows`].
     pub(crate) async fn lock_candidates(
         &mut self,
         plan: &TargetPlan,
-        rows: Vec<TargetRow>,
+        rows: Vec<Candidate>,
         lock: LockRequest,
+        later: &mut Vec<Candidate>,
     ) -> SqlResult<Vec<TargetRow>> {
-        give_way(rows.len()).await;
-        let keys = rows.into_iter().map(|(key, _)| key).collect();
-        self.lock_newest(plan, keys, lock, plan.condition.as_ref()).await
+        let mut in_place = Vec::with_capacity(rows.len());
+        for ((key, found), (old_key, seen)) in self.lock_latest(&rows, lock).await?.into_iter().zip(rows) {
+            if key == old_key {
+                in_place.push(((key, seen), found));
+            } else if found.value.is_some() {
+                later.push((key, seen));
+            }
+        }
+        self.qualifying(plan, in_place, plan.condition.as_ref()).await
     }
 
-    /// Locks rows by key and answers the newest versions that satisfy a condition.
-    async fn lock_newest(
+    /// Locks candidates and puts all that are still there to `later`.
+    pub(crate) async fn lock_for_later(
+        &mut self,
+        rows: Vec<Candidate>,
+        lock: LockRequest,
+        later: &mut Vec<Candidate>,
+    ) -> SqlResult<()> {
+        for ((key, found), (_, seen)) in self.lock_latest(&rows, lock).await?.into_iter().zip(rows) {
+            self.check_serializable(found.newer_than_snapshot, found.value.is_none())?;
+            later.extend(found.value.map(|_| (key, seen)));
+        }
+        Ok(())
+    }
+
+    /// Those among candidates that are locked and have their latest keys which still count.
+    pub(crate) async fn locked_rows(
         &mut self,
         plan: &TargetPlan,
-        keys: Vec<Bytes>,
+        rows: &[Candidate],
         lock: LockRequest,
-        condition: Option<&Expr>,
     ) -> SqlResult<Vec<TargetRow>> {
-        if keys.is_empty() {
+        let (keys, request) = (keys_of(rows), self.row_lock(lock));
+        let locked = self.txn.lock(&keys, request).await?;
+        self.qualifying(plan, rows.iter().cloned().zip(locked), plan.condition.as_ref()).await
+    }
+
+    async fn lock_latest(&mut self, rows: &[Candidate], lock: LockRequest) -> SqlResult<Vec<Latest>> {
+        if rows.is_empty() {
             return Ok(Vec::new());
         }
-        let request = kv::RowLock { mode: lock.mode, wait: lock.wait, timeout_ms: self.lock_timeout_ms };
-        let locked = self.txn.lock(&keys, request).await?;
-        let mut rows = Vec::with_capacity(keys.len());
-        for (key, found) in keys.into_iter().zip(locked) {
+        let request = self.row_lock(lock);
+        lock_latest(self.txn, &keys_of(rows), request).await
+    }
+
+    fn row_lock(&self, lock: LockRequest) -> kv::RowLock {
+        kv::RowLock { mode: lock.mode, wait: lock.wait, timeout_ms: self.lock_timeout_ms }
+    }
+
+    /// The locked rows that satisfy a condition; the locks of the others are given back. The condition may be volatile, so it is
+    /// not computed again for a version that has satisfied it.
+    async fn qualifying(
+        &mut self,
+        plan: &TargetPlan,
+        locked: impl IntoIterator<Item = (Candidate, kv::LockedRow), IntoIter: Send> + Send,
+        condition: Option<&Expr>,
+    ) -> SqlResult<Vec<TargetRow>> {
+        let mut rows = Vec::new();
+        for ((key, seen), found) in locked {
+            yield_point().await?;
             if !found.locked {
                 continue;
             }
@@ -242,7 +289,7 @@ impl Dml<'_> {
                 None => None,
             };
             match row {
-                Some(row) if self.holds(condition, &row)? => rows.push((key, row)),
+                Some(row) if found.value == Some(seen) || self.holds(condition, &row)? => rows.push((key, row)),
                 _ if found.was_held => {}
                 _ => self.txn.unlock(&key).await?,
             }

@@ -12,9 +12,9 @@ use sharddb_schema as schema;
 
 use super::{
     BATCH_ROWS, Checked, Dml, RowPolicies, TablePlan, Written,
-    target::{LockRequest, TargetPlan, TargetRow},
+    target::{Candidate, LockRequest, TargetPlan, TargetRow},
 };
-use crate::rows::RowChange;
+use crate::rows::{RowChange, yield_point};
 
 /// An UPDATE of one table ready to run.
 #[derive(Clone, Debug)]
@@ -27,6 +27,8 @@ pub(crate) struct UpdatePlan {
     pub(super) lock: LockMode,
     /// Rows may move to where the walk has yet to come, so all are found before the first is written.
     moves: bool,
+    /// A row may get the key that another candidate had at the snapshot, so all are locked before the first is written.
+    changes_key: bool,
 }
 
 impl UpdatePlan {
@@ -59,8 +61,9 @@ impl UpdatePlan {
         let keys = descriptor.indexes.iter().any(|index| index.unique && index.predicate.is_none() && touches(index));
         let target = TargetPlan::new(scan, condition)?;
         let walked = |index: &schema::IndexDescriptor| index.has_expressions() || touches(index);
-        let moves = touches(descriptor.primary())
-            || (!target.access.reads_rows() && descriptor.index(target.access.index()).is_some_and(walked));
+        let changes_key = touches(descriptor.primary());
+        let moves =
+            changes_key || (!target.access.reads_rows() && descriptor.index(target.access.index()).is_some_and(walked));
         Ok(Self {
             table,
             target,
@@ -69,6 +72,7 @@ impl UpdatePlan {
             policies: RowPolicies::default(),
             lock: if keys { LockMode::Update } else { LockMode::NoKeyUpdate },
             moves,
+            changes_key,
         })
     }
 }
@@ -90,29 +94,46 @@ impl Dml<'_> {
             return self.update_batch(plan, row.into_iter().collect(), written).await;
         }
         let mut walk = self.candidates(&plan.target).await?;
-        let mut waiting: Vec<TargetRow> = Vec::new();
+        let (mut batches, mut later) = (Vec::new(), Vec::new());
         while let Some(rows) = self.next_candidates(&plan.target, &mut walk).await? {
-            waiting.extend(rows);
             if plan.moves {
-                continue;
+                batches.push(rows);
+            } else {
+                self.update_candidates(plan, rows, &mut later, written).await?;
             }
-            let rows = std::mem::take(&mut waiting);
-            let rows = self.lock_candidates(&plan.target, rows, lock).await?;
-            self.update_batch(plan, rows, written).await?;
-            self.txn.relieve().await?;
         }
-        while !waiting.is_empty() {
-            let rest = waiting.split_off(waiting.len().min(BATCH_ROWS));
-            let rows = self.lock_candidates(&plan.target, std::mem::replace(&mut waiting, rest), lock).await?;
+        for rows in batches {
+            self.update_candidates(plan, rows, &mut later, written).await?;
+        }
+        for rows in later.chunks(BATCH_ROWS) {
+            let rows = self.locked_rows(&plan.target, rows, lock).await?;
             self.update_batch(plan, rows, written).await?;
             self.txn.relieve().await?;
         }
         Ok(())
     }
 
+    /// Locks candidates and changes them, but for those that it puts to `later`.
+    async fn update_candidates(
+        &mut self,
+        plan: &UpdatePlan,
+        rows: Vec<Candidate>,
+        later: &mut Vec<Candidate>,
+        written: &mut Written,
+    ) -> SqlResult<()> {
+        let lock = LockRequest::waiting(plan.lock);
+        if plan.changes_key {
+            return self.lock_for_later(rows, lock, later).await;
+        }
+        let rows = self.lock_candidates(&plan.target, rows, lock, later).await?;
+        self.update_batch(plan, rows, written).await?;
+        Ok(self.txn.relieve().await?)
+    }
+
     async fn update_batch(&mut self, plan: &UpdatePlan, rows: Vec<TargetRow>, written: &mut Written) -> SqlResult<()> {
         let mut changes = Vec::with_capacity(rows.len());
         for (key, old) in rows {
+            yield_point().await?;
             let new = self.assigned(&plan.table, &plan.assignments, &old, &old)?;
             let table = &plan.table.table().name;
             self.check_policies(&plan.policies, (Checked::New, table), &new, written)?;
@@ -159,6 +180,7 @@ impl Dml<'_> {
         let context = self.context();
         let mut changes = Vec::with_capacity(rows.len());
         for (key, old, new) in rows {
+            yield_point().await?;
             plan.check_place(&new, &context)?;
             plan.writer.check(&new, &context)?;
             changes.push(RowChange { key, old, new });

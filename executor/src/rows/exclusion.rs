@@ -24,7 +24,7 @@ use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::{IndexPlan, TableWriter, WriteEnv, describe_entry, wire_span};
+use super::{IndexPlan, TableWriter, WriteEnv, describe_entry, wire_span, yield_point};
 
 /// What comes between equal values and an area, greater than all marks of columns.
 const AREA: u8 = u8::MAX;
@@ -132,6 +132,7 @@ impl TableWriter {
         (row_key, row): (&Bytes, &[Datum]),
         env: &mut WriteEnv<'_>,
     ) -> SqlResult<Option<(Bytes, Vec<Datum>)>> {
+        yield_point().await?;
         let Some(exclusion) = &plan.exclusion else { return Ok(None) };
         if plan.entry(&self.table, row, row_key, &env.context)?.is_none() {
             return Ok(None);
@@ -155,6 +156,7 @@ impl TableWriter {
             let keys: Vec<Bytes> = batch.into_iter().map(|(_, key)| key).filter(|key| key != row_key).collect();
             let found = env.txn.get_newest(&keys).await?;
             for (key, value) in keys.into_iter().zip(found) {
+                yield_point().await?;
                 let Some(value) = value else { continue };
                 let other = decoder.decode(&value)?;
                 let theirs = exclusion.values_of(&other, env)?;

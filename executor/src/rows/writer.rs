@@ -13,14 +13,19 @@ use ahash::AHashSet;
 use bytes::Bytes;
 use planner::plan::{Expr, ViewCheck};
 use proto::{SqlError, SqlResult, Timestamp};
-use schema::{ConstraintDescriptor, Datum, IndexId, TableDescriptor, functions::RelationUse, key, row, system_column};
+use schema::{
+    ConstraintDescriptor, Datum, IndexId, TableDescriptor,
+    functions::RelationUse,
+    key::{self, forwarding::Fate},
+    row, system_column,
+};
 use sharddb_copy::at_line;
 use sharddb_kv as kv;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::{Entry, IndexPlan, WaitingEntries, entries::lacking, messages, wire_span};
+use super::{Entry, IndexPlan, WaitingEntries, entries::lacking, forward, messages, wire_span, yield_point};
 use crate::{eval, relation_counts::Counted};
 
 /// What writing needs besides the rows.
@@ -150,6 +155,7 @@ impl TableWriter {
         let ids = ids.into_iter().map(Some).chain(std::iter::repeat(None));
         let mut prepared = Vec::with_capacity(rows.len());
         for (row, id) in rows.into_iter().zip(ids) {
+            yield_point().await?;
             let line = line(prepared.len());
             prepared.push(NewRow { line, ..self.new_row(row, id, env).map_err(|error| at_line(error, line))? });
         }
@@ -169,6 +175,7 @@ impl TableWriter {
         let mut answers = locks.iter();
         let mut seen = AHashSet::with_capacity(if rows.len() == 1 { 0 } else { locks.len() });
         for new in rows {
+            yield_point().await?;
             let mut waiting = Vec::new();
             for (index, key) in self.unique_keys(new) {
                 let taken = match answers.next().and_then(|locked| locked.value.clone()) {
@@ -201,6 +208,7 @@ impl TableWriter {
         arbiters: Option<&[IndexId]>,
         env: &mut WriteEnv<'_>,
     ) -> SqlResult<Option<Conflict>> {
+        yield_point().await?;
         let locks = self.lock_new(std::slice::from_ref(new), env).await?;
         let mut found = None;
         for ((index, key), locked) in self.unique_keys(new).zip(locks) {
@@ -269,6 +277,7 @@ impl TableWriter {
     /// Replaces rows whose keys are locked.
     pub(crate) async fn update(&self, changes: &[RowChange], env: &mut WriteEnv<'_>) -> SqlResult<()> {
         for change in changes {
+            yield_point().await?;
             self.update_one(change, env).await?;
         }
         self.count(RelationUse::Updated, changes.len(), &env.context);
@@ -310,6 +319,11 @@ impl TableWriter {
             }
         }
         if moved {
+            // A large transaction no longer knows which keys it has deleted.
+            if env.txn.is_large() || env.txn.has_buffered_deletion(&new_key) {
+                forward(env.txn, &new_key, Fate::Replaced);
+            }
+            forward(env.txn, &change.key, Fate::Moved(&new_key));
             env.txn.delete(change.key.clone());
         }
         env.txn.put(new_key.clone(), value);
@@ -317,7 +331,8 @@ impl TableWriter {
             self.put_entry(entry, &new_key, waiting.contains(&entry.index), env)?;
         }
         if self.has_exclusions() {
-            self.check_exclusions((&new_key, &change.new), Some(&change.old), env).await?;
+            // Under a new key it is a new row to concurrent checks, and to those that wait.
+            self.check_exclusions((&new_key, &change.new), (!moved).then_some(&change.old), env).await?;
         }
         Ok(())
     }
@@ -335,6 +350,7 @@ impl TableWriter {
 
     /// Removes rows whose keys are locked.
     pub(crate) async fn delete(&self, key: &Bytes, old: &[Datum], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        yield_point().await?;
         for entry in self.entries(old, key, &env.context)? {
             self.remove_entry(&entry, key, env).await?;
         }
@@ -422,6 +438,9 @@ impl TableWriter {
         if self.table.has_hidden_row_id() {
             env.txn.put_guarded(new.key.clone(), value);
         } else {
+            if env.txn.has_buffered_deletion(&new.key) {
+                forward(env.txn, &new.key, Fate::Replaced);
+            }
             env.txn.put(new.key.clone(), value);
         }
         Ok(())

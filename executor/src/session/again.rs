@@ -36,22 +36,23 @@ impl Session {
         if own || self.engine.catalog().is_current(&plan.snapshot) {
             return Ok(());
         }
-        let tables = match statement {
-            Statement::Insert(insert) => related_tables(&insert.table, &plan.snapshot.catalog)?,
-            Statement::Update(update) => related_tables(&update.target.table, &plan.snapshot.catalog)?,
-            Statement::Delete(delete) => related_tables(&delete.target.table, &plan.snapshot.catalog)?,
-            Statement::Merge(merge) => related_tables(&merge.target.table, &plan.snapshot.catalog)?,
-            Statement::CopyFrom(copy) => related_tables(&copy.insert.table, &plan.snapshot.catalog)?,
-            Statement::Query(query) if !query.locks.is_empty() => planner::tables_of(query),
+        let written = match statement {
+            Statement::Insert(insert) => &insert.table,
+            Statement::Update(update) => &update.target.table,
+            Statement::Delete(delete) => &delete.target.table,
+            Statement::Merge(merge) => &merge.target.table,
+            Statement::CopyFrom(copy) => &copy.insert.table,
+            Statement::Query(query) if !query.locks.is_empty() => {
+                let now = self.engine.catalog().get(self.database).await?;
+                return check_same(&planner::tables_of(query), &plan.snapshot.catalog, &now.catalog);
+            }
             _ => return Ok(()),
         };
-        let now = self.engine.catalog().get(self.database).await?;
-        let is_same = |known: &Arc<TableDescriptor>| match now.catalog.get(known.oid) {
-            Some(Descriptor::Table(now)) => now.version == known.version,
-            // Rows are written through views, too.
-            other => other.is_some() && other == plan.snapshot.catalog.get(known.oid),
-        };
-        if tables.iter().all(is_same) { Ok(()) } else { Err(stale()) }
+        let (then, now) = (&plan.snapshot.catalog, self.engine.catalog().get(self.database).await?);
+        let related = related_tables(written, then)?;
+        check_same(&related, then, &now.catalog)?;
+        // A foreign key to a partitioned table reaches its partitions without changing their descriptors.
+        if related_tables(written, &now.catalog)?.len() == related.len() { Ok(()) } else { Err(stale()) }
     }
 
     /// Notes where the block stands, if this statement may have to run again.
@@ -88,6 +89,16 @@ impl Session {
         self.forget_statement();
         true
     }
+}
+
+/// Fails if one of the tables has changed between two catalogs.
+fn check_same(tables: &[Arc<TableDescriptor>], then: &Catalog, now: &Catalog) -> SqlResult<()> {
+    let is_same = |known: &Arc<TableDescriptor>| match now.get(known.oid) {
+        Some(Descriptor::Table(now)) => now.version == known.version,
+        // Rows are written through views, too.
+        other => other.is_some() && other == then.get(known.oid),
+    };
+    if tables.iter().all(is_same) { Ok(()) } else { Err(stale()) }
 }
 
 fn may_lock_rows(plan: &Plan) -> bool {

@@ -30,6 +30,7 @@ use crate::{
     eval,
     general::RunContext,
     keyed::KeyedSelect,
+    rows::has_left_partition,
     virtuals::Virtuals,
 };
 
@@ -136,9 +137,11 @@ impl Session {
     }
 
     /// Whether nobody notices that a statement runs once more. Locks go with the leader that keeps them; READ COMMITTED has no
-    /// serialization failures that a client would expect, other than those that routines raise themselves.
+    /// serialization failures that a client would expect, other than those that routines raise themselves and that of a row which
+    /// has left its partition.
     fn can_begin_anew(&self, error: &SqlError) -> bool {
-        let lost = error.state() == SqlState::SerializationFailure && error.fields().context.is_none();
+        let is_expected = error.fields().context.is_some() || has_left_partition(error);
+        let lost = error.state() == SqlState::SerializationFailure && !is_expected;
         is_stale(error) || (lost && !self.default_mode().isolation.has_one_snapshot())
     }
 

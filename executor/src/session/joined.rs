@@ -7,21 +7,21 @@ use bytes::Bytes;
 use planner::plan::{
     Delete, Expr, Field, Insert, InsertSource, JoinKind, QualifiedName, Query, Relation, TableScan, Update,
 };
-use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
-use schema::{Catalog, Datum, functions::EvalContext};
+use proto::{SqlError, SqlResult, kv::LockMode};
+use schema::{Datum, functions::EvalContext};
 use sharddb_fragment as fragment;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::{Session, prepared::Plan};
+use super::{Session, prepared::Plan, recheck::key_in};
 use crate::{
     catalog::Snapshot,
-    dml::{BATCH_ROWS, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, RowPolicies, TablePlan, Written},
+    dml::{
+        BATCH_ROWS, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, LockRequest, RowPolicies, TablePlan,
+        Written,
+    },
 };
-
-/// How often a READ COMMITTED statement looks again because rows changed while it waited for them.
-const ROUNDS_MAX: usize = 50;
 
 impl Session {
     /// INSERT … SELECT, or VALUES with subqueries.
@@ -120,8 +120,8 @@ impl Session {
     ) -> SqlResult<Written> {
         let target = JoinedTarget::new(&update.target, &update.view_checks, &plan.snapshot.catalog, eval)?;
         let query = update_query(update, &target.table);
-        let (change, with) = (update_change(update), (&*plan.snapshot.catalog, eval, params));
-        let rows = self.locked_rows((&query, update.target.reference), target.lock(&change), with).await?;
+        let change = update_change(update);
+        let rows = self.locked_rows((&query, update.target.reference), target.lock(&change), params).await?;
         self.dml(plan, eval, params).change_joined(&target, rows, &change).await
     }
 
@@ -136,33 +136,35 @@ impl Session {
         let target = JoinedTarget::new(&delete.target, &[], &plan.snapshot.catalog, eval)?;
         let query = delete_query(delete);
         let change = JoinedChange::Delete { returning: delete.returning.as_ref() };
-        let with = (&*plan.snapshot.catalog, eval, params);
-        let rows = self.locked_rows((&query, delete.target.reference), target.lock(&change), with).await?;
+        let rows = self.locked_rows((&query, delete.target.reference), target.lock(&change), params).await?;
         self.dml(plan, eval, params).change_joined(&target, rows, &change).await
     }
 
-    /// Finds rows by a query and locks them. When READ COMMITTED meets rows that others changed meanwhile, it looks again
-    /// with all found rows locked, until nothing has changed.
+    /// Finds rows by a query and locks them. Of several rows for one row of the target, the first that qualifies counts.
     pub(super) async fn locked_rows(
         &mut self,
         (query, reference): (&Query, usize),
         mode: LockMode,
-        (catalog, eval, params): (&Catalog, &EvalContext, &[Datum]),
+        params: &[Datum],
     ) -> SqlResult<Vec<JoinedRow>> {
-        for _ in 0..ROUNDS_MAX {
-            let rows = self.joined_rows(query, reference, params).await?;
-            let mut dml = self.dml_over(catalog, eval, params);
-            let mut changed = false;
-            for rows in rows.chunks(BATCH_ROWS) {
-                changed |= dml.lock_joined(rows, mode).await?;
+        let mut running =
+            self.start_locking(query, vec![(vec![reference], LockRequest::waiting(mode))], params).await?;
+        // By their keys at the snapshot.
+        let mut taken: AHashSet<Bytes> = AHashSet::new();
+        let mut rows = Vec::new();
+        while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {
+            let is_open = |row: Vec<Datum>| Some((key_in(row.last()?).filter(|key| !taken.contains(key))?, row));
+            let (keys, found): (Vec<Bytes>, Vec<_>) = found.into_iter().filter_map(is_open).unzip();
+            for (old_key, row) in keys.into_iter().zip(self.lock_found(&mut running, found).await?) {
+                if let Some(mut values) = row
+                    && let Some(key) = values.pop().as_ref().and_then(key_in)
+                    && taken.insert(old_key)
+                {
+                    rows.push(JoinedRow { key, values });
+                }
             }
-            if !changed {
-                return Ok(self.not_changed_yet(rows));
-            }
-            self.transaction().kv.refresh_snapshot().await?;
         }
-        let message = "could not change rows because of concurrent updates";
-        Err(SqlError::new(SqlState::SerializationFailure, message))
+        Ok(self.not_changed_yet(rows))
     }
 
     /// Rows that an earlier part of the statement has changed are left alone.
@@ -171,25 +173,6 @@ impl Session {
         let txn = self.transaction();
         rows.retain(|row| !frozen.is_changed(&txn.kv, &row.key));
         rows
-    }
-
-    /// Rows of a joined query with the target's key; the first for each key counts.
-    async fn joined_rows(&mut self, query: &Query, reference: usize, params: &[Datum]) -> SqlResult<Vec<JoinedRow>> {
-        let mut found = self.start_query(query, params, &[reference]).await?;
-        let mut types: Vec<schema::Oid> = query.fields.iter().map(|field| field.sql_type.oid).collect();
-        types.push(schema::Oid::BYTEA);
-        let mut seen: AHashSet<Bytes> = AHashSet::new();
-        let mut rows = Vec::new();
-        while let Some(batch) = self.next_served(&mut found).await? {
-            for mut values in fragment::batch_rows(&types, &batch)? {
-                let Some(Datum::Bytes(key)) = values.pop() else { continue };
-                let key = Bytes::copy_from_slice(&key);
-                if seen.insert(key.clone()) {
-                    rows.push(JoinedRow { key, values });
-                }
-            }
-        }
-        Ok(rows)
     }
 }
 

@@ -38,6 +38,7 @@ mod outcome;
 mod past;
 mod planning;
 mod prepared;
+mod recheck;
 mod restricted;
 mod rewritten;
 mod routines;

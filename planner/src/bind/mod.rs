@@ -38,6 +38,7 @@ mod nullable_rows;
 mod partition_key;
 mod policies;
 mod query;
+mod recheck;
 mod recursion;
 mod routines;
 mod row_locks;
@@ -71,6 +72,7 @@ pub use members::{guard_of, guards_of, members_of};
 pub use nullable_rows::{is_null_with, rejects_nulls};
 pub use partition_key::{check_partition_hash, check_partition_key, generated_key};
 pub use policies::{PolicyCondition, bind_policy, in_order, policy_condition, policy_part, rename_in_policy};
+pub use recheck::{Recheck, StaleRow, Versions};
 pub(crate) use routines::bind_shown_condition;
 pub use routines::{
     BoundValue, NameConflict, Variable, VariableType, Variables, bind_sql_body, bind_trigger_condition, bind_value,

@@ -1,6 +1,6 @@
 //! Keys of rows and index entries in the one ordered key space.
 //!
-//! * A row, an entry of an index: storage id (u32) · index id (u32) · columns. Index 1 holds the rows.
+//! * A row, an entry of an index: storage id (u32) · index id (u32) · columns. Index 1 holds the rows, index 0 [`forwarding`] keys.
 //! * An entry of an inverted index: storage id (u32) · index id (u32) · number of the key (u8) · term · columns of the row's key.
 //! * A row of a table spread by hash: colocation group (u32) · slot (u16) · storage id (u32) · index id (u32) · columns.
 //!
@@ -20,6 +20,7 @@
 mod area;
 mod bounds;
 mod composite;
+pub mod forwarding;
 mod hash;
 mod ordered;
 mod terms;

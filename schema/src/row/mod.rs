@@ -23,7 +23,7 @@ pub(crate) use payload::Reader as PayloadReader;
 pub use payload::{
     SMALL_NUMERIC_BYTES, decode_payload, decode_small_numeric, encode_payload, encode_small_numeric, missing_text,
 };
-pub use read::{RawField, RowDecoder, RowReader, decode_row, decode_value, missing_value};
+pub use read::{RawField, RowDecoder, RowReader, decode_row, decode_value, missing_value, writer_of};
 pub use write::encode_row;
 
 /// First byte of a row value.

@@ -263,3 +263,8 @@ impl RowDecoder {
 pub fn decode_row(table: &TableDescriptor, value: &[u8]) -> SqlResult<Vec<Datum>> {
     RowDecoder::all(table)?.decode(value)
 }
+
+/// A row's `xmin`.
+pub fn writer_of(value: &[u8]) -> SqlResult<u32> {
+    Ok(RowReader::new(value)?.writer.try_into().map_or(crate::system_column::FROZEN, u32::from_le_bytes))
+}

@@ -1,11 +1,13 @@
 //! Interleaved transactions: what each isolation level lets through, and who waits for whom.
 //!
 //! A case is a list of steps `session> statement`. A step that does not answer is `blocked`; its answer is shown after
-//! the step that let it go on. The expectations in `expected/LEVEL/CASE.txt` were recorded from PostgreSQL 15. Where
+//! the step that let it go on. The expectations in `expected/LEVEL/CASE.txt` were recorded from PostgreSQL. Where
 //! ShardDB is stricter, or lets a transaction through that PostgreSQL only suspects, `expected/LEVEL/CASE.sharddb.txt`
-//! holds its own answer. Every case runs with its table on one shard and again on eight.
+//! holds its own answer. Every case runs with its table on one shard and again on eight; further tables
+//! get the same placement where their statement says `$WITH`.
 //!
-//! `ISOLATION_RECORD="host=… user=…"` records the expectations from the PostgreSQL server at that address instead.
+//! `ISOLATION_RECORD="host=… user=…"` records the expectations from the PostgreSQL server at that address instead, of the cases
+//! whose names contain the filter.
 
 mod script;
 mod server;
@@ -28,7 +30,7 @@ fn main() {
     let arguments = Arguments::from_args();
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/isolation");
     if let Ok(oracle) = std::env::var("ISOLATION_RECORD") {
-        record(&folder, &oracle);
+        record(&folder, &oracle, arguments.filter.as_deref().unwrap_or_default());
         return;
     }
     let server = if arguments.list { None } else { Some(Arc::new(Server::start())) };
@@ -70,11 +72,11 @@ fn same(expected: &str, shown: &str) -> Result<(), Failed> {
     Err(format!("--- expected\n{expected}--- answered\n{shown}").into())
 }
 
-fn record(folder: &Path, oracle: &str) {
+fn record(folder: &Path, oracle: &str, filter: &str) {
     for (level, sql) in LEVELS {
         let expected = folder.join("expected").join(level);
         fs::create_dir_all(&expected).expect("the folder can be made");
-        for name in cases(folder) {
+        for name in cases(folder).into_iter().filter(|name| name.contains(filter)) {
             let shown = run(folder, &name, sql, "", oracle);
             fs::write(expected.join(format!("{name}.txt")), shown).expect("an expectation can be written");
         }

@@ -52,13 +52,13 @@ pub(crate) fn run(script: &Script, address: &str, with: &str) -> String {
         ] {
             setup.simple_query(&statement).await.unwrap_or_else(|error| panic!("{statement}: {error}"));
         }
-        let shown = run_steps(script, address, &schema).await;
+        let shown = run_steps(script, address, &schema, with).await;
         setup.simple_query(&format!("drop schema {schema} cascade")).await.expect("the schema can be dropped");
         shown
     })
 }
 
-async fn run_steps(script: &Script, address: &str, schema: &str) -> String {
+async fn run_steps(script: &Script, address: &str, schema: &str, with: &str) -> String {
     let mut sessions: BTreeMap<&str, Session> = BTreeMap::new();
     let mut shown = String::new();
     for (name, statement) in &script.steps {
@@ -71,7 +71,7 @@ async fn run_steps(script: &Script, address: &str, schema: &str) -> String {
             writeln!(shown, "  {name} goes on -> {answer}").expect("text");
         }
         let (answer, mut answered) = oneshot::channel();
-        session.statements.send((statement.clone(), answer)).expect("the session lives");
+        session.statements.send((statement.replace(" $WITH", with), answer)).expect("the session lives");
         match timeout(BLOCKED_AFTER, &mut answered).await {
             Ok(answer) => {
                 let answer = answer.expect("a step answers");

@@ -23,5 +23,5 @@ pub(crate) use garbage::collect;
 #[cfg(test)]
 pub(crate) use key::encode_put;
 pub(crate) use key::{encode_signed, fill_put, stored_value, version_key, version_suffix};
-pub(crate) use read::{Versioned, newest, newest_of, read_at, signed_by, written_since};
+pub(crate) use read::{Versioned, deleted_between, newest, newest_of, read_at, signed_by, written_since};
 pub use scan::{Direction, VersionCursor};

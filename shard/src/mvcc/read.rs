@@ -75,6 +75,32 @@ pub(crate) fn written_since(engine: &dyn Engine, span: &Span, since: Timestamp) 
     Ok(None)
 }
 
+/// At most `limit` deletions in the span that were committed after `since` and no later than `until`.
+pub(crate) fn deleted_between(
+    engine: &dyn Engine,
+    span: &Span,
+    (since, until): (Timestamp, Timestamp),
+    limit: usize,
+) -> Result<Vec<(Bytes, Timestamp)>> {
+    let mut cursor = engine.cursor(Cf::Data, span)?;
+    let mut found = Vec::new();
+    let mut more = cursor.first()?;
+    while more && found.len() < limit {
+        let (key, ts) = split_version(cursor.key()).ok_or_else(damaged)?;
+        if ts <= since && ts > Timestamp::ZERO {
+            // Older versions of this key are older still.
+            let next = version_key(key, Timestamp::ZERO);
+            more = cursor.seek(&next)?;
+            continue;
+        }
+        if ts > since && ts <= until && decode_version(cursor.value()).ok_or_else(damaged)?.is_none() {
+            found.push((Bytes::copy_from_slice(key), ts));
+        }
+        more = cursor.next()?;
+    }
+    Ok(found)
+}
+
 pub(super) fn damaged() -> Error {
     Error::Corrupt("a version has no valid timestamp or tag".to_owned())
 }

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     members::with_children,
-    rows::{ForeignKey, TableScanner},
+    rows::{ForeignKey, TableScanner, yield_point},
 };
 
 impl Changes<'_> {
@@ -105,6 +105,7 @@ impl Changes<'_> {
             let mut scanner = TableScanner::new(&mut self.txn.kv, &key.child).await?;
             while let Some(batch) = scanner.next(&self.txn.kv).await? {
                 for (_, value) in batch {
+                    yield_point().await?;
                     let row = decoder.decode(&value)?;
                     let at = key.at_parent_of(&row, &self.catalog, &self.eval)?;
                     if at.is_some_and(|at| removed.contains(&at.parent.oid)) {

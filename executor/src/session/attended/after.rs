@@ -13,7 +13,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{super::Session, At, AttendedTable, Occasion, before::firing};
-use crate::dml::Cascade;
+use crate::{dml::Cascade, rows::yield_point};
 
 /// What a statement that triggers attend leaves to its end.
 pub(in crate::session) struct After {
@@ -187,7 +187,7 @@ impl Session {
 
     async fn settle_events(&mut self, at: At<'_>) -> SqlResult<()> {
         while let Some(cascade) = self.attendance.after.as_mut().and_then(|after| after.cascades.pop_front()) {
-            self.cancel.check()?;
+            yield_point().await?;
             // PostgreSQL runs referential actions as triggers, and `pg_trigger_depth()` is how users tell them apart.
             let _running = self.host.functions.enter_trigger();
             self.cascade(&cascade, at).await?;
@@ -197,7 +197,7 @@ impl Session {
         let Some(after) = self.attendance.after.take() else { return Ok(()) };
         let changed: HashMap<_, _> = after.changed.into_iter().map(|(key, rows)| (key, rows.into_tables())).collect();
         for waiting in after.waiting {
-            self.cancel.check()?;
+            yield_point().await?;
             match waiting {
                 Waiting::Row(row) => {
                     self.fire_after_row(&row, changed.get(&(row.table.relation.oid, row.event))).await?;

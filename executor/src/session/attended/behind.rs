@@ -17,7 +17,7 @@ use super::{super::Session, At, Attended, AttendedTable, Occasion, change::Found
 use crate::{
     dml::{JoinedRow, Place, Replaced, Tree},
     members,
-    rows::outside_partition,
+    rows::{outside_partition, yield_point},
 };
 
 const INSERT: Occasion<'static> = Occasion { event: TriggerEvent::Insert, columns: &[] };
@@ -91,6 +91,7 @@ impl Session {
         };
         let mut shares: Vec<(usize, Share)> = Vec::new();
         for ((holder, (key, old)), (joined, assigned)) in stored.into_iter().zip(others) {
+            yield_point().await?;
             if shares.last().is_none_or(|(last, _)| *last != holder) {
                 let table = match &attended.behind {
                     Some(behind) => behind.table(holder, at.catalog(), at.eval)?,

@@ -20,7 +20,10 @@ use super::{
     late::is_late,
     plan::Way,
 };
-use crate::dml::{BATCH_ROWS, Cascade, Checked, Followed, JoinedChange, Replaced, RowPolicies, Stored, Written};
+use crate::{
+    dml::{BATCH_ROWS, Cascade, Checked, Followed, JoinedChange, Replaced, RowPolicies, Stored, Written},
+    rows::yield_point,
+};
 
 /// A row that changes or goes.
 pub(super) struct Found {
@@ -80,9 +83,8 @@ impl Session {
             }
             _ => {
                 let (query, change) = (update_query(update, &table.plan), update_change(update));
-                let with = (at.catalog(), at.eval, at.params);
                 let mode = change.lock_in(table.plan.table());
-                let rows = self.locked_rows((&query, update.target.reference), mode, with).await?;
+                let rows = self.locked_rows((&query, update.target.reference), mode, at.params).await?;
                 self.shares(attended, rows, &columns, at).await?
             }
         };
@@ -115,9 +117,8 @@ impl Session {
             }
             _ => {
                 let change = JoinedChange::Delete { returning: delete.returning.as_ref() };
-                let with = (at.catalog(), at.eval, at.params);
                 let mode = change.lock_in(table.plan.table());
-                let rows = self.locked_rows((&delete_query(delete), delete.target.reference), mode, with).await?;
+                let rows = self.locked_rows((&delete_query(delete), delete.target.reference), mode, at.params).await?;
                 self.shares(attended, rows, &[], at).await?
             }
         };
@@ -176,6 +177,7 @@ impl Session {
             self.cancel.check()?;
             let mut batch = Vec::with_capacity(size.min(found.len()));
             for Found { row: (key, old, new), joined, .. } in found.by_ref().take(size) {
+                yield_point().await?;
                 let new = match occasion.event {
                     TriggerEvent::Delete => self.before_row(&table, occasion, (Some(&old), None), at).await?,
                     _ => self.prepared_row(&table, occasion, (&old, new), at).await?,
@@ -245,6 +247,7 @@ impl Session {
         if wanted.returning.is_some() {
             for Found { row: (key, old, new), joined, to } in &rows {
                 let holder = to.as_ref().unwrap_or(table);
+                yield_point().await?;
                 let mut whole = holder.place.named_row(if is_delete { old } else { new });
                 if is_delete {
                     whole.extend_from_slice(joined);
@@ -258,6 +261,7 @@ impl Session {
         let cascades = dml.end_part().await?;
         self.note_cascades(cascades);
         for Found { row: (_, old, new), to, .. } in &rows {
+            yield_point().await?;
             match to {
                 Some(to) => self.after_move((table, old), (to, new), at).await?,
                 None => {

@@ -9,7 +9,7 @@ use super::{
     super::{Session, Transaction},
     after::RowEvent,
 };
-use crate::dml::Deferral;
+use crate::{dml::Deferral, rows::yield_point};
 
 /// What their rows may take.
 const WAITING_BYTES_MAX: usize = 256 << 20;
@@ -92,7 +92,7 @@ impl Session {
     pub(in crate::session) async fn fire_waiting(&mut self, all: bool) -> SqlResult<()> {
         let next = |txn: &mut Transaction| txn.waiting_triggers.next(all, &txn.deferral);
         while let Some(row) = self.txn.as_mut().and_then(next) {
-            self.cancel.check()?;
+            yield_point().await?;
             self.fire_after_row(&row, None).await?;
         }
         Ok(())

@@ -21,7 +21,10 @@ use super::{
     behind::Behind,
     plan::Way,
 };
-use crate::dml::{BATCH_ROWS, Checked, InsertPlan, Proposal, Proposed, RowPolicies, Written, would_move};
+use crate::{
+    dml::{BATCH_ROWS, Checked, InsertPlan, Proposal, Proposed, RowPolicies, Written, would_move},
+    rows::yield_point,
+};
 
 /// What the rows of a batch may take.
 const BATCH_BYTES: usize = 1 << 20;
@@ -92,9 +95,11 @@ impl Session {
                 // None of them sees a row of this statement.
                 let mut sources = Vec::with_capacity(rows.len());
                 for row in rows {
+                    yield_point().await?;
                     sources.push(self.given_values(&inserting, row, at).await?);
                 }
                 for values in sources {
+                    yield_point().await?;
                     self.take_row(&mut inserting, values, at).await?;
                 }
             }
@@ -141,6 +146,7 @@ impl Session {
         let types: Vec<Oid> = query.fields.iter().map(|field| field.sql_type.oid).collect();
         while let Some(batch) = self.next_served(&mut served).await? {
             for row in fragment::batch_rows(&types, &batch)? {
+                yield_point().await?;
                 self.take_row(inserting, row, at).await?;
             }
             if served.calls_routines {
@@ -252,6 +258,7 @@ impl Session {
         self.note_cascades(cascades);
         inserting.written.count += stored.len() as u64;
         for (_, (table, row)) in &stored {
+            yield_point().await?;
             self.after_row(table, INSERT, (None, Some(row)), at).await?;
         }
         Ok(())

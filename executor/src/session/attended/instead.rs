@@ -16,7 +16,7 @@ use super::{
     super::{Session, joined::rows_query},
     At, Attended, AttendedTable, Inserting, Occasion,
 };
-use crate::dml::Written;
+use crate::{dml::Written, rows::yield_point};
 
 /// Rows of a view as a statement finds them.
 struct FoundRows<'f> {
@@ -76,7 +76,7 @@ impl Session {
         let mut written = Written::default();
         let (rows, _memory) = self.rows_of_view(&found, values, at).await?;
         for row in rows {
-            self.cancel.check()?;
+            yield_point().await?;
             let (old, rest) = row.split_at(found.target.fields.len());
             let (joined, assigned) = rest.split_at(rest.len() - columns.len());
             let new = (event == TriggerEvent::Update).then(|| {

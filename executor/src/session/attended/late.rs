@@ -41,7 +41,7 @@ impl Session {
         let plan = &attended.table.plan;
         let mode = update_change(update).lock_in(plan.table());
         let query = (&rows_of_update(update), update.target.reference);
-        let rows = self.locked_rows(query, mode, (at.catalog(), at.eval, at.params)).await?;
+        let rows = self.locked_rows(query, mode, at.params).await?;
         let mut written = Written::default();
         for mut row in rows {
             self.cancel.check()?;

@@ -46,7 +46,7 @@ impl Session {
         for (event, columns) in &occasions {
             self.begin_change(&attended.table, Occasion { event: *event, columns }, at).await?;
         }
-        let mut rows = self.locked_merge_rows(merge, (at.catalog(), at.eval, at.params)).await?.into_iter().peekable();
+        let mut rows = self.locked_merge_rows(merge, at.params).await?.into_iter().peekable();
         let mut written = Written::default();
         let policies = MergeChecks::new(&merge.policies);
         let mut touched: AHashSet<Bytes> = AHashSet::new();

@@ -102,6 +102,39 @@ fn a_statement_can_be_cancelled_whatever_it_does() {
     assert_eq!(server.count(), "2000");
 }
 
+/// Each of these compares every row with every other one within a single batch, and never has to wait for a shard.
+#[test]
+fn checks_of_constraints_obey_cancel_and_statement_timeout() {
+    let server = Server::start();
+    let (mut raw, key) = with_key(&server);
+    let table = &server.table;
+    let boxes = "select n, int4range(0, 9), int4range(n, n + 1) from generate_series(1, 4000) n";
+    let apart = "exclude using gist (a with &&, b with &&)";
+    done(&raw.query(&format!(
+        "create table {table}_apart (id int primary key, a int4range, b int4range, {apart});
+         create table {table}_late (id int primary key, a int4range, b int4range, {apart} deferrable);
+         create table {table}_boxes (id, a, b) as {boxes};
+         create table {table}_parents (id int primary key);
+         insert into {table}_parents select generate_series(0, 4000);
+         create table {table}_children (parent int references {table}_parents);
+         insert into {table}_children select 0 from generate_series(1, 4000)"
+    )));
+    for statement in [
+        format!("insert into {table}_apart {boxes}"),
+        format!("insert into {table}_apart {boxes} on conflict do nothing"),
+        format!("insert into {table}_late {boxes}"),
+        format!("alter table {table}_boxes add {apart}"),
+        format!("delete from {table}_parents where id > 0"),
+    ] {
+        done(&raw.query("set statement_timeout = '100ms'"));
+        assert_eq!(state(&raw.query(&statement)), "57014", "{statement}");
+        done(&raw.query("reset statement_timeout"));
+        send_query(&mut raw, &statement);
+        std::thread::sleep(BEGINNING);
+        assert_eq!(state(&cancelled(&server, &key, &mut raw)), "57014", "{statement}");
+    }
+}
+
 #[test]
 fn statement_timeout_ends_a_statement() {
     let server = Server::start();
