@@ -56,12 +56,14 @@ pub(crate) async fn lock_latest(txn: &mut kv::Txn, keys: &[Bytes], lock: kv::Row
 async fn follow(txn: &mut kv::Txn, rows: &mut [Latest], lock: kv::RowLock) -> SqlResult<()> {
     let changed = (0..rows.len()).filter(|at| rows[*at].1.newer_than_snapshot);
     let mut open: Vec<(usize, Moment)> = changed.map(|at| (at, (Timestamp::ZERO, 0))).collect();
-    let mut passed = Vec::new();
     for _ in 0..=MOVES_MAX {
         yield_point().await?;
+        let mut passed = Vec::new();
         let moved = advance(txn, rows, open, &mut passed).await?;
+        // Before the next wait: whoever holds the new key may want to move the row back.
+        unlock_passed(txn, rows, passed).await?;
         if moved.is_empty() {
-            return unlock_passed(txn, rows, passed).await;
+            return Ok(());
         }
         let keys: Vec<Bytes> = moved.iter().map(|(at, _)| rows[*at].0.clone()).collect();
         for ((at, _), locked) in moved.iter().zip(txn.lock(&keys, lock).await?) {

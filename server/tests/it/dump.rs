@@ -188,7 +188,8 @@ fn a_dump_keeps_the_sharding_of_tables() {
     let made = Dumped { server: Process::start(), dump: String::new(), files };
     let source = made.database("sharded");
     sql(&source, SHARDED);
-    let dumped = dump(&source, &[]);
+    // The rows of several shards come in no fixed order.
+    let dumped = dump(&source, &["--schema-only"]);
     let hints: Vec<&str> = dumped.lines().filter(|line| line.contains("/* sharddb:")).collect();
     assert_eq!(hints.len(), 8, "{dumped}");
     let visits = "ALTER TABLE ONLY public.visits ALTER COLUMN owner SET (n_distinct=50 \
@@ -202,7 +203,11 @@ fn a_dump_keeps_the_sharding_of_tables() {
     script(&targets[0], Path::new(&plain));
     run("pg_restore", &targets[1], &["-j", "2", &archive]);
     for target in &targets {
-        assert_same(&dumped, &dump(target, &[]), "restored with its sharding");
+        assert_same(&dumped, &dump(target, &["--schema-only"]), "restored with its sharding");
+        assert_eq!(
+            sql(target, "SELECT count(*) FROM owners JOIN visits ON owner = id JOIN events ON kind = id"),
+            "100\n"
+        );
         let shards = "SELECT count(DISTINCT shard_id) FROM sharddb.ranges WHERE table_name IN ('owners', 'visits')";
         assert_eq!(sql(target, shards), "4\n");
         let options = "SELECT attrelid::regclass, attoptions FROM pg_attribute WHERE attoptions IS NOT NULL";
