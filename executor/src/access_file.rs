@@ -24,6 +24,11 @@ impl ClusterRules {
         Ok(Self(Mutex::new(set.filter(|rules| !rules.trim().is_empty()).map(Arc::from))))
     }
 
+    /// Whether there were any when they were read last.
+    pub(crate) fn were_set(&self) -> bool {
+        self.0.lock().is_some()
+    }
+
     pub(crate) async fn get(&self, client: &kv::Client) -> Option<Arc<str>> {
         match tokio::time::timeout(ANSWER_TIME_MAX, Self::read(client)).await {
             Ok(Ok(now)) => *self.0.lock() = now.0.into_inner(),
@@ -48,7 +53,10 @@ pub trait AccessFile: Send + Sync {
     /// 22023, with the line and what is wrong there.
     fn check(&self, rules: &str) -> SqlResult<()>;
 
-    /// Has its rules count for clients that come from now on, if all of them make sense.
+    /// Whether, without rules of the cluster, clients are trusted only for as long as no role has a password.
+    fn trusts_until_first_password(&self) -> bool;
+
+    /// Has its rules, and the server's certificates, count for clients that come from now on, if they make sense.
     fn reload(&self);
 }
 

@@ -18,8 +18,8 @@ use sharddb_schema as schema;
 
 use crate::{
     AccessFile, General, GeneralOptions, access_file::ClusterRules, activity::Sessions, catalog,
-    ddl::temporary::drop_left_behind, notify, plan_cache::PlanCache, relation_counts::RelationCounts,
-    sequence::Sequences, session::micros_now, statement_counts::StatementCounts,
+    ddl::temporary::drop_left_behind, mock_secret::MockSecret, notify, plan_cache::PlanCache,
+    relation_counts::RelationCounts, sequence::Sequences, session::micros_now, statement_counts::StatementCounts,
     transaction_numbers::TransactionNumbers,
 };
 
@@ -52,6 +52,7 @@ struct Inner {
     signals: OnceLock<Box<Signals>>,
     access_file: OnceLock<Arc<dyn AccessFile>>,
     cluster_rules: ClusterRules,
+    mock_secret: MockSecret,
     search_files: Option<PathBuf>,
     notify: notify::Hub,
     sessions: Arc<Sessions>,
@@ -109,6 +110,7 @@ impl Engine {
             signals,
             access_file,
             cluster_rules,
+            mock_secret: MockSecret::new(),
             search_files: options.search_files,
             notify,
             sessions,
@@ -150,6 +152,16 @@ impl Engine {
     /// The access rules that were set for all nodes, as lines of their file.
     pub async fn cluster_rules(&self) -> Option<Arc<str>> {
         self.inner.cluster_rules.get(self.client()).await
+    }
+
+    /// Whether clients on this machine come in without a password only for as long as no role has one.
+    pub(crate) fn trusts_until_first_password(&self) -> bool {
+        !self.inner.cluster_rules.were_set() && self.access_file().is_some_and(AccessFile::trusts_until_first_password)
+    }
+
+    /// The cluster's secret for the SCRAM salts of users who do not exist.
+    pub async fn mock_secret(&self) -> &[u8] {
+        self.inner.mock_secret.get(self.client()).await
     }
 
     /// Where the files of dictionaries are.

@@ -30,6 +30,7 @@ mod general;
 mod keyed;
 mod large_objects;
 mod members;
+mod mock_secret;
 mod normalize;
 mod notify;
 mod online_index;
@@ -55,6 +56,6 @@ pub use engine::{Engine, EngineOptions, Signal, Signals};
 pub use general::{General, GeneralOptions};
 pub use notify::Notification;
 pub use session::{
-    CancelHandle, CommandTag, CopyIn, CopyOut, Notice, Outcome, Parsed, Prepared, RowBatch, RowStream, Session,
-    SessionStart, Severity, TransactionStatus,
+    CancelHandle, CommandTag, CopyIn, CopyOut, Notice, NoticeStream, Outcome, Parsed, Prepared, RowBatch, RowStream,
+    Session, SessionStart, Severity, TcpSettings, TransactionStatus,
 };

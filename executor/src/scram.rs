@@ -1,5 +1,7 @@
 //! Passwords as SCRAM-SHA-256 verifiers, in the form that PostgreSQL keeps in `pg_authid.rolpassword`.
 
+use std::borrow::Cow;
+
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use hmac::{Hmac, Mac};
 use proto::{SqlError, SqlResult, SqlState};
@@ -30,7 +32,12 @@ pub(crate) fn verifier_of(password: &str) -> SqlResult<Option<String>> {
         return Err(SqlError::new(SqlState::InvalidParameterValue, message));
     }
     let salt: [u8; SALT_BYTES] = rand::random();
-    Ok(Some(verifier(password, &salt, ITERATIONS)))
+    Ok(Some(verifier(&prepared(password), &salt, ITERATIONS)))
+}
+
+/// A password as clients hash it: normalized by SASLprep (RFC 4013), or as it is where that prohibits it or leaves nothing.
+fn prepared(password: &str) -> Cow<'_, str> {
+    stringprep::saslprep(password).ok().filter(|prepared| !prepared.is_empty()).unwrap_or(Cow::Borrowed(password))
 }
 
 fn is_verifier(text: &str) -> bool {
@@ -87,6 +94,14 @@ mod tests {
         );
         assert!(is_verifier(&made));
         assert_eq!(verifier_of(&made), Ok(Some(made)));
+    }
+
+    #[test]
+    fn passwords_are_normalized_unless_that_is_prohibited() {
+        assert_eq!(prepared("a\u{308}\u{a0}I\u{ad}X\u{2168}"), "\u{e4} IXIX");
+        for kept in ["a\u{308}\u{7}", "\u{627}1", "\u{ad}"] {
+            assert_eq!(prepared(kept), kept);
+        }
     }
 
     #[test]

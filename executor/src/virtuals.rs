@@ -7,7 +7,11 @@ use std::{
 
 use kv::BoxFuture;
 use proto::{SqlError, SqlResult};
-use schema::{Datum, Descriptor, Oid, functions::EvalContext};
+use schema::{
+    Catalog, Datum, Descriptor, Oid,
+    functions::EvalContext,
+    rights::{Privileges, Rights},
+};
 use sharddb_kv as kv;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
@@ -65,8 +69,9 @@ impl VirtualTables for Virtuals {
             let is_about_use = schema == "pg_catalog" && system_catalog::OF_RELATIONS.contains(&name);
             let relations = if is_about_use { self.engine.all_relations(self.database).await } else { Vec::new() };
             let cluster_rules = if name == "pg_hba_file_rules" { self.engine.cluster_rules().await } else { None };
+            let catalog = self.catalog_shown(schema, name);
             let source = system_catalog::Source {
-                catalog: &self.snapshot.catalog,
+                catalog,
                 eval: &self.eval,
                 engine: &self.engine,
                 database: self.database,
@@ -76,7 +81,7 @@ impl VirtualTables for Virtuals {
                 statements,
                 relations,
                 cluster_rules,
-                focus: system_catalog::Focus::new(&self.snapshot.catalog, &self.eval, schema, name, wanted),
+                focus: system_catalog::Focus::new(catalog, &self.eval, schema, name, wanted),
             };
             let cluster = match schema {
                 "pg_catalog" if name == "pg_prepared_xacts" => {
@@ -107,6 +112,13 @@ fn only(rows: Vec<Vec<Datum>>, wanted: &Wanted) -> Vec<Vec<Datum>> {
 }
 
 impl Virtuals {
+    /// In an old snapshot the system catalog shows the objects of then, which `pg_dump` relies on. Tables whose rows depend on
+    /// their reader's privileges go by those of now.
+    fn catalog_shown(&self, schema: &str, name: &str) -> &Catalog {
+        let by_reader = schema != "pg_catalog" || name.starts_with("pg_stat") || name == "pg_settings";
+        if by_reader { &self.snapshot.catalog } else { &self.snapshot.as_stored().catalog }
+    }
+
     /// Every parameter, those of the cluster with its values.
     async fn all_settings(&self) -> SqlResult<Vec<ParameterRow>> {
         let of_cluster = self.engine.client().meta().cluster().settings().await?;
@@ -118,11 +130,15 @@ impl Virtuals {
         Ok(rows)
     }
 
-    /// The last value of every sequence that has given one.
+    /// The last value of every sequence that has given one and that the user may read.
     async fn positions(&self) -> SqlResult<HashMap<Oid, i64>> {
         let mut found = HashMap::new();
         for object in self.snapshot.catalog.objects() {
             let Descriptor::Sequence(sequence) = object else { continue };
+            let rights = Privileges::SELECT | Privileges::USAGE;
+            if Rights::of(&self.snapshot.catalog, &self.eval.user).on(object, rights).is_empty() {
+                continue;
+            }
             let position = self.engine.sequences().position(self.engine.client(), sequence).await?;
             if position.called {
                 found.insert(sequence.oid, position.value);

@@ -10,7 +10,7 @@ use std::{
     task::Context,
 };
 
-use executor::{CancelHandle, Signal};
+use executor::{CancelHandle, NoticeStream, Session, Signal, TcpSettings};
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 use rustix::{
@@ -21,7 +21,7 @@ use schema::functions::{SESSION_BITS, process_ids_of};
 use sharddb_executor as executor;
 use sharddb_schema as schema;
 
-use crate::metrics::metrics;
+use crate::{liveness::Liveness, metrics::metrics};
 
 /// What a connection was told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +45,9 @@ pub(crate) struct Control {
     order: AtomicU8,
     waker: AtomicWaker,
     cancel: OnceLock<CancelHandle>,
+    notices: OnceLock<NoticeStream>,
+    /// `None` for a connection that is not TCP.
+    liveness: Mutex<Option<Liveness>>,
     /// Pieces of work begun and ended: odd while one runs. Written by the connection's task only.
     work: AtomicU64,
     /// The socket, for the monitor to look at.
@@ -70,9 +73,22 @@ impl Control {
     }
 
     /// The session has begun.
-    pub(crate) fn set_cancel(&self, handle: CancelHandle) {
+    pub(crate) fn set_session(&self, session: &Session) {
         // Set once, when the connection's session is made.
-        let _ = self.cancel.set(handle);
+        let _ = self.cancel.set(session.cancel_handle());
+        let _ = self.notices.set(session.notice_stream());
+    }
+
+    /// The session's notices.
+    #[inline]
+    pub(crate) fn notices(&self) -> Option<&NoticeStream> {
+        self.notices.get()
+    }
+
+    /// Has a TCP connection follow the session's parameters.
+    pub(crate) fn set_tcp(&self, settings: TcpSettings) {
+        let Some(socket) = &self.socket else { return };
+        *self.liveness.lock() = Some(Liveness::set(socket, settings));
     }
 
     pub(crate) fn cancel(&self) {
@@ -159,6 +175,8 @@ impl Registry {
             order: AtomicU8::new(inner.order.unwrap_or(Order::GoOn) as u8),
             waker: AtomicWaker::new(),
             cancel: OnceLock::new(),
+            notices: OnceLock::new(),
+            liveness: Mutex::default(),
             work: AtomicU64::new(0),
             socket,
         });
@@ -200,6 +218,16 @@ impl Registry {
                 control.give(Order::Terminate);
             }
             seen.insert(control.pid, work);
+        }
+    }
+
+    /// Keeps the user timeout from ending clients that are there and merely do not read.
+    pub(crate) fn spare_slow_readers(&self) {
+        let connections: Vec<Arc<Control>> = self.inner.lock().connections.values().cloned().collect();
+        for control in connections {
+            if let (Some(socket), Some(liveness)) = (&control.socket, &mut *control.liveness.lock()) {
+                liveness.follow(socket);
+            }
         }
     }
 

@@ -16,6 +16,8 @@ mod auth;
 mod connection;
 mod control;
 mod encoding;
+mod liveness;
+mod local;
 mod metrics;
 mod rows;
 mod server;
@@ -25,6 +27,7 @@ mod tls;
 pub mod wire;
 
 pub use auth::{AuthMode, RuleFile, RulesError};
+pub use local::{LocalSocket, SocketError};
 pub use metrics::{Metrics, metrics};
 pub use server::{Options, Server};
 pub use tls::{Tls, TlsError, load_tls};

@@ -1,28 +1,22 @@
-//! The listener: accepts connections, gives each a task, ends them in order.
+//! The listeners: they accept connections, give each a task, and end them in order.
 
 use std::{collections::HashMap, io, net::SocketAddr, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use executor::Engine;
 use futures::FutureExt;
 use proto::{SqlError, SqlState};
-use rustix::{
-    net::sockopt,
-    process::{Resource, getrlimit},
-};
+use rustix::process::{Resource, getrlimit};
 use sharddb_executor as executor;
 use sharddb_proto as proto;
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::Semaphore,
-    task::AbortHandle,
-    time::timeout,
-};
+use tokio::{net::TcpListener, sync::Semaphore, task::AbortHandle, time::timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    auth::{AuthMode, CountingRules, RuleFile},
+    auth::{AuthMode, CountingRules, Peer, RuleFile},
     connection::{Connection, End},
     control::{Order, Registry},
+    liveness,
+    local::{self, LocalSocket},
     metrics::metrics,
     socket::{Socket, Stream},
     startup::{self, Refusal},
@@ -43,9 +37,10 @@ const FILES_KEPT_PART: u64 = 4;
 /// How often connections that are too busy to notice are looked at for their client being gone. It takes two looks, and locks
 /// are to be free well within a second.
 const MONITOR_INTERVAL: Duration = Duration::from_millis(200);
-/// Silence after which a client is asked whether it is still there, the time between such questions, and their number:
-/// one that is gone without a word holds its locks for two minutes at most.
-const KEEPALIVE: (Duration, Duration, u32) = (Duration::from_secs(60), Duration::from_secs(10), 6);
+/// How often connections are looked at for a client that does not read: well within the user timeout, and a system call for each.
+const SLOW_READER_INTERVAL: Duration = Duration::from_secs(5);
+/// Sessions beyond `max_connections` on the Unix-domain socket, so that the owner gets into a full server: as many as PostgreSQL reserves.
+const OWNER_SESSIONS: usize = 3;
 /// Pause when no socket can be accepted (file descriptors have run out), so that the loop does not spin.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Time that a cancelled statement has to end at shutdown.
@@ -62,11 +57,22 @@ pub struct Options {
     pub rules: Option<Arc<RuleFile>>,
     /// Certificate and key, to offer TLS.
     pub tls: Option<Tls>,
+    /// Where the owner of the data directory connects.
+    pub socket: Option<Arc<LocalSocket>>,
+    /// Parameters that tell how the layers below run, with the values that sessions show.
+    pub settings: Vec<(&'static str, String)>,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { max_connections: 10_000, auth: AuthMode::Auto, rules: None, tls: None }
+        Self {
+            max_connections: 10_000,
+            auth: AuthMode::Auto,
+            rules: None,
+            tls: None,
+            socket: None,
+            settings: Vec::new(),
+        }
     }
 }
 
@@ -77,6 +83,8 @@ pub(crate) struct Shared {
     pub(crate) auth: AuthMode,
     pub(crate) rules: Option<Arc<RuleFile>>,
     pub(crate) tls: Option<Tls>,
+    /// Parameters that tell how the server runs.
+    pub(crate) settings: Arc<[(&'static str, String)]>,
     max_connections: usize,
     /// The server stops: whoever has no session yet does not get one.
     stopping: CancellationToken,
@@ -86,7 +94,8 @@ pub(crate) struct Shared {
 pub struct Server {
     shared: Arc<Shared>,
     connections: TaskTracker,
-    accepting: AbortHandle,
+    accepting: Vec<AbortHandle>,
+    socket: Option<Arc<LocalSocket>>,
     monitoring: AbortHandle,
     address: SocketAddr,
 }
@@ -95,20 +104,23 @@ impl Server {
     /// Serves the clients of a listener.
     pub fn start(engine: Engine, listener: TcpListener, options: Options) -> io::Result<Self> {
         let address = listener.local_addr()?;
-        let Options { max_connections, auth, rules, tls } = options;
-        let max_connections = within_open_files(max_connections);
+        let max_connections = within_open_files(options.max_connections);
+        let settings = shown_settings(&options, address, max_connections);
+        let Options { auth, rules, tls, socket, .. } = options;
         let registry = Arc::new(Registry::new(engine.client().node()));
         let stopping = CancellationToken::new();
         if let Some(rules) = &rules {
-            engine.set_access_file(Arc::new(CountingRules { file: Arc::clone(rules), mode: auth }));
+            engine.set_access_file(Arc::new(CountingRules { file: Arc::clone(rules), mode: auth, tls: tls.clone() }));
         }
-        let shared = Arc::new(Shared { engine, registry, auth, rules, tls, max_connections, stopping });
+        let shared = Arc::new(Shared { engine, registry, auth, rules, tls, settings, max_connections, stopping });
         let registry = Arc::clone(&shared.registry);
         shared.engine.set_signals(Box::new(move |pid, signal| registry.signal(pid, signal)));
         let connections = TaskTracker::new();
-        let accepting = tokio::spawn(accept(listener, Arc::clone(&shared), connections.clone())).abort_handle();
+        let listeners = [Listener::Tcp(listener)].into_iter().chain(socket.clone().map(Listener::Local));
+        let spawn = |listener| tokio::spawn(accept(listener, Arc::clone(&shared), connections.clone())).abort_handle();
+        let accepting = listeners.map(spawn).collect();
         let monitoring = tokio::spawn(monitor(Arc::clone(&shared.registry))).abort_handle();
-        Ok(Self { shared, connections, accepting, monitoring, address })
+        Ok(Self { shared, connections, accepting, socket, monitoring, address })
     }
 
     /// Where it listens.
@@ -116,9 +128,14 @@ impl Server {
         self.address
     }
 
+    /// The directory of its Unix-domain socket.
+    pub fn socket_directory(&self) -> Option<&std::path::Path> {
+        self.socket.as_deref().map(LocalSocket::directory)
+    }
+
     /// Stops: no new connections, idle sessions end, running statements have `grace` to finish and are cancelled then.
     pub async fn shutdown(self, grace: Duration) {
-        self.accepting.abort();
+        self.accepting.iter().for_each(AbortHandle::abort);
         self.connections.close();
         self.shared.stopping.cancel();
         self.shared.registry.order_all(Order::Drain);
@@ -134,8 +151,9 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        self.accepting.abort();
+        self.accepting.iter().for_each(AbortHandle::abort);
         self.monitoring.abort();
+        self.socket.iter().for_each(|socket| socket.unlink());
     }
 }
 
@@ -154,26 +172,64 @@ fn within_open_files(wanted: usize) -> usize {
     sessions.min(wanted)
 }
 
+/// The parameters that tell how clients are served, behind those of the layers below.
+fn shown_settings(options: &Options, address: SocketAddr, max_connections: usize) -> Arc<[(&'static str, String)]> {
+    let socket = options.socket.as_ref().map(|socket| socket.directory().display().to_string());
+    let own = [
+        ("listen_addresses", address.ip().to_string()),
+        ("port", address.port().to_string()),
+        ("max_connections", max_connections.to_string()),
+        ("superuser_reserved_connections", "0".to_owned()),
+        ("authentication_timeout", STARTUP_TIME.as_secs().to_string()),
+        ("unix_socket_directories", socket.unwrap_or_default()),
+        ("unix_socket_permissions", local::MODE.to_string()),
+        ("ssl_library", "rustls".to_owned()),
+        ("ssl_cert_file", String::new()),
+        ("ssl_key_file", String::new()),
+        ("tcp_keepalives_idle", liveness::DEFAULTS.idle_seconds.to_string()),
+        ("tcp_keepalives_interval", liveness::DEFAULTS.interval_seconds.to_string()),
+        ("tcp_keepalives_count", liveness::DEFAULTS.count.to_string()),
+        ("tcp_user_timeout", liveness::DEFAULTS.user_timeout_ms.to_string()),
+    ];
+    options.settings.iter().cloned().chain(own).chain(options.tls.iter().flat_map(Tls::settings)).collect()
+}
+
 async fn monitor(registry: Arc<Registry>) {
     let mut seen = HashMap::new();
+    let mut slow_readers = tokio::time::interval(SLOW_READER_INTERVAL);
     loop {
-        tokio::time::sleep(MONITOR_INTERVAL).await;
-        registry.end_lost(&mut seen);
+        tokio::select! {
+            () = tokio::time::sleep(MONITOR_INTERVAL) => registry.end_lost(&mut seen),
+            _ = slow_readers.tick() => registry.spare_slow_readers(),
+        }
     }
 }
 
-/// Sends small messages at once, and notices clients that vanish without a word.
-fn set_options(stream: &TcpStream) -> io::Result<()> {
-    stream.set_nodelay(true)?;
-    let (idle, interval, count) = KEEPALIVE;
-    sockopt::set_socket_keepalive(stream, true)?;
-    sockopt::set_tcp_keepidle(stream, idle)?;
-    sockopt::set_tcp_keepintvl(stream, interval)?;
-    sockopt::set_tcp_keepcnt(stream, count)?;
-    Ok(())
+enum Listener {
+    Tcp(TcpListener),
+    Local(Arc<LocalSocket>),
 }
 
-async fn accept(listener: TcpListener, shared: Arc<Shared>, connections: TaskTracker) {
+impl Listener {
+    async fn accept(&self) -> io::Result<(Stream, Peer)> {
+        match self {
+            Self::Tcp(listener) => {
+                let (stream, address) = listener.accept().await?;
+                if let Err(error) = stream.set_nodelay(true) {
+                    tracing::debug!(%error, "could not set a socket's options");
+                }
+                Ok((Stream::Plain(stream), Peer::Tcp(address)))
+            }
+            Self::Local(socket) => {
+                let (stream, is_owner) = socket.accept().await?;
+                Ok((Stream::Local(stream), if is_owner { Peer::Owner } else { Peer::OtherUser }))
+            }
+        }
+    }
+}
+
+/// Each listener counts its own sockets, so that a flood over TCP leaves the owner's way open.
+async fn accept(listener: Listener, shared: Arc<Shared>, connections: TaskTracker) {
     let sockets =
         Arc::new(Semaphore::new(shared.max_connections.saturating_add(EXTRA_SOCKETS).min(Semaphore::MAX_PERMITS)));
     loop {
@@ -198,11 +254,8 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>, connections: TaskTra
 }
 
 /// One connection from its first byte to its last.
-async fn serve(shared: &Arc<Shared>, stream: TcpStream, peer: SocketAddr) {
-    if let Err(error) = set_options(&stream) {
-        tracing::debug!(%error, "could not set a socket's options");
-    }
-    let socket = Socket::new(Stream::Plain(stream), metrics());
+async fn serve(shared: &Arc<Shared>, stream: Stream, peer: Peer) {
+    let socket = Socket::new(stream, metrics());
     let opened = shared.stopping.run_until_cancelled(Box::pin(open(shared, socket, peer)));
     let Some(Some(mut connection)) = opened.await else { return };
     // A bug that panics ends this connection and nothing else.
@@ -212,7 +265,7 @@ async fn serve(shared: &Arc<Shared>, stream: TcpStream, peer: SocketAddr) {
         Ok(End::Fatal(error)) => Some(error),
         Err(_) => {
             metrics().panics.add(1);
-            tracing::error!(%peer, "a connection's task panicked");
+            tracing::error!(?peer, "a connection's task panicked");
             Some(SqlError::internal("a bug in the server ended the connection"))
         }
     };
@@ -220,7 +273,7 @@ async fn serve(shared: &Arc<Shared>, stream: TcpStream, peer: SocketAddr) {
     // Frees locks before anything else: the client may take its time.
     if AssertUnwindSafe(session.close()).catch_unwind().await.is_err() {
         metrics().panics.add(1);
-        tracing::error!(%peer, "closing a session panicked");
+        tracing::error!(?peer, "closing a session panicked");
     }
     if let Some(error) = farewell {
         say_farewell(socket, &error).await;
@@ -228,14 +281,16 @@ async fn serve(shared: &Arc<Shared>, stream: TcpStream, peer: SocketAddr) {
 }
 
 /// Negotiates, authenticates and begins the session, all within a time limit.
-async fn open(shared: &Arc<Shared>, socket: Socket, peer: SocketAddr) -> Option<Connection> {
+async fn open(shared: &Arc<Shared>, socket: Socket, peer: Peer) -> Option<Connection> {
     let deadline = tokio::time::Instant::now() + STARTUP_TIME;
     let negotiated = tokio::time::timeout_at(deadline, startup::negotiate(socket, shared)).await;
     let Ok(Ok(Some((mut socket, parameters)))) = negotiated else { return None };
     let refusal = match parameters {
         Err(error) => Refusal::Sql(error),
         Ok(parameters) => {
-            match shared.registry.enter(shared.max_connections, startup::new_secret(&parameters), socket.look()) {
+            let reserve = if matches!(peer, Peer::Owner) { OWNER_SESSIONS } else { 0 };
+            let limit = shared.max_connections.saturating_add(reserve);
+            match shared.registry.enter(limit, startup::new_secret(&parameters), socket.look()) {
                 None => Refusal::Sql(SqlError::new(SqlState::TooManyConnections, "sorry, too many clients already")),
                 Some(entry) => {
                     let admitted = startup::admit(&mut socket, shared, &entry.control, peer, parameters);
@@ -251,7 +306,7 @@ async fn open(shared: &Arc<Shared>, socket: Socket, peer: SocketAddr) -> Option<
     metrics().connections_refused.add(1);
     match refusal {
         Refusal::Sql(error) => say_farewell(socket, &error).await,
-        Refusal::Io(error) => tracing::debug!(%peer, %error, "a client left before its session began"),
+        Refusal::Io(error) => tracing::debug!(?peer, %error, "a client left before its session began"),
     }
     None
 }

@@ -10,13 +10,14 @@ use std::{
     io,
     os::fd::{AsFd, OwnedFd},
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
 use bytes::{Buf, BytesMut};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::TcpStream,
+    net::{TcpStream, UnixStream},
 };
 use tokio_rustls::server::TlsStream;
 use tokio_util::io::poll_read_buf;
@@ -34,19 +35,12 @@ pub(crate) const OUTPUT_BYTES: usize = 64 << 10;
 /// Input read ahead while a statement runs. Further bytes stay in the kernel.
 pub(crate) const AHEAD_BYTES: usize = 64 << 10;
 
-/// A TCP connection, with or without TLS.
+/// A connection: TCP with or without TLS, or on the Unix-domain socket.
 pub(crate) enum Stream {
     Plain(TcpStream),
-    Tls(Box<TlsStream<Replay>>),
-}
-
-impl Stream {
-    fn tcp(&self) -> &TcpStream {
-        match self {
-            Self::Plain(stream) => stream,
-            Self::Tls(stream) => stream.get_ref().0.tcp(),
-        }
-    }
+    /// With the hash of the certificate that this client was shown, to which it binds its password's proof.
+    Tls(Box<TlsStream<Replay>>, Option<Arc<[u8]>>),
+    Local(UnixStream),
 }
 
 impl AsyncRead for Stream {
@@ -54,7 +48,8 @@ impl AsyncRead for Stream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_read(cx, buf),
-            Self::Tls(stream) => Pin::new(stream.as_mut()).poll_read(cx, buf),
+            Self::Tls(stream, _) => Pin::new(stream.as_mut()).poll_read(cx, buf),
+            Self::Local(stream) => Pin::new(stream).poll_read(cx, buf),
         }
     }
 }
@@ -84,18 +79,33 @@ impl Socket {
 
     /// Whether this is TLS.
     pub(crate) fn is_tls(&self) -> bool {
-        matches!(self.stream, Stream::Tls(_))
+        matches!(self.stream, Stream::Tls(..))
     }
 
     /// The certificate that the client has shown, which the handshake has verified.
     pub(crate) fn client_certificate(&self) -> Option<&[u8]> {
-        let Stream::Tls(stream) = &self.stream else { return None };
+        let Stream::Tls(stream, _) = &self.stream else { return None };
         Some(stream.get_ref().1.peer_certificates()?.first()?)
     }
 
-    /// Where the client has found the server.
+    /// What a client over TLS binds its password's proof to.
+    pub(crate) fn channel_binding(&self) -> Option<Arc<[u8]>> {
+        let Stream::Tls(_, end_point) = &self.stream else { return None };
+        end_point.clone()
+    }
+
+    /// Whether TLS could begin: this is TCP, and not encrypted yet.
+    pub(crate) fn is_plain_tcp(&self) -> bool {
+        matches!(self.stream, Stream::Plain(_))
+    }
+
+    /// Where the client has found the server; `None` on the Unix-domain socket.
     pub(crate) fn local_address(&self) -> Option<std::net::SocketAddr> {
-        self.stream.tcp().local_addr().ok()
+        match &self.stream {
+            Stream::Plain(stream) => stream.local_addr().ok(),
+            Stream::Tls(stream, _) => stream.get_ref().0.tcp().local_addr().ok(),
+            Stream::Local(_) => None,
+        }
     }
 
     /// The client waits for what is in the output buffer.
@@ -137,7 +147,8 @@ impl Socket {
         while !self.output.is_empty() {
             let sent = match &mut self.stream {
                 Stream::Plain(stream) => Pin::new(stream).poll_write(cx, &self.output),
-                Stream::Tls(stream) => Pin::new(stream.as_mut()).poll_write(cx, &self.output),
+                Stream::Tls(stream, _) => Pin::new(stream.as_mut()).poll_write(cx, &self.output),
+                Stream::Local(stream) => Pin::new(stream).poll_write(cx, &self.output),
             };
             let sent = ready!(sent)?;
             if sent == 0 {
@@ -146,7 +157,7 @@ impl Socket {
             self.metrics.bytes_sent.add(sent as u64);
             self.output.advance(sent);
         }
-        if let Stream::Tls(stream) = &mut self.stream {
+        if let Stream::Tls(stream, _) = &mut self.stream {
             ready!(Pin::new(stream.as_mut()).poll_flush(cx))?;
         }
         self.due = false;
@@ -169,7 +180,12 @@ impl Socket {
 
     /// Another handle of the socket, to look at; `None` when the process has no more of them.
     pub(crate) fn look(&self) -> Option<OwnedFd> {
-        self.stream.tcp().as_fd().try_clone_to_owned().ok()
+        let socket = match &self.stream {
+            Stream::Plain(stream) => stream.as_fd(),
+            Stream::Tls(stream, _) => stream.get_ref().0.tcp().as_fd(),
+            Stream::Local(stream) => stream.as_fd(),
+        };
+        socket.try_clone_to_owned().ok()
     }
 
     /// Ends the stream so that the client can still read what was sent. One that may have sent more than was read is
@@ -177,7 +193,8 @@ impl Socket {
     pub(crate) async fn close(mut self, listen: bool) {
         let ended = poll_fn(|cx| match &mut self.stream {
             Stream::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
-            Stream::Tls(stream) => Pin::new(stream.as_mut()).poll_shutdown(cx),
+            Stream::Tls(stream, _) => Pin::new(stream.as_mut()).poll_shutdown(cx),
+            Stream::Local(stream) => Pin::new(stream).poll_shutdown(cx),
         });
         if ended.await.is_err() || !listen {
             return;

@@ -1,6 +1,6 @@
 //! From an accepted socket to a session: encryption, startup packet, authentication.
 
-use std::{io, net::SocketAddr};
+use std::{io, sync::Arc};
 
 use executor::{Session, SessionStart, Signal};
 use proto::{SqlError, SqlState};
@@ -9,7 +9,7 @@ use sharddb_proto as proto;
 use tokio_rustls::TlsAcceptor;
 
 use crate::{
-    auth,
+    auth::{self, Peer},
     control::{Control, Order},
     server::Shared,
     socket::{Socket, Stream},
@@ -71,7 +71,7 @@ pub(crate) async fn negotiate(
                 shared.engine.signal(pid, Signal::CancelFor { secret }).await;
                 return Ok(None);
             }
-            Ok(Startup::Tls) if shared.tls.is_some() && !socket.is_tls() => {
+            Ok(Startup::Tls) if shared.tls.is_some() && socket.is_plain_tcp() => {
                 if !socket.input.is_empty() {
                     // Whatever was sent before the handshake did not come through TLS and may be somebody else's.
                     let message = "received unencrypted data after SSL request";
@@ -102,18 +102,32 @@ async fn starts_tls(socket: &mut Socket) -> io::Result<bool> {
 
 /// Runs the handshake; `direct` is one that the client began without asking.
 async fn accept_tls(mut socket: Socket, shared: &Shared, direct: bool) -> io::Result<Option<Socket>> {
-    let Some(config) = shared.tls.as_ref().map(|tls| tls.config.clone()) else { return Ok(None) };
+    let Some(loaded) = shared.tls.as_ref().map(tls::Tls::loaded) else { return Ok(None) };
     if !direct {
         socket.output.extend_from_slice(b"S");
         socket.flush().await?;
     }
     let received = std::mem::take(&mut socket.input);
     let Stream::Plain(stream) = socket.into_stream() else { return Ok(None) };
-    let stream = TlsAcceptor::from(config).accept(tls::Replay::new(received, stream)).await?;
+    let stream = TlsAcceptor::from(loaded.config).accept(tls::Replay::new(received, stream)).await;
+    let stream = stream.inspect_err(log_refused_certificate)?;
     if direct && stream.get_ref().1.alpn_protocol() != Some(tls::ALPN) {
         return Ok(None);
     }
-    Ok(Some(Socket::new(Stream::Tls(Box::new(stream)), crate::metrics::metrics())))
+    Ok(Some(Socket::new(Stream::Tls(Box::new(stream), loaded.end_point), crate::metrics::metrics())))
+}
+
+/// The client gets only a TLS alert, so the log has to say what is wrong with its certificate.
+fn log_refused_certificate(error: &io::Error) {
+    let Some(rustls::Error::InvalidCertificate(reason)) = error.get_ref().and_then(|error| error.downcast_ref()) else {
+        return;
+    };
+    // rustls passes this reason of its verifier on without a type of its own.
+    if format!("{reason:?}").contains("UnsupportedCertVersion") {
+        tracing::warn!("a client's X.509 version 1 certificate was refused; {}", tls::VERSION_3_HINT);
+    } else {
+        tracing::info!(%reason, "a client's certificate was refused");
+    }
 }
 
 async fn read_packet(socket: &mut Socket) -> io::Result<Result<bytes::BytesMut, SqlError>> {
@@ -131,7 +145,7 @@ pub(crate) async fn admit(
     socket: &mut Socket,
     shared: &Shared,
     control: &Control,
-    peer: SocketAddr,
+    peer: Peer,
     mut parameters: StartupParameters,
 ) -> Result<Session, Refusal> {
     if control.order() != Order::GoOn {
@@ -166,12 +180,13 @@ pub(crate) async fn admit(
         application_name,
         settings: parameters.settings,
         backend_pid: control.pid,
-        client: Some(peer),
+        server_settings: Arc::clone(&shared.settings),
+        client: if let Peer::Tcp(address) = peer { Some(address) } else { None },
         server: socket.local_address(),
         encrypted: socket.is_tls(),
     };
     let session = Session::new(shared.engine.clone(), start).await?;
-    control.set_cancel(session.cancel_handle());
+    control.set_session(&session);
     greet(socket, &session, control);
     Ok(session)
 }

@@ -1,15 +1,16 @@
-//! TLS: the server's certificate and key, and who signs those of clients.
+//! TLS: the server's certificate and key, and who signs those of clients. A reload reads the files again for new connections.
 
 use std::{
     fs::File,
     io::{self, BufReader},
-    path::Path,
+    path::{Path, PathBuf},
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
 };
 
 use bytes::{Buf, BytesMut};
+use parking_lot::RwLock;
 use rustls::{
     RootCertStore, ServerConfig,
     crypto::CryptoProvider,
@@ -21,10 +22,14 @@ use tokio::{
     net::TcpStream,
 };
 
-use crate::auth::end_point;
+use crate::auth::{end_point, is_version_1};
 
 /// The protocol name by which a client may start TLS without asking first.
 pub(crate) const ALPN: &[u8] = b"postgresql";
+
+/// What to do about an X.509 version 1 certificate, which `openssl x509 -req` makes unless it is given an extension.
+pub(crate) const VERSION_3_HINT: &str = "make a version 3 certificate by signing it with an extension: openssl x509 -req -in \
+    NAME.csr -CA ca.crt -CAkey ca.key -extfile <(echo subjectAltName=DNS:NAME) -out NAME.crt";
 
 /// Why TLS cannot be offered.
 #[derive(Debug, thiserror::Error)]
@@ -46,6 +51,12 @@ pub enum TlsError {
         /// What it should hold.
         what: &'static str,
     },
+    /// A certificate without extensions.
+    #[error("\"{file}\" is an X.509 version 1 certificate, which is not supported; {VERSION_3_HINT}")]
+    Version1 {
+        /// Which.
+        file: String,
+    },
     /// They do not fit together.
     #[error("certificate and key cannot be used: {0}")]
     Unusable(#[from] rustls::Error),
@@ -57,6 +68,47 @@ pub enum TlsError {
 /// What it takes to offer TLS.
 #[derive(Clone, Debug)]
 pub struct Tls {
+    certificate: PathBuf,
+    key: PathBuf,
+    authorities: Option<PathBuf>,
+    loaded: Arc<RwLock<Loaded>>,
+}
+
+impl Tls {
+    /// What a connection that begins now is offered.
+    pub(crate) fn loaded(&self) -> Loaded {
+        self.loaded.read().clone()
+    }
+
+    /// Reads the files again. If they cannot be used, what was read before stays.
+    pub(crate) fn reload(&self) {
+        match load(&self.certificate, &self.key, self.authorities.as_deref()) {
+            Ok(loaded) => {
+                *self.loaded.write() = loaded;
+                tracing::info!(file = %self.certificate.display(), "certificates were read again");
+            }
+            Err(error) => tracing::warn!(%error, "certificates stay as they were"),
+        }
+    }
+
+    /// The parameters that tell of it.
+    pub(crate) fn settings(&self) -> [(&'static str, String); 5] {
+        let shown = |path: &PathBuf| path.display().to_string();
+        let config = self.loaded().config;
+        let suites = config.crypto_provider().cipher_suites.iter().filter_map(|suite| suite.suite().as_str());
+        [
+            ("ssl", "on".to_owned()),
+            ("ssl_cert_file", shown(&self.certificate)),
+            ("ssl_key_file", shown(&self.key)),
+            ("ssl_ca_file", self.authorities.as_ref().map(shown).unwrap_or_default()),
+            ("ssl_ciphers", suites.collect::<Vec<_>>().join(":")),
+        ]
+    }
+}
+
+/// What the files held when they were read.
+#[derive(Clone, Debug)]
+pub(crate) struct Loaded {
     pub(crate) config: Arc<ServerConfig>,
     /// What clients bind their passwords' proofs to.
     pub(crate) end_point: Option<Arc<[u8]>>,
@@ -65,7 +117,15 @@ pub struct Tls {
 /// Reads a certificate chain and its private key. With `authorities`, clients are asked for certificates that one of these has
 /// signed; whether they need one, access rules say.
 pub fn load_tls(certificate: &Path, key: &Path, authorities: Option<&Path>) -> Result<Tls, TlsError> {
+    let loaded = Arc::new(RwLock::new(load(certificate, key, authorities)?));
+    Ok(Tls { certificate: certificate.into(), key: key.into(), authorities: authorities.map(Into::into), loaded })
+}
+
+fn load(certificate: &Path, key: &Path, authorities: Option<&Path>) -> Result<Loaded, TlsError> {
     let chain = certificates(certificate)?;
+    if is_version_1(&chain[0]) {
+        return Err(TlsError::Version1 { file: certificate.display().to_string() });
+    }
     let private = rustls_pemfile::private_key(&mut open(key)?).map_err(|source| unreadable(key, source))?;
     let private = private.ok_or_else(|| missing(key, "private key"))?;
     let end_point = end_point(&chain[0]).map(Into::into);
@@ -77,7 +137,7 @@ pub fn load_tls(certificate: &Path, key: &Path, authorities: Option<&Path>) -> R
     let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     let mut config = builder.with_client_cert_verifier(clients).with_single_cert(chain, private)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
-    Ok(Tls { config: Arc::new(config), end_point })
+    Ok(Loaded { config: Arc::new(config), end_point })
 }
 
 fn verifier(authorities: &Path, provider: Arc<CryptoProvider>) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {

@@ -17,13 +17,14 @@ pub use access::check_accesses;
 pub use bind::{
     BindContext, Bound, BoundValue, NameConflict, PolicyCondition, Recheck, RowUse, StaleRow, Variable, VariableType,
     Variables, Versions, bind, bind_constant_expression, bind_conversion, bind_default, bind_domain_check, bind_inside,
-    bind_policy, bind_row, bind_row_expression, bind_sql_body, bind_trigger_condition, bind_value, bind_view_query,
-    calls_routine_with, check_index_options, check_partition_hash, check_partition_key, check_row_expression,
-    check_sql_body, check_updatable_view, column_type, columns_of, columns_shown, computes_parameters, conjuncts,
-    declared_type, each_subquery, fold_constants, generated_key, guard_of, guards_of, has_subquery, implied_by_all,
-    implied_indexes, in_order, is_constant, is_null_with, members_of, mirrored, move_function, names_row, names_type,
-    output_fields, policy_condition, policy_part, rejects_nulls, relation_columns, remap_columns, rename_in_expression,
-    rename_in_policy, rename_label, row_expression_calls, row_type, same, scans_of, show_view, tables_of,
+    bind_policy, bind_row, bind_row_expression, bind_sql_body, bind_trigger_condition, bind_users_expression,
+    bind_value, bind_view_query, calls_routine_with, check_index_options, check_partition_hash, check_partition_key,
+    check_row_expression, check_sql_body, check_updatable_view, column_type, columns_of, columns_shown,
+    computes_parameters, conjuncts, declared_type, each_subquery, fold_constants, generated_key, guard_of, guards_of,
+    has_subquery, implied_by_all, implied_indexes, in_order, is_constant, is_null_with, members_of, mirrored,
+    move_function, names_row, names_type, output_fields, policy_condition, policy_part, rejects_nulls,
+    relation_columns, remap_columns, rename_in_expression, rename_in_policy, rename_label, row_expression_calls,
+    row_type, same, scans_of, show_view, tables_of,
 };
 pub use eval::eval;
 pub use parse::{Parsed, Shape, conforming_text, parse, shape};

@@ -98,6 +98,14 @@ impl Nodes {
         Self { process, book: Arc::default() }
     }
 
+    /// Reads the certificates again, for new connections.
+    ///
+    /// # Errors
+    /// They cannot be used; those read before stay.
+    pub fn reload_certificates(&self) -> Result<(), crate::SecurityError> {
+        self.process.security.reload()
+    }
+
     /// This node.
     pub fn own(&self) -> NodeId {
         self.process.identity.node

@@ -12,6 +12,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use parking_lot::RwLock;
 use rustls::{
     ClientConfig, RootCertStore, ServerConfig,
     client::{verify_server_cert_signed_by_trust_anchor, verify_server_name},
@@ -40,7 +41,14 @@ pub struct Security(Kind);
 #[derive(Clone, Debug)]
 enum Kind {
     Plain { everywhere: bool },
-    Tls { accept: Arc<ServerConfig>, connect: Arc<ClientConfig> },
+    Tls { directory: PathBuf, loaded: Arc<RwLock<Loaded>> },
+}
+
+/// What the files held when they were read.
+#[derive(Debug)]
+struct Loaded {
+    accept: Arc<ServerConfig>,
+    connect: Arc<ClientConfig>,
 }
 
 impl Security {
@@ -56,6 +64,18 @@ impl Security {
 
     /// Reads `ca.crt`, `node.crt` and `node.key`.
     pub fn load(directory: &Path) -> Result<Self, SecurityError> {
+        Ok(Self(Kind::Tls { directory: directory.to_owned(), loaded: Arc::new(RwLock::new(Self::read(directory)?)) }))
+    }
+
+    /// Reads the files again, for the connections of all clones that begin from now on.
+    pub(crate) fn reload(&self) -> Result<(), SecurityError> {
+        if let Kind::Tls { directory, loaded } = &self.0 {
+            *loaded.write() = Self::read(directory)?;
+        }
+        Ok(())
+    }
+
+    fn read(directory: &Path) -> Result<Loaded, SecurityError> {
         let mut roots = RootCertStore::empty();
         for certificate in certificates(&directory.join(AUTHORITY_FILE))? {
             roots.add(certificate)?;
@@ -65,7 +85,7 @@ impl Security {
         let key = private_key(&directory.join(KEY_FILE))?;
         let accept = accepting(&roots, &provider, chain.clone(), key.clone_key())?;
         let connect = connecting(roots, provider, chain, key)?;
-        Ok(Self(Kind::Tls { accept: Arc::new(accept), connect: Arc::new(connect) }))
+        Ok(Loaded { accept: Arc::new(accept), connect: Arc::new(connect) })
     }
 
     /// Whether connections to or at this address are safe.
@@ -83,16 +103,18 @@ impl Security {
 
     /// The accepting end of a handshake.
     pub(crate) async fn accept(&self, tcp: TcpStream) -> io::Result<Socket> {
-        let Kind::Tls { accept, .. } = &self.0 else { return Ok(Socket::Plain(tcp)) };
-        let stream = TlsAcceptor::from(Arc::clone(accept)).accept(tcp).await?;
+        let Kind::Tls { loaded, .. } = &self.0 else { return Ok(Socket::Plain(tcp)) };
+        let accept = Arc::clone(&loaded.read().accept);
+        let stream = TlsAcceptor::from(accept).accept(tcp).await?;
         require_node(stream.get_ref().1.peer_certificates())?;
         Ok(Socket::Tls(Box::new(TlsStream::Server(stream))))
     }
 
     /// The connecting end of a handshake; the certificate must name a node.
     pub(crate) async fn connect(&self, tcp: TcpStream) -> io::Result<Socket> {
-        let Kind::Tls { connect, .. } = &self.0 else { return Ok(Socket::Plain(tcp)) };
-        let stream = TlsConnector::from(Arc::clone(connect)).connect(node_name(), tcp).await?;
+        let Kind::Tls { loaded, .. } = &self.0 else { return Ok(Socket::Plain(tcp)) };
+        let connect = Arc::clone(&loaded.read().connect);
+        let stream = TlsConnector::from(connect).connect(node_name(), tcp).await?;
         Ok(Socket::Tls(Box::new(TlsStream::Client(stream))))
     }
 }

@@ -32,6 +32,9 @@ struct Settings {
     /// Where clients connect with the PostgreSQL protocol; port 0 takes a free one [default: 127.0.0.1:5433]
     #[arg(long, env = "SHARDDB_SQL_ADDR", value_name = "ADDR")]
     sql_addr: Option<String>,
+    /// Directory of the Unix-domain socket on which the owner of the data directory needs no password [default: the data directory]
+    #[arg(long, env = "SHARDDB_SOCKET_DIR", value_name = "DIR")]
+    socket_dir: Option<PathBuf>,
     /// Where other nodes connect [default: 127.0.0.1:7433]
     #[arg(long, env = "SHARDDB_RPC_ADDR", value_name = "ADDR")]
     rpc_addr: Option<String>,
@@ -118,6 +121,8 @@ pub struct Config {
     pub data: PathBuf,
     /// Where clients connect.
     pub sql_addr: String,
+    /// Where the Unix-domain socket is, if not where it is by default.
+    pub socket_dir: Option<PathBuf>,
     /// Where other nodes connect.
     pub rpc_addr: String,
     /// Nodes of the cluster to join; empty to found one.
@@ -185,6 +190,7 @@ impl Settings {
         Self {
             data: self.data.or(lower.data),
             sql_addr: self.sql_addr.or(lower.sql_addr),
+            socket_dir: self.socket_dir.or(lower.socket_dir),
             rpc_addr: self.rpc_addr.or(lower.rpc_addr),
             join: self.join.or(lower.join),
             join_token_file: self.join_token_file.or(lower.join_token_file),
@@ -222,6 +228,7 @@ impl Settings {
         Ok(Config {
             data: self.data.unwrap_or_else(|| "sharddb-data".into()),
             sql_addr: self.sql_addr.unwrap_or_else(|| "127.0.0.1:5433".to_owned()),
+            socket_dir: self.socket_dir,
             rpc_addr: self.rpc_addr.unwrap_or_else(|| "127.0.0.1:7433".to_owned()),
             join: self.join.unwrap_or_default(),
             join_token_file: self.join_token_file,

@@ -3,6 +3,7 @@
 use std::{
     io,
     net::SocketAddr,
+    os::unix::fs::PermissionsExt,
     path::PathBuf,
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -77,6 +78,9 @@ pub enum InstanceError {
     /// Certificate and key.
     #[error("could not set up TLS: {0}")]
     Tls(#[from] frontend::TlsError),
+    /// The Unix-domain socket.
+    #[error("{0} (socket-dir)")]
+    Socket(#[from] frontend::SocketError),
     /// Host-based access rules.
     #[error("could not use the access rules: {0}")]
     Rules(#[from] frontend::RulesError),
@@ -99,6 +103,7 @@ pub struct Instance {
     status: Arc<Status>,
     engine: Engine,
     sql: frontend::Server,
+    nodes: rpc::Nodes,
     rpc_addr: SocketAddr,
     http_addr: SocketAddr,
     http: JoinHandle<io::Result<()>>,
@@ -122,6 +127,7 @@ impl Instance {
 
         let addresses = Addresses { sql: sql_addr, rpc: rpc_addr, http: http_addr };
         let membership = Membership::establish(&directory, &config, rpc, &addresses).await?;
+        let nodes = membership.nodes.clone();
         let volume = Arc::new(open_volume(&directory, &config, membership).await?);
         let (engine, ready) = Default::default();
         let status = Arc::new(Status { volume: Arc::clone(&volume), engine, ready });
@@ -136,7 +142,9 @@ impl Instance {
             return Err(InstanceError::Open(sql_addr));
         }
         let (max_connections, auth, rules) = (config.max_connections, config.auth, Some(rules));
-        let options = frontend::Options { max_connections, auth, rules, tls };
+        let socket = local_socket(&directory, &config, sql_addr.port())?;
+        let settings = shown_settings(&directory, &config);
+        let options = frontend::Options { max_connections, auth, rules, tls, socket, settings };
         let sql = frontend::Server::start(engine.clone(), sql, options).map_err(|source| InstanceError::Listen {
             setting: "sql-addr",
             address: config.sql_addr,
@@ -151,6 +159,7 @@ impl Instance {
             status,
             engine,
             sql,
+            nodes,
             rpc_addr,
             http_addr,
             http,
@@ -163,6 +172,11 @@ impl Instance {
     /// Where clients connect.
     pub fn sql_addr(&self) -> SocketAddr {
         self.sql.local_addr()
+    }
+
+    /// The directory of the Unix-domain socket.
+    pub fn socket_directory(&self) -> Option<&std::path::Path> {
+        self.sql.socket_directory()
     }
 
     /// Where other nodes connect.
@@ -178,6 +192,14 @@ impl Instance {
     /// The SQL engine, for callers in the same process.
     pub fn engine(&self) -> &Engine {
         &self.engine
+    }
+
+    /// Reads the access rules and all certificates again.
+    pub fn reload(&self) {
+        self.engine.reload();
+        if let Err(error) = self.nodes.reload_certificates() {
+            tracing::warn!(%error, "the certificates for other nodes stay as they were");
+        }
     }
 
     /// The layers below SQL.
@@ -266,6 +288,39 @@ async fn reclaim(engine: Engine, space: Arc<DiskSpace>) {
             tracing::warn!(%error, "could not remove dropped tables");
         }
     }
+}
+
+/// A socket that nobody has asked for by name is no reason not to start.
+fn local_socket(
+    directory: &DataDirectory,
+    config: &Config,
+    port: u16,
+) -> Result<Option<Arc<frontend::LocalSocket>>, InstanceError> {
+    match frontend::LocalSocket::bind(directory.path(), config.socket_dir.as_deref(), port) {
+        Ok(socket) => Ok(Some(Arc::new(socket))),
+        Err(error) if config.socket_dir.is_some() => Err(error.into()),
+        Err(error) => {
+            tracing::warn!(%error, "there is no Unix-domain socket; name a directory for it with --socket-dir");
+            Ok(None)
+        }
+    }
+}
+
+/// PostgreSQL's parameters that have a counterpart below SQL, with this server's values in their units.
+fn shown_settings(directory: &DataDirectory, config: &Config) -> Vec<(&'static str, String)> {
+    let data = std::fs::canonicalize(directory.path()).unwrap_or_else(|_| directory.path().to_owned());
+    let mode = std::fs::metadata(&data).ok().map(|found| found.permissions().mode() & 0o777);
+    let files = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+    let mut settings = vec![
+        ("data_directory", data.display().to_string()),
+        ("hba_file", data.join(RULES_FILE).display().to_string()),
+        ("shared_buffers", (config.cache_bytes / (8 << 10)).to_string()),
+        // Every block of the storage and every record of the log has one.
+        ("data_checksums", "on".to_owned()),
+    ];
+    settings.extend(mode.map(|mode| ("data_directory_mode", mode.to_string())));
+    settings.extend(files.map(|files| ("max_files_per_process", files.to_string())));
+    settings
 }
 
 async fn listen(setting: &'static str, address: &str) -> Result<TcpListener, InstanceError> {

@@ -166,7 +166,7 @@ async fn serve(config: Config, stop: CancellationToken) -> Result<(), Failure> {
     let outcome = loop {
         tokio::select! {
             () = stop.cancelled() => break Ok(()),
-            Some(()) = hangups.recv() => instance.engine().reload(),
+            Some(()) = hangups.recv() => instance.reload(),
             failure = instance.failed() => break Err(format!(
                 "storage has failed and nothing more can be written; every acknowledged commit is kept ({}): {failure}",
                 failure.sqlstate()
@@ -190,6 +190,9 @@ fn say_ready(instance: &Instance, data: &std::path::Path) -> io::Result<()> {
     writeln!(out, "  sql   postgresql://postgres@{}/postgres", instance.sql_addr())?;
     writeln!(out, "  rpc   {}", instance.rpc_addr())?;
     writeln!(out, "  http  http://{}", instance.http_addr())?;
+    if let Some(directory) = instance.socket_directory() {
+        writeln!(out, "  unix  {}", directory.display())?;
+    }
     writeln!(out, "ready")?;
     out.flush()
 }

@@ -20,6 +20,7 @@ use super::{
     codec,
     databases::Databases,
     keys,
+    snapshot::Merged,
 };
 
 /// How long a catalog change may stay half done before somebody else closes the gap. Committing takes milliseconds.
@@ -46,6 +47,8 @@ pub(crate) struct Cache {
     loading: tokio::sync::Mutex<()>,
     /// The catalog of the past that was read last.
     past: Mutex<Option<PastCatalog>>,
+    /// The snapshot of the past that was merged last: merging looks at every object.
+    merged: Mutex<Option<Arc<Snapshot>>>,
 }
 
 /// The databases at some version in the past, with the version row then.
@@ -60,6 +63,7 @@ impl Cache {
             loaded: ArcSwap::from_pointee(loaded),
             loading: tokio::sync::Mutex::default(),
             past: Mutex::default(),
+            merged: Mutex::default(),
         })
     }
 
@@ -82,7 +86,7 @@ impl Cache {
         Ok(self.newest().await?.read_at)
     }
 
-    /// The catalog of a database as a transaction of the past sees it; `None` if it is the present one.
+    /// The catalog of a database as a transaction of the past sees it, with the privileges of now; `None` if it is the present one.
     pub(crate) async fn of_past(
         &self,
         database: Oid,
@@ -108,7 +112,30 @@ impl Cache {
             }
         };
         let missing = || SqlError::new(SqlState::InvalidCatalogName, "the database did not exist at that time");
-        found.get(database).cloned().map(Some).ok_or_else(missing)
+        self.merge(found.get(database).ok_or_else(missing)?).await.map(Some)
+    }
+
+    /// Whether a snapshot is one of the past whose privileges may have changed since it was merged.
+    pub(crate) fn has_old_privileges(&self, snapshot: &Snapshot) -> bool {
+        snapshot.merged.as_ref().is_some_and(|merged| !self.is_current(&merged.present))
+    }
+
+    /// A snapshot of the past, merged before or not, with the privileges and policies of now.
+    pub(crate) async fn merge(&self, past: &Arc<Snapshot>) -> SqlResult<Arc<Snapshot>> {
+        let stored = Arc::clone(past.merged.as_ref().map_or(past, |merged| &merged.stored));
+        let present = self.get(stored.database.oid).await?;
+        let is_it = |known: &Arc<Snapshot>| {
+            let merged = known.merged.as_ref();
+            merged.is_some_and(|merged| Arc::ptr_eq(&merged.stored, &stored) && Arc::ptr_eq(&merged.present, &present))
+        };
+        let known = self.merged.lock().clone();
+        if let Some(known) = known.filter(is_it) {
+            return Ok(known);
+        }
+        let snapshot = stored.with_changes(Arc::new(stored.catalog.with_privileges_of(&present.catalog)));
+        let snapshot = Arc::new(Snapshot { merged: Some(Merged { stored, present }), ..snapshot });
+        *self.merged.lock() = Some(Arc::clone(&snapshot));
+        Ok(snapshot)
     }
 
     /// The catalogs of all databases.

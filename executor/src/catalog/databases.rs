@@ -54,7 +54,8 @@ impl Databases {
                 Some(known) => with(Catalog::clone(&known.catalog), of(Oid::INVALID).chain(of(database.oid))),
                 None => with(shared.in_database(database.oid), of(database.oid)),
             };
-            let snapshot = Snapshot { catalog: Arc::new(catalog), database: Arc::clone(database), version, stable };
+            let snapshot =
+                Snapshot { catalog: Arc::new(catalog), database: Arc::clone(database), version, stable, merged: None };
             Some((database.oid, Arc::new(snapshot)))
         };
         let each = shared.objects().filter_map(snapshot).collect();

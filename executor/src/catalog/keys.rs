@@ -19,6 +19,7 @@ const TYPE_NUMBERS: u32 = 16;
 const CHANGED: u32 = 17;
 const BUILDING: u32 = 18;
 const BUILDERS: u32 = 19;
+const MOCK_SECRET: u32 = 24;
 
 /// In a note on dropped storage, in place of an index: there is none with this id.
 const WHOLE_TABLE: u32 = 0;
@@ -62,6 +63,11 @@ pub(super) fn parse_descriptor_key(key: &[u8]) -> Option<(Oid, Oid)> {
 /// The row that holds the version of the last committed change; locked by whoever changes the catalog.
 pub(crate) fn version_key() -> Bytes {
     key(VERSION, &[])
+}
+
+/// The secret for the SCRAM salts of users who do not exist.
+pub(crate) fn mock_secret_key() -> Bytes {
+    key(MOCK_SECRET, &[])
 }
 
 /// The position of a sequence.

@@ -23,7 +23,7 @@ pub(crate) use changed::{note, note_on};
 pub(crate) use codec::encode;
 pub(crate) use dropped::{dropped, dropped_index, dropped_spans, given_up, loading};
 pub(crate) use keys::{
-    advisory_key, builder_key, building_key, building_span, descriptor_key, dropped_span, nothing_key,
+    advisory_key, builder_key, building_key, building_span, descriptor_key, dropped_span, mock_secret_key, nothing_key,
     notification_key, notified_key, parse_building_key, parse_prepared_key, prepared_key, prepared_span, seat_key,
     sequence_key, type_numbers_key, version_key,
 };

@@ -15,12 +15,28 @@ pub(crate) struct Snapshot {
     pub(super) version: u64,
     /// Whether the change with that number is in it.
     pub(super) stable: bool,
+    /// What a snapshot of the past was merged from.
+    pub(super) merged: Option<Merged>,
+}
+
+/// The two catalogs behind a snapshot of the past.
+#[derive(Debug)]
+pub(super) struct Merged {
+    /// As it was stored then.
+    pub(super) stored: Arc<Snapshot>,
+    /// Where its privileges and policies are from.
+    pub(super) present: Arc<Snapshot>,
 }
 
 impl Snapshot {
     /// A private one: holds the uncommitted changes of a DDL transaction, which locks all others out.
     pub(crate) fn with_changes(&self, catalog: Arc<Catalog>) -> Self {
-        Self { catalog, database: Arc::clone(&self.database), version: self.version, stable: false }
+        Self { catalog, database: Arc::clone(&self.database), version: self.version, stable: false, merged: None }
+    }
+
+    /// The catalog as it was stored: of a snapshot of the past, with the privileges of then. For showing, not for deciding.
+    pub(crate) fn as_stored(&self) -> &Self {
+        self.merged.as_ref().map_or(self, |merged| &merged.stored)
     }
 
     /// Whether plans made from it may be kept for other statements.

@@ -140,9 +140,9 @@ impl Changes<'_> {
         }
     }
 
-    /// Whoever makes a cast owns one of its types.
-    fn check_cast(&self, rights: &Rights<'_>, cast: &schema::CastDescriptor) -> SqlResult<()> {
-        let owned = |oid| self.catalog.user_type(oid).is_some_and(|found| rights.is_member_of(found.owner));
+    /// Whoever makes or drops a cast owns one of its types.
+    pub(super) fn check_cast(&self, rights: &Rights<'_>, cast: &schema::CastDescriptor) -> SqlResult<()> {
+        let owned = |oid| self.catalog.user_type(oid).is_some_and(|found| rights.has_role(found.owner));
         if owned(cast.source) || owned(cast.target) {
             return Ok(());
         }
@@ -267,6 +267,12 @@ impl Changes<'_> {
     fn check_truncate(&self, rights: &Rights<'_>, tables: &[(Oid, bool)]) -> SqlResult<()> {
         let tables = tables.iter().filter_map(|(table, _)| self.catalog.get(*table));
         tables.into_iter().try_for_each(|table| rights.check(table, Privileges::TRUNCATE))
+    }
+
+    /// 42501 unless the present user may call a function that a trigger, operator or aggregate is to call.
+    pub(super) fn check_may_call(&self, function: Oid) -> SqlResult<()> {
+        let routine = self.catalog.routine(function).cloned().map(Descriptor::Routine);
+        routine.map_or(Ok(()), |routine| self.rights().check(&routine, Privileges::EXECUTE))
     }
 
     /// 42501 unless the present user may let columns of a table be referred to by a foreign key.

@@ -224,6 +224,7 @@ impl<'a> Changes<'a> {
         let points = key::split_points(table);
         if !points.is_empty() {
             let points: Vec<Bytes> = points.into_iter().map(Bytes::from).collect();
+            self.check_shard_quota(table, &points).await?;
             self.engine.client().split_at(&points).await?;
         }
         if table.replication_factor != 0 { self.replicate(table).await } else { Ok(()) }
@@ -240,7 +241,9 @@ impl<'a> Changes<'a> {
             let proto::kv::Span { start, end } = wire_span(span);
             if table.replication_factor != 0 {
                 let borders = [&start, &end].into_iter().filter(|key| !key.is_empty()).cloned();
-                client.split_at(&borders.collect::<Vec<_>>()).await?;
+                let borders: Vec<Bytes> = borders.collect();
+                self.check_shard_quota(table, &borders).await?;
+                client.split_at(&borders).await?;
             }
             let put = proto::meta::PutReplication { start, end, replication_factor: table.replication_factor };
             client.meta().cluster().put_replication(put).await?;
@@ -272,6 +275,13 @@ impl<'a> Changes<'a> {
             return Err(SqlError::new(SqlState::InsufficientPrivilege, message)
                 .with_detail("System catalog modifications are currently disallowed."));
         }
+        Ok(schema)
+    }
+
+    /// The schema that an object is moved to, in which the present user must be allowed to create.
+    pub(super) fn destination(&self, name: &str, object: &str) -> SqlResult<Arc<SchemaDescriptor>> {
+        let schema = self.permanent_schema(name, object)?;
+        self.rights().check_schema(name, schema::rights::Privileges::CREATE)?;
         Ok(schema)
     }
 

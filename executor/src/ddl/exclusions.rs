@@ -89,7 +89,7 @@ impl Changes<'_> {
                 if let Some(keys) = writer.excluded_keys((&row_key, &row), &mut env).await? {
                     let message = format!("could not create exclusion constraint \"{}\"", index.name);
                     return Err(SqlError::new(SqlState::ExclusionViolation, message)
-                        .with_detail(format!("Key {} conflicts with key {}.", keys.0, keys.1))
+                        .with_detail(format!("Key{} conflicts with key{}.", keys.0, keys.1))
                         .with_table(schema, &table.name)
                         .with_constraint(&index.name));
                 }

@@ -97,7 +97,7 @@ impl Changes<'_> {
 
     fn move_extension(&mut self, name: &str, schema: &str) -> SqlResult<()> {
         let (from, found) = self.owned_extension(name)?;
-        let to = self.permanent_schema(schema, name)?.oid;
+        let to = self.destination(schema, name)?.oid;
         if from == to {
             return Ok(());
         }

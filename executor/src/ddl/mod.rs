@@ -55,6 +55,7 @@ mod search_users;
 mod sequences;
 mod set_schema;
 mod settings;
+mod shard_quota;
 mod sharding;
 mod spare_groups;
 mod statistics;

@@ -125,7 +125,7 @@ impl Changes<'_> {
 
     fn check_owns(&self, kind: OperatorKind, schema: Oid, oid: Oid) -> SqlResult<()> {
         let Some((name, owner)) = named(self.schema_with(schema)?, kind, oid) else { return Ok(()) };
-        if self.actor.superuser || self.rights().is_member_of(owner) {
+        if self.rights().has_role(owner) {
             return Ok(());
         }
         Err(refused(format!("must be owner of {} {name}", word(kind))))
@@ -141,13 +141,16 @@ impl Changes<'_> {
         self.check_owns(kind, schema, oid)?;
         match place {
             OperatorPlace::Owner(role) => {
-                let owner = self.role_named(role)?.oid;
-                self.change_schema(schema, |schema| give(schema, kind, oid, owner))
+                let owner = self.role_named(role)?;
+                if !self.rights().is_member_of(owner.oid) {
+                    return Err(refused(format!("must be member of role \"{}\"", owner.name)));
+                }
+                self.change_schema(schema, |schema| give(schema, kind, oid, owner.oid))
             }
             OperatorPlace::Rename(name) => self.change_schema(schema, |schema| rename(schema, kind, oid, name)),
             OperatorPlace::Schema(name) => {
                 let Some((object, _)) = named(self.schema_with(schema)?, kind, oid) else { return Ok(()) };
-                let to = self.permanent_schema(name, &object)?.oid;
+                let to = self.destination(name, &object)?.oid;
                 if to == schema {
                     return Ok(());
                 }

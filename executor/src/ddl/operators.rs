@@ -68,6 +68,7 @@ impl Changes<'_> {
 
     async fn create_operator(&mut self, name: &QualifiedName, operator: &OperatorDescriptor) -> SqlResult<()> {
         let home = self.permanent_schema(&name.schema, &name.name)?;
+        self.check_may_call(operator.function)?;
         let operands = |known: &OperatorDescriptor| (known.left, known.right);
         if home.operators.iter().any(|known| known.name == name.name && operands(known) == operands(operator)) {
             let message = format!("operator {} already exists", name.name);
@@ -78,9 +79,14 @@ impl Changes<'_> {
     }
 
     fn check_owns_operator(&self, target: Target) -> SqlResult<()> {
+        if let Target::Cast(schema, oid) = target {
+            let cast =
+                self.catalog.schema_of(schema).and_then(|schema| schema.casts.iter().find(|cast| cast.oid == oid));
+            return cast.filter(|_| !self.actor.superuser).map_or(Ok(()), |cast| self.check_cast(&self.rights(), cast));
+        }
         let Target::Operator(schema, oid) = target else { return Ok(()) };
         match self.operator(schema, oid) {
-            Some(found) if !self.actor.superuser && !self.rights().is_member_of(found.owner) => {
+            Some(found) if !self.rights().has_role(found.owner) => {
                 Err(refused(format!("must be owner of operator {}", found.name)))
             }
             _ => Ok(()),

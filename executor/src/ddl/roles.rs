@@ -10,7 +10,11 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{Changes, who::refused};
-use crate::scram;
+use crate::{
+    catalog::BOOTSTRAP_ROLE,
+    scram,
+    session::{Notice, Severity},
+};
 
 impl Changes<'_> {
     pub(super) async fn create_role(&mut self, name: &str, options: &RoleOptions) -> SqlResult<()> {
@@ -61,6 +65,11 @@ impl Changes<'_> {
         check_not_reserved(&role.name, "Cannot alter reserved roles.")?;
         if !self.actor.superuser {
             self.check_may_alter(&role, options)?;
+        }
+        // So that the cluster always has a superuser.
+        if role.oid == BOOTSTRAP_ROLE && options.superuser == Some(false) {
+            return Err(SqlError::new(SqlState::FeatureNotSupported, "permission denied to alter role")
+                .with_detail("The bootstrap superuser must have the SUPERUSER attribute."));
         }
         let role = self.with_options(RoleDescriptor::clone(&role), options)?;
         self.put(Descriptor::Role(Arc::new(role)))
@@ -133,10 +142,36 @@ impl Changes<'_> {
                 role.password = scram::verifier_of(password)?;
                 if role.password.is_none() {
                     self.notice("empty string is not a valid password, clearing password");
+                } else {
+                    self.warn_of_first_password(&role);
                 }
             }
         }
         Ok(role)
+    }
+
+    /// The first password ends the trust in clients on this machine, which would surprise a superuser without one.
+    fn warn_of_first_password(&mut self, first: &RoleDescriptor) {
+        let roles = || {
+            self.catalog.objects().filter_map(|object| match object {
+                Descriptor::Role(role) => Some(role),
+                _ => None,
+            })
+        };
+        if !self.engine.trusts_until_first_password() || roles().any(|role| role.password.is_some()) {
+            return;
+        }
+        let locked_out = roles().filter(|role| role.login && role.oid != first.oid);
+        let locked_out: Vec<&str> = locked_out.map(|role| role.name.as_str()).collect();
+        let mut message = SqlError::new(SqlState::Warning, "from now on every connection over TCP needs a password")
+            .with_hint(
+                "Give roles a password with ALTER ROLE … PASSWORD. The owner of the data directory needs none on the \
+                 Unix-domain socket (SHOW unix_socket_directories).",
+            );
+        if !locked_out.is_empty() {
+            message = message.with_detail(format!("These roles have none: {}.", locked_out.join(", ")));
+        }
+        self.notices.push(Notice { severity: Severity::Warning, message });
     }
 
     /// A time given as text; infinity is as if none was given, but shown.

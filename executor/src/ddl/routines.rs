@@ -10,7 +10,7 @@ use proto::{SqlError, SqlResult, SqlState};
 use schema::{
     ArgumentMode, Descriptor, Language, Oid, RoutineDescriptor, RoutineKind, SchemaDescriptor, SqlType,
     functions::{Volatility, format_type},
-    rights::{DefaultScope, denied},
+    rights::{DefaultScope, Rights, denied},
 };
 use sharddb_planner as planner;
 use sharddb_plpgsql as plpgsql;
@@ -29,7 +29,11 @@ impl Changes<'_> {
         }
         (routine.schema, routine.owner) = (schema.oid, self.actor.role);
         routine.acl = self.new_acl(DefaultScope::Functions, routine.owner, Some(schema.oid))?;
-        routine.settings.iter().try_for_each(|(name, value)| check_own_setting(name, value))?;
+        routine.settings.iter().try_for_each(|(name, value)| self.check_stored_setting(name, Some(value)))?;
+        self.check_leakproof(routine.leakproof)?;
+        if routine.kind == RoutineKind::Aggregate {
+            routine.depends_on.iter().try_for_each(|part| self.check_may_call(*part))?;
+        }
         let inputs: Vec<SqlType> = routine.inputs().map(|input| input.of).collect();
         let old = self.routine_in(schema.oid, &routine.name, &inputs);
         let mut answers_anew = false;
@@ -55,6 +59,14 @@ impl Changes<'_> {
         if answers_anew { Box::pin(self.rebuild_indexes_calling(routine.oid)).await } else { Ok(()) }
     }
 
+    /// A leak-proof function may see rows that policies hide, so only superusers say that one is.
+    fn check_leakproof(&self, leakproof: bool) -> SqlResult<()> {
+        if leakproof && !self.actor.superuser {
+            return Err(super::who::refused("only superuser can define a leakproof function"));
+        }
+        Ok(())
+    }
+
     /// The routine with these inputs.
     fn routine_in(&self, schema: Oid, name: &str, inputs: &[SqlType]) -> Option<Arc<RoutineDescriptor>> {
         let mut named = self.catalog.routines_named(name);
@@ -66,6 +78,12 @@ impl Changes<'_> {
         let asked = self.eval.host.as_deref().and_then(|host| host.setting("check_function_bodies"));
         if asked.as_deref() == Some("off") || routine.kind == RoutineKind::Aggregate {
             return Ok(());
+        }
+        let role = routine.settings.iter().find(|(name, _)| name.eq_ignore_ascii_case("role"));
+        if let Some(role) = role.and_then(|(_, role)| self.catalog.role(role))
+            && !Rights::of_role(&self.catalog, self.actor.session_role).is_member_of(role.oid)
+        {
+            return Err(super::who::refused(format!("permission denied to set role \"{}\"", role.name)));
         }
         let context = BindContext { catalog: &self.catalog, eval: &self.eval };
         match routine.language {
@@ -203,13 +221,22 @@ impl Changes<'_> {
             RoutineChange::Options(_) | RoutineChange::Owner(_) | RoutineChange::Comment(_) => {}
         }
         match change {
-            RoutineChange::Options(options) => apply(&mut routine, options)?,
+            RoutineChange::Options(options) => {
+                self.check_leakproof(options.leakproof == Some(true))?;
+                for (name, value) in &options.settings {
+                    self.check_stored_setting(name, value.as_deref())?;
+                }
+                if options.reset_all {
+                    routine.settings.retain(|(name, _)| self.stays(name, None));
+                }
+                apply(&mut routine, options)?;
+            }
             RoutineChange::Rename(new_name) => {
                 self.check_free(found.schema, new_name, &found)?;
                 routine.name.clone_from(new_name);
             }
             RoutineChange::Schema(schema) => {
-                let schema: Arc<SchemaDescriptor> = self.permanent_schema(schema, &found.name)?;
+                let schema: Arc<SchemaDescriptor> = self.destination(schema, &found.name)?;
                 if schema.oid != found.schema {
                     self.check_free(schema.oid, &found.name, &found)?;
                 }
@@ -290,14 +317,6 @@ pub(crate) fn check_plpgsql_texts(function: &plpgsql::tree::Function) -> SqlResu
     })
 }
 
-/// SET of a routine. Whether its caller may, and whether the objects are there that a value names, shows in a call.
-fn check_own_setting(name: &str, value: &str) -> SqlResult<()> {
-    match name {
-        "role" | "session_authorization" | "default_text_search_config" => Ok(()),
-        _ => crate::session::check_setting(name, value, true),
-    }
-}
-
 /// What the answers of a function follow from.
 fn computes(routine: &RoutineDescriptor) -> (&str, Language, Volatility, bool, &[(String, String)]) {
     (&routine.body, routine.language, routine.volatility, routine.strict, &routine.settings)
@@ -362,7 +381,7 @@ fn check_replacement(old: &RoutineDescriptor, new: &RoutineDescriptor) -> SqlRes
 }
 
 fn apply(routine: &mut RoutineDescriptor, options: &RoutineOptions) -> SqlResult<()> {
-    let RoutineOptions { volatility, strict, security_definer, leakproof, parallel, cost, rows, settings, reset_all } =
+    let RoutineOptions { volatility, strict, security_definer, leakproof, parallel, cost, rows, settings, .. } =
         options;
     if routine.kind == RoutineKind::Procedure && (volatility.is_some() || strict.is_some() || cost.or(*rows).is_some())
     {
@@ -379,9 +398,6 @@ fn apply(routine: &mut RoutineDescriptor, options: &RoutineOptions) -> SqlResult
     routine.parallel = parallel.unwrap_or(routine.parallel);
     routine.cost = cost.unwrap_or(routine.cost);
     routine.rows = rows.unwrap_or(routine.rows);
-    if *reset_all {
-        routine.settings.clear();
-    }
     for (name, value) in settings {
         routine.settings.retain(|(known, _)| known != name);
         if let Some(value) = value {

@@ -10,7 +10,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{Changes, who::refused};
-use crate::session::{check_setting, known_name, unrecognized};
+use crate::session::{check_stored, known_name, unrecognized};
 
 impl Changes<'_> {
     pub(super) fn alter_role_setting(
@@ -53,8 +53,9 @@ impl Changes<'_> {
                     None => settings.push((place, name, value)),
                 }
             }
-            (name, _) => settings
-                .retain(|(known, parameter, _)| *known != place || name.as_ref().is_some_and(|name| parameter != name)),
+            (name, _) => {
+                settings.retain(|(known, parameter, _)| *known != place || self.stays(parameter, name.as_deref()))
+            }
         }
         self.put(Descriptor::Role(role))
     }
@@ -69,24 +70,39 @@ impl Changes<'_> {
                 Some(known) => known.1 = value,
                 None => settings.push((name, value)),
             },
-            (name, _) => settings.retain(|(known, _)| name.as_ref().is_some_and(|name| known != name)),
+            (name, _) => settings.retain(|(known, _)| self.stays(known, name.as_deref())),
         }
         self.put(Descriptor::Database(database))
     }
 
     /// The parameter that changes (`None`: all), and its value (`None`: none any more), which it must be able to take.
     fn checked_setting(&self, change: &SettingChange) -> SqlResult<(Option<String>, Option<String>)> {
-        Ok(match change {
-            SettingChange::Reset(name) => (name.as_deref().map(known_name).transpose()?, None),
-            SettingChange::Set { name, value } => {
-                check_setting(name, value, self.actor.superuser)?;
-                (Some(known_name(name)?), Some(value.clone()))
-            }
+        let (name, value) = match change {
+            SettingChange::Reset(None) => return Ok((None, None)),
+            SettingChange::Reset(Some(name)) => (name, None),
+            SettingChange::Set { name, value } => (name, Some(value.clone())),
             SettingChange::SetFromCurrent(name) => {
+                self.rights().check_reads_setting(name)?;
                 let value = self.eval.host.as_ref().and_then(|host| host.setting(name));
-                let value = value.ok_or_else(|| unrecognized(name))?;
-                (Some(known_name(name)?), Some(value))
+                (name, Some(value.ok_or_else(|| unrecognized(name))?))
             }
-        })
+        };
+        self.check_stored_setting(name, value.as_deref())?;
+        Ok((Some(known_name(name)?), value))
+    }
+
+    /// Whether the present user may store a value for a parameter, or remove one (`None`).
+    pub(super) fn check_stored_setting(&self, name: &str, value: Option<&str>) -> SqlResult<()> {
+        // Whether the configuration exists shows when the value is used.
+        let value = value.filter(|_| !name.eq_ignore_ascii_case("default_text_search_config"));
+        check_stored(name, value, self.actor.superuser)
+    }
+
+    /// Whether a stored setting outlives RESET of a parameter, or RESET ALL: that leaves what the user could not have set.
+    pub(super) fn stays(&self, stored: &str, reset: Option<&str>) -> bool {
+        match reset {
+            Some(name) => stored != name,
+            None => self.check_stored_setting(stored, None).is_err(),
+        }
     }
 }

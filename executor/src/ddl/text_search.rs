@@ -268,7 +268,7 @@ impl Changes<'_> {
                 self.change_schema(schema, |schema| with_object(schema, oid, |_, known| *known = owner))
             }
             SearchAlteration::SetSchema(target) => {
-                let target = self.permanent_schema(target, present)?.oid;
+                let target = self.destination(target, present)?.oid;
                 if target == schema {
                     return Ok(());
                 }

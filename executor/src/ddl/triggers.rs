@@ -75,6 +75,7 @@ impl Changes<'_> {
             check_row_tables(table, &create.trigger)?;
         }
         let function = self.trigger_function(create)?;
+        self.check_may_call(function.oid)?;
         let mut trigger = create.trigger.clone();
         trigger.function = function.oid;
         check_columns(&holder, &create.columns)?;
@@ -249,6 +250,9 @@ impl Changes<'_> {
     pub(super) async fn enable_triggers(&mut self, enable: &EnableTriggers) -> SqlResult<()> {
         let Some(found) = self.find_table(&enable.table, enable.if_exists)? else { return Ok(()) };
         refuse_materialized(&found)?;
+        if matches!(enable.which, WhichTriggers::All) && !self.actor.superuser {
+            self.refuse_system_triggers(&found)?;
+        }
         let mut table = TableDescriptor::clone(&found);
         let mut changed = Vec::new();
         for trigger in &mut table.triggers {
@@ -269,6 +273,20 @@ impl Changes<'_> {
         for trigger in changed.into_iter().filter(|_| !enable.only) {
             let enabled = |copy| Some(TriggerDescriptor { enabled: enable.enabled, ..copy });
             self.change_copies(&found, trigger, &enabled).await?;
+        }
+        Ok(())
+    }
+
+    /// ALL includes the triggers that stand for foreign keys, which are for superusers to switch.
+    fn refuse_system_triggers(&self, table: &TableDescriptor) -> SqlResult<()> {
+        let is_concerned = |child: &TableDescriptor| {
+            child.constraints.iter().any(|constraint| {
+                matches!(constraint.kind, schema::ConstraintKind::ForeignKey { table: parent, .. }
+                    if [child.oid, parent].contains(&table.oid))
+            })
+        };
+        if self.tables().any(|child| is_concerned(child)) {
+            return Err(super::who::refused(format!("permission denied: \"{}\" has system triggers", table.name)));
         }
         Ok(())
     }

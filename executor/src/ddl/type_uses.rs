@@ -30,11 +30,13 @@ impl Changes<'_> {
 fn named_types(ddl: &Ddl) -> Vec<Oid> {
     let all = |types: &mut dyn Iterator<Item = SqlType>| types.map(SqlType::declared).collect::<Vec<_>>();
     match ddl {
-        Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. } => {
+        Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. } | Ddl::CreateMaterializedView { table, .. } => {
             let columns = all(&mut table.columns.iter().map(|column| column.sql_type));
             table.family.of_type.into_iter().chain(columns).collect()
         }
+        Ddl::CreateView(view) => all(&mut view.query.fields.iter().map(|field| field.sql_type)),
         Ddl::AlterTable { actions, .. } => all(&mut actions.iter().filter_map(|action| match action {
+            AlterTable::OfType(of_type) => of_type.map(SqlType::new),
             AlterTable::AddColumn { column, .. } => Some(column.sql_type),
             AlterTable::SetType { sql_type, .. } => Some(*sql_type),
             _ => None,

@@ -106,7 +106,7 @@ impl Changes<'_> {
                 yield_point().await?;
                 let row = decoder.decode(&value)?;
                 let Some(at) = key.at_parent_of(&row, &self.catalog, &self.eval)? else {
-                    return Err(key.missing_parent(&row, &self.catalog, &self.eval.format));
+                    return Err(key.missing_parent(&row, &self.catalog, &self.eval));
                 };
                 if let Some(entry) = at.parent_entry(&row, &self.eval)? {
                     children.entry(entry).or_insert(row);
@@ -115,7 +115,7 @@ impl Changes<'_> {
             let (parents, children): (Vec<_>, Vec<_>) = children.into_iter().unzip();
             let found = self.txn.kv.get_newest(&parents).await?;
             if let Some(orphan) = found.iter().position(Option::is_none) {
-                return Err(key.missing_parent(&children[orphan], &self.catalog, &self.eval.format));
+                return Err(key.missing_parent(&children[orphan], &self.catalog, &self.eval));
             }
         }
         Ok(())

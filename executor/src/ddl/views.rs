@@ -154,7 +154,8 @@ impl Changes<'_> {
                 let number = ColumnId(u16::try_from(at + 1).unwrap_or(u16::MAX));
                 view.defaults.retain(|(column, _)| *column != number);
                 if let Some(text) = default {
-                    bind::default_expression(&self.catalog, &self.eval, text, view.columns[at].1)?;
+                    let context = planner::BindContext { catalog: &self.catalog, eval: &self.eval };
+                    planner::bind_users_expression(text, view.columns[at].1, &context)?;
                     view.defaults.push((number, text.clone()));
                 }
             }

@@ -10,7 +10,7 @@ use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::{Checked, Dml, InsertPlan, Stored, TablePlan, Written, tree::Place};
+use super::{Checked, Dml, InsertPlan, Stored, TablePlan, Written, precedes_policies, tree::Place};
 use crate::rows::NewRow;
 
 /// How often a row that keeps vanishing is inserted anew. Each round waits for the transaction in the way.
@@ -61,12 +61,20 @@ impl Dml<'_> {
             if !plan.writer.is_in_the_way(&conflict, &old, &self.context())? {
                 continue;
             }
-            let Some(row) = self.resolve(insert, place, (&old, &new.row), assignments, condition.as_ref())? else {
-                return Ok(());
-            };
             let table = &insert.table.table().name;
             let [_, existing, resolved] = &insert.policies;
-            self.check_policies(existing, (Checked::Existing, table), &place.named_row(&old), written)?;
+            let named = place.named_row(&old);
+            let both = [named.clone(), place.named_row(&new.row)].concat();
+            let fails = |condition: &Expr| self.context().condition(condition, &both).map(|holds| !holds);
+            let early = condition.as_ref().filter(|condition| existing.is_empty() || precedes_policies(condition));
+            if early.map_or(Ok(false), fails)? {
+                return Ok(());
+            }
+            self.check_policies(existing, (Checked::Existing, table), &named, written)?;
+            if condition.as_ref().filter(|_| early.is_none()).map_or(Ok(false), fails)? {
+                return Ok(());
+            }
+            let row = self.resolve(insert, place, (named, &both), assignments)?;
             self.check_policies(resolved, (Checked::Resolved, table), &place.named_row(&row), written)?;
             seen.keys.extend([plan.writer.key_after(&conflict.row_key, &row)?, conflict.row_key.clone()]);
             self.update_rows(plan, vec![(conflict.row_key.clone(), old, row.clone())]).await?;
@@ -125,27 +133,19 @@ impl Dml<'_> {
         locked.value.map(|value| plan.decoder.decode(&value)).transpose()
     }
 
-    /// The row that DO UPDATE makes; `None` when its condition does not hold.
+    /// The row that DO UPDATE makes of the existing one; `both` is that row followed by the proposed one.
     fn resolve(
         &self,
         insert: &InsertPlan,
         place: &Place,
-        (old, proposed): (&[Datum], &[Datum]),
+        (mut row, both): (Vec<Datum>, &[Datum]),
         assignments: &[(usize, Expr)],
-        condition: Option<&Expr>,
-    ) -> SqlResult<Option<Vec<Datum>>> {
-        let mut row = place.named_row(old);
-        let both = [row.clone(), place.named_row(proposed)].concat();
+    ) -> SqlResult<Vec<Datum>> {
         let context = self.context();
-        if let Some(condition) = condition
-            && !context.condition(condition, &both)?
-        {
-            return Ok(None);
-        }
         for (column, expr) in assignments {
             row[*column] = match expr {
                 Expr::Default => self.default_of(&insert.table, *column)?,
-                expr => context.value(expr, &both)?,
+                expr => context.value(expr, both)?,
             };
         }
         if !place.keeps(&row, self)? {
@@ -153,7 +153,7 @@ impl Dml<'_> {
         }
         let mut row = place.own_row(row);
         place.table.generate(&mut row, &context)?;
-        Ok(Some(row))
+        Ok(row)
     }
 
     /// Inserts a row that is free of conflicts in the arbiters; other unique indexes still count.

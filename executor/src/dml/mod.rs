@@ -42,7 +42,7 @@ pub(crate) use joined::{JoinedChange, JoinedRow, JoinedTarget};
 pub(crate) use locked::LockedSelect;
 pub(crate) use merge::{MergePlan, MergeRow, merged_twice};
 pub(crate) use parent::ParentChange;
-pub(crate) use policies::{Checked, MergeChecks, RowPolicies, asked_of, insert_checks, violation};
+pub(crate) use policies::{Checked, MergeChecks, RowPolicies, asked_of, insert_checks, precedes_policies, violation};
 pub(crate) use references::{Cascade, Followed};
 pub(crate) use system::Stored;
 pub(crate) use target::{LockRequest, TargetPlan};
@@ -167,8 +167,7 @@ impl TablePlan {
     pub(crate) fn check_place(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
         for guard in &self.guards {
             if !admits(guard, row, context)? {
-                let format = &context.session.format;
-                return Err(outside_partition(self.table(), &self.writer.schema, row, format));
+                return Err(outside_partition(self.table(), &self.writer.schema, row, context.session));
             }
         }
         Ok(())

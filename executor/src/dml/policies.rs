@@ -3,7 +3,7 @@
 //! Conditions over the row alone are tested before it is written. Those with subqueries or routines are answered by a query once the
 //! statement has run, over the data as it was before (`session::changing`): until then the rows are kept.
 
-use planner::plan::{ConflictAction, Insert, Merge, MergeAction, MergePolicies, RowCheck, Statement};
+use planner::plan::{ConflictAction, Expr, Insert, Merge, MergeAction, MergePolicies, RowCheck, Statement};
 use proto::{SqlError, SqlResult, SqlState};
 use schema::Datum;
 use sharddb_planner as planner;
@@ -11,7 +11,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{Dml, Written};
-use crate::session::needs_session;
+use crate::{general::is_leaky, session::needs_session};
 
 /// What a row is to the statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,6 +105,11 @@ impl MergeChecks {
             changed: RowPolicies::new(changed),
         }
     }
+}
+
+/// Whether the WHERE of DO UPDATE may be computed over the existing row before its policies are: only if it is leak-proof.
+pub(crate) fn precedes_policies(condition: &Expr) -> bool {
+    !is_leaky(condition) && !needs_session(condition)
 }
 
 /// 42501 for a row that a policy refuses.

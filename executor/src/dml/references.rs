@@ -160,7 +160,7 @@ impl Dml<'_> {
                 return Ok(());
             }
         }
-        Err(foreign.missing_parent(row, self.catalog, &self.eval.format))
+        Err(foreign.missing_parent(row, self.catalog, self.eval))
     }
 
     /// Checks at the end of the transaction: the child's row may be gone or refer to something else by now.
@@ -311,7 +311,7 @@ impl Dml<'_> {
         {
             return Ok(());
         }
-        Err(foreign.still_referenced(old, self.catalog, &self.eval.format))
+        Err(foreign.still_referenced(old, self.catalog, self.eval))
     }
 
     /// Gives children's referencing columns other values. What they then refer to is looked for when the statement

@@ -31,7 +31,7 @@ pub(super) fn is_fence(expr: &Expr) -> bool {
 }
 
 /// Whether a computation could tell of the values it gets other than by its result: by an error, or in any way of its own.
-pub(super) fn is_leaky(expr: &Expr) -> bool {
+pub(crate) fn is_leaky(expr: &Expr) -> bool {
     any(expr, &mut |node| match node {
         Expr::Call { function, .. }
         | Expr::IsDistinct { equal: function, .. }

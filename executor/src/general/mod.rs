@@ -33,7 +33,7 @@ mod virtual_tables;
 pub(crate) use context::{Frozen, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
 pub use context::{General, GeneralOptions};
 pub(crate) use explain::{Explained, Figure, Note, Showing, xml, yaml};
-pub(crate) use expr::{any, children_mut};
+pub(crate) use expr::{any, children_mut, is_leaky};
 pub(crate) use lower::row_count;
 pub(crate) use queue::Place;
 pub(crate) use run::{Rows, analyze, explain, run_with_keys};

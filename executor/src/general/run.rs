@@ -21,7 +21,7 @@ use super::{
     by_row,
     context::{Statement, View, failed},
     convert::{Converted, convert},
-    explain::{Explained, Figure, Note},
+    explain::{Explained, Figure, Note, folds_hidden_values},
     ir::{Node, Rel},
     lower::{self, Scope},
     operators::{at_once, one_by_one},
@@ -122,6 +122,7 @@ pub(crate) async fn analyze(
     let planning = Instant::now();
     let Converted { mut rel, keys, calls_routines } = convert(query, params, &[], &*context.virtuals)?;
     let statement = begin(&mut rel, txn, context, true).await?;
+    let is_hidden = folds_hidden_values(&rel, &context.eval);
     optimize::run_initial_plans(&statement, &mut rel).await?;
     let rel = optimize::optimize(&statement, rel)?;
     let lowered = lower::plan_with_notes(&statement, &rel)?;
@@ -129,10 +130,8 @@ pub(crate) async fn analyze(
     note_reads(&statement, &rel, txn);
     let since = Instant::now();
     let batches = apart::start(lowered.plan, &statement.task)?;
-    Ok((
-        Rows { keys, batches, calls_routines, place: None },
-        Analyzed { note: lowered.note, statement, planned, since },
-    ))
+    let note = if is_hidden { lowered.note.without_expressions() } else { lowered.note };
+    Ok((Rows { keys, batches, calls_routines, place: None }, Analyzed { note, statement, planned, since }))
 }
 
 /// Takes the snapshot and the own writes to every table of the query. To be read, a materialized view must have been filled.

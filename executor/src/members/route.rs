@@ -9,7 +9,7 @@ use sharddb_schema as schema;
 
 use crate::{
     eval,
-    rows::{admits, key_values, outside_partition},
+    rows::{Readable, admits, detailed, key_values, outside_partition},
     text::datum_text,
 };
 
@@ -27,7 +27,7 @@ pub(crate) fn partition_of(
         if !admits(guard, row, context)? {
             let table = &root(members)?.table;
             let schema = catalog.schema_name(table.schema).unwrap_or_default();
-            return Err(outside_partition(table, schema, row, &context.session.format));
+            return Err(outside_partition(table, schema, row, context.session));
         }
     }
     match find(members, row, context)? {
@@ -64,9 +64,11 @@ fn no_partition(level: &Level, row: &[Datum], context: &eval::Context<'_>, catal
     let values = shown.collect::<Vec<_>>().join(", ");
     let schema = catalog.schema_name(level.table.schema).unwrap_or_default();
     let message = format!("no partition of relation \"{}\" found for row", level.table.name);
-    Ok(SqlError::new(SqlState::CheckViolation, message)
-        .with_detail(format!("Partition key of the failing row contains ({names}) = ({values})."))
-        .with_table(schema, &level.table.name))
+    let readable = Readable::of(&level.table, context.session);
+    let mut keys = level.table.family.partitioning.iter().flat_map(|partitioning| &partitioning.keys);
+    let detail = keys.all(|key| key.column.map_or(matches!(readable, Readable::Rows), |column| readable.has(column)));
+    let detail = detail.then(|| format!("Partition key of the failing row contains ({names}) = ({values})."));
+    Ok(detailed(SqlError::new(SqlState::CheckViolation, message), detail).with_table(schema, &level.table.name))
 }
 
 /// A parent's row as one of a member's. What the parent does not have is NULL.

@@ -198,7 +198,7 @@ impl TableWriter {
             SqlState::ExclusionViolation,
             format!("conflicting key value violates exclusion constraint \"{name}\""),
         )
-        .with_detail(format!("Key {own} conflicts with existing key {theirs}."))
+        .with_detail(format!("Key{own} conflicts with existing key{theirs}."))
         .with_table(&*self.schema, &self.table.name)
         .with_constraint(name)
     }
@@ -240,12 +240,13 @@ impl Exclusion {
         Ok((self.key_text(table, row, env)?, self.key_text(table, other, env)?))
     }
 
-    /// `(a, b)=(1, [2,3))`
+    /// ` (a, b)=(1, [2,3))`, to follow the word "key"; nothing for a user who may not read it.
     fn key_text(&self, table: &TableDescriptor, row: &[Datum], env: &WriteEnv<'_>) -> SqlResult<String> {
         let values = self.values_of(row, env)?.into_iter().zip(&self.index.columns);
         let computed: Vec<Datum> =
             values.filter(|(_, column)| column.expression.is_some()).map(|(value, _)| value).collect();
-        Ok(describe_entry(table, &self.index, row, &computed, env.context.session))
+        let key = describe_entry(table, &self.index, row, &computed, env.context.session);
+        Ok(key.map(|key| format!(" {key}")).unwrap_or_default())
     }
 }
 

@@ -1,42 +1,53 @@
 //! Errors of constraints, with PostgreSQL's messages, details and fields.
+//!
+//! A detail shows only values that the current user may select ([`Readable`]).
 
 use proto::{SqlError, SqlState};
 use schema::{
-    ColumnId, Datum, FormatSettings, IndexDescriptor, IndexId, TableDescriptor,
+    ColumnId, Datum, IndexDescriptor, IndexId, TableDescriptor,
     functions::{self, EvalContext},
 };
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
+use super::Readable;
 use crate::text::datum_text;
 
 /// Longest value shown in a failing row, in characters.
 const SHOWN_VALUE_CHARS: usize = 64;
 
-/// `(a, b)=(1, x)` for some columns of a row.
+/// `Key (a, b)=(1, x)` for some columns of a row; only `Key` for a user who may not read them all.
 pub(crate) fn describe_key(
     table: &TableDescriptor,
     columns: impl Iterator<Item = ColumnId>,
     row: &[Datum],
-    format: &FormatSettings,
+    eval: &EvalContext,
 ) -> String {
+    let readable = Readable::of(table, eval);
     let (mut names, mut values) = (Vec::new(), Vec::new());
     for id in columns {
         let Some(at) = table.position(id) else { continue };
+        if !readable.has(id) {
+            return "Key".to_owned();
+        }
         names.push(table.columns[at].name.as_str());
-        values.push(datum_text(&row[at], table.columns[at].sql_type, format));
+        values.push(datum_text(&row[at], table.columns[at].sql_type, &eval.format));
     }
-    format!("({})=({})", names.join(", "), values.join(", "))
+    format!("Key ({})=({})", names.join(", "), values.join(", "))
 }
 
-/// `(lower(a), b)=(x, 1)` for the keys of an index, of which `computed` are no columns.
+/// `(lower(a), b)=(x, 1)` for the keys of an index, of which `computed` are no columns; `None` for a user who may not read them.
 pub(crate) fn describe_entry(
     table: &TableDescriptor,
     index: &IndexDescriptor,
     row: &[Datum],
     computed: &[Datum],
     eval: &EvalContext,
-) -> String {
+) -> Option<String> {
+    let readable = Readable::of(table, eval);
+    if !index.columns.iter().all(|key| readable.has(key.column)) {
+        return None;
+    }
     let (mut names, mut values, mut computed) = (Vec::new(), Vec::new(), computed.iter());
     for column in &index.columns {
         let value = match (column.expression.is_some(), table.position(column.column)) {
@@ -51,7 +62,15 @@ pub(crate) fn describe_entry(
         });
         values.push(datum_text(value, sql_type, &eval.format));
     }
-    format!("({})=({})", names.join(", "), values.join(", "))
+    Some(format!("({})=({})", names.join(", "), values.join(", ")))
+}
+
+/// An error with a detail, if there is one that may be shown.
+pub(crate) fn detailed(error: SqlError, detail: Option<String>) -> SqlError {
+    match detail {
+        Some(detail) => error.with_detail(detail),
+        None => error,
+    }
 }
 
 /// 23505 for a row whose values an index has already; `computed` are those of its expressions.
@@ -65,8 +84,7 @@ pub(super) fn duplicate_key(
     let Some(index) = table.index(index) else { return SqlError::internal("a duplicate in an unknown index") };
     let key = describe_entry(table, index, row, computed, eval);
     let message = format!("duplicate key value violates unique constraint \"{}\"", index.name);
-    SqlError::new(SqlState::UniqueViolation, message)
-        .with_detail(format!("Key {key} already exists."))
+    detailed(SqlError::new(SqlState::UniqueViolation, message), key.map(|key| format!("Key {key} already exists.")))
         .with_table(schema, &table.name)
         .with_constraint(&index.name)
 }
@@ -77,13 +95,12 @@ pub(super) fn null_value(
     schema: &str,
     position: usize,
     row: &[Datum],
-    format: &FormatSettings,
+    eval: &EvalContext,
 ) -> SqlError {
     let column = &table.columns[position].name;
     let message =
         format!("null value in column \"{column}\" of relation \"{}\" violates not-null constraint", table.name);
-    SqlError::new(SqlState::NotNullViolation, message)
-        .with_detail(failing_row(table, row, format))
+    detailed(SqlError::new(SqlState::NotNullViolation, message), failing_row(table, row, eval))
         .with_table(schema, &table.name)
         .with_column(column)
 }
@@ -94,43 +111,43 @@ pub(super) fn check_violation(
     schema: &str,
     constraint: &str,
     row: &[Datum],
-    format: &FormatSettings,
+    eval: &EvalContext,
 ) -> SqlError {
     let message = format!("new row for relation \"{}\" violates check constraint \"{constraint}\"", table.name);
-    SqlError::new(SqlState::CheckViolation, message)
-        .with_detail(failing_row(table, row, format))
+    detailed(SqlError::new(SqlState::CheckViolation, message), failing_row(table, row, eval))
         .with_table(schema, &table.name)
         .with_constraint(constraint)
 }
 
 /// 23514 for a row that a partition does not take.
-pub(crate) fn outside_partition(
-    table: &TableDescriptor,
-    schema: &str,
-    row: &[Datum],
-    format: &FormatSettings,
-) -> SqlError {
+pub(crate) fn outside_partition(table: &TableDescriptor, schema: &str, row: &[Datum], eval: &EvalContext) -> SqlError {
     let message = format!("new row for relation \"{}\" violates partition constraint", table.name);
-    SqlError::new(SqlState::CheckViolation, message)
-        .with_detail(failing_row(table, row, format))
+    detailed(SqlError::new(SqlState::CheckViolation, message), failing_row(table, row, eval))
         .with_table(schema, &table.name)
 }
 
 /// 44000 for a row that the view it was written through would not show.
-pub(crate) fn hidden_row(table: &TableDescriptor, view: &str, row: &[Datum], format: &FormatSettings) -> SqlError {
+pub(crate) fn hidden_row(table: &TableDescriptor, view: &str, row: &[Datum], eval: &EvalContext) -> SqlError {
     let message = format!("new row violates check option for view \"{view}\"");
-    SqlError::new(SqlState::WithCheckOptionViolation, message).with_detail(failing_row(table, row, format))
+    detailed(SqlError::new(SqlState::WithCheckOptionViolation, message), failing_row(table, row, eval))
 }
 
-fn failing_row(table: &TableDescriptor, row: &[Datum], format: &FormatSettings) -> String {
-    let shown = row.iter().zip(&table.columns).map(|(value, column)| {
-        let text = datum_text(value, column.sql_type, format);
-        match text.char_indices().nth(SHOWN_VALUE_CHARS) {
+fn failing_row(table: &TableDescriptor, row: &[Datum], eval: &EvalContext) -> Option<String> {
+    let readable = Readable::of(table, eval);
+    let (mut names, mut values) = (Vec::new(), Vec::new());
+    for (value, column) in row.iter().zip(&table.columns).filter(|(_, column)| readable.has(column.id)) {
+        let text = datum_text(value, column.sql_type, &eval.format);
+        names.push(column.name.as_str());
+        values.push(match text.char_indices().nth(SHOWN_VALUE_CHARS) {
             Some((end, _)) => format!("{}...", &text[..end]),
             None => text,
-        }
-    });
-    format!("Failing row contains ({}).", shown.collect::<Vec<_>>().join(", "))
+        });
+    }
+    match readable {
+        Readable::Rows => Some(format!("Failing row contains ({}).", values.join(", "))),
+        Readable::Columns(_) if names.is_empty() => None,
+        Readable::Columns(_) => Some(format!("Failing row contains ({}) = ({}).", names.join(", "), values.join(", "))),
+    }
 }
 
 /// 23505 for a unique index over rows that share their values already, with one of these rows if it is known.
@@ -146,10 +163,10 @@ pub(crate) fn duplicated(
             .with_constraint(&plan.index.name);
     let Some(row) = row else { return error.with_detail("Duplicate keys exist.") };
     match plan.computed(row, &crate::eval::Context { session: eval, params: &[] }) {
-        Ok(computed) => {
-            let key = describe_entry(table, &plan.index, row, &computed, eval);
-            error.with_detail(format!("Key {key} is duplicated."))
-        }
+        Ok(computed) => match describe_entry(table, &plan.index, row, &computed, eval) {
+            Some(key) => error.with_detail(format!("Key {key} is duplicated.")),
+            None => error.with_detail("Duplicate keys exist."),
+        },
         Err(error) => error,
     }
 }

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use proto::{SqlError, SqlResult, SqlState};
 use schema::{
-    Catalog, ColumnId, ConstraintDescriptor, ConstraintKind, Datum, Deferrable, FormatSettings, IndexId, Oid,
-    ReferentialAction, SqlType, TableDescriptor,
+    Catalog, ColumnId, ConstraintDescriptor, ConstraintKind, Datum, Deferrable, IndexId, Oid, ReferentialAction,
+    SqlType, TableDescriptor,
     cast::cast,
     compare,
     functions::{CastContext, EvalContext},
@@ -253,7 +253,7 @@ impl ForeignKey {
             row[*to] = match converted(value, from, target, eval) {
                 Some(value) => value,
                 // A value outside of the parent's type has no parent.
-                None => return Err(self.missing_parent_of(child_row, &eval.format)),
+                None => return Err(self.missing_parent_of(child_row, eval)),
             };
         }
         Ok(Some(row))
@@ -278,15 +278,15 @@ impl ForeignKey {
     }
 
     /// 23503 for a child's row without a parent.
-    pub(crate) fn missing_parent(&self, row: &[Datum], catalog: &Catalog, format: &FormatSettings) -> SqlError {
+    pub(crate) fn missing_parent(&self, row: &[Datum], catalog: &Catalog, eval: &EvalContext) -> SqlError {
         let schema = catalog.schema_name(self.child.schema).unwrap_or_default();
-        self.missing_parent_of(row, format).with_table(schema, &self.child.name)
+        self.missing_parent_of(row, eval).with_table(schema, &self.child.name)
     }
 
-    fn missing_parent_of(&self, row: &[Datum], format: &FormatSettings) -> SqlError {
+    fn missing_parent_of(&self, row: &[Datum], eval: &EvalContext) -> SqlError {
         let columns = self.columns.iter().map(|at| self.child.columns[*at].id);
-        let key = describe_key(&self.child, columns, row, format);
-        self.violated(format!("Key {key} is not present in table \"{}\".", self.parent.name))
+        let key = describe_key(&self.child, columns, row, eval);
+        self.violated(format!("{key} is not present in table \"{}\".", self.parent.name))
     }
 
     fn violated(&self, detail: String) -> SqlError {
@@ -298,39 +298,29 @@ impl ForeignKey {
     }
 
     /// 23503 for a parent's row that is still referred to.
-    pub(crate) fn still_referenced(
-        &self,
-        parent_row: &[Datum],
-        catalog: &Catalog,
-        format: &FormatSettings,
-    ) -> SqlError {
+    pub(crate) fn still_referenced(&self, parent_row: &[Datum], catalog: &Catalog, eval: &EvalContext) -> SqlError {
         let columns = self.referenced.iter().map(|at| self.parent.columns[*at].id);
-        let key = describe_key(&self.parent, columns, parent_row, format);
+        let key = describe_key(&self.parent, columns, parent_row, eval);
         let message = format!(
             "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
             self.parent.name, self.defined.name, self.defined.table
         );
         let schema = catalog.schema_name(self.child.schema).unwrap_or_default();
         SqlError::new(SqlState::ForeignKeyViolation, message)
-            .with_detail(format!("Key {key} is still referenced from table \"{}\".", self.defined.table))
+            .with_detail(format!("{key} is still referenced from table \"{}\".", self.defined.table))
             .with_table(schema, &self.defined.table)
             .with_constraint(&self.defined.name)
     }
 
     /// 23503 for a child's row that refers to a partition which is to leave the parent.
-    pub(crate) fn still_refers_to(
-        &self,
-        partition: &TableDescriptor,
-        row: &[Datum],
-        format: &FormatSettings,
-    ) -> SqlError {
+    pub(crate) fn still_refers_to(&self, partition: &TableDescriptor, row: &[Datum], eval: &EvalContext) -> SqlError {
         let part = self.defined.parts.iter().find(|(oid, _)| *oid == partition.oid);
         let name = part.map_or(&self.defined.name, |(_, name)| name);
         let columns = self.columns.iter().map(|at| self.child.columns[*at].id);
-        let key = describe_key(&self.child, columns, row, format);
+        let key = describe_key(&self.child, columns, row, eval);
         let message = format!("removing partition \"{}\" violates foreign key constraint \"{name}\"", partition.name);
         SqlError::new(SqlState::ForeignKeyViolation, message)
-            .with_detail(format!("Key {key} is still referenced from table \"{}\".", self.defined.table))
+            .with_detail(format!("{key} is still referenced from table \"{}\".", self.defined.table))
             .with_constraint(name)
     }
 }

@@ -106,15 +106,15 @@ impl TableWriter {
 
     /// NOT NULL and CHECK.
     pub(crate) fn check(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
-        let format = &context.session.format;
+        let eval = context.session;
         for (at, column) in self.table.columns.iter().enumerate() {
             if column.not_null && row[at].is_null() {
-                return Err(messages::null_value(&self.table, &self.schema, at, row, format));
+                return Err(messages::null_value(&self.table, &self.schema, at, row, eval));
             }
         }
         for (constraint, condition) in &self.checks {
             if matches!(context.value(condition, row)?, Datum::Bool(false)) {
-                return Err(messages::check_violation(&self.table, &self.schema, &constraint.name, row, format));
+                return Err(messages::check_violation(&self.table, &self.schema, &constraint.name, row, eval));
             }
         }
         Ok(())
@@ -124,15 +124,15 @@ impl TableWriter {
     pub(crate) fn check_shown(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
         for check in &self.view_checks {
             if !context.condition(&check.condition, row)? {
-                return Err(messages::hidden_row(&self.table, &check.view, row, &context.session.format));
+                return Err(messages::hidden_row(&self.table, &check.view, row, context.session));
             }
         }
         Ok(())
     }
 
     /// 23514 for a row that a constraint of this name forbids.
-    pub(crate) fn violation(&self, constraint: &str, row: &[Datum], format: &schema::FormatSettings) -> SqlError {
-        messages::check_violation(&self.table, &self.schema, constraint, row, format)
+    pub(crate) fn violation(&self, constraint: &str, row: &[Datum], eval: &schema::functions::EvalContext) -> SqlError {
+        messages::check_violation(&self.table, &self.schema, constraint, row, eval)
     }
 
     /// New rows with their keys. Tables without a primary key take fresh row ids, ascending as the rows come.

@@ -1,12 +1,14 @@
 //! Whether a role may begin a session in a database, and when a query may begin.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use proto::{
     SqlError, SqlResult, SqlState,
     kv::{LockMode, WaitPolicy},
 };
 use schema::{
-    Catalog, RoleDescriptor,
+    Catalog, DatabaseDescriptor, RoleDescriptor,
     rights::{Privileges, Rights},
 };
 use sharddb_kv as kv;
@@ -15,6 +17,17 @@ use sharddb_schema as schema;
 
 use super::Session;
 use crate::{Engine, catalog};
+
+/// The database of this name, if it takes connections.
+pub(super) async fn open_database(engine: &Engine, name: &str) -> SqlResult<Arc<DatabaseDescriptor>> {
+    let missing = || SqlError::new(SqlState::InvalidCatalogName, format!("database \"{name}\" does not exist"));
+    let database = engine.catalog().database(name).await?.ok_or_else(missing)?;
+    if !database.allows_connections() {
+        let message = format!("database \"{name}\" is not currently accepting connections");
+        return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
+    }
+    Ok(database)
+}
 
 /// CONNECT is needed.
 pub(super) fn check_may_connect(role: &RoleDescriptor, database: &str, catalog: &Catalog) -> SqlResult<()> {

@@ -5,8 +5,10 @@ use proto::{
     SqlError, SqlResult, SqlState,
     meta::{NodeState, SetNodeState, Setting},
 };
+use schema::rights::Rights;
 use sharddb_planner as planner;
 use sharddb_proto as proto;
+use sharddb_schema as schema;
 
 use super::{
     Block, Session,
@@ -24,7 +26,8 @@ impl Session {
             let message = "ALTER SYSTEM cannot run inside a transaction block";
             return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
         }
-        let allowed = self.host.settings.lock().shown_value("is_superuser") == "on";
+        let catalog = self.take_snapshot().await?;
+        let allowed = Rights::of(&catalog, &self.host.current_user(&catalog)).is_superuser();
         let cluster = self.engine.client().meta().cluster();
         match change {
             AlterSystem::Set { name, value } => {

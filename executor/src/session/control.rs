@@ -177,16 +177,15 @@ impl Session {
 
     fn set_transaction(&mut self, mode: TransactionMode, session: bool) -> SqlResult<CommandTag> {
         if session {
-            let mut settings = self.host.settings.lock();
             let on = |value: bool| if value { "on" } else { "off" };
             if let Some(level) = mode.isolation {
-                settings.set("default_transaction_isolation", Some(level_name(level)), false)?;
+                self.host.set_parameter("default_transaction_isolation", Some(level_name(level)), false)?;
             }
             if let Some(read_only) = mode.read_only {
-                settings.set("default_transaction_read_only", Some(on(read_only)), false)?;
+                self.host.set_parameter("default_transaction_read_only", Some(on(read_only)), false)?;
             }
             if let Some(deferrable) = mode.deferrable {
-                settings.set("default_transaction_deferrable", Some(on(deferrable)), false)?;
+                self.host.set_parameter("default_transaction_deferrable", Some(on(deferrable)), false)?;
             }
             return Ok(CommandTag::Named("SET"));
         }

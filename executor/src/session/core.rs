@@ -19,16 +19,17 @@ use sharddb_schema as schema;
 
 use super::{
     Block, CancelHandle, Mode, Notice, Parsed, Prepared, Transaction,
-    admission::{check_may_connect, take_seat},
+    admission::{check_may_connect, open_database, take_seat},
     advisory::AdvisoryLocks,
     attended::Attendance,
     concurrently::Building,
     cursors::Cursor,
     host::SessionHost,
+    identity::Identities,
     notice::cut_name,
     prepared::Source,
     routines::Routines,
-    settings::{Settings, named_configuration, parameters},
+    settings::{Gate, Settings, TcpSettings, named_configuration, parameters},
     temporary::Temporary,
 };
 use crate::{
@@ -49,6 +50,8 @@ pub struct SessionStart {
     pub application_name: String,
     /// Further parameters of the startup message, in order.
     pub settings: Vec<(String, String)>,
+    /// Parameters that tell how the server runs, with their stored values, in place of the defaults.
+    pub server_settings: Arc<[(&'static str, String)]>,
     /// Process id told to the client.
     pub backend_pid: i32,
     /// Where the client is.
@@ -76,6 +79,8 @@ pub struct Session {
     pub(super) database: Oid,
     pub(super) host: Arc<SessionHost>,
     pub(super) block: Block,
+    /// The running statement is a CALL or DO that has opened the implicit block of a pipeline.
+    pub(super) leads_pipeline: bool,
     pub(super) txn: Option<Transaction>,
     /// Characteristics of the transaction that a failed block has given up, for AND CHAIN.
     pub(super) given_up: Option<Mode>,
@@ -149,23 +154,19 @@ impl Session {
             SqlError::new(SqlState::InvalidAuthorizationSpecification, message)
         })?;
         let seat = take_seat(&engine, &role).await?;
-        let database = engine.catalog().database(&start.database).await?.ok_or_else(|| {
-            SqlError::new(SqlState::InvalidCatalogName, format!("database \"{}\" does not exist", start.database))
-        })?;
-        if !database.allows_connections() {
-            let message = format!("database \"{}\" is not currently accepting connections", database.name);
-            return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
-        }
+        let database = open_database(&engine, &start.database).await?;
         let snapshot = engine.catalog().get(database.oid).await?;
         check_may_connect(&role, &database.name, &snapshot.catalog)?;
         let mut notices = Vec::new();
-        let settings = initial_settings(&start, &role, &database, &mut notices)?;
+        let identities = Identities::new(&role);
+        let gate = Gate { catalog: &snapshot.catalog, identities: &identities };
+        let settings = initial_settings(&start, &role, &database, gate, &mut notices)?;
         let cancel = CancelHandle::default();
         let format = settings.effective().format.clone();
         let advisory = AdvisoryLocks::new(database.oid, start.backend_pid);
         let ends = [start.client, start.server];
         let cancelled = cancel.clone();
-        let host = SessionHost::new(engine.clone(), settings, snapshot.clone(), cancelled, &role, advisory, ends);
+        let host = SessionHost::new(engine.clone(), settings, snapshot.clone(), cancelled, identities, advisory, ends);
         let host = Arc::new(host);
         let eval = first_context(&start, &format, &host);
         let identity = Identity {
@@ -191,6 +192,7 @@ impl Session {
             database: database.oid,
             host,
             block: Block::None,
+            leads_pipeline: false,
             given_up: None,
             txn: None,
             cancel,
@@ -247,7 +249,7 @@ impl Session {
     }
 
     /// Begins an implicit block: what follows commits together at `end_implicit` unless a block of its own begins.
-    /// Called before a query string of several statements and before the first Execute after a Sync.
+    /// Called before a query string of several statements.
     pub fn begin_implicit(&mut self) {
         if self.block == Block::None {
             self.block = Block::Implicit;
@@ -292,18 +294,9 @@ impl Session {
         self.cancel.clone()
     }
 
-    /// Notices since the last call that `client_min_messages` lets through.
-    pub fn take_notices(&mut self) -> Vec<Notice> {
-        self.notices.append(&mut self.host.notices.lock());
-        if self.notices.is_empty() {
-            return Vec::new();
-        }
-        let least = self.host.settings.lock().effective().min_notice;
-        let mut notices = std::mem::take(&mut self.notices);
-        notices.retain(|notice| {
-            notice.severity == super::Severity::Info || least.is_some_and(|least| notice.severity >= least)
-        });
-        notices
+    /// What the session's parameters ask of its TCP connection.
+    pub fn tcp_settings(&self) -> TcpSettings {
+        self.host.settings.lock().effective().tcp
     }
 
     /// Changed parameters that clients are told of (ParameterStatus).
@@ -352,6 +345,11 @@ impl Session {
     /// The catalog as the next statement sees it.
     pub(super) async fn snapshot(&mut self) -> SqlResult<Arc<Snapshot>> {
         let snapshot = match self.txn.as_ref().and_then(|txn| txn.own_catalog().cloned()) {
+            Some(past) if self.engine.catalog().has_old_privileges(&past) => {
+                let past = self.engine.catalog().merge(&past).await?;
+                self.transaction().past = Some(Arc::clone(&past));
+                past
+            }
             Some(changes) => changes,
             None if self.engine.catalog().is_current(&self.environment.snapshot) => {
                 return Ok(self.environment.snapshot.clone());
@@ -454,27 +452,27 @@ fn initial_settings(
     start: &SessionStart,
     role: &RoleDescriptor,
     database: &DatabaseDescriptor,
+    gate: Gate<'_>,
     notices: &mut Vec<Notice>,
 ) -> SqlResult<Settings> {
     let mut settings = Settings::new();
+    settings.force_all(&start.server_settings);
     settings.force("session_authorization", &start.user);
-    // Who has set them was allowed to.
-    settings.force("is_superuser", "on");
+    settings.force("is_superuser", if role.superuser { "on" } else { "off" });
     let of_role = |place: Oid| role.settings.iter().filter(move |(known, ..)| *known == place);
     let of_role = of_role(Oid::INVALID).chain(of_role(database.oid)).map(|(_, name, value)| (name, value));
     for (name, value) in database.settings.iter().map(|(name, value)| (name, value)).chain(of_role) {
-        if let Err(error) = settings.start_with(name, value) {
+        if let Err(error) = gate.start_with_stored(&mut settings, name, value) {
             notices.push(Notice::warning(error.state(), error.message()));
         }
     }
-    settings.force("is_superuser", if role.superuser { "on" } else { "off" });
     if !start.application_name.is_empty() {
         let (name, notice) = cut_name(&start.application_name);
         notices.extend(notice);
-        settings.start_with("application_name", name)?;
+        gate.start_with(&mut settings, "application_name", name)?;
     }
     for (name, value) in &start.settings {
-        settings.start_with(name, value)?;
+        gate.start_with(&mut settings, name, value)?;
     }
     settings.take_changed();
     Ok(settings)

@@ -103,7 +103,7 @@ impl Session {
 }
 
 /// 25001 for a statement that wants a transaction of its own.
-fn check_runs_in_block(ddl: &Ddl) -> SqlResult<()> {
+pub(super) fn check_runs_in_block(ddl: &Ddl) -> SqlResult<()> {
     let what = match ddl::runs_alone(ddl) {
         Some(what) => what,
         None if detaches_concurrently(ddl) => "ALTER TABLE ... DETACH CONCURRENTLY",

@@ -44,9 +44,11 @@ impl Session {
         let cancel = self.cancel.clone();
         cancel.begin();
         cancel.note_text(&prepared.text);
+        self.publish_notices();
         self.activity.begin(&prepared.text, micros_now(), self.transaction_began());
         let (began, deadline) = (Instant::now(), self.statement_deadline());
         let result = cancel.guard(deadline, self.run_prepared(prepared, params)).await;
+        self.leads_pipeline = false;
         match result.map(|outcome| self.counted(outcome, prepared, began)) {
             Ok(Outcome::Rows { fields, rows }) => {
                 self.note_end();
@@ -104,8 +106,8 @@ impl Session {
                 return self.run_keyed_alone(&plan, keyed, &params).await;
             }
             // A COMMIT that fails leaves no block behind, and must not run again as if there had been none.
-            let (alone, ended) = (self.block == Block::None, self.routines.ended);
-            let mark = self.mark_statement(&plan).filter(|_| attempts < REPLANS_MAX);
+            let (alone, ended) = (self.owns_transaction(), self.routines.ended);
+            let mark = if alone { None } else { self.mark_statement(&plan).filter(|_| attempts < REPLANS_MAX) };
             let outcome = self.run_plan(&plan, &params).await;
             if let (Err(error), Some(mark)) = (&outcome, mark)
                 && is_stale(error)
@@ -351,6 +353,7 @@ impl Session {
             Statement::Analyze(tables) => self.analyze(tables, eval).await.map(Outcome::Command),
             Statement::Call(call) => self.run_call(plan, call, eval, params).await,
             Statement::Do { language, body } => self.run_do(language, body).await,
+            Statement::Nothing { tag: "CHECKPOINT" } => self.checkpoint(eval).map(Outcome::Command),
             Statement::Nothing { tag } => Ok(Outcome::Command(CommandTag::Named(tag))),
             Statement::Listen(_) | Statement::Unlisten(_) | Statement::Notify { .. } => {
                 self.say(&plan.statement).map(Outcome::Command)

@@ -37,6 +37,7 @@ impl Session {
         let mut explained = match &explain.statement {
             Statement::Execute { name, texts, .. } => {
                 let (plan, params) = self.named_plan(name, texts, eval).await?;
+                plan.check_allowed()?;
                 self.explained(&plan, &plan.statement, showing, eval, &params).await?
             }
             Statement::DeclareCursor(declare) => {

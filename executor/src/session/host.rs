@@ -14,8 +14,8 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use parking_lot::Mutex;
 use proto::{SqlError, SqlResult, SqlState, kv::ForgetStatements};
 use schema::{
-    Catalog, ColumnId, Datum, Descriptor, Domain, Oid, RoleDescriptor, SequenceDescriptor, SqlType, TableDescriptor,
-    TriggerDescriptor, ViewDescriptor,
+    Catalog, ColumnId, Datum, Descriptor, Domain, Oid, SequenceDescriptor, SqlType, TableDescriptor, TriggerDescriptor,
+    ViewDescriptor,
     functions::{AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, RunningTransactions},
     rights::{Privileges, Rights},
 };
@@ -32,8 +32,9 @@ use super::{
     identity::{DEFINER, Identities},
     listed::Listed,
     notice::cut_name,
+    notice_queue::NoticeQueue,
     routines::ComputedFunctions,
-    settings::{Settings, own_search_configuration, parameter, show_value},
+    settings::{Gate, Settings, parameter, show_value},
     temporary::is_temporary,
     transaction::HostMark,
     weak_host::WeakHost,
@@ -80,8 +81,8 @@ pub(crate) struct SessionHost {
     pub(super) channels: Mutex<Vec<Arc<str>>>,
     pub(super) inbox: Arc<Inbox>,
     pub(crate) advisory: Arc<AdvisoryLocks>,
-    /// What functions have to say to the client.
-    pub(super) notices: Mutex<Vec<Notice>>,
+    /// What the client is yet to be told.
+    pub(super) notices: NoticeQueue,
     /// Whether the running statement's transaction is READ ONLY.
     pub(super) read_only: AtomicBool,
     /// Whether all its statements see the same rows.
@@ -117,7 +118,7 @@ impl SessionHost {
         settings: Settings,
         snapshot: Arc<Snapshot>,
         cancel: CancelHandle,
-        role: &RoleDescriptor,
+        identities: Identities,
         advisory: AdvisoryLocks,
         ends: [Option<SocketAddr>; 2],
     ) -> Self {
@@ -125,7 +126,7 @@ impl SessionHost {
         let (allowed, said, channels, inbox, notices, read_only, snapshot_stays) = Default::default();
         let computed = ComputedFunctions::default();
         let (settings, snapshot) = (Mutex::new(settings), ArcSwap::new(snapshot));
-        let (identities, advisory) = (Identities::new(role), Arc::new(advisory));
+        let advisory = Arc::new(advisory);
         Self {
             engine,
             settings,
@@ -175,30 +176,21 @@ impl SessionHost {
 
     /// SET, or RESET with `None`.
     pub(crate) fn set_parameter(&self, name: &str, value: Option<&str>, local: bool) -> SqlResult<()> {
-        let mut settings = self.settings.lock();
-        let catalog = &self.snapshot.load().catalog;
-        match name {
-            "role" => self.identities.act_as(&mut settings, catalog, value, local),
-            "session_authorization" => self.identities.authorize(&mut settings, catalog, value, local),
-            "default_text_search_config" => {
-                let path = Arc::clone(&settings.effective().search_path);
-                let own = value.and_then(|value| own_search_configuration(value, &path, catalog));
-                match own {
-                    Some(own) => {
-                        settings.put(name, &own, local);
-                        Ok(())
-                    }
-                    None => settings.set(name, value, local),
-                }
-            }
-            "application_name" => {
-                let (kept, notice) = value.map(cut_name).unzip();
-                settings.set(name, kept, local)?;
-                self.notices.lock().extend(notice.flatten());
-                Ok(())
-            }
-            _ => settings.set(name, value, local),
-        }
+        let is_name = name.eq_ignore_ascii_case("application_name");
+        let (kept, notice) = value.filter(|_| is_name).map(cut_name).unzip();
+        self.gate(&self.snapshot.load().catalog).set(&mut self.settings.lock(), name, kept.or(value), local)?;
+        notice.flatten().into_iter().for_each(|notice| self.tell(notice));
+        Ok(())
+    }
+
+    /// Who may set what, by a catalog.
+    pub(super) fn gate<'a>(&'a self, catalog: &'a Catalog) -> Gate<'a> {
+        Gate { catalog, identities: &self.identities }
+    }
+
+    /// The role whose privileges count now.
+    pub(super) fn current_user(&self, catalog: &Catalog) -> Arc<str> {
+        self.identities.names(&self.settings.lock(), catalog).1
     }
 
     /// For the evaluation context, which the session itself holds: a cycle would keep both alive.
@@ -473,7 +465,7 @@ impl Host for SessionHost {
     }
 
     fn warn(&self, message: SqlError) {
-        self.notices.lock().push(Notice { severity: Severity::Warning, message });
+        self.tell(Notice { severity: Severity::Warning, message });
     }
 
     fn system_relation(&self, schema: &str, name: &str) -> Option<Oid> {

@@ -43,7 +43,7 @@ impl Identities {
     }
 
     /// SET SESSION AUTHORIZATION; without a name the role that has logged in. It ends SET ROLE.
-    pub(crate) fn authorize(
+    pub(super) fn authorize(
         &self,
         settings: &mut Settings,
         catalog: &Catalog,
@@ -53,21 +53,20 @@ impl Identities {
         check_own(settings, "session_authorization")?;
         let own = role_with(catalog, self.authenticated);
         let role = match name {
-            Some(name) => self.named(catalog, name)?,
+            Some(name) => named(catalog, name)?,
             None => own.cloned().ok_or_else(|| SqlError::internal("the role that has logged in is gone"))?,
         };
         if role.oid != self.authenticated && !own.is_some_and(|own| own.superuser) {
             let message = "permission denied to set session authorization";
             return Err(SqlError::new(SqlState::InsufficientPrivilege, message));
         }
+        self.known.lock().insert(role.name.clone(), role.oid);
         settings.put("session_authorization", &role.name, local);
-        settings.put("role", NONE, local);
-        settings.put("is_superuser", on_off(role.superuser), local);
-        Ok(())
+        self.act_as(settings, catalog, name.map(|_| NONE), local)
     }
 
-    /// SET ROLE; without a name, or with `none`, the session's own role.
-    pub(crate) fn act_as(
+    /// SET ROLE; with `none` the session's own role. Without a name the role that the session began with, if it still may.
+    pub(super) fn act_as(
         &self,
         settings: &mut Settings,
         catalog: &Catalog,
@@ -77,16 +76,19 @@ impl Identities {
         check_own(settings, "role")?;
         let session = self.oid_of(catalog, settings.shown_value("session_authorization"));
         let rights = Rights::of_role(catalog, session);
+        let first = catalog.role(settings.reset_value("role")).filter(|role| rights.is_member_of(role.oid));
+        let name = name.or(first.map(|role| role.name.as_str()));
         let Some(name) = name.filter(|name| *name != NONE) else {
             settings.put("role", NONE, local);
             settings.put("is_superuser", on_off(rights.is_superuser()), local);
             return Ok(());
         };
-        let role = self.named(catalog, name)?;
+        let role = named(catalog, name)?;
         if !rights.is_member_of(role.oid) {
             let message = format!("permission denied to set role \"{name}\"");
             return Err(SqlError::new(SqlState::InsufficientPrivilege, message));
         }
+        self.known.lock().insert(role.name.clone(), role.oid);
         settings.put("role", &role.name, local);
         settings.put("is_superuser", on_off(role.superuser), local);
         Ok(())
@@ -96,26 +98,27 @@ impl Identities {
     pub(crate) fn names(&self, settings: &Settings, catalog: &Catalog) -> (Arc<str>, Arc<str>) {
         let shown = |name: &str| match role_with(catalog, self.oid_of(catalog, name)) {
             Some(role) => Arc::from(role.name.as_str()),
+            // The role was dropped and its name is another one's. No role can have this name, so it has no privileges.
+            None if catalog.role(name).is_some() => Arc::from(format!("pg_dropped_{name}")),
             None => Arc::from(name),
         };
         let session = shown(settings.shown_value("session_authorization"));
         match (settings.shown_value(DEFINER), settings.shown_value("role")) {
             ("", NONE) => (Arc::clone(&session), session),
-            ("", name) | (name, _) => (session, shown(name)),
+            ("", name) => (session, shown(name)),
+            (definer, _) => (session, Arc::from(definer)),
         }
-    }
-
-    fn named(&self, catalog: &Catalog, name: &str) -> SqlResult<Arc<RoleDescriptor>> {
-        let missing = || SqlError::new(SqlState::InvalidParameterValue, format!("role \"{name}\" does not exist"));
-        let role = catalog.role(name).ok_or_else(missing)?;
-        self.known.lock().insert(role.name.clone(), role.oid);
-        Ok(Arc::clone(role))
     }
 
     fn oid_of(&self, catalog: &Catalog, name: &str) -> Oid {
         let known = self.known.lock().get(name).copied();
         known.or_else(|| catalog.role(name).map(|role| role.oid)).unwrap_or_default()
     }
+}
+
+fn named(catalog: &Catalog, name: &str) -> SqlResult<Arc<RoleDescriptor>> {
+    let missing = || SqlError::new(SqlState::InvalidParameterValue, format!("role \"{name}\" does not exist"));
+    catalog.role(name).cloned().ok_or_else(missing)
 }
 
 fn role_with(catalog: &Catalog, oid: Oid) -> Option<&Arc<RoleDescriptor>> {

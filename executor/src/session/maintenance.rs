@@ -1,4 +1,4 @@
-//! LOCK TABLE, VACUUM and ANALYZE.
+//! LOCK TABLE, VACUUM, ANALYZE and CHECKPOINT.
 
 use std::sync::Arc;
 
@@ -7,12 +7,12 @@ use schema::{
     Descriptor, TableDescriptor,
     functions::EvalContext,
     key,
-    rights::{Privileges, Rights, denied},
+    rights::{PredefinedRole, Privileges, Rights, denied},
 };
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use super::{Block, CommandTag, Session};
+use super::{Block, CommandTag, Notice, Session};
 use crate::{bind, members::with_children, prepared_transactions, rows::wire_span, statistics};
 
 impl Session {
@@ -65,6 +65,38 @@ impl Session {
         Ok(CommandTag::Named("LOCK TABLE"))
     }
 
+    /// CHECKPOINT has nothing to write: what was acknowledged is in the log, and storage flushes by itself.
+    pub(super) fn checkpoint(&self, eval: &EvalContext) -> SqlResult<CommandTag> {
+        let catalog = schema::functions::Host::catalog(&*self.host);
+        if Rights::of(&catalog, &eval.user).has_role(PredefinedRole::CHECKPOINT) {
+            return Ok(CommandTag::Named("CHECKPOINT"));
+        }
+        let message = "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT";
+        Err(proto::SqlError::new(SqlState::InsufficientPrivilege, message))
+    }
+
+    /// The named tables, or all, that the user owns, or all of them for the database's owner. Others are skipped with a warning;
+    /// `None` if nothing else is left.
+    async fn maintained(
+        &mut self,
+        named: &[Arc<TableDescriptor>],
+        verb: &str,
+        eval: &EvalContext,
+    ) -> SqlResult<Option<Vec<Arc<TableDescriptor>>>> {
+        let tables = if named.is_empty() { self.all_tables().await? } else { named.to_vec() };
+        let snapshot = self.snapshot().await?;
+        let rights = Rights::of(&snapshot.catalog, &eval.user);
+        if rights.has_role(snapshot.database.owner) {
+            return Ok(Some(tables));
+        }
+        let (own, others): (Vec<_>, Vec<_>) = tables.into_iter().partition(|table| rights.has_role(table.owner));
+        for table in others {
+            let message = format!("skipping \"{}\" --- only table or database owner can {verb} it", table.name);
+            self.notices.push(Notice::warning(SqlState::Warning, message));
+        }
+        Ok(Some(own).filter(|own| !own.is_empty()))
+    }
+
     /// VACUUM: collects versions and dropped tables that no snapshot sees any more, now.
     pub(super) async fn vacuum(
         &mut self,
@@ -76,12 +108,15 @@ impl Session {
             let message = "VACUUM cannot run inside a transaction block";
             return Err(proto::SqlError::new(SqlState::ActiveSqlTransaction, message));
         }
+        let Some(tables) = self.maintained(tables, "vacuum", eval).await? else {
+            return Ok(CommandTag::Named("VACUUM"));
+        };
         let client = self.engine.client();
         let safe = client.report_safe_point().await?;
         client.collect_garbage(safe).await?;
         self.engine.reclaim(safe).await?;
         if analyze {
-            self.analyze(tables, eval).await?;
+            self.analyze(&tables, eval).await?;
         }
         Ok(CommandTag::Named("VACUUM"))
     }
@@ -92,18 +127,27 @@ impl Session {
         tables: &[Arc<TableDescriptor>],
         eval: &EvalContext,
     ) -> SqlResult<CommandTag> {
-        let tables = match tables {
-            [] => self.all_tables().await?,
-            some => with_children(some, &self.snapshot().await?.catalog),
+        let Some(own) = self.maintained(tables, "analyze", eval).await? else {
+            return Ok(CommandTag::Named("ANALYZE"));
         };
+        let mut tables = with_children(&own, &self.snapshot().await?.catalog);
+        tables.sort_by_key(|table| table.oid);
+        tables.dedup_by_key(|table| table.oid);
         let tables = tables.into_iter().filter(|table| !table.family.is_partitioned());
         let mut found = Vec::new();
         let cancel = self.cancel.clone();
         let snapshot = self.snapshot().await?;
         for table in tables {
-            let txn = self.transaction();
-            let bind = |text: &str| bind::row_expression(&snapshot.catalog, eval, &table, text);
-            found.push((table.oid, statistics::collect(&mut txn.kv, &table, bind, eval, &cancel).await?));
+            // Expressions of indexes are their owner's code, which must not run with the privileges of whoever analyzes.
+            let mark = self.host.settings.lock().mark();
+            if let Some(Descriptor::Role(owner)) = snapshot.catalog.get(table.owner) {
+                self.host.act_as_owner(&owner.name, &snapshot.catalog);
+            }
+            let (eval, _) = self.environment(&snapshot);
+            let bind = |text: &str| bind::row_expression(&snapshot.catalog, &eval, &table, text);
+            let collected = statistics::collect(&mut self.transaction().kv, &table, bind, &eval, &cancel).await;
+            self.host.settings.lock().rollback_to(mark);
+            found.push((table.oid, collected?));
         }
         let mut changes = self.changes(eval).await?;
         for (oid, statistics) in found {

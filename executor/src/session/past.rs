@@ -1,7 +1,7 @@
 //! Reading the past: AS OF SYSTEM TIME, and queries that may be a little old (`sharddb.max_staleness`).
 //!
-//! A query or a transaction of the past reads at one timestamp, with the catalog as it was then, and writes nothing. Any replica
-//! may answer it (see `kv`).
+//! A query or a transaction of the past reads at one timestamp, with the tables as they were then and the privileges of now,
+//! and writes nothing. Any replica may answer it (see `kv`).
 
 use std::{sync::Arc, time::Duration};
 
@@ -208,7 +208,7 @@ impl Session {
         let snapshot = self.snapshot().await?;
         let (eval, _) = self.environment(&snapshot);
         let context = BindContext { catalog: &snapshot.catalog, eval: &eval };
-        let expr = planner::bind_constant_expression(expression, SqlType::new(oid), &context)?;
+        let expr = planner::bind_users_expression(expression, SqlType::new(oid), &context)?;
         planner::eval(&expr, &[], &[], &eval)
     }
 }

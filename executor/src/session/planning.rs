@@ -254,8 +254,9 @@ fn with_literals(known: &Prepared, sql: &str, normalized: Normalized) -> Option<
 
 /// Why a role may not run a statement.
 pub(super) fn denial(statement: &Statement, accesses: &[Access], user: &str, catalog: &Catalog) -> Option<SqlError> {
-    // Who makes a view uses nothing yet.
-    let uses_nothing = matches!(statement, Statement::Ddl(ddl) if matches!(**ddl, Ddl::CreateView(_)));
+    // Who makes a view or a rule uses nothing yet.
+    let uses_nothing =
+        matches!(statement, Statement::Ddl(ddl) if matches!(**ddl, Ddl::CreateView(_) | Ddl::CreateRule(_)));
     if uses_nothing { None } else { planner::check_accesses(accesses, user, catalog).err() }
 }
 

@@ -7,7 +7,7 @@ use planner::{
     plan::{CreateAsExecute, Ddl, Statement},
 };
 use proto::{SqlError, SqlResult, SqlState, meta::Setting};
-use schema::{Datum, Oid, SqlType, functions::EvalContext};
+use schema::{Catalog, Datum, Oid, SqlType, functions::EvalContext, rights::Rights};
 use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
@@ -16,7 +16,7 @@ use super::{
     Block, CommandTag, Outcome, RowStream, Session, cluster_value,
     control::level_name,
     prepared::Plan,
-    settings::{invalid_value, normalize, parameter, parameters, show_value},
+    settings::{check_value, invalid_value, normalize, parameter, parameters, show_value},
 };
 
 impl Session {
@@ -26,7 +26,9 @@ impl Session {
             Statement::Set { name, value, local } => self.set(name, value.as_deref(), *local).await?,
             Statement::Show(name) => {
                 let of_cluster = self.settings_to_show(name).await?;
-                return self.show(name, &of_cluster).map(Some);
+                let catalog = self.take_snapshot().await?;
+                let rights = Rights::of(&catalog, &self.host.current_user(&catalog));
+                return self.show(name, &of_cluster, &rights).map(Some);
             }
             Statement::AlterSystem(change) => self.alter_system(change).await?,
             Statement::Reset(None) => {
@@ -35,7 +37,7 @@ impl Session {
                 "RESET"
             }
             Statement::Reset(Some(name)) => {
-                self.take_snapshot(name).await?;
+                self.take_snapshot().await?;
                 self.host.set_parameter(name, None, false)?;
                 self.settings_changed();
                 "RESET"
@@ -58,13 +60,12 @@ impl Session {
         Ok(Some(Outcome::Command(CommandTag::Named(tag))))
     }
 
-    /// Roles are looked up in the present catalog.
-    async fn take_snapshot(&mut self, name: &str) -> SqlResult<()> {
-        if matches!(name, "role" | "session_authorization") {
-            let snapshot = self.snapshot().await?;
-            self.host.snapshot.store(snapshot);
-        }
-        Ok(())
+    /// Has roles and their privileges be looked up in the present catalog; answers it.
+    pub(super) async fn take_snapshot(&mut self) -> SqlResult<Arc<Catalog>> {
+        let snapshot = self.snapshot().await?;
+        let catalog = Arc::clone(&snapshot.catalog);
+        self.host.snapshot.store(snapshot);
+        Ok(catalog)
     }
 
     async fn set(&mut self, name: &str, value: Option<&str>, local: bool) -> SqlResult<&'static str> {
@@ -73,13 +74,13 @@ impl Session {
             let message = "SET LOCAL can only be used in transaction blocks";
             self.notices.push(super::Notice::warning(SqlState::NoActiveSqlTransaction, message));
             // It has no effect, whoever asks, but what is no value of the parameter is refused.
-            value.map_or(Ok(()), |value| super::check_setting(name, value, true))?;
+            value.map_or(Ok(()), |value| check_value(name, value))?;
             return Ok("SET");
         }
         if name == "transaction_isolation" {
             return self.set_isolation(value);
         }
-        self.take_snapshot(name).await?;
+        self.take_snapshot().await?;
         self.host.set_parameter(name, value, local)?;
         self.settings_changed();
         Ok("SET")
@@ -108,7 +109,8 @@ impl Session {
         }
     }
 
-    fn show(&self, name: &str, of_cluster: &[Setting]) -> SqlResult<Outcome> {
+    fn show(&self, name: &str, of_cluster: &[Setting], rights: &Rights<'_>) -> SqlResult<Outcome> {
+        rights.check_reads_setting(name)?;
         let text = |name: &str| planner::plan::Field {
             name: name.to_owned(),
             sql_type: SqlType::new(Oid::TEXT),
@@ -119,6 +121,7 @@ impl Session {
             let fields: Arc<[_]> = ["name", "setting", "description"].map(text).into();
             let visible = parameters().iter().enumerate().filter(|(_, parameter)| !parameter.hidden);
             let rows: Vec<Vec<Datum>> = visible
+                .filter(|(_, parameter)| rights.reads_setting(parameter.name))
                 .map(|(at, parameter)| {
                     let value = match parameter.cluster {
                         true => show_value(parameter, &cluster_value(parameter, of_cluster)),
@@ -159,7 +162,7 @@ impl Session {
                 }
                 self.drop_statements();
                 self.close_cursor(None)?;
-                self.take_snapshot("role").await?;
+                self.take_snapshot().await?;
                 self.host.set_parameter("session_authorization", None, false)?;
                 self.host.settings.lock().reset_all();
                 self.settings_changed();

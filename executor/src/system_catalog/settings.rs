@@ -29,6 +29,8 @@ fn origin(row: &ParameterRow) -> &'static str {
         "session"
     } else if row.parameter.cluster && row.value != row.parameter.default {
         "configuration file"
+    } else if row.value != row.parameter.default && !matches!(row.parameter.context.name(), "user" | "superuser") {
+        "command line"
     } else if row.value != row.parameter.default {
         "client"
     } else {
@@ -37,7 +39,8 @@ fn origin(row: &ParameterRow) -> &'static str {
 }
 
 pub(super) fn fill(source: &Source<'_>, rows: &mut Rows) {
-    for row in &source.settings {
+    let rights = source.rights();
+    for row in source.settings.iter().filter(|row| rights.reads_setting(row.parameter.name)) {
         let parameter = row.parameter;
         let (kind, min, max, values) = kind(&parameter.kind);
         let unit = if parameter.unit.is_empty() { Datum::Null } else { Datum::text(parameter.unit) };

@@ -30,6 +30,12 @@ pub(super) fn common_name(certificate: &[u8]) -> String {
     name().unwrap_or_default().to_owned()
 }
 
+/// Whether a certificate (DER) is of X.509 version 1: it names no version.
+pub(crate) fn is_version_1(certificate: &[u8]) -> bool {
+    let signed = element(certificate).and_then(|(inside, _)| element(inside));
+    signed.and_then(|(signed, _)| signed.first()).is_some_and(|tag| *tag != VERSION)
+}
+
 /// The hash of a certificate (DER) by the algorithm of its signature. `None` where the standard knows none.
 pub(crate) fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
     let (inside, _) = element(certificate)?;

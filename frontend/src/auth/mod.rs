@@ -1,5 +1,7 @@
 //! Who may connect.
 //!
+//! On the Unix-domain socket the owner of the data directory comes in as any role, and nobody else. What follows is about TCP.
+//!
 //! Where there are host-based access rules ([`RuleFile`]) these decide. Otherwise, as long as no role has a password, clients on
 //! this machine are trusted and others are turned away; once one has, everybody proves to know the password.
 //!
@@ -10,7 +12,7 @@ mod certificate;
 mod rules;
 mod scram;
 
-use std::{net::SocketAddr, sync::LazyLock};
+use std::net::SocketAddr;
 
 use executor::Engine;
 use proto::{SqlError, SqlResult, SqlState};
@@ -19,7 +21,7 @@ use sharddb_executor as executor;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-pub(crate) use self::certificate::end_point;
+pub(crate) use self::certificate::{end_point, is_version_1};
 pub(crate) use self::rules::CountingRules;
 pub use self::rules::{RuleFile, RulesError};
 use self::{
@@ -50,41 +52,71 @@ const MECHANISMS: [&str; 2] = ["SCRAM-SHA-256-PLUS", "SCRAM-SHA-256"];
 /// AuthenticationSASL, AuthenticationSASLContinue, AuthenticationSASLFinal.
 const SASL: [u32; 3] = [10, 11, 12];
 
-/// Makes verifiers of users that have none. New in each process: it only must not be known outside.
-static MOCK_SECRET: LazyLock<[u8; 32]> = LazyLock::new(rand::random);
+/// Where a client is.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Peer {
+    /// At an address.
+    Tcp(SocketAddr),
+    /// On the Unix-domain socket, as the owner of the data directory.
+    Owner,
+    /// There, as another user.
+    OtherUser,
+}
 
 /// Lets the client prove who it is and makes sure that the role may log in.
 pub(crate) async fn authenticate(
     socket: &mut Socket,
     shared: &Shared,
-    peer: SocketAddr,
+    peer: Peer,
     parameters: &StartupParameters,
 ) -> Result<(), Refusal> {
+    let user = parameters.user.as_str();
+    let role = shared.engine.role(user).await?;
+    match peer {
+        Peer::Tcp(address) => prove(socket, shared, address, parameters, role.as_deref()).await?,
+        Peer::Owner => {}
+        Peer::OtherUser => {
+            let error = refused(format!("Peer authentication failed for user \"{user}\""));
+            return Err(error.with_detail("The socket is for the owner of the data directory.").into());
+        }
+    }
+    match role {
+        // NOLOGIN on the last superuser must not lock the owner out.
+        Some(role) if role.login || (role.superuser && matches!(peer, Peer::Owner)) => Ok(()),
+        Some(_) => Err(refused(format!("role \"{user}\" is not permitted to log in")).into()),
+        None => Err(refused(format!("role \"{user}\" does not exist")).into()),
+    }
+}
+
+/// Asks of a client over TCP what the rules say.
+async fn prove(
+    socket: &mut Socket,
+    shared: &Shared,
+    peer: SocketAddr,
+    parameters: &StartupParameters,
+    role: Option<&RoleDescriptor>,
+) -> Result<(), Refusal> {
     let (engine, user) = (&shared.engine, parameters.user.as_str());
-    let role = engine.role(user).await?;
     let certified = socket.client_certificate().map(certificate::common_name);
     let ends = Ends { client: peer, server: socket.local_address(), encrypted: socket.is_tls(), certified };
-    let asks = match judge(ends, shared, parameters, role.as_deref()).await? {
+    let asks = match judge(ends, shared, parameters, role).await? {
         Some(method) => method != Method::Trust,
         None => asks_for_password(engine, shared.auth, peer).await?,
     };
     if asks {
-        let good = role.as_ref().filter(|role| !engine.has_expired(role));
+        let good = role.filter(|role| !engine.has_expired(role));
         let verifier = good.and_then(|role| role.password.as_deref()).and_then(Verifier::parse);
         if role.is_some() && good.is_none() {
             tracing::info!(user, "the role's password has expired");
         } else if role.is_some() && verifier.is_none() {
             tracing::info!(user, "the role has no password and cannot log in while others have one");
         }
-        let verifier = verifier.unwrap_or_else(|| Verifier::mock(user, &*MOCK_SECRET));
-        let binding = shared.tls.as_ref().and_then(|tls| tls.end_point.clone()).filter(|_| socket.is_tls());
-        exchange(socket, Exchange::new(verifier, binding), user).await?;
+        // Made for everybody, so that the time it takes tells nothing.
+        let mock = Verifier::mock(user, engine.mock_secret().await);
+        let binding = socket.channel_binding();
+        exchange(socket, Exchange::new(verifier.unwrap_or(mock), binding), user).await?;
     }
-    match role {
-        Some(role) if role.login => Ok(()),
-        Some(_) => Err(refused(format!("role \"{user}\" is not permitted to log in")).into()),
-        None => Err(refused(format!("role \"{user}\" does not exist")).into()),
-    }
+    Ok(())
 }
 
 /// Between whom a connection is.

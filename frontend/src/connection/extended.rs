@@ -158,7 +158,7 @@ impl Connection {
         limit: Option<u64>,
     ) -> Result<PortalState, Stop> {
         metrics().statements.add(1);
-        self.begin_unless_alone();
+        self.begin_unless_alone(&portal.prepared);
         match self.run_prepared(&portal.prepared, parameters).await? {
             // Rows of a query that a rule has put beside a change: nobody was told of them.
             Outcome::Rows { rows, .. } if portal.prepared.fields.is_none() => self.complete(rows.tag()),
@@ -182,13 +182,12 @@ impl Connection {
 
     /// Statements up to a Sync commit together. One that the Sync follows at once is alone and needs no block.
     #[inline]
-    fn begin_unless_alone(&mut self) {
+    fn begin_unless_alone(&mut self, prepared: &Prepared) {
         if self.implicit || self.session.status() != TransactionStatus::Idle {
             return;
         }
         if wire::next_whole(&self.socket.input) != Some(b'S') {
-            self.session.begin_implicit();
-            self.implicit = true;
+            self.implicit = self.session.begin_pipeline(prepared);
         }
     }
 

@@ -23,7 +23,7 @@ mod wait;
 use std::{collections::HashMap, io, sync::Arc};
 
 use bytes::BytesMut;
-use executor::{Prepared, Session, TransactionStatus};
+use executor::{Prepared, Session, TcpSettings, TransactionStatus};
 use proto::{SqlError, SqlResult, SqlState};
 use sharddb_executor as executor;
 use sharddb_proto as proto;
@@ -108,6 +108,8 @@ pub(crate) struct Connection {
     passing_over: usize,
     /// Parameters as the client was told last.
     told: HashMap<String, String>,
+    /// What the socket was set to last; `None` if it is not TCP.
+    tcp: Option<TcpSettings>,
     /// Where values are printed that have no faster way into the output.
     scratch: String,
 }
@@ -117,6 +119,8 @@ impl Connection {
         let control = Arc::clone(&entry.control);
         let (portals, scratch) = Default::default();
         let told = session.reported_parameters().into_iter().collect();
+        let tcp = socket.local_address().map(|_| session.tcp_settings());
+        tcp.into_iter().for_each(|tcp| control.set_tcp(tcp));
         Self {
             socket,
             session,
@@ -128,6 +132,7 @@ impl Connection {
             implicit: false,
             passing_over: 0,
             told,
+            tcp,
             scratch,
         }
     }
@@ -286,6 +291,12 @@ impl Connection {
                 encode_or_mark(&mut self.socket.output, start, self.session.format().encoding);
                 self.told.insert(name, value);
             }
+        }
+        if let Some(set) = &mut self.tcp
+            && *set != self.session.tcp_settings()
+        {
+            *set = self.session.tcp_settings();
+            self.control.set_tcp(*set);
         }
         self.write_notifications()?;
         let status = match self.session.status() {

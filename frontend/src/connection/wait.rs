@@ -2,6 +2,7 @@
 
 use std::{
     future::{Future, poll_fn},
+    io,
     pin::Pin,
     task::{Context, Poll},
     time::Duration,
@@ -13,7 +14,9 @@ use sharddb_proto as proto;
 use super::{Connection, End, notifications};
 use crate::{
     control::{Control, Order},
+    encoding::encode_or_mark,
     socket::{AHEAD_BYTES, OUTPUT_BYTES, Socket},
+    wire,
 };
 
 /// How often a statement is cancelled again whose client is gone, should it have started another piece of work.
@@ -76,7 +79,7 @@ impl Connection {
     }
 }
 
-/// Runs a piece of work of the session. Meanwhile it sends what the client waits for, reads ahead, and looks out for
+/// Runs a piece of work of the session. Meanwhile it sends notices and what the client waits for, reads ahead, and looks out for
 /// the client's end and for orders: then the work is cancelled, and its outcome is not returned. The work comes pinned:
 /// such futures are large, and moving one costs more than a point select may.
 pub(super) async fn watch<T>(
@@ -99,6 +102,7 @@ pub(super) async fn watch<T>(
         Ok(done) => return Ok(done),
         Err(end) => end,
     };
+    control.notices().into_iter().for_each(|notices| notices.set_stalled(false));
     // The work is not dropped halfway: it ends by itself, soon, and leaves the session in order.
     loop {
         control.cancel();
@@ -108,12 +112,31 @@ pub(super) async fn watch<T>(
     }
 }
 
+/// Sends what is due, and the notices of the running statement for as long as the client takes them.
+fn send_notices(socket: &mut Socket, control: &Control, cx: &mut Context<'_>) -> io::Result<()> {
+    loop {
+        let is_sent = socket.poll_flush_due(cx)?.is_ready();
+        let Some(stream) = control.notices() else { return Ok(()) };
+        if !is_sent && socket.output.len() >= OUTPUT_BYTES {
+            stream.set_stalled(true);
+            return Ok(());
+        }
+        let Some((notices, encoding)) = stream.poll(cx) else { return Ok(()) };
+        for notice in notices {
+            let start = socket.output.len();
+            wire::notice_response(&mut socket.output, notice.severity.name(), &notice.message);
+            encode_or_mark(&mut socket.output, start, encoding);
+        }
+        socket.mark_due();
+    }
+}
+
 /// Ready when the connection is to end although something runs.
 fn poll_end(socket: &mut Socket, control: &Control, cx: &mut Context<'_>) -> Poll<End> {
     if control.poll_order(cx) == Order::Terminate {
         return Poll::Ready(terminated());
     }
-    if let Poll::Ready(Err(error)) = socket.poll_flush_due(cx) {
+    if let Err(error) = send_notices(socket, control, cx) {
         return Poll::Ready(error.into());
     }
     while socket.input.len() < AHEAD_BYTES {

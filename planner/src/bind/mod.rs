@@ -80,8 +80,8 @@ pub use routines::{
 };
 pub use same::same;
 pub use standalone::{
-    RowUse, bind_constant_expression, bind_conversion, bind_row_expression, check_row_expression, is_constant,
-    names_row, rename_in_expression, row_expression_calls,
+    RowUse, bind_constant_expression, bind_conversion, bind_row_expression, bind_users_expression,
+    check_row_expression, is_constant, names_row, rename_in_expression, row_expression_calls,
 };
 pub(crate) use standalone::{bind_shown, bind_value_shown};
 

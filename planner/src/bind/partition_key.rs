@@ -30,6 +30,7 @@ pub fn check_partition_key(
     let scope = row_scope(table, context);
     scope.clause.set(Clause::PartitionKey);
     let expr = binder.expr(&tree, &scope)?;
+    binder.check_uses()?;
     let sql_type = expr.sql_type();
     let pseudo = sql_type.oid.type_info().is_some_and(|info| matches!(info.category, Category::Pseudo));
     if pseudo || sql_type.oid == Oid::UNKNOWN {

@@ -180,6 +180,7 @@ pub fn check_row_expression(
     scope.clause.set(clause);
     refuse_subquery(&tree, place)?;
     let expr = binder.expr(&tree, &scope)?;
+    binder.check_uses()?;
     let changes = |node: &Expr, _: usize| match node {
         Expr::Call { function, args, .. } => {
             let is_part = std::ptr::eq(*function, functions::record_field());
@@ -239,6 +240,18 @@ pub fn bind_constant_expression(text: &str, expected: SqlType, context: &BindCon
     binder.coerce(expr, expected, CastContext::Assignment)
 }
 
+/// As [`bind_constant_expression`], for a text of the current user that no statement's privileges cover.
+///
+/// # Errors
+/// Also 42501 for a function that the user may not call.
+pub fn bind_users_expression(text: &str, expected: SqlType, context: &BindContext<'_>) -> SqlResult<Expr> {
+    let tree = parse::parse_expression(text)?;
+    let mut binder = Binder::new(context, text);
+    let expr = binder.expr(&tree, &Scope::empty(Clause::Default))?;
+    let expr = binder.coerce(expr, expected, CastContext::Assignment)?;
+    binder.check_uses().map(|()| expr)
+}
+
 /// Binds a column's own DEFAULT. Identity columns take their values for whoever may insert a row.
 pub(super) fn bind_own_default(column: &ColumnDescriptor, text: &str, context: &BindContext<'_>) -> SqlResult<Expr> {
     let mut default = bind_constant_expression(text, column.sql_type, context)?;
@@ -286,6 +299,7 @@ pub fn bind_conversion(
         }
         None => Expr::Column { index: column, sql_type: table.columns[column].sql_type },
     };
+    binder.check_uses()?;
     binder.coerce(expr, sql_type, CastContext::Assignment).map_err(|error| {
         if error.state() != SqlState::DatatypeMismatch {
             return error;

@@ -9,7 +9,10 @@
 use std::ops::ControlFlow;
 
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{ColumnDescriptor, Datum, Oid, SqlType, functions};
+use schema::{
+    ColumnDescriptor, Datum, Oid, SqlType, functions,
+    rights::{Privileges, Rights},
+};
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 use sqlparser::ast::{self, DataType};
@@ -23,6 +26,14 @@ const BY_OID: &str = "type ";
 impl Binder<'_> {
     /// The type a name stands for.
     pub(super) fn sql_type(&self, data_type: &DataType) -> SqlResult<SqlType> {
+        if let DataType::Custom(name, _) = data_type
+            && let [schema, _] = name.0.as_slice()
+            && !self.resolved
+            && self.stored.is_none()
+        {
+            let schema = schema.as_ident().map(fold).unwrap_or_default();
+            Rights::of(self.catalog(), &self.eval_context().user).check_schema(&schema, Privileges::USAGE)?;
+        }
         types::sql_type(data_type, &|schema, name| self.user_type(schema, name)).map_err(|error| {
             let DataType::Custom(name, _) = data_type else { return error };
             let [schema, _] = name.0.as_slice() else { return error };

@@ -114,6 +114,19 @@ impl Binder<'_> {
         uses
     }
 
+    /// Notes that the statement names a routine or operator with its schema. Texts of the catalog were allowed when they were written.
+    pub(super) fn using_schema(&mut self, schema: Option<&str>) {
+        let schema = schema.filter(|_| !self.resolved && self.stored.is_none());
+        if let Some(schema) = schema.and_then(|schema| self.catalog().schema(schema)).map(|schema| schema.oid) {
+            self.using(schema, Privileges::USAGE);
+        }
+    }
+
+    /// 42501 unless the user may use what an expression uses that is about to enter the catalog: it is not checked when it runs.
+    pub(in crate::bind) fn check_uses(&self) -> sharddb_proto::SqlResult<()> {
+        crate::check_accesses(&self.accesses(), &self.eval_context().user, self.catalog())
+    }
+
     /// Notes that the statement reads or writes a table that it refers to by a number.
     pub(super) fn using_table(&mut self, table: Oid, reference: usize, wanted: Privileges) -> Rc<Uses> {
         let uses = self.using(table, wanted);

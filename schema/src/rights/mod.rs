@@ -12,8 +12,10 @@ mod kind;
 mod language;
 mod members;
 mod object;
+mod past;
 mod predefined;
 mod privileges;
+mod settings;
 mod system;
 #[cfg(test)]
 mod tests;
@@ -29,5 +31,6 @@ pub use members::{Membership, Rights};
 pub use object::{denied, must_own};
 pub use predefined::{PredefinedRole, predefined_roles};
 pub use privileges::Privileges;
+pub use settings::is_restricted_setting;
 pub use system::{kept_schema_name, listed_schema_name, system_word};
 pub use text::{parse_item, show_item};

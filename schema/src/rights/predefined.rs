@@ -24,6 +24,8 @@ impl PredefinedRole {
     pub const READ_ALL_SETTINGS: Oid = Oid(3374);
     /// `pg_read_all_stats`
     pub const READ_ALL_STATS: Oid = Oid(3375);
+    /// `pg_stat_scan_tables`
+    pub const STAT_SCAN_TABLES: Oid = Oid(3377);
     /// `pg_signal_backend`
     pub const SIGNAL_BACKEND: Oid = Oid(4200);
     /// `pg_checkpoint`
@@ -34,16 +36,19 @@ impl PredefinedRole {
 const FIRST_ROLE: Oid = Oid(10);
 
 const MONITOR: Oid = Oid(3373);
-const STAT_SCAN_TABLES: Oid = Oid(3377);
 
 const ROLES: [(Oid, &str, &[Oid]); 12] = [
     (PredefinedRole::DATABASE_OWNER, "pg_database_owner", &[]),
     (PredefinedRole::READ_ALL_DATA, "pg_read_all_data", &[]),
     (PredefinedRole::WRITE_ALL_DATA, "pg_write_all_data", &[]),
-    (MONITOR, "pg_monitor", &[PredefinedRole::READ_ALL_SETTINGS, PredefinedRole::READ_ALL_STATS, STAT_SCAN_TABLES]),
+    (
+        MONITOR,
+        "pg_monitor",
+        &[PredefinedRole::READ_ALL_SETTINGS, PredefinedRole::READ_ALL_STATS, PredefinedRole::STAT_SCAN_TABLES],
+    ),
     (PredefinedRole::READ_ALL_SETTINGS, "pg_read_all_settings", &[]),
     (PredefinedRole::READ_ALL_STATS, "pg_read_all_stats", &[]),
-    (STAT_SCAN_TABLES, "pg_stat_scan_tables", &[]),
+    (PredefinedRole::STAT_SCAN_TABLES, "pg_stat_scan_tables", &[]),
     (Oid(4569), "pg_read_server_files", &[]),
     (Oid(4570), "pg_write_server_files", &[]),
     (Oid(4571), "pg_execute_server_program", &[]),

@@ -21,6 +21,9 @@ const SECRET: [(&str, &str); 12] = [
 /// Those that whoever reads statistics may read, too.
 const OF_STATISTICS: [&str; 2] = ["pg_backend_memory_contexts", "pg_shmem_allocations"];
 
+/// `sharddb.replica_checksums`, which reads every replica of every shard: for those who may scan tables to monitor them.
+const CHECKSUMS: &str = "replica_checksums";
+
 /// What the system's own schema is called in statements, and in `pg_namespace`, where clients take `pg_` for a sign that a schema
 /// is nobody's. Statements know it by both names.
 const OWN_SCHEMA: (&str, &str) = ("sharddb", "pg_sharddb");
@@ -42,7 +45,8 @@ impl Rights<'_> {
             return wanted;
         }
         let held = Acl::of_system(self.catalog(), object, name).held(self, wanted);
-        let is_data = matches!(object, SystemObject::Relation(_)) && !OF_STATISTICS.contains(&name);
+        let is_data =
+            matches!(object, SystemObject::Relation(_)) && !OF_STATISTICS.contains(&name) && name != CHECKSUMS;
         let reads = is_data && self.has_role(PredefinedRole::READ_ALL_DATA);
         if reads { held | (wanted & Privileges::SELECT) } else { held }
     }
@@ -51,6 +55,7 @@ impl Rights<'_> {
 /// Who reads a table of the system at first, besides its owner.
 pub(super) fn first_readers(name: &str) -> Acl {
     let reader = match name {
+        CHECKSUMS => Some(PredefinedRole::STAT_SCAN_TABLES),
         _ if OF_STATISTICS.contains(&name) => Some(PredefinedRole::READ_ALL_STATS),
         _ if SECRET.iter().any(|(secret, _)| *secret == name) => None,
         _ => Some(PUBLIC),

@@ -16,6 +16,7 @@ mod loads;
 mod money;
 mod one_phase;
 mod online_ddl;
+mod privileges;
 mod process;
 mod protocol;
 mod psql;

@@ -60,7 +60,7 @@ pub(super) async fn connect(target: &Target) -> Result<Box<dyn Transport>, Shell
         ServerName::try_from(target.host.clone()).map_err(|_| failed(target, "no certificate can have this name"))?;
     let config = config(ca.as_deref(), own.as_ref()).map_err(|error| failed(target, error))?;
     let encrypted = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
-    Ok(Box::new(encrypted.map_err(|error| failed(target, error))?))
+    Ok(Box::new(encrypted.map_err(|error| failed(target, explained(&error)))?))
 }
 
 fn config(ca: Option<&Path>, own: Option<&(PathBuf, PathBuf)>) -> io::Result<ClientConfig> {
@@ -82,7 +82,18 @@ fn config(ca: Option<&Path>, own: Option<&(PathBuf, PathBuf)>) -> io::Result<Cli
     let chain = rustls_pemfile::certs(&mut open(certificate)?).collect::<io::Result<Vec<_>>>()?;
     let no_key = || io::Error::other(format!("there is no key in {}", key.display()));
     let key = rustls_pemfile::private_key(&mut open(key)?)?.ok_or_else(no_key)?;
-    builder.with_client_auth_cert(chain, key).map_err(io::Error::other)
+    builder.with_client_auth_cert(chain, key).map_err(|error| io::Error::other(explained(&error)))
+}
+
+/// An error of TLS, with the remedy if it is about an X.509 version 1 certificate, which rustls tells by name only.
+fn explained(error: &impl std::fmt::Display) -> String {
+    let said = error.to_string();
+    if !said.contains("UnsupportedCertVersion") {
+        return said;
+    }
+    "X.509 version 1 certificates are not supported; make one of version 3 by signing it with an extension: openssl x509 \
+     -req -in NAME.csr -CA ca.crt -CAkey ca.key -extfile <(echo subjectAltName=DNS:NAME) -out NAME.crt"
+        .to_owned()
 }
 
 fn open(path: &Path) -> io::Result<BufReader<File>> {

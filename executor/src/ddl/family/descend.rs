@@ -50,6 +50,9 @@ impl Changes<'_> {
             }
             AlterTable::Inherit { parent, no } => {
                 self.check_own(&before, action)?;
+                if !no {
+                    self.rights().check_owns(&schema::Descriptor::Table(self.parent_of_child(parent)?))?;
+                }
                 return self.change_parent(&before, parent, *no).await;
             }
             AlterTable::OfType(of_type) => return self.set_table_type(&before, *of_type),

@@ -109,7 +109,7 @@ impl Changes<'_> {
                     let row = decoder.decode(&value)?;
                     let at = key.at_parent_of(&row, &self.catalog, &self.eval)?;
                     if at.is_some_and(|at| removed.contains(&at.parent.oid)) {
-                        return Err(key.still_refers_to(partition, &row, &self.eval.format));
+                        return Err(key.still_refers_to(partition, &row, &self.eval));
                     }
                 }
             }

@@ -149,7 +149,7 @@ impl Changes<'_> {
                 new_name.clone_into(&mut changed.name);
             }
             TypeChange::SetSchema(schema) => {
-                let schema = self.permanent_schema(schema, &found.name)?.oid;
+                let schema = self.destination(schema, &found.name)?.oid;
                 if schema == found.schema {
                     return Ok(());
                 }

@@ -4,6 +4,7 @@
 //! physical operators have counted.
 
 mod deparse;
+mod hidden;
 mod json;
 mod kind;
 mod written;
@@ -13,6 +14,7 @@ use std::{sync::Arc, time::Duration};
 use datafusion::physical_plan::{ExecutionPlan, metrics::MetricsSet};
 
 pub(super) use self::deparse::{deparse, deparse_aggregate, deparse_all, deparse_keys};
+pub(super) use self::hidden::folds_hidden_values;
 pub(crate) use self::written::{xml, yaml};
 
 use super::scan::ShardScanExec;

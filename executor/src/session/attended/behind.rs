@@ -178,10 +178,9 @@ impl Session {
         self.complete_row(table, &mut row, at).await?;
         let is_partition = table.place.number().is_some();
         if is_partition && !table.place.keeps(&table.place.named_row(&row), &self.dml_at(at))? {
-            let format = &at.eval.format;
             let schema = &table.relation.schema;
             return Err(
-                taken_elsewhere(table).unwrap_or_else(|| outside_partition(table.plan.table(), schema, &row, format))
+                taken_elsewhere(table).unwrap_or_else(|| outside_partition(table.plan.table(), schema, &row, at.eval))
             );
         }
         Ok(Some(row))

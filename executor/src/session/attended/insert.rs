@@ -22,7 +22,7 @@ use super::{
     plan::Way,
 };
 use crate::{
-    dml::{BATCH_ROWS, Checked, InsertPlan, Proposal, Proposed, RowPolicies, Written, would_move},
+    dml::{self, BATCH_ROWS, Checked, InsertPlan, Proposal, Proposed, RowPolicies, Written, would_move},
     rows::yield_point,
 };
 
@@ -223,7 +223,7 @@ impl Session {
         }
         for (constraint, condition) in &table.plan.asked {
             if matches!(self.value(condition, at.over(row)).await?, Datum::Bool(false)) {
-                return Err(table.plan.writer.violation(&constraint.name, row, &at.eval.format));
+                return Err(table.plan.writer.violation(&constraint.name, row, at.eval));
             }
         }
         Ok(())
@@ -298,7 +298,7 @@ impl Session {
         action: &ConflictAction,
         at: At<'_>,
     ) -> SqlResult<()> {
-        let ConflictAction::Update { assignments, condition, .. } = action else { return Ok(()) };
+        let ConflictAction::Update { assignments, condition, existing, .. } = action else { return Ok(()) };
         if !self.dml_at(at).can_resolve(&key, &inserting.seen, action)? {
             return Ok(());
         }
@@ -306,12 +306,19 @@ impl Session {
         let place = &table.place;
         let mut new = place.named_row(&old);
         let both = [new.clone(), place.named_row(&proposed)].concat();
-        if let Some(condition) = condition
-            && !matches!(self.resolved(condition, &plan, at.over(&both)).await?, Datum::Bool(true))
-        {
+        let early = condition.as_ref().filter(|condition| existing.is_empty() || dml::precedes_policies(condition));
+        if !self.holds_on_conflict(early, &plan, at.over(&both)).await? {
             return Ok(());
         }
-        self.check_row(&plan.policies[1], (Checked::Existing, &named), &new, (&mut inserting.written, at))?;
+        // Policies with subqueries cannot wait for the statement's end here: SET is about to read the row.
+        for check in existing {
+            if !self.holds_on_conflict(Some(&check.condition), &plan, at.over(&new)).await? {
+                return Err(dml::violation(check, Checked::Existing, &named.relation.name));
+            }
+        }
+        if !self.holds_on_conflict(condition.as_ref().filter(|_| early.is_none()), &plan, at.over(&both)).await? {
+            return Ok(());
+        }
         for (column, expr) in assignments {
             let expr = if matches!(expr, Expr::Default) { &named.plan.defaults[*column] } else { expr };
             new[*column] = self.resolved(expr, &plan, at.over(&both)).await?;
@@ -341,6 +348,17 @@ impl Session {
 }
 
 impl Session {
+    /// Whether a condition of DO UPDATE, if there is one, is true.
+    async fn holds_on_conflict(
+        &mut self,
+        condition: Option<&Expr>,
+        plan: &InsertPlan,
+        over: Over<'_>,
+    ) -> SqlResult<bool> {
+        let Some(condition) = condition else { return Ok(true) };
+        Ok(matches!(self.resolved(condition, plan, over).await?, Datum::Bool(true)))
+    }
+
     /// An expression of DO UPDATE. Its subqueries may read what WITH has named.
     async fn resolved(&mut self, expr: &Expr, plan: &InsertPlan, over: Over<'_>) -> SqlResult<Datum> {
         match planner::has_subquery(expr) {

@@ -126,8 +126,9 @@ impl Attended {
 /// Whether ON CONFLICT asks what needs the session.
 fn asks_on_conflict(insert: &Insert) -> bool {
     match &insert.on_conflict {
-        Some((_, ConflictAction::Update { assignments, condition, .. })) => {
+        Some((_, ConflictAction::Update { assignments, condition, existing, .. })) => {
             assignments.iter().map(|(_, expr)| expr).chain(condition).any(planner::has_subquery)
+                || existing.iter().any(|check| crate::session::needs_session(&check.condition))
         }
         _ => false,
     }

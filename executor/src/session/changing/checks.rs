@@ -36,8 +36,9 @@ impl Session {
         match hidden.and_then(|at| rows.get(at)) {
             None => Ok(()),
             Some(row) => {
-                let format = self.format().clone();
-                Err(hidden_row(table, &check.view, &row[..table.columns.len()], &format))
+                let snapshot = self.snapshot().await?;
+                let (eval, _) = self.environment(&snapshot);
+                Err(hidden_row(table, &check.view, &row[..table.columns.len()], &eval))
             }
         }
     }

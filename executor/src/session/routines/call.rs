@@ -14,7 +14,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    super::{Session, attended::After, identity::DEFINER},
+    super::{Session, attended::After, identity::DEFINER, settings::Saved},
     DEPTH_MAX, KB_OF_CALL,
     chain::Link,
 };
@@ -37,7 +37,7 @@ pub(super) struct Outside {
     may_commit: bool,
     statement: Option<Interrupted>,
     /// Parameters that the routine's definition sets, with their values before.
-    settings: Vec<(String, String)>,
+    settings: Vec<Saved>,
 }
 
 impl Session {
@@ -65,9 +65,8 @@ impl Session {
                 }
                 Language::Internal => Box::pin(self.run_sql_routine(call, args)).await,
             };
-            let left = self.leave(outside);
-            let rows = rows?;
-            left.map(|()| shaped(call, rows))
+            self.leave(outside);
+            Ok(shaped(call, rows?))
         })
     }
 
@@ -86,7 +85,7 @@ impl Session {
         let volatility =
             self.routines.volatility.replace(if is_procedure { Volatility::Volatile } else { routine.volatility });
         let may_commit = self.routines.may_commit;
-        self.routines.may_commit &= is_procedure && routine.settings.is_empty();
+        self.routines.may_commit &= is_procedure && routine.settings.is_empty() && !routine.security_definer;
         // It sees what has happened until now; others see what their caller does.
         let interrupts = routine.volatility == Volatility::Volatile && !self.routines.may_commit;
         let statement = interrupts.then(|| {
@@ -97,7 +96,7 @@ impl Session {
         Ok(Outside { volatility, may_commit, statement, settings })
     }
 
-    pub(super) fn leave(&mut self, outside: Outside) -> SqlResult<()> {
+    pub(super) fn leave(&mut self, outside: Outside) {
         self.routines.depth = self.routines.depth.saturating_sub(1);
         self.routines.volatility = outside.volatility;
         self.routines.may_commit = outside.may_commit;
@@ -108,33 +107,22 @@ impl Session {
             (self.frozen, self.attendance.after) = (frozen, after);
         }
         let mut settings = self.host.settings.lock();
-        outside.settings.iter().rev().try_for_each(|(name, value)| match name.as_str() {
-            DEFINER | IS_SUPERUSER => {
-                settings.put(name, value, true);
-                Ok(())
-            }
-            // SET without LOCAL within the routine outlives it.
-            _ if !settings.is_local(name) => Ok(()),
-            _ => settings.set(name, Some(value), true),
-        })
+        outside.settings.iter().rev().for_each(|saved| saved.restore(&mut settings));
     }
 
     /// SET of a routine's definition, and SECURITY DEFINER; answers what was before.
-    fn set_for_routine(&mut self, routine: &RoutineDescriptor) -> SqlResult<Vec<(String, String)>> {
+    fn set_for_routine(&mut self, routine: &RoutineDescriptor) -> SqlResult<Vec<Saved>> {
         let catalog = schema::functions::Host::catalog(&*self.host);
         let mut settings = self.host.settings.lock();
-        let mut before = Vec::with_capacity(routine.settings.len());
+        let mut before = Vec::new();
         if let Some(Descriptor::Role(owner)) = catalog.get(routine.owner).filter(|_| routine.security_definer) {
             let superuser = if owner.superuser { "on" } else { "off" };
             for (name, value) in [(IS_SUPERUSER, superuser), (DEFINER, owner.name.as_str())] {
-                before.push((name.to_owned(), settings.shown_value(name).to_owned()));
+                before.push(Saved::of(&settings, name));
                 settings.put(name, value, true);
             }
         }
-        for (name, value) in &routine.settings {
-            before.push((name.clone(), settings.show(name).map(|(_, value)| value).unwrap_or_default()));
-            settings.set(name, Some(value), true)?;
-        }
+        before.extend(self.host.gate(&catalog).enter_routine(&mut settings, &routine.settings)?);
         Ok(before)
     }
 }

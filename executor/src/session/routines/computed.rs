@@ -120,9 +120,7 @@ impl SessionHost {
         let mut eval = env.clone();
         if !call.routine.settings.is_empty() {
             let mut settings = self.settings.lock().clone();
-            for (name, value) in &call.routine.settings {
-                settings.set(name, Some(value), true)?;
-            }
+            self.gate(&snapshot.catalog).enter_routine(&mut settings, &call.routine.settings)?;
             apply_settings(&mut eval, &settings, &snapshot);
         }
         let inner = Arc::new(Inner::apart(snapshot, eval, generation));

@@ -8,6 +8,7 @@
 
 mod assign;
 mod call;
+mod callers;
 mod chain;
 mod computed;
 mod evaluate;
@@ -30,6 +31,7 @@ use schema::{Oid, RoutineDescriptor, SqlType, functions::Volatility};
 use sharddb_planner as planner;
 use sharddb_schema as schema;
 
+use callers::Callers;
 use chain::Chain;
 pub(super) use computed::ComputedFunctions;
 pub(super) use evaluate::Over;
@@ -60,6 +62,8 @@ pub(super) struct Routines {
     pub(super) restricted: bool,
     /// Those that wait for others inside of them.
     chain: Arc<Chain>,
+    /// Where each of them is.
+    pub(super) callers: Callers,
     /// What the running one may do; `None` outside of any.
     volatility: Option<Volatility>,
     /// COMMIT and ROLLBACK may be called: the statement is CALL or DO in a transaction of its own.
@@ -98,6 +102,7 @@ impl Routines {
     /// A statement failed: whatever ran inside of it runs no more.
     pub(super) fn reset(&mut self) {
         (self.depth, self.volatility, self.may_commit) = (0, None, false);
+        self.callers = Callers::default();
     }
 
     /// Whether one runs.

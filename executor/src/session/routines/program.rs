@@ -174,7 +174,7 @@ impl Session {
             return None;
         }
         let same = match self.txn.as_ref().and_then(|txn| txn.own_catalog()) {
-            Some(own) => Arc::ptr_eq(own, &inner.snapshot),
+            Some(own) => Arc::ptr_eq(own, &inner.snapshot) && !self.engine.catalog().has_old_privileges(own),
             None => self.engine.catalog().is_current(&inner.snapshot),
         };
         same.then(|| Arc::clone(inner))

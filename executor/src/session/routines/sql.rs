@@ -15,6 +15,7 @@ use sharddb_schema as schema;
 use super::{
     super::{Outcome, Session, prepared::Plan},
     PROGRAMS_MAX, ProgramKey,
+    callers::Caller,
     program::{Inner, plan_of},
 };
 
@@ -35,7 +36,7 @@ impl Session {
         let returns = call.routine.result.oid != Oid::VOID;
         let mut rows = Vec::new();
         for (at, plan) in program.statements.iter().enumerate() {
-            let said = self.notices.len();
+            let caller = self.push_caller(Caller::Sql { routine: Arc::clone(&call.routine), statement: at + 1 });
             let ran = async {
                 let outcome = self.run_inside(plan, &args).await?;
                 let wanted = match (at == last && returns, call.routine.returns_set) {
@@ -46,7 +47,7 @@ impl Session {
                 take(outcome, wanted).await
             };
             let (ran, place) = (ran.await, || format!("{} statement {}", shown(), at + 1));
-            self.locate_notices(said, place);
+            self.pop_caller(caller);
             let (fields, found) = ran.map_err(|error| error.with_context(place()))?;
             if at == last {
                 rows = found.into_iter().map(|row| answer(call, &fields, row)).collect::<SqlResult<_>>()?;

@@ -10,7 +10,7 @@ use sharddb_proto as proto;
 use sharddb_schema as schema;
 
 use super::{
-    super::{Block, CommandTag, Outcome, RowStream, Session, prepared::Plan},
+    super::{CommandTag, Outcome, RowStream, Session, prepared::Plan},
     evaluate::Over,
 };
 
@@ -23,7 +23,7 @@ impl Session {
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Outcome> {
-        self.routines.may_commit = self.block == Block::None;
+        self.routines.may_commit = self.owns_transaction();
         let row = self.call_procedure(call, params, eval).await;
         self.routines.may_commit = false;
         let row = row?;
@@ -66,7 +66,7 @@ impl Session {
         }
         let outside = self.routines.may_commit;
         if self.routines.volatility.is_none() {
-            self.routines.may_commit = self.block == Block::None;
+            self.routines.may_commit = self.owns_transaction();
         }
         let ran = self.run_anonymous(body).await;
         self.routines.may_commit = outside;

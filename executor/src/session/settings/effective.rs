@@ -39,6 +39,20 @@ pub(crate) struct Effective {
     pub(crate) warns_of_escapes: bool,
     /// How old what a query reads may be; `None`: not at all.
     pub(crate) max_staleness: Option<Duration>,
+    pub(crate) tcp: TcpSettings,
+}
+
+/// How a client that has vanished is noticed. 0 stands for the server's default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TcpSettings {
+    /// `tcp_keepalives_idle`
+    pub idle_seconds: u32,
+    /// `tcp_keepalives_interval`
+    pub interval_seconds: u32,
+    /// `tcp_keepalives_count`
+    pub count: u32,
+    /// `tcp_user_timeout`
+    pub user_timeout_ms: u32,
 }
 
 impl Effective {
@@ -66,6 +80,12 @@ impl Effective {
                 text_search: text::search_configuration(value("default_text_search_config")).unwrap_or_default(),
             },
             statement_timeout: millis("statement_timeout"),
+            tcp: TcpSettings {
+                idle_seconds: value("tcp_keepalives_idle").parse().unwrap_or(0),
+                interval_seconds: value("tcp_keepalives_interval").parse().unwrap_or(0),
+                count: value("tcp_keepalives_count").parse().unwrap_or(0),
+                user_timeout_ms: value("tcp_user_timeout").parse().unwrap_or(0),
+            },
             lock_timeout_ms: value("lock_timeout").parse().unwrap_or(0),
             idle_in_transaction_timeout: millis("idle_in_transaction_session_timeout"),
             idle_session_timeout: millis("idle_session_timeout"),

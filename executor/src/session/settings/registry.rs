@@ -17,6 +17,8 @@ pub(crate) enum Context {
     Sighup,
     /// At connection start.
     Backend,
+    /// Superusers, at connection start.
+    SuperuserBackend,
     /// Superusers.
     Superuser,
     /// Anyone.
@@ -29,7 +31,8 @@ impl Context {
             "internal" => Self::Internal,
             "postmaster" => Self::Postmaster,
             "sighup" => Self::Sighup,
-            "backend" | "superuser-backend" => Self::Backend,
+            "backend" => Self::Backend,
+            "superuser-backend" => Self::SuperuserBackend,
             "superuser" => Self::Superuser,
             _ => Self::User,
         }
@@ -42,6 +45,7 @@ impl Context {
             Self::Postmaster => "postmaster",
             Self::Sighup => "sighup",
             Self::Backend => "backend",
+            Self::SuperuserBackend => "superuser-backend",
             Self::Superuser => "superuser",
             Self::User => "user",
         }

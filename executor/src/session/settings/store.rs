@@ -79,14 +79,17 @@ impl Settings {
         self.generation
     }
 
-    /// Sets a parameter from the startup message: RESET goes back to this value.
-    pub(crate) fn start_with(&mut self, name: &str, text: &str) -> SqlResult<()> {
-        self.set(name, Some(text), false)?;
+    /// Makes a parameter's present value the one that RESET goes back to; only while the session begins.
+    pub(super) fn keep_for_reset(&mut self, name: &str) {
         if let Some(i) = registry::position(name) {
             self.reset[i] = self.slots[i].session.clone();
         }
         self.undo.clear();
-        Ok(())
+    }
+
+    /// What RESET goes back to, of a parameter that exists.
+    pub(crate) fn reset_value(&self, name: &str) -> &str {
+        registry::position(name).map_or("", |i| &self.reset[i])
     }
 
     /// Overwrites a parameter that clients cannot set (session_authorization, is_superuser).
@@ -98,9 +101,18 @@ impl Settings {
         }
     }
 
+    /// The same for several, of a session that begins.
+    pub(crate) fn force_all(&mut self, values: &[(&str, String)]) {
+        for (i, stored) in values.iter().filter_map(|(name, stored)| Some((registry::position(name)?, stored))) {
+            self.slots[i] = Slot { session: stored.clone(), local: None };
+            self.reset[i].clone_from(stored);
+        }
+        self.effective = derive(&self.slots);
+    }
+
     /// Gives a parameter a value that was checked already; undone like any other.
     pub(crate) fn put(&mut self, name: &str, stored: &str, local: bool) {
-        let Some(i) = registry::position(name) else { return };
+        let Some(i) = registry::position(name) else { return self.put_custom(name, stored, local) };
         let before = self.slots[i].clone();
         match local {
             true => self.slots[i].local = Some(stored.to_owned()),
@@ -110,25 +122,28 @@ impl Settings {
         self.after_change(i);
     }
 
-    /// The present value of a parameter that exists, as it is kept.
+    /// The present value of a parameter as it is kept; empty if there is no such parameter.
     pub(crate) fn shown_value(&self, name: &str) -> &str {
-        registry::position(name).map_or("", |i| self.slots[i].current())
+        self.slot(name).map_or("", Slot::current)
     }
 
     /// Whether a parameter has a value for the rest of the transaction only.
     pub(crate) fn is_local(&self, name: &str) -> bool {
-        let slot = match registry::position(name) {
-            Some(i) => self.slots.get(i),
-            None => self.custom.get(&name.to_lowercase()),
-        };
-        slot.is_some_and(|slot| slot.local.is_some())
+        self.slot(name).is_some_and(|slot| slot.local.is_some())
     }
 
-    /// SET, or RESET with `None`.
-    pub(crate) fn set(&mut self, name: &str, text: Option<&str>, local: bool) -> SqlResult<()> {
+    fn slot(&self, name: &str) -> Option<&Slot> {
+        match registry::position(name) {
+            Some(i) => self.slots.get(i),
+            None => self.custom.get(&name.to_lowercase()),
+        }
+    }
+
+    /// SET, or RESET with `None`, once the [`Gate`](super::Gate) has checked who asks.
+    pub(super) fn set(&mut self, name: &str, text: Option<&str>, local: bool) -> SqlResult<()> {
         let Some(i) = registry::position(name) else { return self.set_custom(name, text, local) };
         let parameter = &parameters()[i];
-        check_context(parameter, self.shown_value("is_superuser") == "on")?;
+        check_context(parameter)?;
         let stored = match text {
             Some(text) => check(parameter, text, self.slots[i].current())?,
             None => self.reset[i].clone(),
@@ -258,17 +273,21 @@ impl Settings {
             return Err(SqlError::new(SqlState::InvalidName, message)
                 .with_detail("Custom parameter names must be two or more simple identifiers separated by dots."));
         }
+        self.put_custom(name, text.unwrap_or_default(), local);
+        Ok(())
+    }
+
+    fn put_custom(&mut self, name: &str, stored: &str, local: bool) {
         let key = name.to_lowercase();
         let before = self.custom.get(&key).cloned();
         let slot = self.custom.entry(key.clone()).or_insert(Slot { session: String::new(), local: None });
-        let stored = text.unwrap_or_default().to_owned();
+        let stored = stored.to_owned();
         if local {
             slot.local = Some(stored);
         } else {
             *slot = Slot { session: stored, local: None };
         }
         self.undo.push(Undo::Custom(key, before));
-        Ok(())
     }
 
     fn after_change(&mut self, position: usize) {
@@ -284,19 +303,16 @@ fn derive(slots: &[Slot]) -> Effective {
     Effective::derive(|name| registry::position(name).map_or("", |i| slots[i].current()))
 }
 
-fn check_context(parameter: &Parameter, superuser: bool) -> SqlResult<()> {
+fn check_context(parameter: &Parameter) -> SqlResult<()> {
     let name = parameter.name;
     let message = match parameter.context {
-        Context::User => return Ok(()),
-        Context::Superuser if superuser => return Ok(()),
-        Context::Superuser => {
-            let message = format!("permission denied to set parameter \"{name}\"");
-            return Err(SqlError::new(SqlState::InsufficientPrivilege, message));
-        }
+        Context::User | Context::Superuser => return Ok(()),
         Context::Internal => format!("parameter \"{name}\" cannot be changed"),
         Context::Postmaster => format!("parameter \"{name}\" cannot be changed without restarting the server"),
         Context::Sighup => format!("parameter \"{name}\" cannot be changed now"),
-        Context::Backend => format!("parameter \"{name}\" cannot be set after connection start"),
+        Context::Backend | Context::SuperuserBackend => {
+            format!("parameter \"{name}\" cannot be set after connection start")
+        }
     };
     Err(SqlError::new(SqlState::CantChangeRuntimeParam, message))
 }
@@ -340,13 +356,6 @@ fn check(parameter: &Parameter, text: &str, present: &str) -> SqlResult<String> 
 fn is_simple_identifier(text: &str) -> bool {
     let first = |c: char| c.is_alphabetic() || c == '_';
     text.chars().next().is_some_and(first) && text.chars().all(|c| first(c) || c.is_ascii_digit() || c == '$')
-}
-
-/// Whether a session could set a parameter so; for values that are kept for later.
-pub(crate) fn check_setting(name: &str, text: &str, superuser: bool) -> SqlResult<()> {
-    let mut settings = Settings::new();
-    settings.force("is_superuser", if superuser { "on" } else { "off" });
-    settings.set(name, Some(text), false)
 }
 
 /// A parameter's name as it is kept, or that of one that only clients know; 42704 for any other.

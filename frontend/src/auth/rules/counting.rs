@@ -8,6 +8,7 @@ use sharddb_executor as executor;
 use sharddb_proto as proto;
 
 use super::{super::AuthMode, RuleFile, parse, shown};
+use crate::Tls;
 
 /// The addresses of the server's own machine, with their masks.
 const LOOPBACK: [(&str, &str); 2] = [("127.0.0.0", "255.0.0.0"), ("::1", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff")];
@@ -16,6 +17,8 @@ const LOOPBACK: [(&str, &str); 2] = [("127.0.0.0", "255.0.0.0"), ("::1", "ffff:f
 pub(crate) struct CountingRules {
     pub(crate) file: Arc<RuleFile>,
     pub(crate) mode: AuthMode,
+    /// Read again together with the rules.
+    pub(crate) tls: Option<Tls>,
 }
 
 impl AccessFile for CountingRules {
@@ -31,8 +34,13 @@ impl AccessFile for CountingRules {
         })
     }
 
+    fn trusts_until_first_password(&self) -> bool {
+        self.mode == AuthMode::Auto && !self.file.is_used()
+    }
+
     fn reload(&self) {
         self.file.reload();
+        self.tls.iter().for_each(Tls::reload);
     }
 }
 

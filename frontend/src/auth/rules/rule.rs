@@ -19,7 +19,7 @@ pub(crate) enum Method {
     Reject,
     /// By a password, which never goes over the network. `md5` and `password` ask for it in the same way.
     Password,
-    /// By the operating system: only for connections without a network, which there are none of.
+    /// By the operating system: only for `local` rules, which are never consulted: the socket is the owner's alone.
     Peer,
 }
 

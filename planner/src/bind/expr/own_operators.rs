@@ -48,6 +48,7 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::InvalidSchemaName, message));
         };
         let has_extensions = !found.extensions.is_empty();
+        self.using_schema(Some(schema));
         let path = [schema.to_owned()];
         for exact in [true, false] {
             if let Some(call) = self.own_operator_in(&path, symbol, operands, exact)? {

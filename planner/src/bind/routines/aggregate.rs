@@ -222,6 +222,7 @@ impl Binder<'_> {
         call: &ast::Function,
         scope: &Scope<'_>,
     ) -> SqlResult<Option<Expr>> {
+        self.using_schema(name.schema.as_deref());
         let named = self.routines_of(name.schema.as_deref(), &name.name);
         let (aggregates, others): (Vec<_>, Vec<_>) =
             named.into_iter().partition(|routine| routine.kind == RoutineKind::Aggregate);

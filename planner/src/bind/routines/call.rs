@@ -174,6 +174,7 @@ impl Binder<'_> {
         if !chosen.routine.is_of_session() {
             self.relations.push(chosen.routine.oid);
             self.note_own_call(name, chosen.routine.schema);
+            self.using_schema(name.schema.as_deref());
             // Also in a view it is called by whoever runs the statement.
             self.acting_as(None, |binder| binder.using(chosen.routine.oid, Privileges::EXECUTE));
         }

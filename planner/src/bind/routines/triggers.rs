@@ -103,8 +103,12 @@ fn bind_condition(
     let mut binder = Binder::new(context, text);
     binder.keeps_conversions = keeps_conversions;
     binder.variables = Some(&rows);
+    binder.resolved = true;
     let condition = binder.expr(&tree, &Scope::empty(Clause::TriggerCondition)).map_err(|error| rows.of_both(error))?;
     let condition = binder.condition(condition, "WHEN")?;
+    if !keeps_conversions {
+        binder.check_uses()?;
+    }
     binder.coerce(condition, SqlType::new(Oid::BOOL), CastContext::Implicit)
 }
 

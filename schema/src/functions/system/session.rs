@@ -14,6 +14,7 @@ use crate::{
         table::function,
         value::{TimestampTz, mismatch, one, two},
     },
+    rights::{Rights, is_restricted_setting},
 };
 
 const T: Oid = Oid::TEXT;
@@ -51,6 +52,9 @@ fn current_schemas(env: &EvalContext, implicit: bool) -> Datum {
 }
 
 fn current_setting(env: &EvalContext, name: &str, missing_ok: bool) -> SqlResult<Option<String>> {
+    if is_restricted_setting(name) {
+        Rights::of(&host(env)?.catalog(), &env.user).check_reads_setting(name)?;
+    }
     match host(env)?.setting(name) {
         None if !missing_ok => {
             let message = format!("unrecognized configuration parameter \"{name}\"");

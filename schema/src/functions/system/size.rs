@@ -14,6 +14,7 @@ use crate::{
         table::function,
         value::{ObjectId, mismatch, one, two},
     },
+    rights::{PredefinedRole, Privileges, Rights, denied},
     row::encode_payload,
 };
 
@@ -43,6 +44,10 @@ fn database_size(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
         (Descriptor::Database(found), [Datum::Oid(oid)]) if found.oid == Oid(*oid) => Some(found),
         _ => None,
     });
+    let rights = Rights::of(&catalog, &env.user);
+    if let Some(found) = database.filter(|_| !rights.has_role(PredefinedRole::READ_ALL_STATS)) {
+        rights.check(&Descriptor::Database(found.clone()), Privileges::CONNECT)?;
+    }
     match (database, args) {
         (Some(found), _) if *found.name == *env.database => tables_size(env).map(Datum::Int8),
         (None, [Datum::Text(name)]) => {
@@ -87,6 +92,9 @@ fn tablespace_size(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
         }
         _ => return Ok(Datum::Null),
     };
+    if !is_default && !Rights::of(&host(env)?.catalog(), &env.user).has_role(PredefinedRole::READ_ALL_STATS) {
+        return Err(denied("tablespace", "pg_global"));
+    }
     Ok(Datum::Int8(if is_default { tables_size(env)? } else { 0 }))
 }
 

@@ -173,3 +173,75 @@ fn an_exchange_that_makes_no_sense_is_refused() {
     raw.send_last(&startup(3 << 16, b"user\0postgres\0\0"));
     assert_eq!(raw.until_end().iter().filter(|answer| answer.tag == b'E').count(), 0);
 }
+
+#[test]
+fn the_first_password_warns_of_those_that_it_locks_out() {
+    let process = Process::start();
+    let mut raw = Raw::session(process.sql);
+    let answers = raw.query("create role app login password 'one'");
+    assert_eq!(answers[0].field(b'S').as_deref(), Some("WARNING"));
+    assert!(answers[0].field(b'D').is_some_and(|detail| detail.contains("postgres") && !detail.contains("app")));
+    assert_eq!(crate::raw::tags(&raw.query("alter role postgres password 'two'")), "CZ");
+}
+
+#[test]
+fn a_password_is_normalized_as_clients_do() {
+    let process = Process::start();
+    let typed = "cafe\u{301}\u{2003}au lait";
+    super::server::done(&Raw::session(process.sql).query(&format!("alter role postgres password '{typed}'")));
+    for password in [typed, "caf\u{e9} au lait"] {
+        assert_eq!(connect(&process, "postgres", Some(password)), Ok(()));
+    }
+}
+
+/// The salt that a user is told.
+fn salt(process: &Process, user: &str) -> String {
+    let mut raw = Raw::connect(process.sql);
+    raw.send(&startup(3 << 16, format!("user\0{user}\0\0").as_bytes()));
+    raw.answer().expect("the mechanisms");
+    let first = b"n,,n=,r=nonce";
+    raw.send(&message(b'p', &[&text("SCRAM-SHA-256")[..], &(first.len() as u32).to_be_bytes(), first].concat()));
+    let answer = raw.answer().expect("the server's first message");
+    String::from_utf8_lossy(&answer.body)
+        .split(',')
+        .find_map(|part| part.strip_prefix("s="))
+        .expect("a salt")
+        .to_owned()
+}
+
+#[test]
+fn an_unknown_user_has_one_salt_in_a_cluster_and_another_in_the_next() {
+    let password =
+        |process: &Process| super::server::done(&Raw::session(process.sql).query("alter role postgres password 'x'"));
+    let mut cluster = crate::cluster::Cluster::one();
+    cluster.join();
+    password(&cluster.nodes[0]);
+    let told = salt(&cluster.nodes[1], "nobody");
+    assert_eq!(salt(&cluster.nodes[0], "nobody"), told);
+    assert_ne!(salt(&cluster.nodes[0], "somebody"), told);
+    drop(cluster);
+
+    let other = Process::start();
+    password(&other);
+    let before = salt(&other, "nobody");
+    assert_ne!(before, told);
+    assert_eq!(salt(&other.restart(), "nobody"), before);
+}
+
+#[test]
+fn parameters_tell_how_the_server_runs() {
+    let process = Process::start_with(directory(), &["--max-connections", "37"]);
+    let data = process.data().canonicalize().expect("a directory");
+    let mut raw = Raw::session(process.sql);
+    for (name, expected) in [
+        ("max_connections", "37".to_owned()),
+        ("port", process.sql.port().to_string()),
+        ("listen_addresses", "127.0.0.1".to_owned()),
+        ("shared_buffers", "64MB".to_owned()),
+        ("data_directory", data.display().to_string()),
+        ("ssl", "off".to_owned()),
+        ("tcp_keepalives_count", "6".to_owned()),
+    ] {
+        assert_eq!(super::server::value(&raw.query(&format!("show {name}"))), Some(expected));
+    }
+}

@@ -174,3 +174,62 @@ fn a_certificate_proves_who_a_client_is() {
     assert_eq!(certificates.map(|certificate| comes_in("any_signed", certificate)), [true, true, false, false]);
     assert!(comes_in("postgres", "none"));
 }
+
+/// Whether a client that trusts one certificate gets a session.
+fn is_trusted(process: &Process, config: &Arc<ClientConfig>) -> bool {
+    let mut stream = TcpStream::connect(process.sql).expect("the server accepts");
+    stream.write_all(&startup(TLS, b"")).expect("sent");
+    stream.read_exact(&mut [0]).expect("an answer");
+    let mut stream = handshake(Arc::clone(config), stream);
+    stream.write_all(&startup(3 << 16, b"user\0postgres\0\0")).and_then(|()| stream.read_exact(&mut [0])).is_ok()
+}
+
+#[test]
+fn certificates_are_read_again_unless_they_are_broken() {
+    let (own, others) = (directory(), directory());
+    let (process, old) = server_with(Arc::clone(&own), &[]);
+    let (_, new) = server_with(Arc::clone(&others), &[]);
+    let mut raw = Raw::session(process.sql);
+    assert_eq!(super::server::value(&raw.query("show ssl")).as_deref(), Some("on"));
+    let replace = |name: &str| std::fs::copy(others.path().join(name), own.path().join(name)).expect("copied");
+    // The key does not fit yet.
+    replace("cert.pem");
+    super::server::done(&raw.query("select pg_reload_conf()"));
+    assert!(is_trusted(&process, &old) && !is_trusted(&process, &new));
+    replace("key.pem");
+    process.signal("HUP");
+    crate::cluster::eventually("the new certificate is shown", || is_trusted(&process, &new));
+    assert!(!is_trusted(&process, &old));
+}
+
+#[test]
+fn a_version_1_certificate_is_refused_with_the_way_to_a_right_one() {
+    let directory = directory();
+    let file = directory.path().join("cert.pem");
+    // SEQUENCE { SEQUENCE { INTEGER 1 } }: the serial number stands where later versions have their number.
+    std::fs::write(&file, "-----BEGIN CERTIFICATE-----\nMAUwAwIBAQ==\n-----END CERTIFICATE-----\n").expect("written");
+    let mut start = crate::process::command();
+    start.args(crate::process::start_arguments(&directory.path().join("data")));
+    start.arg("--tls-cert").arg(&file).arg("--tls-key").arg(&file);
+    let said = crate::process::refusal(start);
+    assert!(said.contains("version 1") && said.contains("-extfile"), "{said}");
+}
+
+#[test]
+fn certificates_of_nodes_are_read_again() {
+    let (old, new) = (directory(), directory());
+    for certificates in [&old, &new] {
+        let now = certificates.path().metadata().and_then(|found| found.modified()).expect("a time");
+        sharddb_rpc::create_ca(certificates.path(), now).expect("an authority");
+        sharddb_rpc::create_node(certificates.path(), &[], now).expect("a certificate");
+    }
+    let first = Process::start_with(directory(), &["--certs-dir", old.path().to_str().expect("UTF-8")]);
+    for name in ["ca.crt", "node.crt", "node.key"] {
+        std::fs::copy(new.path().join(name), old.path().join(name)).expect("copied");
+    }
+    first.signal("HUP");
+    let (certificates, join) = (new.path().to_str().expect("UTF-8"), crate::cluster::rpc_address(&first));
+    let second = Process::start_with(directory(), &["--certs-dir", certificates, "--join", &join]);
+    let nodes = Raw::session(second.sql).query("select count(*) from sharddb.nodes");
+    assert_eq!(super::server::value(&nodes).as_deref(), Some("2"));
+}

@@ -7,7 +7,6 @@ mod control;
 mod cursors;
 mod declare;
 mod diagnostics;
-mod heard;
 mod loops;
 mod queries;
 mod quick;
@@ -34,6 +33,7 @@ use sharddb_plpgsql as plpgsql;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
+use super::callers::{Caller, Place, sql_of};
 use super::{
     super::{Session, again::is_stale},
     PROGRAMS_MAX, ProgramKey,
@@ -42,7 +42,6 @@ use super::{
     program::Program,
     stack::Deep,
 };
-use heard::{Place, sql_of};
 use quick::Quick;
 use ready::may_be_ready;
 
@@ -98,8 +97,8 @@ struct Run {
     subtransactions: usize,
     /// Statements since the last pause.
     busy: u32,
-    /// Of the session's messages those whose place in this function is known.
-    heard: usize,
+    /// Its position in the session's call stack.
+    caller: usize,
     /// The innermost statement that is running.
     running: Option<Place>,
 }
@@ -167,7 +166,7 @@ impl Run {
             located: false,
             subtransactions: 0,
             busy: 0,
-            heard: 0,
+            caller: 0,
             running: None,
         }
     }
@@ -175,9 +174,10 @@ impl Run {
     /// Runs the function's block.
     async fn execute(&mut self, session: &mut Session) -> SqlResult<()> {
         let program = Arc::clone(&self.program);
-        self.heard = session.notices.len();
-        let flow = self.block(session, &program.function.block).await?;
-        if flow == Flow::Return {
+        self.caller = session.push_caller(Caller::PlPgSql { program: Arc::clone(&program), place: None, sql: None });
+        let flow = self.block(session, &program.function.block).await;
+        session.pop_caller(self.caller);
+        if flow? == Flow::Return {
             return Ok(());
         }
         self.end_without_return()
@@ -239,7 +239,6 @@ impl Run {
 
     async fn statements(&mut self, session: &mut Session, statements: &[Statement]) -> SqlResult<Flow> {
         let around = self.running;
-        self.locate_notices(session, around, None);
         for statement in statements {
             self.busy += 1;
             if self.busy >= PATIENCE {
@@ -248,6 +247,7 @@ impl Run {
                 tokio::task::yield_now().await;
             }
             self.running = Some((statement.line, statement.name()));
+            session.move_caller(self.caller, self.running, sql_of(statement));
             let quick = self.quickly(session, statement);
             let flow = match quick {
                 Ok(Quick::Done(flow)) => Ok(flow),
@@ -255,7 +255,9 @@ impl Run {
                 Ok(Quick::Slow) => self.statement(session, statement).await,
                 Err(error) => Err(error),
             };
-            self.locate_notices(session, self.running, sql_of(statement));
+            if session.move_caller(self.caller, around, None) {
+                session.host.notices.deliver().await;
+            }
             self.running = around;
             let flow = flow.map_err(|error| self.locate(error, statement.line, statement.name()))?;
             if flow != Flow::Next {

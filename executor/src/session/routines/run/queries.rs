@@ -159,11 +159,8 @@ impl Run {
         into: Option<&Into>,
         using: &[Sql],
     ) -> SqlResult<()> {
-        let said = session.notices.len();
         let (text, outcome) = self.run_dynamic(session, text, using).await?;
-        let taken = self.take_dynamic(session, &text, outcome, into).await;
-        session.locate_notices(said, || format!("SQL statement \"{text}\""));
-        taken
+        self.take_dynamic(session, &text, outcome, into).await
     }
 
     async fn take_dynamic(
@@ -219,7 +216,9 @@ impl Run {
             types.push(if sql_type.oid == Oid::UNKNOWN { Oid::TEXT } else { sql_type.oid });
             values.push(value);
         }
+        let caller = session.push_caller(super::Caller::Dynamic(Arc::clone(&text)));
         let outcome = session.run_text(&text, &types, &values).await;
+        session.pop_caller(caller);
         outcome.map_err(|error| in_statement(error, &text)).map(|outcome| (text, outcome))
     }
 

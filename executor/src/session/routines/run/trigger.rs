@@ -50,9 +50,8 @@ impl Session {
             let outside = self.enter(firing.routine)?;
             let _running = self.host.functions.enter_trigger();
             let answer = self.run_trigger(firing).await;
-            let left = self.leave(outside);
-            let answer = answer?;
-            left.map(|()| answer)
+            self.leave(outside);
+            answer
         })
     }
 
