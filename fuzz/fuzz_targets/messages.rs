@@ -2,9 +2,14 @@
 
 #![no_main]
 
+// Compiled here by itself: the frontend's crate would bring the whole query engine along.
+#[allow(dead_code, unused_imports)]
+#[path = "../../frontend/src/wire/mod.rs"]
+mod wire;
+
 use bytes::BytesMut;
 use libfuzzer_sys::fuzz_target;
-use sharddb_frontend::wire::{Message, Startup, Taken, startup_packet, take_frame, take_piece};
+use wire::{Message, Startup, Taken, startup_packet, take_frame, take_piece};
 
 fuzz_target!(|data: &[u8]| {
     let _ = Startup::decode(data);
