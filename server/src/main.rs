@@ -23,6 +23,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const RUNTIME_TIME: Duration = Duration::from_secs(2);
 /// Time that stopping may take besides the grace of running statements; flushing the storage is most of it.
 const STOP_TIME: Duration = Duration::from_secs(60);
+/// Time between wake-ups of an idle worker: short beside a lease and the timeout of a ping.
+const WAKE_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Exit status after a second signal, as a shell reports an interrupted process.
 const INTERRUPTED: i32 = 130;
 
@@ -114,9 +117,19 @@ fn start(flags: Flags) -> Result<(), Failure> {
     let stop = CancellationToken::new();
     let stop_time = config.stop_grace + STOP_TIME;
     let serving = workers.spawn(serve(config, stop.clone()));
+    lifecycle.spawn(keep_polling(workers.handle().clone()));
     let outcome = lifecycle.block_on(supervise(serving, stop, stop_time));
     workers.shutdown_timeout(RUNTIME_TIME);
     outcome
+}
+
+/// Wakes an idle worker now and then. Only one worker waits for sockets and timers, and it runs what they wake itself: if that
+/// takes long, as copying a large value does, nobody would look at them meanwhile although other workers sleep.
+async fn keep_polling(workers: tokio::runtime::Handle) {
+    loop {
+        tokio::time::sleep(WAKE_INTERVAL).await;
+        workers.spawn(async {});
+    }
 }
 
 /// Waits for the server to end: by itself, by a signal, at once by a second one.

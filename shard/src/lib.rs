@@ -22,6 +22,7 @@ mod housekeeping;
 mod intent_keys;
 mod kept;
 mod key_filter;
+mod large;
 mod living;
 mod load;
 mod local;

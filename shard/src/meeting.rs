@@ -235,12 +235,17 @@ impl Replica {
         span: &kv::Span,
         matters: impl Fn(&kv::Intent) -> bool,
     ) -> Result<(Vec<FoundIntent>, Option<kv::Span>), Failure> {
+        let large = &self.environment.large;
         if let Some(keys) = self.shared.intents.first_in(span, INTENTS_MAX + 1) {
+            if keys.iter().any(|key| large.contains(proto::table_id(key))) {
+                return storage::blocking(|| self.intents_of(keys, span, matters));
+            }
             return self.intents_of(keys, span, matters);
         }
         match self.shared.intents.clear_until(&span.start) {
             Some(end) if end.is_empty() || (!span.end.is_empty() && end >= span.end) => Ok((Vec::new(), None)),
             Some(start) => Ok((Vec::new(), Some(kv::Span { start, end: span.end.clone() }))),
+            None if large.any() => storage::blocking(|| self.stored_intents(span, matters)),
             None => self.stored_intents(span, matters),
         }
     }

@@ -112,6 +112,7 @@ pub struct Environment {
     pub(crate) inherited: Notify,
     /// Turns at computing a part of a checksum.
     pub(crate) checksums: Arc<Semaphore>,
+    pub(crate) large: Arc<crate::large::LargeTables>,
 }
 
 /// Why shards could not be opened.
@@ -191,6 +192,7 @@ impl Environment {
             ranges_version: Arc::default(),
             late_takeovers: LateTakeovers::default(),
             inherited: Notify::new(),
+            large: Arc::default(),
             checksums: Arc::new(Semaphore::new(crate::checksum::PARTS_AT_ONCE)),
         }
     }

@@ -9,7 +9,7 @@ use proto::{
 use sharddb_proto as proto;
 
 use crate::{
-    checksum, housekeeping,
+    checksum, housekeeping, large,
     node::Node,
     replica::{Failure, Replica},
 };
@@ -20,10 +20,14 @@ const NEW_SHARD_BYTES: usize = 512;
 impl Node {
     /// Carries out a request and answers it. Never fails: what goes wrong is told in the response.
     pub async fn execute(&self, request: kv::Request) -> kv::Response {
-        let body = match self.dispatch(request).await {
-            Ok(body) => body,
-            Err(kind) => response::Body::Failure(kv::Failure { kind: Some(kind) }),
+        let (tables, table) = (&self.inner.environment.large, large::table_of(&request));
+        let outcome = if tables.contains(table) {
+            Box::pin(large::run_blocking(self.dispatch(request))).await
+        } else {
+            self.dispatch(request).await
         };
+        let body = outcome.unwrap_or_else(|kind| response::Body::Failure(kv::Failure { kind: Some(kind) }));
+        tables.note_answer(table, &body);
         kv::Response { body: Some(body), catalog_version: 0 }
     }
 

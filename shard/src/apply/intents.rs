@@ -26,6 +26,7 @@ impl Run<'_> {
         self.settle()?;
         let mark = (TxnId(command.txn), Timestamp(command.prepare_ts));
         self.shared.marks.note_applied(command.prepare_ts);
+        self.shared.large.note_writes(&command.writes);
         let is_late = command.staged && self.is_barred_from_staging(&command)?;
         let standing = if is_late { Vec::new() } else { self.standing(&command.writes)? };
         // The leader has found none of others, but two may have been on their way for a key whose lock is in another shard, and

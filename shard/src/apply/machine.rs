@@ -68,6 +68,8 @@ pub(crate) struct Shared {
     pub(crate) births: Arc<Notify>,
     /// Of the node: grows with every change of the range.
     ranges_version: Arc<AtomicU64>,
+    /// Of the node.
+    pub(super) large: Arc<crate::large::LargeTables>,
 }
 
 /// Applies a shard's commands.
@@ -125,6 +127,7 @@ impl Shared {
             clean_at: AtomicU64::new(0),
             births: Arc::clone(&environment.births),
             ranges_version: Arc::clone(&environment.ranges_version),
+            large: Arc::clone(&environment.large),
         };
         range::load_intents(&shared)?;
         kept::load_kept(&shared)?;
@@ -246,6 +249,10 @@ impl<'a> Run<'a> {
             Some(command::Body::Commit(commit)) => self.commit(commit),
             Some(command::Body::Intent(intent)) => self.intent(intent),
             Some(command::Body::Decide(decide)) => self.decide(decide),
+            Some(command::Body::Resolve(resolve)) if self.may_move_large_values(&resolve) => storage::blocking(|| {
+                let outcome = self.resolve(resolve)?;
+                self.settle().map(|()| outcome)
+            }),
             Some(command::Body::Resolve(resolve)) => self.resolve(resolve),
             Some(command::Body::Heartbeat(heartbeat)) => self.heartbeat(heartbeat),
             Some(command::Body::Split(split)) => self.split(split, range),
@@ -258,9 +265,17 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Spans are resolved for large transactions only, which any large value makes one.
+    fn may_move_large_values(&self, resolve: &kv::ResolveCommand) -> bool {
+        let large = &self.shared.large;
+        large.any()
+            && (!resolve.spans.is_empty() || resolve.keys.iter().any(|key| large.contains(proto::table_id(key))))
+    }
+
     fn commit(&mut self, commit: kv::CommitCommand) -> Result<response::Body, Fatal> {
         let (txn, ts) = (TxnId(commit.txn), Timestamp(commit.commit_ts));
         self.shared.marks.note_applied(commit.commit_ts);
+        self.shared.large.note_writes(&commit.writes);
         if self.is_barred(txn, ts, &commit.writes)? {
             self.after(Effect::Committed((txn, ts), commit.writes));
             return Ok(failed(failure::Kind::Aborted(kv::Done {})));

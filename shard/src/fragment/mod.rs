@@ -1,9 +1,10 @@
 //! Runs serialized plan fragments over the shard's rows.
 //!
 //! A fragment is decoded, its spans are made readable at the snapshot as for a scan, and then it runs on a
-//! thread for blocking work, which it gives back while it waits for its reader: reading, filtering and aggregating happen without handing rows between tasks. Batches
-//! leave through a bounded channel, so a slow reader holds the scan back; a reader that goes away ends it. The rows are read
-//! from one view of the storage: who leads the shard meanwhile does not matter.
+//! thread for blocking work, which it gives back while it waits for its reader: reading, filtering and aggregating happen
+//! without handing rows between tasks. Batches leave through a bounded channel, so a slow reader holds the scan back;
+//! a reader that goes away ends it. The rows are read from one view of the storage: who leads the shard meanwhile
+//! does not matter.
 //!
 //! Does not: retry (the executor does); change anything.
 
