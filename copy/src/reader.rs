@@ -126,7 +126,7 @@ impl Reader {
             remarks.push(warning.with_hint(hints::STRAY_QUOTE));
         }
         if self.has_ignored_data {
-            let message = format!("data after the end-of-copy marker in line {} was ignored", self.line);
+            let message = format!("data after the end-of-copy marker in line {} was ignored", self.line + 1);
             remarks.push(SqlError::new(SqlState::Warning, message).with_hint("Remove the line \"\\.\" to load it."));
         }
         if self.skipped_lines > 0 {
@@ -157,7 +157,6 @@ impl Reader {
                 }
             }
             self.buffer.advance(record.used);
-            self.line += 1;
             self.has_ended = true;
         }
         self.has_ignored_data |= !self.buffer.trim_ascii().is_empty();
