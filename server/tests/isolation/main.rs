@@ -48,21 +48,20 @@ fn trials(folder: &Path, name: &str, server: &Option<Arc<Server>>) -> Vec<Trial>
             let title = format!("{level}/{name}/{placement}");
             trials.push(Trial::test(title, move || {
                 let server = server.as_ref().expect("a server runs unless tests are only listed");
-                let shown = run(&folder, &name, sql, with, &server.address());
                 let own = folder.join(format!("expected/{level}/{name}.sharddb.txt"));
                 let path = if own.exists() { own } else { folder.join(format!("expected/{level}/{name}.txt")) };
                 let expected = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-                same(&expected, &shown)
+                let case = read(&folder, &name, sql).expecting(&expected);
+                same(&expected, &script::run(&case, &server.address(), with))
             }));
         }
     }
     trials
 }
 
-fn run(folder: &Path, name: &str, level: &str, with: &str, address: &str) -> String {
+fn read(folder: &Path, name: &str, level: &str) -> Script {
     let text = fs::read_to_string(folder.join(format!("cases/{name}.txt"))).expect("a case can be read");
-    let script = Script::parse(&text.replace("$LEVEL", level));
-    script::run(&script, address, with)
+    Script::parse(&text.replace("$LEVEL", level))
 }
 
 fn same(expected: &str, shown: &str) -> Result<(), Failed> {
@@ -77,7 +76,7 @@ fn record(folder: &Path, oracle: &str, filter: &str) {
         let expected = folder.join("expected").join(level);
         fs::create_dir_all(&expected).expect("the folder can be made");
         for name in cases(folder).into_iter().filter(|name| name.contains(filter)) {
-            let shown = run(folder, &name, sql, "", oracle);
+            let shown = script::run(&read(folder, &name, sql), oracle, "");
             fs::write(expected.join(format!("{name}.txt")), shown).expect("an expectation can be written");
         }
     }

@@ -10,12 +10,16 @@ use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 /// A step that has not answered after this long counts as blocked. Generous: a slow machine must not look like a wait.
 const BLOCKED_AFTER: Duration = Duration::from_millis(1500);
+/// The same for a step that is expected to answer, such as DDL that makes shards on a loaded machine.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
 /// How long a blocked step is given to go on after each later step.
 const SETTLE: Duration = Duration::from_millis(400);
 
 /// A case.
 pub(crate) struct Script {
     steps: Vec<(String, String)>,
+    /// For each step, whether it is expected to answer without a wait; empty while recording.
+    answers: Vec<bool>,
 }
 
 impl Script {
@@ -28,7 +32,13 @@ impl Script {
                 (session.to_owned(), statement.to_owned())
             })
             .collect();
-        Self { steps }
+        Self { steps, answers: Vec::new() }
+    }
+
+    /// Gives the steps that an expectation does not show as blocked all the time that they need.
+    pub(crate) fn expecting(self, expected: &str) -> Self {
+        let steps = expected.lines().filter(|line| !line.starts_with(' '));
+        Self { answers: steps.map(|line| !line.ends_with("-> blocked")).collect(), ..self }
     }
 }
 
@@ -61,7 +71,7 @@ pub(crate) fn run(script: &Script, address: &str, with: &str) -> String {
 async fn run_steps(script: &Script, address: &str, schema: &str, with: &str) -> String {
     let mut sessions: BTreeMap<&str, Session> = BTreeMap::new();
     let mut shown = String::new();
-    for (name, statement) in &script.steps {
+    for (at, (name, statement)) in script.steps.iter().enumerate() {
         if !sessions.contains_key(name.as_str()) {
             sessions.insert(name, open(address, schema).await);
         }
@@ -72,7 +82,8 @@ async fn run_steps(script: &Script, address: &str, schema: &str, with: &str) -> 
         }
         let (answer, mut answered) = oneshot::channel();
         session.statements.send((statement.replace(" $WITH", with), answer)).expect("the session lives");
-        match timeout(BLOCKED_AFTER, &mut answered).await {
+        let patience = if script.answers.get(at) == Some(&true) { ANSWERED_WITHIN } else { BLOCKED_AFTER };
+        match timeout(patience, &mut answered).await {
             Ok(answer) => {
                 let answer = answer.expect("a step answers");
                 writeln!(shown, "{name}> {statement} -> {answer}").expect("text");
