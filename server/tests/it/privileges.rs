@@ -141,7 +141,7 @@ fn an_ordinary_role_has_a_quota_of_shards() {
         format!("create {kind} table {name} (id int primary key) with (shards = {shards})")
     };
     assert_eq!(state(&raw.query(&create("temporary", "t", 65))), "53400");
-    assert_eq!(state(&raw.query(&create("", "t", 4096))), "53400");
+    assert_eq!(state(&raw.query(&create("", "t", 1024))), "53400");
     done(&admin.query("alter system set max_shards_per_role = 10"));
     done(&admin.query(&create("", "large", 12)));
     done(&raw.query(&create("", "a", 6)));

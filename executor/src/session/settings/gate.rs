@@ -117,8 +117,7 @@ pub(crate) fn check_value(name: &str, value: &str) -> SqlResult<()> {
 }
 
 fn check_privilege(parameter: &Parameter, superuser: bool) -> SqlResult<()> {
-    let is_reserved = matches!(parameter.context, Context::Superuser | Context::SuperuserBackend);
-    if is_reserved && !superuser { Err(permission_denied(parameter.name)) } else { Ok(()) }
+    if parameter.context == Context::Superuser && !superuser { Err(permission_denied(parameter.name)) } else { Ok(()) }
 }
 
 fn permission_denied(name: &str) -> SqlError {
