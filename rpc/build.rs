@@ -13,6 +13,7 @@ fn main() {
     let link = method("link", "Link", "crate::codec::Batch", "crate::codec::Batch");
     let link = link.codec_path("crate::codec::LinkCodec").client_streaming().server_streaming();
     let fragment = method("fragment", "Fragment", "sharddb_proto::kv::Fragment", "sharddb_proto::rpc::FragmentChunk");
+    let call = method("call", "Call", "sharddb_proto::rpc::Envelope", "sharddb_proto::rpc::Envelope");
     let fetch = ("sharddb_proto::raft::FetchSnapshot", "sharddb_proto::rpc::SnapshotAnswer");
     let service = Service::builder()
         .name("Node")
@@ -24,7 +25,7 @@ fn main() {
         )
         .method(method("join", "Join", "sharddb_proto::rpc::JoinRequest", "sharddb_proto::rpc::JoinAnswer").build())
         .method(link.build())
-        .method(method("call", "Call", "sharddb_proto::rpc::Envelope", "sharddb_proto::rpc::Envelope").build())
+        .method(call.codec_path("crate::codec::CallCodec").build())
         .method(fragment.server_streaming().build())
         .method(method("fetch_snapshot", "FetchSnapshot", fetch.0, fetch.1).build())
         .build();

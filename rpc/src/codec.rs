@@ -97,6 +97,46 @@ impl Decoder for LinkCodec {
     }
 }
 
+/// Encodes the single envelope of a large request or answer without holding up the worker's other tasks.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CallCodec;
+
+impl Codec for CallCodec {
+    type Encode = Envelope;
+    type Decode = Envelope;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl Encoder for CallCodec {
+    type Item = Envelope;
+    type Error = Status;
+
+    fn encode(&mut self, envelope: Envelope, into: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        let length = envelope.encoded_len();
+        into.reserve(length);
+        blocking_if_large(length, || envelope.encode_raw(into));
+        Ok(())
+    }
+}
+
+impl Decoder for CallCodec {
+    type Item = Envelope;
+    type Error = Status;
+
+    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<Envelope>, Status> {
+        Envelope::decode(from).map(Some).map_err(|error| Status::invalid_argument(error.to_string()))
+    }
+}
+
 fn next(from: &mut impl Buf) -> Result<Envelope, Status> {
     let broken = || Status::invalid_argument("a broken batch");
     if from.get_u8() != TAG {
