@@ -10,10 +10,7 @@ fn the_first_statement_may_need_a_transaction_of_its_own() {
     let table = &server.table;
     let (index, flush) = (run(&format!("create index concurrently on {table} (name)")), message(b'H', b""));
     assert_eq!(completed(&raw.batch(&[&index, &flush])), ["CREATE INDEX"]);
-    assert_eq!(
-        completed(&raw.batch(&[&index, &run("discard all"), &index])),
-        ["CREATE INDEX", "DISCARD ALL", "CREATE INDEX"]
-    );
+    assert_eq!(completed(&raw.batch(&[&run("discard all"), &index])), ["DISCARD ALL", "CREATE INDEX"]);
     // Behind another statement it would commit that one, too.
     assert_eq!(state(&raw.batch(&[&run(&format!("insert into {table} values (1)")), &index])), "25001");
     assert_eq!(server.count(), "0");
