@@ -36,6 +36,9 @@ use crate::error::from_datafusion;
 /// The part of all memory that each account may use in any case: 4 MiB of the default.
 const ALLOWANCE_PART: usize = 256;
 
+/// What an operator that can spill is granted for its first batch in any case: a few times the bytes at which a shard ends one.
+const FIRST_BATCH_BYTES: usize = 32 << 20;
+
 /// Memory that a sort sets aside for merging what it has spilled, unless that is more than its part of all memory. A sort of
 /// several partitions sets it aside for each.
 const MERGE_BYTES: usize = 10 << 20;
@@ -149,7 +152,9 @@ impl MemoryPool for Account {
         let mut own = self.own.lock();
         let had = own.spillable + own.unspillable;
         let share = |used: usize| self.limit.saturating_sub(used.saturating_sub(had)) / 4 * 3;
-        let is_small = had + more <= self.limit / ALLOWANCE_PART;
+        // An operator cannot spill less than one batch, which is in memory already.
+        let is_first_batch = reservation.consumer().can_spill() && reservation.size() == 0 && more <= FIRST_BATCH_BYTES;
+        let is_small = is_first_batch || had + more <= self.limit / ALLOWANCE_PART;
         let grown = |used| (is_small || own.admits(reservation, more, share(used))).then_some(used + more);
         if let Err(used) = self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grown) {
             let (name, more, had) =

@@ -54,6 +54,15 @@ pub(super) enum Built {
     Spilled(Parts),
 }
 
+/// What partitioning has seen of the rows of one side.
+#[derive(Default)]
+struct Seen {
+    rows: usize,
+    first_hash: Option<u64>,
+    /// They do not all have one key.
+    is_varied: bool,
+}
+
 /// One pass of a join.
 #[derive(Clone)]
 pub(super) struct Grace {
@@ -90,11 +99,13 @@ impl Grace {
     }
 
     async fn spill(&self, rows: impl Stream<Item = Result<RecordBatch>> + Unpin, schema: &SchemaRef) -> Result<Parts> {
-        if self.pass == PASSES_MAX {
+        let keys: Vec<_> = self.join.on().iter().map(|(build, _)| Arc::clone(build)).collect();
+        let mut seen = Seen::default();
+        let parts = self.partition(rows, schema, &keys, &mut seen).await?;
+        if !seen.is_varied || self.pass == PASSES_MAX {
             return resources_err!("Hash Join has more rows with one key than fit into the statement's memory");
         }
-        let keys: Vec<_> = self.join.on().iter().map(|(build, _)| Arc::clone(build)).collect();
-        self.partition(rows, schema, &keys).await
+        Ok(parts)
     }
 
     /// Partitions the probe side and joins each of its partitions with that of the build side.
@@ -102,7 +113,7 @@ impl Grace {
         let schema = self.join.schema();
         let pairs = stream::once(async move {
             let keys: Vec<_> = self.join.on().iter().map(|(_, probe)| Arc::clone(probe)).collect();
-            let probed = self.partition(rows, &self.join.right().schema(), &keys).await?;
+            let probed = self.partition(rows, &self.join.right().schema(), &keys, &mut Seen::default()).await?;
             let next = Self { pass: self.pass + 1, ..self };
             let pairs = stream::iter(built.into_iter().zip(probed));
             Result::<_>::Ok(pairs.then(move |(build, probe)| next.clone().join_pair(build, probe)).try_flatten())
@@ -131,37 +142,38 @@ impl Grace {
         mut rows: impl Stream<Item = Result<RecordBatch>> + Unpin,
         schema: &SchemaRef,
         keys: &[PhysicalExprRef],
+        seen: &mut Seen,
     ) -> Result<Parts> {
         let disk = self.disk(Arc::clone(schema));
         let mut files = (0..FAN_OUT).map(|_| disk.create_in_progress_file("Hash Join")).collect::<Result<Vec<_>>>()?;
-        let mut seen = 0;
         while let Some(batch) = rows.next().await.transpose()? {
             for (file, rows) in files.iter_mut().zip(self.rows_of_parts(&batch, keys, seen)?) {
                 if !rows.is_empty() {
                     file.append_batch(&take_record_batch(&batch, &UInt32Array::from(rows))?)?;
                 }
             }
-            seen += batch.num_rows();
             // Neither the batches at hand nor writing them waits for anything, and only a waiting query can be cancelled.
             tokio::task::yield_now().await;
         }
         files.iter_mut().map(|file| file.finish()).collect()
     }
 
-    /// For each partition, which rows of a batch belong to it. `seen` rows came before them.
-    fn rows_of_parts(&self, batch: &RecordBatch, keys: &[PhysicalExprRef], seen: usize) -> Result<Vec<Vec<u32>>> {
+    /// For each partition, which rows of a batch belong to it.
+    fn rows_of_parts(&self, batch: &RecordBatch, keys: &[PhysicalExprRef], seen: &mut Seen) -> Result<Vec<Vec<u32>>> {
         let value = |key: &PhysicalExprRef| key.evaluate(batch)?.into_array(batch.num_rows());
         let keys = keys.iter().map(value).collect::<Result<Vec<_>>>()?;
         let mut hashes = vec![0; batch.num_rows()];
-        create_hashes_with_hasher(&keys, &RandomState::with_seeds(self.pass, 1, 2, 3), &mut hashes)?;
+        let hasher = RandomState::with_seeds(self.pass, 1, 2, 3);
+        create_hashes_with_hasher(&keys, &hasher, &mut hashes)?;
         let is_strict = self.join.null_equality() == NullEquality::NullEqualsNothing;
         let mut parts = vec![Vec::new(); FAN_OUT];
         for (row, hash) in hashes.into_iter().enumerate() {
             // Rows that match nothing may go anywhere, and may be many.
             let matches_nothing = is_strict && keys.iter().any(|key| key.is_null(row));
-            let part =
-                if matches_nothing { RandomState::with_seeds(self.pass, 1, 2, 3).hash_one(seen + row) } else { hash };
-            parts[(part >> 32) as usize % FAN_OUT].push(row as u32);
+            let hash = if matches_nothing { hasher.hash_one(seen.rows) } else { hash };
+            seen.rows += 1;
+            seen.is_varied |= *seen.first_hash.get_or_insert(hash) != hash;
+            parts[(hash >> 32) as usize % FAN_OUT].push(row as u32);
         }
         Ok(parts)
     }

@@ -281,6 +281,7 @@ pub(super) fn order(ctes: &[ast::Cte]) -> SqlResult<Vec<usize>> {
     let mut waiting: Vec<usize> = (0..ctes.len()).collect();
     let mut order = Vec::with_capacity(ctes.len());
     while !waiting.is_empty() {
+        sharddb_schema::interrupt::check_now()?;
         let ready = waiting.iter().position(|at| !waiting.iter().any(|other| needs(*at, *other)));
         let Some(ready) = ready else {
             let message = "mutual recursion between WITH items is not implemented";

@@ -13,6 +13,7 @@ mod generated;
 mod holdings;
 mod http;
 mod loads;
+mod memory;
 mod money;
 mod one_phase;
 mod online_ddl;

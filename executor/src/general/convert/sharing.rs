@@ -51,6 +51,11 @@ fn simplify_in_place(rel: &mut Rel) {
     let mut kept: Vec<(usize, Rel)> = Vec::new();
     // From the last to the first: an inlined query may read earlier ones.
     while let Some((id, definition)) = shared.pop() {
+        // This loop is quadratic. Whoever plans on finds that the statement is cancelled.
+        if sharddb_schema::interrupt::check_now().is_err() {
+            kept.push((id, definition));
+            continue;
+        }
         let mut uses = HashMap::new();
         count(body, false, &mut uses);
         kept.iter().for_each(|(_, later)| count(later, false, &mut uses));

@@ -32,7 +32,14 @@ use sharddb_planner as planner;
 use sharddb_proto as proto;
 use sharddb_schema as schema;
 
-use crate::general::{context::failed, expr::sql_type};
+use super::opaque::Opaque;
+use crate::general::{
+    context::failed,
+    expr::{children, columns_of, remap, sql_type},
+};
+
+/// Levels of an expression that DataFusion gets to see. A deeper one would not fit into a fragment either.
+const VISIBLE_DEPTH_MAX: usize = 48;
 
 static CONFIG: LazyLock<Arc<ConfigOptions>> = LazyLock::new(|| Arc::new(ConfigOptions::default()));
 
@@ -40,11 +47,13 @@ static CONFIG: LazyLock<Arc<ConfigOptions>> = LazyLock::new(|| Arc::new(ConfigOp
 pub(in crate::general) struct Exprs<'a> {
     eval: &'a Arc<EvalContext>,
     schema: &'a Schema,
+    /// They are parts of an [`Opaque`] one.
+    is_hidden: bool,
 }
 
 impl<'a> Exprs<'a> {
     pub(in crate::general) fn new(eval: &'a Arc<EvalContext>, schema: &'a Schema) -> Self {
-        Self { eval, schema }
+        Self { eval, schema, is_hidden: false }
     }
 
     pub(in crate::general) fn lower_all<'e>(
@@ -57,6 +66,9 @@ impl<'a> Exprs<'a> {
     /// The expression's value.
     pub(in crate::general) fn lower(&self, expr: &Expr) -> SqlResult<PhysicalExprRef> {
         schema::interrupt::check()?;
+        if !self.is_hidden && is_deeper(expr, VISIBLE_DEPTH_MAX) {
+            return self.opaque(expr);
+        }
         match expr {
             Expr::Column { index, sql_type } => self.column(*index, sql_type.oid),
             Expr::Constant { value, sql_type } => literal(sql_type.oid, value),
@@ -120,6 +132,17 @@ impl<'a> Exprs<'a> {
         let value = lowered.evaluate(&one_row()).map_err(failed)?;
         let array = value.into_array(1).map_err(failed)?;
         fragment::datum_at(sql_type(expr).oid, &array, 0)
+    }
+
+    fn opaque(&self, expr: &Expr) -> SqlResult<PhysicalExprRef> {
+        let read: Vec<usize> = columns_of(expr).into_iter().collect();
+        let schema = Arc::new(self.schema.project(&read).map_err(|error| fragment::from_arrow(&error))?);
+        let column = |at: &usize| Arc::new(Column::new(self.schema.field(*at).name(), *at)) as PhysicalExprRef;
+        let inputs = read.iter().map(column).collect();
+        let mut own = expr.clone();
+        remap(&mut own, &|at| read.binary_search(&at).unwrap_or_default());
+        let hidden = Exprs { eval: self.eval, schema: &schema, is_hidden: true }.lower(&own)?;
+        Ok(Arc::new(Opaque { hidden, data_type: arrow_type(expr.sql_type().oid), schema, inputs }))
     }
 
     fn column(&self, index: usize, oid: Oid) -> SqlResult<PhysicalExprRef> {
@@ -350,6 +373,10 @@ fn evaluate_constant(expr: &PhysicalExprRef) -> SqlResult<PhysicalExprRef> {
     let array = expr.evaluate(&one_row()).and_then(|value| value.into_array(1)).map_err(failed)?;
     let value = datafusion::common::ScalarValue::try_from_array(&array, 0).map_err(failed)?;
     Ok(Arc::new(Literal::new(value)))
+}
+
+fn is_deeper(expr: &Expr, levels: usize) -> bool {
+    levels == 0 || children(expr).into_iter().any(|operand| is_deeper(operand, levels - 1))
 }
 
 fn input_is_constant(expr: &Expr) -> bool {

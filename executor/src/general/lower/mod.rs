@@ -10,6 +10,7 @@ mod expr;
 mod join;
 mod lookup;
 mod members;
+mod opaque;
 mod order;
 mod row;
 mod source;

@@ -54,6 +54,19 @@ async fn shards_join_what_is_colocated() {
     check("at_shards.out", &found, include_str!("scripts/at_shards.out"));
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_column_that_an_outer_join_at_shards_fixes_is_null_in_other_rows() {
+    let mut fixture = fixture().await;
+    fixture.join_at_shards();
+    // Row 2000 of t alone has no partner.
+    let join = "FROM t LEFT JOIN u ON u.t = t.k AND u.n = 1";
+    let first =
+        fixture.execute(&format!("SELECT u.n IS NULL FROM (SELECT u.n {join} ORDER BY u.n DESC LIMIT 2) u")).await;
+    assert_eq!(first.expect("rows"), ["t", "f"]);
+    let groups = fixture.execute(&format!("SELECT count(*) {join} GROUP BY u.n ORDER BY 1")).await;
+    assert_eq!(groups.expect("rows"), ["1", "1999"]);
+}
+
 async fn analyzed(fixture: &Fixture, script: &str) -> String {
     let mut found = Vec::new();
     for sql in script.split("\n;\n").map(str::trim) {

@@ -41,13 +41,12 @@ impl Lexer<'_> {
 
 /// Length of the operator that a text begins with. It ends where a comment begins; and `a*-b` is a product with a sign.
 fn operator_length(text: &[u8]) -> usize {
-    let run = text.iter().take_while(|byte| CHARACTERS.contains(byte)).count();
+    // No operator is longer than a name, and each of a long run of signs must not look at all the others.
+    let run = text.iter().take(super::NAME_BYTES_MAX + 2).take_while(|byte| CHARACTERS.contains(byte)).count();
     let comment = text[..run].windows(2).position(|pair| pair == b"--" || pair == b"/*");
     let mut length = comment.unwrap_or(run);
-    while length > 1
-        && matches!(text[length - 1], b'+' | b'-')
-        && !text[..length - 1].iter().any(|byte| FOREIGN.contains(byte))
-    {
+    let is_foreign = text[..length].iter().any(|byte| FOREIGN.contains(byte));
+    while length > 1 && !is_foreign && matches!(text[length - 1], b'+' | b'-') {
         length -= 1;
     }
     length
