@@ -107,7 +107,10 @@ mod tests {
         assert!(!tables.any());
         tables.note_writes(&[write(100, 10), write(101, LARGE_BYTES)]);
         let version = kv::Version { present: true, value: vec![0; LARGE_BYTES].into(), commit_ts: 1 };
-        tables.note_answer(Some(102), &response::Body::Get(kv::GetResult { versions: vec![version] }));
+        tables.note_answer(
+            Some(102),
+            &response::Body::Get(kv::GetResult { versions: vec![version], deletions: Vec::new() }),
+        );
         assert_eq!([100, 101, 102].map(|table| tables.contains(Some(table))), [false, true, true]);
     }
 }

@@ -31,7 +31,7 @@ use datafusion::{
     },
 };
 use futures::{
-    FutureExt, TryStreamExt,
+    FutureExt, StreamExt, TryStreamExt,
     future::{BoxFuture, Shared},
     stream,
 };
@@ -149,7 +149,12 @@ impl ExecutionPlan for HashJoin {
             }
         });
         let counter = MetricBuilder::new(&self.metrics).output_rows(partition);
-        let counted = rows.try_flatten().inspect_ok(move |batch| counter.add(batch.num_rows()));
+        let time = MetricBuilder::new(&self.metrics).elapsed_compute(partition);
+        let mut rows = Box::pin(rows.try_flatten().inspect_ok(move |batch| counter.add(batch.num_rows())));
+        let counted = stream::poll_fn(move |context| {
+            let _timer = time.timer();
+            rows.poll_next_unpin(context)
+        });
         Ok(patient(Box::pin(RecordBatchStreamAdapter::new(self.schema(), counted))))
     }
 
