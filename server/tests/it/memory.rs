@@ -7,8 +7,10 @@ use crate::{
     process::{Process, directory},
 };
 
-/// The keys 1 to 20,000 but for the multiples of 10, which are NULL, each with a value of a kilobyte.
-const WIDE: &str = "(SELECT nullif(g, g / 10 * 10) k, g || repeat('x', 1000) v FROM generate_series(1, 20000) g)";
+/// The keys 1 to 20,000 but for the multiples of 10, which are NULL, each with a value of a kilobyte. OFFSET keeps the
+/// optimizer from computing the values only above a join.
+const WIDE: &str =
+    "(SELECT nullif(g, g / 10 * 10) k, g || repeat('x', 1000) v FROM generate_series(1, 20000) g OFFSET 0)";
 
 async fn small_server() -> (Process, Client) {
     let process = Process::start_with(directory(), &["--query-mb", "24"]);
