@@ -21,8 +21,9 @@ const SIZES: [usize; 3] = [10, 1_000, 100_000];
 /// Resident memory beyond which the server fails the test.
 const MEMORY_CAP_BYTES: usize = 2 << 30;
 
-/// Answers that another connection must have got during a statement that ran until its timeout.
-const ANSWERS_MIN: usize = 3;
+/// Answers that another connection must have got during a statement that ran until its timeout. The first may have come before
+/// the statement began.
+const ANSWERS_MIN: usize = 2;
 
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -47,7 +48,6 @@ fn stretched(template: &str, size: usize) -> String {
 
 struct Server {
     process: Process,
-    worker: Client,
     other: Client,
 }
 
@@ -64,9 +64,9 @@ impl Server {
         let (directory, mut command) = (directory(), command());
         command.args(start_arguments(&data(&directory))).env("TOKIO_WORKER_THREADS", "1");
         let process = Process::spawn(command, directory);
-        let (worker, other) = (client(&process).await, client(&process).await);
-        worker.batch_execute(TABLE).await.expect("the table is made");
-        Self { process, worker, other }
+        let other = client(&process).await;
+        other.batch_execute(TABLE).await.expect("the table is made");
+        Self { process, other }
     }
 
     fn resident_bytes(&self) -> usize {
@@ -102,9 +102,11 @@ impl Server {
     async fn run(&self, text: &str, must_work: bool, seen: &mut Seen) -> Result<String, String> {
         let seconds = std::env::var("SHARDDB_STRETCH_SECONDS").unwrap_or_else(|_| "2".to_owned());
         let seconds = if must_work { 0 } else { seconds.parse().expect("a number of seconds") };
+        // Of its own: a late request to cancel must not hit the next text.
+        let worker = client(&self.process).await;
         let begin = format!("BEGIN; SET LOCAL statement_timeout = '{seconds}s'");
-        self.worker.batch_execute(&begin).await.map_err(|error| format!("{error:?}"))?;
-        let cancel = self.worker.cancel_token();
+        worker.batch_execute(&begin).await.map_err(|error| format!("{error:?}"))?;
+        let cancel = worker.cancel_token();
         // The timeout is for each statement of a text, which may have a hundred thousand.
         let cancelling = async {
             tokio::time::sleep(Duration::from_secs(seconds + 1)).await;
@@ -114,12 +116,12 @@ impl Server {
             std::future::pending().await
         };
         let result = tokio::select! {
-            result = self.worker.batch_execute(text) => result,
+            result = worker.batch_execute(text) => result,
             failure = self.watch(seen) => return Err(failure),
             never = cancelling => never,
         };
         // A request to cancel may still be on its way.
-        while let Err(error) = self.worker.batch_execute("ROLLBACK").await {
+        while let Err(error) = worker.batch_execute("ROLLBACK").await {
             if error.code() != Some(&SqlState::QUERY_CANCELED) {
                 return Err(format!("after {result:?}, ROLLBACK failed: {error:?}"));
             }
