@@ -56,6 +56,6 @@ pub use engine::{Engine, EngineOptions, Signal, Signals};
 pub use general::{General, GeneralOptions};
 pub use notify::Notification;
 pub use session::{
-    CancelHandle, CommandTag, CopyIn, CopyOut, Notice, NoticeStream, Outcome, Parsed, Prepared, RowBatch, RowStream,
-    Session, SessionStart, Severity, TcpSettings, TransactionStatus,
+    CancelHandle, CancelSpan, CommandTag, CopyIn, CopyOut, Notice, NoticeStream, Outcome, Parsed, Prepared, RowBatch,
+    RowStream, Session, SessionStart, Severity, TcpSettings, TransactionStatus,
 };

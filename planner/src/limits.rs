@@ -32,9 +32,13 @@ pub(crate) const JOINED_TABLES_MAX: usize = 500;
 /// Columns of a query or a join: the protocol counts them in 16 bits.
 pub(crate) const COLUMNS_MAX: usize = i16::MAX as usize;
 
-/// Items of lists whose items are compared with each other while binding: WITH, WINDOW, GROUP BY, ORDER BY, DISTINCT ON, and rows
-/// that are compared. PostgreSQL has this limit for most of them.
+/// Items of lists whose items are compared with each other while binding: WITH, WINDOW, GROUP BY, ORDER BY, DISTINCT ON, rows
+/// that are compared, locking clauses, actions of ALTER TABLE and attributes of a type.
+/// PostgreSQL has this limit for most of them.
 pub(crate) const CLAUSE_ITEMS_MAX: usize = 1_664;
+
+/// WHEN clauses of a MERGE. The values of each are guarded by the conditions of all, so its plan is quadratic in their number.
+pub(crate) const MERGE_CLAUSES_MAX: usize = 200;
 
 /// 54001 for a tree that is too deep.
 pub fn too_deep() -> SqlError {

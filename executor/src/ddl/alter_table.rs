@@ -50,6 +50,8 @@ impl Changes<'_> {
                 continue;
             }
             for action in actions {
+                // Each writes the whole descriptor, and may wait for nothing.
+                sharddb_schema::interrupt::check_now()?;
                 self.alter_family(table.oid, action, only).await?;
             }
         }

@@ -46,6 +46,7 @@ impl Changes<'_> {
         let wanted =
             read_privileges(grant.privileges.as_deref(), kind, matches!(grant.targets, GrantTargets::Relations(_)))?;
         for object in objects {
+            sharddb_schema::interrupt::check_now()?;
             match object {
                 Granted::System(object) => self.grant_on_system(object, &wanted, &change)?,
                 Granted::Own(oid) => {

@@ -33,6 +33,8 @@ pub struct CancelHandle {
 struct State {
     running: AtomicBool,
     cancelled: AtomicBool,
+    /// The statements of one query string run: a request is meant for all of them.
+    in_string: AtomicBool,
     /// A commit is under way: to give up waiting for it would tell the client that it did not happen.
     committing: AtomicBool,
     /// When the statement has to end, for functions that are asked in the middle of their work.
@@ -59,7 +61,7 @@ impl Interrupt for State {
 impl CancelHandle {
     /// Asks the running statement to end with 57014. Nothing happens if none runs.
     pub fn cancel(&self) {
-        if self.state.running.load(Ordering::Acquire) {
+        if self.state.running.load(Ordering::Acquire) || self.state.in_string.load(Ordering::Acquire) {
             self.state.cancelled.store(true, Ordering::Release);
             self.state.waker.wake();
         }
@@ -67,8 +69,18 @@ impl CancelHandle {
 
     /// A statement begins: requests for earlier ones are forgotten.
     pub(crate) fn begin(&self) {
-        self.state.cancelled.store(false, Ordering::Release);
+        if !self.state.in_string.load(Ordering::Acquire) {
+            self.state.cancelled.store(false, Ordering::Release);
+        }
         self.state.running.store(true, Ordering::Release);
+    }
+
+    /// Keeps requests from one statement to the next as long as the answer lives. A short statement never looks for one, so a query
+    /// string of very many could not be cancelled otherwise.
+    pub fn span_statements(&self) -> CancelSpan {
+        self.state.cancelled.store(false, Ordering::Release);
+        self.state.in_string.store(true, Ordering::Release);
+        CancelSpan(self.clone())
     }
 
     /// Says which statement the work from now on belongs to.
@@ -167,6 +179,22 @@ impl CancelHandle {
             Poll::Pending
         })
         .await
+    }
+}
+
+/// Several statements that are cancelled as one.
+pub struct CancelSpan(CancelHandle);
+
+impl CancelSpan {
+    /// Fails with 57014 if a request has come since the first of them began.
+    pub fn check(&self) -> SqlResult<()> {
+        self.0.check()
+    }
+}
+
+impl Drop for CancelSpan {
+    fn drop(&mut self) {
+        self.0.state.in_string.store(false, Ordering::Release);
     }
 }
 

@@ -56,7 +56,7 @@ mod weak_host;
 
 pub(crate) use advisory::{ShownLock, parts as advisory_parts};
 pub(crate) use alter_system::cluster_value;
-pub use cancel::CancelHandle;
+pub use cancel::{CancelHandle, CancelSpan};
 pub use copy_streams::{CopyIn, CopyOut};
 pub(crate) use host::SessionHost;
 pub use notice::{Notice, Severity};

@@ -8,6 +8,9 @@ use sharddb_executor as executor;
 use super::{Connection, End, Stop, wait::watch};
 use crate::{metrics::metrics, wire};
 
+/// Statements of a string up to which they run without giving way in between. They may wait for nothing, however many they are.
+const UNINTERRUPTED_MAX: usize = 16;
+
 impl Connection {
     /// Query: every statement of the string is answered as it completes. Several commit together unless they say
     /// otherwise.
@@ -34,14 +37,8 @@ impl Connection {
             wire::empty(&mut self.socket.output, b'I');
             return Ok(());
         };
-        for statement in others {
-            self.session.begin_implicit();
-            self.implicit = true;
-            let tag = self.run_parsed(statement).await?;
-            self.finish_statement(tag);
-            self.after_statement();
-        }
         if !others.is_empty() {
+            self.run_leading(others).await?;
             self.session.begin_implicit();
             self.implicit = true;
         }
@@ -49,6 +46,23 @@ impl Connection {
         // A commit that fails is the failure of the last statement.
         self.end_implicit(true).await??;
         self.finish_statement(tag);
+        Ok(())
+    }
+
+    /// The statements of a string but its last.
+    async fn run_leading(&mut self, statements: &[Parsed]) -> Result<(), Stop> {
+        let cancel = self.session.cancel_handle().span_statements();
+        for statement in statements {
+            self.session.begin_implicit();
+            self.implicit = true;
+            let tag = self.run_parsed(statement).await?;
+            self.finish_statement(tag);
+            self.after_statement();
+            if statements.len() > UNINTERRUPTED_MAX {
+                tokio::task::yield_now().await;
+            }
+            cancel.check()?;
+        }
         Ok(())
     }
 

@@ -90,6 +90,7 @@ fn rows_behind(relation: &Relation, references: &mut Vec<usize>) -> Result<(), &
 impl Binder<'_> {
     /// Binds the clauses behind a query.
     pub(super) fn locks(&mut self, clauses: &[ast::LockClause], body: &mut Body) -> SqlResult<Vec<RowLock>> {
+        crate::limits::check_items(clauses.len(), "locking clauses")?;
         let mut locks = Vec::with_capacity(clauses.len());
         for clause in clauses {
             let (strength, table) = lock_target(clause);

@@ -11,6 +11,7 @@ use sqlparser::{
 };
 
 use super::{super::cursor::Cursor, name::Place, primary::attached};
+use crate::limits::{MERGE_CLAUSES_MAX, too_many};
 
 impl Cursor<'_> {
     pub(super) fn merge(&mut self) -> SqlResult<Statement> {
@@ -28,6 +29,9 @@ impl Cursor<'_> {
         let on = Box::new(self.expr()?);
         let mut clauses = Vec::new();
         while self.looking_at(&["when"]) {
+            if clauses.len() == MERGE_CLAUSES_MAX {
+                return Err(too_many("WHEN clauses", MERGE_CLAUSES_MAX));
+            }
             clauses.push(self.merge_clause()?);
         }
         if clauses.is_empty() {

@@ -100,6 +100,7 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
         return ahead.error();
     }
     let items = split_commas(ahead.rest());
+    crate::limits::check_items(items.len(), "actions")?;
     let actions = items.into_iter().map(|item| action(item, ahead.positions)).collect::<SqlResult<_>>()?;
     while cursor.next().is_some() {}
     Ok(Some(Command::AlterTable { name, if_exists, only, actions }))

@@ -121,6 +121,7 @@ fn create_type(cursor: &mut Cursor<'_>) -> SqlResult<TypeCommand> {
         return Ok(TypeCommand::CreateEnum { name, labels });
     }
     let items = split_commas(inside.rest());
+    crate::limits::check_items(items.len(), "attributes")?;
     let attributes = items.into_iter().map(|tokens| attribute(tokens, cursor.positions)).collect::<SqlResult<_>>()?;
     Ok(TypeCommand::CreateComposite { name, attributes })
 }

@@ -115,11 +115,15 @@ impl Server {
             }
             std::future::pending().await
         };
+        let began = Instant::now();
         let result = tokio::select! {
             result = worker.batch_execute(text) => result,
             failure = self.watch(seen) => return Err(failure),
             never = cancelling => never,
         };
+        if !must_work && began.elapsed().as_secs() >= seconds && seen.answers < ANSWERS_MIN {
+            return Err("nobody else was answered".to_owned());
+        }
         // A request to cancel may still be on its way.
         while let Err(error) = worker.batch_execute("ROLLBACK").await {
             if error.code() != Some(&SqlState::QUERY_CANCELED) {
@@ -132,7 +136,6 @@ impl Server {
         match *error.code() {
             _ if must_work => Err(said),
             SqlState::INTERNAL_ERROR => Err(said),
-            SqlState::QUERY_CANCELED if seen.answers < ANSWERS_MIN => Err("nobody else was answered".to_owned()),
             _ => Ok(said),
         }
     }
