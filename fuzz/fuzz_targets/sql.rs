@@ -18,7 +18,8 @@ static CATALOG: LazyLock<Catalog> = LazyLock::new(|| {
     let columns = [("a", Oid::INT4), ("b", Oid::TEXT), ("c", Oid::NUMERIC), ("d", Oid::JSONB)].into_iter().zip(1..);
     let columns = columns.map(|((name, oid), id)| ColumnDescriptor::new(ColumnId(id), name, SqlType::new(oid)));
     let key = vec![IndexColumn::new(ColumnId(1), false, false)];
-    let primary = IndexDescriptor { unique: true, ..IndexDescriptor::new(IndexId(1), Oid(16401), "t_pkey", key) };
+    let primary = IndexDescriptor::new(IndexId(1), Oid(16401), "t_pkey".to_owned(), key);
+    let primary = IndexDescriptor { unique: true, ..primary };
     let table = TableDescriptor::new(Oid(16400), schema, "t", owner, columns.collect());
     let mut catalog = Catalog::default();
     catalog.put(Descriptor::Schema(Arc::new(SchemaDescriptor::new(schema, "public", owner))));
