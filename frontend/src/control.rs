@@ -10,16 +10,16 @@ use std::{
     task::Context,
 };
 
-use executor::{CancelHandle, NoticeStream, Session, Signal, TcpSettings};
+use access::CancelHandle;
+use catalog::temporary::{SESSION_BITS, process_ids_of};
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 use rustix::{
     event::{PollFd, PollFlags, poll},
     time::Timespec,
 };
-use schema::functions::{SESSION_BITS, process_ids_of};
-use sharddb_executor as executor;
-use sharddb_schema as schema;
+use session::{NoticeStream, Session, Signal};
+use settings::TcpSettings;
 
 use crate::{liveness::Liveness, metrics::metrics};
 
@@ -155,8 +155,13 @@ impl Registry {
         Self { inner: Mutex::new(Inner { base_pid, last_pid: base_pid, ..Inner::default() }) }
     }
 
-    /// Enters a connection; it stays until the guard is dropped. `None` when there are `limit` of them.
-    pub(crate) fn enter(self: &Arc<Self>, limit: usize, secret: i64, socket: Option<OwnedFd>) -> Option<Entry> {
+    /// Takes a slot for a connection. `None` when `limit` of them are taken.
+    pub(crate) fn enter(
+        self: &Arc<Self>,
+        limit: usize,
+        secret: i64,
+        socket: Option<OwnedFd>,
+    ) -> Option<ConnectionSlot> {
         let mut inner = self.inner.lock();
         if inner.connections.len() >= limit {
             return None;
@@ -183,7 +188,7 @@ impl Registry {
         inner.connections.insert(pid, Arc::clone(&control));
         metrics().connections.add(1);
         metrics().connections_opened.add(1);
-        Some(Entry { registry: Arc::clone(self), control })
+        Some(ConnectionSlot { registry: Arc::clone(self), control })
     }
 
     /// Cancels or ends a session: for another one (`pg_cancel_backend`, `pg_terminate_backend`), or for its client, whose secret
@@ -241,14 +246,14 @@ impl Registry {
     }
 }
 
-/// A connection's place in the registry.
+/// A connection's slot in the registry, released on drop.
 #[derive(Debug)]
-pub(crate) struct Entry {
+pub(crate) struct ConnectionSlot {
     registry: Arc<Registry>,
     pub(crate) control: Arc<Control>,
 }
 
-impl Drop for Entry {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.registry.inner.lock().connections.remove(&self.control.pid);
         metrics().connections.subtract(1);

@@ -10,9 +10,8 @@ use std::{
     time::Duration,
 };
 
-use executor::TcpSettings;
 use rustix::net::sockopt;
-use sharddb_executor as executor;
+use settings::TcpSettings;
 
 /// A client that is gone holds its locks for two minutes at most, whether or not data was on its way.
 pub(crate) const DEFAULTS: TcpSettings =

@@ -2,12 +2,10 @@
 
 use std::{collections::HashMap, io, net::SocketAddr, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
-use executor::Engine;
 use futures::FutureExt;
 use proto::{SqlError, SqlState};
 use rustix::process::{Resource, getrlimit};
-use sharddb_executor as executor;
-use sharddb_proto as proto;
+use session::Engine;
 use tokio::{net::TcpListener, sync::Semaphore, task::AbortHandle, time::timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -27,7 +25,7 @@ use crate::{
 /// Time a client has from the first byte to its session, as PostgreSQL's authentication_timeout.
 const STARTUP_TIME: Duration = Duration::from_secs(60);
 /// Time for the last message to reach the client.
-const FAREWELL_TIME: Duration = Duration::from_secs(2);
+const CLOSE_TIME: Duration = Duration::from_secs(2);
 /// Sockets beyond `max_connections`: they are told that there are too many, or bring a cancel request.
 const EXTRA_SOCKETS: usize = 256;
 /// Open files of a connection: its socket, and the monitor's handle of it.
@@ -260,7 +258,7 @@ async fn serve(shared: &Arc<Shared>, stream: Stream, peer: Peer) {
     let Some(Some(mut connection)) = opened.await else { return };
     // A bug that panics ends this connection and nothing else.
     let end = AssertUnwindSafe(connection.run()).catch_unwind().await;
-    let farewell = match end {
+    let fatal = match end {
         Ok(End::Gone) => None,
         Ok(End::Fatal(error)) => Some(error),
         Err(_) => {
@@ -275,8 +273,8 @@ async fn serve(shared: &Arc<Shared>, stream: Stream, peer: Peer) {
         metrics().panics.add(1);
         tracing::error!(?peer, "closing a session panicked");
     }
-    if let Some(error) = farewell {
-        say_farewell(socket, &error).await;
+    if let Some(error) = fatal {
+        close_with_error(socket, &error).await;
     }
 }
 
@@ -292,10 +290,10 @@ async fn open(shared: &Arc<Shared>, socket: Socket, peer: Peer) -> Option<Connec
             let limit = shared.max_connections.saturating_add(reserve);
             match shared.registry.enter(limit, startup::new_secret(&parameters), socket.look()) {
                 None => Refusal::Sql(SqlError::new(SqlState::TooManyConnections, "sorry, too many clients already")),
-                Some(entry) => {
-                    let admitted = startup::admit(&mut socket, shared, &entry.control, peer, parameters);
+                Some(slot) => {
+                    let admitted = startup::admit(&mut socket, shared, &slot.control, peer, parameters);
                     match tokio::time::timeout_at(deadline, admitted).await {
-                        Ok(Ok(session)) => return Some(Connection::new(socket, session, entry)),
+                        Ok(Ok(session)) => return Some(Connection::new(socket, session, slot)),
                         Ok(Err(refusal)) => refusal,
                         Err(_) => return None,
                     }
@@ -305,20 +303,20 @@ async fn open(shared: &Arc<Shared>, socket: Socket, peer: Peer) -> Option<Connec
     };
     metrics().connections_refused.add(1);
     match refusal {
-        Refusal::Sql(error) => say_farewell(socket, &error).await,
+        Refusal::Sql(error) => close_with_error(socket, &error).await,
         Refusal::Io(error) => tracing::debug!(?peer, %error, "a client left before its session began"),
     }
     None
 }
 
-async fn say_farewell(mut socket: Socket, error: &SqlError) {
+async fn close_with_error(mut socket: Socket, error: &SqlError) {
     wire::error_response(&mut socket.output, "FATAL", error);
     let listen = error.state() == SqlState::ProtocolViolation;
-    let farewell = async {
+    let close = async {
         if socket.flush().await.is_ok() {
             socket.close(listen).await;
         }
     };
     // Who does not read the last message in time does not get it.
-    let _ = timeout(FAREWELL_TIME, farewell).await;
+    let _ = timeout(CLOSE_TIME, close).await;
 }

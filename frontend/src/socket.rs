@@ -10,7 +10,6 @@ use std::{
     io,
     os::fd::{AsFd, OwnedFd},
     pin::Pin,
-    sync::Arc,
     task::{Context, Poll, ready},
 };
 
@@ -22,7 +21,7 @@ use tokio::{
 use tokio_rustls::server::TlsStream;
 use tokio_util::io::poll_read_buf;
 
-use crate::{metrics::Metrics, tls::Replay};
+use crate::{auth::ChannelBinding, metrics::Metrics, tls::Replay};
 
 /// Bytes of each buffer at rest. Point statements and their answers fit; thousands of idle connections stay small.
 const BUFFER_BYTES: usize = 8 << 10;
@@ -39,7 +38,7 @@ pub(crate) const AHEAD_BYTES: usize = 64 << 10;
 pub(crate) enum Stream {
     Plain(TcpStream),
     /// With the hash of the certificate that this client was shown, to which it binds its password's proof.
-    Tls(Box<TlsStream<Replay>>, Option<Arc<[u8]>>),
+    Tls(Box<TlsStream<Replay>>, Option<ChannelBinding>),
     Local(UnixStream),
 }
 
@@ -89,9 +88,9 @@ impl Socket {
     }
 
     /// What a client over TLS binds its password's proof to.
-    pub(crate) fn channel_binding(&self) -> Option<Arc<[u8]>> {
-        let Stream::Tls(_, end_point) = &self.stream else { return None };
-        end_point.clone()
+    pub(crate) fn channel_binding(&self) -> Option<ChannelBinding> {
+        let Stream::Tls(_, binding) = &self.stream else { return None };
+        binding.clone()
     }
 
     /// Whether TLS could begin: this is TCP, and not encrypted yet.

@@ -1,11 +1,17 @@
 //! From an accepted socket to a session: encryption, startup packet, authentication.
+//!
+//! pgwire recognizes the encryption requests and encodes the answers. The loop around them is not its `negotiate_tls`,
+//! which serves TCP only, ignores the length field of an SSLRequest, and drops a client without an ErrorResponse when
+//! plaintext follows that request.
 
 use std::{io, sync::Arc};
 
-use executor::{Session, SessionStart, Signal};
+use pgwire::messages::{
+    response::{GssEncResponse, ReadyForQuery, SslResponse, TransactionStatus},
+    startup::Authentication,
+};
 use proto::{SqlError, SqlState};
-use sharddb_executor as executor;
-use sharddb_proto as proto;
+use session::{Session, SessionStart, Signal};
 use tokio_rustls::TlsAcceptor;
 
 use crate::{
@@ -61,7 +67,7 @@ pub(crate) async fn negotiate(
             socket = encrypted;
         }
         let packet = match read_packet(&mut socket).await? {
-            Ok(packet) => Startup::decode(&packet).map_err(SqlError::from),
+            Ok(packet) => Startup::decode(packet).map_err(SqlError::from),
             Err(error) => Err(error),
         };
         match packet {
@@ -80,7 +86,8 @@ pub(crate) async fn negotiate(
                 let Some(encrypted) = accept_tls(socket, shared, false).await? else { return Ok(None) };
                 socket = encrypted;
             }
-            Ok(Startup::Tls | Startup::Gss) => socket.output.extend_from_slice(b"N"),
+            Ok(Startup::Tls) => wire::put(&mut socket.output, &SslResponse::Refuse),
+            Ok(Startup::Gss) => wire::put(&mut socket.output, &GssEncResponse::Refuse),
             Ok(Startup::Unsupported { major, minor }) => {
                 let message =
                     format!("unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.{MINOR_MAX}");
@@ -104,7 +111,7 @@ async fn starts_tls(socket: &mut Socket) -> io::Result<bool> {
 async fn accept_tls(mut socket: Socket, shared: &Shared, direct: bool) -> io::Result<Option<Socket>> {
     let Some(loaded) = shared.tls.as_ref().map(tls::Tls::loaded) else { return Ok(None) };
     if !direct {
-        socket.output.extend_from_slice(b"S");
+        wire::put(&mut socket.output, &SslResponse::Accept);
         socket.flush().await?;
     }
     let received = std::mem::take(&mut socket.input);
@@ -114,7 +121,7 @@ async fn accept_tls(mut socket: Socket, shared: &Shared, direct: bool) -> io::Re
     if direct && stream.get_ref().1.alpn_protocol() != Some(tls::ALPN) {
         return Ok(None);
     }
-    Ok(Some(Socket::new(Stream::Tls(Box::new(stream), loaded.end_point), crate::metrics::metrics())))
+    Ok(Some(Socket::new(Stream::Tls(Box::new(stream), loaded.channel_binding), crate::metrics::metrics())))
 }
 
 /// The client gets only a TLS alert, so the log has to say what is wrong with its certificate.
@@ -140,7 +147,7 @@ async fn read_packet(socket: &mut Socket) -> io::Result<Result<bytes::BytesMut, 
     }
 }
 
-/// Authenticates the client and begins its session; leaves the greeting in the output.
+/// Authenticates the client and begins its session; leaves the end of the handshake in the output.
 pub(crate) async fn admit(
     socket: &mut Socket,
     shared: &Shared,
@@ -187,17 +194,17 @@ pub(crate) async fn admit(
     };
     let session = Session::new(shared.engine.clone(), start).await?;
     control.set_session(&session);
-    greet(socket, &session, control);
+    finish_handshake(socket, &session, control);
     Ok(session)
 }
 
-fn greet(socket: &mut Socket, session: &Session, control: &Control) {
+fn finish_handshake(socket: &mut Socket, session: &Session, control: &Control) {
     let out = &mut socket.output;
-    wire::authentication_ok(out);
+    wire::put(out, &Authentication::Ok);
     for (name, value) in session.reported_parameters() {
         wire::parameter_status(out, &name, &value);
     }
     wire::backend_key(out, control.pid, control.secret);
-    wire::ready_for_query(out, b'I');
+    wire::put(out, &ReadyForQuery::new(TransactionStatus::Idle));
     socket.mark_due();
 }

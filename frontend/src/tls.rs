@@ -22,7 +22,7 @@ use tokio::{
     net::TcpStream,
 };
 
-use crate::auth::{end_point, is_version_1};
+use crate::auth::{ChannelBinding, is_version_1};
 
 /// The protocol name by which a client may start TLS without asking first.
 pub(crate) const ALPN: &[u8] = b"postgresql";
@@ -111,7 +111,7 @@ impl Tls {
 pub(crate) struct Loaded {
     pub(crate) config: Arc<ServerConfig>,
     /// What clients bind their passwords' proofs to.
-    pub(crate) end_point: Option<Arc<[u8]>>,
+    pub(crate) channel_binding: Option<ChannelBinding>,
 }
 
 /// Reads a certificate chain and its private key. With `authorities`, clients are asked for certificates that one of these has
@@ -128,7 +128,7 @@ fn load(certificate: &Path, key: &Path, authorities: Option<&Path>) -> Result<Lo
     }
     let private = rustls_pemfile::private_key(&mut open(key)?).map_err(|source| unreadable(key, source))?;
     let private = private.ok_or_else(|| missing(key, "private key"))?;
-    let end_point = end_point(&chain[0]).map(Into::into);
+    let channel_binding = ChannelBinding::new(&chain[0]);
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let clients = match authorities {
         Some(path) => verifier(path, Arc::clone(&provider))?,
@@ -137,7 +137,7 @@ fn load(certificate: &Path, key: &Path, authorities: Option<&Path>) -> Result<Lo
     let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     let mut config = builder.with_client_cert_verifier(clients).with_single_cert(chain, private)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
-    Ok(Loaded { config: Arc::new(config), end_point })
+    Ok(Loaded { config: Arc::new(config), channel_binding })
 }
 
 fn verifier(authorities: &Path, provider: Arc<CryptoProvider>) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {

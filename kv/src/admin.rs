@@ -9,7 +9,6 @@ use proto::{
     kv::{self, request, response},
     meta::RangeDescriptor,
 };
-use sharddb_proto as proto;
 
 use crate::{Attempts, Client, Error, Result, Route, client::Routed, retry::Stale};
 

@@ -9,7 +9,6 @@ use proto::{
     NodeId, ShardId, Timestamp, TxnId,
     kv::{self, failure::Kind, request, response},
 };
-use sharddb_proto as proto;
 
 use crate::{
     Attempts, Client, Error, Result, Route, SnapshotPin,

@@ -12,13 +12,12 @@ use proto::{
     CatalogVersion, ClusterVersion, Coordinator, NodeId, Timestamp, TxnId,
     kv::{self, failure, request, response},
 };
-use sharddb_proto as proto;
 
 use crate::{
     Error, MetaClient, RangeMap, Result, Route, Transport, Txn, TxnOptions,
-    holdings::Running,
+    as_of::Past,
+    lock_spans::Running,
     meta_client::TIMESTAMPS_MAX,
-    past::Past,
     retry::{Attempts, Stale},
     router::Router,
     sessions::SessionsHost,

@@ -1,7 +1,6 @@
 //! Looking after the cluster: nodes, placement, cluster settings.
 
 use proto::meta::{Job, Nodes, PutReplication, RangeDescriptor, SetNodeState, Setting};
-use sharddb_proto as proto;
 
 use crate::{BoxFuture, Result};
 

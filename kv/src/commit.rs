@@ -6,14 +6,13 @@
 use ahash::AHashMap;
 use bytes::Bytes;
 use proto::{Timestamp, TxnId, kv};
-use sharddb_proto as proto;
 use tokio::sync::oneshot;
 
 use crate::{
     Client, Error, Isolation, Result, Route, Txn,
     buffer::Buffered,
-    holdings::Holdings,
     intents::Flushed,
+    lock_spans::LockSpans,
     locks::Grant,
     one_phase::OnePhase,
     two_phase::{TwoPhase, record_abort, resolve_spans},
@@ -208,7 +207,7 @@ pub(crate) fn with_grant(locks: &mut AHashMap<Bytes, Grant>, (key, buffered): (B
 }
 
 /// Aborts what was flushed and frees the locks.
-async fn undo(client: Client, id: TxnId, flushed: Option<Flushed>, holdings: Holdings) {
+async fn undo(client: Client, id: TxnId, flushed: Option<Flushed>, holdings: LockSpans) {
     if let Some(flushed) = flushed
         && let Some(decided) = record_abort(&client, id, &flushed.primary, flushed.spans.clone()).await
     {

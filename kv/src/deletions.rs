@@ -5,7 +5,6 @@ use proto::{
     Timestamp,
     kv::{self, request, response},
 };
-use sharddb_proto as proto;
 
 use crate::{
     Attempts, Result, Txn,

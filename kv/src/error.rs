@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use proto::{SqlError, SqlState, kv};
-use sharddb_proto as proto;
 
 /// Answer of the client.
 pub type Result<T> = std::result::Result<T, Error>;

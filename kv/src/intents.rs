@@ -16,7 +16,6 @@ use proto::{
     kv::{self, request, response},
     table_part, table_prefix,
 };
-use sharddb_proto as proto;
 use tokio::task::AbortHandle;
 
 use crate::{

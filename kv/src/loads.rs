@@ -15,14 +15,13 @@ use proto::{
     kv::{self, request, response},
     table_part,
 };
-use sharddb_proto as proto;
 
 use crate::{
     Attempts, Client, Error, Isolation, NewKey, RangeMap, Result, Route, Txn,
-    claims::{Claim, Settled},
     client::{Routed, unexpected},
     intents::REQUESTS_MAX,
     order::sort_by_key,
+    pipelined_inserts::{Claim, Settled},
 };
 
 /// Bytes of one load. Each becomes a file of the storage engine, so it is as large as the log may carry without making

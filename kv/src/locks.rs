@@ -7,7 +7,6 @@ use proto::{
     LOCKED_ELSEWHERE, Timestamp,
     kv::{self, LockMode, TableStep, WaitPolicy, request, response},
 };
-use sharddb_proto as proto;
 
 use crate::{
     Attempts, Error, Result, Txn,

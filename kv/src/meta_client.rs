@@ -1,7 +1,6 @@
 //! What the client needs of the meta group.
 
 use proto::{CatalogVersion, ClusterVersion, Timestamp, meta::RangeDescriptor};
-use sharddb_proto as proto;
 
 use crate::{BoxFuture, ClusterClient, Result};
 

@@ -6,7 +6,6 @@
 use std::{collections::BTreeSet, sync::atomic::Ordering};
 
 use proto::{Coordinator, NodeId};
-use sharddb_proto as proto;
 
 use crate::Client;
 

@@ -3,7 +3,6 @@
 //! Does not: keep or deliver notifications (the executor does).
 
 use proto::kv;
-use sharddb_proto as proto;
 use tokio::sync::watch;
 
 use crate::Client;

@@ -9,7 +9,6 @@ use proto::{
     NodeId, Timestamp, TxnId,
     kv::{self, failure::Kind, request, response, txn_status},
 };
-use sharddb_proto as proto;
 
 use crate::{
     Attempts, Client, Error, Result, Route,

@@ -14,7 +14,6 @@ use proto::{
     Timestamp, TxnId,
     kv::{self, PreparedTxn, request, response, txn_status},
 };
-use sharddb_proto as proto;
 
 use crate::{
     Attempts, Client, Error, Result, Txn,

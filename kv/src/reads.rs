@@ -5,12 +5,11 @@ use proto::{
     Timestamp,
     kv::{self, request, response},
 };
-use sharddb_proto as proto;
 
 use crate::{
     Attempts, Client, Result, Route, Scanner, Txn,
+    as_of::ReadAt,
     client::{Routed, unexpected},
-    past::ReadAt,
 };
 
 /// Keys of one request. The shard has its own bound; this keeps a request's answer within memory.

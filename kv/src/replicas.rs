@@ -7,7 +7,6 @@ use proto::{
     NodeId, ShardId, TxnId,
     kv::{self, request, response},
 };
-use sharddb_proto as proto;
 use tokio::time::Instant;
 
 use crate::{

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use proto::{NodeId, ShardId, kv::failure::Kind};
-use sharddb_proto as proto;
 use tokio::time::Instant;
 
 use crate::{Client, Error, Result, Route};

@@ -9,7 +9,6 @@ use ahash::AHashMap;
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use proto::{Epoch, NodeId, ShardId, kv::Span, meta::RangeDescriptor};
-use sharddb_proto as proto;
 
 use crate::{Error, MetaClient, Result};
 

@@ -1,7 +1,6 @@
 //! The largest row. A row travels whole: in one request, one log entry and one write to the storage engine.
 
 use proto::SqlState;
-use sharddb_proto as proto;
 
 use crate::{Error, Result};
 

@@ -4,12 +4,11 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use proto::kv::{self, request, response};
-use sharddb_proto as proto;
 
 use crate::{
     Attempts, Client, Result, SnapshotPin, Txn,
+    as_of::ReadAt,
     client::{Routed, unexpected},
-    past::ReadAt,
 };
 
 /// How a span is scanned.

@@ -9,7 +9,6 @@ use proto::{
     Coordinator, NodeId,
     kv::{self, ask_sessions::Wish, request, response},
 };
-use sharddb_proto as proto;
 use tokio::time::timeout;
 
 use crate::Client;

@@ -2,11 +2,10 @@
 
 use bytes::Bytes;
 use proto::{TxnId, kv};
-use sharddb_proto as proto;
 
 use crate::{
     Client, Result, ScanOptions,
-    past::ReadAt,
+    as_of::ReadAt,
     reads::fetch_missing,
     scan::{KeyValue, fetch_batch},
 };

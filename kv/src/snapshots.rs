@@ -7,7 +7,6 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::{Mutex, RwLock};
 use proto::Timestamp;
-use sharddb_proto as proto;
 use tokio::time::Instant;
 
 use crate::{Client, Error, Result};

@@ -6,7 +6,6 @@ use proto::{
     NodeId,
     kv::{Request, Response},
 };
-use sharddb_proto as proto;
 
 /// A boxed future that can move between threads.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;

@@ -8,7 +8,7 @@
 //! 4. The commit record at the primary's shard: the transaction is committed.
 //! 5. Answer; then resolve the intents, the primary's last, and forget the record.
 //!
-//! Most transactions need no second round ([`staged`](crate::staged)).
+//! Most transactions need no second round ([`parallel_commit`](crate::parallel_commit)).
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -16,14 +16,13 @@ use proto::{
     Timestamp, TxnId,
     kv::{self, request, response, txn_status},
 };
-use sharddb_proto as proto;
 use tokio::sync::oneshot;
 
 use crate::{
     Attempts, Client, Error, Result, Route,
     client::{Routed, unexpected},
-    holdings::Holdings,
     intents::{EXPIRY_MS, Flushed, hull},
+    lock_spans::LockSpans,
     one_phase::unknown_outcome,
     reads::{group_by_route, point_span},
 };
@@ -59,7 +58,7 @@ pub(crate) struct TwoPhase {
     pub(crate) guards: Vec<kv::Guard>,
     pub(crate) shut_tables: Vec<kv::Span>,
     pub(crate) flushed: Option<Flushed>,
-    pub(crate) holdings: Holdings,
+    pub(crate) holdings: LockSpans,
 }
 
 impl TwoPhase {

@@ -8,16 +8,15 @@ use std::{
 use ahash::AHashMap;
 use bytes::Bytes;
 use proto::{CatalogVersion, Timestamp, TxnId, kv, table_id};
-use sharddb_proto as proto;
 
 use crate::{
     Client, Error, Result, Savepoint, SnapshotPin,
+    as_of::ReadAt,
     buffer::WriteBuffer,
-    claims::Claim,
-    holdings::Holdings,
     intents::{FLUSH_BYTES, Flushed},
+    lock_spans::LockSpans,
     locks::Grant,
-    past::ReadAt,
+    pipelined_inserts::Claim,
 };
 
 /// Isolation levels, with PostgreSQL's meaning.
@@ -67,7 +66,7 @@ pub struct Txn {
     /// The last answer of [`Self::next_step`].
     steps: u64,
     pub(crate) locks: AHashMap<Bytes, Grant>,
-    pub(crate) holdings: Holdings,
+    pub(crate) holdings: LockSpans,
     /// Spans read, for SERIALIZABLE.
     pub(crate) read_spans: Vec<kv::Span>,
     pub(crate) flushed: Option<Flushed>,
@@ -101,7 +100,7 @@ impl Txn {
             buffer: WriteBuffer::default(),
             steps: 0,
             locks: AHashMap::new(),
-            holdings: Holdings::default(),
+            holdings: LockSpans::default(),
             read_spans: Vec::new(),
             flushed: None,
             flush_bytes: FLUSH_BYTES,

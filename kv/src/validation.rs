@@ -9,7 +9,6 @@ use proto::{
     Timestamp,
     kv::{self, request},
 };
-use sharddb_proto as proto;
 
 use crate::{Attempts, Client, Result, Route, client::Routed, two_phase::TwoPhase};
 

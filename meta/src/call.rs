@@ -10,7 +10,6 @@ use proto::{
         answer::Body, call, command,
     },
 };
-use sharddb_proto as proto;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use proto::meta::{Bootstrap, Command, Node, NodeState, PutReplication, SetNodeState, Setting, command};
-use sharddb_proto as proto;
 
 use crate::{
     placement::factor::{REPLICATION_FACTOR, cluster_factor, counts, parse},

@@ -21,7 +21,6 @@ use std::{
 };
 
 use proto::meta::{Victim, Wait, WaitAnswer, WaitReport};
-use sharddb_proto as proto;
 
 /// How old a wait must be to be reported. Most waits are shorter and cost nothing here.
 pub const REPORT_AFTER: Duration = Duration::from_millis(50);

@@ -9,9 +9,7 @@ use proto::{
     meta::{Bootstrap, Command, Node, PutRanges, RangeDescriptor, Setting, command},
 };
 use raft::{Fatal, RaftHost, StateMachine, log::GroupId};
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage::Engine;
+use storage::Engine;
 
 use crate::{
     machine::{Machine, Shared, decode_outcome},

@@ -26,5 +26,5 @@ mod upgrade;
 pub use group::{Clock, Error, GROUP, Meta};
 pub use ranges::RangeTable;
 pub use registry::HEARTBEAT_MS;
-pub use remote::{MetaTransport, RemoteMeta, Vitals, Waits};
+pub use remote::{HeartbeatSource, MetaTransport, RemoteMeta, Waits};
 pub use replicated::Replicated;

@@ -7,9 +7,6 @@ use parking_lot::RwLock;
 use prost::Message;
 use proto::meta::{Command, Snapshot};
 use raft::{Capture, Committed, Fatal, StateMachine};
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::{Batch, Cf, Engine};
 use tokio::sync::watch;
 

@@ -12,7 +12,6 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use proto::Timestamp;
-use sharddb_proto as proto;
 
 /// How far ahead of the clock the window reaches. Long enough to bridge slow syncs, short enough that a restart, which
 /// starts at the window's end, does not run far ahead of the clock.

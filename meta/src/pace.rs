@@ -10,7 +10,6 @@ use std::sync::{
 };
 
 use proto::Timestamp;
-use sharddb_proto as proto;
 
 use crate::Clock;
 

@@ -17,7 +17,6 @@ use std::{
 
 use bytes::Bytes;
 use proto::meta::{RangeDescriptor, Ranges};
-use sharddb_proto as proto;
 
 type Map = BTreeMap<Bytes, Arc<RangeDescriptor>>;
 

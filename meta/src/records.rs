@@ -16,9 +16,6 @@ use std::{collections::BTreeMap, sync::Arc};
 use prost::Message;
 use proto::meta::{Node, RangeDescriptor, Snapshot};
 use raft::Fatal;
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::{Batch, Cf, Engine, Span};
 
 use crate::{

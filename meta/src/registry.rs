@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proto::meta::{NodeHeartbeat, NodeState, NodeStatistics};
-use sharddb_proto as proto;
 
 use crate::{deadlock::Detector, state::State, upgrade::Binaries};
 

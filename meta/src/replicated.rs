@@ -3,8 +3,6 @@
 use bytes::Bytes;
 use kv::BoxFuture;
 use raft::{Group, Leadership, log::LogError};
-use sharddb_kv as kv;
-use sharddb_raft as raft;
 use tokio::sync::watch;
 
 /// One replica of a replicated log.

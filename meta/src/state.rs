@@ -10,7 +10,6 @@ use std::{
 };
 
 use proto::meta::{Node, NodeState, Setting, Snapshot};
-use sharddb_proto as proto;
 
 use crate::ranges::RangeTable;
 

@@ -17,7 +17,6 @@ use std::{
 };
 
 use proto::{Timestamp, meta::command};
-use sharddb_proto as proto;
 use tokio::sync::Notify;
 
 use crate::{Error, Meta, group::Inner, oracle::WINDOW_MS, registry::Registry, state::Counter};

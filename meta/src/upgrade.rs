@@ -12,7 +12,6 @@ use proto::{
     ClusterVersion,
     meta::{NodeHeartbeat, NodeState, Setting},
 };
-use sharddb_proto as proto;
 
 use crate::{registry::LIVE_MS, state::State};
 

@@ -13,6 +13,8 @@ mod sqlstate;
 mod timestamp;
 mod version;
 
+mod notice;
+
 pub use entries::{NewEntries, NewEntry, ends_of_entries};
 pub use error::{ErrorFields, SqlError, SqlResult};
 pub use ids::{CatalogVersion, Coordinator, Epoch, NodeId, ShardId, TxnId};
@@ -20,6 +22,7 @@ pub use keys::{
     LOCKED_ELSEWHERE, SYSTEM_STORAGE, after_prefix, cuts_slot, group_at, group_prefix, is_in_table, table_id,
     table_part, table_prefix,
 };
+pub use notice::{Notice, Severity};
 pub use sqlstate::SqlState;
 pub use timestamp::Timestamp;
 pub use version::ClusterVersion;

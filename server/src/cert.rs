@@ -6,8 +6,8 @@ use std::{
 };
 
 use clap::Subcommand;
-use sharddb_meta::Clock;
-use sharddb_rpc::{CertificateError, create_ca, create_node};
+use meta::Clock;
+use rpc::{CertificateError, create_ca, create_node};
 
 use crate::clock::SystemClock;
 

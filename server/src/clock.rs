@@ -1,8 +1,8 @@
 //! The system clocks.
 
+use meta::Clock;
+use raft::MonotonicClock;
 use rustix::time::{ClockId, clock_gettime};
-use sharddb_meta::Clock;
-use sharddb_raft::MonotonicClock;
 use tokio::time::Instant;
 
 /// Time since the machine was started, its sleep included.

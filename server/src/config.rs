@@ -7,7 +7,6 @@ use std::{num::NonZeroUsize, path::PathBuf, time::Duration};
 use clap::Args;
 use frontend::AuthMode;
 use serde::Deserialize;
-use sharddb_frontend as frontend;
 
 /// Settings as given on the command line and in the environment.
 #[derive(Args, Clone, Debug, Default)]

@@ -8,8 +8,8 @@ use std::{
     sync::Arc,
 };
 
-use sharddb_proto::ClusterVersion;
-use sharddb_storage::DiskSpace;
+use proto::ClusterVersion;
+use storage::DiskSpace;
 
 /// What the file FORMAT holds at a cluster version. It rises with the version, so a binary refuses a directory that may hold
 /// what it cannot read.

@@ -2,9 +2,7 @@
 
 use std::fmt::Write;
 
-use executor::Engine;
-use sharddb_executor as executor;
-use sharddb_frontend as frontend;
+use session::Engine;
 
 use crate::Volume;
 
@@ -52,8 +50,7 @@ impl Exposition {
         self.number(name, help, Kind::Counter, node.follower_reads);
         let version = volume.client().cluster_version().0;
         self.number("cluster_version", "The cluster version that this node has adopted", Kind::Gauge, version.into());
-        let (help, newest) =
-            ("The newest cluster version that this binary knows", sharddb_proto::ClusterVersion::NEWEST.0);
+        let (help, newest) = ("The newest cluster version that this binary knows", proto::ClusterVersion::NEWEST.0);
         self.number("binary_version", help, Kind::Gauge, newest.into());
         if let Some(space) = volume.space() {
             self.number(
@@ -71,22 +68,22 @@ impl Exposition {
     }
 
     fn engine(&mut self, engine: &Engine) {
-        let general = engine.general();
+        let queries = engine.queries();
         let numbers = [
             ("commits", "Transactions committed", engine.commits()),
             ("rollbacks", "Transactions rolled back", engine.rollbacks()),
-            ("fragments", "Fragments sent to shards", general.fragments_sent()),
-            ("fragment_rows", "Rows that shards sent to the executor", general.fragment_rows()),
-            ("fragment_bytes", "Bytes of rows that shards sent to the executor", general.fragment_bytes()),
-            ("fragments_resumed", "Fragments gone on with after their shard was lost", general.fragments_resumed()),
-            ("fragment_batches", "Batches that shards sent to the executor", general.fragment_batches()),
+            ("fragments", "Fragments sent to shards", queries.fragments_sent()),
+            ("fragment_rows", "Rows that shards sent to the executor", queries.fragment_rows()),
+            ("fragment_bytes", "Bytes of rows that shards sent to the executor", queries.fragment_bytes()),
+            ("fragments_resumed", "Fragments gone on with after their shard was lost", queries.fragments_resumed()),
+            ("fragment_batches", "Batches that shards sent to the executor", queries.fragment_batches()),
         ];
         for (name, help, value) in numbers {
             self.number(name, help, Kind::Counter, value);
         }
         let present = [
-            ("queries_waiting", "Queries that wait until they may run", general.queries_waiting()),
-            ("query_bytes", "Memory that running queries and kept rows have reserved", general.reserved_bytes() as u64),
+            ("queries_waiting", "Queries that wait until they may run", queries.queries_waiting()),
+            ("query_bytes", "Memory that running queries and kept rows have reserved", queries.reserved_bytes() as u64),
             ("cached_plans", "Plans that are kept for all sessions", engine.cached_plans()),
             ("snapshots", "Snapshots in use", engine.client().snapshots_in_use() as u64),
         ];

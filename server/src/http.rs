@@ -16,8 +16,7 @@ use axum::{
     response::IntoResponse,
     routing::get,
 };
-use executor::Engine;
-use sharddb_executor as executor;
+use session::Engine;
 use tokio::net::TcpListener;
 
 use crate::{Volume, exposition::Exposition};

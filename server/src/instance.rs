@@ -9,15 +9,12 @@ use std::{
     time::Duration,
 };
 
-use executor::{Engine, EngineOptions, GeneralOptions};
 use frontend::AuthMode;
 use proto::{SqlError, SqlState};
-use sharddb_executor as executor;
-use sharddb_frontend as frontend;
-use sharddb_proto as proto;
-use sharddb_raft::log::{LogError, LogOptions};
-use sharddb_rpc as rpc;
-use sharddb_storage::{DiskSpace, RocksOptions};
+use query::QueryOptions;
+use raft::log::{LogError, LogOptions};
+use session::{Engine, EngineOptions};
+use storage::{DiskSpace, RocksOptions};
 use tokio::{
     net::{TcpListener, TcpSocket},
     task::JoinHandle,
@@ -233,18 +230,18 @@ async fn open_volume(directory: &DataDirectory, config: &Config, membership: Mem
 
 /// Opens the SQL engine, however long that takes: after a failure of all nodes the first one to start waits for the others.
 async fn open_engine(volume: &Volume, directory: &DataDirectory, config: &Config) -> Result<Engine, InstanceError> {
-    let (usual, spill_directory) = (GeneralOptions::default(), directory.temporary()?);
+    let (usual, spill_directory) = (QueryOptions::default(), directory.temporary()?);
     // Apart from that of statements, so that these cannot starve the fragments that they wait for, here or at other nodes.
-    let for_fragments = sharddb_fragment::QueryMemory::new(config.query_bytes / 2, Some(&spill_directory));
+    let for_fragments = fragment::QueryMemory::new(config.query_bytes / 2, Some(&spill_directory));
     volume.node().set_fragment_memory(for_fragments?);
-    let general = GeneralOptions {
+    let queries = QueryOptions {
         active_queries: config.max_active_queries.map_or(usual.active_queries, usize::from),
         memory_bytes: config.query_bytes,
         spill_directory: Some(spill_directory),
         ..usual
     };
     let search_files = Some(directory.path().join(SEARCH_FOLDER));
-    let options = EngineOptions { owner: system::user_name(), general, search_files };
+    let options = EngineOptions { owner: system::user_name(), queries, search_files };
     let mut waits = false;
     loop {
         let error = match Engine::open(volume.client().clone(), volume.fragments(), options.clone()).await {
@@ -266,7 +263,7 @@ async fn open_engine(volume: &Volume, directory: &DataDirectory, config: &Config
 
 /// Whether a request fails only for as long as too few nodes run, or because leaders have just changed.
 fn comes_back(state: SqlState) -> bool {
-    use SqlState::{ConnectionFailure, SerializationFailure, StatementCompletionUnknown};
+    use proto::SqlState::{ConnectionFailure, SerializationFailure, StatementCompletionUnknown};
     matches!(state, ConnectionFailure | SerializationFailure | StatementCompletionUnknown)
 }
 

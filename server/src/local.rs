@@ -3,9 +3,6 @@
 use fragment::{FragmentStream, FragmentTransport};
 use proto::{NodeId, kv::Fragment};
 use shard::Node;
-use sharddb_fragment as fragment;
-use sharddb_proto as proto;
-use sharddb_shard as shard;
 
 /// Runs fragments at the shards of this process.
 pub(crate) struct LocalFragments(pub(crate) Node);

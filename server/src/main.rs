@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::{Parser, Subcommand};
-use sharddb_planner::limits::THREAD_STACK_BYTES;
+use plan::limits::THREAD_STACK_BYTES;
 use sharddb_server::{Cert, ClusterCommand, Config, Demo, Flags, Instance, NodeCommand};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -53,7 +53,7 @@ enum Command {
     /// Runs a cluster with sample data on this machine until Ctrl-C
     Demo(Demo),
     /// Asks a database from the terminal
-    Sql(Box<sharddb_shell::Sql>),
+    Sql(Box<shell::Sql>),
 }
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;

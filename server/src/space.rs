@@ -3,11 +3,11 @@
 
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
-use sharddb_raft::{
+use raft::{
     RaftHost,
     log::{Files, Medium},
 };
-use sharddb_storage::{DiskSpace, RocksEngine};
+use storage::{DiskSpace, RocksEngine};
 use tokio::{task::spawn_blocking, time::sleep};
 
 /// Time between measurements; the headroom is for what is written in it.

@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use sharddb_schema::datetime::ZoneFiles;
+use types::datetime::ZoneFiles;
 
 const SYSTEM_DIRECTORY: &str = "/usr/share/zoneinfo";
 /// Names have up to three parts, as `America/Argentina/Salta` has. The bound also ends cycles of symbolic links.

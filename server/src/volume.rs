@@ -12,20 +12,11 @@ use meta::RemoteMeta;
 use node::{FIRST_NODE, Hub, Layers, LocalTransport, NobodyElse, Place};
 use proto::{ClusterVersion, meta::Node as NodeRecord};
 use raft::{
-    Blocking, RaftHost, Surroundings,
+    Blocking, Env, RaftHost,
     log::{Files, LogError, LogOptions, LogStatistics, RealFiles, SharedLog},
 };
 use rpc::NearAndFar;
 use shard::Node;
-use sharddb_fragment as fragment;
-use sharddb_kv as kv;
-use sharddb_meta as meta;
-use sharddb_node as node;
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_rpc as rpc;
-use sharddb_shard as shard;
-use sharddb_storage as storage;
 use storage::{DiskSpace, Engine, RocksEngine, RocksOptions};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -106,7 +97,7 @@ pub struct Volume {
     /// The space on its disk, and the task that watches it.
     space: Option<(Arc<DiskSpace>, AbortOnDropHandle<()>)>,
     /// Where the calls of other nodes find the SQL engine, for as long as they are served.
-    engine_slot: Weak<OnceLock<sharddb_executor::Engine>>,
+    engine_slot: Weak<OnceLock<session::Engine>>,
 }
 
 impl Volume {
@@ -148,7 +139,7 @@ impl Volume {
     ) -> Result<Self, StartError> {
         let log = Arc::new(SharedLog::open(files, log)?);
         let id = membership.as_ref().map_or(FIRST_NODE, |membership| membership.identity.node);
-        let surroundings = membership.as_ref().map_or_else(Surroundings::alone, surroundings);
+        let surroundings = membership.as_ref().map_or_else(Env::alone, surroundings);
         let raft = Arc::new(RaftHost::connected(id, log, surroundings).with_one_engine());
         let hub = Hub::new(raft);
         let version = membership.as_ref().map_or(ClusterVersion::NEWEST, |membership| membership.version);
@@ -183,7 +174,7 @@ impl Volume {
     }
 
     /// Begins to decide, by the catalog's roles, about nodes that ask to join without a certificate or token.
-    pub(crate) fn admit_by_roles(&self, engine: &sharddb_executor::Engine) {
+    pub(crate) fn admit_by_roles(&self, engine: &session::Engine) {
         if let Some(slot) = self.engine_slot.upgrade() {
             slot.get_or_init(|| engine.clone());
         }
@@ -265,8 +256,8 @@ fn io(action: &str, source: std::io::Error) -> StartError {
     StartError::Io { action: action.to_owned(), source }
 }
 
-fn surroundings(membership: &Membership) -> Surroundings {
-    Surroundings {
+fn surroundings(membership: &Membership) -> Env {
+    Env {
         transport: Arc::new(membership.nodes.clone()),
         clock: Arc::new(BootClock),
         seed: rand::random(),

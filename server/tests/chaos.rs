@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use sharddb_chaos::{
+use chaos::{
     cluster::ClusterOptions,
     nemesis::Fault,
     network::Network,

@@ -6,8 +6,6 @@ use proto::{
     kv::{self, WaitPolicy, txn_status},
     table_part,
 };
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::Span;
 
 use crate::{

@@ -8,8 +8,6 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use proto::{Timestamp, kv};
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::{Cf, Snapshot, Span};
 
 use crate::{

@@ -4,7 +4,6 @@
 //! Garbage collection spares the answer: it drops no version that is newer than a snapshot in use.
 
 use proto::{Timestamp, after_prefix, kv};
-use sharddb_proto as proto;
 
 use crate::{
     mvcc,

@@ -17,8 +17,6 @@ use proto::{
     ShardId, Timestamp, TxnId,
     kv::{self, command, response, txn_status},
 };
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::Cf;
 use tokio::time::Instant;
 

@@ -19,7 +19,6 @@ use std::{
 use bytes::Bytes;
 use parking_lot::RwLock;
 use proto::kv;
-use sharddb_proto as proto;
 
 use crate::key_filter::KeyFilter;
 

@@ -14,8 +14,6 @@ use std::{
 use ahash::AHashSet;
 use parking_lot::RwLock;
 use proto::kv::{self, request, response};
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 
 /// A value from which the copies of one request take a noticeable part of a lease.
 const LARGE_BYTES: usize = 8 << 20;

@@ -14,8 +14,6 @@ use proto::{
     NewEntries, Timestamp, TxnId,
     kv::{self, command, response},
 };
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::{Cf, Cursor, Span};
 
 use crate::{

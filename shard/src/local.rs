@@ -12,8 +12,6 @@
 //! Part of the format: never reuse a letter. Letters below 's' belong to other users of the volume.
 
 use proto::{ShardId, TxnId};
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::Span;
 
 fn shard_key(letter: u8, shard: ShardId, rest: &[u8]) -> Vec<u8> {

@@ -5,7 +5,6 @@ use proto::{
     LOCKED_ELSEWHERE, Timestamp, TxnId,
     kv::{self, LockMode, TableStep, WaitPolicy, txn_status},
 };
-use sharddb_proto as proto;
 use tokio::time::{Instant, timeout};
 
 use crate::{

@@ -17,9 +17,6 @@ use parking_lot::RwLock;
 use prost::Message;
 use proto::{ClusterVersion, ShardId, Timestamp, TxnId, kv, meta::RangeDescriptor};
 use raft::{RaftHost, Written, log::GroupId};
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::{Batch, Cf, Engine, Span};
 use tokio::{
     sync::{Notify, Semaphore},
@@ -28,7 +25,7 @@ use tokio::{
 
 use crate::{
     housekeeping,
-    living::{Known, Living},
+    liveness::{CoordinatorLiveness, Known},
     local,
     locks::{LockTable, LongWait},
     replica::{Failure, Replica, Start},
@@ -392,7 +389,7 @@ impl Node {
 
     /// Takes note of which coordinators live, and frees what transactions of others have locked. What they prepared is
     /// decided by their records. Answers how many transactions there were.
-    pub fn note_living(&self, living: Living) -> usize {
+    pub fn note_living(&self, living: CoordinatorLiveness) -> usize {
         let known = &self.inner.environment.living;
         known.set(living);
         if !self.inner.locks.owners().into_iter().any(|txn| known.is_gone(txn)) {

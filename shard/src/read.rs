@@ -2,13 +2,12 @@
 
 use bytes::{Bytes, BytesMut};
 use proto::{Timestamp, TxnId, kv};
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::Span;
 
 use crate::{
-    meeting::{Acquaintances, Met, Overlay},
-    mvcc::{self, Direction, VersionCursor},
+    intent_resolution::{Acquaintances, Met, Overlay},
+    mvcc,
+    mvcc::{Direction, VersionCursor},
     replica::{Failure, Replica, read_failure},
 };
 

@@ -12,18 +12,16 @@ use proto::{
     kv::{self, command, failure, response},
 };
 use raft::{Group, Written, log::GroupId};
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::Engine;
 use tokio::sync::Notify;
 
 use crate::{
     apply::{Machine, Shared},
     locks::LockTable,
+    min_commit::MinCommitTimestamps,
     node::{Environment, OpenError},
-    promises::Promises,
-    serving::{self, At},
+    serving,
+    serving::At,
     usage::Usage,
 };
 
@@ -38,7 +36,7 @@ pub(crate) struct Replica {
     pub(crate) shared: Arc<Shared>,
     pub(crate) group: Group,
     pub(crate) environment: Arc<Environment>,
-    pub(crate) promises: Promises,
+    pub(crate) promises: MinCommitTimestamps,
     /// The term it has taken over in; 0 while it has not.
     pub(crate) serving: AtomicU64,
     /// The last term it has taken over in.
@@ -87,7 +85,7 @@ impl Replica {
             shared,
             group,
             environment,
-            promises: Promises::default(),
+            promises: MinCommitTimestamps::default(),
             serving: AtomicU64::new(0),
             begun: AtomicU64::new(0),
             began: Notify::new(),

@@ -20,9 +20,6 @@ use proto::{
     meta::RangeDescriptor,
 };
 use raft::log::GroupId;
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::{Batch, Cf};
 
 use crate::{

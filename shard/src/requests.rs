@@ -6,7 +6,6 @@ use proto::{
     Timestamp, TxnId,
     kv::{self, command, request, response},
 };
-use sharddb_proto as proto;
 
 use crate::{
     checksum, housekeeping, large,

@@ -19,8 +19,6 @@ use std::{
 
 use parking_lot::Mutex;
 use proto::{Epoch, ShardId, Timestamp, TxnId, kv};
-use sharddb_proto as proto;
-use sharddb_raft as raft;
 use tokio::time::Instant;
 
 use crate::replica::{Failure, Replica};

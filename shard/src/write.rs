@@ -7,12 +7,11 @@ use proto::{
     LOCKED_ELSEWHERE, SYSTEM_STORAGE, Timestamp, TxnId,
     kv::{self, command, response, txn_status},
 };
-use sharddb_proto as proto;
 
 use crate::{
     checks::Checked,
+    latches::Mark,
     locks::Lent,
-    marks::Mark,
     mvcc,
     replica::{Failure, Replica, is_open, read_failure},
     serving::{At, refusal},

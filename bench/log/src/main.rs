@@ -16,7 +16,7 @@ use std::{
 use bytes::Bytes;
 use raft_engine::{Config, Engine, LogBatch};
 use rocksdb::{DB, Options, WriteBatch, WriteOptions};
-use sharddb_raft::log::{GroupId, LogOptions, RealFiles, SharedLog};
+use raft::log::{GroupId, LogOptions, RealFiles, SharedLog};
 
 const WRITERS: [u64; 4] = [1, 4, 16, 64];
 

@@ -1,73 +1,54 @@
-//! What authentication takes from certificates: whom that of a client names, and a hash of the server's.
-//!
-//! The hash binds a password's proof to its connection (`tls-server-end-point`, RFC 5929). Who stands between client and server
-//! shows another certificate, and cannot pass the proof on.
+//! What authentication reads from X.509 certificates, with x509-parser: the subject's name, the version and the
+//! signature algorithm.
 //!
 //! Does not: verify them; TLS has done that.
 
-use sha2::{Digest, Sha256, Sha384, Sha512};
+use x509_parser::{
+    asn1_rs::{Any, Class, FromDer},
+    certificate::X509Certificate,
+    parse_x509_certificate,
+};
 
-/// Object identifiers of signatures by RSA and ECDSA, but for their last number.
-const RSA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01];
-const ECDSA: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03];
+/// Signature algorithms whose hash function `tls-server-end-point` (RFC 5929) defines and clients agree on.
+const BINDABLE_SIGNATURES: [&str; 8] = [
+    "1.2.840.113549.1.1.4",  // md5WithRSAEncryption
+    "1.2.840.113549.1.1.5",  // sha1WithRSAEncryption
+    "1.2.840.113549.1.1.11", // sha256WithRSAEncryption
+    "1.2.840.113549.1.1.12", // sha384WithRSAEncryption
+    "1.2.840.113549.1.1.13", // sha512WithRSAEncryption
+    "1.2.840.10045.4.3.2",   // ecdsa-with-SHA256
+    "1.2.840.10045.4.3.3",   // ecdsa-with-SHA384
+    "1.2.840.10045.4.3.4",   // ecdsa-with-SHA512
+];
 
-/// Object identifier of a common name.
-const COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
-/// Tag of a certificate's version, which the first one may lack.
-const VERSION: u8 = 0xa0;
-/// What stands between the version and the subject (RFC 5280): serial number, algorithm, issuer, validity.
-const BEFORE_SUBJECT: usize = 4;
+fn parse(der: &[u8]) -> Option<X509Certificate<'_>> {
+    parse_x509_certificate(der).ok().map(|(_, certificate)| certificate)
+}
 
 /// The first common name of a certificate's (DER) subject. Empty without one that is UTF-8: no role has that name.
-pub(super) fn common_name(certificate: &[u8]) -> String {
-    let name = || {
-        let (signed, _) = element(element(certificate)?.0)?;
-        let subject = elements(signed).nth(BEFORE_SUBJECT + usize::from(signed.first() == Some(&VERSION)))?;
-        let mut attributes = elements(subject).flat_map(elements).filter_map(element);
-        let (_, value) = attributes.find(|(identifier, _)| *identifier == COMMON_NAME)?;
-        std::str::from_utf8(element(value)?.0).ok()
-    };
-    name().unwrap_or_default().to_owned()
+pub(super) fn common_name(der: &[u8]) -> String {
+    let Some(certificate) = parse(der) else { return String::new() };
+    let name = certificate.subject().iter_common_name().next();
+    // The raw bytes, as in PostgreSQL: `as_str` refuses string types such as TeletexString.
+    name.and_then(|name| std::str::from_utf8(name.as_slice()).ok()).unwrap_or_default().to_owned()
 }
 
-/// Whether a certificate (DER) is of X.509 version 1: it names no version.
-pub(crate) fn is_version_1(certificate: &[u8]) -> bool {
-    let signed = element(certificate).and_then(|(inside, _)| element(inside));
-    signed.and_then(|(signed, _)| signed.first()).is_some_and(|tag| *tag != VERSION)
+/// Whether a certificate (DER) is of X.509 version 1: its signed part does not begin with the tagged version field. The
+/// rest is not parsed, so the remedy is named whatever else is wrong with the certificate.
+pub(crate) fn is_version_1(der: &[u8]) -> bool {
+    let signed = first_element(der).and_then(|certificate| first_element(certificate.data));
+    signed.and_then(|signed| first_element(signed.data)).is_some_and(|field| field.class() != Class::ContextSpecific)
 }
 
-/// The hash of a certificate (DER) by the algorithm of its signature. `None` where the standard knows none.
-pub(crate) fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
-    let (inside, _) = element(certificate)?;
-    let (_signed, rest) = element(inside)?;
-    let (algorithm, _) = element(rest)?;
-    let (identifier, _) = element(algorithm)?;
-    let (last, family) = identifier.split_last()?;
-    match (family, last) {
-        // MD5 and SHA-1 count as SHA-256.
-        (RSA, 4 | 5 | 11) | (ECDSA, 2) => Some(Sha256::digest(certificate).to_vec()),
-        (RSA, 12) | (ECDSA, 3) => Some(Sha384::digest(certificate).to_vec()),
-        (RSA, 13) | (ECDSA, 4) => Some(Sha512::digest(certificate).to_vec()),
-        _ => None,
-    }
+fn first_element(der: &[u8]) -> Option<Any<'_>> {
+    <Any<'_> as FromDer<'_>>::from_der(der).ok().map(|(_, element)| element)
 }
 
-/// Contents of the elements of some DER.
-fn elements(der: &[u8]) -> impl Iterator<Item = &[u8]> {
-    std::iter::successors(element(der), |(_, rest)| element(rest)).map(|(content, _)| content)
-}
-
-/// Content of the first element of some DER, and what follows it.
-fn element(der: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (_tag, rest) = der.split_first()?;
-    let (first, rest) = rest.split_first()?;
-    let short = usize::from(first & 0x7f);
-    if first & 0x80 == 0 {
-        return rest.split_at_checked(short);
-    }
-    let (length, rest) = rest.split_at_checked(short).filter(|_| short <= 4)?;
-    let length = length.iter().fold(0, |length, byte| (length << 8) | usize::from(*byte));
-    rest.split_at_checked(length)
+/// Whether channel binding is defined for the signature algorithm of a certificate (DER).
+pub(super) fn is_bindable(der: &[u8]) -> bool {
+    let Some(certificate) = parse(der) else { return false };
+    let algorithm = certificate.signature_algorithm.algorithm.to_id_string();
+    BINDABLE_SIGNATURES.contains(&algorithm.as_str())
 }
 
 #[cfg(test)]
@@ -75,12 +56,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_signature_tells_the_hash() {
-        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).expect("a key");
-        let parameters = rcgen::CertificateParams::new(vec!["localhost".to_owned()]).expect("a name");
-        let certificate = parameters.self_signed(&key).expect("a certificate");
-        let found = end_point(certificate.der()).expect("a known signature");
-        assert_eq!(found, Sha384::digest(certificate.der()).to_vec());
+    fn the_signature_tells_whether_binding_is_defined() {
+        for (algorithm, bindable) in [(&rcgen::PKCS_ECDSA_P384_SHA384, true), (&rcgen::PKCS_ED25519, false)] {
+            let key = rcgen::KeyPair::generate_for(algorithm).expect("a key");
+            let certificate = rcgen::CertificateParams::default().self_signed(&key).expect("a certificate");
+            assert_eq!(is_bindable(certificate.der()), bindable);
+            assert!(!is_version_1(certificate.der()));
+        }
     }
 
     #[test]
@@ -97,7 +79,7 @@ mod tests {
     #[test]
     fn what_is_no_certificate_has_no_hash() {
         for bytes in [&b""[..], b"\x30", b"\x30\x84\xff\xff\xff\xff", b"\x30\x89\x01", b"\x30\x03\x30\x01\x05"] {
-            assert_eq!((end_point(bytes), common_name(bytes)), (None, String::new()));
+            assert_eq!((is_bindable(bytes), common_name(bytes)), (false, String::new()));
         }
     }
 }

@@ -14,16 +14,16 @@ mod scram;
 
 use std::net::SocketAddr;
 
-use executor::Engine;
+use catalog::RoleDescriptor;
+use pgwire::{
+    api::auth::sasl::{SCRAM_SHA_256_METHOD, SCRAM_SHA_256_PLUS_METHOD},
+    messages::startup::Authentication,
+};
 use proto::{SqlError, SqlResult, SqlState};
-use schema::RoleDescriptor;
-use sharddb_executor as executor;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
+use session::Engine;
 
-pub(crate) use self::certificate::{end_point, is_version_1};
-pub(crate) use self::rules::CountingRules;
 pub use self::rules::{RuleFile, RulesError};
+pub(crate) use self::{certificate::is_version_1, rules::CountingRules, scram::ChannelBinding};
 use self::{
     rules::{Applicant, Method},
     scram::{Exchange, Verifier},
@@ -32,7 +32,7 @@ use crate::{
     server::Shared,
     socket::Socket,
     startup::Refusal,
-    wire::{self, Reader, StartupParameters, Taken},
+    wire::{self, StartupParameters, Taken},
 };
 
 /// How clients prove who they are.
@@ -48,9 +48,7 @@ pub enum AuthMode {
 }
 
 /// With and without channel binding.
-const MECHANISMS: [&str; 2] = ["SCRAM-SHA-256-PLUS", "SCRAM-SHA-256"];
-/// AuthenticationSASL, AuthenticationSASLContinue, AuthenticationSASLFinal.
-const SASL: [u32; 3] = [10, 11, 12];
+const MECHANISMS: [&str; 2] = [SCRAM_SHA_256_PLUS_METHOD, SCRAM_SHA_256_METHOD];
 
 /// Where a client is.
 #[derive(Clone, Copy, Debug)]
@@ -169,26 +167,23 @@ async fn asks_for_password(engine: &Engine, mode: AuthMode, peer: SocketAddr) ->
 /// The messages of SCRAM-SHA-256.
 async fn exchange(socket: &mut Socket, mut exchange: Exchange, user: &str) -> Result<(), Refusal> {
     let offered = if exchange.can_bind() { &MECHANISMS[..] } else { &MECHANISMS[1..] };
-    let mut mechanisms: Vec<u8> = offered.iter().flat_map(|name| name.bytes().chain([0])).collect();
-    mechanisms.push(0);
-    wire::authentication(&mut socket.output, SASL[0], &mechanisms);
+    let mechanisms = offered.iter().copied().map(String::from).collect();
+    wire::put(&mut socket.output, &Authentication::SASL(mechanisms));
 
-    let first = answer(socket).await?;
-    let mut reader = Reader::new(&first);
-    let mechanism = reader.text().map_err(SqlError::from)?;
-    let binds = mechanism == MECHANISMS[0];
+    let first = wire::sasl_initial_response(answer(socket).await?).map_err(SqlError::from)?;
+    let mechanism = first.auth_method.as_str();
     if !offered.contains(&mechanism) {
         let message = "client selected an invalid SASL authentication mechanism";
         return Err(SqlError::new(SqlState::ProtocolViolation, message).into());
     }
-    let message = reader.value().map_err(SqlError::from)?.unwrap_or_default();
-    reader.finish().map_err(SqlError::from)?;
+    let binds = mechanism == SCRAM_SHA_256_PLUS_METHOD;
+    let message = first.data.as_deref().unwrap_or_default();
     let server_first = exchange.client_first(message, binds).map_err(|failure| told(failure, user))?;
-    wire::authentication(&mut socket.output, SASL[1], server_first.as_bytes());
+    wire::put(&mut socket.output, &Authentication::SASLContinue(server_first.into()));
 
-    let last = answer(socket).await?;
-    let server_final = exchange.client_final(&last).map_err(|failure| told(failure, user))?;
-    wire::authentication(&mut socket.output, SASL[2], server_final.as_bytes());
+    let last = wire::sasl_response(answer(socket).await?).map_err(SqlError::from)?;
+    let server_final = exchange.client_final(&last.data).map_err(|failure| told(failure, user))?;
+    wire::put(&mut socket.output, &Authentication::SASLFinal(server_final.into()));
     Ok(())
 }
 

@@ -1,14 +1,11 @@
 //! From a statement's outcome to messages.
 
-use std::{fmt::Write, pin::pin};
+use std::pin::pin;
 
-use bytes::{BufMut, BytesMut};
-use executor::{CommandTag, Outcome, RowBatch};
-use planner::plan::Field;
+use bytes::BytesMut;
+use plan::Field;
 use proto::SqlResult;
-use sharddb_executor as executor;
-use sharddb_planner as planner;
-use sharddb_proto as proto;
+use session::{CommandTag, Outcome, RowBatch};
 
 use super::{Connection, Stop, portal::Rows, wait::watch};
 use crate::{
@@ -38,7 +35,7 @@ impl Connection {
             Outcome::Rows { fields, rows: stream } => {
                 let formats = Formats::all(stream.is_binary());
                 let start = self.socket.output.len();
-                wire::row_description(&mut self.socket.output, &fields, |_| u16::from(stream.is_binary()));
+                wire::row_description(&mut self.socket.output, &mut self.description, &fields, |_| stream.is_binary());
                 self.encode_since(start)?;
                 let mut rows = Rows { fields, stream, partial: None };
                 self.rows(&mut rows, &formats, None).await?;
@@ -115,11 +112,7 @@ impl Connection {
             self.session.follow_encoding();
         }
         self.write_notices();
-        let at = wire::start_message(&mut self.socket.output, b'C');
-        // Writing to a buffer cannot fail.
-        let _ = write!(self.socket.output, "{tag}");
-        self.socket.output.put_u8(0);
-        wire::finish_message(&mut self.socket.output, at);
+        wire::command_complete(&mut self.socket.output, &mut self.scratch, &tag);
     }
 }
 

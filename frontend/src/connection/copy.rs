@@ -2,17 +2,19 @@
 
 use std::pin::pin;
 
-use bytes::{BufMut, Bytes, BytesMut};
-use executor::{CommandTag, CopyIn, CopyOut};
+use bytes::{Bytes, BytesMut};
+use pgwire::messages::{
+    PgWireFrontendMessage,
+    copy::{CopyData, CopyDone},
+};
 use proto::{SqlError, SqlState};
-use sharddb_executor as executor;
-use sharddb_proto as proto;
+use session::{CommandTag, CopyIn, CopyOut};
 
 use super::{Connection, End, Stop, wait::watch};
 use crate::{
-    encoding::decode_frame,
+    encoding::decode_request,
     socket::OUTPUT_BYTES,
-    wire::{self, Message, Piece, Taken},
+    wire::{self, Piece, Request, Taken},
 };
 
 /// Data handed to the session at once. Clients send a message for each row; handing each on would cost more than the
@@ -22,7 +24,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 impl Connection {
     /// Takes the client's data until it says that this was all.
     pub(super) async fn copy_in(&mut self, mut copy: Box<CopyIn>) -> Result<CommandTag, Stop> {
-        wire::copy_response(&mut self.socket.output, b'G', copy.columns(), copy.binary());
+        wire::copy_in_response(&mut self.socket.output, copy.columns(), copy.binary());
         self.socket.mark_due();
         let mut chunk = BytesMut::new();
         // Of the CopyData message at hand.
@@ -41,27 +43,31 @@ impl Connection {
                     }
                 }
                 Taken::Whole(Piece::Message(mut frame)) => {
-                    decode_frame(&mut frame, self.session.format().encoding).map_err(SqlError::from)?;
-                    match Message::decode(frame.tag, &frame.body).map_err(SqlError::from)? {
-                        Message::CopyDone => {
+                    let tag = frame.tag;
+                    let request = decode_request(&mut frame, self.session.format().encoding).map_err(SqlError::from)?;
+                    let Request::Message { message, .. } = request else {
+                        return Err(End::Fatal(unexpected(tag)).into());
+                    };
+                    match message {
+                        PgWireFrontendMessage::CopyDone(_) => {
                             self.copy_write(&mut copy, chunk.freeze()).await?;
                             return Ok(
                                 watch(&mut self.socket, &self.control, pin!(copy.finish(&mut self.session))).await??
                             );
                         }
-                        Message::CopyFail(message) => {
+                        PgWireFrontendMessage::CopyFail(failure) => {
                             return Err(watch(
                                 &mut self.socket,
                                 &self.control,
-                                pin!(copy.fail(&mut self.session, message)),
+                                pin!(copy.fail(&mut self.session, &failure.message)),
                             )
                             .await?
                             .into());
                         }
                         // Drivers that pipeline send them; they mean nothing here.
-                        Message::Flush | Message::Sync => {}
-                        Message::Terminate => return Err(End::Gone.into()),
-                        _ => return Err(End::Fatal(unexpected(frame.tag)).into()),
+                        PgWireFrontendMessage::Flush(_) | PgWireFrontendMessage::Sync(_) => {}
+                        PgWireFrontendMessage::Terminate(_) => return Err(End::Gone.into()),
+                        _ => return Err(End::Fatal(unexpected(tag)).into()),
                     }
                 }
             }
@@ -77,26 +83,24 @@ impl Connection {
 
     /// Sends the data of COPY TO.
     pub(super) async fn copy_out(&mut self, mut copy: CopyOut) -> Result<CommandTag, Stop> {
-        wire::copy_response(&mut self.socket.output, b'H', copy.columns(), copy.binary());
+        wire::copy_out_response(&mut self.socket.output, copy.columns(), copy.binary());
         loop {
             let data = watch(&mut self.socket, &self.control, pin!(copy.next())).await??;
             let Some(data) = data else { break };
             let mut start = 0;
             for end in copy.row_ends() {
-                let row = data.get(start..*end).unwrap_or_default();
+                let row = data.slice_ref(data.get(start..*end).unwrap_or_default());
                 start = *end;
                 if row.len() > wire::MESSAGE_BYTES_MAX - 4 {
                     return Err(SqlError::new(SqlState::ProgramLimitExceeded, "row is too long for a message").into());
                 }
-                let at = wire::start_message(&mut self.socket.output, wire::COPY_DATA);
-                self.socket.output.put_slice(row);
-                wire::finish_message(&mut self.socket.output, at);
+                wire::put(&mut self.socket.output, &CopyData::new(row));
                 if self.socket.output.len() >= OUTPUT_BYTES {
                     self.flush().await?;
                 }
             }
         }
-        wire::empty(&mut self.socket.output, b'c');
+        wire::put(&mut self.socket.output, &CopyDone::new());
         Ok(copy.tag())
     }
 }

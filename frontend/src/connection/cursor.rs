@@ -3,14 +3,11 @@
 
 use std::{ops::Range, pin::pin};
 
-use executor::{CommandTag, Outcome, Prepared, RowStream};
-use planner::plan::{FetchDirection, Statement};
+use pgwire::messages::extendedquery::PortalSuspended;
+use plan::{FetchDirection, Statement};
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{Datum, functions::quote_identifier};
-use sharddb_executor as executor;
-use sharddb_planner as planner;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
+use session::{CommandTag, Outcome, Prepared, RowStream};
+use types::{Datum, quote::quote_identifier};
 
 use super::{
     Connection, Stop,
@@ -25,7 +22,7 @@ impl Connection {
     pub(super) fn describe_cursor(&mut self, name: &str) -> SqlResult<bool> {
         let start = self.socket.output.len();
         let Some((fields, binary)) = self.session.cursor_shape(name) else { return Ok(false) };
-        wire::row_description(&mut self.socket.output, fields, |_| u16::from(binary));
+        wire::row_description(&mut self.socket.output, &mut self.description, fields, |_| binary);
         self.encode_since(start).map(|()| true)
     }
 
@@ -39,7 +36,7 @@ impl Connection {
         };
         let formats = Formats::all(stream.is_binary());
         match self.rows(&mut Rows { fields, stream, partial: None }, &formats, limit).await? {
-            Progress::Suspended => wire::empty(&mut self.socket.output, b's'),
+            Progress::Suspended => wire::put(&mut self.socket.output, &PortalSuspended::new()),
             Progress::Complete(sent) => self.complete(CommandTag::Select(sent)),
         }
         Ok(())

@@ -2,13 +2,18 @@
 
 use std::{pin::pin, sync::Arc};
 
-use executor::{CommandTag, Outcome, Prepared, Session, TransactionStatus};
+use pgwire::messages::{
+    data::NoData,
+    extendedquery::{
+        Bind, BindComplete, Close, CloseComplete, Describe, Execute, Parse, ParseComplete, PortalSuspended,
+        TARGET_TYPE_BYTE_PORTAL,
+    },
+    response::EmptyQueryResponse,
+};
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{Datum, Oid, SqlType, UserType, datetime::Now, functions::CastContext};
-use sharddb_executor as executor;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
+use session::{CommandTag, Outcome, Prepared, Session, TransactionStatus};
 use smallvec::SmallVec;
+use types::{CastContext, Datum, Oid, SqlType, UserType, datetime::Now};
 
 use super::{
     Connection, End, Stop,
@@ -19,74 +24,76 @@ use super::{
 use crate::{
     metrics::metrics,
     rows::{Formats, is_binary},
-    wire::{self, Bind, Target},
+    wire,
 };
 
 impl Connection {
-    /// Parse.
-    pub(super) async fn parse(&mut self, name: &str, sql: &str, types: &[u8]) -> Result<(), Stop> {
+    /// Parse; `long_text` is the statement text if that was left in the frame.
+    pub(super) async fn parse(&mut self, message: &Parse, long_text: Option<&str>) -> Result<(), Stop> {
+        let name = message.name.as_deref().unwrap_or_default();
+        let sql = long_text.unwrap_or(message.query.as_str());
         if name.is_empty() {
             self.unnamed = None;
         } else {
             self.session.check_statement_name(name)?;
         }
-        let oid = |bytes: &[u8]| Oid(bytes.iter().fold(0, |oid, byte| oid << 8 | u32::from(*byte)));
-        let types: SmallVec<[Oid; 16]> = types.chunks_exact(4).map(oid).collect();
+        let types: SmallVec<[Oid; 16]> = message.type_oids.iter().copied().map(Oid).collect();
         let prepared = watch(&mut self.socket, &self.control, pin!(self.session.prepare(sql, &types))).await??;
         if name.is_empty() {
             self.unnamed = Some(prepared);
         } else {
             self.session.keep_statement(name, prepared);
         }
-        wire::empty(&mut self.socket.output, b'1');
+        wire::put(&mut self.socket.output, &ParseComplete::new());
         Ok(())
     }
 
     /// Bind.
     #[inline]
-    pub(super) async fn bind(&mut self, bind: &Bind<'_>) -> Result<(), Stop> {
-        let prepared = statement(&self.unnamed, &self.session, bind.statement)?;
+    pub(super) async fn bind(&mut self, bind: &Bind) -> Result<(), Stop> {
+        let statement_name = bind.statement_name.as_deref().unwrap_or_default();
+        let portal_name = bind.portal_name.as_deref().unwrap_or_default();
+        let prepared = statement(&self.unnamed, &self.session, statement_name)?;
         if prepared.parameters.iter().any(|oid| oid.is_object_name()) {
             // They are read by the catalog, which may have changed since Parse.
             watch(&mut self.socket, &self.control, pin!(self.session.look_up())).await??;
         }
-        let prepared = statement(&self.unnamed, &self.session, bind.statement)?;
+        let prepared = statement(&self.unnamed, &self.session, statement_name)?;
         self.session.check_not_failed(prepared)?;
         let parameters = decode_parameters(bind, &prepared.parameters, &self.session)?;
-        if !bind.statement.is_empty() {
-            self.session.note_run(bind.statement);
+        if !statement_name.is_empty() {
+            self.session.note_run(statement_name);
         }
         let columns = prepared.fields.as_ref().map_or(0, |fields| fields.len());
-        let formats = Formats::new(bind.results, columns)?;
+        let formats = Formats::new(&bind.result_column_format_codes, columns)?;
         let portal = Portal { prepared: prepared.clone(), formats, state: PortalState::Bound(parameters) };
-        self.portals.make_room(bind.portal)?;
-        self.portals.insert(bind.portal, portal);
-        wire::empty(&mut self.socket.output, b'2');
+        self.portals.make_room(portal_name)?;
+        self.portals.insert(portal_name, portal);
+        wire::put(&mut self.socket.output, &BindComplete::new());
         Ok(())
     }
 
     /// Describe.
-    pub(super) fn describe(&mut self, target: Target, name: &str) -> Result<(), Stop> {
-        if matches!(target, Target::Portal) && !self.portals.contains(name) && self.describe_cursor(name)? {
+    pub(super) fn describe(&mut self, message: &Describe) -> Result<(), Stop> {
+        let name = message.name.as_deref().unwrap_or_default();
+        let is_portal = message.target_type == TARGET_TYPE_BYTE_PORTAL;
+        if is_portal && !self.portals.contains(name) && self.describe_cursor(name)? {
             return Ok(());
         }
         let out = &mut self.socket.output;
         let start = out.len();
-        let (prepared, formats) = match target {
-            Target::Statement => {
-                let prepared = statement(&self.unnamed, &self.session, name)?;
-                wire::parameter_description(out, &prepared.parameters);
-                (prepared, None)
-            }
-            Target::Portal => {
-                let portal = self.portals.get(name)?;
-                (&portal.prepared, Some(&portal.formats))
-            }
+        let (prepared, formats) = if is_portal {
+            let portal = self.portals.get(name)?;
+            (&portal.prepared, Some(&portal.formats))
+        } else {
+            let prepared = statement(&self.unnamed, &self.session, name)?;
+            wire::parameter_description(out, &prepared.parameters);
+            (prepared, None)
         };
         match &prepared.fields {
-            None => wire::empty(out, b'n'),
-            Some(fields) => wire::row_description(out, fields, |position| {
-                u16::from(formats.is_some_and(|formats| formats.binary(position)))
+            None => wire::put(out, &NoData::new()),
+            Some(fields) => wire::row_description(out, &mut self.description, fields, |position| {
+                formats.is_some_and(|formats| formats.binary(position))
             }),
         }
         self.encode_since(start)?;
@@ -94,23 +101,25 @@ impl Connection {
     }
 
     /// Close; naming what does not exist is no error.
-    pub(super) fn close(&mut self, target: Target, name: &str) -> Result<(), Stop> {
-        match target {
-            Target::Statement if name.is_empty() => self.unnamed = None,
-            Target::Statement => {
+    pub(super) fn close(&mut self, message: &Close) -> Result<(), Stop> {
+        let name = message.name.as_deref().unwrap_or_default();
+        match message.target_type {
+            TARGET_TYPE_BYTE_PORTAL if self.portals.contains(name) => self.portals.remove(name),
+            TARGET_TYPE_BYTE_PORTAL => self.session.end_cursor(name),
+            _ if name.is_empty() => self.unnamed = None,
+            _ => {
                 self.session.drop_statement(name);
             }
-            Target::Portal if self.portals.contains(name) => self.portals.remove(name),
-            Target::Portal => self.session.end_cursor(name),
         }
-        wire::empty(&mut self.socket.output, b'3');
+        wire::put(&mut self.socket.output, &CloseComplete::new());
         Ok(())
     }
 
     /// Execute: a limit that is not positive is none.
     #[inline]
-    pub(super) async fn execute(&mut self, name: &str, limit: i32) -> Result<(), Stop> {
-        let limit = u64::try_from(limit).ok().filter(|limit| *limit > 0);
+    pub(super) async fn execute(&mut self, message: &Execute) -> Result<(), Stop> {
+        let name = message.name.as_deref().unwrap_or_default();
+        let limit = u64::try_from(message.max_rows).ok().filter(|limit| *limit > 0);
         if !self.portals.contains(name) && self.session.cursor_shape(name).is_some() {
             return self.execute_cursor(name, limit).await;
         }
@@ -175,7 +184,7 @@ impl Connection {
                 let tag = self.copy_out(*copy).await?;
                 self.complete(tag);
             }
-            Outcome::Empty => wire::empty(&mut self.socket.output, b'I'),
+            Outcome::Empty => wire::put(&mut self.socket.output, &EmptyQueryResponse::new()),
         }
         Ok(PortalState::Done)
     }
@@ -200,7 +209,7 @@ impl Connection {
         match self.rows(&mut rows, formats, limit).await? {
             Progress::Suspended => {
                 rows.stream.suspend();
-                wire::empty(&mut self.socket.output, b's');
+                wire::put(&mut self.socket.output, &PortalSuspended::new());
                 Ok(PortalState::Running(rows))
             }
             Progress::Complete(sent) => {
@@ -255,41 +264,42 @@ fn statement<'a>(unnamed: &'a Option<Arc<Prepared>>, session: &'a Session, name:
 }
 
 /// Reads the parameters of a Bind message.
-pub(super) fn decode_parameters(bind: &Bind<'_>, types: &[Oid], session: &Session) -> SqlResult<Vec<Datum>> {
-    let (values, formats) = (bind.values, bind.formats);
+pub(super) fn decode_parameters(bind: &Bind, types: &[Oid], session: &Session) -> SqlResult<Vec<Datum>> {
+    let (values, formats) = (&bind.parameters, &bind.parameter_format_codes);
     let violation = |message| Err(SqlError::new(SqlState::ProtocolViolation, message));
-    if formats.count() > 1 && formats.count() != values.count() {
-        let (formats, values) = (formats.count(), values.count());
+    if formats.len() > 1 && formats.len() != values.len() {
+        let (formats, values) = (formats.len(), values.len());
         return violation(format!("bind message has {formats} parameter formats but {values} parameters"));
     }
-    if values.count() != types.len() {
-        let (given, name, needed) = (values.count(), bind.statement, types.len());
+    if values.len() != types.len() {
+        let name = bind.statement_name.as_deref().unwrap_or_default();
+        let (given, needed) = (values.len(), types.len());
         return violation(format!(
             "bind message supplies {given} parameters, but prepared statement \"{name}\" requires {needed}"
         ));
     }
     let decode = |((position, value), oid): ((usize, Option<&[u8]>), &Oid)| {
-        let binary = is_binary(formats.code(position))?;
+        let binary = is_binary(wire::format_code(formats, position))?;
         match value {
             // A domain may refuse NULL; what is known to be one of it is not checked again.
             None if oid.user_type() == Some(UserType::Domain) => {
                 let sql_type = SqlType { domain: *oid, ..SqlType::new(*oid) };
-                schema::text::check_domain(sql_type, &Datum::Null, session.format()).map(|()| Datum::Null)
+                types::text::check_domain(sql_type, &Datum::Null, session.format()).map(|()| Datum::Null)
             }
             None => Ok(Datum::Null),
             Some(bytes) if binary => {
                 let (sql_type, settings) = (SqlType::new(*oid), session.format());
-                let bytes = schema::decode_value(bytes, sql_type, settings)?;
-                schema::wire::decode_binary(&bytes, sql_type, settings)
+                let bytes = types::decode_value(bytes, sql_type, settings)?;
+                types::wire::decode_binary(&bytes, sql_type, settings)
             }
             Some(bytes) => decode_text(bytes, *oid, session),
         }
     };
-    values.iter().enumerate().zip(types).map(decode).collect()
+    values.iter().map(|value| value.as_deref()).enumerate().zip(types).map(decode).collect()
 }
 
 fn decode_text(bytes: &[u8], oid: Oid, session: &Session) -> SqlResult<Datum> {
-    let text = schema::wire::decode_utf8(bytes)?;
+    let text = types::wire::decode_utf8(bytes)?;
     let now = Now(session.transaction_time());
-    schema::text::parse_datum(SqlType::new(oid), text, session.format(), now, CastContext::Assignment)
+    types::text::parse_datum(SqlType::new(oid), text, session.format(), now, CastContext::Assignment)
 }

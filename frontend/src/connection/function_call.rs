@@ -3,19 +3,16 @@
 use std::pin::pin;
 
 use bytes::BytesMut;
-use executor::{Outcome, RowBatch};
 use proto::SqlError;
-use schema::Oid;
-use sharddb_executor as executor;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
+use session::{Outcome, RowBatch};
+use types::Oid;
 
 use super::{Connection, End, Stop, extended::decode_parameters, wait::watch};
 use crate::{
     encoding::encode_rows,
     metrics::metrics,
     rows::{ArrowRows, Formats, RowWriter, is_binary},
-    wire::{self, Bind, FunctionCall},
+    wire::{self, FunctionCall},
 };
 
 /// What stands in front of the first value of a DataRow: its type, its length and the number of its columns.
@@ -23,7 +20,7 @@ const ROW_HEAD_BYTES: usize = 7;
 
 impl Connection {
     /// Calls the function and answers its value.
-    pub(super) async fn function_call(&mut self, call: &FunctionCall<'_>) -> Result<(), End> {
+    pub(super) async fn function_call(&mut self, call: &FunctionCall) -> Result<(), End> {
         match self.run_function(call).await {
             Ok(()) => {}
             Err(Stop::Connection(end)) => return Err(end),
@@ -33,15 +30,13 @@ impl Connection {
         self.ready().await
     }
 
-    async fn run_function(&mut self, call: &FunctionCall<'_>) -> Result<(), Stop> {
+    async fn run_function(&mut self, call: &FunctionCall) -> Result<(), Stop> {
         metrics().statements.add(1);
         let formats = Formats::all(is_binary(call.result)?);
-        let (function, count) = (Oid(call.function), call.values.count());
+        let (function, count) = (Oid(call.function), call.arguments.parameters.len());
         let prepared =
             watch(&mut self.socket, &self.control, pin!(self.session.prepare_call(function, count))).await??;
-        let bind =
-            Bind { portal: "", statement: "", formats: call.formats, values: call.values, results: call.formats };
-        let parameters = decode_parameters(&bind, &prepared.parameters, &self.session)?;
+        let parameters = decode_parameters(&call.arguments, &prepared.parameters, &self.session)?;
         let Outcome::Rows { fields, mut rows, .. } = self.run_prepared(&prepared, parameters).await? else {
             return Err(SqlError::internal("a call without a value").into());
         };

@@ -1,5 +1,8 @@
 //! A client's connection after startup: reads messages, drives the session, writes answers.
 //!
+//! The loop is not pgwire's: its handlers flush after every message, buffer whole results, and can neither cancel a
+//! row stream nor deliver notifications.
+//!
 //! # Invariants
 //! * Everything happens in the connection's own task; others reach it through its `Control`.
 //! * While a statement runs the socket is watched: a client that is gone ends the statement and frees its locks.
@@ -23,19 +26,23 @@ mod wait;
 use std::{collections::HashMap, io, sync::Arc};
 
 use bytes::BytesMut;
-use executor::{Prepared, Session, TcpSettings, TransactionStatus};
-use proto::{SqlError, SqlResult, SqlState};
-use sharddb_executor as executor;
-use sharddb_proto as proto;
-
-use crate::{
-    control::{Control, Entry},
-    encoding::{decode_frame, encode_messages, encode_or_mark},
-    metrics::metrics,
-    socket::{OUTPUT_BYTES, Socket},
-    wire::{self, DecodeError, Frame, FrameError, Message, Taken},
+use pgwire::messages::{
+    PgWireFrontendMessage,
+    data::RowDescription,
+    response::{self, ReadyForQuery},
 };
 use portal::Portals;
+use proto::{SqlError, SqlResult, SqlState};
+use session::{Prepared, Session, TransactionStatus};
+use settings::TcpSettings;
+
+use crate::{
+    control::{ConnectionSlot, Control},
+    encoding::{decode_request, encode_messages, encode_or_mark},
+    metrics::metrics,
+    socket::{OUTPUT_BYTES, Socket},
+    wire::{self, DecodeError, Frame, FrameError, Request, Taken},
+};
 
 /// Why a connection ends.
 #[derive(Debug)]
@@ -95,8 +102,8 @@ pub(crate) struct Connection {
     socket: Socket,
     session: Session,
     control: Arc<Control>,
-    /// Keeps the connection's place in the registry.
-    _entry: Entry,
+    /// Held until the connection ends.
+    _slot: ConnectionSlot,
     /// The unnamed prepared statement; the session keeps the named ones.
     unnamed: Option<Arc<Prepared>>,
     portals: Portals,
@@ -112,11 +119,13 @@ pub(crate) struct Connection {
     tcp: Option<TcpSettings>,
     /// Where values are printed that have no faster way into the output.
     scratch: String,
+    /// The last RowDescription, kept for its allocations.
+    description: RowDescription,
 }
 
 impl Connection {
-    pub(crate) fn new(socket: Socket, session: Session, entry: Entry) -> Self {
-        let control = Arc::clone(&entry.control);
+    pub(crate) fn new(socket: Socket, session: Session, slot: ConnectionSlot) -> Self {
+        let control = Arc::clone(&slot.control);
         let (portals, scratch) = Default::default();
         let told = session.reported_parameters().into_iter().collect();
         let tcp = socket.local_address().map(|_| session.tcp_settings());
@@ -125,7 +134,7 @@ impl Connection {
             socket,
             session,
             control,
-            _entry: entry,
+            _slot: slot,
             unnamed: None,
             portals,
             skipping: false,
@@ -134,6 +143,7 @@ impl Connection {
             told,
             tcp,
             scratch,
+            description: RowDescription::default(),
         }
     }
 
@@ -177,33 +187,36 @@ impl Connection {
         if self.skipping && !matches!(frame.tag, b'S' | b'X') {
             return Ok(());
         }
-        let decoded = decode_frame(&mut frame, self.session.format().encoding);
-        let message = match decoded.and_then(|()| Message::decode(frame.tag, &frame.body)) {
-            Ok(message) => message,
-            Err(DecodeError::Encoding(error)) => return self.refuse(frame.tag, error).await,
+        let tag = frame.tag;
+        let (message, long_text) = match decode_request(&mut frame, self.session.format().encoding) {
+            Ok(Request::Message { message, long_text }) => (message, long_text),
+            Ok(Request::FunctionCall(call)) => return self.function_call(&call).await,
+            Err(DecodeError::Encoding(error)) => return self.refuse(tag, error).await,
             Err(error) => return Err(End::Fatal(error.into())),
         };
-        let done = match message {
-            Message::Query(sql) => return self.query(sql).await,
-            Message::Sync => return self.sync().await,
-            Message::Parse { name, sql, types } => self.parse(name, sql, types).await,
-            Message::Bind(bind) => self.bind(&bind).await,
-            Message::Describe(target, name) => self.describe(target, name),
-            Message::Execute { portal, limit } => self.execute(portal, limit).await,
-            Message::Close(target, name) => self.close(target, name),
-            Message::Flush => {
+        let done = match &message {
+            PgWireFrontendMessage::Query(query) => return self.query(long_text.unwrap_or(query.query.as_str())).await,
+            PgWireFrontendMessage::Sync(_) => return self.sync().await,
+            PgWireFrontendMessage::Parse(parse) => self.parse(parse, long_text).await,
+            PgWireFrontendMessage::Bind(bind) => self.bind(bind).await,
+            PgWireFrontendMessage::Describe(describe) => self.describe(describe),
+            PgWireFrontendMessage::Execute(execute) => self.execute(execute).await,
+            PgWireFrontendMessage::Close(close) => self.close(close),
+            PgWireFrontendMessage::Flush(_) => {
                 self.socket.mark_due();
                 Ok(())
             }
-            Message::FunctionCall(call) => return self.function_call(&call).await,
             // What is left of a COPY that has failed.
-            Message::CopyData | Message::CopyDone | Message::CopyFail(_) => Ok(()),
-            Message::Terminate => {
+            PgWireFrontendMessage::CopyData(_)
+            | PgWireFrontendMessage::CopyDone(_)
+            | PgWireFrontendMessage::CopyFail(_) => Ok(()),
+            PgWireFrontendMessage::Terminate(_) => {
                 // What came before is answered even if the client does not care.
                 self.flush().await?;
                 return Err(End::Gone);
             }
-            Message::Password => return Err(FrameError::UnknownType(b'p').into()),
+            // Authentication is over.
+            _ => return Err(FrameError::UnknownType(tag).into()),
         };
         match done {
             Ok(()) => self.bound_output().await,
@@ -300,11 +313,11 @@ impl Connection {
         }
         self.write_notifications()?;
         let status = match self.session.status() {
-            TransactionStatus::Idle => b'I',
-            TransactionStatus::InTransaction => b'T',
-            TransactionStatus::Failed => b'E',
+            TransactionStatus::Idle => response::TransactionStatus::Idle,
+            TransactionStatus::InTransaction => response::TransactionStatus::Transaction,
+            TransactionStatus::Failed => response::TransactionStatus::Error,
         };
-        wire::ready_for_query(&mut self.socket.output, status);
+        wire::put(&mut self.socket.output, &ReadyForQuery::new(status));
         self.socket.mark_due();
         self.bound_output().await
     }

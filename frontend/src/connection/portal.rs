@@ -2,14 +2,10 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use executor::{Prepared, RowBatch, RowStream};
-use planner::plan::Field;
+use plan::Field;
 use proto::{SqlError, SqlResult, SqlState};
-use schema::Datum;
-use sharddb_executor as executor;
-use sharddb_planner as planner;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
+use session::{Prepared, RowBatch, RowStream};
+use types::Datum;
 
 use crate::{metrics::metrics, rows::Formats};
 

@@ -2,8 +2,8 @@
 
 use std::{pin::pin, sync::Arc};
 
-use executor::{CommandTag, Outcome, Parsed};
-use sharddb_executor as executor;
+use pgwire::messages::response::EmptyQueryResponse;
+use session::{CommandTag, Outcome, Parsed};
 
 use super::{Connection, End, Stop, wait::watch};
 use crate::{metrics::metrics, wire};
@@ -34,7 +34,7 @@ impl Connection {
         let statements = self.session.parse(sql)?;
         let Some((last, others)) = statements.split_last() else {
             self.end_implicit(true).await??;
-            wire::empty(&mut self.socket.output, b'I');
+            wire::put(&mut self.socket.output, &EmptyQueryResponse::new());
             return Ok(());
         };
         if !others.is_empty() {
@@ -77,8 +77,8 @@ impl Connection {
     #[inline]
     pub(super) async fn run_prepared(
         &mut self,
-        prepared: &Arc<executor::Prepared>,
-        parameters: Vec<sharddb_schema::Datum>,
+        prepared: &Arc<session::Prepared>,
+        parameters: Vec<types::Datum>,
     ) -> Result<Outcome, Stop> {
         if self.portals.any_named()
             && let Some(outcome) = Box::pin(self.use_portal(prepared)).await?
@@ -91,7 +91,7 @@ impl Connection {
     fn finish_statement(&mut self, tag: Option<CommandTag>) {
         match tag {
             Some(tag) => self.complete(tag),
-            None => wire::empty(&mut self.socket.output, b'I'),
+            None => wire::put(&mut self.socket.output, &EmptyQueryResponse::new()),
         }
     }
 

@@ -9,7 +9,6 @@ use std::{
 };
 
 use proto::{SqlError, SqlState};
-use sharddb_proto as proto;
 
 use super::{Connection, End, notifications};
 use crate::{

@@ -3,23 +3,22 @@
 use std::borrow::Cow;
 
 use bytes::{BufMut, BytesMut};
+use pgwire::messages::data::FORMAT_CODE_TEXT;
 use proto::{SqlError, SqlResult, SqlState};
-use schema::Encoding;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
+use types::Encoding;
 
-use crate::wire::{Codes, DecodeError, Frame, MESSAGE_BYTES_MAX, Reader};
+use crate::wire::{DecodeError, Frame, MESSAGE_BYTES_MAX, Reader, Request, format_code};
 
 /// Bytes of a text that can be converted, as in PostgreSQL: it may become four times as long.
 const TEXT_BYTES_MAX: usize = MESSAGE_BYTES_MAX / 4;
 
-/// Has the text of a message be in UTF-8. Binary values stay as they are.
+/// Transcodes the text of a message to UTF-8 and decodes the message. Binary values stay as they are.
 #[inline]
-pub(crate) fn decode_frame(frame: &mut Frame, encoding: Encoding) -> Result<(), DecodeError> {
+pub(crate) fn decode_request(frame: &mut Frame, encoding: Encoding) -> Result<Request<'_>, DecodeError> {
     if !encoding.is_text() && !frame.body.is_ascii() {
         frame.body = decoded_body(frame, encoding)?;
     }
-    Ok(())
+    Request::decode(frame)
 }
 
 fn decoded_body(frame: &Frame, encoding: Encoding) -> Result<BytesMut, DecodeError> {
@@ -70,15 +69,15 @@ impl Decoding<'_> {
 
     /// Format codes and values.
     fn values(&mut self) -> Result<(), DecodeError> {
-        let formats = Codes::read(&mut self.reader)?;
-        self.body.put_u16(formats.count() as u16);
-        formats.iter().for_each(|code| self.body.put_u16(code));
+        let formats = self.reader.format_codes()?;
+        self.body.put_u16(formats.len() as u16);
+        formats.iter().for_each(|code| self.body.put_i16(*code));
         let count = self.reader.u16()?;
         self.body.put_u16(count);
         for position in 0..usize::from(count) {
             match self.reader.value()? {
                 None => self.body.put_i32(-1),
-                Some(text) if formats.code(position) == 0 => {
+                Some(text) if format_code(&formats, position) == FORMAT_CODE_TEXT => {
                     self.value(decoded(text, self.encoding).map_err(DecodeError::Encoding)?.as_bytes());
                 }
                 Some(binary) => self.value(binary),

@@ -3,12 +3,9 @@
 use std::borrow::Cow;
 
 use bytes::{BufMut, BytesMut};
-use planner::plan::Field;
+use plan::Field;
 use proto::{SqlError, SqlResult};
-use schema::{Encoding, FormatSettings};
-use sharddb_planner as planner;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
+use types::{Encoding, FormatSettings};
 
 use crate::{
     rows::Formats,
@@ -134,7 +131,7 @@ fn encode_row(
         };
         let sql_type = fields.get(position).map(|field| field.sql_type);
         let value = match sql_type.filter(|_| formats.binary(position)) {
-            Some(sql_type) => schema::encode_value(value, sql_type, settings)?,
+            Some(sql_type) => types::encode_value(value, sql_type, settings)?,
             None => encoded(value, settings.encoding)?,
         };
         out.put_i32(i32::try_from(value.len()).map_err(|_| SqlError::internal("a value is too long"))?);

@@ -6,14 +6,10 @@ use arrow::{
 };
 use bytes::{BufMut, BytesMut};
 use fragment::Column;
-use planner::plan::Field;
+use plan::Field;
 use proto::SqlResult;
-use schema::Oid;
-use sharddb_fragment as fragment;
-use sharddb_planner as planner;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
 use smallvec::SmallVec;
+use types::Oid;
 
 use super::{RowWriter, datum, sized};
 

@@ -2,9 +2,7 @@
 
 use bytes::{BufMut, BytesMut};
 use proto::SqlResult;
-use schema::{Datum, FormatSettings, SqlType};
-use sharddb_proto as proto;
-use sharddb_schema as schema;
+use types::{Datum, FormatSettings, SqlType};
 
 /// Writes a value, not NULL, as text.
 #[inline]
@@ -23,7 +21,7 @@ pub(super) fn text(
         Datum::Text(value) | Datum::Json(value) | Datum::Jsonb(value) => out.put_slice(value.as_bytes()),
         other => {
             scratch.clear();
-            schema::text::write_text(other, sql_type, settings, scratch);
+            types::text::write_text(other, sql_type, settings, scratch);
             out.put_slice(scratch.as_bytes());
         }
     }
@@ -43,7 +41,7 @@ pub(super) fn binary(value: &Datum, sql_type: SqlType, settings: &FormatSettings
         Datum::Int8(value) => out.put_i64(*value),
         Datum::Bool(value) => out.put_u8(u8::from(*value)),
         Datum::Text(value) | Datum::Json(value) => out.put_slice(value.as_bytes()),
-        other => return schema::wire::encode_binary(other, sql_type, settings, out),
+        other => return types::wire::encode_binary(other, sql_type, settings, out),
     }
     Ok(())
 }

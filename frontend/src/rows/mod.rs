@@ -1,7 +1,8 @@
 //! Rows of answers as DataRow messages.
 //!
 //! Values go straight into the output buffer: numbers and text without any intermediate copy, everything else through
-//! one reused string. Arrow columns are downcast once for a batch.
+//! one reused string. Arrow columns are downcast once for a batch. pgwire's DataRow is not used: it owns its bytes, so
+//! every value would be copied once more.
 
 mod arrow;
 mod datum;
@@ -9,17 +10,14 @@ mod datum;
 mod tests;
 
 pub(crate) use arrow::ArrowRows;
-
 use bytes::{BufMut, BytesMut};
-use planner::plan::Field;
+use pgwire::messages::data::{FORMAT_CODE_BINARY, FORMAT_CODE_TEXT, MESSAGE_TYPE_BYTE_DATA_ROW};
+use plan::Field;
 use proto::{SqlError, SqlResult, SqlState};
-use schema::{Datum, FormatSettings};
-use sharddb_planner as planner;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
 use smallvec::SmallVec;
+use types::{Datum, FormatSettings};
 
-use crate::wire::{self, Codes, MESSAGE_BYTES_MAX};
+use crate::wire::{self, MESSAGE_BYTES_MAX};
 
 /// Format codes of a portal's result columns: none for text, one for all, or one for each. True is binary.
 #[derive(Clone, Debug, Default)]
@@ -27,12 +25,12 @@ pub(crate) struct Formats(SmallVec<[bool; 8]>);
 
 impl Formats {
     /// Checks the codes of a Bind message against the number of columns.
-    pub(crate) fn new(codes: Codes<'_>, columns: usize) -> SqlResult<Self> {
-        if codes.count() > 1 && codes.count() != columns {
-            let message = format!("bind message has {} result formats but query has {columns} columns", codes.count());
+    pub(crate) fn new(codes: &[i16], columns: usize) -> SqlResult<Self> {
+        if codes.len() > 1 && codes.len() != columns {
+            let message = format!("bind message has {} result formats but query has {columns} columns", codes.len());
             return Err(SqlError::new(SqlState::ProtocolViolation, message));
         }
-        codes.iter().map(is_binary).collect::<SqlResult<_>>().map(Self)
+        codes.iter().copied().map(is_binary).collect::<SqlResult<_>>().map(Self)
     }
 
     /// One format for all columns.
@@ -53,11 +51,14 @@ impl Formats {
 
 /// The meaning of a format code.
 #[inline]
-pub(crate) fn is_binary(code: u16) -> SqlResult<bool> {
+pub(crate) fn is_binary(code: i16) -> SqlResult<bool> {
     match code {
-        0 => Ok(false),
-        1 => Ok(true),
-        _ => Err(SqlError::new(SqlState::InvalidParameterValue, format!("unsupported format code: {code}"))),
+        FORMAT_CODE_TEXT => Ok(false),
+        FORMAT_CODE_BINARY => Ok(true),
+        _ => {
+            let message = format!("unsupported format code: {}", code.cast_unsigned());
+            Err(SqlError::new(SqlState::InvalidParameterValue, message))
+        }
     }
 }
 
@@ -98,7 +99,7 @@ impl RowWriter<'_> {
         columns: impl FnOnce(&mut Self, &mut BytesMut) -> SqlResult<()>,
     ) -> SqlResult<()> {
         let start = out.len();
-        let at = wire::start_message(out, wire::DATA_ROW);
+        let at = wire::start_message(out, MESSAGE_TYPE_BYTE_DATA_ROW);
         out.put_u16(u16::try_from(count).unwrap_or(u16::MAX));
         let written = match columns(self, out) {
             Ok(()) if out.len() - at > MESSAGE_BYTES_MAX => Err(too_long()),

@@ -8,10 +8,8 @@ use arrow::{
     record_batch::RecordBatch,
 };
 use bytes::BytesMut;
-use planner::plan::Field;
-use schema::{Datum, FormatSettings, Oid, SqlType};
-use sharddb_planner as planner;
-use sharddb_schema as schema;
+use plan::Field;
+use types::{Datum, FormatSettings, Oid, SqlType};
 
 use super::{ArrowRows, Formats, RowWriter};
 

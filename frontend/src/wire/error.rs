@@ -1,9 +1,8 @@
 //! What can be wrong with a client's bytes.
 
 use proto::{SqlError, SqlState};
-use sharddb_proto as proto;
 
-/// Why no message can be cut from the input. The connection cannot go on: where the next message begins is unknown.
+/// Why no message can be split off the input. The connection cannot go on: where the next message begins is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The first byte is no message type.
@@ -30,6 +29,11 @@ pub enum DecodeError {
     Malformed(&'static str),
     /// Its text is not UTF-8 (22021). The message fails as a statement does; the connection goes on.
     Encoding(SqlError),
+}
+
+impl DecodeError {
+    /// PostgreSQL's report of a body whose fields do not add up.
+    pub(super) const INVALID_FORMAT: Self = Self::Malformed("invalid message format");
 }
 
 impl From<DecodeError> for SqlError {

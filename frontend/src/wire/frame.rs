@@ -1,4 +1,4 @@
-//! Cutting the input into messages.
+//! Framing: splits the input into messages and bounds their lengths.
 
 use bytes::{Buf, BytesMut};
 
@@ -76,7 +76,7 @@ pub enum Taken<T> {
 /// What the client sends during COPY FROM STDIN.
 #[derive(Debug)]
 pub enum Piece {
-    /// Data, cut anywhere: a CopyData message is handed on as it comes in, however long it is.
+    /// Data, split anywhere: a CopyData message is handed on as it comes in, however long it is.
     Data(BytesMut),
     /// Any other message.
     Message(Frame),
@@ -111,7 +111,7 @@ pub fn take_piece(input: &mut BytesMut, rest: &mut usize) -> Result<Taken<Piece>
     Ok(Taken::Whole(Piece::Data(data)))
 }
 
-/// Takes a startup packet, which has no type byte.
+/// Takes a startup packet with its length field; it has no type byte.
 pub fn startup_packet(input: &mut BytesMut) -> Result<Taken<BytesMut>, FrameError> {
     let Some(length) = input.get(..4).and_then(|bytes| bytes.try_into().ok()) else { return Ok(Taken::Needs(4)) };
     let length = match usize::try_from(i32::from_be_bytes(length)) {
@@ -121,6 +121,5 @@ pub fn startup_packet(input: &mut BytesMut) -> Result<Taken<BytesMut>, FrameErro
     if input.len() < length {
         return Ok(Taken::Needs(length));
     }
-    input.advance(4);
-    Ok(Taken::Whole(input.split_to(length - 4)))
+    Ok(Taken::Whole(input.split_to(length)))
 }

@@ -1,8 +1,6 @@
-//! Reading the fields of a message.
+//! A bounds-checked cursor over the fields of a message, for validation and transcoding.
 
 use std::ffi::CStr;
-
-use sharddb_schema as schema;
 
 use super::DecodeError;
 
@@ -43,7 +41,7 @@ impl<'a> Reader<'a> {
         self.array().map(|[byte]| byte)
     }
 
-    /// A count or format code.
+    /// A count.
     pub fn u16(&mut self) -> Result<u16, DecodeError> {
         self.array().map(u16::from_be_bytes)
     }
@@ -53,9 +51,21 @@ impl<'a> Reader<'a> {
         self.array().map(u32::from_be_bytes)
     }
 
-    /// A long secret.
-    pub fn i64(&mut self) -> Result<i64, DecodeError> {
-        self.array().map(i64::from_be_bytes)
+    /// A format code.
+    pub fn i16(&mut self) -> Result<i16, DecodeError> {
+        self.array().map(i16::from_be_bytes)
+    }
+
+    /// The bytes of an array of fixed-size elements, which has its count in front.
+    pub fn counted(&mut self, element_bytes: usize) -> Result<&'a [u8], DecodeError> {
+        let count = usize::from(self.u16()?);
+        self.take(count * element_bytes)
+    }
+
+    /// Format codes with their count in front.
+    pub fn format_codes(&mut self) -> Result<Vec<i16>, DecodeError> {
+        let count = self.u16()?;
+        (0..count).map(|_| self.i16()).collect()
     }
 
     /// A length or limit.
@@ -74,7 +84,7 @@ impl<'a> Reader<'a> {
 
     /// A zero-terminated text.
     pub fn text(&mut self) -> Result<&'a str, DecodeError> {
-        schema::wire::decode_utf8(self.terminated()?).map_err(DecodeError::Encoding)
+        types::wire::decode_utf8(self.terminated()?).map_err(DecodeError::Encoding)
     }
 
     /// A value with its length; `None` for NULL, whose length is -1.
@@ -82,7 +92,7 @@ impl<'a> Reader<'a> {
         match self.i32()? {
             -1 => Ok(None),
             length => {
-                let length = usize::try_from(length).map_err(|_| DecodeError::Malformed("invalid message format"))?;
+                let length = usize::try_from(length).map_err(|_| DecodeError::INVALID_FORMAT)?;
                 self.take(length).map(Some)
             }
         }
@@ -90,6 +100,6 @@ impl<'a> Reader<'a> {
 
     /// Makes sure that everything was read.
     pub fn finish(self) -> Result<(), DecodeError> {
-        if self.rest.is_empty() { Ok(()) } else { Err(DecodeError::Malformed("invalid message format")) }
+        if self.rest.is_empty() { Ok(()) } else { Err(DecodeError::INVALID_FORMAT) }
     }
 }

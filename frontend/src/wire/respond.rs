@@ -1,17 +1,18 @@
-//! Messages to the client, written straight into the output buffer.
+//! Backend messages: builds pgwire's from ours and encodes them into the output buffer.
 
-use bytes::{BufMut, BytesMut};
-use planner::plan::Field;
+use std::fmt::{Display, Write};
+
+use bytes::{BufMut, Bytes, BytesMut};
+use pgwire::messages::{
+    Message,
+    copy::{CopyInResponse, CopyOutResponse},
+    data::{FieldDescription, ParameterDescription, RowDescription},
+    response::{CommandComplete, ErrorResponse, NoticeResponse, NotificationResponse},
+    startup::{BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey},
+};
+use plan::Field;
 use proto::SqlError;
-use schema::{Oid, SqlType};
-use sharddb_planner as planner;
-use sharddb_proto as proto;
-use sharddb_schema as schema;
-
-/// Type byte of DataRow.
-pub(crate) const DATA_ROW: u8 = b'D';
-/// Type byte of CopyData.
-pub(crate) const COPY_DATA: u8 = b'd';
+use types::{Oid, SqlType};
 
 /// Writes a message's type and room for its length; answers the position for [`finish_message`].
 #[inline]
@@ -27,171 +28,142 @@ pub(crate) fn finish_message(out: &mut BytesMut, at: usize) {
     out[at..at + 4].copy_from_slice(&length.to_be_bytes());
 }
 
-fn message(out: &mut BytesMut, tag: u8, body: impl FnOnce(&mut BytesMut)) {
-    let at = start_message(out, tag);
-    body(out);
-    finish_message(out, at);
-}
-
-/// Writes a zero-terminated text; zero bytes inside it, which it cannot have, are left out.
-fn put_text(out: &mut BytesMut, text: &str) {
-    if text.as_bytes().contains(&0) {
-        text.bytes().filter(|byte| *byte != 0).for_each(|byte| out.put_u8(byte));
-    } else {
-        out.put_slice(text.as_bytes());
-    }
-    out.put_u8(0);
-}
-
-/// Writes a count. Columns, parameters and formats are at most 1,664 or came as a count themselves.
-fn put_count(out: &mut BytesMut, count: usize) {
-    out.put_u16(u16::try_from(count).unwrap_or(u16::MAX));
-}
-
-/// A message without content: ParseComplete `1`, BindComplete `2`, CloseComplete `3`, NoData `n`, EmptyQueryResponse
-/// `I`, PortalSuspended `s`, CopyDone `c`.
+/// Encodes a message.
 #[inline]
-pub(crate) fn empty(out: &mut BytesMut, tag: u8) {
-    out.put_slice(&[tag, 0, 0, 0, 4]);
+pub(crate) fn put<M: Message>(out: &mut BytesMut, message: &M) {
+    let encoded = match M::message_type() {
+        // pgwire caps most message types at libpq's 30,000 bytes. The protocol does not, and a parameter's value can be
+        // longer.
+        Some(tag) if message.message_length() > M::max_message_length() => {
+            let at = start_message(out, tag);
+            let encoded = message.encode_body(out);
+            finish_message(out, at);
+            encoded
+        }
+        _ => message.encode(out),
+    };
+    // The only other failure is a cancel key of an invalid length.
+    debug_assert!(encoded.is_ok(), "{encoded:?}");
+}
+
+/// A string without its zero bytes: pgwire would write them, and the client would lose the field boundaries.
+fn without_zeros(text: &str) -> String {
+    text.replace('\0', "")
 }
 
 /// FunctionCallResponse: the value with its length in front. A function that answers no row answers NULL.
 pub(crate) fn function_call_response(out: &mut BytesMut, value: Option<&[u8]>) {
-    message(out, b'V', |out| match value {
+    let at = start_message(out, b'V');
+    match value {
         Some(value) => out.put_slice(value),
         None => out.put_i32(-1),
-    });
+    }
+    finish_message(out, at);
 }
 
-/// ReadyForQuery with the transaction status: `I`, `T` or `E`.
+/// CommandComplete. The tag is formatted in `scratch`, which saves an allocation per statement.
 #[inline]
-pub(crate) fn ready_for_query(out: &mut BytesMut, status: u8) {
-    out.put_slice(&[b'Z', 0, 0, 0, 5, status]);
-}
-
-/// AuthenticationOk.
-pub(crate) fn authentication_ok(out: &mut BytesMut) {
-    authentication(out, 0, &[]);
-}
-
-/// An authentication request of this kind with its data.
-pub(crate) fn authentication(out: &mut BytesMut, kind: u32, data: &[u8]) {
-    message(out, b'R', |out| {
-        out.put_u32(kind);
-        out.put_slice(data);
-    });
+pub(crate) fn command_complete(out: &mut BytesMut, scratch: &mut String, tag: &impl Display) {
+    scratch.clear();
+    // Writing to a string cannot fail.
+    let _ = write!(scratch, "{tag}");
+    let message = CommandComplete::new(std::mem::take(scratch));
+    put(out, &message);
+    *scratch = message.tag;
 }
 
 /// BackendKeyData. A secret that fits into four bytes is sent as these.
 pub(crate) fn backend_key(out: &mut BytesMut, pid: i32, secret: i64) {
-    message(out, b'K', |out| {
-        out.put_i32(pid);
-        match i32::try_from(secret) {
-            Ok(short) => out.put_i32(short),
-            Err(_) => out.put_i64(secret),
-        }
-    });
+    let key = match i32::try_from(secret) {
+        Ok(short) => SecretKey::I32(short),
+        Err(_) => SecretKey::Bytes(Bytes::copy_from_slice(&secret.to_be_bytes())),
+    };
+    put(out, &BackendKeyData::new(pid, key));
 }
 
 /// NegotiateProtocolVersion: this minor version is spoken, and these options are not known.
 pub(crate) fn negotiate_version(out: &mut BytesMut, minor: u16, unknown_options: &[String]) {
-    message(out, b'v', |out| {
-        out.put_u32(3 << 16 | u32::from(minor));
-        out.put_u32(unknown_options.len() as u32);
-        unknown_options.iter().for_each(|option| put_text(out, option));
-    });
+    // PostgreSQL sends the major version too, and libpq expects it.
+    put(out, &NegotiateProtocolVersion::new((3 << 16) | i32::from(minor), unknown_options.to_vec()));
 }
 
 /// ParameterStatus.
 pub(crate) fn parameter_status(out: &mut BytesMut, name: &str, value: &str) {
-    message(out, b'S', |out| {
-        put_text(out, name);
-        put_text(out, value);
-    });
+    put(out, &ParameterStatus::new(without_zeros(name), without_zeros(value)));
 }
 
 /// ErrorResponse; the severity is ERROR or FATAL.
 pub(crate) fn error_response(out: &mut BytesMut, severity: &str, error: &SqlError) {
-    message(out, b'E', |out| put_fields(out, severity, error));
+    put(out, &ErrorResponse::new(error_fields(severity, error)));
 }
 
 /// NoticeResponse.
 pub(crate) fn notice_response(out: &mut BytesMut, severity: &str, notice: &SqlError) {
-    message(out, b'N', |out| put_fields(out, severity, notice));
+    put(out, &NoticeResponse::new(error_fields(severity, notice)));
 }
 
 /// NotificationResponse.
 pub(crate) fn notification_response(out: &mut BytesMut, pid: i32, channel: &str, payload: &str) {
-    message(out, b'A', |out| {
-        out.put_i32(pid);
-        put_text(out, channel);
-        put_text(out, payload);
-    });
+    put(out, &NotificationResponse::new(pid, without_zeros(channel), without_zeros(payload)));
 }
 
-fn put_fields(out: &mut BytesMut, severity: &str, error: &SqlError) {
-    let mut put = |code: u8, text: &str| {
-        out.put_u8(code);
-        put_text(out, text);
-    };
-    put(b'S', severity);
-    put(b'V', severity);
-    put(b'C', error.code());
-    put(b'M', error.message());
+/// The fields of an error or notice, in PostgreSQL's order.
+fn error_fields(severity: &str, error: &SqlError) -> Vec<(u8, String)> {
     let fields = error.fields();
     let position = fields.position.map(|position| position.to_string());
     let inside = error.inside();
-    let inner_query = inside.map(|(query, _)| query.to_owned());
     let inner_position = inside.and_then(|(_, position)| position).map(|position| position.to_string());
-    let optional = [
-        (b'D', &fields.detail),
-        (b'H', &fields.hint),
-        (b'P', &position),
-        (b'p', &inner_position),
-        (b'q', &inner_query),
-        (b'W', &fields.context),
-        (b's', &fields.schema),
-        (b't', &fields.table),
-        (b'c', &fields.column),
-        (b'd', &fields.data_type),
-        (b'n', &fields.constraint),
+    let source = error.routine().zip(error.place());
+    let line = source.map(|(_, (_, line))| line.to_string());
+    let all = [
+        (b'S', Some(severity)),
+        (b'V', Some(severity)),
+        (b'C', Some(error.code())),
+        (b'M', Some(error.message())),
+        (b'D', fields.detail.as_deref()),
+        (b'H', fields.hint.as_deref()),
+        (b'P', position.as_deref()),
+        (b'p', inner_position.as_deref()),
+        (b'q', inside.map(|(query, _)| query)),
+        (b'W', fields.context.as_deref()),
+        (b's', fields.schema.as_deref()),
+        (b't', fields.table.as_deref()),
+        (b'c', fields.column.as_deref()),
+        (b'd', fields.data_type.as_deref()),
+        (b'n', fields.constraint.as_deref()),
+        (b'F', source.map(|(_, (file, _))| file)),
+        (b'L', line.as_deref()),
+        (b'R', source.map(|(routine, _)| routine)),
     ];
-    for (code, text) in optional {
-        if let Some(text) = text {
-            put(code, text);
-        }
-    }
-    if let (Some(routine), Some((file, line))) = (error.routine(), error.place()) {
-        put(b'F', file);
-        put(b'L', &line.to_string());
-        put(b'R', routine);
-    }
-    out.put_u8(0);
+    all.into_iter().filter_map(|(code, text)| text.map(|text| (code, without_zeros(text)))).collect()
 }
 
 /// ParameterDescription.
 pub(crate) fn parameter_description(out: &mut BytesMut, types: &[Oid]) {
-    message(out, b't', |out| {
-        put_count(out, types.len());
-        types.iter().for_each(|oid| out.put_u32(oid.0));
-    });
+    put(out, &ParameterDescription::new(types.iter().map(|oid| oid.0).collect()));
 }
 
-/// RowDescription; `format` answers the format code of the column at a position.
-pub(crate) fn row_description(out: &mut BytesMut, fields: &[Field], format: impl Fn(usize) -> u16) {
-    message(out, b'T', |out| {
-        put_count(out, fields.len());
-        for (position, field) in fields.iter().enumerate() {
-            let (oid, modifier) = shown_type(field.sql_type);
-            put_text(out, &field.name);
-            out.put_u32(field.origin.0);
-            out.put_u16(field.origin.1);
-            out.put_u32(oid.0);
-            out.put_i16(oid.type_length());
-            out.put_i32(modifier);
-            out.put_u16(format(position));
-        }
-    });
+/// RowDescription; `is_binary` tells the format of the column at a position. `message` is overwritten: libpq asks for a
+/// description with every execution, and reusing one saves an allocation per column.
+pub(crate) fn row_description(
+    out: &mut BytesMut,
+    message: &mut RowDescription,
+    fields: &[Field],
+    is_binary: impl Fn(usize) -> bool,
+) {
+    message.fields.resize_with(fields.len(), FieldDescription::default);
+    for (position, (column, field)) in message.fields.iter_mut().zip(fields).enumerate() {
+        let (oid, modifier) = shown_type(field.sql_type);
+        column.name.clear();
+        column.name.extend(field.name.split('\0'));
+        column.table_id = field.origin.0.cast_signed();
+        column.column_id = field.origin.1.cast_signed();
+        column.type_id = oid.0;
+        column.type_size = oid.type_length();
+        column.type_modifier = modifier;
+        column.format_code = i16::from(is_binary(position));
+    }
+    put(out, &*message);
 }
 
 /// The type as clients are told: unknown is text, a domain its base type, but arrays of a domain are arrays of that.
@@ -203,11 +175,17 @@ fn shown_type(sql_type: SqlType) -> (Oid, i32) {
     }
 }
 
-/// CopyInResponse `G` or CopyOutResponse `H`.
-pub(crate) fn copy_response(out: &mut BytesMut, tag: u8, columns: usize, binary: bool) {
-    message(out, tag, |out| {
-        out.put_u8(u8::from(binary));
-        put_count(out, columns);
-        (0..columns).for_each(|_| out.put_u16(u16::from(binary)));
-    });
+/// CopyInResponse.
+pub(crate) fn copy_in_response(out: &mut BytesMut, columns: usize, binary: bool) {
+    put(out, &CopyInResponse::new(i8::from(binary), column_count(columns), vec![i16::from(binary); columns]));
+}
+
+/// CopyOutResponse.
+pub(crate) fn copy_out_response(out: &mut BytesMut, columns: usize, binary: bool) {
+    put(out, &CopyOutResponse::new(i8::from(binary), column_count(columns), vec![i16::from(binary); columns]));
+}
+
+/// A row has at most 1,664 columns.
+fn column_count(columns: usize) -> i16 {
+    i16::try_from(columns).unwrap_or(i16::MAX)
 }

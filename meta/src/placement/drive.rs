@@ -11,7 +11,6 @@ use std::{
 };
 
 use proto::meta::{NodeState, SetNodeState, command};
-use sharddb_proto as proto;
 use tokio::task::{Id, JoinSet};
 
 use super::{

@@ -1,7 +1,6 @@
 //! How many voters a group is to have.
 
 use proto::meta::NodeState;
-use sharddb_proto as proto;
 
 /// The cluster setting that names the wanted number of voters. Unset, it follows the cluster: one while there are fewer
 /// than three nodes, then three.

@@ -10,8 +10,6 @@ use std::{
 
 use kv::BoxFuture;
 use proto::meta::Job;
-use sharddb_kv as kv;
-use sharddb_proto as proto;
 
 use super::Action;
 

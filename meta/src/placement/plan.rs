@@ -16,7 +16,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proto::meta::NodeState;
-use sharddb_proto as proto;
 
 use super::{
     choose::Board,

@@ -6,7 +6,6 @@ use std::{
 };
 
 use proto::meta::NodeState;
-use sharddb_proto as proto;
 
 /// The meta group, among shards.
 pub const META: u64 = 0;

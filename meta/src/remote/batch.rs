@@ -10,8 +10,6 @@ use proto::{
     Timestamp,
     meta::{TakeTimestamps, Timestamps, answer, call},
 };
-use sharddb_kv as kv;
-use sharddb_proto as proto;
 use tokio::{
     sync::oneshot,
     time::{Instant, sleep},

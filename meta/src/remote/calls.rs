@@ -10,8 +10,6 @@ use proto::{
         call,
     },
 };
-use sharddb_kv as kv;
-use sharddb_proto as proto;
 use tokio::time::Instant;
 
 use super::{CALL_DEADLINE, RemoteMeta};

@@ -5,8 +5,6 @@ use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
     meta::{Job, Nodes, PutReplication, RangeDescriptor, SetNodeState, Setting, call},
 };
-use sharddb_kv as kv;
-use sharddb_proto as proto;
 
 use super::RemoteMeta;
 

@@ -19,19 +19,17 @@ use std::{
 };
 
 use arc_swap::ArcSwapOption;
+use batch::Batch;
 use kv::BoxFuture;
 use parking_lot::RwLock;
 use proto::{
     CatalogVersion, ClusterVersion, SqlState, Timestamp,
     meta::{Answer, Call, answer, call},
 };
-use sharddb_kv as kv;
-use sharddb_proto as proto;
+pub use reports::{HeartbeatSource, Waits};
 use tokio::time::{Instant, timeout};
 
 use crate::{Meta, RangeTable};
-use batch::Batch;
-pub use reports::{Vitals, Waits};
 
 /// How long a call is repeated. An election takes two seconds; whoever waits longer would rather know.
 const CALL_DEADLINE: Duration = Duration::from_secs(10);

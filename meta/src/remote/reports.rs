@@ -7,12 +7,13 @@ use std::{
     time::Duration,
 };
 
-use proto::ClusterVersion;
-use proto::meta::{
-    HeartbeatAnswer, Node, NodeHeartbeat, NodeStatistics, RangeDescriptor, ShardUse, Shards, Victim, Wait, WaitReport,
+use proto::{
+    ClusterVersion,
+    meta::{
+        HeartbeatAnswer, Node, NodeHeartbeat, NodeStatistics, RangeDescriptor, ShardUse, Shards, Victim, Wait,
+        WaitReport,
+    },
 };
-use sharddb_kv as kv;
-use sharddb_proto as proto;
 use tokio::{task::JoinHandle, time::sleep};
 
 use super::RemoteMeta;
@@ -27,7 +28,7 @@ const USE_BEATS: u32 = 3;
 const USES_MAX: usize = 64;
 
 /// What a node says of itself.
-pub trait Vitals: Send + Sync + 'static {
+pub trait HeartbeatSource: Send + Sync + 'static {
     /// Its record with its present addresses.
     fn node(&self) -> Node;
 
@@ -90,7 +91,7 @@ impl Said {
 impl RemoteMeta {
     /// Gives signs of life until the task is aborted. Puts ranges that the map does not know: whoever split a shard may have
     /// ended before it said so.
-    pub fn keep_heartbeat(&self, vitals: Arc<dyn Vitals>) -> JoinHandle<()> {
+    pub fn keep_heartbeat(&self, vitals: Arc<dyn HeartbeatSource>) -> JoinHandle<()> {
         let remote = self.clone();
         tokio::spawn(async move {
             let mut said = Said::default();
@@ -108,7 +109,7 @@ impl RemoteMeta {
     }
 
     /// Gives a sign of life, with what is new since the last one.
-    async fn beat(&self, vitals: &dyn Vitals, said: &mut Said) -> kv::Result<HeartbeatAnswer> {
+    async fn beat(&self, vitals: &dyn HeartbeatSource, said: &mut Said) -> kv::Result<HeartbeatAnswer> {
         let leads = vitals.leads();
         let news = Some(&leads).filter(|leads| said.leads.as_ref() != Some(*leads));
         let shards = news.map(|leads| Shards { shards: leads.iter().copied().collect() });

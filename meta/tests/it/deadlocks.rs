@@ -10,11 +10,9 @@ use std::{
     fmt::Write as _,
 };
 
-use meta::deadlock::Detector;
 use proptest::{collection::vec, prelude::*};
 use proto::meta::{Victim, Wait, WaitReport};
-use sharddb_meta as meta;
-use sharddb_proto as proto;
+use sharddb_meta::deadlock::Detector;
 
 #[derive(Default)]
 struct Runner {

@@ -10,15 +10,12 @@ use std::{
 };
 
 use kv::{BoxFuture, MetaClient};
-use meta::{
+use parking_lot::Mutex;
+use proto::meta::{Job, Node, NodeHeartbeat, NodeState, RangeDescriptor, Shards};
+use sharddb_meta::{
     RemoteMeta,
     placement::{META, Mover, Progress},
 };
-use parking_lot::Mutex;
-use proto::meta::{Job, Node, NodeHeartbeat, NodeState, RangeDescriptor, Shards};
-use sharddb_kv as kv;
-use sharddb_meta as meta;
-use sharddb_proto as proto;
 use tokio::time::sleep;
 
 use crate::{

@@ -2,12 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use meta::{Error, Meta};
 use proptest::{collection::vec, prelude::*};
 use proto::Timestamp;
-use sharddb_meta as meta;
-use sharddb_proto as proto;
-use sharddb_storage::MemoryEngine;
+use sharddb_meta::{Error, Meta};
+use storage::MemoryEngine;
 
 use crate::log::{Log, TestClock, member};
 

@@ -4,13 +4,9 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use kv::BoxFuture;
-use meta::{Clock, Meta, Replicated};
 use parking_lot::Mutex;
 use raft::{Committed, Leadership, StateMachine, log::LogError};
-use sharddb_kv as kv;
-use sharddb_meta as meta;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
+use sharddb_meta::{Clock, Meta, Replicated};
 use storage::{Engine, MemoryEngine};
 use tokio::sync::watch;
 

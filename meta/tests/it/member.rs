@@ -2,16 +2,13 @@
 
 use std::{path::Path, sync::Arc};
 
-use meta::{GROUP, Meta};
 use proto::meta::{Node, RangeDescriptor};
 use raft::{
     RaftHost,
     log::{LogOptions, RealFiles, SharedLog},
 };
-use sharddb_meta as meta;
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage::{Engine, MemoryEngine};
+use sharddb_meta::{GROUP, Meta};
+use storage::{Engine, MemoryEngine};
 
 use crate::log::TestClock;
 
@@ -30,7 +27,7 @@ impl Process {
     }
 
     async fn member(&self) -> Meta {
-        let clock = Arc::clone(&self.clock) as Arc<dyn meta::Clock>;
+        let clock = Arc::clone(&self.clock) as Arc<dyn sharddb_meta::Clock>;
         Meta::found(&self.host, Arc::clone(&self.engine), clock).await.expect("a member")
     }
 }

@@ -6,15 +6,13 @@
 
 use std::{collections::BTreeSet, error::Error, fmt::Write as _};
 
-use meta::placement::{
+use proptest::{collection::vec, prelude::*};
+use proto::meta::NodeState;
+use sharddb_meta::placement::{
     Action, Group, Limits, Liveness, META, Node, View, emptied,
     factor::{cluster_factor, levels, meta_voters, voters},
     plan,
 };
-use proptest::{collection::vec, prelude::*};
-use proto::meta::NodeState;
-use sharddb_meta as meta;
-use sharddb_proto as proto;
 
 /// Far more than any situation of the tests needs.
 const ROUNDS_MAX: usize = 500;

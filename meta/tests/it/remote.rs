@@ -11,15 +11,12 @@ use std::{
 
 use futures::future::join_all;
 use kv::{BoxFuture, Error, MetaClient};
-use meta::{Meta, MetaTransport, RemoteMeta};
 use parking_lot::Mutex;
 use proto::{
     SqlState, Timestamp,
     meta::{Answer, Call, Node, RangeDescriptor, ReadRanges, answer, call},
 };
-use sharddb_kv as kv;
-use sharddb_meta as meta;
-use sharddb_proto as proto;
+use sharddb_meta::{Meta, MetaTransport, RemoteMeta};
 use tokio::time::sleep;
 
 use crate::failover::{Cluster, NODES};

@@ -10,12 +10,9 @@ use std::{
 };
 
 use kv::MetaClient;
-use meta::{Vitals, Waits};
 use parking_lot::Mutex;
 use proto::meta::{HeartbeatAnswer, Node, NodeStatistics, RangeDescriptor, Victim, Wait};
-use sharddb_kv as kv;
-use sharddb_meta as meta;
-use sharddb_proto as proto;
+use sharddb_meta::{HeartbeatSource, Waits};
 use tokio::time::sleep;
 
 use crate::{failover::Cluster, remote::Network};
@@ -44,7 +41,7 @@ struct Body {
     answers: Mutex<Vec<HeartbeatAnswer>>,
 }
 
-impl Vitals for Body {
+impl HeartbeatSource for Body {
     fn node(&self) -> Node {
         Node { id: 1, store: "a".to_owned(), sql_addr: "a:5432".to_owned(), ..Node::default() }
     }
@@ -81,7 +78,7 @@ async fn every_leader_learns_what_a_node_leads() {
     let remote = network.node(9);
     let body = Arc::<Body>::default();
     body.leads.lock().insert(1);
-    let task = remote.keep_heartbeat(Arc::clone(&body) as Arc<dyn Vitals>);
+    let task = remote.keep_heartbeat(Arc::clone(&body) as Arc<dyn HeartbeatSource>);
     for leader in [1, 2, 3] {
         cluster.lead(leader).await;
         sleep(Duration::from_secs(3)).await;
@@ -107,7 +104,7 @@ async fn a_split_that_nobody_reported_is_reported_by_who_has_its_parts() {
     let remote = network.node(9);
     let body = Arc::<Body>::default();
     *body.ranges.lock() = vec![range(1, "", "", 1)];
-    remote.keep_heartbeat(Arc::clone(&body) as Arc<dyn Vitals>);
+    remote.keep_heartbeat(Arc::clone(&body) as Arc<dyn HeartbeatSource>);
     sleep(Duration::from_secs(2)).await;
     let map = async || {
         let ranges = remote.range_table().await.expect("the map").to_vec();

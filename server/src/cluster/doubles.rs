@@ -2,7 +2,6 @@
 
 use futures::future::join_all;
 use rpc::{Security, Timing};
-use sharddb_rpc as rpc;
 
 use crate::identity::NodeIdentity;
 

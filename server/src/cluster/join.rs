@@ -7,8 +7,6 @@ use proto::{
     rpc::{Joined, join_answer::Outcome},
 };
 use rpc::{JoinToken, Security, Timing};
-use sharddb_proto as proto;
-use sharddb_rpc as rpc;
 
 /// Rounds over all addresses before giving up: the cluster may be starting itself.
 const ROUNDS: u32 = 60;

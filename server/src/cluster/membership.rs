@@ -6,11 +6,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use node::FIRST_NODE;
 use proto::{ClusterVersion, NodeId, meta::Node as NodeRecord, rpc::Joined};
 use rpc::{JoinToken, Nodes, Security, Timing};
-use sharddb_node::FIRST_NODE;
-use sharddb_proto as proto;
-use sharddb_rpc as rpc;
 use tokio::net::TcpListener;
 
 use super::{doubles::refuse_doubles, join::join, token};

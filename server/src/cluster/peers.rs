@@ -5,8 +5,6 @@ use std::{collections::BTreeMap, path::PathBuf};
 use parking_lot::Mutex;
 use proto::{ClusterVersion, NodeId, meta::Node as NodeRecord, rpc::Place};
 use rpc::{JoinToken, Nodes, PeerState};
-use sharddb_proto as proto;
-use sharddb_rpc as rpc;
 
 use super::token;
 use crate::{
@@ -124,7 +122,7 @@ fn suit(identity: &NodeIdentity) {
     }
 }
 
-impl sharddb_node::Peers for Peers {
+impl node::Peers for Peers {
     fn known(&self) -> Vec<u64> {
         self.identity.lock().nodes.iter().map(|node| node.id).collect()
     }

@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use fragment::FragmentStream;
 use futures::future::BoxFuture;
+use node::{Hub, Peers as _};
 use proto::{
     NodeId,
     kv::{Fragment, Request, Response},
@@ -12,12 +13,7 @@ use proto::{
     rpc::{JoinAnswer, JoinRequest, Place, join_answer::Outcome},
 };
 use raft::TransportError;
-use sharddb_executor::Engine;
-use sharddb_fragment as fragment;
-use sharddb_node::{Hub, Peers as _};
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_rpc as rpc;
+use session::Engine;
 
 use super::Peers;
 

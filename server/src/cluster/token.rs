@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use sharddb_rpc::JoinToken;
+use rpc::JoinToken;
 
 use crate::directory::write_secret;
 

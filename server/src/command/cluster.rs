@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 
 use clap::Subcommand;
+use meta::placement::factor;
 use serde::Serialize;
-use sharddb_meta::placement::factor;
 use tokio_postgres::Client;
 
 use super::{

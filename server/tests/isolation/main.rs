@@ -10,7 +10,6 @@
 //! whose names contain the filter.
 
 mod script;
-mod server;
 
 use std::{
     fs,
@@ -19,8 +18,9 @@ use std::{
 };
 
 use libtest_mimic::{Arguments, Failed, Trial};
+use slt::Server;
 
-use crate::{script::Script, server::Server};
+use crate::script::Script;
 
 const LEVELS: [(&str, &str); 3] =
     [("read_committed", "read committed"), ("repeatable_read", "repeatable read"), ("serializable", "serializable")];
@@ -33,7 +33,8 @@ fn main() {
         record(&folder, &oracle, arguments.filter.as_deref().unwrap_or_default());
         return;
     }
-    let server = if arguments.list { None } else { Some(Arc::new(Server::start())) };
+    let binary = Path::new(env!("CARGO_BIN_EXE_sharddb"));
+    let server = (!arguments.list).then(|| Arc::new(Server::start(binary).expect("the server starts")));
     let trials = cases(&folder).into_iter().flat_map(|name| trials(&folder, &name, &server)).collect();
     let conclusion = libtest_mimic::run(&arguments, trials);
     drop(server);

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use ::kv::{BoxFuture, Client, Isolation, Transport, Txn, TxnOptions};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sharddb_kv::{BoxFuture, Client, Isolation, Transport, Txn, TxnOptions};
-use sharddb_proto::{
-    Coordinator, NodeId, Timestamp,
-    kv::{self, request, response},
+use proto::{
+    Coordinator, NodeId, Timestamp, kv,
+    kv::{request, response},
 };
 
 use crate::{
@@ -21,7 +21,7 @@ const AHEAD_MS: u64 = 1000;
 
 /// Keeps the one-phase commits that pass.
 struct Recorder {
-    node: sharddb_shard::Node,
+    node: shard::Node,
     commits: Arc<Mutex<Vec<kv::Commit>>>,
 }
 

@@ -1,11 +1,11 @@
-//! Transactions of DDL, savepoints and changes of rows while the node is killed: see `sharddb_chaos::ddl`.
+//! Transactions of DDL, savepoints and changes of rows while the node is killed: see `chaos::ddl`.
 //!
 //! `SHARDDB_TEST_SEED` makes other ones, `SHARDDB_TEST_MINUTES` makes them for longer and waits until what was dropped is gone
 //! from the storage.
 
 use std::{path::PathBuf, str::FromStr, time::Duration};
 
-use sharddb_chaos::{
+use chaos::{
     cluster::ClusterOptions,
     ddl::{self, DdlOptions},
 };

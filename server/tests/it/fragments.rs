@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
+use ::kv::{Client, Isolation, Txn, TxnOptions};
 use arrow::{array::AsArray, datatypes::Int32Type, record_batch::RecordBatch};
 use bytes::Bytes;
+use catalog::{ColumnId, Sharding, TableDescriptor, key, row};
 use datafusion::physical_plan::ExecutionPlan;
+use fragment::{FragmentError, FragmentPart, ScanColumn, ScanLeaf, ScanSpec, encode_fragment};
+use functions::EvalContext;
 use futures::TryStreamExt;
-use sharddb_fragment::{FragmentError, FragmentPart, ScanColumn, ScanLeaf, ScanSpec, encode_fragment};
-use sharddb_kv::{Client, Isolation, Txn, TxnOptions};
-use sharddb_proto::kv;
-use sharddb_raft::log::{LogOptions, RealFiles};
-use sharddb_schema::{
-    ColumnId, Datum, FormatSettings, Oid, Sharding, SqlType, TableDescriptor, TimeZone, functions::EvalContext, key,
-    row,
-};
+use proto::kv;
+use raft::log::{LogOptions, RealFiles};
 use sharddb_server::Volume;
-use sharddb_storage::MemoryEngine;
+use storage::MemoryEngine;
+use types::{Datum, FormatSettings, Oid, SqlType, TimeZone};
 
 const TABLE: &str = r#"{"oid":20000,"storage_id":77,"version":1,"schema":2200,"name":"t","owner":10,"columns":[
   {"id":1,"name":"a","sql_type":{"oid":23,"modifier":-1},"not_null":true,"default":null,"identity":null,"missing":null},

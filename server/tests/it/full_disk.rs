@@ -132,8 +132,12 @@ fn drop_and_truncate_free_a_disk_that_tables_have_filled() {
         rows += insert_until_refused(&mut session, "emptied");
         rows >= 300
     });
-    disk.fill();
-    eventually("no room is left", || metric(&node, "sharddb_disk_room_bytes") == 0);
+    // A node that is short of room truncates its log within a second. With room again, it is in no hurry to free more.
+    eventually("no room is left, and none comes back", || {
+        disk.fill();
+        std::thread::sleep(std::time::Duration::from_secs(2));
+        metric(&node, "sharddb_disk_room_bytes") == 0
+    });
 
     assert_eq!(run(&mut session, "DROP TABLE dropped"), Ok(()));
     assert_eq!(run(&mut session, "TRUNCATE emptied"), Ok(()));

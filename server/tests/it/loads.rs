@@ -1,10 +1,10 @@
 //! Rows that only their transaction can find, written as they will stay.
 
+use ::kv::{Client, Isolation, NewKey, Txn, TxnOptions};
 use bytes::Bytes;
-use sharddb_kv::{Client, Isolation, NewKey, Txn, TxnOptions};
-use sharddb_proto::{
-    NewEntry,
-    kv::{self, request, response},
+use proto::{
+    NewEntry, kv,
+    kv::{request, response},
 };
 
 use crate::{

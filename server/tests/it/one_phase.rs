@@ -5,14 +5,14 @@ use std::sync::{
     atomic::{AtomicU32, Ordering},
 };
 
+use ::kv::{BoxFuture, Client, Error, RowLock, Transport, TxnOptions};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sharddb_kv::{BoxFuture, Client, Error, RowLock, Transport, TxnOptions};
-use sharddb_proto::{
-    Coordinator, NodeId, Timestamp, TxnId,
-    kv::{self, failure, request, response, txn_status},
+use proto::{
+    Coordinator, NodeId, Timestamp, TxnId, kv,
+    kv::{failure, request, response, txn_status},
 };
-use sharddb_shard::Living;
+use shard::CoordinatorLiveness;
 
 use crate::{
     records::{is_aborted, later, records, send},
@@ -77,7 +77,7 @@ async fn who_asks_for_an_outcome_fixes_it() {
 
 /// Loses some commits, or their answers.
 struct Lossy {
-    node: sharddb_shard::Node,
+    node: shard::Node,
     requests_lost: AtomicU32,
     answers_lost: AtomicU32,
 }
@@ -246,7 +246,7 @@ async fn a_lock_granted_again_after_it_was_taken_away_does_not_cover_what_was_re
     };
     let (cut_off, other) = (life(1).txn(1), life(2).txn(1));
     let first = lock(cut_off).await;
-    let mut living = Living::default();
+    let mut living = CoordinatorLiveness::default();
     living.add(NodeId(3), Some(2), true);
     fixture.volume.node().note_living(living);
     let tenure = lock(other).await;
@@ -262,7 +262,7 @@ async fn a_lock_granted_again_after_it_was_taken_away_does_not_cover_what_was_re
 
 /// Keeps the first commit, says that nobody answered it, and lets somebody else lock the row before the next.
 struct Dawdling {
-    node: sharddb_shard::Node,
+    node: shard::Node,
     kept: Arc<Mutex<Option<kv::Request>>>,
 }
 
@@ -276,7 +276,7 @@ impl Transport for Dawdling {
                 *self.kept.lock() = Some(request);
                 return ambiguous();
             }
-            self.node.note_living(Living::default());
+            self.node.note_living(CoordinatorLiveness::default());
             let lock = kv::Lock { keys: vec![key("a")], mode: kv::LockMode::Update.into(), ..kv::Lock::default() };
             let header = kv::Header { txn: TXN, ..request.header.clone().expect("a header") };
             self.node.execute(kv::Request { header: Some(header), body: Some(request::Body::Lock(lock)) }).await;
@@ -298,7 +298,7 @@ async fn an_attempt_that_arrives_after_the_next_was_refused_changes_nothing() {
     let error = txn.commit().await.expect_err("somebody else has locked the row");
     assert!(matches!(error, Error::Conflict { .. }), "{error:?}");
     // The other one writes nothing.
-    fixture.volume.node().note_living(Living::default());
+    fixture.volume.node().note_living(CoordinatorLiveness::default());
     let request = kept.lock().take().expect("the first attempt");
     let answer = fixture.volume.node().execute(request).await.body.expect("an answer");
     assert!(is_aborted(&answer), "{answer:?}");
@@ -307,7 +307,7 @@ async fn an_attempt_that_arrives_after_the_next_was_refused_changes_nothing() {
 
 /// Grants every lock as if by another leader than the last one, and the second as if somebody had written meanwhile.
 struct NewLeaders {
-    node: sharddb_shard::Node,
+    node: shard::Node,
     grants: AtomicU32,
 }
 

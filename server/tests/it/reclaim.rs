@@ -1,8 +1,8 @@
 //! Rows of dropped tables go once no snapshot sees them.
 
-use sharddb_executor::{Engine, EngineOptions};
-use sharddb_frontend::{AuthMode, Options, Server};
-use sharddb_storage::Cf;
+use frontend::{AuthMode, Options, Server};
+use session::{Engine, EngineOptions};
+use storage::Cf;
 use tokio_postgres::{Client, NoTls};
 
 use crate::transactions::Fixture;
@@ -17,8 +17,7 @@ async fn connect(server: &Server) -> Client {
 #[test]
 fn rows_of_dropped_tables_are_removed() {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    let runtime =
-        runtime.enable_all().thread_stack_size(sharddb_planner::limits::THREAD_STACK_BYTES).build().expect("a runtime");
+    let runtime = runtime.enable_all().thread_stack_size(plan::limits::THREAD_STACK_BYTES).build().expect("a runtime");
     runtime.block_on(drop_and_reclaim());
 }
 

@@ -5,14 +5,14 @@ use std::sync::{
     atomic::{AtomicU32, Ordering},
 };
 
+use ::kv::{BoxFuture, Client, Error, Isolation, Transport, TxnOptions};
 use bytes::Bytes;
-use sharddb_kv::{BoxFuture, Client, Error, Isolation, Transport, TxnOptions};
-use sharddb_proto::{
-    Coordinator, NodeId, Timestamp, after_prefix,
-    kv::{self, failure, request, response, txn_status},
+use proto::{
+    Coordinator, NodeId, Timestamp, after_prefix, kv,
+    kv::{failure, request, response, txn_status},
 };
-use sharddb_shard::Living;
-use sharddb_storage::{Cf, Engine, Span};
+use shard::CoordinatorLiveness;
+use storage::{Cf, Engine, Span};
 
 use crate::{
     through::Through,
@@ -130,7 +130,7 @@ async fn nobody_waits_for_a_coordinator_that_is_gone() {
         assert!(matches!(answer, response::Body::Prepare(_)), "{answer:?}");
     }
     // Its node started again.
-    let mut living = Living::default();
+    let mut living = CoordinatorLiveness::default();
     living.add(NodeId(3), Some(2), true);
     fixture.volume.node().note_living(living);
     assert_eq!(all(fixture.client()).await, pairs(&[]));
@@ -201,7 +201,7 @@ enum Meanwhile {
 
 /// Loses the answer to the first decision, which is carried out.
 struct LostDecision {
-    node: sharddb_shard::Node,
+    node: shard::Node,
     client: Client,
     loss: failure::Kind,
     meanwhile: Meanwhile,

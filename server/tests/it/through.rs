@@ -1,7 +1,7 @@
 //! The meta group as another client of the same process reaches it.
 
-use sharddb_kv::{BoxFuture, Client, ClusterClient, MetaClient, Result};
-use sharddb_proto::{CatalogVersion, ClusterVersion, Timestamp, meta::RangeDescriptor};
+use kv::{BoxFuture, Client, ClusterClient, MetaClient, Result};
+use proto::{CatalogVersion, ClusterVersion, Timestamp, meta::RangeDescriptor};
 
 /// Asks what a client asks.
 pub(crate) struct Through(pub(crate) Client);

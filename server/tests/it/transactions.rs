@@ -2,15 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
+use ::kv::{Client, Error, Isolation, RowLock, ScanOptions, Txn, TxnOptions};
 use bytes::Bytes;
-use sharddb_kv::{Client, Error, Isolation, RowLock, ScanOptions, Txn, TxnOptions};
-use sharddb_proto::{
-    SqlState, Timestamp,
-    kv::{self, LockMode, WaitPolicy},
+use proto::{
+    SqlState, Timestamp, kv,
+    kv::{LockMode, WaitPolicy},
 };
-use sharddb_raft::log::{LogOptions, RealFiles};
+use raft::log::{LogOptions, RealFiles};
 use sharddb_server::Volume;
-use sharddb_storage::{Cf, Engine, MemoryEngine, Span};
+use storage::{Cf, Engine, MemoryEngine, Span};
 use tempfile::TempDir;
 
 pub(crate) const UPDATE: RowLock = RowLock { mode: LockMode::Update, wait: WaitPolicy::Block, timeout_ms: 0 };
@@ -407,7 +407,7 @@ async fn garbage_goes_and_present_values_stay() {
     let safe = fixture.client().timestamp().await.expect("a timestamp");
     fixture.client().collect_garbage(safe).await.expect("garbage is collected");
     assert_eq!(all(fixture.client()).await, pairs(&[("a", "9")]));
-    assert_eq!(fixture.engine.contents(sharddb_storage::Cf::Data).len(), 1);
+    assert_eq!(fixture.engine.contents(storage::Cf::Data).len(), 1);
     let whole = kv::Span { start: key(""), end: key("z") };
     fixture.client().delete_range(whole).await.expect("the range is deleted");
     assert_eq!(all(fixture.client()).await, []);

@@ -12,9 +12,6 @@ use proto::{
     kv::{self, failure, response, txn_status},
 };
 use raft::Fatal;
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::{Cf, Span};
 
 use super::machine::{Effect, Run, failed, fatal};

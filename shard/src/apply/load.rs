@@ -8,9 +8,6 @@ use proto::{
     kv::{self, response},
 };
 use raft::Fatal;
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::{Cf, Source};
 
 use super::machine::{Effect, Run, fatal};

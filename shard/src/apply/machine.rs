@@ -17,20 +17,17 @@ use proto::{
     kv::{self, command, failure, response},
 };
 use raft::{Capture, Committed, Fatal, StateMachine};
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::{Batch, Cf, Engine, Span};
 use tokio::sync::Notify;
 
 use crate::{
     intent_keys::IntentKeys,
-    kept::Kept,
+    latches::{Latches, Mark},
     local,
     locks::LockTable,
-    marks::{Mark, Marks},
     mvcc::{encode_signed, stored_value, version_key, version_suffix},
     node::Environment,
+    replicated_locks::Kept,
 };
 
 /// About what a version takes beside key and value.
@@ -42,7 +39,7 @@ pub(crate) struct Shared {
     pub(crate) engine: Arc<dyn Engine>,
     /// Present range and epoch.
     pub(crate) range: RwLock<kv::Range>,
-    pub(crate) marks: Marks,
+    pub(crate) marks: Latches,
     pub(crate) locks: Arc<LockTable>,
     /// Keys with intents in the range.
     pub(crate) intents: IntentKeys,
@@ -116,7 +113,7 @@ impl Shared {
             has_aborts: AtomicBool::new(true),
             engine,
             range: RwLock::new(range),
-            marks: Marks::default(),
+            marks: Latches::default(),
             locks,
             intents: IntentKeys::default(),
             kept: Kept::default(),
@@ -130,7 +127,7 @@ impl Shared {
             large: Arc::clone(&environment.large),
         };
         range::load_intents(&shared)?;
-        kept::load_kept(&shared)?;
+        replicated_locks::load_kept(&shared)?;
         range::load_aborts(&shared)?;
         Ok(shared)
     }
@@ -358,7 +355,7 @@ impl StateMachine for Machine {
     }
 }
 
-use super::{kept, range, snapshot};
+use super::{range, replicated_locks, snapshot};
 
 /// A failure of the volume: the replica cannot go on.
 pub(super) fn fatal(error: storage::Error) -> Fatal {

@@ -10,11 +10,11 @@
 //! * No clock, random number or socket is read. A command that cannot be carried out has an outcome that says so.
 
 mod intents;
-mod kept;
 mod load;
 mod machine;
 mod range;
 mod records;
+mod replicated_locks;
 mod snapshot;
 
 pub(crate) use machine::{Machine, Shared};

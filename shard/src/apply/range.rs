@@ -10,14 +10,11 @@ use proto::{
     kv::{self, failure, response, txn_status},
 };
 use raft::Fatal;
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::{Cf, Engine, Span};
 
 use super::{
-    kept::load_kept,
     machine::{Effect, Run, Shared, done, failed, fatal},
+    replicated_locks::load_kept,
 };
 use crate::{intent_keys::Known, local};
 

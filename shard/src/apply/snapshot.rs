@@ -9,15 +9,12 @@ use bytes::Bytes;
 use prost::Message;
 use proto::kv;
 use raft::{Capture, Fatal};
-use sharddb_proto as proto;
-use sharddb_raft as raft;
-use sharddb_storage as storage;
 use storage::{Batch, Cf, Span, export};
 
 use super::{
-    kept::load_kept,
     machine::{Shared, fatal},
     range::{load_aborts, load_intents, read_fences, read_swept},
+    replicated_locks::load_kept,
 };
 use crate::local;
 

@@ -7,8 +7,6 @@ use std::collections::{BTreeMap, HashMap, btree_map};
 use bytes::Bytes;
 use prost::Message;
 use proto::{Timestamp, kv};
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::{Cf, Cursor, Error, Result, Snapshot, Span};
 
 /// Values by key; `None` for deleted ones.

@@ -19,8 +19,6 @@ use fragment::{LeafSource, RowsBuilder, ScanColumn, ScanLeaf, ScanSpec, to_dataf
 use futures::Stream;
 use parking_lot::Mutex;
 use proto::{SqlError, SqlResult};
-use sharddb_fragment as fragment;
-use sharddb_proto as proto;
 use tokio::sync::mpsc;
 
 use super::{PartResult, spans::SpanReader};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use datafusion::{execution::TaskContext, prelude::SessionConfig};
-use sharddb_fragment::QueryMemory;
-use sharddb_proto::SqlResult;
+use fragment::QueryMemory;
+use proto::SqlResult;
 
 /// Rows in a batch when the fragment does not say: DataFusion's own choice.
 const BATCH_ROWS: usize = 8192;

@@ -28,14 +28,12 @@ use fragment::{
 };
 use futures::{StreamExt, stream};
 use proto::{SqlError, SqlResult, Timestamp, TxnId, kv};
-use sharddb_fragment as fragment;
-use sharddb_proto as proto;
 use tokio::{sync::mpsc, time::Instant};
 
 pub(crate) use self::memory::FragmentMemory;
 use self::{leaf::ShardSource, run::Run, spans::SpanReader};
 use crate::{
-    meeting::Standing,
+    intent_resolution::Standing,
     node::Node,
     replica::{Failure, Replica},
 };

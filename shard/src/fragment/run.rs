@@ -18,7 +18,6 @@ use datafusion::{
 };
 use fragment::{FragmentEnd, FragmentError, FragmentPart, FragmentRows, ScanLeaf, from_arrow, from_datafusion};
 use futures::StreamExt;
-use sharddb_fragment as fragment;
 use tokio::{sync::mpsc, time::Instant};
 
 use super::{PartResult, leaf::ShardSource};

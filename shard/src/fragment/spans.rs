@@ -8,14 +8,11 @@ use std::{
 use bytes::Bytes;
 use fragment::RowsBuilder;
 use proto::{SqlError, SqlResult, SqlState, Timestamp, kv};
-use sharddb_fragment as fragment;
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::{Cf, Snapshot, Span};
 
 use super::above::{Above, Values};
 use crate::{
-    meeting::Standing,
+    intent_resolution::Standing,
     mvcc::{Direction, VersionCursor},
 };
 

@@ -4,7 +4,6 @@
 //! it waited itself: who waits for its locks waits for that lock, too.
 
 use proto::TxnId;
-use sharddb_proto as proto;
 use tokio::time::Instant;
 
 use super::{state::State, table::LockTable};

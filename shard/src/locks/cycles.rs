@@ -3,7 +3,6 @@
 use ahash::AHashSet;
 use bytes::Bytes;
 use proto::TxnId;
-use sharddb_proto as proto;
 
 use super::state::State;
 

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use proto::TxnId;
-use sharddb_proto as proto;
 
 use super::LockTable;
 

@@ -17,7 +17,6 @@
 //! The table lives in memory at the leader: a new leader starts without locks, or with those that the last one has left it,
 //! and commits check versions again.
 
-mod bequest;
 mod beside;
 mod cycles;
 mod lent;
@@ -25,6 +24,7 @@ mod modes;
 mod passing;
 mod state;
 mod table;
+mod transfer;
 mod wait;
 
 pub(crate) use lent::Lent;

@@ -1,7 +1,6 @@
 //! Lock modes and which of them conflict.
 
 use proto::kv::LockMode;
-use sharddb_proto as proto;
 
 /// A lock mode. Row modes are PostgreSQL's four, weakest first; table modes apply to whole tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,7 +5,6 @@
 //! pass.
 
 use proto::TxnId;
-use sharddb_proto as proto;
 
 use super::{
     modes::Mode,

@@ -10,7 +10,6 @@ use std::collections::{BTreeSet, VecDeque, hash_map};
 use ahash::AHashMap;
 use bytes::Bytes;
 use proto::{TxnId, table_part};
-use sharddb_proto as proto;
 use smallvec::SmallVec;
 use tokio::{sync::oneshot, time::Instant};
 

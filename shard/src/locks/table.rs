@@ -9,8 +9,7 @@ use ahash::AHashSet;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::{TxnId, is_in_table, table_part};
-use sharddb_proto as proto;
-use sharddb_storage::Span;
+use storage::Span;
 use tokio::{sync::oneshot, time::Instant};
 
 use super::{

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proto::{TxnId, kv::WaitPolicy};
-use sharddb_proto as proto;
 use tokio::{
     sync::oneshot::{self, error::RecvError},
     time::timeout,
@@ -136,7 +135,7 @@ mod tests {
     use std::sync::Arc;
 
     use rand::{Rng, SeedableRng, rngs::StdRng};
-    use sharddb_storage::Span;
+    use storage::Span;
 
     use super::*;
 

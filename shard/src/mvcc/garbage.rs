@@ -1,8 +1,6 @@
 //! Garbage collection: dropping versions that no snapshot can see any more.
 
 use proto::Timestamp;
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::{Batch, Cf, Engine, Result, Span};
 
 use super::{

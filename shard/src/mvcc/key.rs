@@ -1,8 +1,6 @@
 //! The stored form of versions.
 
 use proto::{Timestamp, TxnId};
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::Cf;
 
 /// Tag bytes of version values; part of the format, never reuse a number.

@@ -2,8 +2,6 @@
 
 use bytes::Bytes;
 use proto::{Timestamp, TxnId};
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::{Cf, Engine, Error, Result, Span};
 
 use super::key::{decode_version, signer, split_version, version_key};

@@ -1,8 +1,6 @@
 //! Range reads of versions: one value for each key that has one at a timestamp.
 
 use proto::Timestamp;
-use sharddb_proto as proto;
-use sharddb_storage as storage;
 use storage::{Cf, Cursor, Engine, Result, Span};
 
 use super::{

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use executor::{AccessFile, FileRule};
 use proto::{SqlError, SqlResult, SqlState};
-use sharddb_executor as executor;
-use sharddb_proto as proto;
+use settings::{AccessFile, FileRule};
 
 use super::{super::AuthMode, RuleFile, parse, shown};
 use crate::Tls;

@@ -17,11 +17,9 @@ use std::{
     sync::Arc,
 };
 
-use executor::FileRule;
 use parking_lot::RwLock;
 use proto::{SqlError, SqlResult, SqlState};
-use sharddb_executor as executor;
-use sharddb_proto as proto;
+use settings::FileRule;
 
 pub(crate) use self::{counting::CountingRules, rule::Method};
 use self::{line::lines, rule::Rule};

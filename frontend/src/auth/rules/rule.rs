@@ -2,8 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use executor::FileRule;
-use sharddb_executor as executor;
+use settings::FileRule;
 
 use super::{
     Applicant,

@@ -25,7 +25,7 @@ async fn a_row_past_the_limit_is_refused_by_its_statement() {
         .batch_execute("CREATE TABLE t (v bytea); BEGIN; INSERT INTO t VALUES ('a'); SAVEPOINT s")
         .await
         .expect("a row");
-    let value = vec![0_u8; sharddb_kv::ROW_BYTES_MAX];
+    let value = vec![0_u8; kv::ROW_BYTES_MAX];
     let error = client.execute("INSERT INTO t VALUES ($1)", &[&value]).await.expect_err("too large");
     assert_eq!(error.code(), Some(&SqlState::PROGRAM_LIMIT_EXCEEDED), "{error:?}");
     client.batch_execute("ROLLBACK TO s; INSERT INTO t VALUES ('b'); COMMIT").await.expect("the rest commits");

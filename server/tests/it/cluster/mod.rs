@@ -1,18 +1,18 @@
 //! Clusters of several processes.
 
+mod as_of;
 mod checksums;
 mod demo;
 mod joining;
 mod large_values;
 mod leaving;
 mod messages;
-mod past;
 mod prepared;
 mod refusals;
+mod replica_gc;
 mod scans;
 mod settings;
 mod statistics;
-mod strays;
 mod tokens;
 
 use std::{path::Path, process::Output, time::Duration};

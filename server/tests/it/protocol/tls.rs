@@ -220,8 +220,8 @@ fn certificates_of_nodes_are_read_again() {
     let (old, new) = (directory(), directory());
     for certificates in [&old, &new] {
         let now = certificates.path().metadata().and_then(|found| found.modified()).expect("a time");
-        sharddb_rpc::create_ca(certificates.path(), now).expect("an authority");
-        sharddb_rpc::create_node(certificates.path(), &[], now).expect("a certificate");
+        rpc::create_ca(certificates.path(), now).expect("an authority");
+        rpc::create_node(certificates.path(), &[], now).expect("a certificate");
     }
     let first = Process::start_with(directory(), &["--certs-dir", old.path().to_str().expect("UTF-8")]);
     for name in ["ca.crt", "node.crt", "node.key"] {

@@ -2,7 +2,7 @@
 
 use std::{fs, io::Read, net::TcpListener, path::Path, process::Command, sync::Arc, thread};
 
-use sharddb_proto::ClusterVersion;
+use proto::ClusterVersion;
 
 use crate::{
     cluster::{Cluster, eventually, metric},

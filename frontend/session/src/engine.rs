@@ -1,0 +1,313 @@
+//! What all sessions of a process share: the transactional client, the catalog, cached plans.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicI64, AtomicU64, Ordering},
+    },
+};
+
+use access::{clock::micros_now, relation_counts::RelationCounts};
+use catalog::RoleDescriptor;
+use catalog_store::sequence::Sequences;
+use ddl::temporary::drop_left_behind;
+use fragment::FragmentTransport;
+use pg_catalog::statement_counts::StatementCounts;
+use proto::SqlResult;
+use query::{QueryEngine, QueryOptions};
+use settings::AccessFile;
+
+use crate::{
+    access_file::ClusterRules, activity::Sessions, mock_secret::MockSecret, notify, plan_cache::PlanCache,
+    transaction_numbers::TransactionNumbers,
+};
+
+/// How an engine is set up.
+#[derive(Clone, Debug, Default)]
+pub struct EngineOptions {
+    /// On a fresh cluster: a superuser besides `postgres`, with a database of the same name.
+    pub owner: Option<String>,
+    /// Limits of the vectorized path.
+    pub queries: QueryOptions,
+    /// Where the files of dictionaries are.
+    pub search_files: Option<PathBuf>,
+}
+
+/// Shared by all sessions of a process. Cheap to clone.
+#[derive(Clone)]
+pub struct Engine {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    store: catalog_store::Store,
+    queries: Arc<QueryEngine>,
+    plans: PlanCache,
+    transactions: TransactionNumbers,
+    signals: OnceLock<Box<Signals>>,
+    access_file: OnceLock<Arc<dyn AccessFile>>,
+    cluster_rules: ClusterRules,
+    mock_secret: MockSecret,
+    search_files: Option<PathBuf>,
+    notify: notify::Hub,
+    sessions: Arc<Sessions>,
+    statements: StatementCounts,
+    relations: RelationCounts,
+    /// When the process began: microseconds since 1970.
+    began: i64,
+    /// When it last read its configuration files.
+    reloaded: AtomicI64,
+    /// Transactions committed, and those rolled back or refused at their commit.
+    ended: (AtomicU64, AtomicU64),
+}
+
+/// What reaches a session from outside.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Signal {
+    /// Its statement is cancelled.
+    Cancel,
+    /// The same if its client knows this secret.
+    CancelFor {
+        /// Told to the client when the session began.
+        secret: i64,
+    },
+    /// It ends.
+    Terminate,
+}
+
+/// Reaches the session of this process with this process id; answers whether there is one.
+pub type Signals = dyn Fn(i32, Signal) -> bool + Send + Sync;
+
+impl Engine {
+    /// Opens the catalog, which a fresh cluster gets now.
+    pub async fn open(
+        client: kv::Client,
+        fragments: Arc<dyn FragmentTransport>,
+        options: EngineOptions,
+    ) -> SqlResult<Self> {
+        let store = catalog_store::Store::open(client.clone(), options.owner.as_deref()).await?;
+        let queries = Arc::new(QueryEngine::new(client.clone(), fragments, &options.queries)?);
+        let (plans, transactions, signals, sessions, statements, ended) = Default::default();
+        let (access_file, cluster_rules) = (OnceLock::new(), ClusterRules::read(&client).await?);
+        let (began, notify) = (micros_now(), notify::Hub::new(client.clone()));
+        let inner = Inner {
+            store,
+            queries,
+            plans,
+            transactions,
+            signals,
+            access_file,
+            cluster_rules,
+            mock_secret: MockSecret::new(),
+            search_files: options.search_files,
+            notify,
+            sessions,
+            statements,
+            relations: RelationCounts::default(),
+            began,
+            reloaded: AtomicI64::new(began),
+            ended,
+        };
+        let engine = Self { inner: Arc::new(inner) };
+        let own = Arc::downgrade(&engine.inner);
+        engine.client().set_sessions(Box::new(move |ask| {
+            own.upgrade().map_or_else(Default::default, |inner| Self { inner }.answer_for_sessions(ask))
+        }));
+        drop_left_behind(&engine).await?;
+        Ok(engine)
+    }
+
+    /// The transactional client.
+    pub fn client(&self) -> &kv::Client {
+        self.inner.store.client()
+    }
+
+    /// Says how sessions reach each other (`pg_cancel_backend`, `pg_terminate_backend`). The first word counts.
+    pub fn set_signals(&self, signals: Box<Signals>) {
+        let _ = self.inner.signals.set(signals);
+    }
+
+    /// Says where the host-based access rules are. The first word counts.
+    pub fn set_access_file(&self, file: Arc<dyn AccessFile>) {
+        let _ = self.inner.access_file.set(file);
+    }
+
+    /// Whoever has the access rules, if anybody lets clients in.
+    pub(crate) fn access_file(&self) -> Option<&dyn AccessFile> {
+        self.inner.access_file.get().map(|file| &**file)
+    }
+
+    /// The access rules that were set for all nodes, as lines of their file.
+    pub async fn cluster_rules(&self) -> Option<Arc<str>> {
+        self.inner.cluster_rules.get(self.client()).await
+    }
+
+    /// The cluster's secret for the SCRAM salts of users who do not exist.
+    pub async fn mock_secret(&self) -> &[u8] {
+        self.inner.mock_secret.get(self.client()).await
+    }
+
+    /// Reads again what is read from files.
+    pub fn reload(&self) {
+        self.inner.reloaded.store(micros_now(), Ordering::Relaxed);
+        if let Some(file) = self.inner.access_file.get() {
+            file.reload();
+        }
+    }
+
+    /// Transactions committed since the start, point reads that need none left out.
+    pub fn commits(&self) -> u64 {
+        self.inner.ended.0.load(Ordering::Relaxed)
+    }
+
+    /// Transactions rolled back since the start.
+    pub fn rollbacks(&self) -> u64 {
+        self.inner.ended.1.load(Ordering::Relaxed)
+    }
+
+    /// Who is connected.
+    pub(crate) fn sessions(&self) -> &Arc<Sessions> {
+        &self.inner.sessions
+    }
+
+    /// What statements have cost.
+    pub(crate) fn statements(&self) -> &StatementCounts {
+        &self.inner.statements
+    }
+
+    /// How tables and indexes were used.
+    pub(crate) fn relations(&self) -> &RelationCounts {
+        &self.inner.relations
+    }
+
+    /// Drops the plans that nobody has used since the catalog changed: each keeps the catalog of its time in memory.
+    pub fn forget_old_plans(&self) {
+        self.inner.plans.forget(|snapshot| !self.catalog().is_current(snapshot));
+    }
+
+    /// About how many plans are kept for all sessions.
+    pub fn cached_plans(&self) -> u64 {
+        self.inner.plans.count()
+    }
+
+    /// When the process began: microseconds since 1970.
+    pub(crate) fn began(&self) -> i64 {
+        self.inner.began
+    }
+
+    /// When the configuration files were last read: microseconds since 1970.
+    pub(crate) fn reloaded(&self) -> i64 {
+        self.inner.reloaded.load(Ordering::Relaxed)
+    }
+
+    /// Notifications.
+    pub(crate) fn notify(&self) -> &notify::Hub {
+        &self.inner.notify
+    }
+
+    pub(crate) fn count_commit(&self) {
+        self.inner.ended.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn count_rollback(&self) {
+        self.inner.ended.1.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Reaches a session of this process; answers whether there is one.
+    pub(crate) fn signal_own(&self, backend_pid: i32, signal: Signal) -> bool {
+        self.inner.signals.get().is_some_and(|signals| signals(backend_pid, signal))
+    }
+
+    /// The role of this name, for authentication.
+    pub async fn role(&self, name: &str) -> SqlResult<Option<Arc<RoleDescriptor>>> {
+        Ok(self.catalog().roles().await?.into_iter().find(|role| role.name == name))
+    }
+
+    /// Names of a role and of all that it is a member of, at any distance.
+    pub async fn role_names(&self, role: &RoleDescriptor) -> SqlResult<Vec<String>> {
+        let all = self.catalog().roles().await?;
+        let mut found = vec![role];
+        let mut at = 0;
+        while let Some(member) = found.get(at).copied() {
+            at += 1;
+            for of in all.iter().filter(|of| member.member_of.iter().any(|membership| membership.role == of.oid)) {
+                if found.iter().all(|known| known.oid != of.oid) {
+                    found.push(&**of);
+                }
+            }
+        }
+        Ok(found.into_iter().map(|role| role.name.clone()).collect())
+    }
+
+    /// Whether a role's password is good no more (VALID UNTIL).
+    pub fn has_expired(&self, role: &RoleDescriptor) -> bool {
+        role.valid_until.is_some_and(|until| until < micros_now())
+    }
+
+    /// Whether any role has a password, so that connections must prove who they are.
+    pub async fn has_passwords(&self) -> SqlResult<bool> {
+        Ok(self.catalog().roles().await?.iter().any(|role| role.password.is_some()))
+    }
+
+    /// The vectorized path, for its counters.
+    pub fn queries(&self) -> &Arc<QueryEngine> {
+        &self.inner.queries
+    }
+
+    pub(crate) fn plans(&self) -> &PlanCache {
+        &self.inner.plans
+    }
+
+    pub(crate) fn sequences(&self) -> &Sequences {
+        self.inner.store.sequences()
+    }
+
+    /// Numbers of transactions, and how those of this process have ended.
+    pub(crate) fn transactions(&self) -> &TransactionNumbers {
+        &self.inner.transactions
+    }
+
+    /// A number for a transaction.
+    pub(crate) fn new_transaction_number(&self) -> u64 {
+        self.inner.transactions.next(micros_now(), self.client().node(), self.client().node_modulus())
+    }
+
+    pub(crate) fn catalog(&self) -> &catalog_store::Cache {
+        self.inner.store.catalog()
+    }
+
+    pub(crate) fn store(&self) -> &catalog_store::Store {
+        &self.inner.store
+    }
+
+    /// Drops the indexes whose builders are gone.
+    pub async fn drop_abandoned_indexes(&self) -> SqlResult<()> {
+        ddl::online_index::drop_abandoned(self).await
+    }
+}
+
+impl ddl::Env for Engine {
+    fn store(&self) -> &catalog_store::Store {
+        &self.inner.store
+    }
+
+    fn search_files(&self) -> Option<&Path> {
+        self.inner.search_files.as_deref()
+    }
+
+    fn trusts_until_first_password(&self) -> bool {
+        !self.inner.cluster_rules.were_set() && self.access_file().is_some_and(AccessFile::trusts_until_first_password)
+    }
+
+    fn sessions_in(&self, database: types::Oid) -> kv::BoxFuture<'_, Vec<i32>> {
+        Box::pin(async move {
+            let sessions = self.all_sessions().await;
+            sessions.iter().filter(|session| session.database == database.0).map(|session| session.pid).collect()
+        })
+    }
+
+    fn terminate(&self, backend_pid: i32) -> kv::BoxFuture<'_, bool> {
+        Box::pin(self.signal(backend_pid, Signal::Terminate))
+    }
+}

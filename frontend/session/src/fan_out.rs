@@ -1,0 +1,129 @@
+//! Sessions of all nodes: `pg_stat_activity` and `pg_locks` show them, and a process id reaches them from any node. Likewise
+//! what statements have cost anywhere, and how relations were used.
+
+use catalog::temporary::SESSION_BITS;
+use proto::kv::{
+    AskSessions, ForgetStatements, RelationReport, SessionReport, Sessions, SignalSession, StatementReports,
+    ask_sessions::Wish,
+};
+use types::Oid;
+
+use crate::{Engine, engine::Signal};
+
+impl Engine {
+    /// What the sessions of this process answer to those of another node.
+    pub(crate) fn answer_for_sessions(&self, ask: AskSessions) -> Sessions {
+        match ask.wish {
+            Some(Wish::List(_)) => Sessions { found: true, sessions: self.own_sessions(), ..Sessions::default() },
+            Some(Wish::RunningSince(time)) => {
+                Sessions { found: true, transactions: self.running_transactions(time), ..Sessions::default() }
+            }
+            Some(Wish::OutcomeOf(number)) => {
+                Sessions { found: true, committed: self.transactions().outcome(number), ..Sessions::default() }
+            }
+            Some(Wish::Statements(_)) => {
+                Sessions { found: true, statements: Some(self.statements().reports()), ..Sessions::default() }
+            }
+            Some(Wish::ForgetStatements(which)) => {
+                self.statements().forget(&which);
+                Sessions { found: true, ..Sessions::default() }
+            }
+            Some(Wish::RelationsOf(database)) => {
+                Sessions { found: true, relations: self.relations().reports(Oid(database)), ..Sessions::default() }
+            }
+            Some(Wish::ForgetRelationsOf(database)) => {
+                self.relations().forget(Oid(database));
+                Sessions { found: true, ..Sessions::default() }
+            }
+            Some(Wish::Signal(SignalSession { pid, terminate, secret })) => {
+                let signal = match (terminate, secret) {
+                    (_, Some(secret)) => Signal::CancelFor { secret },
+                    (true, None) => Signal::Terminate,
+                    (false, None) => Signal::Cancel,
+                };
+                Sessions { found: self.signal_own(pid, signal), ..Sessions::default() }
+            }
+            None => Sessions::default(),
+        }
+    }
+
+    fn own_sessions(&self) -> Vec<SessionReport> {
+        self.sessions().all().iter().map(|session| session.report()).collect()
+    }
+
+    /// Numbers of this process's transactions that run, or did at a time (microseconds since 1970).
+    pub(crate) fn running_transactions(&self, time: i64) -> Vec<u64> {
+        // One that ends between the two looks is found by the second.
+        let mut running: Vec<u64> = self.sessions().all().iter().filter_map(|session| session.transaction()).collect();
+        running.extend(self.transactions().ended_after(time));
+        running
+    }
+
+    /// The sessions of every node that answers, in the order of their process ids.
+    pub(crate) async fn all_sessions(&self) -> Vec<SessionReport> {
+        let mut sessions = self.own_sessions();
+        sessions.extend(self.client().other_sessions().await);
+        sessions.sort_by_key(|session| session.pid);
+        sessions
+    }
+
+    /// What statements have cost on every node that answers.
+    pub(crate) async fn all_statements(&self) -> Vec<StatementReports> {
+        let mut all = self.client().other_statements().await;
+        all.push(self.statements().reports());
+        all
+    }
+
+    /// Lets every node forget what some statements have cost.
+    pub(crate) async fn forget_statements(&self, which: ForgetStatements) {
+        self.statements().forget(&which);
+        self.client().forget_statements(which).await;
+    }
+
+    /// How every node that answers has used the relations of a database.
+    pub(crate) async fn all_relations(&self, database: Oid) -> Vec<RelationReport> {
+        let mut all = self.client().other_relations(database.0).await;
+        all.extend(self.relations().reports(database));
+        all
+    }
+
+    /// Lets every node forget that.
+    pub(crate) async fn forget_relations(&self, database: Oid) {
+        self.relations().forget(database);
+        self.client().forget_relations(database.0).await;
+    }
+
+    /// Reaches a session wherever it is; answers whether there is one.
+    pub async fn signal(&self, pid: i32, signal: Signal) -> bool {
+        if self.signal_own(pid, signal) {
+            return true;
+        }
+        let node = node_of(pid);
+        if node == self.client().node() {
+            return false;
+        }
+        let secret = if let Signal::CancelFor { secret } = signal { Some(secret) } else { None };
+        let terminate = signal == Signal::Terminate;
+        self.client().signal_session(node, SignalSession { pid, terminate, secret }).await
+    }
+}
+
+/// The node of a session, modulo 4096, as its process id tells it.
+fn node_of(pid: i32) -> u64 {
+    u64::try_from(pid >> SESSION_BITS).map_or(0, |node| (node + 1) & 0xFFF)
+}
+
+#[cfg(test)]
+mod tests {
+    use catalog::temporary::process_ids_of;
+
+    use super::*;
+
+    #[test]
+    fn a_process_id_tells_its_node() {
+        for node in [1, 2, 77, 4095] {
+            assert_eq!(node_of(process_ids_of(node) + 1), node);
+            assert_eq!(node_of(process_ids_of(node) + (1 << SESSION_BITS) - 1), node);
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Sessions: transaction control, prepared statements, cursors, routines and triggers.
+//!
+//! Called by the frontend through [`Engine`] and [`Session`].
+//!
+//! # Life of a statement
+//! 1. [`Session::parse`] splits a query string; a text that was seen before is recognized without parsing.
+//! 2. [`Session::prepare`] binds it against the catalog snapshot of the session's transaction.
+//! 3. [`Session::execute`] runs it: transaction control in the session itself, a read by key as a point get, everything
+//!    else through `query`, `dml` or `ddl`.
+//! 4. The caller drains the [`Outcome`].
+//!
+//! Does not: speak the wire protocol (the frontend does); know shards or Raft.
+
+#![allow(clippy::disallowed_methods, reason = "sessions tell the time; nothing here is applied by a state machine")]
+
+mod access_file;
+mod activity;
+mod auto_parameterize;
+mod copy_writer;
+mod engine;
+mod fan_out;
+mod mock_secret;
+mod normalize;
+mod notify;
+mod plan_cache;
+mod reclaim;
+mod session;
+mod transaction_numbers;
+mod virtuals;
+
+pub use engine::{Engine, EngineOptions, Signal, Signals};
+pub use notify::Notification;
+pub use session::{
+    CommandTag, CopyIn, CopyOut, NoticeStream, Outcome, Parsed, Prepared, RowBatch, RowStream, Session, SessionStart,
+    TransactionStatus,
+};

@@ -1,0 +1,64 @@
+//! Removing the rows of tables that were dropped, truncated or rewritten.
+//!
+//! The transaction that gives up a storage id leaves a note in the catalog. Once no snapshot can be older than that
+//! transaction, the id's key span is emptied on every shard, and then the note goes. A crash in between repeats it.
+//!
+//! Storage that a transaction was loading when it failed is given up first, and emptied when that is as long ago.
+
+use access::rows::wire_span;
+use bytes::Bytes;
+use catalog_store::{dropped_span, dropped_spans, given_up};
+use kv::{Isolation, RowLock, SnapshotReader, TxnOptions};
+use proto::{
+    SqlResult, Timestamp, TxnId,
+    kv::{LockMode, WaitPolicy},
+};
+
+use crate::Engine;
+
+/// Notes read at a time.
+const BATCH: u32 = 256;
+/// A note is left to whoever works on it already.
+const ALONE: RowLock = RowLock { mode: LockMode::Update, wait: WaitPolicy::Skip, timeout_ms: 0 };
+
+impl Engine {
+    /// Removes what no snapshot at or above `safe` sees any more. Answers how many storage ids were emptied.
+    pub async fn reclaim(&self, safe: Timestamp) -> SqlResult<usize> {
+        let client = self.client();
+        let reader = SnapshotReader::new(client.clone(), TxnId::default(), safe.0);
+        let (start, end) = dropped_span();
+        let mut rest = Some(proto::kv::Span { start, end });
+        let mut reclaimed = 0;
+        while let Some(span) = rest {
+            let (notes, next) = reader.scan(&span, BATCH).await?;
+            for (key, note) in notes {
+                reclaimed += usize::from(self.empty(key, &note).await?);
+            }
+            rest = next;
+        }
+        Ok(reclaimed)
+    }
+
+    async fn empty(&self, key: Bytes, note: &[u8]) -> SqlResult<bool> {
+        let client = self.client();
+        let mut txn = client.begin(TxnOptions { isolation: Isolation::ReadCommitted, read_only: false });
+        let locked = txn.lock(std::slice::from_ref(&key), ALONE).await?;
+        // Somebody else is at it, or was here since the snapshot.
+        if !locked.iter().all(|row| row.locked && row.value.is_some()) {
+            txn.rollback().await;
+            return Ok(false);
+        }
+        if let Some(note) = given_up(note) {
+            // From now on the transaction that was loading it cannot commit, if it lives after all.
+            txn.put(key, note);
+            txn.commit().await?;
+            return Ok(false);
+        }
+        for span in dropped_spans(&key, note)? {
+            client.delete_range(wire_span(span)).await?;
+        }
+        txn.delete(key);
+        txn.commit().await?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,80 @@
+//! CREATE INDEX CONCURRENTLY as a statement of several transactions: see `online_index`.
+
+use std::time::Duration;
+
+use ddl::online_index::{Build, Patience};
+use functions::EvalContext;
+use plan::{CreateIndex, Ddl, Statement};
+use proto::{SqlError, SqlResult};
+
+use super::{CommandTag, Outcome, Session, prepared::Plan};
+
+/// How long a statement that has failed waits for its index to be dropped. That goes on without it, behind open transactions.
+const UNDO_TIME: Duration = Duration::from_secs(1);
+
+/// The index that a session builds.
+pub(super) struct Building {
+    build: Build,
+    _claim: kv::Txn,
+}
+
+/// The index of CREATE INDEX CONCURRENTLY.
+pub(super) fn built_concurrently(statement: &Statement) -> Option<(&Ddl, &CreateIndex)> {
+    let Statement::Ddl(ddl) = statement else { return None };
+    let Ddl::CreateIndex(index) = &**ddl else { return None };
+    index.concurrently.then_some((&**ddl, index))
+}
+
+impl Session {
+    /// Builds an index while others write. Only outside of transaction blocks.
+    pub(super) async fn build_concurrently(&mut self, plan: &Plan, index: (&Ddl, &CreateIndex)) -> SqlResult<Outcome> {
+        plan.check_allowed()?;
+        self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
+        let (eval, _) = self.state.environment(&plan.snapshot);
+        let mut patience = Patience::new(self.state.actor(&eval).lock_timeout_ms);
+        while let Err(error) = self.enter_index(index, &eval, patience.timeout_ms()).await {
+            self.roll_back().await?;
+            patience.after(error).await?;
+        }
+        // From here on the statement cannot begin anew.
+        self.routines.ended += 1;
+        self.commit_transaction().await?;
+        if let Some(build) = self.building.as_ref().map(|building| building.build) {
+            build.fill(&self.state.engine, &eval).await?;
+            let mut changes = self.changes(&eval).await?;
+            build.complete(&mut changes)?;
+            changes.finish();
+            self.commit_transaction().await?;
+            self.building = None;
+        }
+        Ok(Outcome::Command(CommandTag::Named(ddl::tag(index.0))))
+    }
+
+    /// Enters the index. Where there is nothing to be filled, that is all.
+    async fn enter_index(&mut self, index: (&Ddl, &CreateIndex), eval: &EvalContext, wait_ms: u32) -> SqlResult<()> {
+        let mut changes = self.changes(eval).await?;
+        changes.draft.actor.lock_timeout_ms = wait_ms;
+        let build = changes.create_unfilled_index(index.0, index.1).await?;
+        changes.check_prepared()?;
+        changes.finish();
+        let Some(build) = build else { return Ok(()) };
+        let claim = build.claim(&self.state.engine).await?;
+        let claim = claim.ok_or_else(|| SqlError::internal("somebody has claimed an index that is new"))?;
+        self.building = Some(Building { build, _claim: claim });
+        Ok(())
+    }
+
+    /// Drops the index that a failed statement was building.
+    pub(super) async fn give_up_building(&mut self) {
+        let Some(building) = self.building.take() else { return };
+        let engine = self.state.engine.clone();
+        let undone = tokio::spawn(async move {
+            if let Err(error) = building.build.undo(&engine).await {
+                tracing::warn!(%error, "could not drop an index that was not built; it is tried again later");
+            }
+            drop(building);
+        });
+        // It says itself if it fails.
+        let _ = tokio::time::timeout(UNDO_TIME, undone).await;
+    }
+}

@@ -1,0 +1,128 @@
+//! Statements that define data, as a session runs them: `ddl` changes the catalog, and what needs queries follows here.
+
+use catalog::TriggerTiming;
+use ddl::Changes;
+use functions::EvalContext;
+use plan::Ddl;
+use proto::{SqlError, SqlResult, SqlState};
+use types::{Datum, Oid};
+
+use super::{Block, CommandTag, Session, triggers::At};
+use crate::session::SessionState;
+
+impl Session {
+    /// Begins to change the catalog in the session's transaction.
+    pub(super) async fn changes(&mut self, eval: &EvalContext) -> SqlResult<Changes<'_>> {
+        let actor = self.state.actor(eval);
+        self.state.transaction();
+        let Self { state: SessionState { engine, txn, .. }, notices, .. } = self;
+        let txn = txn.as_mut().expect("the transaction was begun");
+        Changes::begin(engine, txn.for_ddl(), actor, eval.clone(), notices).await
+    }
+
+    /// TRUNCATE with the triggers of its tables.
+    pub(super) async fn truncate_attended(
+        &mut self,
+        ddl: &Ddl,
+        (tables, cascade): (&[(Oid, bool)], bool),
+        at: At<'_>,
+    ) -> SqlResult<CommandTag> {
+        let attended = self.state.truncated(tables, cascade, at);
+        self.fire_truncate(&attended, TriggerTiming::Before, at).await?;
+        let tag = self.run_ddl(ddl, at.eval, at.params).await?;
+        self.fire_truncate(&attended, TriggerTiming::After, at).await?;
+        Ok(tag)
+    }
+
+    pub(super) async fn run_ddl(&mut self, ddl: &Ddl, eval: &EvalContext, params: &[Datum]) -> SqlResult<CommandTag> {
+        if self.state.block != Block::None {
+            check_runs_in_block(ddl)?;
+        }
+        if self.state.block != Block::None && matches!(ddl, Ddl::Reindex { .. }) {
+            ddl::check_reindexed_alone(ddl, &self.state.snapshot().await?.catalog)?;
+        }
+        if let Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. } = ddl
+            && table.name.schema == eval.temp_schema()
+        {
+            self.refuse_restricted("create temporary table")?;
+        }
+        // What fills a new table does not see it.
+        let before = match ddl {
+            Ddl::CreateTableAs { .. } | Ddl::CreateMaterializedView { .. } => Some(self.state.snapshot().await?),
+            _ => None,
+        };
+        let actor = self.state.actor(eval);
+        self.state.transaction();
+        let Self { state: SessionState { engine, txn, host, .. }, notices, trigger_state, .. } = self;
+        let txn = txn.as_mut().expect("the transaction was begun");
+        let mut changes = Changes::begin(engine, txn.for_ddl(), actor, eval.clone(), notices).await?;
+        changes.own_sequences = Some(ddl::SessionSequences { own: &host.own_sequences, snapshot: &host.snapshot });
+        ddl::check_not_in_use(ddl, &trigger_state.changing, &changes.draft.catalog)?;
+        let locked = ddl::locked_relations(ddl, &changes.draft.catalog);
+        let existed = matches!(ddl, Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. }
+            | Ddl::CreateMaterializedView { table, .. } if changes.draft.has_relation(&table.name));
+        changes.run(ddl).await?;
+        changes.check_prepared()?;
+        let schema = match ddl {
+            Ddl::CreateSchema { name, owner, elements, .. } if !elements.is_empty() => {
+                let (name, owner) = changes.draft.names_of_new_schema(name.as_deref(), owner.as_ref())?;
+                Some((name, owner, elements))
+            }
+            _ => None,
+        };
+        let left = std::mem::take(&mut changes.left);
+        changes.finish();
+        locked.into_iter().for_each(|(relation, mode)| self.activity.lock(relation, mode));
+        if !left.is_empty() {
+            Box::pin(self.check_left(&left)).await?;
+        }
+        if let Some((name, owner, elements)) = schema {
+            self.fill_schema(&name, &owner, elements).await?;
+        }
+        if let Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. } = ddl
+            && !existed
+        {
+            self.created_table(table).await?;
+        }
+        if let Ddl::CreateTableAs { table, query, with_data: true } = ddl
+            && !existed
+        {
+            let count = self.fill_created_table(&table.name, query, before, eval, params).await?;
+            return Ok(CommandTag::Select(count));
+        }
+        match ddl {
+            Ddl::CreateMaterializedView { view, with_data: true, .. } if !existed => {
+                let count = self.fill_created_table(&view.name, &view.query, before, eval, params).await?;
+                return Ok(CommandTag::Select(count));
+            }
+            Ddl::Refresh { name, with_data: true, .. } => self.refresh_as_owner(name).await?,
+            _ => {}
+        }
+        Ok(CommandTag::Named(ddl::tag(ddl)))
+    }
+}
+
+/// 25001 for a statement that wants a transaction of its own.
+pub(super) fn check_runs_in_block(ddl: &Ddl) -> SqlResult<()> {
+    let what = match ddl::runs_alone(ddl) {
+        Some(what) => what,
+        None if detaches_concurrently(ddl) => "ALTER TABLE ... DETACH CONCURRENTLY",
+        None if places(ddl) => "changing the replication factor of a table",
+        None => return Ok(()),
+    };
+    let message = format!("{what} cannot run inside a transaction block");
+    Err(SqlError::new(SqlState::ActiveSqlTransaction, message))
+}
+
+/// Whether a statement changes where replicas are, which no rollback takes back.
+fn places(ddl: &Ddl) -> bool {
+    let moves = |action: &plan::AlterTable| matches!(action, plan::AlterTable::ReplicationFactor(_));
+    matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().any(moves))
+}
+
+fn detaches_concurrently(ddl: &Ddl) -> bool {
+    let detaches = |action: &plan::AlterTable| {
+        matches!(action, plan::AlterTable::DetachPartition { mode: plan::Detach::Concurrently, .. })
+    };
+    matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().any(detaches))
+}

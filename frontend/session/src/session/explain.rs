@@ -1,0 +1,230 @@
+//! EXPLAIN.
+
+use std::{sync::Arc, time::Instant};
+
+use access::{eval, paths::Access};
+use catalog::TableDescriptor;
+use dml::TablePlan;
+use functions::EvalContext;
+use plan::{Ddl, Explain, ExplainFormat, Insert, InsertSource, Query, Statement};
+use proto::{SqlError, SqlResult};
+use query::{Explained, Figure, Note, Showing};
+use types::Datum;
+
+use super::{
+    Session, SessionState,
+    joined::{delete_query, update_query},
+    planning::work_of,
+    prepared::{Plan, Work},
+    rewritten::part_of,
+};
+
+impl Session {
+    pub(super) async fn explain(
+        &mut self,
+        plan: &Arc<Plan>,
+        explain: &Explain,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Vec<String>> {
+        let Explain { analyze, verbose, costs, timing, .. } = *explain;
+        let showing = Showing { analyze, verbose, costs, without_times: !timing };
+        let begun = Instant::now();
+        let mut explained = match &explain.statement {
+            Statement::Execute { name, texts, .. } => {
+                let (plan, params) = self.named_plan(name, texts, eval).await?;
+                plan.check_allowed()?;
+                self.explained(&plan, &plan.statement, showing, eval, &params).await?
+            }
+            Statement::DeclareCursor(declare) => {
+                let query = Statement::Query(Box::new(declare.query.clone()));
+                self.explained(plan, &query, showing, eval, params).await?
+            }
+            statement => self.explained(plan, statement, showing, eval, params).await?,
+        };
+        if !explain.summary {
+            explained.figures.clear();
+        } else if !analyze {
+            explained.figures.push(("Planning Time", Figure::Time(begun.elapsed())));
+        }
+        let spell = |line: String| match &eval.format.names {
+            Some(names) => names.spell(&line).into_owned(),
+            None => line,
+        };
+        let text = match explain.format {
+            ExplainFormat::Text => return Ok(explained.lines(showing).into_iter().map(spell).collect()),
+            ExplainFormat::Json => serde_json::to_string_pretty(&explained.json(showing))
+                .map_err(|error| SqlError::internal(error.to_string()))?,
+            ExplainFormat::Xml => query::xml(&explained.json(showing)),
+            ExplainFormat::Yaml => query::yaml(&explained.json(showing)),
+        };
+        Ok(vec![spell(text)])
+    }
+
+    /// The plan of a statement. ANALYZE runs it and drops what it answers.
+    async fn explained(
+        &mut self,
+        plan: &Plan,
+        statement: &Statement,
+        showing: Showing,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Explained> {
+        let work = work_of(statement, &plan.snapshot.catalog, eval)?;
+        if let Statement::Query(query) = statement
+            && self.state.is_general(&work, eval, params)?
+        {
+            return self.explained_query(query, showing.analyze, params).await;
+        }
+        let note = self.note_for(plan, (statement, &work), eval, params).await?;
+        let mut explained = Explained { note, figures: Vec::new() };
+        if showing.analyze {
+            let inner = Plan { fields: None, work, ..part_of(plan, statement, eval)? };
+            let before = Instant::now();
+            Box::pin(self.run_work_of(Arc::new(inner), params.to_vec())).await?;
+            explained.figures.push(("Execution Time", Figure::Time(before.elapsed())));
+        }
+        Ok(explained)
+    }
+
+    async fn note_for(
+        &mut self,
+        plan: &Plan,
+        (statement, work): (&Statement, &Work),
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Note> {
+        Ok(match (statement, work) {
+            (_, Work::Keyed(keyed)) => access_note(&keyed.table, &keyed.access).detail("Path: keyed"),
+            (_, Work::Computed(_)) => Note::titled("Result"),
+            (Statement::Query(query), work) if self.state.is_general(work, eval, params)? => {
+                self.note_of(query, params).await?
+            }
+            (_, Work::Few(few)) => few.note(access_note),
+            (_, Work::Locked(locked)) => {
+                Note::titled("LockRows").with_child(access_note(&locked.target.table, &locked.target.access))
+            }
+            (_, Work::Update(update)) => {
+                Note::titled(format!("Update on {}", update.target.table.name)).with_child(target_note(&update.target))
+            }
+            (_, Work::Delete(delete)) => {
+                Note::titled(format!("Delete on {}", delete.target.table.name)).with_child(target_note(&delete.target))
+            }
+            (Statement::Insert(insert), _) => self.insert_note(insert, params).await?,
+            (Statement::Update(update), _) => {
+                let title = format!("Update on {}", update.target.table.name);
+                let table = TablePlan::new(&update.target.table, &plan.snapshot.catalog, eval)?;
+                Note::titled(title).with_child(self.note_of(&update_query(update, &table), params).await?)
+            }
+            (Statement::Delete(delete), _) => {
+                let title = format!("Delete on {}", delete.target.table.name);
+                Note::titled(title).with_child(self.note_of(&delete_query(delete), params).await?)
+            }
+            (Statement::Merge(merge), _) => {
+                let title = format!("Merge on {}", merge.target.table.name);
+                Note::titled(title).with_child(self.note_of(&merge.rows, params).await?)
+            }
+            (Statement::WithChanges(with), _) => {
+                let changes = with.changes.iter().map(|(_, change)| change);
+                let note = Box::pin(self.part_note(plan, &with.main, eval, params)).await?;
+                self.notes_below(note, plan, changes, eval, params).await?
+            }
+            (Statement::Rewritten(rewritten), _) => {
+                self.notes_below(Note::titled("Rules"), plan, rewritten.parts.iter(), eval, params).await?
+            }
+            (Statement::Ddl(ddl), _) if let Some(query) = filling(ddl) => self.note_of(query, params).await?,
+            _ => return Err(SqlError::unsupported("EXPLAIN of this statement")),
+        })
+    }
+
+    /// The plan of a part of a statement.
+    async fn part_note(
+        &mut self,
+        plan: &Plan,
+        part: &Statement,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Note> {
+        let work = work_of(part, &plan.snapshot.catalog, eval)?;
+        self.note_for(plan, (part, &work), eval, params).await
+    }
+
+    async fn notes_below(
+        &mut self,
+        mut note: Note,
+        plan: &Plan,
+        parts: impl Iterator<Item = &Statement>,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Note> {
+        for part in parts {
+            note = note.with_child(Box::pin(self.part_note(plan, part, eval, params)).await?);
+        }
+        Ok(note)
+    }
+
+    async fn explained_query(&mut self, query: &Query, analyze: bool, params: &[Datum]) -> SqlResult<Explained> {
+        if analyze {
+            return self.analyzed(query, params).await;
+        }
+        let context = self.run_context().await?;
+        query::explain(query, params, &mut self.state.transaction().kv, &context).await
+    }
+
+    /// The plan of a query inside a statement.
+    async fn note_of(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Note> {
+        self.explained_query(query, false, params).await.map(|explained| explained.note)
+    }
+
+    async fn insert_note(&mut self, insert: &Insert, params: &[Datum]) -> SqlResult<Note> {
+        let note = Note::titled(format!("Insert on {}", insert.table.name));
+        Ok(match &insert.source {
+            InsertSource::Query(query) if insert.ctes.is_empty() => note.with_child(self.note_of(query, params).await?),
+            _ => note,
+        })
+    }
+}
+
+impl SessionState {
+    /// Whether a query is run by operators.
+    fn is_general(&self, work: &Work, eval: &EvalContext, params: &[Datum]) -> SqlResult<bool> {
+        match work {
+            Work::Statement => Ok(true),
+            Work::Few(few) => Ok(!few.may_run(self.engine.client(), &eval::Context { session: eval, params })?),
+            _ => Ok(false),
+        }
+    }
+}
+
+/// The query whose rows a new table gets.
+fn filling(ddl: &Ddl) -> Option<&Query> {
+    match ddl {
+        Ddl::CreateTableAs { query, .. } => Some(query),
+        Ddl::CreateMaterializedView { view, .. } => Some(&view.query),
+        _ => None,
+    }
+}
+
+/// How the rows that a statement changes are reached.
+fn target_note(target: &dml::TargetPlan) -> Note {
+    match target.inverted.as_ref().and_then(|inverted| target.table.index(inverted.index)) {
+        Some(index) => Note::titled(format!("Index Scan using {} on {}", index.name, target.table.name)),
+        None => access_note(&target.table, &target.access),
+    }
+}
+
+/// How the rows of one table are reached.
+fn access_note(table: &TableDescriptor, access: &Access) -> Note {
+    let shards = match table.sharding {
+        catalog::Sharding::Range { shards } | catalog::Sharding::Hash { shards, .. } => shards,
+    };
+    let index = table.index(access.index()).map_or("", |index| index.name.as_str());
+    match access {
+        Access::Point { .. } => {
+            Note::titled(format!("Index Scan using {index} on {}", table.name)).detail(format!("Shards: 1 of {shards}"))
+        }
+        Access::Span { .. } => Note::titled(format!("Index Range Scan using {index} on {}", table.name))
+            .detail(format!("Shards: up to {shards}")),
+        Access::Full => Note::titled(format!("Seq Scan on {}", table.name)).detail(format!("Shards: {shards}")),
+    }
+}

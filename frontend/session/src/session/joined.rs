@@ -1,0 +1,273 @@
+//! DML whose rows come from a query: INSERT … SELECT, UPDATE … FROM, DELETE … USING, and conditions with subqueries.
+
+use std::sync::Arc;
+
+use ahash::AHashSet;
+use bytes::Bytes;
+use catalog_store::Snapshot;
+use dml::{
+    BATCH_ROWS, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, LockRequest, RowPolicies, TablePlan,
+    Written,
+};
+use functions::EvalContext;
+use plan::{Delete, Expr, Field, Insert, InsertSource, JoinKind, QualifiedName, Query, Relation, TableScan, Update};
+use proto::{SqlError, SqlResult, kv::LockMode};
+use types::Datum;
+
+use super::{Session, prepared::Plan, recheck::key_in};
+
+impl Session {
+    /// INSERT … SELECT, or VALUES with subqueries.
+    pub(super) async fn insert_from_query(
+        &mut self,
+        plan: &Plan,
+        insert: &Insert,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Written> {
+        let insert_plan = Arc::new(InsertPlan::new(insert, &plan.snapshot.catalog, eval)?);
+        let query = source_query(insert)?;
+        let mut served = self.start_query(&query, params, &[]).await?;
+        let types: Vec<types::Oid> = query.fields.iter().map(|field| field.sql_type.oid).collect();
+        let mut inserter = Inserter::new(insert_plan);
+        while let Some(batch) = self.next_served(&mut served).await? {
+            let mut dml = self.dml(plan, eval, params);
+            for row in fragment::batch_rows(&types, &batch)? {
+                inserter.push(row, &mut dml).await?;
+            }
+            if served.calls_routines {
+                // The next call sees these rows.
+                inserter.flush(&mut dml).await?;
+            }
+        }
+        self.dml(plan, eval, params).finish_insert(inserter).await
+    }
+
+    /// Fills a table that CREATE TABLE AS has just made. The query sees the system catalog as it was `before`.
+    pub(super) async fn fill_created_table(
+        &mut self,
+        name: &QualifiedName,
+        query: &Query,
+        before: Option<Arc<Snapshot>>,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<u64> {
+        let snapshot = self.state.snapshot().await?;
+        let Some(catalog::Descriptor::Table(created)) = snapshot.catalog.relation(&name.schema, &name.name) else {
+            return Err(SqlError::internal("the created table is missing"));
+        };
+        let insert = Insert {
+            ctes: Vec::new(),
+            columns: (0..created.columns.len()).collect(),
+            table: created.clone(),
+            source: InsertSource::Query(Box::new(query.clone())),
+            defaults: Vec::new(),
+            generated: Vec::new(),
+            checks: Vec::new(),
+            row_checks: Vec::new(),
+            view_checks: Vec::new(),
+            overriding_system: false,
+            overriding_user: false,
+            on_conflict: None,
+            returning: None,
+            system: catalog::SystemColumns::default(),
+            members: None,
+        };
+        let plan = Plan {
+            reads_clock: false,
+            of_transaction: false,
+            denied: None,
+            fingerprint: 0,
+            statement: plan::Statement::Nothing { tag: "" },
+            parameters: Vec::new(),
+            fields: None,
+            work: super::prepared::Work::Statement,
+            snapshot,
+        };
+        self.shown_catalog = before;
+        let written = self.insert_from_query(&plan, &insert, eval, params).await;
+        self.shown_catalog = None;
+        written.map(|written| written.count)
+    }
+
+    /// Fills a materialized view that REFRESH has just emptied.
+    pub(super) async fn fill_refreshed(&mut self, name: &QualifiedName, eval: &EvalContext) -> SqlResult<()> {
+        let snapshot = self.state.snapshot().await?;
+        let view = match snapshot.catalog.relation(&name.schema, &name.name) {
+            Some(catalog::Descriptor::Table(table)) => table.as_view(),
+            _ => None,
+        };
+        let view = view.ok_or_else(|| SqlError::internal("the materialized view is missing"))?;
+        let context = binder::BindContext { catalog: &snapshot.catalog, eval };
+        let query = binder::bind_view_query(&view, &context)?;
+        self.fill_created_table(name, &query, None, eval, &[]).await.map(drop)
+    }
+
+    /// UPDATE with FROM or subqueries.
+    pub(super) async fn update_joined(
+        &mut self,
+        plan: &Plan,
+        update: &Update,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Written> {
+        let target = JoinedTarget::new(&update.target, &update.view_checks, &plan.snapshot.catalog, eval)?;
+        let query = update_query(update, &target.table);
+        let change = update_change(update);
+        let rows = self.locked_rows((&query, update.target.reference), target.lock(&change), params).await?;
+        self.dml(plan, eval, params).change_joined(&target, rows, &change).await
+    }
+
+    /// DELETE with USING or subqueries.
+    pub(super) async fn delete_joined(
+        &mut self,
+        plan: &Plan,
+        delete: &Delete,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Written> {
+        let target = JoinedTarget::new(&delete.target, &[], &plan.snapshot.catalog, eval)?;
+        let query = delete_query(delete);
+        let change = JoinedChange::Delete { returning: delete.returning.as_ref() };
+        let rows = self.locked_rows((&query, delete.target.reference), target.lock(&change), params).await?;
+        self.dml(plan, eval, params).change_joined(&target, rows, &change).await
+    }
+
+    /// Finds rows by a query and locks them. Of several rows for one row of the target, the first that qualifies counts.
+    pub(super) async fn locked_rows(
+        &mut self,
+        (query, reference): (&Query, usize),
+        mode: LockMode,
+        params: &[Datum],
+    ) -> SqlResult<Vec<JoinedRow>> {
+        let mut running =
+            self.start_locking(query, vec![(vec![reference], LockRequest::waiting(mode))], params).await?;
+        // By their keys at the snapshot.
+        let mut taken: AHashSet<Bytes> = AHashSet::new();
+        let mut rows = Vec::new();
+        while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {
+            let is_open = |row: Vec<Datum>| Some((key_in(row.last()?).filter(|key| !taken.contains(key))?, row));
+            let (keys, found): (Vec<Bytes>, Vec<_>) = found.into_iter().filter_map(is_open).unzip();
+            for (old_key, row) in keys.into_iter().zip(self.lock_found(&mut running, found).await?) {
+                if let Some(mut values) = row
+                    && let Some(key) = values.pop().as_ref().and_then(key_in)
+                    && taken.insert(old_key)
+                {
+                    rows.push(JoinedRow { key, values });
+                }
+            }
+        }
+        Ok(self.not_changed_yet(rows))
+    }
+
+    /// Rows that an earlier part of the statement has changed are left alone.
+    fn not_changed_yet(&mut self, mut rows: Vec<JoinedRow>) -> Vec<JoinedRow> {
+        let Some(frozen) = self.frozen.clone() else { return rows };
+        let txn = self.state.transaction();
+        rows.retain(|row| !frozen.is_changed(&txn.kv, &row.key));
+        rows
+    }
+}
+
+/// The query whose rows an INSERT takes.
+pub(super) fn source_query(insert: &Insert) -> SqlResult<Query> {
+    Ok(match &insert.source {
+        InsertSource::Query(query) if insert.ctes.is_empty() => query.as_ref().clone(),
+        InsertSource::Query(query) => {
+            let fields = query.fields.clone();
+            let body = Relation::Derived { query: query.clone(), lateral: false };
+            Query { ctes: insert.ctes.clone(), body, fields, locks: Vec::new(), shown: None }
+        }
+        InsertSource::Values(rows) => values_query(insert, rows),
+        InsertSource::Defaults => return Err(SqlError::internal("DEFAULT VALUES with a query")),
+    })
+}
+
+/// What becomes of the rows of an UPDATE.
+pub(super) fn update_change(update: &Update) -> JoinedChange<'_> {
+    let columns = update.assignments.iter().map(|(column, _)| *column).collect();
+    let policies = RowPolicies::new(&update.row_checks);
+    JoinedChange::Update { columns, returning: update.returning.as_ref(), policies }
+}
+
+/// The rows of an UPDATE with the values that they get.
+pub(super) fn update_query(update: &Update, table: &TablePlan) -> Query {
+    let values = update.assignments.iter().map(|(column, value)| match value {
+        Expr::Default => table.defaults[*column].clone(),
+        value => value.clone(),
+    });
+    let sources = Sources { ctes: &update.ctes, target: &update.target, from: update.from.as_ref() };
+    joined_query(&sources, update.condition.as_ref(), values.collect())
+}
+
+/// The rows of an UPDATE as they are.
+pub(super) fn rows_of_update(update: &Update) -> Query {
+    let sources = Sources { ctes: &update.ctes, target: &update.target, from: update.from.as_ref() };
+    joined_query(&sources, update.condition.as_ref(), Vec::new())
+}
+
+/// The rows of a DELETE.
+pub(super) fn delete_query(delete: &Delete) -> Query {
+    let sources = Sources { ctes: &delete.ctes, target: &delete.target, from: delete.using.as_ref() };
+    joined_query(&sources, delete.condition.as_ref(), Vec::new())
+}
+
+/// What a joined statement reads.
+struct Sources<'s> {
+    ctes: &'s [plan::Cte],
+    target: &'s TableScan,
+    from: Option<&'s Relation>,
+}
+
+/// The target's columns, those of FROM, and further values, of the rows that a condition chooses.
+fn joined_query(sources: &Sources<'_>, condition: Option<&Expr>, values: Vec<Expr>) -> Query {
+    let target = (Relation::Scan(sources.target.clone()), sources.target.fields.clone());
+    rows_query(sources.ctes, target, (sources.from, condition), values)
+}
+
+/// The same for a target whose rows come from anywhere.
+pub(super) fn rows_query(
+    ctes: &[plan::Cte],
+    (mut body, mut fields): (Relation, Vec<Field>),
+    (from, condition): (Option<&Relation>, Option<&Expr>),
+    values: Vec<Expr>,
+) -> Query {
+    if let Some(from) = from {
+        fields.extend(plan::fields_of(from));
+        let (left, right) = (Box::new(body), Box::new(from.clone()));
+        body = Relation::Join { left, right, kind: JoinKind::Inner, on: None };
+    }
+    if let Some(condition) = condition {
+        body = Relation::Filter { input: Box::new(body), condition: condition.clone() };
+    }
+    let columns = fields.iter().enumerate().map(|(index, field)| Expr::Column { index, sql_type: field.sql_type });
+    let mut exprs: Vec<Expr> = columns.collect();
+    for value in values {
+        fields.push(Field { name: "value".to_owned(), sql_type: value.sql_type(), origin: (0, 0) });
+        exprs.push(value);
+    }
+    let body = Relation::Project { input: Box::new(body), exprs, fields: fields.clone() };
+    Query { ctes: ctes.to_vec(), body, fields, locks: Vec::new(), shown: None }
+}
+
+/// VALUES with subqueries as a query of its own.
+fn values_query(insert: &Insert, rows: &[Vec<Expr>]) -> Query {
+    let fields: Vec<Field> = insert
+        .columns
+        .iter()
+        .map(|column| {
+            let column = &insert.table.columns[*column];
+            Field { name: column.name.clone(), sql_type: column.sql_type, origin: (0, 0) }
+        })
+        .collect();
+    let row = |row: &Vec<Expr>| {
+        let values = row.iter().zip(&insert.columns).map(|(expr, column)| match expr {
+            Expr::Default => insert.defaults[*column].clone(),
+            expr => expr.clone(),
+        });
+        values.collect()
+    };
+    let rows = rows.iter().map(row).collect();
+    let body = Relation::Values { rows, fields: fields.clone() };
+    Query { ctes: insert.ctes.clone(), body, fields, locks: Vec::new(), shown: None }
+}

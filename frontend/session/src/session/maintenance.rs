@@ -1,0 +1,171 @@
+//! LOCK TABLE, VACUUM, ANALYZE and CHECKPOINT.
+
+use std::sync::Arc;
+
+use access::{bind, partitions::with_children, rows::wire_span, statistics};
+use catalog::{
+    Descriptor, TableDescriptor, key,
+    rights::{PredefinedRole, Privileges, Rights, denied},
+};
+use catalog_store::prepared_transactions;
+use functions::EvalContext;
+use proto::{Notice, SqlResult, SqlState, kv::WaitPolicy};
+
+use super::{Block, CommandTag, Session, SessionState};
+
+impl Session {
+    /// The named tables, or all, that the user owns, or all of them for the database's owner. Others are skipped with a warning;
+    /// `None` if nothing else is left.
+    async fn maintained(
+        &mut self,
+        named: &[Arc<TableDescriptor>],
+        verb: &str,
+        eval: &EvalContext,
+    ) -> SqlResult<Option<Vec<Arc<TableDescriptor>>>> {
+        let tables = if named.is_empty() { self.state.all_tables().await? } else { named.to_vec() };
+        let snapshot = self.state.snapshot().await?;
+        let rights = Rights::of(&snapshot.catalog, &eval.user);
+        if rights.has_role(snapshot.database.owner) {
+            return Ok(Some(tables));
+        }
+        let (own, others): (Vec<_>, Vec<_>) = tables.into_iter().partition(|table| rights.has_role(table.owner));
+        for table in others {
+            let message = format!("skipping \"{}\" --- only table or database owner can {verb} it", table.name);
+            self.notices.push(Notice::warning(SqlState::Warning, message));
+        }
+        Ok(Some(own).filter(|own| !own.is_empty()))
+    }
+
+    /// VACUUM: collects versions and dropped tables that no snapshot sees any more, now.
+    pub(super) async fn vacuum(
+        &mut self,
+        tables: &[Arc<TableDescriptor>],
+        analyze: bool,
+        eval: &EvalContext,
+    ) -> SqlResult<CommandTag> {
+        if self.state.block == Block::Explicit {
+            let message = "VACUUM cannot run inside a transaction block";
+            return Err(proto::SqlError::new(SqlState::ActiveSqlTransaction, message));
+        }
+        let Some(tables) = self.maintained(tables, "vacuum", eval).await? else {
+            return Ok(CommandTag::Named("VACUUM"));
+        };
+        let client = self.state.engine.client();
+        let safe = client.report_safe_point().await?;
+        client.collect_garbage(safe).await?;
+        self.state.engine.reclaim(safe).await?;
+        if analyze {
+            self.analyze(&tables, eval).await?;
+        }
+        Ok(CommandTag::Named("VACUUM"))
+    }
+
+    /// ANALYZE: reads the tables and keeps their statistics in the catalog.
+    pub(super) async fn analyze(
+        &mut self,
+        tables: &[Arc<TableDescriptor>],
+        eval: &EvalContext,
+    ) -> SqlResult<CommandTag> {
+        let Some(own) = self.maintained(tables, "analyze", eval).await? else {
+            return Ok(CommandTag::Named("ANALYZE"));
+        };
+        let mut tables = with_children(&own, &self.state.snapshot().await?.catalog);
+        tables.sort_by_key(|table| table.oid);
+        tables.dedup_by_key(|table| table.oid);
+        let tables = tables.into_iter().filter(|table| !table.family.is_partitioned());
+        let mut found = Vec::new();
+        let cancel = self.cancel.clone();
+        let snapshot = self.state.snapshot().await?;
+        for table in tables {
+            // Expressions of indexes are their owner's code, which must not run with the privileges of whoever analyzes.
+            let mark = self.state.host.settings.lock().mark();
+            if let Some(Descriptor::Role(owner)) = snapshot.catalog.get(table.owner) {
+                self.state.host.act_as_owner(&owner.name, &snapshot.catalog);
+            }
+            let (eval, _) = self.state.environment(&snapshot);
+            let bind = |text: &str| bind::row_expression(&snapshot.catalog, &eval, &table, text);
+            let collected = statistics::collect(&mut self.state.transaction().kv, &table, bind, &eval, &cancel).await;
+            self.state.host.settings.lock().rollback_to(mark);
+            found.push((table.oid, collected?));
+        }
+        let mut changes = self.changes(eval).await?;
+        for (oid, statistics) in found {
+            let Some(Descriptor::Table(table)) = changes.draft.catalog.get(oid).cloned() else { continue };
+            let table = TableDescriptor { statistics: Some(statistics), ..TableDescriptor::clone(&table) };
+            changes.put(Descriptor::Table(Arc::new(table)))?;
+        }
+        changes.check_prepared()?;
+        changes.finish();
+        Ok(CommandTag::Named("ANALYZE"))
+    }
+}
+
+impl SessionState {
+    /// 42501 unless the user has any of these privileges on each table.
+    pub(super) fn check_may_lock(
+        &self,
+        tables: &[Arc<TableDescriptor>],
+        privileges: Privileges,
+        eval: &EvalContext,
+    ) -> SqlResult<()> {
+        let catalog = functions::Host::catalog(&*self.host);
+        let rights = Rights::of(&catalog, &eval.user);
+        let may_not =
+            |table: &&Arc<TableDescriptor>| rights.on(&Descriptor::Table(Arc::clone(table)), privileges).is_empty();
+        tables.iter().find(may_not).map_or(Ok(()), |table| Err(denied("table", &table.name)))
+    }
+
+    pub(super) async fn lock_tables(
+        &mut self,
+        tables: &[Arc<TableDescriptor>],
+        exclusive: bool,
+        nowait: bool,
+    ) -> SqlResult<CommandTag> {
+        let timeout_ms = self.host.settings.lock().effective().lock_timeout_ms;
+        let wait = if nowait { WaitPolicy::Nowait } else { WaitPolicy::Block };
+        let snapshot = self.snapshot().await?;
+        let mut tables = with_children(tables, &snapshot.catalog);
+        for (gid, change) in prepared_transactions::catalog_changes(self.engine.client()).await? {
+            if let Some(table) = tables.iter().find(|table| change.has_written(table.oid)) {
+                return Err(prepared_transactions::not_available(&table.name, &gid));
+            }
+        }
+        while !tables.is_empty() {
+            let txn = self.block_transaction("LOCK TABLE")?;
+            for table in &tables {
+                if exclusive {
+                    let spans = key::table_spans(table.storage_id, &table.sharding).into_iter().map(wire_span);
+                    txn.kv.shut_table(&spans.collect::<Vec<_>>(), wait, timeout_ms).await?;
+                } else {
+                    txn.kv.share_table(wire_span(key::own_span(table.storage_id)), wait, timeout_ms).await?;
+                }
+            }
+            // Whoever held a lock before may have given the table another storage.
+            let now = self.snapshot().await?;
+            let moved = |table: &Arc<TableDescriptor>| {
+                now.catalog.table(table.oid).filter(|now| now.storage_id != table.storage_id).cloned()
+            };
+            tables = tables.iter().filter_map(moved).collect();
+        }
+        Ok(CommandTag::Named("LOCK TABLE"))
+    }
+
+    /// CHECKPOINT has nothing to write: what was acknowledged is in the log, and storage flushes by itself.
+    pub(super) fn checkpoint(&self, eval: &EvalContext) -> SqlResult<CommandTag> {
+        let catalog = functions::Host::catalog(&*self.host);
+        if Rights::of(&catalog, &eval.user).has_role(PredefinedRole::CHECKPOINT) {
+            return Ok(CommandTag::Named("CHECKPOINT"));
+        }
+        let message = "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT";
+        Err(proto::SqlError::new(SqlState::InsufficientPrivilege, message))
+    }
+
+    async fn all_tables(&mut self) -> SqlResult<Vec<Arc<TableDescriptor>>> {
+        let snapshot = self.snapshot().await?;
+        let tables = snapshot.catalog.objects().filter_map(|object| match object {
+            Descriptor::Table(table) => Some(table.clone()),
+            _ => None,
+        });
+        Ok(tables.collect())
+    }
+}

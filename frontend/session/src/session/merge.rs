@@ -1,0 +1,59 @@
+//! MERGE.
+
+use std::sync::Arc;
+
+use dml::{BATCH_ROWS, InsertPlan, JoinedTarget, LockRequest, MergeChecks, MergePlan, MergeRow, Written};
+use functions::EvalContext;
+use plan::{Merge, MergeAction};
+use proto::{SqlError, SqlResult, kv::LockMode};
+use types::Datum;
+
+use super::{Session, prepared::Plan, recheck::key_in};
+
+impl Session {
+    pub(super) async fn merge(
+        &mut self,
+        plan: &Plan,
+        merge: &Merge,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Written> {
+        let catalog = &plan.snapshot.catalog;
+        let target = JoinedTarget::of_merge(&merge.target, catalog, eval)?;
+        let insert = |action: &MergeAction| match action {
+            MergeAction::Insert(insert) => InsertPlan::new(insert, catalog, eval).map(|plan| Some(Arc::new(plan))),
+            _ => Ok(None),
+        };
+        let inserts = merge.actions.iter().map(insert).collect::<SqlResult<_>>()?;
+        let policies = MergeChecks::new(&merge.policies);
+        let merging = MergePlan { target: &target, actions: &merge.actions, inserts, policies };
+        let rows = self.locked_merge_rows(merge, params).await?;
+        self.dml(plan, eval, params).merge(&merging, rows).await
+    }
+
+    /// The rows that something is done for, with those that matched locked. One whose match has changed meanwhile gets its action
+    /// anew, which is one of NOT MATCHED if the match is gone.
+    pub(super) async fn locked_merge_rows(&mut self, merge: &Merge, params: &[Datum]) -> SqlResult<Vec<MergeRow>> {
+        let lock = (vec![merge.target.reference], LockRequest::waiting(LockMode::Update));
+        let mut running = self.start_locking(&merge.rows, vec![lock], params).await?;
+        let mut rows = Vec::new();
+        while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {
+            for row in self.lock_found(&mut running, found).await?.into_iter().flatten() {
+                rows.push(merge_row(merge, row)?);
+            }
+        }
+        Ok(rows)
+    }
+}
+
+/// A row of the query taken apart.
+fn merge_row(merge: &Merge, mut row: Vec<Datum>) -> SqlResult<MergeRow> {
+    let key = row.pop().as_ref().and_then(key_in);
+    let mut rest = row.split_off(merge.target.table.columns.len());
+    let Some(Datum::Int4(number)) = rest.first() else { return Err(SqlError::internal("a row without its action")) };
+    let action = usize::try_from(*number).unwrap_or_default();
+    let first = 1 + merge.actions[..action].iter().map(MergeAction::width).sum::<usize>();
+    let values = rest.drain(first..first + merge.actions[action].width()).collect();
+    let key = key.filter(|_| !matches!(merge.actions[action], MergeAction::Insert(_)));
+    Ok(MergeRow { key, old: row, action, values })
+}

@@ -1,0 +1,257 @@
+//! Locking the rows behind a query's result, for UPDATE, DELETE and MERGE that a query feeds and for SELECT … FOR UPDATE.
+//!
+//! The query runs once, at the statement's snapshot. Where a locked row has a newer version, READ COMMITTED computes that one
+//! result row again (`binder::Recheck`); the stricter levels fail with 40001.
+
+use access::{
+    partitions,
+    rows::{Latest, lock_latest, yield_point},
+};
+use binder::{Recheck, StaleRow, Versions};
+use bytes::Bytes;
+use catalog::{
+    row::{decode_row, writer_of},
+    system_column::WrittenRow,
+};
+use dml::{LockRequest, concurrent_change};
+use plan::{Query, TableScan};
+use proto::{SqlError, SqlResult, SqlState};
+use types::{Datum, Oid};
+
+use super::{Session, SessionState, routines::Served};
+
+/// A result row: the query's columns, then a key (bytea or NULL) for each of [`LockingQuery::references`].
+pub(super) type KeyedRow = Vec<Datum>;
+
+/// How the rows of some tables, known by `TableScan::reference`, are locked.
+pub(super) type TableLock = (Vec<usize>, LockRequest);
+
+/// A running query whose rows are to be locked.
+pub(super) struct LockingQuery<'q> {
+    query: &'q Query,
+    params: &'q [Datum],
+    locks: Vec<TableLock>,
+    recheck: Option<Recheck<'q>>,
+    /// The locked tables, ascending by reference.
+    locked: Vec<usize>,
+    /// The same in the order of their keys in a row.
+    pub(super) references: Vec<usize>,
+    /// Whether 40001 says that a row was deleted. As in PostgreSQL, that of a SELECT speaks of an update all the same.
+    pub(super) names_deletions: bool,
+    served: Served,
+    /// Of the rows as they are found: the query's columns, row marks, keys.
+    types: Vec<Oid>,
+    found: std::vec::IntoIter<Vec<Datum>>,
+}
+
+/// A row that was found, and what locking has made of each of its keys.
+struct Candidate {
+    row: Vec<Datum>,
+    latest: Vec<Option<Latest>>,
+}
+
+impl Candidate {
+    /// SKIP LOCKED leaves it out.
+    fn is_skipped(&self) -> bool {
+        self.latest.iter().flatten().any(|(_, found)| !found.locked)
+    }
+
+    fn is_stale(&self) -> bool {
+        !self.is_skipped() && self.latest.iter().flatten().any(|(_, found)| found.newer_than_snapshot)
+    }
+
+    /// The key that it was found with.
+    fn key(&self, place: usize) -> Option<Bytes> {
+        key_in(&self.row[self.row.len() - self.latest.len() + place])
+    }
+
+    /// Some columns with the present keys of its rows behind them.
+    fn with_latest_keys(&self, mut columns: Vec<Datum>) -> KeyedRow {
+        columns.extend(self.latest.iter().map(|latest| match latest {
+            Some((key, found)) if found.value.is_some() => Datum::Bytes(key[..].into()),
+            _ => Datum::Null,
+        }));
+        columns
+    }
+}
+
+/// The row key in a column of keys.
+pub(super) fn key_in(column: &Datum) -> Option<Bytes> {
+    match column {
+        Datum::Bytes(key) => Some(Bytes::copy_from_slice(key)),
+        _ => None,
+    }
+}
+
+impl Session {
+    /// Starts a query that has no locking clause of its own.
+    pub(super) async fn start_locking<'q>(
+        &mut self,
+        query: &'q Query,
+        locks: Vec<TableLock>,
+        params: &'q [Datum],
+    ) -> SqlResult<LockingQuery<'q>> {
+        let mut locked: Vec<usize> = locks.iter().flat_map(|(references, _)| references).copied().collect();
+        locked.sort_unstable();
+        locked.dedup();
+        let rechecks = self.state.transaction().kv.isolation() == kv::Isolation::ReadCommitted;
+        let (marked, recheck) = rechecks.then(|| Recheck::plan(query, &locked)).flatten().unzip();
+        let marked = marked.as_ref().unwrap_or(query);
+        let mut served = self.start_query(marked, params, &locked).await?;
+        let references = std::mem::take(&mut served.keys);
+        let columns = marked.fields.iter().map(|field| field.sql_type.oid);
+        let types = columns.chain(references.iter().map(|_| Oid::BYTEA)).collect();
+        let found = Vec::new().into_iter();
+        Ok(LockingQuery {
+            query,
+            params,
+            locks,
+            recheck,
+            locked,
+            references,
+            names_deletions: true,
+            served,
+            types,
+            found,
+        })
+    }
+
+    /// At most so many of the next rows, not locked yet, with their keys last; `None` at the end.
+    pub(super) async fn next_found(
+        &mut self,
+        running: &mut LockingQuery<'_>,
+        count: usize,
+    ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
+        yield_point().await?;
+        while running.found.as_slice().is_empty() {
+            let Some(batch) = self.next_served(&mut running.served).await? else { return Ok(None) };
+            running.found = fragment::batch_rows(&running.types, &batch)?.into_iter();
+        }
+        Ok(Some(running.found.by_ref().take(count).collect()))
+    }
+
+    /// Locks rows that were found. Answers each as it is now, or `None` if it was skipped or qualifies no more.
+    pub(super) async fn lock_found(
+        &mut self,
+        running: &mut LockingQuery<'_>,
+        rows: Vec<Vec<Datum>>,
+    ) -> SqlResult<Vec<Option<KeyedRow>>> {
+        let (width, keys) = (running.query.fields.len(), running.references.len());
+        let mut rows: Vec<Candidate> =
+            rows.into_iter().map(|row| Candidate { row, latest: vec![None; keys] }).collect();
+        for lock in &running.locks {
+            self.state.lock_candidates(&mut rows, (&running.references, running.names_deletions), lock).await?;
+        }
+        let mut answers = vec![None; rows.len()];
+        if rows.iter().any(Candidate::is_stale) {
+            Box::pin(self.recheck(running, &rows, &mut answers)).await?;
+        }
+        for (mut candidate, answer) in rows.into_iter().zip(&mut answers) {
+            if !candidate.is_skipped() && !candidate.is_stale() {
+                candidate.row.drain(width..candidate.row.len() - keys);
+                *answer = Some(candidate.row);
+            }
+        }
+        Ok(answers)
+    }
+
+    /// Computes the stale ones among some rows again.
+    async fn recheck(
+        &mut self,
+        running: &mut LockingQuery<'_>,
+        rows: &[Candidate],
+        answers: &mut [Option<KeyedRow>],
+    ) -> SqlResult<()> {
+        let stale = self.state.stale_rows(running, rows).await?;
+        let Some(recheck) = &running.recheck else {
+            let message = "could not lock rows because of concurrent updates";
+            return Err(SqlError::new(SqlState::SerializationFailure, message));
+        };
+        for query in recheck.queries(&stale) {
+            let query = query?;
+            let types: Vec<Oid> = query.fields.iter().map(|field| field.sql_type.oid).collect();
+            let mut served = self.start_query(&query, running.params, &[]).await?;
+            while let Some(batch) = self.next_served(&mut served).await? {
+                for mut row in fragment::batch_rows(&types, &batch)? {
+                    let Some(Datum::Int4(number)) = row.pop() else {
+                        return Err(SqlError::internal("a rechecked row without its number"));
+                    };
+                    answers[number as usize] = Some(rows[number as usize].with_latest_keys(row));
+                }
+            }
+            yield_point().await?;
+        }
+        Ok(())
+    }
+}
+
+impl SessionState {
+    async fn lock_candidates(
+        &mut self,
+        rows: &mut [Candidate],
+        (references, names_deletions): (&[usize], bool),
+        (wanted, LockRequest { mode, wait }): &TableLock,
+    ) -> SqlResult<()> {
+        let (mut keys, mut owners) = (Vec::new(), Vec::new());
+        for (at, row) in rows.iter().enumerate().filter(|(_, row)| !row.is_skipped()) {
+            for place in (0..references.len()).filter(|place| wanted.contains(&references[*place])) {
+                let Some(key) = row.key(place) else { continue };
+                keys.push(key);
+                owners.push((at, place));
+            }
+        }
+        let timeout_ms = self.host.settings.lock().effective().lock_timeout_ms;
+        let (txn, lock) = (&mut self.transaction().kv, kv::RowLock { mode: *mode, wait: *wait, timeout_ms });
+        for ((at, place), (key, found)) in owners.into_iter().zip(lock_latest(txn, &keys, lock).await?) {
+            if found.newer_than_snapshot && txn.isolation() != kv::Isolation::ReadCommitted {
+                return Err(concurrent_change(names_deletions && found.value.is_none()));
+            }
+            rows[at].latest[place] = Some((key, found));
+        }
+        Ok(())
+    }
+
+    /// The stale ones among some rows, with the old and the new versions of their locked rows.
+    async fn stale_rows(&mut self, running: &mut LockingQuery<'_>, rows: &[Candidate]) -> SqlResult<Vec<StaleRow>> {
+        let stale: Vec<(i32, &Candidate)> = (0..).zip(rows).filter(|(_, row)| row.is_stale()).collect();
+        let unversioned = |(number, row): &(i32, &Candidate)| StaleRow {
+            number: *number,
+            marked: row.row.clone(),
+            versions: Vec::new(),
+        };
+        let mut versioned: Vec<StaleRow> = stale.iter().map(unversioned).collect();
+        let scans = binder::scans_of(running.query);
+        for reference in &running.locked {
+            let scan = scans.iter().find(|scan| scan.reference == *reference);
+            let place = running.references.iter().position(|known| known == reference);
+            let (scan, place) = scan.zip(place).ok_or_else(|| SqlError::internal("a locked table is not read"))?;
+            let keys: Vec<Bytes> = stale.iter().filter_map(|(_, row)| row.key(place)).collect();
+            let olds = self.transaction().kv.get(&keys).await?;
+            let mut olds = keys.iter().zip(olds);
+            for ((_, row), versioned) in stale.iter().zip(&mut versioned) {
+                let (mut old, mut new) = (None, None);
+                if let Some((key, found)) = &row.latest[place]
+                    && let Some((old_key, old_value)) = olds.next()
+                {
+                    old = old_value.map(|value| scanned(scan, old_key, &value)).transpose()?;
+                    new = found.value.as_ref().map(|value| scanned(scan, key, value)).transpose()?;
+                }
+                versioned.versions.push(Versions { old, new });
+            }
+        }
+        Ok(versioned)
+    }
+}
+
+/// A stored row as a scan shows it.
+fn scanned(scan: &TableScan, key: &[u8], value: &[u8]) -> SqlResult<Vec<Datum>> {
+    let (table, mut row) = match &scan.members {
+        None => (scan.table.oid, decode_row(&scan.table, value)?),
+        Some(all) => {
+            let member = &all.tables[partitions::owner(all, key)?];
+            (member.table.oid, partitions::from_member(member, &decode_row(&member.table, value)?))
+        }
+    };
+    row.extend(scan.system.values(&WrittenRow { table, key, writer: writer_of(value)?, was_there: false }));
+    Ok(row)
+}

@@ -1,0 +1,227 @@
+//! Assigning values to variables, fields and elements.
+
+use std::sync::Arc;
+
+use functions::{EvalContext, cast::cast};
+use proto::{SqlError, SqlResult, SqlState};
+use types::{
+    ArrayValue, CastContext, Datum, Oid, SqlType,
+    datetime::Now,
+    text::{check_domain, parse_datum, write_text},
+    type_names::format_type,
+};
+
+use super::frame::{Columns, Frame, Kind};
+
+/// A value with its type.
+#[derive(Clone, Debug)]
+pub(super) struct Typed {
+    pub(super) value: Datum,
+    pub(super) sql_type: SqlType,
+    /// Its fields, if it is a row.
+    pub(super) columns: Option<Columns>,
+}
+
+/// Converts as an assignment does, by way of text where there is no conversion.
+pub(super) fn converted(value: Datum, from: SqlType, to: SqlType, eval: &EvalContext) -> SqlResult<Datum> {
+    let value = converted_to_base(value, from, to, eval)?;
+    if from.domain != to.domain {
+        check_domain(to, &value, &eval.format)?;
+    }
+    Ok(value)
+}
+
+fn converted_to_base(value: Datum, from: SqlType, to: SqlType, eval: &EvalContext) -> SqlResult<Datum> {
+    if value.is_null() || (from.oid == to.oid && (to.modifier < 0 || to.modifier == from.modifier)) {
+        return Ok(value);
+    }
+    match cast(&value, from, to, CastContext::Assignment, eval) {
+        Err(error) if matches!(error.state(), SqlState::CannotCoerce | SqlState::InternalError) => {
+            let mut text = String::new();
+            write_text(&value, from, &eval.format, &mut text);
+            parse_datum(to, &text, &eval.format, Now(eval.transaction_time), CastContext::Assignment)
+        }
+        other => other,
+    }
+}
+
+/// A row with other columns: by position, what is missing is NULL.
+pub(super) fn reshaped(row: &Datum, from: Option<&Columns>, to: &Columns, eval: &EvalContext) -> SqlResult<Datum> {
+    let Datum::Record(fields) = row else { return Ok(Datum::Null) };
+    let field = |(at, (_, target)): (usize, &(String, SqlType))| {
+        let Some((oid, value)) = fields.get(at) else { return Ok((target.oid, Datum::Null)) };
+        let from = from.and_then(|from| from.get(at)).map_or(SqlType::new(*oid), |(_, sql_type)| *sql_type);
+        Ok((target.oid, converted(value.clone(), from, *target, eval)?))
+    };
+    Ok(Datum::Record(to.iter().enumerate().map(field).collect::<SqlResult<Vec<_>>>()?.into()))
+}
+
+/// NULL in every column.
+pub(super) fn empty_row(columns: &Columns) -> Datum {
+    Datum::Record(columns.iter().map(|(_, sql_type)| (sql_type.oid, Datum::Null)).collect())
+}
+
+impl Frame {
+    /// Sets a variable.
+    pub(super) fn assign(&mut self, at: usize, typed: Typed, eval: &EvalContext) -> SqlResult<()> {
+        let slot = self.slot(at);
+        if slot.constant {
+            let message = format!("variable \"{}\" is declared CONSTANT", slot.name);
+            return Err(SqlError::new(SqlState::ErrorInAssignment, message));
+        }
+        self.initialize(at, typed, eval)
+    }
+
+    /// Sets a variable, a constant one too.
+    pub(super) fn initialize(&mut self, at: usize, typed: Typed, eval: &EvalContext) -> SqlResult<()> {
+        let slot = self.slot(at);
+        let Typed { value, sql_type, columns } = typed;
+        let value = match &slot.kind {
+            Kind::Value(target) => converted(value, sql_type, *target, eval)?,
+            Kind::Row(..) | Kind::Record(_) if !sql_type.oid.is_row() && !value.is_null() => {
+                let kind = if matches!(slot.kind, Kind::Row(..)) { "row" } else { "record" };
+                let message = format!("cannot assign non-composite value to a {kind} variable");
+                return Err(SqlError::new(SqlState::DatatypeMismatch, message));
+            }
+            Kind::Row(of, target) => {
+                let row = reshaped(&value, columns.as_ref(), target, eval)?;
+                check_domain(*of, &row, &eval.format)?;
+                row
+            }
+            Kind::Record(_) => {
+                let columns = columns.or_else(|| numbered(&value));
+                if let Some(columns) = columns {
+                    self.set_columns(at, columns);
+                }
+                value
+            }
+        };
+        let slot = self.slot(at);
+        if slot.not_null && value.is_null() {
+            let message = format!("null value cannot be assigned to variable \"{}\" declared NOT NULL", slot.name);
+            return Err(SqlError::new(SqlState::NullValueNotAllowed, message));
+        }
+        self.values[at] = value;
+        Ok(())
+    }
+
+    /// The type of a variable's field.
+    pub(super) fn field(&self, at: usize, field: &str) -> SqlResult<(usize, SqlType)> {
+        let slot = self.slot(at);
+        let Some(columns) = slot.kind.columns() else {
+            return Err(match slot.kind {
+                Kind::Record(None) => {
+                    let message = format!("record \"{}\" is not assigned yet", slot.name);
+                    SqlError::new(SqlState::ObjectNotInPrerequisiteState, message)
+                        .with_detail("The tuple structure of a not-yet-assigned record is indeterminate.")
+                }
+                _ => {
+                    let message = format!("\"{}.{field}\" is not a known variable", slot.name);
+                    SqlError::new(SqlState::SyntaxError, message)
+                }
+            });
+        };
+        let found = columns.iter().position(|(name, _)| name == field);
+        found.map(|place| (place, columns[place].1)).ok_or_else(|| {
+            let message = format!("record \"{}\" has no field \"{field}\"", slot.name);
+            SqlError::new(SqlState::UndefinedColumn, message)
+        })
+    }
+
+    /// Sets a field of a row.
+    pub(super) fn assign_field(&mut self, at: usize, place: usize, value: Datum, eval: &EvalContext) -> SqlResult<()> {
+        let Some(columns) = self.slot(at).kind.columns().cloned() else { return Ok(()) };
+        let field = (columns[place].1.oid, value);
+        let mut row = match &self.values[at] {
+            Datum::Record(fields) => fields.to_vec(),
+            _ => columns.iter().map(|(_, sql_type)| (sql_type.oid, Datum::Null)).collect(),
+        };
+        if let Some(known) = row.get_mut(place) {
+            *known = field;
+        }
+        self.set_row(at, Datum::Record(row.into()), eval)
+    }
+
+    /// Sets a variable to a row that has its columns, unless its domain refuses the row.
+    pub(super) fn set_row(&mut self, at: usize, row: Datum, eval: &EvalContext) -> SqlResult<()> {
+        check_domain(self.slot(at).kind.sql_type(), &row, &eval.format)?;
+        self.values[at] = row;
+        Ok(())
+    }
+}
+
+/// The columns of a row of no declared type: fields without names are numbered.
+pub(super) fn numbered(value: &Datum) -> Option<Columns> {
+    let Datum::Record(fields) = value else { return None };
+    let name = |at: usize| {
+        fields.names().and_then(|names| names.get(at)).map_or_else(|| format!("f{}", at + 1), ToString::to_string)
+    };
+    let named = fields.iter().enumerate().map(|(at, (oid, _))| (name(at), SqlType::new(*oid)));
+    Some(named.collect())
+}
+
+/// An array with one element set; it grows where the element is beyond its ends.
+pub(super) fn with_element(array: &Datum, element: Oid, indexes: &[i32], value: Datum) -> SqlResult<Datum> {
+    let mut array = match array {
+        Datum::Array(array) if !array.values.is_empty() => ArrayValue::clone(array),
+        _ => ArrayValue { element, dims: indexes.iter().map(|index| (1, *index)).collect(), values: vec![Datum::Null] },
+    };
+    if array.dims.len() != indexes.len() {
+        return Err(SqlError::new(SqlState::ArraySubscriptError, "wrong number of array subscripts"));
+    }
+    if let ([(length, lower)], [index]) = (array.dims.as_mut_slice(), indexes) {
+        extend(&mut array.values, length, lower, *index)?;
+    }
+    let mut place = 0usize;
+    for ((length, lower), index) in array.dims.iter().zip(indexes) {
+        let offset = index.checked_sub(*lower).filter(|offset| (0..*length).contains(offset));
+        let offset = offset.and_then(|offset| usize::try_from(offset).ok());
+        let offset =
+            offset.ok_or_else(|| SqlError::new(SqlState::ArraySubscriptError, "array subscript out of range"))?;
+        place = place * usize::try_from(*length).unwrap_or(0) + offset;
+    }
+    array.values[place] = value;
+    Ok(Datum::Array(Arc::new(array)))
+}
+
+/// Most elements of an array, as in PostgreSQL.
+const ELEMENTS_MAX: i64 = 134_217_727;
+
+/// Lets an array reach up or down to an index, with NULLs between.
+fn extend(values: &mut Vec<Datum>, length: &mut i32, lower: &mut i32, index: i32) -> SqlResult<()> {
+    let end = i64::from(*lower) + i64::from(*length);
+    let wanted = (end.max(i64::from(index) + 1)) - i64::from((*lower).min(index));
+    if wanted > ELEMENTS_MAX {
+        let message = format!("array size exceeds the maximum allowed ({ELEMENTS_MAX})");
+        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+    }
+    if index < *lower {
+        let missing = usize::try_from(i64::from(*lower) - i64::from(index)).unwrap_or(0);
+        values.splice(0..0, std::iter::repeat_n(Datum::Null, missing));
+        *lower = index;
+    } else if i64::from(index) >= end {
+        values.resize(usize::try_from(wanted).unwrap_or(values.len()), Datum::Null);
+    }
+    *length = i32::try_from(values.len()).unwrap_or(i32::MAX);
+    Ok(())
+}
+
+/// 42804: a row that is not what the function answers.
+pub(super) fn mismatch(message: &str, given: &Columns, wanted: &[(String, SqlType)]) -> Option<SqlError> {
+    let error = |detail: String| Some(SqlError::new(SqlState::DatatypeMismatch, message).with_detail(detail));
+    if given.len() != wanted.len() {
+        return error(format!(
+            "Number of returned columns ({}) does not match expected column count ({}).",
+            given.len(),
+            wanted.len()
+        ));
+    }
+    let at = given.iter().zip(wanted).position(|(given, wanted)| given.1.oid != wanted.1.oid)?;
+    let name = |column: &(String, SqlType)| format_type(SqlType::new(column.1.oid));
+    error(format!(
+        "Returned type {} does not match expected type {} in column {}.",
+        name(given.get(at)?),
+        name(wanted.get(at)?),
+        at + 1
+    ))
+}

@@ -1,0 +1,153 @@
+//! Calling a routine.
+
+use std::sync::Arc;
+
+use catalog::{Descriptor, Language, RoutineDescriptor, RoutineKind, Volatility};
+use plan::{RoutineAnswer, RoutineCall};
+use proto::{SqlError, SqlResult, SqlState};
+use query::Frozen;
+use settings::{Saved, identity::DEFINER};
+use types::{ArrayValue, Datum, Oid, type_names::format_type};
+
+use super::{
+    super::{Session, triggers::After},
+    DEPTH_MAX, KB_OF_CALL,
+    chain::Link,
+};
+use crate::session::SessionState;
+
+/// Tells with [`DEFINER`] as whom a routine acts.
+const IS_SUPERUSER: &str = "is_superuser";
+
+/// A statement in the middle of which others run.
+struct Interrupted {
+    snapshot: kv::Interrupted,
+    checks: dml::Interrupted,
+    frozen: Option<Arc<Frozen>>,
+    after: Option<After>,
+}
+
+/// What was outside of a routine that runs now.
+pub(super) struct Outside {
+    volatility: Option<Volatility>,
+    may_commit: bool,
+    statement: Option<Interrupted>,
+    /// Parameters that the routine's definition sets, with their values before.
+    settings: Vec<Saved>,
+}
+
+impl Session {
+    /// Calls a routine with values for all of its inputs.
+    pub(in crate::session) fn call_routine<'s>(
+        &'s mut self,
+        call: &'s RoutineCall,
+        args: Vec<Datum>,
+    ) -> Link<'s, SqlResult<Datum>> {
+        let chain = Arc::clone(&self.routines.chain);
+        Link::new(&chain, async move {
+            let routine = &call.routine;
+            if let Some(fold) = &call.fold {
+                return Box::pin(self.fold(fold, args)).await;
+            }
+            if routine.strict && args.iter().any(Datum::is_null) {
+                return Ok(shaped(call, if routine.returns_set { Vec::new() } else { vec![Datum::Null] }));
+            }
+            let outside = self.enter(routine)?;
+            let rows = match routine.language {
+                Language::Sql | Language::StandardSql => Box::pin(self.run_sql_routine(call, args)).await,
+                Language::PlPgSql => self.run_plpgsql_routine(call, args).await,
+                Language::Internal if routine.is_of_session() => {
+                    self.run_large_object_function(call, args).await.map(|value| vec![value])
+                }
+                Language::Internal => Box::pin(self.run_sql_routine(call, args)).await,
+            };
+            self.leave(outside);
+            Ok(shaped(call, rows?))
+        })
+    }
+
+    pub(super) fn enter(&mut self, routine: &RoutineDescriptor) -> SqlResult<Outside> {
+        let stack = self.state.host.settings.lock().effective().stack_kb;
+        if self.routines.depth >= DEPTH_MAX.min(stack / KB_OF_CALL) {
+            let message = "stack depth limit exceeded";
+            return Err(SqlError::new(SqlState::StatementTooComplex, message).with_hint(format!(
+                "Increase the configuration parameter \"max_stack_depth\" (currently {stack}kB), after ensuring the \
+                 platform's stack depth limit is adequate."
+            )));
+        }
+        let settings = self.state.set_for_routine(routine)?;
+        self.routines.depth += 1;
+        let is_procedure = routine.kind == RoutineKind::Procedure;
+        let volatility =
+            self.routines.volatility.replace(if is_procedure { Volatility::Volatile } else { routine.volatility });
+        let may_commit = self.routines.may_commit;
+        self.routines.may_commit &= is_procedure && routine.settings.is_empty() && !routine.security_definer;
+        // It sees what has happened until now; others see what their caller does.
+        let interrupts = routine.volatility == Volatility::Volatile && !self.routines.may_commit;
+        let statement = interrupts.then(|| {
+            let (frozen, after) = (self.frozen.take(), self.trigger_state.after.take());
+            let txn = self.state.transaction();
+            Interrupted { snapshot: txn.kv.interrupt(), checks: txn.deferral.interrupt(), frozen, after }
+        });
+        Ok(Outside { volatility, may_commit, statement, settings })
+    }
+
+    pub(super) fn leave(&mut self, outside: Outside) {
+        self.routines.depth = self.routines.depth.saturating_sub(1);
+        self.routines.volatility = outside.volatility;
+        self.routines.may_commit = outside.may_commit;
+        if let Some(Interrupted { snapshot, checks, frozen, after }) = outside.statement {
+            let txn = self.state.transaction();
+            txn.kv.resume(snapshot);
+            txn.deferral.resume(checks);
+            (self.frozen, self.trigger_state.after) = (frozen, after);
+        }
+        let mut settings = self.state.host.settings.lock();
+        outside.settings.iter().rev().for_each(|saved| saved.restore(&mut settings));
+    }
+}
+
+impl SessionState {
+    /// SET of a routine's definition, and SECURITY DEFINER; answers what was before.
+    fn set_for_routine(&mut self, routine: &RoutineDescriptor) -> SqlResult<Vec<Saved>> {
+        let catalog = functions::Host::catalog(&*self.host);
+        let mut settings = self.host.settings.lock();
+        let mut before = Vec::new();
+        if let Some(Descriptor::Role(owner)) = catalog.get(routine.owner).filter(|_| routine.security_definer) {
+            let superuser = if owner.superuser { "on" } else { "off" };
+            for (name, value) in [(IS_SUPERUSER, superuser), (DEFINER, owner.name.as_str())] {
+                before.push(Saved::of(&settings, name));
+                settings.put(name, value, true);
+            }
+        }
+        before.extend(self.host.gate(&catalog).enter_routine(&mut settings, &routine.settings)?);
+        Ok(before)
+    }
+}
+
+/// As error messages name a routine: with the types of its inputs.
+pub(super) fn signature(routine: &RoutineDescriptor) -> String {
+    let types: Vec<String> = routine.inputs().map(|input| format_type(input.of)).collect();
+    format!("{}({})", routine.name, types.join(","))
+}
+
+/// What a routine has answered, as the call wants it. A row is a record or NULL.
+fn shaped(call: &RoutineCall, rows: Vec<Datum>) -> Datum {
+    if call.answer == RoutineAnswer::Value {
+        return rows.into_iter().next().unwrap_or(Datum::Null);
+    }
+    // Only a set can be without a row.
+    let missing = rows.is_empty() && !call.routine.returns_set;
+    let rows = if missing { vec![Datum::Null] } else { rows };
+    let is_row = call.answer == RoutineAnswer::Rows && call.is_row;
+    let types = || call.columns.iter().map(|(_, sql_type)| sql_type.oid);
+    let row = |value: Datum| match value {
+        Datum::Null if is_row => Datum::Record(types().map(|oid| (oid, Datum::Null)).collect()),
+        value if is_row => value,
+        value => Datum::Record([(types().next().unwrap_or(Oid::RECORD), value)].into()),
+    };
+    let values: Vec<Datum> = rows.into_iter().map(row).collect();
+    let length = i32::try_from(values.len()).unwrap_or(i32::MAX);
+    let dims = if values.is_empty() { Vec::new() } else { vec![(length, 1)] };
+    Datum::Array(Arc::new(ArrayValue { element: Oid::RECORD, dims, values }))
+}

@@ -1,0 +1,83 @@
+//! The call stack of routines, as the CONTEXT of a notice names it.
+//!
+//! An error gathers these lines as it passes through statements and functions. A notice leaves at once, so it takes them from here.
+
+use std::sync::Arc;
+
+use catalog::RoutineDescriptor;
+use plpgsql::tree::{Statement, StatementKind};
+use proto::SqlError;
+
+use super::{super::Session, program::Program};
+
+/// Line and name of a PL/pgSQL statement.
+pub(super) type Place = (u32, &'static str);
+
+/// One level of the stack.
+pub(super) enum Caller {
+    /// A PL/pgSQL function at a statement, with the statement's text if it is SQL.
+    PlPgSql { program: Arc<Program>, place: Option<Place>, sql: Option<String> },
+    /// The text of EXECUTE.
+    Dynamic(Arc<str>),
+    /// A SQL function at a statement, counted from 1.
+    Sql { routine: Arc<RoutineDescriptor>, statement: usize },
+}
+
+/// The routines that run, outermost first.
+#[derive(Default)]
+pub(in crate::session) struct Callers(Vec<Caller>);
+
+impl Callers {
+    /// A message with a line of context for each level.
+    pub(in crate::session) fn locate(&self, message: SqlError) -> SqlError {
+        self.0.iter().rev().filter_map(Caller::line).fold(message, SqlError::with_context)
+    }
+}
+
+impl Caller {
+    fn line(&self) -> Option<String> {
+        Some(match self {
+            Self::PlPgSql { program, place, sql } => {
+                let (line, what) = (*place)?;
+                let place = format!("PL/pgSQL function {} line {line} at {what}", program.shown);
+                sql.as_ref().map_or_else(|| place.clone(), |sql| format!("SQL statement \"{sql}\"\n{place}"))
+            }
+            Self::Dynamic(text) => format!("SQL statement \"{text}\""),
+            Self::Sql { routine, statement } => format!("SQL function \"{}\" statement {statement}", routine.name),
+        })
+    }
+}
+
+/// Notices that wait were raised under the stack as it was, so they are published before each change of it.
+impl Session {
+    /// Adds a level; answers its position.
+    pub(super) fn push_caller(&mut self, caller: Caller) -> usize {
+        self.publish_notices();
+        self.routines.callers.0.push(caller);
+        self.routines.callers.0.len() - 1
+    }
+
+    /// Removes a level and those inside of it.
+    pub(super) fn pop_caller(&mut self, at: usize) {
+        self.publish_notices();
+        self.routines.callers.0.truncate(at);
+    }
+
+    /// A PL/pgSQL function goes on at another place. Answers whether that has published notices.
+    #[inline]
+    pub(super) fn move_caller(&mut self, at: usize, to: Option<Place>, text: Option<&str>) -> bool {
+        let published = self.publish_notices();
+        if let Some(Caller::PlPgSql { place, sql, .. }) = self.routines.callers.0.get_mut(at) {
+            (*place, *sql) = (to, text.map(str::to_owned));
+        }
+        published
+    }
+}
+
+/// The text of a statement that is SQL as it stands.
+pub(super) fn sql_of(statement: &Statement) -> Option<&str> {
+    match &statement.kind {
+        StatementKind::Sql { text, .. } | StatementKind::Perform(text) | StatementKind::Call(text) => Some(&text.text),
+        _ => None,
+    }
+}

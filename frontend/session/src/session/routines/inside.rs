@@ -1,0 +1,104 @@
+//! Statements of routines.
+
+use std::sync::Arc;
+
+use access::{eval, point_get::KeyedSelect};
+use catalog::Volatility;
+use plan::{Ddl, Query, Statement};
+use proto::{SqlError, SqlResult, SqlState};
+use types::Datum;
+
+use super::super::{
+    Outcome, Session,
+    execute::rows_outcome,
+    prepared::{Plan, Work},
+};
+use crate::session::SessionState;
+
+impl Session {
+    /// Runs a statement inside of the one that is running.
+    pub(super) async fn run_inside(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
+        let statement = &plan.statement;
+        refuse_transaction(statement)?;
+        if self.routines.volatility.is_some_and(|volatility| volatility != Volatility::Volatile)
+            && let Some(what) = changes(statement)
+        {
+            let message = format!("{what} is not allowed in a non-volatile function");
+            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+        }
+        if let Some(outcome) = self.run_setting(statement).await? {
+            return Ok(outcome);
+        }
+        let sees_now = self.routines.volatility.is_none_or(|volatility| volatility == Volatility::Volatile);
+        let txn = self.state.transaction();
+        txn.queried = true;
+        if sees_now {
+            txn.kv.start_statement();
+            if let Work::Keyed(keyed) = &plan.work
+                && keyed.access.reads_rows()
+                && txn.kv.sees_newest()
+            {
+                return Box::pin(self.state.read_row(plan, keyed, params)).await;
+            }
+        }
+        let outcome = Box::pin(self.run_work(plan, params)).await?;
+        if matches!(outcome, Outcome::CopyIn(_) | Outcome::CopyOut(_)) {
+            let message = "cannot COPY to/from client in PL/pgSQL";
+            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+        }
+        Ok(outcome)
+    }
+}
+
+impl SessionState {
+    /// A query for one row, as functions have them in their loops: without a snapshot, and in a future that is small.
+    async fn read_row(&mut self, plan: &Plan, keyed: &KeyedSelect, params: &[Datum]) -> SqlResult<Outcome> {
+        plan.check_allowed()?;
+        let (eval, _) = self.environment(&plan.snapshot);
+        if self.has_temporary() {
+            self.note_temporary(plan, &eval);
+        }
+        let context = eval::Context { session: &eval, params };
+        let row = keyed.run_newest(&mut self.transaction().kv, &context).await?;
+        Ok(rows_outcome(plan, row.into_iter().collect()))
+    }
+}
+
+fn refuse_transaction(statement: &Statement) -> SqlResult<()> {
+    let is_control = matches!(
+        statement,
+        Statement::Begin(..)
+            | Statement::Commit { .. }
+            | Statement::Rollback { .. }
+            | Statement::PrepareTransaction(_)
+            | Statement::EndPrepared { .. }
+            | Statement::Savepoint(_)
+            | Statement::RollbackTo(_)
+            | Statement::Release(_)
+    );
+    if !is_control {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::FeatureNotSupported, "unsupported transaction command in PL/pgSQL"))
+}
+
+/// What a statement changes, as its command is called.
+fn changes(statement: &Statement) -> Option<&'static str> {
+    let locks = |query: &Query| !query.locks.is_empty();
+    Some(match statement {
+        Statement::Insert(_) => "INSERT",
+        Statement::Update(_) => "UPDATE",
+        Statement::Delete(_) => "DELETE",
+        Statement::Merge(_) => "MERGE",
+        Statement::WithChanges(with) => return with.changes.iter().find_map(|(_, change)| changes(change)),
+        Statement::Query(query) if locks(query) => "SELECT FOR UPDATE",
+        Statement::Ddl(ddl) => ddl_name(ddl),
+        Statement::Call(_) => "CALL",
+        Statement::Do { .. } => "DO",
+        _ => return None,
+    })
+}
+
+fn ddl_name(ddl: &Ddl) -> &'static str {
+    ddl::tag(ddl)
+}

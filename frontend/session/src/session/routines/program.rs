@@ -1,0 +1,243 @@
+//! A PL/pgSQL function that has been read, with the plans of its texts.
+//!
+//! A text is planned when it is first reached, and again when the catalog, the session's names or the columns of a record
+//! have changed.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
+use binder::{BindContext, Bound, BoundValue};
+use catalog_store::Snapshot;
+use functions::EvalContext;
+use parking_lot::Mutex;
+use plan::{Expr, Query};
+use plpgsql::tree::{Function, Sql};
+use proto::SqlResult;
+use types::SqlType;
+
+use super::{
+    super::{
+        Session,
+        planning::{denial, work_of},
+        prepared::Plan,
+    },
+    frame::{Columns, Frame},
+    run::only_computes,
+};
+
+/// A function ready to run.
+pub(in crate::session) struct Program {
+    /// As error messages name it: with the types of its arguments.
+    pub(super) shown: String,
+    pub(super) function: Function,
+    /// As far as is known, it can be [ready](super::run::Ready) to be called at once.
+    pub(super) only_computes: AtomicBool,
+    texts: Mutex<Vec<Option<Kept>>>,
+}
+
+/// A plan with what it depends on.
+#[derive(Clone)]
+struct Kept {
+    snapshot: Arc<Snapshot>,
+    fingerprint: u64,
+    /// `Frame::signature`
+    signature: u64,
+    planned: Planned,
+}
+
+#[derive(Clone)]
+enum Planned {
+    Value(Arc<Value>),
+    Statement(Arc<Plan>),
+}
+
+/// An expression, planned.
+pub(super) struct Value {
+    pub(super) query: Query,
+    /// The expression, if there is no more to the query.
+    pub(super) plain: Option<Expr>,
+    /// It can be computed without the session.
+    pub(super) is_simple: bool,
+    pub(super) sql_type: SqlType,
+    /// Its fields, if it is a row.
+    pub(super) columns: Option<Columns>,
+}
+
+/// What statements inside of a routine are planned and run with.
+pub(in crate::session) struct Inner {
+    pub(super) snapshot: Arc<Snapshot>,
+    pub(super) eval: EvalContext,
+    fingerprint: u64,
+    /// Of the settings.
+    generation: u64,
+}
+
+impl Inner {
+    /// The same for functions that are called without the session, and have plans of their own.
+    pub(super) fn apart(snapshot: Arc<Snapshot>, eval: EvalContext, generation: u64) -> Self {
+        Self { snapshot, eval, fingerprint: 0, generation }
+    }
+
+    /// Whether catalog and settings are still these.
+    pub(super) fn is_of(&self, snapshot: &Arc<Snapshot>, generation: u64) -> bool {
+        Arc::ptr_eq(&self.snapshot, snapshot) && self.generation == generation
+    }
+
+    /// Whether plans that were made with one are good with the other.
+    pub(super) fn plans_as(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.snapshot, &other.snapshot) && self.fingerprint == other.fingerprint
+    }
+}
+
+impl Program {
+    pub(super) fn new(shown: String, body: &str) -> SqlResult<Self> {
+        let function = plpgsql::parse(body)?;
+        let texts = Mutex::new(vec![None; function.texts]);
+        let only_computes = AtomicBool::new(only_computes(&function));
+        Ok(Self { shown, function, only_computes, texts })
+    }
+
+    /// Whether it is worth trying.
+    pub(super) fn may_compute(&self) -> bool {
+        self.only_computes.load(Ordering::Relaxed)
+    }
+
+    fn kept(&self, sql: &Sql, inner: &Inner, signature: u64) -> Option<Planned> {
+        let texts = self.texts.lock();
+        let kept = texts.get(sql.id)?.as_ref()?;
+        let good = Arc::ptr_eq(&kept.snapshot, &inner.snapshot)
+            && (kept.fingerprint, kept.signature) == (inner.fingerprint, signature);
+        good.then(|| kept.planned.clone())
+    }
+
+    /// The plan of an expression.
+    pub(super) fn value(
+        &self,
+        sql: &Sql,
+        target: Option<SqlType>,
+        frame: &Frame,
+        inner: &Inner,
+    ) -> SqlResult<Arc<Value>> {
+        let signature = frame.signature();
+        if let Some(Planned::Value(value)) = self.kept(sql, inner, signature) {
+            return Ok(value);
+        }
+        let text = format!("SELECT {}", sql.text);
+        let value = plan_value(&text, inner, target, frame).map_err(|error| error.of_inner_query(&text))?;
+        let value = Arc::new(value);
+        self.keep(sql, inner, signature, Planned::Value(Arc::clone(&value)));
+        Ok(value)
+    }
+
+    /// The plan of an expression that can be computed without the session.
+    pub(super) fn simple(&self, sql: &Sql, inner: &Inner, signature: u64) -> Option<Arc<Value>> {
+        match self.kept(sql, inner, signature)? {
+            Planned::Value(value) if value.is_simple => Some(value),
+            Planned::Value(_) | Planned::Statement(_) => None,
+        }
+    }
+
+    fn keep(&self, sql: &Sql, inner: &Inner, signature: u64, planned: Planned) {
+        let (snapshot, fingerprint) = (Arc::clone(&inner.snapshot), inner.fingerprint);
+        if let Some(place) = self.texts.lock().get_mut(sql.id) {
+            *place = Some(Kept { snapshot, fingerprint, signature, planned });
+        }
+    }
+}
+
+impl Session {
+    /// Catalog and settings as the next statement of a routine sees them.
+    pub(in crate::session) async fn inner(&mut self) -> SqlResult<Arc<Inner>> {
+        if let Some(inner) = self.present_inner() {
+            return Ok(inner);
+        }
+        let snapshot = Box::pin(self.state.snapshot()).await?;
+        let (eval, fingerprint) = self.state.environment(&snapshot);
+        let generation = self.state.host.settings.lock().generation();
+        let inner = Arc::new(Inner { snapshot, eval, fingerprint, generation });
+        self.routines.inner = Some(Arc::clone(&inner));
+        Ok(inner)
+    }
+
+    /// The same, if nothing has changed since the last one.
+    pub(super) fn present_inner(&self) -> Option<Arc<Inner>> {
+        let inner = self.routines.inner.as_ref()?;
+        if inner.generation != self.state.host.settings.lock().generation() {
+            return None;
+        }
+        let same = match self.state.txn.as_ref().and_then(|txn| txn.own_catalog()) {
+            Some(own) => Arc::ptr_eq(own, &inner.snapshot) && !self.state.engine.catalog().has_old_privileges(own),
+            None => self.state.engine.catalog().is_current(&inner.snapshot),
+        };
+        same.then(|| Arc::clone(inner))
+    }
+
+    /// The plan of an expression.
+    pub(super) async fn value_of(
+        &mut self,
+        program: &Program,
+        sql: &Sql,
+        target: Option<SqlType>,
+        frame: &Frame,
+    ) -> SqlResult<(Arc<Value>, Arc<Inner>)> {
+        let inner = self.inner().await?;
+        Ok((program.value(sql, target, frame, &inner)?, inner))
+    }
+
+    /// The plan of a statement.
+    pub(super) async fn statement_of(
+        &mut self,
+        program: &Program,
+        sql: &Sql,
+        frame: &Frame,
+    ) -> SqlResult<(Arc<Plan>, Arc<Inner>)> {
+        let inner = self.inner().await?;
+        let signature = frame.signature();
+        if let Some(Planned::Statement(plan)) = program.kept(sql, &inner, signature) {
+            return Ok((plan, inner));
+        }
+        let planned = plan_statement(&sql.text, &inner, frame).map_err(|error| error.of_inner_query(&sql.text))?;
+        let plan = Arc::new(planned);
+        if !plan.reads_clock {
+            program.keep(sql, &inner, signature, Planned::Statement(Arc::clone(&plan)));
+        }
+        Ok((plan, inner))
+    }
+}
+
+fn plan_value(text: &str, inner: &Inner, target: Option<SqlType>, frame: &Frame) -> SqlResult<Value> {
+    let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
+    let parsed = single(text)?;
+    let BoundValue { query, plain, sql_type, fields } = binder::bind_value(&parsed, &context, frame, target)?;
+    let is_simple = plain.as_ref().is_some_and(|expr| !plan::walk::needs_session(expr));
+    Ok(Value { query, plain, is_simple, sql_type, columns: fields.map(Into::into) })
+}
+
+fn plan_statement(text: &str, inner: &Inner, frame: &Frame) -> SqlResult<Plan> {
+    let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
+    let bound = binder::bind_inside(&single(text)?, &context, &[], Some(frame))?;
+    plan_of(bound, inner)
+}
+
+/// The only statement of a text.
+fn single(text: &str) -> SqlResult<parser::Parsed> {
+    let mut statements = parser::parse(text)?;
+    let empty = || proto::SqlError::new(proto::SqlState::SyntaxError, "syntax error at end of input");
+    let first = statements.pop().ok_or_else(empty)?;
+    match statements.is_empty() {
+        true => Ok(first),
+        false => Err(proto::SqlError::new(proto::SqlState::SyntaxError, "syntax error at or near \";\"")),
+    }
+}
+
+/// The plan of a bound statement.
+pub(super) fn plan_of(bound: Bound, inner: &Inner) -> SqlResult<Plan> {
+    let Bound { statement, parameters, fields, reads_clock, accesses, of_transaction, fails } = bound;
+    let denied = denial(&statement, &accesses, &inner.eval.user, &inner.snapshot.catalog).or(fails);
+    let work = work_of(&statement, &inner.snapshot.catalog, &inner.eval)?;
+    let (snapshot, fingerprint) = (Arc::clone(&inner.snapshot), inner.fingerprint);
+    let fields = fields.map(Into::into);
+    Ok(Plan { fingerprint, statement, parameters, fields, work, snapshot, reads_clock, of_transaction, denied })
+}

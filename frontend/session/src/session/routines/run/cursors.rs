@@ -1,0 +1,173 @@
+//! OPEN, FETCH, MOVE and CLOSE: cursor variables hold the names of the session's cursors.
+
+use plan::FetchDirection;
+use plpgsql::tree::{CursorArgument, Direction, OpenOver, Query, Sql, Target};
+use proto::{SqlError, SqlResult, SqlState};
+use types::{Datum, Oid, SqlType};
+
+use super::{
+    super::{
+        super::{CommandTag, Outcome, Session},
+        assign::Typed,
+        frame::{Columns, in_order},
+    },
+    Run,
+    queries::columns_of,
+};
+
+impl Run {
+    pub(super) async fn open_cursor(
+        &mut self,
+        session: &mut Session,
+        cursor: &[String],
+        over: &OpenOver,
+    ) -> SqlResult<()> {
+        let (slot, _) = self.frame.variable(cursor)?;
+        match over {
+            OpenOver::Declared(arguments) => self.open_declared(session, slot, arguments).await.map(drop),
+            OpenOver::Query { query, scroll } => self.open_over(session, slot, query, *scroll).await.map(drop),
+        }
+    }
+
+    /// Opens a cursor over the query of its declaration, and answers its name.
+    pub(super) async fn open_declared(
+        &mut self,
+        session: &mut Session,
+        slot: usize,
+        arguments: &[CursorArgument],
+    ) -> SqlResult<String> {
+        let name = self.frame.slot(slot).name.clone();
+        let Some(cursor) = self.frame.slot(slot).cursor.clone() else {
+            let message = format!("cursor variable \"{name}\" is not bound to a query");
+            return Err(SqlError::new(SqlState::SyntaxError, message));
+        };
+        let values = in_order(&cursor, &name, arguments)?;
+        let level = self.frame.open(Some(&name));
+        let opened = async {
+            for ((argument, of), value) in cursor.arguments.iter().zip(values) {
+                let inner = session.inner().await?;
+                let kind = self.kind_of(of, &inner)?;
+                let typed: Typed = self.typed(session, value, Some(kind.sql_type())).await?;
+                self.frame.declare_plain(argument, kind, typed.value);
+            }
+            self.open_over(session, slot, &Query::Plain(cursor.query.clone()), cursor.scroll).await
+        };
+        let opened = opened.await;
+        self.frame.close(level);
+        opened
+    }
+
+    async fn open_over(
+        &mut self,
+        session: &mut Session,
+        slot: usize,
+        query: &Query,
+        scroll: Option<bool>,
+    ) -> SqlResult<String> {
+        let name = match &self.frame.values[slot] {
+            Datum::Text(name) => name.to_string(),
+            _ => session.new_cursor_name(),
+        };
+        if session.cursors.contains_key(&name) {
+            let message = format!("cursor \"{name}\" already in use");
+            return Err(SqlError::new(SqlState::DuplicateCursor, message));
+        }
+        let Outcome::Rows { fields, rows } = self.open_query(session, query).await? else {
+            let message = "cannot open a query that does not return rows as cursor";
+            return Err(SqlError::new(SqlState::InvalidCursorDefinition, message));
+        };
+        let (Query::Plain(text) | Query::Execute { text, .. }) = query;
+        session.keep_cursor((&name, text.text.clone()), scroll, fields, rows);
+        self.frame.values[slot] = Datum::text(name.as_str());
+        Ok(name)
+    }
+
+    /// The name that a cursor variable holds.
+    fn cursor_name(&self, cursor: &[String]) -> SqlResult<String> {
+        let (slot, _) = self.frame.variable(cursor)?;
+        match &self.frame.values[slot] {
+            Datum::Text(name) => Ok(name.to_string()),
+            _ => {
+                let message = format!("cursor variable \"{}\" is null", self.frame.slot(slot).name);
+                Err(SqlError::new(SqlState::NullValueNotAllowed, message))
+            }
+        }
+    }
+
+    /// The next row of a cursor.
+    pub(super) async fn next_of_cursor(
+        &mut self,
+        session: &mut Session,
+        name: &str,
+    ) -> SqlResult<Option<(Columns, Vec<Datum>)>> {
+        self.row_of_cursor(session, name, FetchDirection::Forward(Some(1))).await
+    }
+
+    async fn row_of_cursor(
+        &mut self,
+        session: &mut Session,
+        name: &str,
+        direction: FetchDirection,
+    ) -> SqlResult<Option<(Columns, Vec<Datum>)>> {
+        let Outcome::Rows { fields, mut rows } = session.fetch(name, direction, false).await? else { return Ok(None) };
+        let columns = columns_of(&fields);
+        match rows.next().await? {
+            Some(batch) => Ok(batch.into_datums(&fields)?.pop().map(|row| (columns, row))),
+            None => Ok(None),
+        }
+    }
+
+    pub(super) async fn fetch(
+        &mut self,
+        session: &mut Session,
+        cursor: &[String],
+        direction: &Direction,
+        into: Option<&[Target]>,
+    ) -> SqlResult<()> {
+        let name = self.cursor_name(cursor)?;
+        let direction = self.direction(session, direction).await?;
+        let Some(targets) = into else {
+            let Outcome::Command(tag) = session.fetch(&name, direction, true).await? else { return Ok(()) };
+            let CommandTag::Move(moved) = tag else { return Ok(()) };
+            self.row_count = moved;
+            self.set_found(moved > 0);
+            return Ok(());
+        };
+        let found = self.row_of_cursor(session, &name, direction).await?;
+        self.row_count = u64::from(found.is_some());
+        self.set_found(found.is_some());
+        let (columns, row) = match found {
+            Some((columns, row)) => (columns, Some(row)),
+            None => (session.cursor_columns(&name).into(), None),
+        };
+        self.assign_row(session, targets, &columns, row).await
+    }
+
+    async fn direction(&mut self, session: &mut Session, direction: &Direction) -> SqlResult<FetchDirection> {
+        Ok(match direction {
+            Direction::Step(count) => FetchDirection::Forward(Some(*count)),
+            Direction::First => FetchDirection::Absolute(1),
+            Direction::Last => FetchDirection::Absolute(-1),
+            Direction::All(true) => FetchDirection::Forward(None),
+            Direction::All(false) => FetchDirection::Backward(None),
+            Direction::Relative(count) => FetchDirection::Relative(self.count(session, count).await?),
+            Direction::Absolute(count) => FetchDirection::Absolute(self.count(session, count).await?),
+            Direction::Ahead(count) => FetchDirection::Forward(Some(self.count(session, count).await?)),
+        })
+    }
+
+    async fn count(&mut self, session: &mut Session, count: &Sql) -> SqlResult<i64> {
+        match self.value(session, count, SqlType::new(Oid::INT8)).await? {
+            Datum::Int8(count) => Ok(count),
+            _ => {
+                let message = "relative or absolute cursor position is null";
+                Err(SqlError::new(SqlState::NullValueNotAllowed, message))
+            }
+        }
+    }
+
+    pub(super) fn close_cursor(&mut self, session: &mut Session, cursor: &[String]) -> SqlResult<()> {
+        let name = self.cursor_name(cursor)?;
+        session.close_cursor(Some(&name)).map(drop)
+    }
+}

@@ -1,0 +1,64 @@
+//! Which transactions a snapshot sees, and how transactions have ended: `pg_current_snapshot()`, `pg_xact_status()`.
+//!
+//! Numbers of transactions are made by each node, so every node is asked which of its own run. One that ended while the running
+//! statement did is counted as running: the statement's rows may be those from before.
+
+use std::sync::atomic::Ordering;
+
+use catalog_store::prepared_transactions;
+use functions::{RunningTransactions, host::Process};
+use proto::SqlResult;
+
+use super::{SessionHost, host::wait};
+
+impl SessionHost {
+    /// The number of the open transaction, if it has one.
+    pub(crate) fn own_number(&self) -> Option<u64> {
+        self.numbered.lock().map(|(_, number)| number)
+    }
+
+    /// The transaction has ended.
+    pub(super) fn end_number(&self, committed: bool) {
+        if let Some(number) = self.own_number() {
+            self.engine.transactions().end(number, committed, access::clock::micros_now());
+        }
+        *self.numbered.lock() = None;
+    }
+
+    /// Whether statements of the open transaction see the same rows as its first one.
+    pub(super) fn set_snapshot_stays(&self, stays: bool) {
+        self.snapshot_stays.store(stays, Ordering::Relaxed);
+    }
+
+    /// What the running statement sees, which began at this time, as its transaction did at the other.
+    pub(super) fn seen_transactions(&self, transaction: i64, statement: i64) -> SqlResult<RunningTransactions> {
+        let since = if self.snapshot_stays.load(Ordering::Relaxed) { transaction } else { statement };
+        let end = self.engine.new_transaction_number();
+        let (client, own) = (self.engine.client(), self.engine.running_transactions(since));
+        let (others, prepared) = wait(async {
+            let others = client.other_transactions(since).await;
+            (others, prepared_transactions::all(client).await)
+        });
+        let prepared = prepared?.into_iter().map(|entry| entry.number);
+        let mut running: Vec<u64> = own.into_iter().chain(others).chain(prepared).filter(|one| *one < end).collect();
+        running.sort_unstable();
+        running.dedup();
+        Ok(RunningTransactions { running, end })
+    }
+
+    /// Whether a transaction has committed; `None` if nobody remembers.
+    pub(super) fn outcome_of(&self, number: u64) -> Option<bool> {
+        let own = self.engine.transactions().outcome(number);
+        own.or_else(|| wait(self.engine.client().outcome_elsewhere(number)))
+    }
+
+    /// `pg_xact_status`
+    pub(super) fn status_of(&self, number: u64) -> SqlResult<Option<&'static str>> {
+        if let Some(committed) = self.outcome_of(number) {
+            return Ok(Some(if committed { "committed" } else { "aborted" }));
+        }
+        let now = self.clock_time().unwrap_or(i64::MAX);
+        let runs = self.seen_transactions(now, now)?.running.binary_search(&number).is_ok();
+        Ok(runs.then_some("in progress"))
+    }
+}

@@ -1,0 +1,145 @@
+//! Where a transaction may hold locks, and that it still runs.
+//!
+//! A lock may be granted to a request whose answer was lost, or after the transaction has ended. So whoever keeps locks
+//! asks their coordinators now and then which transactions have ended (`Client::ended`). And a shard's locks go with its
+//! lead: a new leader asks at once, and is told either that the transaction has ended or, when it does, to release them.
+//!
+//! # Invariants
+//! * A transaction is among those that run from before its first lock is asked for until its locks were released, as far
+//!   as the nodes could be reached.
+
+use std::collections::HashMap;
+
+use parking_lot::Mutex;
+use proto::{
+    NodeId, TxnId,
+    kv::{self, request},
+};
+
+use crate::Client;
+
+/// Parts of the set, so that sessions do not wait for each other.
+const PARTS: usize = 16;
+
+/// Transactions, with the nodes that have told of locks of theirs.
+type Part = HashMap<TxnId, Vec<NodeId>, ahash::RandomState>;
+
+/// The transactions of this process that may hold locks.
+#[derive(Default)]
+pub(crate) struct Running {
+    parts: [Mutex<Part>; PARTS],
+}
+
+impl Running {
+    fn part(&self, txn: TxnId) -> &Mutex<Part> {
+        &self.parts[txn.0 as usize % PARTS]
+    }
+}
+
+/// Nodes whose lock tables may hold something of a transaction. Dropped without being released, it leaves the locks for
+/// those who ask.
+#[derive(Default)]
+pub(crate) struct LockSpans {
+    nodes: Vec<NodeId>,
+    run: Option<Run>,
+}
+
+/// A transaction among those that run.
+struct Run {
+    client: Client,
+    txn: TxnId,
+}
+
+impl Run {
+    /// Whoever asks is told from now on that the transaction has ended. Answers who has told of locks before.
+    fn end(&self) -> Vec<NodeId> {
+        self.client.inner.running.part(self.txn).lock().remove(&self.txn).unwrap_or_default()
+    }
+
+    /// Releases some keys, or everything.
+    async fn release(&self, nodes: &[NodeId], keys: &[bytes::Bytes]) {
+        for node in nodes {
+            let header = kv::Header { txn: self.txn.0, ..kv::Header::default() };
+            let release = kv::ReleaseLocks { keys: keys.to_vec(), ..kv::ReleaseLocks::default() };
+            self.client.exchange(*node, header, request::Body::ReleaseLocks(release)).await;
+        }
+    }
+}
+
+impl Drop for Run {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+impl LockSpans {
+    /// Notes that the transaction is about to ask for a lock at a node.
+    pub(crate) fn note(&mut self, client: &Client, txn: TxnId, node: NodeId) {
+        if self.run.is_none() {
+            client.inner.running.part(txn).lock().entry(txn).or_default();
+            self.run = Some(Run { client: client.clone(), txn });
+        }
+        if !self.nodes.contains(&node) {
+            self.nodes.push(node);
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.nodes.is_empty()
+    }
+
+    /// Releases everything, but at a node that has done so by itself.
+    pub(crate) async fn release_but(mut self, done: Option<NodeId>) {
+        let Some(run) = &self.run else { return };
+        self.nodes.retain(|node| Some(*node) != done);
+        run.release(&self.nodes, &[]).await;
+        let mut others = run.end();
+        others.retain(|node| Some(*node) != done && !self.nodes.contains(node));
+        run.release(&others, &[]).await;
+    }
+
+    /// Every node that may have locks of the transaction, as far as is known.
+    pub(crate) fn known(&self) -> Vec<NodeId> {
+        let told = |run: &Run| run.client.inner.running.part(run.txn).lock().get(&run.txn).cloned();
+        let mut nodes = self.run.as_ref().and_then(told).unwrap_or_default();
+        nodes.extend(&self.nodes);
+        nodes
+    }
+
+    pub(crate) async fn release(self) {
+        self.release_but(None).await;
+    }
+
+    /// Releases some keys. Where they went with their shard's lead, they stay until the transaction ends.
+    pub(crate) async fn release_keys(&self, keys: &[bytes::Bytes]) {
+        if let Some(run) = &self.run {
+            run.release(&self.nodes, keys).await;
+        }
+    }
+}
+
+impl Client {
+    /// Of this process's transactions that have locks at a node, those that hold none on purpose any more. The others will
+    /// release theirs there.
+    pub fn ended(&self, holder: NodeId, txns: impl IntoIterator<Item = TxnId>) -> Vec<TxnId> {
+        let ended = |txn: &TxnId| match self.inner.running.part(*txn).lock().get_mut(txn) {
+            Some(holders) => {
+                if !holders.contains(&holder) {
+                    holders.push(holder);
+                }
+                false
+            }
+            None => true,
+        };
+        txns.into_iter().filter(ended).collect()
+    }
+
+    /// Asks the process on a node which of its transactions have ended that have locks at `holder`; `None` without an answer.
+    pub async fn find_ended(&self, node: NodeId, holder: NodeId, txns: &[TxnId]) -> Option<Vec<TxnId>> {
+        let find = kv::FindEnded { txns: txns.iter().map(|txn| txn.0).collect(), holder: holder.0 };
+        match self.exchange(node, kv::Header::default(), request::Body::FindEnded(find)).await {
+            Some(kv::response::Body::Ended(ended)) => Some(ended.txns.into_iter().map(TxnId).collect()),
+            _ => None,
+        }
+    }
+}

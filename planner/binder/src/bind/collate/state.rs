@@ -1,0 +1,139 @@
+//! What is known of the collation of a value.
+
+use std::rc::Rc;
+
+use functions::builtin;
+use proto::{SqlError, SqlResult, SqlState};
+use types::{Oid, SqlType, collation::COLLATIONS};
+
+/// What columns and types that do not say have.
+const DEFAULT: &str = "default";
+
+/// Where a collation comes from; a stronger source decides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Strength {
+    /// There is none, or nobody can tell.
+    None,
+    /// A column or type has it.
+    Implicit,
+    /// Two columns have different ones.
+    Conflict,
+    /// COLLATE
+    Explicit,
+}
+
+/// The collation of a value.
+#[derive(Clone, Debug)]
+pub(super) struct State {
+    strength: Strength,
+    name: Rc<str>,
+    /// The other one of a conflict.
+    other: Rc<str>,
+}
+
+impl State {
+    fn new(strength: Strength, name: &str) -> Self {
+        Self { strength, name: name.into(), other: "".into() }
+    }
+
+    pub(super) fn none() -> Self {
+        Self::new(Strength::None, "")
+    }
+
+    /// That of a column or type.
+    pub(super) fn implicit(name: &str) -> Self {
+        Self::new(Strength::Implicit, name)
+    }
+
+    /// That of COLLATE.
+    pub(super) fn explicit(name: &str) -> Self {
+        Self::new(Strength::Explicit, name)
+    }
+
+    /// What values of a type have if nothing else is said.
+    pub(super) fn of_type(sql_type: SqlType) -> Self {
+        let element = sql_type.oid.element_type().unwrap_or(sql_type.oid);
+        let name = match element {
+            Oid::CITEXT => Some(DEFAULT),
+            element => builtin::type_facts(element)
+                .and_then(|facts| COLLATIONS.iter().find(|(known, _)| *known == facts.collation.0))
+                .map(|(_, name)| *name),
+        };
+        name.map_or_else(Self::none, Self::implicit)
+    }
+
+    /// The name, if there is one and no other.
+    pub(super) fn name(&self) -> Option<&str> {
+        matches!(self.strength, Strength::Implicit | Strength::Explicit).then_some(&*self.name)
+    }
+
+    /// Whether nothing of it has a collation, or nobody could tell which.
+    pub(super) fn is_none(&self) -> bool {
+        self.strength == Strength::None
+    }
+
+    /// What whoever reads the column of a query knows of it.
+    pub(super) fn seen(&self) -> Self {
+        self.name().map_or_else(Self::none, Self::implicit)
+    }
+
+    /// Adds what another operand has.
+    ///
+    /// # Errors
+    /// 42P21 if both were given by COLLATE and differ.
+    pub(super) fn add(&mut self, other: &Self) -> SqlResult<()> {
+        if other.strength != self.strength {
+            if other.strength > self.strength {
+                *self = other.clone();
+            }
+            return Ok(());
+        }
+        match self.strength {
+            _ if self.name == other.name => {}
+            Strength::None | Strength::Conflict => {}
+            Strength::Explicit => return Err(mismatch("explicit", &self.name, &other.name)),
+            Strength::Implicit if &*self.name == DEFAULT => *self = other.clone(),
+            Strength::Implicit if &*other.name == DEFAULT => {}
+            Strength::Implicit => {
+                self.strength = Strength::Conflict;
+                self.other = Rc::clone(&other.name);
+            }
+        }
+        Ok(())
+    }
+
+    /// 42P21 if two columns have a claim.
+    pub(super) fn check(&self) -> SqlResult<()> {
+        if self.strength != Strength::Conflict {
+            return Ok(());
+        }
+        Err(mismatch("implicit", &self.name, &self.other)
+            .with_hint("You can choose the collation by applying the COLLATE clause to one or both expressions."))
+    }
+}
+
+fn mismatch(kind: &str, one: &str, other: &str) -> SqlError {
+    let message = format!("collation mismatch between {kind} collations \"{one}\" and \"{other}\"");
+    SqlError::new(SqlState::CollationMismatch, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stronger_source_decides() {
+        let both = |a: State, b: State| {
+            let mut state = a;
+            state.add(&b).map(|()| state.name().map(str::to_owned))
+        };
+        let (default, c, posix) = (State::implicit(DEFAULT), State::implicit("C"), State::implicit("POSIX"));
+        assert_eq!(both(default.clone(), c.clone()), Ok(Some("C".to_owned())));
+        assert_eq!(both(c.clone(), default), Ok(Some("C".to_owned())));
+        assert_eq!(both(c.clone(), posix.clone()), Ok(None));
+        assert_eq!(both(c, State::explicit("POSIX")), Ok(Some("POSIX".to_owned())));
+        assert!(both(State::explicit("C"), State::explicit("POSIX")).is_err());
+        let mut conflict = posix;
+        assert!(conflict.add(&State::implicit("C")).is_ok() && conflict.check().is_err());
+    }
+}

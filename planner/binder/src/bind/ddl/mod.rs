@@ -1,0 +1,210 @@
+//! DDL. Names are resolved to schemas; whether objects exist is for the executor to say, inside the transaction.
+
+mod alter_table;
+mod collations;
+mod columns;
+mod comments;
+mod constraints;
+mod create_like;
+mod create_table;
+mod indexes;
+mod inheritance;
+mod missing;
+mod operator_classes;
+mod operators;
+mod options;
+mod range_types;
+mod statistics;
+mod storage;
+mod user_types;
+mod views;
+
+use catalog::Identity;
+pub(super) use create_table::makes_table;
+pub use indexes::check_index_options;
+use parser::{Command, RawDrop, RawIdentityChange, TableClauses};
+use plan::{AlterRule, Ddl, Grant, GrantTargets, IdentityChange, QualifiedName};
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::{
+    ast::{self, Statement as S},
+    tokenizer::Span,
+};
+use types::{Oid, SqlType};
+pub use user_types::bind_domain_check;
+
+use super::{Binder, Resolver, names::Wanted};
+
+impl Binder<'_> {
+    /// DDL that `sqlparser` reads.
+    pub(super) fn ddl(&mut self, statement: &ast::Statement) -> SqlResult<Ddl> {
+        match statement {
+            S::CreateTable(create) => self.create_table(create, &TableClauses::default()),
+            S::Truncate(truncate) => self.resolver.truncate(truncate),
+            other => Err(unsupported_statement(other)),
+        }
+    }
+
+    /// DDL that this crate reads itself.
+    pub(super) fn utility_ddl(&mut self, command: &Command) -> SqlResult<Ddl> {
+        let existing = |binder: &Self, parts: &[String]| -> SqlResult<QualifiedName> {
+            let name = binder.resolver.name_of_parts(parts.to_vec(), Span::empty())?;
+            binder.resolver.existing_name(&name)
+        };
+        Ok(match command {
+            Command::AlterTable { name, if_exists, only, actions } => {
+                self.alter_table(name, *if_exists, *only, actions)?
+            }
+            Command::CreateRoutine(create) => self.create_routine(create)?,
+            Command::CreateAggregate(create) => self.create_aggregate(create)?,
+            Command::DropRoutines { word, routines, if_exists, cascade } => {
+                self.resolver.drop_routines(*word, routines, *if_exists, *cascade)?
+            }
+            Command::AlterRoutine { word, routine, change } => self.resolver.alter_routine(*word, routine, change)?,
+            Command::CommentRoutine { word, routine, text } => self.resolver.comment_routine(*word, routine, text)?,
+            Command::GrantOnRoutines { grant, word, routines } => {
+                let named =
+                    routines.iter().map(|raw| self.resolver.routine_name(*word, raw)).collect::<SqlResult<_>>()?;
+                Ddl::Grant(Box::new(Grant { targets: GrantTargets::Routines(named), ..Grant::clone(grant) }))
+            }
+            Command::Operator(command) => self.resolver.operator_ddl(command)?,
+            Command::CreateRule(rule) => self.create_rule(rule)?,
+            Command::Rule { name, relation, change } => {
+                let relation = existing(self, relation)?;
+                Ddl::AlterRule(AlterRule { relation, name: name.clone(), change: change.clone() })
+            }
+            Command::CreateTrigger(create) => self.resolver.create_trigger(create)?,
+            Command::Trigger { name, table, change } => self.resolver.alter_trigger(name, table, change)?,
+            Command::EnableTriggers { table, if_exists, only, which, enabled } => {
+                self.resolver.enable_triggers(table, (*if_exists, *only), which, *enabled)?
+            }
+            Command::CreateSequence(create) => {
+                let name = self.resolver.name_of_parts(create.name.clone(), Span::empty())?;
+                Ddl::CreateSequence {
+                    name: if create.temporary {
+                        self.resolver.new_temporary_name(&name)?
+                    } else {
+                        self.resolver.new_name(&name)?
+                    },
+                    options: self.resolver.sequence_options(&create.options)?,
+                    if_not_exists: create.if_not_exists,
+                }
+            }
+            Command::AlterSequence(alter) => Ddl::AlterSequence {
+                name: existing(self, &alter.name)?,
+                options: self.resolver.sequence_options(&alter.options)?,
+                if_exists: alter.if_exists,
+            },
+            Command::Rename { .. } | Command::SetSchema { .. } | Command::AttachIndex { .. } => {
+                self.alter_relation(command)?
+            }
+            Command::CreateIndex(create) => self.resolver.create_index(create)?,
+            Command::AlterIndex { .. } | Command::Reindex { .. } | Command::Cluster { .. } => {
+                self.resolver.index_command(command)?
+            }
+            Command::CreateView(create) => self.create_view(create)?,
+            Command::AlterView { materialized, name, if_exists, change } => {
+                self.resolver.alter_view(*materialized, name, *if_exists, change)?
+            }
+            Command::Refresh { name, concurrently, with_data } => {
+                Ddl::Refresh { name: existing(self, name)?, concurrently: *concurrently, with_data: *with_data }
+            }
+            Command::Comment(comment) => self.resolver.comment(comment)?,
+            Command::Statistics(change) => self.resolver.statistics(change)?,
+            Command::Drop(drop) => self.resolver.drop(drop)?,
+            Command::DropMissing(drop) => self.resolver.drop_missing(drop)?,
+            Command::Type(command) => self.type_ddl(command)?,
+            _ => return Err(SqlError::unsupported("this statement")),
+        })
+    }
+
+    /// What `sqlparser` does not know of ALTER TABLE and its like.
+    fn alter_relation(&mut self, command: &Command) -> SqlResult<Ddl> {
+        let existing = |binder: &Self, parts: &[String]| -> SqlResult<QualifiedName> {
+            let name = binder.resolver.name_of_parts(parts.to_vec(), Span::empty())?;
+            binder.resolver.existing_name(&name)
+        };
+        Ok(match command {
+            Command::Rename { kind, name, new_name, if_exists } => Ddl::Rename {
+                kind: *kind,
+                name: existing(self, name)?,
+                new_name: new_name.clone(),
+                if_exists: *if_exists,
+            },
+            Command::SetSchema { kind, name, schema, if_exists } => Ddl::SetSchema {
+                kind: *kind,
+                name: existing(self, name)?,
+                schema: schema.clone(),
+                if_exists: *if_exists,
+            },
+            Command::AttachIndex { index, partition } => {
+                Ddl::AttachIndex { index: existing(self, index)?, partition: existing(self, partition)? }
+            }
+            _ => return Err(SqlError::unsupported("this statement")),
+        })
+    }
+}
+
+impl Resolver<'_> {
+    fn identity_change(&self, raw: &RawIdentityChange) -> SqlResult<IdentityChange> {
+        let kind = |always: bool| if always { Identity::Always } else { Identity::ByDefault };
+        Ok(match raw {
+            RawIdentityChange::Add { always, options } => {
+                IdentityChange::Add { identity: kind(*always), options: self.sequence_options(options)? }
+            }
+            RawIdentityChange::Alter { always, options } => {
+                IdentityChange::Alter { identity: always.map(kind), options: self.sequence_options(options)? }
+            }
+            RawIdentityChange::Drop { if_exists } => IdentityChange::Drop { if_exists: *if_exists },
+        })
+    }
+
+    fn drop(&self, drop: &RawDrop) -> SqlResult<Ddl> {
+        let RawDrop { kind, names, if_exists, cascade, concurrently } = drop;
+        let (if_exists, cascade, concurrently) = (*if_exists, *cascade, *concurrently);
+        let names = names.iter().map(|parts| self.name_of_parts(parts.clone(), Span::empty()));
+        let Some(kind) = *kind else {
+            let names = names.map(|name| name.map(|name| name.name));
+            return Ok(Ddl::DropSchema { names: names.collect::<SqlResult<_>>()?, if_exists, cascade });
+        };
+        let names = names.map(|name| name.and_then(|name| self.existing_name(&name)));
+        let names = names.collect::<SqlResult<Vec<_>>>()?;
+        if concurrently && names.len() > 1 {
+            let message = "DROP INDEX CONCURRENTLY does not support dropping multiple objects";
+            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+        }
+        if concurrently && cascade {
+            let message = "DROP INDEX CONCURRENTLY does not support CASCADE";
+            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+        }
+        Ok(Ddl::Drop { kind, names, if_exists, cascade, concurrently })
+    }
+
+    fn truncate(&self, truncate: &ast::Truncate) -> SqlResult<Ddl> {
+        let mut tables = Vec::with_capacity(truncate.table_names.len());
+        for target in &truncate.table_names {
+            let name = self.object_name(&target.name)?;
+            tables.push((self.table(&name, Wanted::Truncate)?.oid, target.only));
+        }
+        Ok(Ddl::Truncate {
+            tables,
+            restart_identity: matches!(truncate.identity, Some(ast::TruncateIdentityOption::Restart)),
+            cascade: matches!(truncate.cascade, Some(ast::CascadeOption::Cascade)),
+        })
+    }
+}
+
+/// Rows are no type that a column can have.
+fn refuse_record(column: &str, sql_type: SqlType) -> SqlResult<()> {
+    if sql_type.oid != Oid::RECORD {
+        return Ok(());
+    }
+    let message = format!("column \"{column}\" has pseudo-type record");
+    Err(SqlError::new(SqlState::InvalidTableDefinition, message))
+}
+
+/// Names the first words of a statement that is not built.
+fn unsupported_statement(statement: &ast::Statement) -> SqlError {
+    let text = statement.to_string();
+    let words: Vec<&str> = text.split_whitespace().take(2).collect();
+    SqlError::unsupported(words.join(" ").to_uppercase())
+}

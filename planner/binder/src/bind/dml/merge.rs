@@ -1,0 +1,319 @@
+//! MERGE: its rows come from one query, which also decides what is done for each.
+
+use std::sync::Arc;
+
+use catalog::{Descriptor, PolicyCommand, TableDescriptor, rights::Privileges};
+use parser::pg_syntax::PgTableFactor;
+use plan::{
+    Expr, Field, Insert, InsertSource, JoinKind, Merge, MergeAction, MergePolicies, Query, Relation as Rows, TableScan,
+    fields_of,
+};
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::ast::{self, MergeClauseKind};
+use types::{Datum, Oid, SqlType};
+
+use super::super::{
+    Binder, joins,
+    names::{Relation, Wanted},
+    policies,
+    scope::{Clause, Scope, table_fields},
+    uses::Uses,
+};
+use crate::bind::Resolver;
+
+/// An action with its number, and the values that it takes.
+struct Bound {
+    action: MergeAction,
+    values: Vec<Expr>,
+}
+
+impl Bound {
+    /// Notes the privileges that it takes.
+    fn note(&self, uses: &Uses, table: &TableDescriptor) {
+        match &self.action {
+            MergeAction::Delete => uses.want(Privileges::DELETE),
+            MergeAction::Update(columns) => columns.iter().for_each(|at| uses.update(table.columns[*at].id.0)),
+            MergeAction::Insert(insert) => {
+                uses.want(Privileges::INSERT);
+                insert.columns.iter().for_each(|at| uses.insert(table.columns[*at].id.0));
+            }
+        }
+    }
+}
+
+/// Conditions and numbers of the actions for one kind of rows; NULL for DO NOTHING.
+type Choices = Vec<(Expr, Expr)>;
+
+impl Binder<'_> {
+    pub(in crate::bind) fn merge(&mut self, merge: &ast::Merge, with: Option<&ast::With>) -> SqlResult<Merge> {
+        if with.is_some_and(|with| with.recursive) {
+            let message = "WITH RECURSIVE is not supported for MERGE statement";
+            return Err(SqlError::new(SqlState::SyntaxError, message));
+        }
+        check_reach(&merge.clauses)?;
+        let ctes = self.with_inherited(with)?;
+        let (table, alias) = self.resolver.merge_target(&merge.table)?;
+        let (target, named) = self.scan(table, alias, merge.table.is_only(), Privileges::NONE)?;
+        let uses = named.uses.clone();
+        let mut scope = Scope::new(Vec::new(), Vec::new(), 0, None, Clause::From);
+        scope.add(named, &table_fields(&target.table), 0);
+        scope.add_system(target.system);
+        // Behind the target's columns stands whether there is a row of it.
+        let flag = scope.width;
+        scope.width += 1;
+        let source = ast::TableWithJoins { relation: merge.source.clone(), joins: Vec::new() };
+        let source = self.from(std::slice::from_ref(&source), None)?;
+        let adds = merge.clauses.iter().any(|clause| clause.clause_kind == MergeClauseKind::NotMatched);
+        let kind = if adds { JoinKind::Right } else { JoinKind::Inner };
+        let mut scope = joins::merge(scope, source.scope, kind).map_err(named_twice)?;
+        scope.clause.set(Clause::JoinOn);
+        let on = Some(self.boolean(&merge.on, "ON", &scope)?);
+        let (mut matched, mut unmatched) = (Choices::new(), Choices::new());
+        let mut actions = Vec::new();
+        for clause in &merge.clauses {
+            let of_target = clause.clause_kind == MergeClauseKind::Matched;
+            let hidden = if of_target { Vec::new() } else { hide_target(&mut scope) };
+            scope.clause.set(Clause::MergeWhen);
+            let condition = match &clause.predicate {
+                Some(predicate) => self.boolean(predicate, "WHEN", &scope)?,
+                None => truth(),
+            };
+            let action = self.merge_action(&clause.action, &target, &scope)?;
+            match (&uses, &action) {
+                (Some(uses), Some(bound)) => bound.note(uses, &target.table),
+                // Who does nothing with the rows has looked at them.
+                (Some(uses), None) => uses.want(Privileges::SELECT),
+                (None, _) => {}
+            }
+            let number = action.as_ref().map_or(Datum::Null, |_| Datum::Int4(actions.len() as i32));
+            actions.extend(action);
+            hidden.into_iter().for_each(|column: usize| scope.columns[column].bare = true);
+            scope.tables[0].hidden = false;
+            let choice = (condition, Expr::Constant { value: number, sql_type: SqlType::new(Oid::INT4) });
+            if of_target { matched.push(choice) } else { unmatched.push(choice) }
+        }
+        self.ctes.pop();
+        let reads = uses.is_some_and(|uses| uses.reads());
+        let visible = if reads { self.visible_rows(&target.table, &[PolicyCommand::Select])? } else { None };
+        let left = Box::new(with_flag(&target, visible));
+        let joined = Rows::Join { left, right: Box::new(source.relation), kind, on };
+        let number = choose(flag, matched, unmatched);
+        let body = self.merge_rows(joined, &target, number, &actions)?;
+        let rows = Query { ctes, fields: fields_of(&body), body, locks: Vec::new(), shown: None };
+        let mut actions: Vec<MergeAction> = actions.into_iter().map(|bound| bound.action).collect();
+        for action in &mut actions {
+            if let MergeAction::Insert(insert) = action {
+                insert.row_checks = self.row_checks(&target.table, PolicyCommand::Insert, reads)?;
+            }
+        }
+        Ok(Merge { policies: self.merge_policies(&target.table, reads)?, target, rows, actions })
+    }
+
+    fn merge_policies(&mut self, table: &Arc<TableDescriptor>, reads: bool) -> SqlResult<MergePolicies> {
+        Ok(MergePolicies {
+            updated: self.target_checks(table, PolicyCommand::Update)?,
+            deleted: self.target_checks(table, PolicyCommand::Delete)?,
+            changed: self.row_checks(table, PolicyCommand::Update, reads)?,
+        })
+    }
+
+    /// `None` for DO NOTHING.
+    fn merge_action(
+        &mut self,
+        action: &ast::MergeAction,
+        target: &TableScan,
+        scope: &Scope<'_>,
+    ) -> SqlResult<Option<Bound>> {
+        let table = &target.table;
+        let defaults = self.resolver.column_defaults(table)?;
+        let or_default = |(column, value): (usize, Expr)| match value {
+            Expr::Default => defaults[column].clone(),
+            value => value,
+        };
+        Ok(match action {
+            ast::MergeAction::Delete { .. } => Some(Bound { action: MergeAction::Delete, values: Vec::new() }),
+            ast::MergeAction::Update(update) if update.assignments.is_empty() => None,
+            ast::MergeAction::Update(update) => {
+                scope.clause.set(Clause::Set);
+                let assignments = self.assignments(&update.assignments, table, scope)?;
+                let columns = assignments.iter().map(|(column, _)| *column).collect();
+                let values = assignments.into_iter().map(or_default).collect();
+                Some(Bound { action: MergeAction::Update(columns), values })
+            }
+            ast::MergeAction::Insert(insert) => {
+                scope.clause.set(Clause::Values);
+                let (columns, mut source) = self.merge_insert(insert, target, scope)?;
+                let overriding = insert
+                    .insert_predicate
+                    .as_ref()
+                    .map(|whose| matches!(whose, ast::Expr::Identifier(whose) if whose.value == "system"));
+                super::insert::check_generated(&mut source, table, &columns, overriding)?;
+                let values = match source {
+                    InsertSource::Values(mut rows) => rows.pop().unwrap_or_default(),
+                    _ => Vec::new(),
+                };
+                let values = columns.iter().copied().zip(values).map(or_default).collect();
+                let insert = Insert {
+                    ctes: Vec::new(),
+                    columns,
+                    source: InsertSource::Values(Vec::new()),
+                    generated: self.resolver.generated_columns(table)?,
+                    checks: self.resolver.check_constraints(table)?,
+                    row_checks: Vec::new(),
+                    view_checks: Vec::new(),
+                    overriding_system: overriding == Some(true),
+                    overriding_user: overriding == Some(false),
+                    on_conflict: None,
+                    returning: None,
+                    system: catalog::SystemColumns::default(),
+                    members: target.members.clone(),
+                    defaults,
+                    table: table.clone(),
+                };
+                Some(Bound { action: MergeAction::Insert(Box::new(insert)), values })
+            }
+        })
+    }
+
+    /// The columns of an INSERT and its one row.
+    fn merge_insert(
+        &mut self,
+        insert: &ast::MergeInsertExpr,
+        target: &TableScan,
+        scope: &Scope<'_>,
+    ) -> SqlResult<(Vec<usize>, InsertSource)> {
+        let table = &target.table;
+        let ast::MergeInsertKind::Values(values) = &insert.kind else {
+            return Ok((Vec::new(), InsertSource::Values(vec![Vec::new()])));
+        };
+        let values = values.rows.first().map(|row| row.content.as_slice()).unwrap_or_default();
+        let places = self.insert_columns(&insert.columns, table)?;
+        if places.iter().flatten().any(|place| !place.is_whole()) {
+            return Err(SqlError::unsupported("parts of columns in an INSERT of MERGE"));
+        }
+        let listed = places.is_some();
+        let mut columns: Vec<usize> = match places {
+            Some(places) => places.iter().map(|place| place.column).collect(),
+            None => (0..table.columns.len()).collect(),
+        };
+        super::insert::check_width(values.len(), columns.len(), listed)?;
+        columns.truncate(values.len());
+        let exprs = values.iter().zip(&columns).map(|(tree, column)| self.column_value(tree, table, *column, scope));
+        let row = exprs.collect::<SqlResult<Vec<_>>>()?;
+        Ok((columns, InsertSource::Values(vec![row])))
+    }
+
+    /// The rows for which something is done: the target's columns, the number of the action, and the values of all.
+    fn merge_rows(&mut self, joined: Rows, target: &TableScan, number: Expr, actions: &[Bound]) -> SqlResult<Rows> {
+        let mut fields = fields_of(&joined);
+        let column = |index: usize, field: &Field| Expr::Column { index, sql_type: field.sql_type };
+        let mut exprs: Vec<Expr> = fields.iter().enumerate().map(|(index, field)| column(index, field)).collect();
+        let place = exprs.len();
+        exprs.push(number);
+        fields.push(Field { name: "action".to_owned(), sql_type: SqlType::new(Oid::INT4), origin: (0, 0) });
+        let chosen = column(place, &fields[place]);
+        let numbered = Rows::Project { input: Box::new(joined), exprs, fields: fields.clone() };
+        let condition = Expr::IsNull { input: Box::new(chosen.clone()), negated: true };
+        let input = Box::new(Rows::Filter { input: Box::new(numbered), condition });
+        let mut fields = table_fields(&target.table);
+        let mut exprs: Vec<Expr> = fields.iter().enumerate().map(|(index, field)| column(index, field)).collect();
+        exprs.push(chosen.clone());
+        fields.push(Field { name: "action".to_owned(), sql_type: SqlType::new(Oid::INT4), origin: (0, 0) });
+        for (number, bound) in actions.iter().enumerate() {
+            let number = Expr::Constant { value: Datum::Int4(number as i32), sql_type: SqlType::new(Oid::INT4) };
+            let is_chosen = self.operator("=", chosen.clone(), number)?;
+            for value in &bound.values {
+                let sql_type = value.sql_type();
+                let branches = vec![(is_chosen.clone(), value.clone())];
+                exprs.push(Expr::Case { branches, otherwise: Box::new(Expr::null(sql_type)), sql_type });
+                fields.push(Field { name: "value".to_owned(), sql_type, origin: (0, 0) });
+            }
+        }
+        Ok(Rows::Project { input, exprs, fields })
+    }
+}
+
+impl Resolver<'_> {
+    /// The table that is changed, with its alias. Views cannot be merged into.
+    fn merge_target<'t>(
+        &self,
+        factor: &'t ast::TableFactor,
+    ) -> SqlResult<(Arc<TableDescriptor>, Option<&'t ast::TableAlias>)> {
+        let ast::TableFactor::Table { name, alias, .. } = factor else {
+            return Err(SqlError::new(SqlState::SyntaxError, "syntax error: a table is expected here"));
+        };
+        let name = self.object_name(name)?;
+        let kind = match self.find_relation(&name) {
+            Some(Relation::Object(Descriptor::View(_))) => "views",
+            Some(Relation::Object(Descriptor::Table(table))) if table.materialized.is_some() => "materialized views",
+            Some(Relation::Object(Descriptor::Sequence(_))) => "sequences",
+            _ => return Ok((self.table(&name, Wanted::Change)?, alias.as_ref())),
+        };
+        let message = format!("cannot execute MERGE on relation \"{}\"", name.name);
+        let detail = format!("This operation is not supported for {kind}.");
+        Err(SqlError::new(SqlState::FeatureNotSupported, message).with_detail(detail))
+    }
+}
+
+fn truth() -> Expr {
+    Expr::Constant { value: Datum::Bool(true), sql_type: SqlType::new(Oid::BOOL) }
+}
+
+/// The target's rows that exist for whoever asks, with a column that is true in each, and NULL where a join found none.
+fn with_flag(target: &TableScan, visible: Option<Expr>) -> Rows {
+    let mut fields = target.fields.clone();
+    let columns = fields.iter().enumerate().map(|(index, field)| Expr::Column { index, sql_type: field.sql_type });
+    let exprs = columns.chain([truth()]).collect();
+    fields.push(Field { name: "matched".to_owned(), sql_type: SqlType::new(Oid::BOOL), origin: (0, 0) });
+    let scan = Box::new(Rows::Scan(target.clone()));
+    let input = match visible {
+        None => scan,
+        Some(condition) => Box::new(Rows::Filter { input: scan, condition: policies::barrier(condition) }),
+    };
+    Rows::Project { input, exprs, fields }
+}
+
+/// The number of the action for a row: of the first clause of its kind whose condition holds.
+fn choose(flag: usize, matched: Choices, unmatched: Choices) -> Expr {
+    let sql_type = SqlType::new(Oid::INT4);
+    let first = |branches: Choices| match branches.is_empty() {
+        true => Expr::null(sql_type),
+        false => Expr::Case { branches, otherwise: Box::new(Expr::null(sql_type)), sql_type },
+    };
+    let flag = Expr::Column { index: flag, sql_type: SqlType::new(Oid::BOOL) };
+    Expr::Case { branches: vec![(flag, first(matched))], otherwise: Box::new(first(unmatched)), sql_type }
+}
+
+/// WHEN NOT MATCHED sees no row of the target. Answers the columns that were found by their names alone.
+fn hide_target(scope: &mut Scope<'_>) -> Vec<usize> {
+    scope.tables[0].hidden = true;
+    let own = scope.columns.iter_mut().enumerate().filter(|(_, column)| column.table == Some(0) && column.bare);
+    own.map(|(at, column)| {
+        column.bare = false;
+        at
+    })
+    .collect()
+}
+
+/// The error for an alias that both the target and the source have.
+fn named_twice(error: SqlError) -> SqlError {
+    if error.state() != SqlState::DuplicateAlias {
+        return error;
+    }
+    let message = error.message().trim_start_matches("table ").to_owned();
+    SqlError::new(SqlState::DuplicateAlias, message)
+        .with_detail("The name is used both as MERGE target table and data source.")
+}
+
+/// Refuses clauses behind one of the same kind that has no condition.
+fn check_reach(clauses: &[ast::MergeClause]) -> SqlResult<()> {
+    for (at, clause) in clauses.iter().enumerate() {
+        let unconditional =
+            |before: &ast::MergeClause| before.clause_kind == clause.clause_kind && before.predicate.is_none();
+        if clauses[..at].iter().any(unconditional) {
+            let message = "unreachable WHEN clause specified after unconditional WHEN clause";
+            return Err(SqlError::new(SqlState::SyntaxError, message));
+        }
+    }
+    Ok(())
+}

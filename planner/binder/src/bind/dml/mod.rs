@@ -1,0 +1,163 @@
+//! INSERT, UPDATE and DELETE.
+
+mod conflict;
+mod insert;
+mod insert_parts;
+mod instead;
+mod merge;
+mod parts;
+mod simple_view;
+mod through_view;
+mod update;
+mod writer;
+mod written_columns;
+
+use std::sync::Arc;
+
+use catalog::{ColumnId, ConstraintDescriptor, ConstraintKind, Descriptor, TableDescriptor};
+pub use conflict::implied_indexes;
+pub(super) use instead::replaces;
+use parser::{fold, pg_syntax::PgTableFactor};
+use plan::{Expr, Field, Returning};
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::ast::{self, TableFactor};
+pub(super) use through_view::{Event, Shown, cannot as not_updatable};
+use types::SqlType;
+
+use super::{
+    Binder, Resolver, bind_constant_expression, bind_default, bind_row_expression,
+    names::{Name, Relation, Wanted},
+    scope::{Clause, Scope},
+};
+
+/// What a statement writes to.
+struct Target {
+    /// The table, with what views above it ask.
+    shown: Shown,
+    /// The table under the names that the statement knows.
+    names: Arc<TableDescriptor>,
+}
+
+impl Binder<'_> {
+    /// The table that a DML statement writes to, with its alias.
+    fn target<'t>(
+        &mut self,
+        factor: &'t TableFactor,
+        event: Event,
+    ) -> SqlResult<(Target, Option<&'t ast::TableAlias>)> {
+        let TableFactor::Table { name, alias, args: None, sample: None, .. } = factor else {
+            return Err(SqlError::new(SqlState::SyntaxError, "syntax error: a table is expected here"));
+        };
+        let name: Name = self.resolver.object_name(name)?;
+        let name = Name { only: factor.is_only(), ..name };
+        Ok((self.named_target(&name, event)?, alias.as_ref()))
+    }
+
+    /// The table of this name, or the one below the view of this name.
+    fn named_target(&mut self, name: &Name, event: Event) -> SqlResult<Target> {
+        if let Some(Relation::Object(Descriptor::View(view))) = self.resolver.find_relation(name) {
+            let view = Arc::clone(view);
+            self.resolver.check_schema_of(name)?;
+            self.relations.push(view.oid);
+            let columns = (1..).zip(&view.columns).map(|(id, (name, _))| (ColumnId(id), name.clone()));
+            self.note_target(name, view.oid, view.schema, columns.collect());
+            let shown = self.through_view(&view, event, false)?;
+            return Ok(Target { names: Arc::new(shown.renamed_table()), shown });
+        }
+        let is_itself = self.view_itself.is_some() && self.view_itself == self.resolver.relation_oid(name);
+        let table = self.resolver.table(name, if is_itself { Wanted::Definition } else { Wanted::Change })?;
+        let columns = table.columns.iter().map(|column| (column.id, column.name.clone()));
+        self.note_target(name, table.oid, table.schema, columns.collect());
+        let uses = self.using(table.oid, event.privilege());
+        Ok(Target { shown: Shown::table(&table).of_only(name.only).used(uses), names: table })
+    }
+
+    /// RETURNING over the rows that a scope describes.
+    fn returning(&mut self, items: Option<&Vec<ast::SelectItem>>, scope: &Scope<'_>) -> SqlResult<Option<Returning>> {
+        let Some(items) = items else { return Ok(None) };
+        scope.clause.set(Clause::Returning);
+        let items = self.select_items(items, scope)?;
+        let mut exprs = Vec::with_capacity(items.len());
+        let mut fields = Vec::with_capacity(items.len());
+        for item in items {
+            let expr = self.known_type(item.expr)?;
+            fields.push(Field { sql_type: expr.sql_type(), ..item.field });
+            exprs.push(expr);
+        }
+        Ok(Some(Returning { exprs, fields }))
+    }
+
+    /// The value of a column: converted, or DEFAULT.
+    fn column_value(
+        &mut self,
+        tree: &ast::Expr,
+        table: &TableDescriptor,
+        column: usize,
+        scope: &Scope<'_>,
+    ) -> SqlResult<Expr> {
+        if is_default(tree) {
+            return Ok(Expr::Default);
+        }
+        let value = self.expr(tree, scope)?;
+        let column = &table.columns[column];
+        self.assign(value, &column.name, column.sql_type)
+            .map_err(|error| self.resolver.at(sqlparser::ast::Spanned::span(tree), error))
+    }
+}
+
+impl Resolver<'_> {
+    /// Default values of all columns as the target has them: those of a view come first.
+    fn target_defaults(&self, target: &Target) -> SqlResult<Vec<Expr>> {
+        let mut defaults = self.column_defaults(&target.shown.table)?;
+        for column in &target.shown.columns {
+            if let (Some(text), Ok(at)) = (&column.default, column.position) {
+                defaults[at] = bind_constant_expression(text, target.shown.table.columns[at].sql_type, self.context)?;
+            }
+        }
+        Ok(defaults)
+    }
+
+    /// Default values of all columns; NULL for one without.
+    pub(super) fn column_defaults(&self, table: &TableDescriptor) -> SqlResult<Vec<Expr>> {
+        table.columns.iter().map(|column| bind_default(column, self.context)).collect()
+    }
+
+    /// Generated columns with their values over the row.
+    pub(super) fn generated_columns(&self, table: &TableDescriptor) -> SqlResult<Vec<(usize, Expr)>> {
+        let generated = table.columns.iter().enumerate();
+        generated
+            .filter_map(|(at, column)| Some((at, column.generated.as_ref()?, column.sql_type)))
+            .map(|(at, text, sql_type)| Ok((at, bind_row_expression(text, table, Some(sql_type), self.context)?)))
+            .collect()
+    }
+
+    /// CHECK constraints over the row.
+    pub(super) fn check_constraints(&self, table: &TableDescriptor) -> SqlResult<Vec<(ConstraintDescriptor, Expr)>> {
+        let boolean = SqlType::new(types::Oid::BOOL);
+        table
+            .constraints
+            .iter()
+            .filter_map(|constraint| match &constraint.kind {
+                ConstraintKind::Check { expression, .. } => Some((constraint, expression)),
+                _ => None,
+            })
+            .map(|(constraint, text)| {
+                Ok((constraint.clone(), bind_row_expression(text, table, Some(boolean), self.context)?))
+            })
+            .collect()
+    }
+
+    /// Position of the column that an INSERT or SET names.
+    fn target_column(&self, table: &TableDescriptor, ident: &ast::Ident) -> SqlResult<usize> {
+        let name = fold(ident);
+        table.position_by_name(&name).ok_or_else(|| {
+            let message = format!("column \"{name}\" of relation \"{}\" does not exist", table.name);
+            self.at(ident.span, SqlError::new(SqlState::UndefinedColumn, message))
+        })
+    }
+}
+
+/// Whether an expression is the bare word DEFAULT.
+pub(super) fn is_default(tree: &ast::Expr) -> bool {
+    matches!(tree, ast::Expr::Identifier(name) if super::expr::is_default(name))
+}

@@ -1,0 +1,130 @@
+//! Column references.
+
+use catalog::SystemColumn;
+use parser::fold;
+use plan::Expr;
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::{ast, tokenizer::Span};
+use types::Oid;
+
+use super::{
+    super::{
+        Binder,
+        scope::{Clause, Scope, ScopeColumn},
+    },
+    similar::similar_column,
+};
+use crate::{bind::Resolver, show::keyword};
+
+impl Binder<'_> {
+    /// A name without qualifier.
+    pub(super) fn column(&mut self, ident: &ast::Ident, scope: &Scope<'_>) -> SqlResult<Expr> {
+        let name = fold(ident);
+        if ident.quote_style.is_none() && matches!(name.as_str(), "current_role" | "current_schema") {
+            if self.keeps_conversions
+                && let Some(value) = keyword(&name, Oid::NAME)
+            {
+                return Ok(value);
+            }
+            let function = if name == "current_role" { "current_user" } else { "current_schema" };
+            return self.call(function, Vec::new());
+        }
+        let found = self.with_variable(std::slice::from_ref(ident), ident.span, |binder| {
+            let found = binder.resolver.find_column(None, &name, ident.span, scope)?;
+            Ok(found.map(|column| binder.read_column(column)))
+        })?;
+        match found {
+            Some(column) => Ok(column),
+            None if name == "default" && ident.quote_style.is_none() => {
+                let message = "DEFAULT is not allowed in this context";
+                Err(self.resolver.at(ident.span, SqlError::new(SqlState::SyntaxError, message)))
+            }
+            None => {
+                if let Some(row) = self.whole_row(&None, &name, scope) {
+                    return Ok(row);
+                }
+                let message = format!("column \"{name}\" does not exist");
+                Err(self.resolver.at(ident.span, missing_column(message, similar_column(None, &name, scope))))
+            }
+        }
+    }
+
+    fn read_column(&mut self, column: ScopeColumn) -> Expr {
+        self.note_column(column.origin);
+        column.expr
+    }
+
+    /// A name with a table, and perhaps a schema and database, in front.
+    pub(super) fn qualified_column(&mut self, parts: &[ast::Ident], scope: &Scope<'_>) -> SqlResult<Expr> {
+        let span = parts.first().map_or_else(Span::empty, |first| first.span);
+        let found = self.with_variable(parts, span, |binder| binder.column_of_table(parts, span, scope).map(Some))?;
+        found.ok_or_else(|| SqlError::internal("a name without a meaning"))
+    }
+
+    fn column_of_table(&mut self, parts: &[ast::Ident], span: Span, scope: &Scope<'_>) -> SqlResult<Expr> {
+        let names: Vec<String> = parts.iter().map(fold).collect();
+        let (schema, table, name) = match names.as_slice() {
+            [table, name] => (None, table, name),
+            [schema, table, name] | [_, schema, table, name] => (Some(schema.clone()), table, name),
+            _ => {
+                let message = format!("improper qualified name (too many dotted names): {}", names.join("."));
+                return Err(self.resolver.at(span, SqlError::new(SqlState::SyntaxError, message)));
+            }
+        };
+        match self.resolver.find_column(Some((&schema, table)), name, span, scope)? {
+            Some(column) => Ok(self.read_column(column)),
+            None if scope.find_table(&schema, table).is_some() => {
+                let row = self.whole_row(&schema, table, scope);
+                if let (Some(row), Some(name)) = (row, parts.last())
+                    && let Some(value) = self.function_of_row(row, name, scope)
+                {
+                    return Ok(value);
+                }
+                let message = format!("column {table}.{name} does not exist");
+                Err(self.resolver.at(span, missing_column(message, similar_column(Some(table), name, scope))))
+            }
+            None => Err(self.resolver.missing_table(table, span, scope)),
+        }
+    }
+}
+
+impl Resolver<'_> {
+    fn find_column(
+        &self,
+        qualifier: Option<(&Option<String>, &str)>,
+        name: &str,
+        span: Span,
+        scope: &Scope<'_>,
+    ) -> SqlResult<Option<ScopeColumn>> {
+        let found = scope.find(qualifier, name).map_err(|error| self.at(span, error))?;
+        let is_system = |column: &ScopeColumn| column.is_hidden() && SystemColumn::named(name).is_some();
+        if scope.clause.get() == Clause::MergeWhen && name != "tableoid" && found.as_ref().is_some_and(is_system) {
+            let message = format!("cannot use system column \"{name}\" in MERGE WHEN condition");
+            return Err(self.at(span, SqlError::new(SqlState::InvalidColumnReference, message)));
+        }
+        Ok(found)
+    }
+
+    /// 42P01 for a qualifier that names no relation of FROM.
+    pub(in crate::bind) fn missing_table(&self, table: &str, span: Span, scope: &Scope<'_>) -> SqlError {
+        let error = match scope.hint_for(table) {
+            Some(hint) => {
+                let message = format!("invalid reference to FROM-clause entry for table \"{table}\"");
+                SqlError::new(SqlState::UndefinedTable, message).with_hint(hint)
+            }
+            None => {
+                let message = format!("missing FROM-clause entry for table \"{table}\"");
+                SqlError::new(SqlState::UndefinedTable, message)
+            }
+        };
+        self.at(span, error)
+    }
+}
+
+fn missing_column(message: String, hint: Option<String>) -> SqlError {
+    let error = SqlError::new(SqlState::UndefinedColumn, message);
+    match hint {
+        Some(hint) => error.with_hint(hint),
+        None => error,
+    }
+}

@@ -1,0 +1,350 @@
+//! The binder: syntax trees to plans.
+//!
+//! Resolves names against a catalog snapshot, decides the type of every expression as PostgreSQL does, and spells out
+//! what SQL leaves implicit (star expansion, grouping, defaults, NULL order). Every statement gets a binder of its own;
+//! a [`scope::Scope`] holds the names that an expression can see.
+
+mod aggregate;
+mod budget;
+mod changes;
+mod clause;
+mod coerce;
+mod collate;
+mod composite_source;
+mod constants;
+mod copy;
+mod crosstab;
+mod cursors;
+mod ddl;
+mod definition;
+mod dml;
+mod expr;
+mod extensions;
+mod from;
+mod function_rows;
+mod implied;
+mod in_place;
+mod index_shapes;
+mod joins;
+mod json_records;
+mod large_objects;
+mod late;
+mod listed;
+mod names;
+mod nested_locks;
+mod nullable_rows;
+mod partition_key;
+mod partitions;
+mod policies;
+mod qualified_names;
+mod query;
+mod recheck;
+mod recursion;
+mod routines;
+mod row_locks;
+mod rows_from;
+mod rules;
+pub(crate) mod same;
+mod scope;
+mod search;
+mod select;
+mod sets;
+mod standalone;
+mod statement;
+mod stored;
+mod types;
+mod ungrouped;
+mod user_types;
+mod uses;
+mod visit;
+mod window;
+mod window_order;
+mod with;
+
+use std::{cell::Cell, rc::Rc, sync::Arc};
+
+use ::types::{Oid, SqlType};
+use catalog::{Catalog, SystemColumns, ViewDescriptor};
+pub use constants::{computes_parameters, fold_constants};
+pub use ddl::{bind_domain_check, check_index_options};
+pub use definition::show_view;
+pub use dml::implied_indexes;
+use functions::EvalContext;
+pub use implied::{conjuncts, implied_by_all, mirrored};
+pub use nullable_rows::{is_null_with, rejects_nulls};
+use parser::{Parsed, Positions};
+pub use partition_key::{check_partition_hash, check_partition_key, generated_key};
+pub use partitions::{guard_of, guards_of, members_of};
+use plan::{
+    Access, Field, Statement,
+    limits::{DEPTH_MAX, QUERY_DEPTH_MAX, too_deep},
+};
+pub use policies::{PolicyCondition, bind_policy, in_order, policy_condition, policy_part, rename_in_policy};
+use proto::{SqlError, SqlResult, SqlState};
+pub use qualified_names::move_function;
+pub use recheck::{Recheck, StaleRow, Versions};
+pub(crate) use routines::bind_shown_condition;
+pub use routines::{
+    BoundValue, NameConflict, Variable, VariableType, Variables, bind_sql_body, bind_trigger_condition, bind_value,
+    check_sql_body, column_type, declared_type, relation_columns, row_type,
+};
+pub use same::same;
+use sqlparser::tokenizer::Span;
+pub use standalone::{
+    RowUse, bind_constant_expression, bind_conversion, bind_row_expression, bind_users_expression,
+    check_row_expression, is_constant, names_row, rename_in_expression, row_expression_calls,
+};
+pub(crate) use standalone::{bind_shown, bind_value_shown};
+pub use statement::fields as output_fields;
+pub use stored::{bind_view_query, check_updatable_view, columns_shown};
+pub use user_types::{bind_default, names_type, rename_label};
+pub use visit::{
+    bind_row, calls_routine_with, columns_of, each_subquery, has_subquery, remap_columns, scans_of, tables_of,
+};
+
+/// What statements are bound against.
+#[derive(Clone, Copy)]
+pub struct BindContext<'a> {
+    /// The catalog as the statement sees it.
+    pub catalog: &'a Catalog,
+    /// Search path, role, database, time zone and formats.
+    pub eval: &'a EvalContext,
+}
+
+/// A bound statement.
+#[derive(Clone, Debug)]
+pub struct Bound {
+    /// The plan.
+    pub statement: Statement,
+    /// Types of `$1`, `$2` …, declared or inferred.
+    pub parameters: Vec<SqlType>,
+    /// Columns of its rows; `None` for a statement without rows.
+    pub fields: Option<Vec<Field>>,
+    /// A literal such as `'now'` stands for the time at which it was bound.
+    pub reads_clock: bool,
+    /// What it takes to be allowed to run it.
+    pub accesses: Vec<Access>,
+    /// It calls functions whose effect belongs to the transaction: its rows are made before that commits.
+    pub of_transaction: bool,
+    /// Why it fails whenever it runs.
+    pub fails: Option<SqlError>,
+}
+
+/// Binds a statement. `declared` gives types of leading parameters; 0 is to be inferred.
+///
+/// # Errors
+/// What PostgreSQL's parse analysis answers: 42P01, 42703, 42883, 42804, 22P02 and so on, with positions.
+pub fn bind(parsed: &Parsed, context: &BindContext<'_>, declared: &[Oid]) -> SqlResult<Bound> {
+    bind_inside(parsed, context, declared, None)
+}
+
+/// Binds a statement of a routine, whose variables are parameters.
+///
+/// # Errors
+/// As [`bind`].
+pub fn bind_inside(
+    parsed: &Parsed,
+    context: &BindContext<'_>,
+    declared: &[Oid],
+    variables: Option<&dyn Variables>,
+) -> SqlResult<Bound> {
+    parsed.with_stack(|| {
+        let mut binder = Binder::new(context, parsed.source());
+        if parsed.text().len() < parsed.source().len() {
+            // Each statement of a long query string must not search all of it.
+            binder.system_columns.set(Some(SystemColumns::named_in(parsed.text())));
+        }
+        binder.variables = variables;
+        binder.takes_parameters = variables.is_none();
+        binder.inlines = true;
+        // A parameter declared as unknown is one of which nothing is said.
+        let is_said = |oid: Oid| !matches!(oid, Oid::INVALID | Oid::UNKNOWN);
+        let declared = declared.iter().map(|oid| is_said(*oid).then(|| context.catalog.declared_type(*oid)));
+        binder.parameters = declared.collect();
+        let statement = binder.command(parsed.command())?;
+        let statement = binder.with_changes(statement)?;
+        binder.refuse_view_locks(&statement)?;
+        let fields = statement::fields(&statement).map(announced);
+        let reads_clock = binder.reads_clock.get();
+        let accesses = binder.accesses();
+        let (of_transaction, fails) = (binder.of_transaction, binder.undetermined_collation());
+        let parameters = binder.parameter_types()?;
+        Ok(Bound { fields, parameters, statement, reads_clock, accesses, of_transaction, fails })
+    })
+}
+
+/// Columns as clients are told of them: what a record's modifier means is known here only.
+fn announced(mut fields: Vec<Field>) -> Vec<Field> {
+    fields.iter_mut().filter(|field| field.sql_type.oid == Oid::RECORD).for_each(|field| field.sql_type.modifier = -1);
+    fields
+}
+
+/// Binds one statement.
+pub(crate) struct Binder<'a> {
+    /// Looks names up.
+    resolver: Resolver<'a>,
+    /// Types of parameters as far as they are decided.
+    parameters: Vec<Option<SqlType>>,
+    /// The text is a client's, who can give values for parameters. Nobody can for those of routines and of the catalog.
+    takes_parameters: bool,
+    /// Variables of the routine that the statement stands in.
+    variables: Option<&'a dyn Variables>,
+    /// WITH queries that can be seen: one frame for each query around the present place.
+    ctes: Vec<Vec<with::VisibleCte>>,
+    /// Number of the next table reference.
+    next_reference: usize,
+    /// Names and types of the fields of row types: what a record's modifier numbers.
+    shapes: Vec<expr::Shape>,
+    /// A literal has been read that stands for the present time.
+    reads_clock: Cell<bool>,
+    /// A function was called whose effect belongs to the transaction.
+    of_transaction: bool,
+    depth: Cell<usize>,
+    query_depth: Cell<usize>,
+    /// Shared with the binders of functions that are inlined.
+    budget: Rc<budget::Budget>,
+    /// Relations that were bound, for views.
+    relations: Vec<Oid>,
+    /// What is noted of a query that is going to be a view's.
+    noted: Option<stored::Noted>,
+    /// What the statement needs privileges for.
+    uses: Vec<Rc<uses::Uses>>,
+    /// The owner of the view that is bound right now.
+    acting: Option<Oid>,
+    /// Tables whose policies are bound right now.
+    policing: Vec<Oid>,
+    /// Data-modifying statements of the statement's WITH.
+    changes: Vec<changes::Change>,
+    /// For the data-modifying statement that is bound next.
+    inherited: changes::Inherited,
+    /// Relations whose rules are being applied, with the event.
+    rewriting: Vec<(Oid, catalog::TriggerEvent)>,
+    /// Rules do not apply: one is being defined.
+    unruled: bool,
+    /// The view that is changed next stands for itself, not for the table below it.
+    view_itself: Option<Oid>,
+    /// How the rows of a change are known to the statement of a rule that is being bound.
+    rule_rows: Option<rules::RuleRows>,
+    /// Constants are not converted at once and nested conditions stay nested, so that an expression can be shown as it
+    /// was written.
+    keeps_conversions: bool,
+    /// Simple functions in SQL become the expression that they are: nobody looks for the call.
+    inlines: bool,
+    /// The functions whose bodies this one stands in for that reason.
+    inlining: Vec<Oid>,
+    /// How subqueries of expressions are shown, if they are.
+    showing: Option<definition::Showing>,
+    /// Queries written so far.
+    shown: usize,
+    /// A view in it locks rows.
+    views_lock: bool,
+    /// What is known of collations.
+    collations: collate::Collating,
+    /// Columns that tables do not show and that the bound text names, once somebody has looked.
+    system_columns: Cell<Option<SystemColumns>>,
+}
+
+/// Resolves names of relations, types, functions and other objects against the catalog. It binds no expression and has
+/// no scope, so nothing that it does can recurse into a statement.
+pub(crate) struct Resolver<'a> {
+    context: &'a BindContext<'a>,
+    /// The whole query string, for positions of errors.
+    source: &'a str,
+    /// The view whose query is being bound: names in it mean what they meant when it was made.
+    stored: Option<Arc<ViewDescriptor>>,
+    /// What is bound right now was resolved when it was made: nobody is asked for privileges on schemas again.
+    resolved: bool,
+    /// Where functions of the catalog are called by the bare name of a built-in one, and their schemas.
+    own_calls: Vec<(Span, Oid)>,
+}
+
+impl<'a> Binder<'a> {
+    fn new(context: &'a BindContext<'a>, source: &'a str) -> Self {
+        Self {
+            resolver: Resolver { context, source, stored: None, resolved: false, own_calls: Vec::new() },
+            parameters: Vec::new(),
+            takes_parameters: false,
+            variables: None,
+            ctes: Vec::new(),
+            next_reference: 0,
+            shapes: Vec::new(),
+            reads_clock: Cell::new(false),
+            of_transaction: false,
+            depth: Cell::new(0),
+            query_depth: Cell::new(0),
+            budget: Rc::default(),
+            relations: Vec::new(),
+            noted: None,
+            uses: Vec::new(),
+            acting: None,
+            policing: Vec::new(),
+            changes: Vec::new(),
+            inherited: changes::Inherited::default(),
+            rewriting: Vec::new(),
+            unruled: false,
+            view_itself: None,
+            rule_rows: None,
+            keeps_conversions: false,
+            inlines: false,
+            inlining: Vec::new(),
+            showing: None,
+            shown: 0,
+            views_lock: false,
+            collations: collate::Collating::default(),
+            system_columns: Cell::new(None),
+        }
+    }
+
+    /// Types of all parameters; 42P18 for one that nothing decides.
+    fn parameter_types(&self) -> SqlResult<Vec<SqlType>> {
+        let decided = |(known, number): (&Option<SqlType>, usize)| {
+            known.ok_or_else(|| {
+                let message = format!("could not determine data type of parameter ${number}");
+                SqlError::new(SqlState::IndeterminateDatatype, message)
+            })
+        };
+        self.parameters.iter().zip(1..).map(decided).collect()
+    }
+
+    /// Counts one level of nesting while `work` runs.
+    fn nested<T>(&mut self, work: impl FnOnce(&mut Self) -> SqlResult<T>) -> SqlResult<T> {
+        self.depth.set(self.depth.get() + 1);
+        let result = if self.depth.get() > DEPTH_MAX { Err(too_deep()) } else { work(self) };
+        self.depth.set(self.depth.get() - 1);
+        result
+    }
+
+    /// Counts one level of queries while `work` runs, on a stack of sufficient size.
+    fn nested_query<T>(&mut self, work: impl FnOnce(&mut Self) -> SqlResult<T>) -> SqlResult<T> {
+        self.budget.begin_query(self.resolver.stored.is_some())?;
+        self.query_depth.set(self.query_depth.get() + 1);
+        let result = if self.query_depth.get() > QUERY_DEPTH_MAX {
+            Err(too_deep())
+        } else {
+            stacker::maybe_grow(QUERY_STACK, QUERY_STACK, || work(self))
+        };
+        self.query_depth.set(self.query_depth.get() - 1);
+        result
+    }
+}
+
+impl<'a> Resolver<'a> {
+    fn catalog(&self) -> &'a Catalog {
+        self.context.catalog
+    }
+
+    fn eval_context(&self) -> &'a EvalContext {
+        self.context.eval
+    }
+
+    /// The error, with the position of what it is about.
+    fn at(&self, span: Span, error: SqlError) -> SqlError {
+        if span == Span::empty() || error.fields().position.is_some() {
+            return error;
+        }
+        error.with_position(Positions::new(self.source).of(span.start))
+    }
+}
+
+/// Stack that binding one level of a query may need.
+const QUERY_STACK: usize = 512 << 10;

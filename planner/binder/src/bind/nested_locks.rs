@@ -1,0 +1,141 @@
+//! FOR UPDATE and its like below the top of a statement.
+//!
+//! Whoever takes jobs from a queue writes `UPDATE … WHERE id IN (SELECT id … FOR UPDATE SKIP LOCKED)`. Such a query is made a
+//! WITH query of the statement: it runs first and locks its rows, and these stand where it was.
+
+use std::ops::ControlFlow;
+
+use parser::parse_query;
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::ast::{self, LockClause, SetExpr, Statement, Visit, VisitMut, Visitor, VisitorMut};
+
+/// How such WITH queries are named. No other name has a space in front without being quoted.
+const NAME: &str = " locked rows ";
+
+/// The statement with its nested locking queries in WITH; `None` if it has none.
+pub(super) fn lift(statement: &Statement) -> SqlResult<Option<Statement>> {
+    if statement.visit(&mut Finder).is_continue() {
+        return Ok(None);
+    }
+    let mut lifted = statement.clone();
+    let found = match &mut lifted {
+        Statement::Query(query) => {
+            // Its own locks and those of its WITH queries stay where they are.
+            let own = std::mem::take(&mut query.locks);
+            let withs = take_with_locks(query)?;
+            let found = take_nested(&mut **query);
+            query.locks = own;
+            put_with_locks(query, withs);
+            found
+        }
+        other => take_nested(other),
+    }?;
+    if found.is_empty() {
+        return Ok(None);
+    }
+    let mut query = match lifted {
+        Statement::Query(query) => query,
+        change => {
+            let mut query = parse_query("SELECT 1")?;
+            *query.body = match &change {
+                Statement::Insert(_) => SetExpr::Insert(change),
+                Statement::Update(_) => SetExpr::Update(change),
+                Statement::Delete(_) => SetExpr::Delete(change),
+                _ => return Err(refused("this statement")),
+            };
+            query
+        }
+    };
+    match &mut query.with {
+        Some(with) => with.cte_tables.extend(found),
+        none => {
+            *none =
+                parse_query("WITH a AS (SELECT 1) SELECT 1")?.with.map(|with| ast::With { cte_tables: found, ..with })
+        }
+    }
+    Ok(Some(Statement::Query(query)))
+}
+
+/// Whether a WITH query was nested in the statement. What it does not know is then the query's around it.
+pub(super) fn was_nested(name: &str) -> bool {
+    name.starts_with(NAME)
+}
+
+/// 0A000 for a place where rows cannot be locked.
+pub(super) fn refused(place: &str) -> SqlError {
+    SqlError::unsupported(format!("FOR UPDATE/SHARE in {place}"))
+}
+
+/// The error for a nested locking query that does not stand alone.
+pub(super) fn refuse_correlated(error: SqlError) -> SqlError {
+    let unknown_name = error.state() == SqlState::UndefinedColumn || error.message().contains("FROM-clause entry");
+    if unknown_name { refused("a subquery that refers to the query around it") } else { error }
+}
+
+fn take_with_locks(query: &mut ast::Query) -> SqlResult<Vec<Vec<LockClause>>> {
+    let mut taken = Vec::new();
+    for cte in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
+        taken.push(std::mem::take(&mut cte.query.locks));
+        if !take_nested(&mut *cte.query)?.is_empty() {
+            return Err(refused("a subquery of a WITH query"));
+        }
+    }
+    Ok(taken)
+}
+
+fn put_with_locks(query: &mut ast::Query, taken: Vec<Vec<LockClause>>) {
+    let ctes = query.with.iter_mut().flat_map(|with| &mut with.cte_tables);
+    ctes.zip(taken).for_each(|(cte, locks)| cte.query.locks = locks);
+}
+
+/// Takes every locking query out of a tree, inner ones first.
+fn take_nested(tree: &mut impl VisitMut) -> SqlResult<Vec<ast::Cte>> {
+    let mut taker = Taker::default();
+    match tree.visit(&mut taker) {
+        ControlFlow::Continue(()) => Ok(taker.found),
+        ControlFlow::Break(error) => Err(*error),
+    }
+}
+
+/// Stops at the first query that locks rows.
+struct Finder;
+
+impl Visitor for Finder {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
+        if query.locks.is_empty() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    }
+}
+
+#[derive(Default)]
+struct Taker {
+    found: Vec<ast::Cte>,
+}
+
+impl Taker {
+    fn take(&mut self, query: &mut ast::Query) -> SqlResult<()> {
+        let name = format!("{NAME}{}", self.found.len() + 1);
+        let mut rest = parse_query(&format!("WITH \"{name}\" AS (SELECT 1) SELECT * FROM \"{name}\""))?;
+        let mut ctes = rest.with.take().map(|with| with.cte_tables).unwrap_or_default();
+        if let Some(mut cte) = ctes.pop() {
+            *cte.query = std::mem::replace(query, *rest);
+            self.found.push(cte);
+        }
+        Ok(())
+    }
+}
+
+impl VisitorMut for Taker {
+    type Break = Box<SqlError>;
+
+    fn post_visit_query(&mut self, query: &mut ast::Query) -> ControlFlow<Self::Break> {
+        if query.locks.is_empty() {
+            return ControlFlow::Continue(());
+        }
+        match self.take(query) {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(error) => ControlFlow::Break(Box::new(error)),
+        }
+    }
+}

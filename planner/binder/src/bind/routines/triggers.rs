@@ -1,0 +1,247 @@
+//! CREATE TRIGGER, and conditions over OLD and NEW.
+
+use catalog::{Descriptor, TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming};
+use parser::CreateTrigger;
+use plan::{AlterTrigger, Ddl, EnableTriggers, Expr, RoutineName, RoutineWord, TriggerChange, WhichTriggers};
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::tokenizer::Span;
+use types::{CastContext, Oid, SqlType};
+
+use super::{
+    super::{
+        BindContext, Binder,
+        clause::refuse_subquery,
+        names::{Name, Relation, Wanted},
+        scope::{Clause, Scope},
+        visit,
+    },
+    variables::{NameConflict, Variable, VariableType, Variables},
+};
+use crate::bind::Resolver;
+
+/// The rows that a trigger's condition looks at: OLD is the first parameter, NEW the second.
+struct Rows {
+    columns: Vec<(String, SqlType)>,
+}
+
+impl Rows {
+    /// The bare name of a column is not unknown: both rows have it.
+    fn of_both(&self, error: SqlError) -> SqlError {
+        match self.columns.iter().find(|(name, _)| error.message() == format!("column \"{name}\" does not exist")) {
+            Some((name, _)) => {
+                SqlError::new(SqlState::AmbiguousColumn, format!("column reference \"{name}\" is ambiguous"))
+            }
+            None => error,
+        }
+    }
+}
+
+impl Variables for Rows {
+    fn find(&self, name: &[String]) -> Option<Variable> {
+        let parameter = match name.first()?.as_str() {
+            "old" => 0,
+            "new" => 1,
+            _ => return None,
+        };
+        Some(Variable { parameter, of: VariableType::Row(self.columns.clone()), parts: 1 })
+    }
+
+    fn conflict(&self) -> NameConflict {
+        NameConflict::UseVariable
+    }
+}
+
+/// Binds the WHEN of a trigger over a relation with these columns. OLD is the first parameter, NEW the second.
+///
+/// # Errors
+/// What binding answers; 42P17 for what the trigger's event or level does not have.
+pub fn bind_trigger_condition(
+    text: &str,
+    columns: Vec<(String, SqlType)>,
+    trigger: &TriggerDescriptor,
+    context: &BindContext<'_>,
+) -> SqlResult<Expr> {
+    let condition = bind_condition(text, columns, false, context)?;
+
+    let reads =
+        |row: usize| visit::any(&condition, &|node, _| matches!(node, Expr::Parameter { index, .. } if *index == row));
+    let refuse = |message: &str| Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
+    if !trigger.for_each_row && (reads(0) || reads(1)) {
+        return refuse("statement trigger's WHEN condition cannot reference column values");
+    }
+    if reads(0) && trigger.events.contains(&TriggerEvent::Insert) {
+        return refuse("INSERT trigger's WHEN condition cannot reference OLD values");
+    }
+    if reads(1) && trigger.events.contains(&TriggerEvent::Delete) {
+        return refuse("DELETE trigger's WHEN condition cannot reference NEW values");
+    }
+    Ok(condition)
+}
+
+/// The same to be shown.
+pub(crate) fn bind_shown_condition(
+    text: &str,
+    columns: Vec<(String, SqlType)>,
+    context: &BindContext<'_>,
+) -> SqlResult<Expr> {
+    bind_condition(text, columns, true, context)
+}
+
+fn bind_condition(
+    text: &str,
+    columns: Vec<(String, SqlType)>,
+    keeps_conversions: bool,
+    context: &BindContext<'_>,
+) -> SqlResult<Expr> {
+    let tree = parser::parse_expression(text)?;
+    refuse_subquery(&tree, "trigger WHEN condition")?;
+    let rows = Rows { columns };
+    let mut binder = Binder::new(context, text);
+    binder.keeps_conversions = keeps_conversions;
+    binder.variables = Some(&rows);
+    binder.resolver.resolved = true;
+    let condition = binder.expr(&tree, &Scope::empty(Clause::TriggerCondition)).map_err(|error| rows.of_both(error))?;
+    let condition = binder.condition(condition, "WHEN")?;
+    if !keeps_conversions {
+        binder.check_uses()?;
+    }
+    binder.coerce(condition, SqlType::new(Oid::BOOL), CastContext::Implicit)
+}
+
+impl Resolver<'_> {
+    pub(in crate::bind) fn create_trigger(&mut self, create: &CreateTrigger) -> SqlResult<Ddl> {
+        let table = self.name_of_parts(create.table.clone(), Span::empty())?;
+        self.check_holder(&table, create)?;
+        let table = self.existing_name(&table)?;
+        let referenced = match &create.referenced {
+            Some(name) => {
+                let name = self.name_of_parts(name.clone(), Span::empty())?;
+                Some(self.table(&name, Wanted::Definition)?.oid)
+            }
+            None => None,
+        };
+        check_form(create)?;
+        let name = self.name_of_parts(create.function.clone(), Span::empty())?;
+        let schemas = match &name.schema {
+            Some(schema) => vec![schema.clone()],
+            None => self.routine_path(),
+        };
+        let arguments: Option<Vec<SqlType>> = Some(Vec::new());
+        let function =
+            RoutineName { word: RoutineWord::Function, schemas, shown: name.display(), name: name.name, arguments };
+        let trigger = TriggerDescriptor {
+            oid: Oid::INVALID,
+            name: create.name.clone(),
+            function: Oid::INVALID,
+            timing: create.timing,
+            events: create.events.clone(),
+            columns: Vec::new(),
+            for_each_row: create.for_each_row,
+            condition: create.condition.clone(),
+            arguments: create.arguments.clone(),
+            old_table: create.old_table.clone(),
+            new_table: create.new_table.clone(),
+            constraint: create.constraint,
+            referenced,
+            enabled: TriggerEnabled::Origin,
+            comment: None,
+            parent: None,
+        };
+        let columns = create.columns.clone();
+        let create = plan::CreateTrigger { table, or_replace: create.or_replace, columns, function, trigger };
+        Ok(Ddl::CreateTrigger(Box::new(create)))
+    }
+
+    /// What a trigger's time and level demand of its relation.
+    fn check_holder(&self, name: &Name, create: &CreateTrigger) -> SqlResult<()> {
+        let is_instead = create.timing == TriggerTiming::InsteadOf;
+        let Some(Relation::Object(holder)) = self.find_relation(name) else { return Ok(()) };
+        let (what, detail) = match holder {
+            Descriptor::Table(table) if table.materialized.is_some() => {
+                ("materialized view", "Materialized views cannot have triggers.")
+            }
+            Descriptor::Table(_) if is_instead => ("table", "Tables cannot have INSTEAD OF triggers."),
+            Descriptor::View(_) if create.for_each_row && !is_instead => {
+                ("view", "Views cannot have row-level BEFORE or AFTER triggers.")
+            }
+            Descriptor::View(_) if create.events.contains(&TriggerEvent::Truncate) => {
+                ("view", "Views cannot have TRUNCATE triggers.")
+            }
+            _ => return Ok(()),
+        };
+        Err(SqlError::new(SqlState::WrongObjectType, format!("\"{}\" is a {what}", name.name)).with_detail(detail))
+    }
+
+    pub(in crate::bind) fn alter_trigger(
+        &mut self,
+        name: &str,
+        table: &[String],
+        change: &TriggerChange,
+    ) -> SqlResult<Ddl> {
+        let table = self.name_of_parts(table.to_vec(), Span::empty())?;
+        let table = self.existing_name(&table)?;
+        Ok(Ddl::AlterTrigger(AlterTrigger { name: name.to_owned(), table, change: change.clone() }))
+    }
+
+    pub(in crate::bind) fn enable_triggers(
+        &mut self,
+        table: &[String],
+        (if_exists, only): (bool, bool),
+        which: &WhichTriggers,
+        enabled: TriggerEnabled,
+    ) -> SqlResult<Ddl> {
+        let table = self.name_of_parts(table.to_vec(), Span::empty())?;
+        let table = self.existing_name(&table)?;
+        Ok(Ddl::EnableTriggers(EnableTriggers { table, if_exists, only, which: which.clone(), enabled }))
+    }
+}
+
+/// What does not go together, whatever the table.
+fn check_form(create: &CreateTrigger) -> SqlResult<()> {
+    let refuse = |state: SqlState, message: &str| Err(SqlError::new(state, message));
+    let has = |event: TriggerEvent| create.events.contains(&event);
+    let transition = create.old_table.is_some() || create.new_table.is_some();
+    if create.constraint.is_some() && !create.for_each_row {
+        return refuse(SqlState::SyntaxError, "syntax error: a constraint trigger is for each row");
+    }
+    if create.timing == TriggerTiming::InsteadOf {
+        if !create.for_each_row {
+            return refuse(SqlState::FeatureNotSupported, "INSTEAD OF triggers must be FOR EACH ROW");
+        }
+        if create.condition.is_some() {
+            return refuse(SqlState::FeatureNotSupported, "INSTEAD OF triggers cannot have WHEN conditions");
+        }
+        if !create.columns.is_empty() {
+            return refuse(SqlState::FeatureNotSupported, "INSTEAD OF triggers cannot have column lists");
+        }
+    }
+    if has(TriggerEvent::Truncate) && create.for_each_row {
+        return refuse(SqlState::FeatureNotSupported, "TRUNCATE FOR EACH ROW triggers are not supported");
+    }
+    if !transition {
+        return Ok(());
+    }
+    let invalid = |message: &str| refuse(SqlState::InvalidObjectDefinition, message);
+    match () {
+        () if create.timing != TriggerTiming::After => {
+            invalid("transition table name can only be specified for an AFTER trigger")
+        }
+        () if has(TriggerEvent::Truncate) => invalid("TRUNCATE triggers with transition tables are not supported"),
+        () if create.events.len() > 1 => refuse(
+            SqlState::FeatureNotSupported,
+            "transition tables cannot be specified for triggers with more than one event",
+        ),
+        () if !create.columns.is_empty() => refuse(
+            SqlState::FeatureNotSupported,
+            "transition tables cannot be specified for triggers with column lists",
+        ),
+        () if create.new_table.is_some() && has(TriggerEvent::Delete) => {
+            invalid("NEW TABLE can only be specified for an INSERT or UPDATE trigger")
+        }
+        () if create.old_table.is_some() && has(TriggerEvent::Insert) => {
+            invalid("OLD TABLE can only be specified for a DELETE or UPDATE trigger")
+        }
+        () if create.old_table == create.new_table => invalid("OLD TABLE name and NEW TABLE name cannot be the same"),
+        () => Ok(()),
+    }
+}

@@ -1,0 +1,176 @@
+//! The rows that a change is about: OLD and NEW of its rules.
+
+use plan::{Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan};
+use proto::{SqlError, SqlResult};
+use types::Oid;
+
+use super::super::{
+    Binder,
+    from::Source,
+    remap_columns,
+    scope::{Clause, Scope, ScopeColumn, ScopeTable, table_fields},
+};
+use crate::bind::Resolver;
+
+/// What the WITH query with the rows is called.
+pub(super) const ROWS: &str = "*rule";
+
+/// How the statements of a rule know the rows.
+#[derive(Clone, Debug)]
+pub(in crate::bind) struct RuleRows {
+    /// Names of the relation's columns.
+    pub(super) columns: Vec<String>,
+    /// Whether there are old and new rows. The old ones stand first.
+    pub(super) old: bool,
+    pub(super) new: bool,
+    pub(super) row_type: Oid,
+}
+
+/// The rows of a bound change: the old ones' columns, then the new ones'.
+pub(super) fn of(change: &Statement) -> SqlResult<Query> {
+    match change {
+        Statement::Insert(insert) => Ok(inserted(insert)),
+        Statement::Update(update) if update.cursor.is_none() => {
+            let new = (0..update.target.fields.len()).map(|column| {
+                let assigned = update.assignments.iter().find(|(known, _)| *known == column);
+                match assigned.map(|(_, value)| value) {
+                    Some(Expr::Default) => update.defaults[column].clone(),
+                    Some(value) => value.clone(),
+                    None => column_of(&update.target.fields, column),
+                }
+            });
+            let source = (&update.target, update.view.as_deref(), update.from.as_ref());
+            let rows = found(source, update.condition.as_ref(), new.collect(), &update.ctes);
+            Ok(computed(rows, update.target.table.columns.len(), &update.generated))
+        }
+        Statement::Delete(delete) if delete.cursor.is_none() => {
+            let source = (&delete.target, delete.view.as_deref(), delete.using.as_ref());
+            Ok(found(source, delete.condition.as_ref(), Vec::new(), &delete.ctes))
+        }
+        _ => Err(SqlError::unsupported("WHERE CURRENT OF where a rule applies")),
+    }
+}
+
+fn column_of(fields: &[Field], index: usize) -> Expr {
+    Expr::Column { index, sql_type: fields[index].sql_type }
+}
+
+/// Complete new rows.
+fn inserted(insert: &Insert) -> Query {
+    let fields = table_fields(&insert.table);
+    let place = |column: usize| insert.columns.iter().position(|given| *given == column);
+    let complete = |given: &dyn Fn(usize) -> Expr| -> Vec<Expr> {
+        let value = |column: usize| match place(column).map(given) {
+            None | Some(Expr::Default) => insert.defaults[column].clone(),
+            Some(value) => value,
+        };
+        (0..fields.len()).map(value).collect()
+    };
+    let body = match &insert.source {
+        InsertSource::Values(rows) => {
+            let rows = rows.iter().map(|row| complete(&|at| row[at].clone())).collect();
+            Relation::Values { rows, fields: fields.clone() }
+        }
+        InsertSource::Defaults => Relation::Values { rows: vec![complete(&|_| Expr::Default)], fields: fields.clone() },
+        InsertSource::Query(query) => {
+            let exprs = complete(&|at| column_of(&query.fields, at));
+            let input = Box::new(Relation::Derived { query: query.clone(), lateral: false });
+            Relation::Project { input, exprs, fields: fields.clone() }
+        }
+    };
+    let rows = Query { ctes: insert.ctes.clone(), body, fields, locks: Vec::new(), shown: None };
+    computed(rows, 0, &insert.generated)
+}
+
+/// Rows whose new part, which begins with the column `first`, has its generated columns.
+fn computed(rows: Query, first: usize, generated: &[(usize, Expr)]) -> Query {
+    if generated.is_empty() {
+        return rows;
+    }
+    let Query { body, fields, .. } = rows;
+    let mut exprs: Vec<Expr> = (0..fields.len()).map(|at| column_of(&fields, at)).collect();
+    for (column, value) in generated {
+        let mut value = value.clone();
+        remap_columns(&mut value, &|at| first + at);
+        exprs[first + column] = value;
+    }
+    let body = Relation::Project { input: Box::new(body), exprs, fields: fields.clone() };
+    Query { body, fields, ..rows }
+}
+
+/// Rows that are there, with further values.
+fn found(
+    (target, view, from): (&TableScan, Option<&Relation>, Option<&Relation>),
+    condition: Option<&Expr>,
+    values: Vec<Expr>,
+    ctes: &[plan::Cte],
+) -> Query {
+    let mut body = view.cloned().unwrap_or_else(|| Relation::Scan(target.clone()));
+    if let Some(from) = from {
+        let (left, right) = (Box::new(body), Box::new(from.clone()));
+        body = Relation::Join { left, right, kind: JoinKind::Inner, on: None };
+    }
+    if let Some(condition) = condition {
+        body = Relation::Filter { input: Box::new(body), condition: condition.clone() };
+    }
+    let width = target.table.columns.len();
+    let mut fields: Vec<Field> = target.fields[..width].to_vec();
+    let mut exprs: Vec<Expr> = (0..width).map(|at| column_of(&fields, at)).collect();
+    for (at, value) in values.into_iter().take(width).enumerate() {
+        fields.push(Field { sql_type: value.sql_type(), ..fields[at].clone() });
+        exprs.push(value);
+    }
+    let body = Relation::Project { input: Box::new(body), exprs, fields: fields.clone() };
+    Query { ctes: ctes.to_vec(), body, fields, locks: Vec::new(), shown: None }
+}
+
+/// Complete rows as the source of an INSERT into some columns.
+pub(super) fn source_of(rows: Query, columns: &[usize]) -> InsertSource {
+    let fields: Vec<Field> = columns.iter().map(|column| rows.fields[*column].clone()).collect();
+    let exprs = columns.iter().map(|column| column_of(&rows.fields, *column)).collect();
+    let body = Relation::Project { input: Box::new(rows.body), exprs, fields: fields.clone() };
+    InsertSource::Query(Box::new(Query { body, fields, ..rows }))
+}
+
+impl Binder<'_> {
+    /// The rows of the rule that is being bound, as OLD and NEW; `None` for any other name.
+    pub(in crate::bind) fn rule_source<'s>(
+        &mut self,
+        name: &str,
+        parent: Option<&'s Scope<'s>>,
+    ) -> SqlResult<Option<Source<'s>>> {
+        let Some(rows) = self.rule_rows.clone().filter(|_| name == ROWS) else { return Ok(None) };
+        let Some((relation, fields)) = self.visible_cte(ROWS)? else { return Ok(None) };
+        let mut scope = Scope::new(Vec::new(), Vec::new(), fields.len(), parent, Clause::From);
+        add(&mut scope, &rows, &fields);
+        Ok(Some(Source { relation, scope }))
+    }
+}
+
+impl Resolver<'_> {
+    /// What the condition of a rule sees: columns also by their names alone.
+    pub(super) fn rule_scope(&self, rows: &RuleRows, fields: &[Field]) -> Scope<'static> {
+        let mut scope = Scope::new(Vec::new(), Vec::new(), fields.len(), None, Clause::Where);
+        add(&mut scope, rows, fields);
+        scope.columns.iter_mut().for_each(|column| column.bare = true);
+        scope
+    }
+}
+
+/// The names of old and new rows. Their columns have to be asked for by these.
+fn add(scope: &mut Scope<'_>, rows: &RuleRows, fields: &[Field]) {
+    let mut first = 0;
+    for (alias, given) in [("old", rows.old), ("new", rows.new)] {
+        if !given {
+            continue;
+        }
+        let table = Some(scope.tables.len());
+        scope.tables.push(ScopeTable { row_type: rows.row_type, ..ScopeTable::plain(alias) });
+        for (at, name) in rows.columns.iter().enumerate() {
+            let expr = column_of(fields, first + at);
+            let (name, origin) = (name.clone(), (0, 0));
+            scope.columns.push(ScopeColumn { table, name, expr, origin, bare: false, read: None, shown: None });
+        }
+        first += rows.columns.len();
+    }
+}

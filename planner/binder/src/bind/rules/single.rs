@@ -1,0 +1,81 @@
+//! Where rules meet WITH queries that modify data, and rules whose statements run once instead of for each row.
+//!
+//! A WITH query that modifies data runs once, so the change that it belongs to, or that it is, may become one other statement
+//! and not several.
+
+use catalog::RuleDescriptor;
+use parser::{Command, parse};
+use plan::{Expr, Query, Relation, Statement};
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::ast::{self, SetExpr};
+
+fn refused(message: &str) -> SqlError {
+    SqlError::new(SqlState::FeatureNotSupported, message)
+}
+
+/// 0A000 for rules that do not make exactly one statement of a data-modifying WITH query.
+pub(super) fn check_inside_with(rules: &[RuleDescriptor]) -> SqlResult<()> {
+    let actions: usize = rules.iter().map(|rule| rule.actions.len()).sum();
+    let notifies = |text: &String| text.trim_start().get(..6).is_some_and(|word| word.eq_ignore_ascii_case("notify"));
+    let why = match () {
+        () if rules.iter().any(|rule| rule.instead && rule.condition.is_some()) => "conditional DO INSTEAD rules are",
+        () if rules.iter().any(|rule| !rule.instead && !rule.actions.is_empty()) => "DO ALSO rules are",
+        () if actions == 0 => "DO INSTEAD NOTHING rules are",
+        () if actions > 1 => "multi-statement DO INSTEAD rules are",
+        () if rules.iter().flat_map(|rule| &rule.actions).any(notifies) => "DO INSTEAD NOTIFY rules are",
+        () => return Ok(()),
+    };
+    Err(refused(&format!("{why} not supported for data-modifying statements in WITH")))
+}
+
+/// 0A000 for rules that would read the WITH of a change several times although it modifies data.
+pub(super) fn check_behind_with(rules: &[RuleDescriptor]) -> SqlResult<()> {
+    for text in rules.iter().flat_map(|rule| &rule.actions) {
+        if inserts_query(text)? {
+            let message = "INSERT...SELECT rule actions are not supported for queries having data-modifying statements \
+                           in WITH";
+            return Err(refused(message));
+        }
+    }
+    let actions: usize = rules.iter().map(|rule| rule.actions.len()).sum();
+    match rules.iter().any(RuleDescriptor::replaces) && actions <= 1 {
+        true => Ok(()),
+        false => Err(refused("WITH cannot be used in a query that is rewritten by rules into multiple queries")),
+    }
+}
+
+fn inserts_query(text: &str) -> SqlResult<bool> {
+    let parsed = parse(text)?.pop();
+    let Some(Command::Sql(tree)) = parsed.as_ref().map(parser::Parsed::command) else { return Ok(false) };
+    let insert = match &**tree {
+        ast::Statement::Insert(insert) => insert,
+        ast::Statement::Query(query) => match &*query.body {
+            SetExpr::Insert(ast::Statement::Insert(insert)) => insert,
+            _ => return Ok(false),
+        },
+        _ => return Ok(false),
+    };
+    Ok(insert.source.as_ref().is_some_and(|source| !matches!(&*source.body, SetExpr::Values(_))))
+}
+
+/// The rows for a statement of a rule: where neither the change nor the rule says anything of the rows, it runs once, whether
+/// there are rows or not.
+pub(super) fn rows_for(text: &str, change: &Statement, rows: Query) -> Query {
+    let all = match change {
+        Statement::Update(update) => update.condition.is_none() && update.from.is_none(),
+        Statement::Delete(delete) => delete.condition.is_none() && delete.using.is_none(),
+        _ => false,
+    };
+    if !all || mentions_row(text) {
+        return rows;
+    }
+    let row = rows.fields.iter().map(|field| Expr::null(field.sql_type)).collect();
+    let body = Relation::Values { rows: vec![row], fields: rows.fields.clone() };
+    Query { body, ..rows }
+}
+
+/// Whether OLD or NEW may stand in a text.
+fn mentions_row(text: &str) -> bool {
+    let mut words = text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    words.any(|word| word.eq_ignore_ascii_case("old") || word.eq_ignore_ascii_case("new"))
+}

@@ -1,0 +1,222 @@
+//! Statements: which part of the binder binds which.
+
+use std::sync::Arc;
+
+use catalog::{Descriptor, TableDescriptor, ViewDescriptor};
+use parser::{Command, Maintained, RelationName};
+use plan::{Ddl, Explain, ExplainFormat, Field, Statement};
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::{
+    ast::{self, SetExpr},
+    tokenizer::Span,
+};
+use types::{Oid, SqlType};
+
+use super::{
+    Binder, Resolver,
+    clause::refuse_subquery,
+    names::{Relation, Wanted},
+    nested_locks,
+    rules::Change,
+    scope,
+};
+
+impl Binder<'_> {
+    /// Binds any statement.
+    pub(super) fn command(&mut self, command: &Command) -> SqlResult<Statement> {
+        Ok(match command {
+            Command::Plain(statement) => statement.clone(),
+            Command::Sql(statement) => self.sql(statement)?,
+            Command::CreateTable { statement, clauses } => {
+                Statement::Ddl(Box::new(self.create_table(statement, clauses)?))
+            }
+            Command::CreateTableAs { statement, with_data, unlogged } => {
+                Statement::Ddl(Box::new(self.create_table_as(statement, (*with_data, *unlogged))?))
+            }
+            Command::Vacuum { tables, analyze } => {
+                Statement::Vacuum { tables: self.resolver.maintained(tables)?, analyze: *analyze }
+            }
+            Command::Analyze { tables } => Statement::Analyze(self.resolver.maintained(tables)?),
+            Command::LockTable { tables, mode, exclusive, nowait, privileges } => Statement::LockTable {
+                tables: self.resolver.locked_tables(tables)?,
+                mode,
+                exclusive: *exclusive,
+                nowait: *nowait,
+                privileges: *privileges,
+            },
+            Command::Prepare { name, types, statement } => Statement::Prepare {
+                name: name.clone(),
+                parameters: types
+                    .iter()
+                    .map(|data_type| self.resolver.sql_type(data_type))
+                    .collect::<SqlResult<_>>()?,
+                statement: statement.clone(),
+                text: self.resolver.source.to_owned(),
+            },
+            Command::Execute { name, arguments } => {
+                let empty = scope::Scope::empty(scope::Clause::Values);
+                let mut bound = Vec::with_capacity(arguments.len());
+                for (tree, _) in arguments {
+                    refuse_subquery(tree, "EXECUTE parameter")?;
+                    bound.push(self.expr(tree, &empty)?);
+                }
+                let texts = arguments.iter().map(|(_, text)| text.clone()).collect();
+                Statement::Execute { name: name.clone(), arguments: bound, texts }
+            }
+            Command::Declare { name, options, query } => self.declare(name, options, query)?,
+            Command::Call(call) => Statement::Call(Box::new(self.call_statement(call)?)),
+            Command::Copy(copy) => self.copy(copy)?,
+            Command::Explain { options, command } => {
+                let statement = self.command(command)?;
+                check_explainable(&statement)?;
+                Statement::Explain(Box::new(Explain {
+                    statement,
+                    analyze: options.analyze,
+                    verbose: options.verbose,
+                    costs: options.costs,
+                    timing: options.timing.unwrap_or(true),
+                    summary: options.summary.unwrap_or(options.analyze),
+                    format: options.format,
+                }))
+            }
+            _ => Statement::Ddl(Box::new(self.utility_ddl(command)?)),
+        })
+    }
+
+    fn sql(&mut self, statement: &ast::Statement) -> SqlResult<Statement> {
+        if let Some(lifted) = nested_locks::lift(statement)? {
+            return self.sql_plain(&lifted);
+        }
+        self.sql_plain(statement)
+    }
+
+    pub(super) fn sql_plain(&mut self, statement: &ast::Statement) -> SqlResult<Statement> {
+        use ast::Statement as S;
+        Ok(match statement {
+            S::Query(query) => self.query_statement(query)?,
+            S::Insert(insert) => self.ruled_change(&Change::Insert(insert), None)?,
+            S::Update(update) => self.ruled_change(&Change::Update(update), None)?,
+            S::Delete(delete) => self.ruled_change(&Change::Delete(delete), None)?,
+            S::Merge(merge) => Statement::Merge(Box::new(self.merge(merge, None)?)),
+            S::CreateExtension(_) | S::DropExtension(_) => return Err(SqlError::unsupported("extensions")),
+            other => Statement::Ddl(Box::new(self.ddl(other)?)),
+        })
+    }
+
+    /// A query, or INSERT, UPDATE or DELETE with WITH in front.
+    fn query_statement(&mut self, query: &ast::Query) -> SqlResult<Statement> {
+        let with = query.with.as_ref();
+        Ok(match &*query.body {
+            SetExpr::Insert(ast::Statement::Insert(insert)) => self.ruled_change(&Change::Insert(insert), with)?,
+            SetExpr::Update(ast::Statement::Update(update)) => self.ruled_change(&Change::Update(update), with)?,
+            SetExpr::Delete(ast::Statement::Delete(delete)) => self.ruled_change(&Change::Delete(delete), with)?,
+            SetExpr::Merge(ast::Statement::Merge(merge)) => Statement::Merge(Box::new(self.merge(merge, with)?)),
+            SetExpr::Select(select) if select.into.is_some() => {
+                Statement::Ddl(Box::new(self.select_into(query, select)?))
+            }
+            _ => Statement::Query(Box::new(self.query(query, None)?)),
+        })
+    }
+}
+
+impl Resolver<'_> {
+    fn maintained(&self, tables: &[Maintained]) -> SqlResult<Vec<Arc<TableDescriptor>>> {
+        let mut found = Vec::with_capacity(tables.len());
+        for Maintained { name, columns } in tables {
+            let name = self.name_of_parts(name.clone(), Span::empty())?;
+            let table = self.table(&name, Wanted::Maintenance)?;
+            for (at, column) in columns.iter().enumerate() {
+                let wrong = |state, what: &str| {
+                    let message = format!("column \"{column}\" of relation \"{}\" {what}", table.name);
+                    Err(SqlError::new(state, message))
+                };
+                if table.position_by_name(column).is_none() {
+                    return wrong(SqlState::UndefinedColumn, "does not exist");
+                }
+                if columns[..at].contains(column) {
+                    return wrong(SqlState::DuplicateColumn, "appears more than once");
+                }
+            }
+            found.push(table);
+        }
+        Ok(found)
+    }
+
+    /// Tables to lock; a view stands for all that it reads.
+    fn locked_tables(&self, names: &[RelationName]) -> SqlResult<Vec<Arc<TableDescriptor>>> {
+        let mut tables = Vec::with_capacity(names.len());
+        for name in names {
+            let name = self.name_of_parts(name.clone(), Span::empty())?;
+            match self.find_relation(&name) {
+                Some(Relation::Object(Descriptor::View(view))) => self.tables_below(view, &mut tables),
+                _ => tables.push(self.table(&name, Wanted::Lock)?),
+            }
+        }
+        Ok(tables)
+    }
+
+    fn tables_below(&self, view: &ViewDescriptor, tables: &mut Vec<Arc<TableDescriptor>>) {
+        for oid in &view.depends_on {
+            match self.catalog().get(*oid) {
+                Some(Descriptor::Table(table)) if table.materialized.is_none() => tables.push(Arc::clone(table)),
+                Some(Descriptor::View(view)) => self.tables_below(view, tables),
+                _ => {}
+            }
+        }
+    }
+}
+
+/// 42601 for a statement that has no plan.
+fn check_explainable(statement: &Statement) -> SqlResult<()> {
+    match statement {
+        Statement::Query(_)
+        | Statement::Insert(_)
+        | Statement::Update(_)
+        | Statement::Delete(_)
+        | Statement::Merge(_)
+        | Statement::WithChanges(_)
+        | Statement::Rewritten(_)
+        | Statement::DeclareCursor(_)
+        | Statement::Execute { .. } => Ok(()),
+        Statement::Ddl(ddl) => match &**ddl {
+            Ddl::CreateTableAs { .. } | Ddl::CreateMaterializedView { .. } => Ok(()),
+            Ddl::Refresh { .. } => Err(SqlError::unsupported("EXPLAIN of REFRESH MATERIALIZED VIEW")),
+            _ => Err(SqlError::new(SqlState::SyntaxError, "syntax error: this statement has no plan to explain")),
+        },
+        _ => Err(SqlError::new(SqlState::SyntaxError, "syntax error: this statement has no plan to explain")),
+    }
+}
+
+/// Columns of a statement's rows; `None` for a statement without rows.
+pub fn fields(statement: &Statement) -> Option<Vec<Field>> {
+    let text = |name: &str| vec![Field { name: name.to_owned(), sql_type: SqlType::new(Oid::TEXT), origin: (0, 0) }];
+    match statement {
+        Statement::Query(query) => Some(query.fields.clone()),
+        Statement::Insert(insert) => insert.returning.as_ref().map(|returning| returning.fields.clone()),
+        Statement::Update(update) => update.returning.as_ref().map(|returning| returning.fields.clone()),
+        Statement::Delete(delete) => delete.returning.as_ref().map(|returning| returning.fields.clone()),
+        Statement::WithChanges(with) => fields(&with.main),
+        Statement::Rewritten(rewritten) => fields(&rewritten.parts[rewritten.answers?]),
+        Statement::Call(call) if !call.columns.is_empty() => {
+            let field = |(name, sql_type): &(String, SqlType)| Field {
+                name: name.clone(),
+                sql_type: *sql_type,
+                origin: (0, 0),
+            };
+            Some(call.columns.iter().map(field).collect())
+        }
+        Statement::Explain(explain) => {
+            let sql_type = SqlType::new(match explain.format {
+                ExplainFormat::Text | ExplainFormat::Yaml => Oid::TEXT,
+                ExplainFormat::Json => Oid::JSON,
+                ExplainFormat::Xml => Oid::XML,
+            });
+            Some(vec![Field { name: "QUERY PLAN".to_owned(), sql_type, origin: (0, 0) }])
+        }
+        Statement::Show(name) if name == "all" => {
+            Some(["name", "setting", "description"].into_iter().flat_map(text).collect())
+        }
+        Statement::Show(name) => Some(text(name)),
+        _ => None,
+    }
+}

@@ -1,0 +1,283 @@
+//! User-defined types: by name, and as expressions have them.
+//!
+//! An expression of a domain has the domain's base type, with the domain noted ([`SqlType::domain`]). A value becomes one of a
+//! domain by a call that checks its constraints.
+//!
+//! Texts that the catalog keeps name types by their OIDs (`pg_catalog."type 1879048196"`), so that they mean the same whatever the
+//! search path and whatever the types are called later.
+
+use std::ops::ControlFlow;
+
+use ::types::{Datum, Oid, SqlType};
+use catalog::{
+    ColumnDescriptor,
+    rights::{Privileges, Rights},
+};
+use parser::fold;
+use plan::{Expr, QualifiedName};
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::ast::{self, DataType};
+
+use super::{BindContext, Binder, Resolver, bind_constant_expression, names::Name, types};
+
+/// What the name of a type that stands for an OID begins with.
+const BY_OID: &str = "type ";
+
+impl Binder<'_> {
+    /// A row of a type that has a name, made of fields that are spelled out.
+    pub(super) fn typed_row(
+        &mut self,
+        items: Vec<Expr>,
+        target: SqlType,
+        context: ::types::CastContext,
+    ) -> SqlResult<Expr> {
+        let fields = self.resolver.catalog().row_fields(target.oid).unwrap_or_default();
+        if items.len() != fields.len() {
+            let few = if items.len() < fields.len() { "few" } else { "many" };
+            let message = format!("cannot cast type record to {}", types::type_name(target));
+            return Err(
+                SqlError::new(SqlState::CannotCoerce, message).with_detail(format!("Input has too {few} columns."))
+            );
+        }
+        let mut converted = Vec::with_capacity(items.len());
+        for (at, (item, (_, sql_type))) in items.into_iter().zip(fields).enumerate() {
+            let from = item.sql_type();
+            let item = self.coerce(item, sql_type, context).map_err(|error| {
+                if !matches!(error.state(), SqlState::CannotCoerce | SqlState::DatatypeMismatch) {
+                    return error;
+                }
+                let message = format!("cannot cast type record to {}", types::type_name(target));
+                let (from, to) = (types::type_name(from), types::type_name(sql_type));
+                SqlError::new(SqlState::CannotCoerce, message)
+                    .with_detail(format!("Cannot cast type {from} to {to} in column {}.", at + 1))
+            })?;
+            converted.push(item);
+        }
+        Ok(Expr::Coalesce { args: vec![Expr::Row(converted)], sql_type: target })
+    }
+}
+
+impl Resolver<'_> {
+    /// The type a name stands for.
+    pub(super) fn sql_type(&self, data_type: &DataType) -> SqlResult<SqlType> {
+        if let DataType::Custom(name, _) = data_type
+            && let [schema, _] = name.0.as_slice()
+            && !self.resolved
+            && self.stored.is_none()
+        {
+            let schema = schema.as_ident().map(fold).unwrap_or_default();
+            Rights::of(self.catalog(), &self.eval_context().user).check_schema(&schema, Privileges::USAGE)?;
+        }
+        types::sql_type(data_type, &|schema, name| self.user_type(schema, name)).map_err(|error| {
+            let DataType::Custom(name, _) = data_type else { return error };
+            let [schema, _] = name.0.as_slice() else { return error };
+            let schema = schema.as_ident().map(fold).unwrap_or_default();
+            if schema == "pg_temp" || self.catalog().schema(&schema).is_some() {
+                return error;
+            }
+            SqlError::new(SqlState::InvalidSchemaName, format!("schema \"{schema}\" does not exist"))
+        })
+    }
+
+    /// The user-defined type of this name.
+    pub(super) fn user_type(&self, schema: Option<&str>, name: &str) -> Option<SqlType> {
+        if let (Some("pg_catalog"), Some(oid)) = (schema, name.strip_prefix(BY_OID)) {
+            let oid = Oid(oid.parse().ok()?);
+            return self
+                .catalog()
+                .type_name(oid.element_type().unwrap_or(oid))
+                .map(|_| self.catalog().declared_type(oid));
+        }
+        let found = match schema {
+            Some("pg_temp") => self.catalog().type_named(&self.eval_context().temp_schema(), name),
+            Some(schema) => self.catalog().type_named(schema, name),
+            None => {
+                let path = self.eval_context().relation_path();
+                path.iter().find_map(|schema| self.catalog().type_named(schema, name))
+            }
+        };
+        found.map(|oid| self.catalog().declared_type(oid))
+    }
+
+    /// The schema of an existing type that a statement names, or where it would be made if there is none.
+    pub(super) fn existing_type_name(&self, name: &Name) -> SqlResult<QualifiedName> {
+        let path = self.eval_context().relation_path();
+        let holds = |schema: &&String| self.catalog().type_named(schema, &name.name).is_some();
+        let schema = match &name.schema {
+            Some(schema) => schema.clone(),
+            None => match path.iter().find(holds) {
+                Some(schema) => schema.clone(),
+                None => self.eval_context().search_path.first().cloned().unwrap_or_else(|| "public".to_owned()),
+            },
+        };
+        Ok(QualifiedName { schema, name: name.name.clone() })
+    }
+
+    /// A value of a domain's base type as one of the domain.
+    pub(super) fn checked(&self, value: Expr, target: SqlType, context: ::types::CastContext) -> Expr {
+        let constant = |value, oid| Expr::Constant { value, sql_type: SqlType::new(oid) };
+        let domain = constant(Datum::Oid(target.domain.0), Oid::OID);
+        // Where the expression is shown, only what was asked for is.
+        let explicit = constant(Datum::Bool(context == ::types::CastContext::Explicit), Oid::BOOL);
+        Expr::Call { function: functions::domain_check(), args: vec![value, domain, explicit], sql_type: target }
+    }
+
+    /// An expression as the catalog keeps it: its text, with types named by OID and functions with their schemas.
+    pub(super) fn stored_text(&self, tree: &ast::Expr) -> String {
+        let mut tree = tree.clone();
+        self.pin_types(&mut tree);
+        self.name_homes(&mut tree);
+        self.with_homes(tree.to_string(), false)
+    }
+
+    /// The same for an expression that is text already; it stays as it was written if it names no such type.
+    pub(super) fn pinned_expression(&self, text: &str) -> SqlResult<String> {
+        let mut tree = parser::parse_expression(text)?;
+        Ok(self.with_homes(if self.pin_types(&mut tree) { tree.to_string() } else { text.to_owned() }, false))
+    }
+
+    /// The same for a query.
+    pub(super) fn pinned_query(&self, query: &ast::Query, text: &str) -> String {
+        let mut tree = query.clone();
+        self.with_homes(if self.pin_types(&mut tree) { tree.to_string() } else { text.to_owned() }, true)
+    }
+
+    /// Names types by their OIDs; answers whether there are user-defined ones.
+    fn pin_types(&self, tree: &mut impl ast::VisitMut) -> bool {
+        let mut pinned = false;
+        let _ = ast::visit_expressions_mut(tree, |expr| {
+            match expr {
+                ast::Expr::Cast { data_type, .. } => pinned |= self.pin_type(data_type),
+                ast::Expr::TypedString(typed) => pinned |= self.pin_type(&mut typed.data_type),
+                _ => {}
+            }
+            ControlFlow::<()>::Continue(())
+        });
+        pinned
+    }
+
+    fn pin_type(&self, data_type: &mut DataType) -> bool {
+        let found = self.sql_type(data_type).map(SqlType::declared).ok().filter(|oid| oid.is_user_defined());
+        if let Some(oid) = found {
+            *data_type = by_oid(oid);
+        }
+        found.is_some()
+    }
+}
+
+/// What a column gets that no value is given for: its DEFAULT, that of its domain or of one that this is made from, or else NULL,
+/// which the domain may refuse.
+pub fn bind_default(column: &ColumnDescriptor, context: &BindContext<'_>) -> SqlResult<Expr> {
+    let sql_type = column.sql_type;
+    if let Some(text) = &column.default {
+        return super::standalone::bind_own_default(column, text, context);
+    }
+    if sql_type.domain == Oid::INVALID {
+        return Ok(Expr::null(sql_type));
+    }
+    let mut declared = sql_type;
+    while let Some(domain) = context.catalog.user_type(declared.domain).and_then(|found| found.domain()) {
+        if let Some(text) = &domain.default {
+            return bind_constant_expression(text, sql_type, context);
+        }
+        declared = domain.base;
+    }
+    Ok(Binder::new(context, "").resolver.checked(Expr::null(sql_type), sql_type, ::types::CastContext::Implicit))
+}
+
+/// The name of a type that stands for its OID.
+fn by_oid(oid: Oid) -> DataType {
+    let name = ast::ObjectName::from(vec![
+        ast::Ident::new("pg_catalog"),
+        ast::Ident::with_quote('"', format!("{BY_OID}{oid}")),
+    ]);
+    DataType::Custom(name, Vec::new())
+}
+
+/// Whether a text that the catalog keeps names a type or arrays of it.
+pub fn names_type(text: &str, oid: Oid) -> bool {
+    let named = |oid: Oid| text.contains(&format!("\"{BY_OID}{oid}\""));
+    named(oid) || oid.array_type().is_some_and(named)
+}
+
+/// A text of the catalog (a query or an expression) after a label of an enum has got another name; `None` if it does not say the
+/// label. `binds` reads a text in its place against the catalog from before: a literal stands for a label if the enum has no other
+/// in its place.
+pub fn rename_label(
+    text: &str,
+    is_query: bool,
+    oid: Oid,
+    (label, new_label): (&str, &str),
+    binds: &dyn Fn(&str) -> SqlResult<()>,
+) -> SqlResult<Option<String>> {
+    // No label is as long.
+    let impossible = "?".repeat(100);
+    let expected = format!("enum {}:", ::types::type_names::type_name(oid));
+    let is_label = |text: String| binds(&text).is_err_and(|error| error.message().contains(&expected));
+    if is_query {
+        let mut tree = parser::parse_query(text)?;
+        return Ok(relabel(&mut tree, label, new_label, &impossible, &is_label).then(|| tree.to_string()));
+    }
+    let mut tree = parser::parse_expression(text)?;
+    Ok(relabel(&mut tree, label, new_label, &impossible, &is_label).then(|| tree.to_string()))
+}
+
+fn relabel<T: ast::VisitMut + Clone + ToString>(
+    tree: &mut T,
+    label: &str,
+    new_label: &str,
+    impossible: &str,
+    is_label: &dyn Fn(String) -> bool,
+) -> bool {
+    let mut changed = false;
+    let mut at = 0;
+    loop {
+        let mut probe = tree.clone();
+        if !replace_literal(&mut probe, label, at, impossible) {
+            return changed;
+        }
+        if is_label(probe.to_string()) {
+            // One literal less is called so.
+            replace_literal(tree, label, at, new_label);
+            changed = true;
+        } else {
+            at += 1;
+        }
+    }
+}
+
+/// Replaces the string literal of this text that `skipped` others come before; answers whether there is one.
+fn replace_literal(tree: &mut impl ast::VisitMut, text: &str, mut skipped: usize, new_text: &str) -> bool {
+    let found = ast::visit_expressions_mut(tree, |expr| {
+        let value = match expr {
+            ast::Expr::Value(value) => &mut value.value,
+            ast::Expr::TypedString(typed) => &mut typed.value.value,
+            _ => return ControlFlow::Continue(()),
+        };
+        match value {
+            ast::Value::SingleQuotedString(literal) if literal == text => {
+                if skipped == 0 {
+                    new_text.clone_into(literal);
+                    return ControlFlow::Break(());
+                }
+                skipped -= 1;
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    });
+    found.is_break()
+}
+
+/// The last part of a type's name, for what is called after it.
+pub(super) fn bare_name(data_type: &DataType) -> Option<String> {
+    match data_type {
+        DataType::Custom(name, _) => name.0.last()?.as_ident().map(fold),
+        DataType::Array(
+            ast::ArrayElemTypeDef::SquareBracket(element, _)
+            | ast::ArrayElemTypeDef::AngleBracket(element)
+            | ast::ArrayElemTypeDef::Parenthesis(element),
+        ) => bare_name(element),
+        _ => None,
+    }
+}

@@ -1,0 +1,166 @@
+//! Estimated numbers of rows and values, for choosing between plans. ANALYZE gives what is known of tables.
+
+use std::{
+    cell::{Cell, RefCell},
+    marker::PhantomData,
+};
+
+use ahash::AHashMap;
+use catalog::{IndexDescriptor, TableDescriptor};
+use plan::{Expr, SetOperator};
+use types::Datum;
+
+use super::selectivity::column_of_table;
+use crate::{
+    ir::{Join, Node, Rel},
+    optimize::equality::divide,
+};
+
+/// Rows of a table that was never analyzed.
+const UNKNOWN_ROWS: f64 = 1000.0;
+
+/// No estimate is larger, so that products of hundreds of tables stay numbers.
+const ROWS_MAX: f64 = 1e100;
+
+/// Estimates for the relations of one tree. A join asks its inputs several times, so their rows are memoized: otherwise the cost
+/// is exponential in the depth of joins.
+#[derive(Default)]
+pub struct Estimator<'r> {
+    /// By address, which stays the relation's while the tree is borrowed.
+    rows: RefCell<AHashMap<*const Rel, f64>>,
+    /// Invariant in the lifetime, so that no relation that lives shorter is estimated.
+    tree: PhantomData<Cell<&'r Rel>>,
+}
+
+/// Estimated rows of a relation.
+pub fn rows(rel: &Rel) -> f64 {
+    Estimator::default().rows(rel)
+}
+
+impl<'r> Estimator<'r> {
+    /// Estimated rows of a relation.
+    pub fn rows(&self, rel: &'r Rel) -> f64 {
+        let known = self.rows.borrow().get(&std::ptr::from_ref(rel)).copied();
+        known.unwrap_or_else(|| {
+            let rows = self.count(rel).min(ROWS_MAX);
+            self.rows.borrow_mut().insert(rel, rows);
+            rows
+        })
+    }
+
+    fn count(&self, rel: &'r Rel) -> f64 {
+        match &rel.node {
+            Node::Unit => 1.0,
+            Node::Empty => 0.0,
+            Node::Scan(scan) => scan.tables().into_iter().map(|table| table_rows(table)).sum(),
+            Node::Values(rows) => rows.len() as f64,
+            Node::Shared(_) => UNKNOWN_ROWS,
+            Node::Virtual(scan) => scan.extent.rows,
+            Node::With { body, .. } => self.rows(body),
+            Node::Recursive { first, .. } => self.rows(first) * 10.0,
+            Node::Join { kind, left, right, on } => self.join_rows(*kind, left, right, on),
+            Node::Lateral { left, right, .. } => self.rows(left) * self.rows(right).min(10.0),
+            Node::Filter { input, conditions } => {
+                self.rows(input)
+                    * conditions.iter().map(|condition| self.selectivity(condition, input)).product::<f64>()
+            }
+            Node::ProjectSet { input, .. } => self.rows(input) * 10.0,
+            Node::Aggregate(aggregate) => {
+                let groups = aggregate.groups.iter().map(|group| self.distinct(group, &aggregate.input));
+                groups.product::<f64>().min(self.rows(&aggregate.input)).max(1.0)
+            }
+            Node::Distinct { input, on } => {
+                let all = input.all_columns();
+                let keys = if on.is_empty() { &all } else { on };
+                keys.iter().map(|key| self.distinct(key, input)).product::<f64>().min(self.rows(input))
+            }
+            Node::Limit { input, limit, .. } => match limit {
+                Some(Expr::Constant { value: Datum::Int8(limit), .. }) => self.rows(input).min(*limit as f64),
+                _ => self.rows(input),
+            },
+            Node::SetOperation { operator: SetOperator::Union, left, right, .. } => self.rows(left) + self.rows(right),
+            Node::SetOperation { left, .. } => self.rows(left),
+            Node::Apply { input, .. }
+            | Node::Project { input, .. }
+            | Node::Window { input, .. }
+            | Node::Sort { input, .. } => self.rows(input),
+        }
+    }
+
+    /// Estimated rows of a join.
+    pub fn join_rows(&self, kind: Join, left: &'r Rel, right: &'r Rel, on: &[Expr]) -> f64 {
+        let (left_rows, right_rows) = (self.rows(left), self.rows(right));
+        let (equalities, rest) = divide(on, left.arity());
+        let others = 0.33_f64.powi(rest.len() as i32);
+        match kind {
+            Join::Semi | Join::Anti => {
+                let found = |equality: &crate::optimize::equality::Equality| {
+                    (self.distinct(&equality.right, right) / self.distinct(&equality.left, left)).min(1.0)
+                };
+                let fraction = equalities.iter().map(found).product::<f64>() * others;
+                left_rows * if kind == Join::Semi { fraction } else { (1.0 - fraction).max(0.1) }
+            }
+            _ => {
+                let most = |equality: &crate::optimize::equality::Equality| {
+                    self.distinct(&equality.left, left).max(self.distinct(&equality.right, right))
+                };
+                // The keys of one side have no more combinations than it has rows.
+                let keys = equalities.iter().map(most).product::<f64>().min(left_rows.max(right_rows)).max(1.0);
+                let inner = left_rows * right_rows / keys * others;
+                match kind {
+                    Join::Left => inner.max(left_rows),
+                    Join::Right => inner.max(right_rows),
+                    Join::Full => inner.max(left_rows + right_rows),
+                    _ => inner,
+                }
+            }
+        }
+    }
+
+    /// Estimated number of different values of an expression.
+    pub fn distinct(&self, expr: &Expr, rel: &'r Rel) -> f64 {
+        match expr {
+            Expr::Column { index, .. } => self.distinct_values(rel, *index),
+            Expr::Constant { .. } => 1.0,
+            Expr::Cast { input, .. } => self.distinct(input, rel),
+            _ => (self.rows(rel) / 10.0).max(1.0),
+        }
+    }
+
+    /// Estimated number of different values of a column.
+    pub(super) fn distinct_values(&self, rel: &'r Rel, index: usize) -> f64 {
+        let rows = self.rows(rel).max(1.0);
+        let known = match column_of_table(rel, index) {
+            Some((table, at)) => Some(table_distinct(table, at)),
+            None => match &rel.node {
+                Node::Aggregate(aggregate) => {
+                    aggregate.groups.get(index).map(|group| self.distinct(group, &aggregate.input))
+                }
+                Node::Project { input, exprs } => Some(self.distinct(&exprs[index], input)),
+                Node::Virtual(scan) => scan.rows_of_value(index).map(|same| scan.extent.rows / same),
+                Node::Filter { input, .. } | Node::Sort { input, .. } if index < input.arity() => {
+                    Some(self.distinct_values(input, index))
+                }
+                _ => None,
+            },
+        };
+        known.unwrap_or(rows / 10.0).clamp(1.0, rows)
+    }
+}
+
+/// Rows of a table.
+pub fn table_rows(table: &TableDescriptor) -> f64 {
+    table.statistics.as_ref().map_or(UNKNOWN_ROWS, |known| (known.rows as f64).max(1.0))
+}
+
+/// Different values of a table's column.
+pub fn table_distinct(table: &TableDescriptor, at: usize) -> f64 {
+    let rows = table_rows(table);
+    let id = table.columns[at].id;
+    let statistics = table.statistics.as_ref().and_then(|known| known.columns.iter().find(|c| c.column == id));
+    if let Some(column) = statistics {
+        return (column.distinct as f64).max(1.0);
+    }
+    let unique = |index: &IndexDescriptor| index.unique && matches!(&index.columns[..], [only] if only.column == id);
+    if table.indexes.iter().any(unique) { rows } else { (rows / 10.0).max(1.0) }
+}

@@ -1,0 +1,56 @@
+//! Rewrites a relation into one that is cheaper to run and has the same rows.
+//!
+//! In order: constants are folded; forms that lowering does not know are rewritten; subqueries become joins; conditions go
+//! down to where they can be applied first and inner joins are put in order; columns that nobody reads go.
+//! Subqueries that stay, LATERAL and recursive terms are optimized when they run, with their outer values as constants.
+
+mod beside;
+mod cheapest;
+mod decorrelate;
+mod derive;
+pub mod equality;
+pub mod estimate;
+mod fold;
+mod graph;
+mod late;
+mod normalize;
+mod once;
+mod order;
+mod prune;
+mod pull;
+mod pushdown;
+mod reduce;
+mod selectivity;
+mod single;
+
+pub(crate) use decorrelate::DECORRELATED_MAX;
+pub use fold::Folding;
+pub use normalize::new_shared;
+use plan::Expr;
+use proto::SqlResult;
+
+use crate::ir::Rel;
+
+/// Narrows an optimized relation by further conditions over its columns.
+pub fn push(folding: &Folding<'_>, rel: Rel, conditions: Vec<Expr>) -> Rel {
+    prune::prune_all(pushdown::push(folding, rel, conditions))
+}
+
+/// The relation without columns that it does not read.
+pub fn without_unread(rel: Rel) -> Rel {
+    prune::prune_all(rel)
+}
+
+/// Optimizes a relation whose outer columns are bound.
+pub fn optimize(folding: &Folding<'_>, rel: Rel) -> SqlResult<Rel> {
+    let mut rel = rel;
+    fold::fold(folding, &mut rel);
+    let rel = normalize::normalize(rel);
+    let mut rel = decorrelate::decorrelate(folding, rel)?;
+    rel = once::share_functions(decorrelate::marks(folding, rel)?);
+    fold::fold(folding, &mut rel);
+    let rel = late::raise(pushdown::push(folding, rel, Vec::new()));
+    // Pushdown cannot fail: once the statement is cancelled it leaves the rest as it is.
+    types::interrupt::check_now()?;
+    Ok(prune::prune_all(rel))
+}

@@ -1,0 +1,55 @@
+//! The bound form of a statement: names resolved, types decided, conversions explicit.
+//!
+//! The binder makes it from the syntax tree; `query`, `dml` and `ddl` run it, and [`eval()`] computes one of its expressions
+//! for one row. It knows PostgreSQL's types and functions and nothing of Arrow, keys or shards.
+
+mod access;
+mod cursor;
+mod ddl;
+mod dml;
+pub mod eval;
+mod expr;
+mod extension;
+mod grant;
+mod inheritance;
+pub mod limits;
+mod merge;
+mod operator;
+mod partitions;
+mod privileges;
+mod query;
+mod routine;
+mod rule;
+mod statement;
+pub mod system_catalog;
+mod text_search;
+mod types;
+pub mod walk;
+
+pub use access::Access;
+pub use cursor::{DeclareCursor, FetchDirection};
+pub use ddl::*;
+pub use dml::{ConflictAction, ConflictTarget, Delete, Insert, InsertSource, Returning, RowCheck, Update, ViewCheck};
+pub use eval::eval;
+pub use expr::{
+    AggregateCall, Expr, FrameBound, FrameExclusion, FrameUnit, SubqueryKind, WindowCall, WindowFrame, WindowFunction,
+};
+pub use extension::ExtensionChange;
+pub use grant::*;
+pub use inheritance::*;
+pub use merge::{Merge, MergeAction, MergePolicies};
+pub use operator::{OperatorChange, OperatorKind, OperatorPlace};
+pub use partitions::{Guard, Level, Member, Members, Part};
+pub use privileges::check_accesses;
+pub use query::{
+    Cte, Field, IndexShape, JoinKind, LockStrength, LockWait, Query, Relation, RowLock, SHARED_ROW, SetOperator,
+    SortKey, TableScan, fields_of,
+};
+pub use routine::*;
+pub use rule::{AlterRule, CreateRule, Rewritten, RuleChange};
+pub use statement::{
+    AlterSystem, CopyFrom, CopyTo, CreateAsExecute, Explain, ExplainFormat, IsolationLevel, NodeAction, Statement,
+    TransactionMode, WithChanges,
+};
+pub use text_search::{MappingChange, SearchAlteration, SearchChange, SearchKind};
+pub use types::{AttributeChange, DomainDefinition, Neighbour, TypeChange, TypeDefinition};

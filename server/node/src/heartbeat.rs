@@ -1,0 +1,156 @@
+//! What this node tells the meta group of itself, and what it does about the answers.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use kv::Client;
+use meta::{HeartbeatSource, RemoteMeta};
+use parking_lot::Mutex;
+use proto::{
+    ClusterVersion, NodeId,
+    meta::{HeartbeatAnswer, Node as NodeRecord, NodeState, NodeStatistics, Nodes, RangeDescriptor},
+};
+use shard::Node;
+use tokio::time::Instant;
+
+use crate::Peers;
+
+/// A node as the meta group hears of it.
+#[derive(Clone)]
+pub(crate) struct NodeVitals {
+    pub(crate) record: NodeRecord,
+    pub(crate) meta: RemoteMeta,
+    pub(crate) node: Node,
+    pub(crate) client: Client,
+    /// None for a node that stands alone.
+    pub(crate) peers: Option<Arc<dyn Peers>>,
+    pub(crate) heard: Arc<Mutex<Heard>>,
+    /// When it started, and for which time.
+    pub(crate) since: Instant,
+    pub(crate) life: u64,
+}
+
+/// No version: whoever has it asks again at the next heartbeat.
+const UNHEARD: u64 = 0;
+
+/// What was heard of last: versions, and who is in the meta group.
+#[derive(Default)]
+pub(crate) struct Heard {
+    nodes: u64,
+    ranges: u64,
+    meta_members: Vec<u64>,
+    /// Where the nodes are could not be learnt the last time.
+    misses_nodes: bool,
+}
+
+impl HeartbeatSource for NodeVitals {
+    fn node(&self) -> NodeRecord {
+        self.record.clone()
+    }
+
+    fn statistics(&self) -> NodeStatistics {
+        let node = self.node.statistics();
+        let (disk_free, disk_total) = self.peers.as_ref().map_or((0, 0), |peers| peers.disk());
+        NodeStatistics {
+            replicas: node.shards as u64,
+            leaders: node.served as u64,
+            bytes: 0,
+            disk_free,
+            disk_total,
+            uptime_ms: u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX),
+            starts: self.life,
+        }
+    }
+
+    fn leads(&self) -> BTreeSet<u64> {
+        self.node.served()
+    }
+
+    fn used_elsewhere(&self) -> BTreeMap<u64, u64> {
+        self.node.used_elsewhere()
+    }
+
+    fn ranges_version(&self) -> u64 {
+        self.node.ranges_version()
+    }
+
+    fn ranges(&self) -> Vec<RangeDescriptor> {
+        self.node.descriptors()
+    }
+
+    fn join_token(&self) -> String {
+        self.peers.as_ref().map(|peers| peers.join_token()).unwrap_or_default()
+    }
+
+    fn heard(&self, answer: &HeartbeatAnswer) {
+        if let Err(error) = self.follow_upgrade(answer) {
+            tracing::warn!(%error, "could not store the cluster version or join token; the next heartbeat tries again");
+        }
+        let mut heard = self.heard.lock();
+        if heard.ranges != answer.ranges_version {
+            heard.ranges = answer.ranges_version;
+            tokio::spawn(refresh(self.client.clone(), Arc::clone(&self.heard)));
+        }
+        // A node that starts again asks the members it has noted, so it has to note others in time.
+        if (heard.nodes != answer.nodes_version || heard.meta_members != answer.meta_members)
+            && let Some(peers) = &self.peers
+        {
+            heard.nodes = answer.nodes_version;
+            heard.meta_members.clone_from(&answer.meta_members);
+            tokio::spawn(find_nodes(self.clone(), Arc::clone(peers)));
+        }
+    }
+}
+
+impl NodeVitals {
+    /// Adopts the cluster's join token and version. The data directory names a version before any layer uses it.
+    fn follow_upgrade(&self, answer: &HeartbeatAnswer) -> std::io::Result<()> {
+        let version = ClusterVersion::from_wire(answer.cluster_version);
+        if let Some(peers) = &self.peers {
+            if !answer.join_token.is_empty() && answer.join_token != peers.join_token() {
+                peers.adopt_join_token(&answer.join_token)?;
+            }
+            if version > self.meta.cluster_version() {
+                peers.adopt_version(version)?;
+            }
+        }
+        self.meta.adopt_version(version);
+        Ok(())
+    }
+}
+
+/// Learns where the other nodes are. As long as that fails it is tried at every heartbeat, and said once.
+async fn find_nodes(vitals: NodeVitals, peers: Arc<dyn Peers>) {
+    let found = vitals.meta.nodes().await;
+    let mut heard = vitals.heard.lock();
+    let failed_before = std::mem::replace(&mut heard.misses_nodes, found.is_err());
+    match found {
+        Ok(nodes) => {
+            drop(heard);
+            learn(nodes, &vitals.record.locality, &vitals.client, &*peers);
+        }
+        Err(error) => {
+            heard.nodes = UNHEARD;
+            if !failed_before {
+                tracing::warn!(%error, "could not learn where the other nodes are");
+            }
+        }
+    }
+}
+
+async fn refresh(client: Client, heard: Arc<Mutex<Heard>>) {
+    if let Err(error) = client.refresh_ranges().await {
+        tracing::debug!(%error, "could not read the range map");
+        heard.lock().ranges = UNHEARD;
+    }
+}
+
+fn learn(nodes: Nodes, locality: &str, client: &Client, peers: &dyn Peers) {
+    let records: Vec<NodeRecord> = nodes.nodes.into_iter().filter_map(|report| report.node).collect();
+    let near = |node: &&NodeRecord| !locality.is_empty() && node.locality == locality;
+    client.set_neighbours(records.iter().filter(near).map(|node| NodeId(node.id)).collect());
+    client.note_members(records.iter().filter(|node| node.state() != NodeState::Gone).map(|node| NodeId(node.id)));
+    peers.learn(records, nodes.meta_members);
+}

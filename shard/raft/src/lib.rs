@@ -1,0 +1,47 @@
+//! Consensus: many Raft groups on one volume, with one shared log.
+//!
+//! [`RaftHost`] runs the groups, [`Group::propose`] replicates a command, [`StateMachine`] is what a group applies its
+//! commands to, and [`log::SharedLog`] keeps the entries of all groups. openraft does the protocol; nobody outside this
+//! crate sees its types.
+//!
+//! Does not: know what commands mean; read the state machines' data.
+
+mod compaction;
+mod election;
+mod env;
+mod error;
+mod exchange;
+mod flush;
+mod flushed;
+mod group;
+mod host;
+mod inbox;
+mod lease;
+mod link;
+pub mod log;
+mod members;
+mod removal;
+mod replica;
+mod room;
+mod snapshot;
+mod split_bootstrap;
+mod state_machine;
+mod store;
+mod support;
+mod ticker;
+mod transfer;
+mod transport;
+mod types;
+mod wire;
+
+pub use env::{Blocking, Env, MonotonicClock, TokioClock};
+pub use error::Error;
+pub use group::{Group, PROPOSAL_BYTES_MAX};
+pub use host::RaftHost;
+pub use members::{Members, Progress};
+pub use removal::LogEnd;
+pub use replica::Leadership;
+pub use split_bootstrap::Written;
+pub use state_machine::{Capture, Fatal, StateMachine};
+pub use transport::{NoPeers, SNAPSHOT_CHUNK_BYTES, Transport, TransportError};
+pub use types::{Committed, birth_position};

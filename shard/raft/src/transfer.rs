@@ -1,0 +1,151 @@
+//! Handing the lead to another voter.
+//!
+//! The leader stops serving first: from then on it holds no lease, so the other one may be elected although everybody still
+//! supports the leader's node. Its leave goes with the votes it asks for. If nothing comes of it, the leader takes the leave
+//! back and collects acceptance anew; a voter that has accepted the newer appends refuses the old leave.
+//!
+//! The leader may leave something to its successor (a bequest) that is not in the log. It counts only if nobody has led in
+//! between. The leader may have gone on after a first attempt, though, and the bequest be old: it is a hint.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use openraft::async_runtime::watch::WatchReceiver;
+use proto::raft::{Transfer, TransferLeader, message::Body};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::{
+    election::view,
+    error::{Error, stopped},
+    group::Group,
+    inbox::Job,
+    link::Link,
+    types::{EntryId, encode_id},
+};
+
+/// How long the other one may take to get nearly all entries, before the leader stops serving.
+const CATCH_UP_WAIT: Duration = Duration::from_millis(1000);
+/// How long it may take to get the last ones, while nobody serves.
+const LAST_WAIT: Duration = Duration::from_millis(300);
+/// Between looks whether it has them.
+const CATCH_UP_CHECK: Duration = Duration::from_millis(5);
+/// Entries that may be missing when the leader stops serving.
+const CATCH_UP_ENTRIES: u64 = 64;
+/// How long the other one may take to begin its election.
+const ACCEPT_WAIT: Duration = Duration::from_millis(500);
+/// Longest bequest: it goes in one message, while nobody serves.
+const BEQUEST_BYTES_MAX: usize = 1 << 20;
+/// How long the election may take.
+const ELECTION_WAIT: Duration = Duration::from_millis(1500);
+
+impl Group {
+    /// Hands the lead to another voter, and returns once this replica knows it as leader. This replica stops serving for as
+    /// long as that takes; after an error it leads on, if it still can.
+    pub async fn transfer_leader(&self, to: u64) -> Result<(), Error> {
+        self.bequeath(to, Bytes::new).await
+    }
+
+    /// The same, with a bequest that is made once this replica does not serve any more. One of more than
+    /// `BEQUEST_BYTES_MAX` bytes is left out.
+    pub async fn bequeath(&self, to: u64, bequest: impl FnOnce() -> Bytes) -> Result<(), Error> {
+        self.check_lease()?;
+        if to == self.replica().node() {
+            return Ok(());
+        }
+        if !self.members().voters.contains(&to) {
+            return Err(Error::Transfer { to, reason: "it does not vote" });
+        }
+        self.await_most_entries(to).await?;
+        let Some(leave) = self.replica().channel.lease.hand_over() else {
+            return Err(Error::Transfer { to, reason: "the lead is being handed over already" });
+        };
+        // Also when whoever waits gives up.
+        let _taken_back = TakeBack { group: self, leave };
+        let last = self.await_last_entry(to).await?;
+        let bequest = Some(bequest()).filter(|bequest| bequest.len() <= BEQUEST_BYTES_MAX).unwrap_or_default();
+        let transfer = TransferLeader { transfer: Some(leave), last: last.as_ref().map(encode_id), bequest };
+        self.ask_to_take_over(to, leave.term, transfer).await
+    }
+
+    /// What the last leader left to this replica, which leads in `term`. Once.
+    pub fn take_bequest(&self, term: u64) -> Option<Bytes> {
+        let (from, bequest) = self.replica().bequest.lock().take()?;
+        (self.led_before(term) == Some(from)).then_some(bequest)
+    }
+
+    /// The term of the last leader that could do anything before `term`, in which this replica leads. Whoever could has an
+    /// entry of its own term in every later leader's log; an election that came to nothing has not.
+    pub fn led_before(&self, term: u64) -> Option<u64> {
+        let applied = *self.replica().machine.applied_terms().borrow();
+        (applied.newest == term && applied.before != 0).then_some(applied.before)
+    }
+
+    async fn ask_to_take_over(&self, to: u64, term: u64, request: TransferLeader) -> Result<(), Error> {
+        let link = Link { channel: self.replica().channel.clone(), target: to };
+        match link.ask(Body::Transfer(request), ACCEPT_WAIT).await {
+            Ok(Body::TransferAnswer(answer)) if answer.accepted => {}
+            Ok(_) | Err(_) => return Err(Error::Transfer { to, reason: "it did not begin an election" }),
+        }
+        let mut leadership = self.leadership();
+        let elected = leadership.wait_for(|now| now.term > term && now.leader == Some(to));
+        match timeout(ELECTION_WAIT, elected).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(error)) => Err(stopped(error)),
+            Err(_) => Err(Error::Transfer { to, reason: "it was not elected in time" }),
+        }
+    }
+
+    /// Waits until few of the entries are missing there.
+    async fn await_most_entries(&self, to: u64) -> Result<(), Error> {
+        let last = || self.raft().data_metrics().borrow_watched().last_log.map_or(0, |id| id.index);
+        let deadline = Instant::now() + CATCH_UP_WAIT;
+        while last() > self.matched(to) + CATCH_UP_ENTRIES {
+            self.wait_for(to, deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until none is missing there, and answers the last. This replica serves no more, but what was proposed before may
+    /// be on its way to the log: whoever lacks an entry that others have is not elected. So openraft is asked, which has taken
+    /// in by then whatever was proposed.
+    async fn await_last_entry(&self, to: u64) -> Result<Option<EntryId>, Error> {
+        let deadline = Instant::now() + LAST_WAIT;
+        loop {
+            let last = view(self.replica()).await.map_err(stopped)?.last;
+            if last.map_or(0, |id| id.index) <= self.matched(to) {
+                return Ok(last);
+            }
+            self.wait_for(to, deadline).await?;
+        }
+    }
+
+    fn matched(&self, node: u64) -> u64 {
+        self.progress().into_iter().find(|progress| progress.node == node).map_or(0, |found| found.matched)
+    }
+
+    async fn wait_for(&self, to: u64, deadline: Instant) -> Result<(), Error> {
+        if Instant::now() >= deadline {
+            return Err(Error::Transfer { to, reason: "it is too far behind" });
+        }
+        sleep(CATCH_UP_CHECK).await;
+        Ok(())
+    }
+}
+
+/// Takes a leave back, which does nothing once another one leads.
+struct TakeBack<'a> {
+    group: &'a Group,
+    leave: Transfer,
+}
+
+impl Drop for TakeBack<'_> {
+    fn drop(&mut self) {
+        let replica = self.group.replica();
+        replica.channel.lease.take_back(self.leave);
+        replica.stir();
+        if replica.leads() {
+            // With a full inbox the pulse asks again soon.
+            let _enqueued = replica.enqueue(Job::Assert);
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Stored locks in the log.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use prost::Message;
+use proto::{
+    TxnId,
+    kv::{self, response},
+};
+use raft::Fatal;
+use storage::Cf;
+
+use super::machine::{Run, Shared, done, fatal};
+use crate::local;
+
+impl Run<'_> {
+    /// Stores locks of a transaction.
+    pub(super) fn keep(&mut self, command: &kv::KeepCommand) -> response::Body {
+        for lock in &command.locks {
+            let kept = kv::KeptLock { primary: command.primary.clone(), since_ts: command.since_ts, mode: lock.mode };
+            let txn = TxnId(lock.txn);
+            self.batch().put(Cf::Local, local::kept(&lock.key, txn), kept.encode_to_vec());
+            self.shared.kept.add(txn, lock.key.clone(), kept);
+        }
+        done()
+    }
+
+    /// Forgets those that a command resolves.
+    pub(super) fn forget_kept(&mut self, command: &kv::ResolveCommand) {
+        let txn = TxnId(command.txn);
+        for key in self.shared.kept.remove(txn, &command.keys, &command.spans) {
+            self.batch().delete(Cf::Local, local::kept(&key, txn));
+        }
+    }
+}
+
+/// Reads the locks that are stored in a shard's range.
+pub(crate) fn load_kept(shared: &Shared) -> Result<(), Fatal> {
+    let range = shared.span();
+    let mut cursor = shared.engine.cursor(Cf::Local, &local::kept_in(&range)).map_err(fatal)?;
+    let mut locks = BTreeMap::new();
+    let mut more = cursor.first().map_err(fatal)?;
+    while more {
+        let lock = kv::KeptLock::decode(cursor.value()).ok().zip(local::parse_kept(cursor.key()));
+        let (lock, (key, txn)) = lock.ok_or_else(|| Fatal::damaged("a stored lock is damaged"))?;
+        if range.contains(key) {
+            locks.insert((txn, Bytes::copy_from_slice(key)), lock);
+        }
+        more = cursor.next().map_err(fatal)?;
+    }
+    shared.kept.reset(locks);
+    Ok(())
+}

@@ -1,0 +1,283 @@
+//! Exclusion constraints: no two rows for which all operators hold between their values.
+//!
+//! Rows have entries in the constraint's index whatever its method: first the values that must be equal, then one that has an
+//! order. A written row is checked against the entries with the same equal values.
+//!
+//! # Concurrency
+//! Whoever writes a row first locks the *area* in which rows could be in its way (see [`key::area`]): the equal values together
+//! with what a range or network lies in. So two transactions wait for each other exactly where their rows are near, whichever
+//! shards these are in, since all entries of an index are in one order. The area's key is deleted with the commit although it is
+//! never there: a lock may be lost with its leader, and then the version of the key tells that somebody else was here.
+
+use std::cmp::Ordering;
+
+use bytes::Bytes;
+use catalog::{
+    IndexDescriptor, TableDescriptor, key,
+    key::{area, behind, compare_places},
+    row::RowDecoder,
+};
+use functions::{builtin, resolve_operator};
+use plan::Expr;
+use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
+use types::{Datum, Oid, SqlType};
+
+use super::{IndexPlan, TableWriter, WriteEnv, describe_entry, wire_span, yield_point};
+
+/// What comes between equal values and an area, greater than all marks of columns.
+const AREA: u8 = u8::MAX;
+
+/// Rows looked at together. Mostly the first decides.
+const NEIGHBOURS: u32 = 8;
+
+/// How rows exclude each other.
+#[derive(Clone, Debug)]
+pub struct Exclusion {
+    /// The index as it was defined.
+    index: IndexDescriptor,
+    /// Its keys over the table's row.
+    values: Vec<Expr>,
+    /// Conditions over the values of one row and those of another.
+    conditions: Vec<Expr>,
+    /// How many first keys of the entries must be equal.
+    equal: usize,
+    /// Position of the values that must not overlap and come next in the entries.
+    overlap: Option<usize>,
+    /// Nothing else is compared, so rows that are there do not overlap, and those next to a new one tell.
+    is_disjoint: bool,
+}
+
+/// The index in which rows have entries for an exclusion: equal values first, then one that has an order.
+fn entry_index(table: &TableDescriptor, index: &IndexDescriptor) -> (IndexDescriptor, usize, Option<usize>) {
+    let names: Vec<&str> = index.exclusion.iter().map(|oid| builtin::operator(*oid).map_or("", |op| op.name)).collect();
+    let is_ordered = |at: &usize| index.columns[*at].sql_type(table).is_some_and(|sql_type| sql_type.oid.has_order());
+    let equal: Vec<usize> = (0..names.len()).filter(|at| names[*at] == "=" && is_ordered(at)).collect();
+    let overlap = (0..names.len()).find(|at| names[*at] == "&&" && is_ordered(at));
+    let columns = equal.iter().copied().chain(overlap).map(|at| index.columns[at].clone()).collect();
+    (IndexDescriptor { columns, unique: false, ..index.clone() }, equal.len(), overlap)
+}
+
+impl Exclusion {
+    /// The plan of an index that keeps an exclusion.
+    pub(super) fn plan(
+        table: &TableDescriptor,
+        index: &IndexDescriptor,
+        bind: &impl Fn(&str) -> SqlResult<Expr>,
+    ) -> SqlResult<IndexPlan> {
+        let (entries, equal, overlap) = entry_index(table, index);
+        let (mut values, mut conditions) = (Vec::new(), Vec::new());
+        for (at, (column, operator)) in index.columns.iter().zip(&index.exclusion).enumerate() {
+            let value = match (&column.expression, table.position(column.column)) {
+                (Some(expression), _) => bind(&expression.text)?,
+                (None, Some(index)) => Expr::Column { index, sql_type: table.columns[index].sql_type },
+                (None, None) => return Err(SqlError::internal("a column of an exclusion is missing")),
+            };
+            conditions.push(condition(at, index.columns.len(), value.sql_type(), *operator)?);
+            values.push(value);
+        }
+        let is_range = |at: usize| values[at].sql_type().oid.range_subtype().is_some();
+        let is_disjoint = overlap.is_some_and(is_range) && equal + 1 == values.len();
+        let exclusion = Self { index: index.clone(), values, conditions, equal, overlap, is_disjoint };
+        Ok(IndexPlan { exclusion: Some(Box::new(exclusion)), ..IndexPlan::new(&entries, bind)? })
+    }
+}
+
+/// `a operator b` for the value at a place in one row and in another.
+fn condition(at: usize, width: usize, sql_type: SqlType, operator: Oid) -> SqlResult<Expr> {
+    let name = builtin::operator(operator).map(|operator| operator.name);
+    let name = name.ok_or_else(|| SqlError::internal("the operator of an exclusion is missing"))?;
+    let sql_type = sql_type.base();
+    let found = resolve_operator(name, Some(sql_type), sql_type)?;
+    let column = |index| Expr::Column { index, sql_type };
+    let args = vec![column(at), column(at + width)];
+    Ok(Expr::Call { function: found.function, args, sql_type: SqlType::new(Oid::BOOL) })
+}
+
+impl TableWriter {
+    /// Whether rows have to be compared with others after they were written.
+    pub(super) fn has_exclusions(&self) -> bool {
+        self.indexes.iter().any(|plan| plan.exclusion.is_some())
+    }
+
+    /// Checks a row that was written against exclusion constraints, or has it checked later. What was there before it has the
+    /// same values if nothing else is said.
+    pub async fn check_exclusions(
+        &self,
+        (row_key, row): (&Bytes, &[Datum]),
+        old: Option<&[Datum]>,
+        env: &mut WriteEnv<'_>,
+    ) -> SqlResult<()> {
+        for plan in &self.indexes {
+            let Some(exclusion) = &plan.exclusion else { continue };
+            if let Some(old) = old
+                && exclusion.are_same(plan, old, row, env)?
+            {
+                continue;
+            }
+            if self.may_wait(plan.index.id) {
+                self.note_waiting(plan.index.id, row_key, env)?;
+            } else if let Some((_, other)) = self.excluding(plan, (row_key, row), env).await? {
+                return Err(self.excluded(plan, row, &other, env));
+            }
+        }
+        Ok(())
+    }
+
+    /// The row that an exclusion does not want beside another one, which need not have been written yet. Locks the area.
+    pub(super) async fn excluding(
+        &self,
+        plan: &IndexPlan,
+        (row_key, row): (&Bytes, &[Datum]),
+        env: &mut WriteEnv<'_>,
+    ) -> SqlResult<Option<(Bytes, Vec<Datum>)>> {
+        yield_point().await?;
+        let Some(exclusion) = &plan.exclusion else { return Ok(None) };
+        if plan.entry(&self.table, row, row_key, &env.context)?.is_none() {
+            return Ok(None);
+        }
+        let values = exclusion.values_of(row, env)?;
+        if values.iter().any(Datum::is_null) {
+            return Ok(None);
+        }
+        let computed = plan.computed(row, &env.context)?;
+        let equal = equal_prefix(&self.table, plan, exclusion.equal, (row, &computed))?;
+        let overlapping = exclusion.overlap.map(|at| &values[at]);
+        let Some(area) = overlapping.map_or(Ok(Some(Vec::new())), area)? else { return Ok(None) };
+        lock_area(&equal, &area, env).await?;
+        let decoder = RowDecoder::all(&self.table)?;
+        let mut end = key::prefix_end(&equal);
+        if let Some(behind) = overlapping.and_then(behind) {
+            end = behind_key(&self.table, plan, &equal, &behind)?;
+        }
+        let mut scanner = env.txn.scan_newest_backwards(wire_span((equal, end)), NEIGHBOURS).await?;
+        while let Some(batch) = env.txn.next_batch(&mut scanner).await? {
+            let keys: Vec<Bytes> = batch.into_iter().map(|(_, key)| key).filter(|key| key != row_key).collect();
+            let found = env.txn.get_newest(&keys).await?;
+            for (key, value) in keys.into_iter().zip(found) {
+                yield_point().await?;
+                let Some(value) = value else { continue };
+                let other = decoder.decode(&value)?;
+                let theirs = exclusion.values_of(&other, env)?;
+                if exclusion.holds(&values, &theirs, env)? {
+                    return Ok(Some((key, other)));
+                }
+                let place = exclusion.overlap.and_then(|at| compare_places(&theirs[at], &values[at]));
+                if exclusion.is_disjoint && place == Some(Ordering::Less) {
+                    return Ok(None);
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// The values of a row and of another one that excludes it, for one of a table with a single exclusion.
+    pub async fn excluded_keys(
+        &self,
+        (row_key, row): (&Bytes, &[Datum]),
+        env: &mut WriteEnv<'_>,
+    ) -> SqlResult<Option<(String, String)>> {
+        let Some(plan) = self.indexes.first() else { return Ok(None) };
+        let (Some(exclusion), Some((_, other))) = (&plan.exclusion, self.excluding(plan, (row_key, row), env).await?)
+        else {
+            return Ok(None);
+        };
+        exclusion.key_texts(&self.table, (row, &other), env).map(Some)
+    }
+
+    /// 23P01 for a row that another one excludes.
+    pub(super) fn excluded(&self, plan: &IndexPlan, row: &[Datum], other: &[Datum], env: &WriteEnv<'_>) -> SqlError {
+        let Some(exclusion) = &plan.exclusion else { return SqlError::internal("an index without an exclusion") };
+        let (own, theirs) = match exclusion.key_texts(&self.table, (row, other), env) {
+            Ok(texts) => texts,
+            Err(error) => return error,
+        };
+        let name = &exclusion.index.name;
+        SqlError::new(
+            SqlState::ExclusionViolation,
+            format!("conflicting key value violates exclusion constraint \"{name}\""),
+        )
+        .with_detail(format!("Key{own} conflicts with existing key{theirs}."))
+        .with_table(&*self.schema, &self.table.name)
+        .with_constraint(name)
+    }
+}
+
+impl Exclusion {
+    fn values_of(&self, row: &[Datum], env: &WriteEnv<'_>) -> SqlResult<Vec<Datum>> {
+        self.values.iter().map(|value| env.context.value(value, row)).collect()
+    }
+
+    /// Whether all operators hold between two rows' values.
+    fn holds(&self, own: &[Datum], theirs: &[Datum], env: &WriteEnv<'_>) -> SqlResult<bool> {
+        let both = [own, theirs].concat();
+        for condition in &self.conditions {
+            if !env.context.condition(condition, &both)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Whether a row excludes the same ones as before.
+    fn are_same(&self, plan: &IndexPlan, old: &[Datum], new: &[Datum], env: &WriteEnv<'_>) -> SqlResult<bool> {
+        let was_in = match &plan.predicate {
+            Some(predicate) => env.context.condition(predicate, old)?,
+            None => true,
+        };
+        let same = |a: &Datum, b: &Datum| a.is_null() == b.is_null() && (a.is_null() || types::compare::equal(a, b));
+        let (old, new) = (self.values_of(old, env)?, self.values_of(new, env)?);
+        Ok(was_in && old.iter().zip(&new).all(|(old, new)| same(old, new)))
+    }
+
+    fn key_texts(
+        &self,
+        table: &TableDescriptor,
+        (row, other): (&[Datum], &[Datum]),
+        env: &WriteEnv<'_>,
+    ) -> SqlResult<(String, String)> {
+        Ok((self.key_text(table, row, env)?, self.key_text(table, other, env)?))
+    }
+
+    /// ` (a, b)=(1, [2,3))`, to follow the word "key"; nothing for a user who may not read it.
+    fn key_text(&self, table: &TableDescriptor, row: &[Datum], env: &WriteEnv<'_>) -> SqlResult<String> {
+        let values = self.values_of(row, env)?.into_iter().zip(&self.index.columns);
+        let computed: Vec<Datum> =
+            values.filter(|(_, column)| column.expression.is_some()).map(|(value, _)| value).collect();
+        let key = describe_entry(table, &self.index, row, &computed, env.context.session);
+        Ok(key.map(|key| format!(" {key}")).unwrap_or_default())
+    }
+}
+
+/// What the entries of rows with the same equal values begin with.
+fn equal_prefix(
+    table: &TableDescriptor,
+    plan: &IndexPlan,
+    equal: usize,
+    (row, computed): (&[Datum], &[Datum]),
+) -> SqlResult<Vec<u8>> {
+    let first = IndexDescriptor { columns: plan.index.columns[..equal].to_vec(), ..plan.index.clone() };
+    key::entry_prefix(table, &first, row, computed)
+}
+
+/// The key that all entries lie before whose ranges begin before this one.
+fn behind_key(table: &TableDescriptor, plan: &IndexPlan, equal: &[u8], behind: &Datum) -> SqlResult<Vec<u8>> {
+    let mut key = equal.to_vec();
+    let column = plan.index.columns.last().ok_or_else(|| SqlError::internal("an exclusion without an ordered key"))?;
+    let sql_type = column.sql_type(table).ok_or_else(|| SqlError::internal("a column of an exclusion is missing"))?;
+    key::append_value(column, sql_type, behind, &mut key)?;
+    Ok(key)
+}
+
+/// Keeps others from writing rows whose areas overlap with this one.
+async fn lock_area(equal: &[u8], area: &[u8], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+    // The length in front keeps the key of one area from being a prefix of another's.
+    let key = |length: usize| Bytes::from([equal, &[AREA, length as u8], &area[..length]].concat());
+    let around: Vec<Bytes> = (0..area.len()).map(key).collect();
+    if !around.is_empty() {
+        env.lock(&around, LockMode::KeyShare).await?;
+    }
+    let own = key(area.len());
+    env.lock(std::slice::from_ref(&own), LockMode::Update).await?;
+    env.txn.delete(own);
+    Ok(())
+}

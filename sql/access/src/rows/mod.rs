@@ -1,0 +1,31 @@
+//! Rows as keys and values: scanning a table, index entries, and writing rows with their constraints.
+//!
+//! Below statements and above `kv`: used by DML, DDL, COPY and the point get. Works on datums in table order.
+
+mod cooperative;
+mod disclosure;
+mod entries;
+mod exclusion;
+mod guard;
+mod latest;
+mod messages;
+mod own_storage;
+mod references;
+mod scan;
+mod waiting;
+mod writer;
+
+pub use cooperative::yield_point;
+pub use disclosure::Readable;
+pub use entries::{Entry, IndexPlan, PartDecoder, index_plans};
+pub(crate) use exclusion::Exclusion;
+pub use guard::admits;
+pub(crate) use guard::key_values;
+pub use latest::{Latest, forward, has_left_partition, lock_latest};
+pub(crate) use messages::{describe_entry, detailed};
+pub use messages::{duplicated, hidden_row, outside_partition};
+pub use own_storage::{Filling, LOADED_MIN, OwnStorage};
+pub use references::ForeignKey;
+pub use scan::{TableScanner, wire_span};
+pub use waiting::{WaitingEntries, WaitingEntry};
+pub use writer::{NewRow, RowChange, TableWriter, WriteEnv, new_row_id};

@@ -1,0 +1,127 @@
+//! Storage that a transaction has made: the rows of new tables, the entries of new indexes.
+//!
+//! Nobody else can find it before the transaction commits, so much of it is written as it will stay ([`kv::Txn::load`]). If the
+//! transaction fails nothing leads there any more: a note that was committed before tells whoever removes the storage of
+//! dropped tables (`reclaim`).
+//!
+//! # Invariants
+//! * The transaction keeps the lock on a note for as long as it lasts, and removes the note with its commit. So the storage is
+//!   emptied or committed, and never both.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use catalog::TableDescriptor;
+use kv::{Isolation, NewKey, RowLock, TxnOptions};
+use proto::{
+    SqlError, SqlResult, SqlState,
+    kv::{LockMode, WaitPolicy},
+};
+
+/// Entries below which loading does not pay: a note costs a commit.
+pub const LOADED_MIN: usize = 2048;
+/// Bytes of new entries that are put in order before they are written, with what each takes beside key and value. The more at
+/// once, the less there is for the storage engine to sort later.
+const SORTED_BYTES: usize = 64 << 20;
+const ENTRY_BYTES: usize = 96;
+/// Nobody else knows the note.
+const ALONE: RowLock = RowLock { mode: LockMode::Update, wait: WaitPolicy::Block, timeout_ms: 0 };
+
+/// What a transaction has made.
+#[derive(Debug, Default)]
+pub struct OwnStorage {
+    /// Storage ids of its tables, with how many savepoints were open when each was made, as far as these still are.
+    made: BTreeMap<u32, usize>,
+    /// How many savepoints are open.
+    savepoints: usize,
+    /// Keys of the notes about what is loaded.
+    noted: BTreeSet<Bytes>,
+}
+
+impl OwnStorage {
+    /// The transaction has made this storage.
+    pub fn add(&mut self, storage: u32) {
+        self.made.insert(storage, self.savepoints);
+    }
+
+    /// As many savepoints are open now.
+    pub fn set_savepoints(&mut self, open: usize) {
+        self.savepoints = open;
+        self.made.values_mut().for_each(|made| *made = (*made).min(open));
+    }
+
+    /// Whether the table's storage was made since the innermost savepoint.
+    pub fn is_newest(&self, table: &TableDescriptor) -> bool {
+        self.made.get(&table.storage_id) == Some(&self.savepoints)
+    }
+
+    /// Whether all rows of the table are the transaction's.
+    pub fn has(&self, table: &TableDescriptor) -> bool {
+        self.made.contains_key(&table.storage_id)
+    }
+
+    /// Sees to it that storage is removed if the transaction fails. `note` names it as that of something dropped.
+    pub async fn note(&mut self, txn: &mut kv::Txn, (key, note): (Bytes, Bytes)) -> SqlResult<()> {
+        if self.noted.contains(&key) {
+            return Ok(());
+        }
+        let mut before = txn.client().begin(TxnOptions { isolation: Isolation::ReadCommitted, read_only: false });
+        before.lock(std::slice::from_ref(&key), ALONE).await?;
+        before.put(key.clone(), catalog_store::loading(&note));
+        before.commit().await?;
+        let locked = txn.lock(std::slice::from_ref(&key), ALONE).await?;
+        if locked.iter().any(|row| row.value.is_none()) {
+            let message = "the storage of a new table was removed while it was made";
+            return Err(SqlError::new(SqlState::SerializationFailure, message));
+        }
+        txn.delete(key.clone());
+        self.noted.insert(key);
+        Ok(())
+    }
+}
+
+/// Entries on their way into a table or an index that nobody else can find.
+pub struct Filling {
+    /// See [`OwnStorage::note`].
+    note: (Bytes, Bytes),
+    gathered: Vec<NewKey>,
+    bytes: usize,
+}
+
+impl Filling {
+    pub fn new(note: (Bytes, Bytes)) -> Self {
+        Self { note, gathered: Vec::new(), bytes: 0 }
+    }
+
+    /// Takes entries, and writes them once there are enough.
+    pub async fn add(&mut self, new: Vec<NewKey>, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
+        self.bytes += new.iter().map(|new| new.key.len() + new.value.len() + ENTRY_BYTES).sum::<usize>();
+        self.gathered.extend(new);
+        if self.bytes >= SORTED_BYTES { self.write(own, txn).await } else { Ok(()) }
+    }
+
+    /// Writes the last of them, and waits until they can be read.
+    pub async fn finish(mut self, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
+        self.write(own, txn).await?;
+        txn.settle_claim().await?;
+        // The rest of the statement sees them.
+        txn.start_statement();
+        Ok(())
+    }
+
+    async fn write(&mut self, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
+        self.bytes = 0;
+        let mut new = std::mem::take(&mut self.gathered);
+        if new.is_empty() {
+            return Ok(());
+        }
+        if txn.may_load() && new.len() >= LOADED_MIN {
+            own.note(txn, self.note.clone()).await?;
+            if txn.load(&mut new).await? {
+                return Ok(());
+            }
+        }
+        txn.put_unknown(new).await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,457 @@
+//! Writing rows of one table: NOT NULL, CHECK, unique keys, index entries.
+//!
+//! # Invariants
+//! * A row's key is locked before it is written; keys of unique index entries too. Entries that are not unique hold the
+//!   row's key and are protected by its lock.
+//! * The index entries of a table are exactly those of its rows, at every snapshot.
+//!
+//! Does not: foreign keys (see `dml::references`), choose rows, evaluate assignments.
+
+use std::sync::Arc;
+
+use ahash::AHashSet;
+use bytes::Bytes;
+use catalog::{ConstraintDescriptor, IndexId, TableDescriptor, key, key::forwarding::Fate, row};
+use copy::at_line;
+use functions::RelationUse;
+use plan::{Expr, ViewCheck};
+use proto::{SqlError, SqlResult, Timestamp};
+use types::Datum;
+
+use super::{Entry, IndexPlan, WaitingEntries, entries::lacking, forward, messages, wire_span, yield_point};
+use crate::{eval, relation_counts::Counted};
+
+/// What writing needs besides the rows.
+pub struct WriteEnv<'a> {
+    pub txn: &'a mut kv::Txn,
+    pub client: &'a kv::Client,
+    pub context: eval::Context<'a>,
+    pub lock_timeout_ms: u32,
+    /// Entries of deferrable keys.
+    pub waiting: &'a mut WaitingEntries,
+}
+
+impl WriteEnv<'_> {
+    /// Locks keys for writing and answers the newest values.
+    pub async fn lock(&mut self, keys: &[Bytes], mode: proto::kv::LockMode) -> SqlResult<Vec<kv::LockedRow>> {
+        let wait = proto::kv::WaitPolicy::Block;
+        Ok(self.txn.lock(keys, kv::RowLock { mode, wait, timeout_ms: self.lock_timeout_ms }).await?)
+    }
+}
+
+/// A row that is replaced.
+#[derive(Clone, Debug)]
+pub struct RowChange {
+    pub key: Bytes,
+    pub old: Vec<Datum>,
+    pub new: Vec<Datum>,
+}
+
+/// A row in the way of a new one.
+#[derive(Clone, Debug)]
+pub struct Conflict {
+    /// Whose uniqueness it is.
+    pub index: IndexId,
+    /// Key of the row that is there.
+    pub row_key: Bytes,
+    /// The key that both need.
+    claimed: Bytes,
+}
+
+/// Writes rows of one table. Made once for a plan.
+#[derive(Clone, Debug)]
+pub struct TableWriter {
+    pub table: Arc<TableDescriptor>,
+    /// Name of the table's schema, for errors.
+    pub schema: Arc<str>,
+    pub(super) indexes: Vec<IndexPlan>,
+    checks: Vec<(ConstraintDescriptor, Expr)>,
+    /// Conditions of the views that rows are written through.
+    view_checks: Vec<ViewCheck>,
+}
+
+/// A new row with its keys.
+pub struct NewRow {
+    pub row: Vec<Datum>,
+    pub key: Bytes,
+    pub entries: Vec<Entry>,
+    /// The line of COPY data that it comes from, or 0.
+    pub line: u64,
+    /// The transaction's number.
+    writer: u32,
+}
+
+impl TableWriter {
+    pub fn new(
+        table: Arc<TableDescriptor>,
+        schema: Arc<str>,
+        indexes: Vec<IndexPlan>,
+        checks: Vec<(ConstraintDescriptor, Expr)>,
+    ) -> Self {
+        Self { table, schema, indexes, checks, view_checks: Vec::new() }
+    }
+
+    /// Has new rows satisfy views, too. Conditions with subqueries are the session's to check.
+    pub fn check_views(&mut self, checks: &[ViewCheck]) {
+        let plain = checks.iter().filter(|check| !binder::has_subquery(&check.condition));
+        self.view_checks = plain.cloned().collect();
+    }
+
+    /// NOT NULL and CHECK.
+    pub fn check(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
+        let eval = context.session;
+        for (at, column) in self.table.columns.iter().enumerate() {
+            if column.not_null && row[at].is_null() {
+                return Err(messages::null_value(&self.table, &self.schema, at, row, eval));
+            }
+        }
+        for (constraint, condition) in &self.checks {
+            if matches!(context.value(condition, row)?, Datum::Bool(false)) {
+                return Err(messages::check_violation(&self.table, &self.schema, &constraint.name, row, eval));
+            }
+        }
+        Ok(())
+    }
+
+    /// WITH CHECK OPTION, for a row that was written: one that is only proposed, and gives way to another, may look as it likes.
+    pub fn check_shown(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
+        for check in &self.view_checks {
+            if !context.condition(&check.condition, row)? {
+                return Err(messages::hidden_row(&self.table, &check.view, row, context.session));
+            }
+        }
+        Ok(())
+    }
+
+    /// 23514 for a row that a constraint of this name forbids.
+    pub fn violation(&self, constraint: &str, row: &[Datum], eval: &functions::EvalContext) -> SqlError {
+        messages::check_violation(&self.table, &self.schema, constraint, row, eval)
+    }
+
+    /// New rows with their keys. Tables without a primary key take fresh row ids, ascending as the rows come.
+    pub async fn prepare(&self, rows: Vec<Vec<Datum>>, env: &WriteEnv<'_>) -> SqlResult<Vec<NewRow>> {
+        self.prepare_lines(rows, |_| 0, env).await
+    }
+
+    /// The same for rows of COPY: `line` tells where in the data the row at a position comes from.
+    pub async fn prepare_lines(
+        &self,
+        rows: Vec<Vec<Datum>>,
+        line: impl Fn(usize) -> u64,
+        env: &WriteEnv<'_>,
+    ) -> SqlResult<Vec<NewRow>> {
+        let mut ids = Vec::new();
+        if self.table.has_hidden_row_id() {
+            let timestamps = env.client.timestamps(rows.len()).await?;
+            ids = timestamps.into_iter().map(row_id).collect::<SqlResult<_>>()?;
+        }
+        let ids = ids.into_iter().map(Some).chain(std::iter::repeat(None));
+        let mut prepared = Vec::with_capacity(rows.len());
+        for (row, id) in rows.into_iter().zip(ids) {
+            yield_point().await?;
+            let line = line(prepared.len());
+            prepared.push(NewRow { line, ..self.new_row(row, id, env).map_err(|error| at_line(error, line))? });
+        }
+        Ok(prepared)
+    }
+
+    fn new_row(&self, row: Vec<Datum>, id: Option<i64>, env: &WriteEnv<'_>) -> SqlResult<NewRow> {
+        self.check(&row, &env.context)?;
+        let key = Bytes::from(key::primary_key(&self.table, &row, id)?);
+        let entries = self.entries(&row, &key, &env.context)?;
+        Ok(NewRow { row, key, entries, line: 0, writer: env.context.session.writer()? })
+    }
+
+    /// Inserts rows; the first that is there already is 23505.
+    pub async fn insert(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let locks = self.lock_new(rows, env).await?;
+        let mut answers = locks.iter();
+        let mut seen = AHashSet::with_capacity(if rows.len() == 1 { 0 } else { locks.len() });
+        for new in rows {
+            yield_point().await?;
+            let mut waiting = Vec::new();
+            for (index, key) in self.unique_keys(new) {
+                let taken = match answers.next().and_then(|locked| locked.value.clone()) {
+                    None => None,
+                    taken => self.settled(index, key, taken, env).await?,
+                };
+                if taken.is_none() && (rows.len() == 1 || seen.insert(key)) {
+                    continue;
+                }
+                if !self.may_wait(index) {
+                    return Err(at_line(self.duplicate(index, &new.row, &env.context), new.line));
+                }
+                waiting.push(index);
+            }
+            self.put_new(new, &waiting, env)?;
+            if self.has_exclusions() {
+                self.check_exclusions((&new.key, &new.row), None, env)
+                    .await
+                    .map_err(|error| at_line(error, new.line))?;
+            }
+        }
+        rows.iter().try_for_each(|new| self.check_shown(&new.row, &env.context))
+    }
+
+    /// Locks the keys that a new row must be alone with, and answers the row in the way if there is one. With
+    /// `arbiters`, other indexes are only checked when the row is inserted.
+    pub async fn find_conflict(
+        &self,
+        new: &NewRow,
+        arbiters: Option<&[IndexId]>,
+        env: &mut WriteEnv<'_>,
+    ) -> SqlResult<Option<Conflict>> {
+        yield_point().await?;
+        let locks = self.lock_new(std::slice::from_ref(new), env).await?;
+        let mut found = None;
+        for ((index, key), locked) in self.unique_keys(new).zip(locks) {
+            if self.may_wait(index) {
+                self.check_arbiter(index, arbiters)?;
+                continue;
+            }
+            let Some(value) = self.settled(index, key, locked.value, env).await? else { continue };
+            if arbiters.is_none_or(|arbiters| arbiters.contains(&index)) {
+                let row_key = if index == key::PRIMARY_INDEX { key.clone() } else { value };
+                found.get_or_insert(Conflict { index, row_key, claimed: key.clone() });
+            }
+        }
+        if found.is_none() && self.has_exclusions() {
+            return self.find_excluding(new, arbiters, env).await;
+        }
+        Ok(found)
+    }
+
+    /// The same for exclusion constraints.
+    async fn find_excluding(
+        &self,
+        new: &NewRow,
+        arbiters: Option<&[IndexId]>,
+        env: &mut WriteEnv<'_>,
+    ) -> SqlResult<Option<Conflict>> {
+        for plan in self.indexes.iter().filter(|plan| plan.exclusion.is_some()) {
+            let index = plan.index.id;
+            if arbiters.is_some_and(|arbiters| !arbiters.contains(&index)) {
+                continue;
+            }
+            self.check_arbiter(index, arbiters)?;
+            if let Some((row_key, _)) = self.excluding(plan, (&new.key, &new.row), env).await? {
+                return Ok(Some(Conflict { index, row_key, claimed: Bytes::new() }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// 55000 if ON CONFLICT goes by an index whose check may wait.
+    fn check_arbiter(&self, index: IndexId, arbiters: Option<&[IndexId]>) -> SqlResult<()> {
+        if !self.may_wait(index) || arbiters.is_some_and(|arbiters| !arbiters.contains(&index)) {
+            return Ok(());
+        }
+        let message = "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters";
+        let name = self.table.index(index).map_or("", |index| index.name.as_str());
+        Err(SqlError::new(proto::SqlState::ObjectNotInPrerequisiteState, message)
+            .with_table(&*self.schema, &self.table.name)
+            .with_constraint(name))
+    }
+
+    /// Whether the row that was found in the way still is, in its newest version.
+    pub fn is_in_the_way(&self, conflict: &Conflict, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<bool> {
+        let claims = |entry: &Entry| entry.unique && entry.key == conflict.claimed;
+        // One that excludes the new row claims nothing; it has been looked at in its newest version.
+        Ok(conflict.index == key::PRIMARY_INDEX
+            || conflict.claimed.is_empty()
+            || self.entries(row, &conflict.row_key, context)?.iter().any(claims))
+    }
+
+    /// Replaces rows whose keys are locked.
+    pub async fn update(&self, changes: &[RowChange], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        for change in changes {
+            yield_point().await?;
+            self.update_one(change, env).await?;
+        }
+        self.count(RelationUse::Updated, changes.len(), &env.context);
+        Ok(())
+    }
+
+    async fn update_one(&self, change: &RowChange, env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let new_key = self.key_after(&change.key, &change.new)?;
+        let moved = new_key != change.key;
+        let old_entries = self.entries(&change.old, &change.key, &env.context)?;
+        let new_entries = self.entries(&change.new, &new_key, &env.context)?;
+        let fresh = lacking(&new_entries, if moved { &[] } else { &old_entries });
+        let mut claimed: Vec<(IndexId, Bytes)> = Vec::new();
+        if moved {
+            claimed.push((key::PRIMARY_INDEX, new_key.clone()));
+        }
+        let is_new_key = |entry: &&&Entry| entry.unique && !old_entries.iter().any(|old| old.key == entry.key);
+        claimed.extend(fresh.iter().filter(is_new_key).map(|entry| (entry.index, entry.key.clone())));
+        let mut waiting = Vec::new();
+        if !claimed.is_empty() {
+            let keys: Vec<Bytes> = claimed.iter().map(|(_, key)| key.clone()).collect();
+            let locks = env.lock(&keys, proto::kv::LockMode::Update).await?;
+            for ((index, key), locked) in claimed.iter().zip(locks) {
+                if self.settled(*index, key, locked.value, env).await?.is_none() {
+                    continue;
+                }
+                if !self.may_wait(*index) {
+                    return Err(self.duplicate(*index, &change.new, &env.context));
+                }
+                waiting.push(*index);
+            }
+        }
+        let value = Bytes::from(row::encode_row(&self.table, &change.new, env.context.session.writer()?)?);
+        for entry in lacking(&old_entries, if moved { &[] } else { &new_entries }) {
+            let waited = self.remove_entry(entry, &change.key, env).await?;
+            if waited && new_entries.iter().any(|new| new.key == entry.key) {
+                waiting.push(entry.index);
+            }
+        }
+        if moved {
+            // A large transaction no longer knows which keys it has deleted.
+            if env.txn.is_large() || env.txn.has_buffered_deletion(&new_key) {
+                forward(env.txn, &new_key, Fate::Replaced);
+            }
+            forward(env.txn, &change.key, Fate::Moved(&new_key));
+            env.txn.delete(change.key.clone());
+        }
+        env.txn.put(new_key.clone(), value);
+        for entry in fresh {
+            self.put_entry(entry, &new_key, waiting.contains(&entry.index), env)?;
+        }
+        if self.has_exclusions() {
+            // Under a new key it is a new row to concurrent checks, and to those that wait.
+            self.check_exclusions((&new_key, &change.new), (!moved).then_some(&change.old), env).await?;
+        }
+        Ok(())
+    }
+
+    /// 23505 for a row whose values an index has already.
+    pub fn duplicate(&self, index: IndexId, row: &[Datum], context: &eval::Context<'_>) -> SqlError {
+        let plan = self.indexes.iter().find(|plan| plan.index.id == index);
+        match plan.map_or(Ok(Vec::new()), |plan| plan.computed(row, context)) {
+            Ok(computed) => {
+                messages::duplicate_key(&self.table, &self.schema, index, (row, &computed), context.session)
+            }
+            Err(error) => error,
+        }
+    }
+
+    /// Removes rows whose keys are locked.
+    pub async fn delete(&self, key: &Bytes, old: &[Datum], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        yield_point().await?;
+        for entry in self.entries(old, key, &env.context)? {
+            self.remove_entry(&entry, key, env).await?;
+        }
+        env.txn.delete(key.clone());
+        self.count(RelationUse::Deleted, 1, &env.context);
+        Ok(())
+    }
+
+    /// Counts new rows for the statistics. Their statement does that, since they may be written in several ways, and twice.
+    pub fn count_inserted(&self, rows: usize, context: &eval::Context<'_>) {
+        self.count(RelationUse::Inserted, rows, context);
+    }
+
+    fn count(&self, what: RelationUse, rows: usize, context: &eval::Context<'_>) {
+        Counted::table(&self.table).add(context.session, what, rows);
+    }
+
+    /// The key of a row once it has these values.
+    pub fn key_after(&self, key: &Bytes, row: &[Datum]) -> SqlResult<Bytes> {
+        if self.table.has_hidden_row_id() {
+            return Ok(key.clone());
+        }
+        Ok(key::primary_key(&self.table, row, None)?.into())
+    }
+
+    /// What a locked key that a row needs for itself holds once nobody is changing it any more. The row that a taken key of a
+    /// unique index names may have gone meanwhile, or got other values: a row's own lock protects its entries, whose keys are
+    /// locked only by those who want them.
+    pub(super) async fn settled(
+        &self,
+        index: IndexId,
+        key: &Bytes,
+        value: Option<Bytes>,
+        env: &mut WriteEnv<'_>,
+    ) -> SqlResult<Option<Bytes>> {
+        let row_key = match value {
+            Some(row_key) if index != key::PRIMARY_INDEX => row_key,
+            free_or_itself => return Ok(free_or_itself),
+        };
+        let row = env.lock(std::slice::from_ref(&row_key), proto::kv::LockMode::Share).await?.swap_remove(0);
+        if !row.was_held {
+            env.txn.unlock(&row_key).await?;
+        }
+        Ok(env.lock(std::slice::from_ref(key), proto::kv::LockMode::Update).await?.swap_remove(0).value)
+    }
+
+    fn entries(&self, row: &[Datum], row_key: &[u8], context: &eval::Context<'_>) -> SqlResult<Vec<Entry>> {
+        let mut entries = Vec::with_capacity(self.indexes.len());
+        for index in &self.indexes {
+            index.add_entries(&self.table, (row, row_key), context, &mut entries)?;
+        }
+        Ok(entries)
+    }
+
+    /// The keys a new row must be alone with: its own, unless made up, and those of unique entries.
+    fn unique_keys<'n>(&self, new: &'n NewRow) -> impl Iterator<Item = (IndexId, &'n Bytes)> {
+        let own = (!self.table.has_hidden_row_id()).then_some((key::PRIMARY_INDEX, &new.key));
+        let entries = new.entries.iter().filter(|entry| entry.unique).map(|entry| (entry.index, &entry.key));
+        own.into_iter().chain(entries)
+    }
+
+    async fn lock_new(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<Vec<kv::LockedRow>> {
+        let keys: Vec<Bytes> = rows.iter().flat_map(|new| self.unique_keys(new)).map(|(_, key)| key.clone()).collect();
+        if keys.is_empty() {
+            self.lock_shared(env).await?;
+            return Ok(Vec::new());
+        }
+        env.lock(&keys, proto::kv::LockMode::Update).await
+    }
+
+    /// Keeps the table's layout as it is, where no row lock does: whoever changes it locks all of its spans.
+    pub(crate) async fn lock_shared(&self, env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let span = wire_span(key::own_span(self.table.storage_id));
+        let wait = proto::kv::WaitPolicy::Block;
+        env.txn.share_table(span, wait, env.lock_timeout_ms).await?;
+        Ok(())
+    }
+
+    /// Writes a new row whose keys are locked and free, but for those that wait.
+    pub fn put_new(&self, new: &NewRow, waiting: &[IndexId], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        for entry in &new.entries {
+            self.put_entry(entry, &new.key, waiting.contains(&entry.index), env)?;
+        }
+        let value = row::encode_row(&self.table, &new.row, new.writer)?.into();
+        if self.table.has_hidden_row_id() {
+            env.txn.put_guarded(new.key.clone(), value);
+        } else {
+            if env.txn.has_buffered_deletion(&new.key) {
+                forward(env.txn, &new.key, Fate::Replaced);
+            }
+            env.txn.put(new.key.clone(), value);
+        }
+        Ok(())
+    }
+
+    /// Everything that new rows are stored as, for [`kv::Txn::claim`].
+    pub fn new_keys(&self, rows: &[NewRow]) -> SqlResult<Vec<kv::NewKey>> {
+        let mut keys = Vec::with_capacity(rows.len() * (1 + self.indexes.len()));
+        for new in rows {
+            let entry =
+                |entry: &Entry| kv::NewKey { key: entry.key.clone(), value: new.key.clone(), guarded: !entry.unique };
+            keys.extend(new.entries.iter().map(entry));
+            let value = row::encode_row(&self.table, &new.row, new.writer)?.into();
+            keys.push(kv::NewKey { key: new.key.clone(), value, guarded: self.table.has_hidden_row_id() });
+        }
+        Ok(keys)
+    }
+}
+
+/// A row id for a table without a primary key: a timestamp of the cluster, unique and ascending.
+pub async fn new_row_id(client: &kv::Client) -> SqlResult<i64> {
+    row_id(client.timestamp().await?)
+}
+
+fn row_id(timestamp: Timestamp) -> SqlResult<i64> {
+    i64::try_from(timestamp.0).map_err(|_| SqlError::internal("timestamps no longer fit a row id"))
+}

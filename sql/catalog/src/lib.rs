@@ -1,0 +1,51 @@
+//! Descriptors of everything that DDL makes, privileges on them, and the keys and values of a table's rows.
+//!
+//! # Invariant
+//! Descriptors are stored as JSON of these structs, so the names of their fields and variants are part of the disk format.
+//!
+//! Does not: read or write the stored catalog (`catalog_store` does); evaluate expressions.
+
+mod catalog;
+mod constraint_descriptor;
+mod descriptor;
+mod index_descriptor;
+pub mod key;
+pub mod large_object;
+mod operator_descriptor;
+pub mod partition;
+pub mod rights;
+mod routine;
+pub mod row;
+mod rule;
+pub mod sharding_hint;
+mod shared_map;
+pub mod system_column;
+mod table_statistics;
+pub mod temporary;
+mod text_search;
+pub mod tuning;
+mod type_descriptor;
+mod user_types;
+mod view_descriptor;
+
+pub use catalog::{Catalog, Descriptor};
+pub use constraint_descriptor::{ConstraintDescriptor, ConstraintKind, Deferrable, ReferentialAction};
+pub use descriptor::{
+    ColocationGroup, ColumnDescriptor, ColumnId, CommentDescriptor, DatabaseDescriptor, Identity, IndexId,
+    PolicyCommand, PolicyDescriptor, RelationAccess, RoleDescriptor, RowSecurity, SchemaDescriptor, SequenceDescriptor,
+    Sharding, StatisticsDescriptor, TableDescriptor,
+};
+pub use index_descriptor::{IndexColumn, IndexDescriptor, IndexExpression, IndexMethod, IndexState, attribute_names};
+pub use operator_descriptor::{
+    CastDescriptor, CastMethod, CollationDescriptor, ExtensionDescriptor, OperatorClassDescriptor, OperatorDescriptor,
+    OperatorFamilyDescriptor,
+};
+pub use routine::{
+    AggregateParts, ArgumentMode, Language, MovingParts, Parallel, RoutineArgument, RoutineDescriptor, RoutineKind,
+    TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming, Volatility,
+};
+pub use rule::RuleDescriptor;
+pub use system_column::{SystemColumn, SystemColumns};
+pub use table_statistics::{ColumnStatistics, IndexStatistics, TableStatistics};
+pub use type_descriptor::{Attribute, Domain, DomainCheck, EnumLabel, RangeDefinition, TypeDescriptor, TypeKind};
+pub use view_descriptor::{CheckOption, MaterializedQuery, NamedRelation, QueryNames, ViewDescriptor};

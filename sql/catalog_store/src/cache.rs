@@ -1,0 +1,263 @@
+//! The newest catalog of every database, read again when meta's number has grown.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use arc_swap::ArcSwap;
+use bytes::Bytes;
+use catalog::{DatabaseDescriptor, Descriptor, RoleDescriptor};
+use parking_lot::Mutex;
+use proto::{SqlError, SqlResult, SqlState, Timestamp};
+use types::Oid;
+
+use crate::{Snapshot, changed, changed::Id, codec, databases::Databases, keys, snapshot::Merged};
+
+/// How long a catalog change may stay half done before somebody else closes the gap. Committing takes milliseconds.
+const HALF_DONE: Duration = Duration::from_secs(2);
+
+/// Everything that was read at one moment.
+struct Loaded {
+    version: u64,
+    stable: bool,
+    /// The version row.
+    row: u64,
+    /// The snapshot that it was read at.
+    read_at: Timestamp,
+    /// When it was read, to notice a change that stays half done.
+    at: Instant,
+    databases: Databases,
+}
+
+/// Catalog snapshots, shared by all sessions.
+pub struct Cache {
+    client: kv::Client,
+    loaded: ArcSwap<Loaded>,
+    /// One reader at a time; the others wait for its answer.
+    loading: tokio::sync::Mutex<()>,
+    /// The catalog of the past that was read last.
+    past: Mutex<Option<PastCatalog>>,
+    /// The snapshot of the past that was merged last: merging looks at every object.
+    merged: Mutex<Option<Arc<Snapshot>>>,
+}
+
+/// The databases at some version in the past, with the version row then.
+type PastCatalog = (u64, Databases);
+
+impl Cache {
+    /// Reads the catalog, which exists.
+    pub async fn open(client: kv::Client) -> SqlResult<Self> {
+        let loaded = load(&client, None).await?;
+        Ok(Self {
+            client,
+            loaded: ArcSwap::from_pointee(loaded),
+            loading: tokio::sync::Mutex::default(),
+            past: Mutex::default(),
+            merged: Mutex::default(),
+        })
+    }
+
+    /// Whether a snapshot is the newest. For one with uncommitted changes the answer is no.
+    pub fn is_current(&self, snapshot: &Snapshot) -> bool {
+        snapshot.stable && snapshot.version == self.client.catalog_version().0
+    }
+
+    /// The newest catalog of a database.
+    pub async fn get(&self, database: Oid) -> SqlResult<Arc<Snapshot>> {
+        let loaded = self.newest().await?;
+        match loaded.databases.get(database) {
+            Some(snapshot) => Ok(Arc::clone(snapshot)),
+            None => Err(SqlError::new(SqlState::InvalidCatalogName, "the database was dropped")),
+        }
+    }
+
+    /// The newest catalog stands for this timestamp, and for later ones until it changes.
+    pub async fn read_at(&self) -> SqlResult<Timestamp> {
+        Ok(self.newest().await?.read_at)
+    }
+
+    /// The catalog of a database as a transaction of the past sees it, with the privileges of now; `None` if it is the present one.
+    pub async fn of_past(
+        &self,
+        database: Oid,
+        snapshot: Timestamp,
+        txn: &mut kv::Txn,
+    ) -> SqlResult<Option<Arc<Snapshot>>> {
+        let present = self.newest().await?;
+        if present.stable && present.read_at <= snapshot {
+            return Ok(None);
+        }
+        let row = decode_version(txn.get(&[keys::version_key()]).await?.swap_remove(0).as_deref());
+        if present.stable && present.row == row {
+            return Ok(None);
+        }
+        let known = self.past.lock().as_ref().filter(|(known, _)| *known == row).map(|(_, found)| found.clone());
+        let found = match known {
+            Some(found) => found,
+            None => {
+                // Plans over it are of no use to others.
+                let found = read_all(txn, row, false).await?;
+                *self.past.lock() = Some((row, found.clone()));
+                found
+            }
+        };
+        let missing = || SqlError::new(SqlState::InvalidCatalogName, "the database did not exist at that time");
+        self.merge(found.get(database).ok_or_else(missing)?).await.map(Some)
+    }
+
+    /// Whether a snapshot is one of the past whose privileges may have changed since it was merged.
+    pub fn has_old_privileges(&self, snapshot: &Snapshot) -> bool {
+        snapshot.merged.as_ref().is_some_and(|merged| !self.is_current(&merged.present))
+    }
+
+    /// A snapshot of the past, merged before or not, with the privileges and policies of now.
+    pub async fn merge(&self, past: &Arc<Snapshot>) -> SqlResult<Arc<Snapshot>> {
+        let stored = Arc::clone(past.merged.as_ref().map_or(past, |merged| &merged.stored));
+        let present = self.get(stored.database.oid).await?;
+        let is_it = |known: &Arc<Snapshot>| {
+            let merged = known.merged.as_ref();
+            merged.is_some_and(|merged| Arc::ptr_eq(&merged.stored, &stored) && Arc::ptr_eq(&merged.present, &present))
+        };
+        let known = self.merged.lock().clone();
+        if let Some(known) = known.filter(is_it) {
+            return Ok(known);
+        }
+        let snapshot = stored.with_changes(Arc::new(stored.catalog.with_privileges_of(&present.catalog)));
+        let snapshot = Arc::new(Snapshot { merged: Some(Merged { stored, present }), ..snapshot });
+        *self.merged.lock() = Some(Arc::clone(&snapshot));
+        Ok(snapshot)
+    }
+
+    /// The catalogs of all databases.
+    pub async fn all(&self) -> SqlResult<Vec<Arc<Snapshot>>> {
+        Ok(self.newest().await?.databases.all().cloned().collect())
+    }
+
+    /// The catalogs of all databases but one.
+    pub async fn others(&self, database: Oid) -> SqlResult<Vec<Arc<Snapshot>>> {
+        Ok(self.all().await?.into_iter().filter(|snapshot| snapshot.database.oid != database).collect())
+    }
+
+    /// The database of this name.
+    pub async fn database(&self, name: &str) -> SqlResult<Option<Arc<DatabaseDescriptor>>> {
+        let loaded = self.newest().await?;
+        let mut databases = loaded.databases.all().map(|snapshot| &snapshot.database);
+        Ok(databases.find(|database| database.name == name).cloned())
+    }
+
+    /// Every role.
+    pub async fn roles(&self) -> SqlResult<Vec<Arc<RoleDescriptor>>> {
+        let loaded = self.newest().await?;
+        let objects = loaded.databases.shared().objects();
+        let role = |object: &Descriptor| match object {
+            Descriptor::Role(role) => Some(Arc::clone(role)),
+            _ => None,
+        };
+        Ok(objects.filter_map(role).collect())
+    }
+
+    async fn newest(&self) -> SqlResult<Arc<Loaded>> {
+        let loaded = self.loaded.load_full();
+        if loaded.stable && loaded.version == self.client.catalog_version().0 {
+            return Ok(loaded);
+        }
+        let _one = self.loading.lock().await;
+        let loaded = self.loaded.load_full();
+        if loaded.version == self.client.catalog_version().0 && (loaded.stable || !self.has_moved(&loaded).await?) {
+            return Ok(loaded);
+        }
+        let fresh = Arc::new(load(&self.client, Some(&loaded)).await?);
+        self.loaded.store(Arc::clone(&fresh));
+        Ok(fresh)
+    }
+
+    /// Whether the change that was half done when the catalog was read has been committed since.
+    async fn has_moved(&self, loaded: &Loaded) -> SqlResult<bool> {
+        let row = self.client.read_latest(keys::version_key()).await?;
+        if decode_version(row.as_deref()) != loaded.row {
+            return Ok(true);
+        }
+        Ok(loaded.at.elapsed() > HALF_DONE && self.close_gap(loaded.version).await)
+    }
+
+    /// Sets the version row on behalf of a coordinator that died. Holds back if one still has the lock.
+    async fn close_gap(&self, version: u64) -> bool {
+        let mut txn = self.client.begin(kv::TxnOptions::default());
+        let lock =
+            kv::RowLock { mode: proto::kv::LockMode::Update, wait: proto::kv::WaitPolicy::Nowait, timeout_ms: 0 };
+        if txn.lock(&[keys::version_key()], lock).await.is_err() {
+            txn.rollback().await;
+            return false;
+        }
+        txn.put(keys::version_key(), encode_version(version));
+        match txn.commit().await {
+            Ok(_) => true,
+            Err(error) => {
+                tracing::debug!(%error, "could not close a gap in the catalog's version");
+                false
+            }
+        }
+    }
+}
+
+/// Reads the catalog at one snapshot: what has changed since it was read last, or everything.
+async fn load(client: &kv::Client, known: Option<&Loaded>) -> SqlResult<Loaded> {
+    let announced = client.catalog_version().0;
+    let options = kv::TxnOptions { isolation: kv::Isolation::RepeatableRead, read_only: true };
+    let mut txn = client.begin(options);
+    let row = txn.get(&[keys::version_key()]).await?.swap_remove(0);
+    let row = decode_version(row.as_deref());
+    let (version, stable) = (announced.max(row), row >= announced);
+    let changed = match known {
+        Some(known) => read_changed(&mut txn, known, row, (version, stable)).await?,
+        None => None,
+    };
+    let databases = match changed {
+        Some(databases) => databases,
+        None => read_all(&mut txn, version, stable).await?,
+    };
+    let read_at = txn.snapshot().await?;
+    txn.rollback().await;
+    Ok(Loaded { version, stable, row, read_at, at: Instant::now(), databases })
+}
+
+/// Known catalogs with what has changed since; `None` if everything has to be read.
+async fn read_changed(
+    txn: &mut kv::Txn,
+    known: &Loaded,
+    row: u64,
+    (version, stable): (u64, bool),
+) -> SqlResult<Option<Databases>> {
+    let Some(changed) = changed::between(txn, known.row, row).await? else { return Ok(None) };
+    let ids: Vec<Id> = changed.into_iter().collect();
+    let keys: Vec<Bytes> = ids.iter().map(|(owner, oid)| keys::descriptor_key(*owner, *oid)).collect();
+    let stored = if keys.is_empty() { Vec::new() } else { txn.get(&keys).await? };
+    let mut objects = Vec::with_capacity(ids.len());
+    for (id, stored) in ids.into_iter().zip(stored) {
+        objects.push((id, stored.as_deref().map(codec::decode).transpose()?));
+    }
+    Ok(Some(known.databases.changed(objects, version, stable)))
+}
+
+/// Reads every descriptor: a snapshot for each database, of the shared objects and its own.
+async fn read_all(txn: &mut kv::Txn, version: u64, stable: bool) -> SqlResult<Databases> {
+    let (start, end) = keys::descriptor_span();
+    let mut objects = Vec::new();
+    for (key, value) in txn.scan_all(start, end).await? {
+        let Some(id) = keys::parse_descriptor_key(&key) else {
+            return Err(SqlError::new(SqlState::DataCorrupted, "a catalog key cannot be read"));
+        };
+        objects.push((id, Some(codec::decode(&value)?)));
+    }
+    Ok(Databases::none().changed(objects, version, stable))
+}
+
+/// The stored form of the version row.
+pub(crate) fn encode_version(version: u64) -> Bytes {
+    Bytes::copy_from_slice(&version.to_be_bytes())
+}
+
+fn decode_version(row: Option<&[u8]>) -> u64 {
+    row.and_then(|row| row.try_into().ok()).map_or(0, u64::from_be_bytes)
+}

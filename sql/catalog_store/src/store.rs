@@ -1,0 +1,70 @@
+//! What a process keeps of the stored catalog, for all of its sessions.
+
+use proto::{SqlError, SqlResult, SqlState};
+use types::OBJECT_OIDS_END;
+
+use crate::{Cache, bootstrap, encode_version, note, sequence::Sequences, version_key};
+
+/// Object ids taken from meta at once: a table needs a few, and taking them is a consensus round.
+const OBJECT_IDS: u64 = 64;
+
+/// The catalog's cache, the cached values of sequences and unused object ids, with the client that reads them.
+pub struct Store {
+    client: kv::Client,
+    catalog: Cache,
+    sequences: Sequences,
+    /// The next unused object id, and the end of its block.
+    object_ids: tokio::sync::Mutex<(u64, u64)>,
+}
+
+impl Store {
+    /// Reads the catalog, after writing that of a new cluster, which `owner` owns.
+    pub async fn open(client: kv::Client, owner: Option<&str>) -> SqlResult<Self> {
+        bootstrap(&client, owner).await?;
+        let catalog = Cache::open(client.clone()).await?;
+        Ok(Self { client, catalog, sequences: Sequences::default(), object_ids: tokio::sync::Mutex::default() })
+    }
+
+    /// The transactional client.
+    pub fn client(&self) -> &kv::Client {
+        &self.client
+    }
+
+    /// The newest catalog of every database.
+    pub fn catalog(&self) -> &Cache {
+        &self.catalog
+    }
+
+    /// Values of sequences that this process has set aside.
+    pub fn sequences(&self) -> &Sequences {
+        &self.sequences
+    }
+
+    /// An OID or storage id that was never used before.
+    pub async fn new_object_id(&self) -> SqlResult<u32> {
+        let mut ids = self.object_ids.lock().await;
+        if ids.0 == ids.1 {
+            let first = self.client().meta().allocate_object_ids(OBJECT_IDS).await?;
+            *ids = (first, first + OBJECT_IDS);
+        }
+        // What lies beyond says of a type what it is.
+        let id = u32::try_from(ids.0).ok().filter(|id| *id < OBJECT_OIDS_END);
+        let id =
+            id.ok_or_else(|| SqlError::new(SqlState::ProgramLimitExceeded, "the cluster has used up its object ids"))?;
+        ids.0 += 1;
+        Ok(id)
+    }
+
+    /// Commits a transaction that has changed the catalog, under a new catalog version, and tells the other nodes.
+    pub async fn commit_changes(&self, mut txn: kv::Txn) -> SqlResult<Option<proto::Timestamp>> {
+        let version = self.client.meta().bump_catalog().await?;
+        let (key, note) = note(&txn, version.0);
+        // An older note has the same place. The version row's lock protects both.
+        txn.put_guarded(key, note);
+        txn.put(version_key(), encode_version(version.0));
+        txn.fence_shut_tables(version);
+        let committed = txn.commit().await?;
+        self.client.announce_catalog().await;
+        Ok(committed)
+    }
+}

@@ -1,0 +1,370 @@
+//! The catalog as a DDL statement changes it.
+//!
+//! The first DDL statement of a transaction locks the catalog's version row, so catalog changes run one transaction at a
+//! time. Changed descriptors go into the transaction's write buffer and into a private copy of the catalog, which later
+//! statements of the transaction plan against.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use access::{eval, rows::wire_span};
+use bytes::Bytes;
+use catalog::{Catalog, Descriptor, IndexId, SchemaDescriptor, SequenceDescriptor, Sharding, TableDescriptor, key};
+use catalog_store::{home_of, is_system_schema, prepared_catalog::CatalogChange, prepared_transactions};
+use functions::EvalContext;
+use proto::{Notice, SqlError, SqlResult, SqlState};
+use types::Oid;
+
+use crate::{Env, SessionSequences, Txn};
+
+/// Who runs a DDL statement and where.
+#[derive(Clone, Debug)]
+pub struct Actor {
+    pub database: Oid,
+    /// Who runs it.
+    pub role: Oid,
+    /// Whose session it is.
+    pub session_role: Oid,
+    pub superuser: bool,
+    /// Schemas on the search path that exist, for names in messages.
+    pub search_path: Arc<[String]>,
+    pub lock_timeout_ms: u32,
+    /// Name of the schema for temporary relations.
+    pub temp_schema: String,
+    /// Shards of a new table that does not say.
+    pub default_shards: u16,
+}
+
+/// A DDL statement under way.
+pub struct Changes<'a> {
+    /// The catalog so far, and who changes it.
+    pub draft: Draft,
+    pub(crate) env: &'a dyn Env,
+    pub(crate) store: &'a catalog_store::Store,
+    pub(crate) txn: Txn<'a>,
+    pub(crate) notices: &'a mut Vec<Notice>,
+    pub(crate) base: Arc<catalog_store::Snapshot>,
+    /// Where positions of sequences go that this transaction makes.
+    pub own_sequences: Option<SessionSequences<'a>>,
+    /// Conditions that existing rows must satisfy and that only the session can compute, as they call functions: tables with
+    /// their constraints.
+    pub left: Vec<(Oid, Oid)>,
+    /// Objects that the statement has put or removed.
+    pub(crate) touched: BTreeSet<Oid>,
+    /// What prepared transactions have changed, with their identifiers.
+    pub(crate) prepared: Vec<(String, CatalogChange)>,
+}
+
+/// The catalog as a statement has changed it so far, with who runs the statement. Look-ups, dependencies and checks of
+/// privileges are its methods: they cannot write, lock or wait.
+pub struct Draft {
+    /// The catalog with the changes so far.
+    pub catalog: Catalog,
+    pub actor: Actor,
+    /// For evaluating defaults and conditions.
+    pub eval: EvalContext,
+}
+
+impl<'a> Changes<'a> {
+    /// Begins a statement; waits until no other transaction changes the catalog.
+    pub async fn begin(
+        env: &'a dyn Env,
+        txn: Txn<'a>,
+        actor: Actor,
+        eval: EvalContext,
+        notices: &'a mut Vec<Notice>,
+    ) -> SqlResult<Self> {
+        let store = env.store();
+        let base = match &*txn.changes {
+            Some(changes) => Arc::clone(changes),
+            None => {
+                let lock = kv::RowLock {
+                    mode: proto::kv::LockMode::Update,
+                    wait: proto::kv::WaitPolicy::Block,
+                    timeout_ms: actor.lock_timeout_ms,
+                };
+                txn.kv.lock(&[catalog_store::version_key()], lock).await?;
+                store.catalog().get(actor.database).await?
+            }
+        };
+        let catalog = Catalog::clone(&base.catalog);
+        // Whoever prepares such a transaction has the lock until it can be found.
+        let prepared = prepared_transactions::catalog_changes(store.client()).await?;
+        Ok(Self {
+            env,
+            store,
+            txn,
+            notices,
+            draft: Draft { catalog, actor, eval },
+            base,
+            own_sequences: None,
+            left: Vec::new(),
+            touched: BTreeSet::new(),
+            prepared,
+        })
+    }
+
+    /// The statement succeeded: the transaction goes on with the changed catalog.
+    pub fn finish(self) {
+        *self.txn.changes = Some(Arc::new(self.base.with_changes(Arc::new(self.draft.catalog))));
+    }
+
+    /// Lets functions called by this statement see the sequences it has made.
+    pub(crate) fn show_sequences(&self) {
+        if let Some(host) = &self.own_sequences {
+            host.snapshot.store(Arc::new(self.base.with_changes(Arc::new(self.draft.catalog.clone()))));
+        }
+    }
+
+    /// Adds or replaces an object of this database, or a shared one.
+    pub fn put(&mut self, object: Descriptor) -> SqlResult<()> {
+        let key = self.draft.key(&object);
+        // The lock on the version row keeps everybody else from changing the catalog.
+        self.txn.kv.put_guarded(key, catalog_store::encode(&object)?);
+        self.touched.insert(object.oid());
+        self.draft.catalog.put(object);
+        Ok(())
+    }
+
+    /// Replaces a table, with a new version.
+    pub(crate) fn put_table(&mut self, mut table: TableDescriptor) -> SqlResult<()> {
+        table.version += 1;
+        self.put(Descriptor::Table(Arc::new(table)))
+    }
+
+    /// Removes an object, and the comments on it.
+    pub fn remove(&mut self, oid: Oid) {
+        self.remove_comments(oid);
+        if let Some(object) = self.draft.catalog.get(oid).cloned() {
+            if let Descriptor::Table(table) = &object {
+                let parts = table.indexes.iter().map(|index| index.oid);
+                let parts = parts.chain(table.constraints.iter().map(|constraint| constraint.oid));
+                let parts = parts.chain(table.access.rows.policies.iter().map(|policy| policy.oid));
+                parts.collect::<Vec<_>>().into_iter().for_each(|part| self.remove_comments(part));
+            }
+            if let Descriptor::Type(found) = &object {
+                let checks = found.domain().into_iter().flat_map(|domain| &domain.checks).map(|check| check.oid);
+                checks.chain([found.type_oid()]).for_each(|part| self.remove_comments(part));
+            }
+            let key = self.draft.key(&object);
+            self.txn.kv.delete_guarded(key);
+            self.touched.insert(oid);
+            self.draft.catalog.remove(oid);
+        }
+    }
+
+    /// Removes the comments on an object and its columns.
+    pub(crate) fn remove_comments(&mut self, object: Oid) {
+        let comments: Vec<Oid> = self.draft.catalog.comments_on(object).collect();
+        for comment in comments {
+            if let Some(found) = self.draft.catalog.get(comment).cloned() {
+                let key = self.draft.key(&found);
+                self.txn.kv.delete_guarded(key);
+                self.draft.catalog.remove(comment);
+            }
+        }
+    }
+
+    /// Notes that a table's storage id is no longer used once this commits; its rows go when no snapshot sees them any more.
+    pub(crate) fn drop_storage(&mut self, table: &TableDescriptor) -> SqlResult<()> {
+        let (key, note) = catalog_store::dropped(table)?;
+        self.txn.kv.put_guarded(key, note);
+        Ok(())
+    }
+
+    /// Notes that an index's entries are no longer used.
+    pub(crate) fn drop_entries(&mut self, table: &TableDescriptor, index: IndexId) -> SqlResult<()> {
+        let (key, note) = catalog_store::dropped_index(table, index)?;
+        self.txn.kv.put_guarded(key, note);
+        Ok(())
+    }
+
+    /// A fresh OID.
+    pub(crate) async fn new_oid(&self) -> SqlResult<Oid> {
+        Ok(Oid(self.store.new_object_id().await?))
+    }
+
+    /// A fresh storage id.
+    pub(crate) async fn new_storage(&self) -> SqlResult<u32> {
+        self.store.new_object_id().await
+    }
+
+    /// A fresh storage id for a table whose rows this transaction makes.
+    pub async fn own_storage(&mut self) -> SqlResult<u32> {
+        let storage = self.new_storage().await?;
+        self.txn.own_storage.add(storage);
+        Ok(storage)
+    }
+
+    /// 55006 for a table whose rows are still to be checked.
+    pub(crate) fn check_not_waiting(&self, table: &TableDescriptor, what: &str) -> SqlResult<()> {
+        if !(self.txn.has_waiting)(table.oid) {
+            return Ok(());
+        }
+        let message = format!("cannot {what} \"{}\" because it has pending trigger events", table.name);
+        Err(SqlError::new(SqlState::ObjectInUse, message))
+    }
+
+    /// Waits for every transaction that has written the table and keeps new writers out.
+    pub(crate) async fn lock_table(&mut self, table: &TableDescriptor) -> SqlResult<()> {
+        let wait = proto::kv::WaitPolicy::Block;
+        let spans: Vec<proto::kv::Span> =
+            key::table_spans(table.storage_id, &table.sharding).into_iter().map(wire_span).collect();
+        self.txn.kv.shut_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?;
+        Ok(())
+    }
+
+    /// Cuts the shards a table asks for.
+    pub async fn split(&self, table: &TableDescriptor) -> SqlResult<()> {
+        let points = key::split_points(table);
+        if !points.is_empty() {
+            let points: Vec<Bytes> = points.into_iter().map(Bytes::from).collect();
+            self.check_shard_quota(table, &points).await?;
+            self.store.client().split_at(&points).await?;
+        }
+        if table.replication_factor != 0 { self.replicate(table).await } else { Ok(()) }
+    }
+
+    /// Gives the table's storage as many replicas as it asks for. Its first and last shard hold nothing else then.
+    pub(crate) async fn replicate(&self, table: &TableDescriptor) -> SqlResult<()> {
+        let client = self.store.client();
+        let in_group = match &table.sharding {
+            Sharding::Hash { group, .. } => Some(key::group_span(*group)),
+            Sharding::Range { .. } => None,
+        };
+        for span in std::iter::once(key::own_span(table.storage_id)).chain(in_group) {
+            let proto::kv::Span { start, end } = wire_span(span);
+            if table.replication_factor != 0 {
+                let borders = [&start, &end].into_iter().filter(|key| !key.is_empty()).cloned();
+                let borders: Vec<Bytes> = borders.collect();
+                self.check_shard_quota(table, &borders).await?;
+                client.split_at(&borders).await?;
+            }
+            let put = proto::meta::PutReplication { start, end, replication_factor: table.replication_factor };
+            client.meta().cluster().put_replication(put).await?;
+        }
+        Ok(())
+    }
+
+    /// A schema in which objects may be made. The one for temporary relations is made when it is needed.
+    pub(crate) async fn schema_for_new(&mut self, name: &str, object: &str) -> SqlResult<Arc<SchemaDescriptor>> {
+        if name == self.draft.actor.temp_schema {
+            return self.temp_schema().await;
+        }
+        self.draft.permanent_schema(name, object)
+    }
+
+    pub fn notice(&mut self, message: impl Into<String>) {
+        self.notices.push(Notice::plain(message));
+    }
+
+    /// For whoever has set `client_min_messages` to hear everything.
+    pub fn debug(&mut self, message: impl Into<String>) {
+        self.notices.push(Notice::debug(message));
+    }
+
+    pub fn warning(&mut self, state: SqlState, message: impl Into<String>) {
+        self.notices.push(Notice::warning(state, message));
+    }
+
+    /// 55P03 for a change that would meet that of a prepared transaction. PostgreSQL waits for its end; here others who change
+    /// the catalog would wait as well, who have nothing to do with it.
+    pub fn check_prepared(&self) -> SqlResult<()> {
+        for (gid, change) in &self.prepared {
+            for oid in &self.touched {
+                let object = self.draft.catalog.get(*oid);
+                if !change.clashes(*oid, object)? {
+                    continue;
+                }
+                let name = object.or_else(|| self.base.catalog.get(*oid)).map_or("", Descriptor::name);
+                return Err(prepared_transactions::not_available(name, gid));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Draft {
+    /// For expressions over rows.
+    pub(crate) fn eval_context(&self) -> eval::Context<'_> {
+        eval::Context { session: &self.eval, params: &[] }
+    }
+
+    /// The schema of this name, or 3F000.
+    pub fn schema(&self, name: &str) -> SqlResult<Arc<SchemaDescriptor>> {
+        self.catalog
+            .schema(name)
+            .cloned()
+            .ok_or_else(|| SqlError::new(SqlState::InvalidSchemaName, format!("schema \"{name}\" does not exist")))
+    }
+
+    /// A schema in which objects that are not temporary may be made.
+    pub(crate) fn permanent_schema(&self, name: &str, object: &str) -> SqlResult<Arc<SchemaDescriptor>> {
+        let schema = self.schema(name)?;
+        if is_system_schema(schema.oid) {
+            let message = format!("permission denied to create \"{name}.{object}\"");
+            return Err(SqlError::new(SqlState::InsufficientPrivilege, message)
+                .with_detail("System catalog modifications are currently disallowed."));
+        }
+        Ok(schema)
+    }
+
+    /// The schema that an object is moved to, in which the present user must be allowed to create.
+    pub(crate) fn destination(&self, name: &str, object: &str) -> SqlResult<Arc<SchemaDescriptor>> {
+        let schema = self.permanent_schema(name, object)?;
+        self.rights().check_schema(name, catalog::rights::Privileges::CREATE)?;
+        Ok(schema)
+    }
+
+    /// The table with this OID as changed so far.
+    pub fn table(&self, oid: Oid) -> SqlResult<Arc<TableDescriptor>> {
+        let gone = || SqlError::new(SqlState::UndefinedTable, format!("relation with OID {oid} does not exist"));
+        self.catalog.table(oid).cloned().ok_or_else(gone)
+    }
+
+    /// Whether a relation or index of this name exists in a schema.
+    pub(crate) fn relation_exists(&self, schema: Oid, name: &str) -> bool {
+        let Some(schema_name) = self.catalog.schema_name(schema) else { return false };
+        self.catalog.relation_in(schema, name).is_some() || self.catalog.index_owner(schema_name, name).is_some()
+    }
+
+    /// Whether a relation of this name exists.
+    pub fn has_relation(&self, name: &plan::QualifiedName) -> bool {
+        self.catalog.schema(&name.schema).is_some_and(|schema| self.relation_exists(schema.oid, &name.name))
+    }
+
+    /// A relation's name for messages: qualified unless its schema is on the search path.
+    pub(crate) fn shown_name(&self, schema: Oid, name: &str) -> String {
+        self.shown_schema(schema) + &crate::names::quote(name)
+    }
+
+    /// What stands before the name of a schema's object in messages: nothing if the schema is on the search path.
+    pub(crate) fn shown_schema(&self, schema: Oid) -> String {
+        let schema = self.catalog.schema_name(schema).unwrap_or_default();
+        let implicit = schema == "pg_catalog" || schema == self.actor.temp_schema;
+        if implicit || self.actor.search_path.iter().any(|on_path| on_path == schema) {
+            String::new()
+        } else {
+            crate::names::quote(schema) + "."
+        }
+    }
+
+    /// Every table of the database.
+    pub fn tables(&self) -> impl Iterator<Item = &Arc<TableDescriptor>> {
+        self.catalog.objects().filter_map(|object| match object {
+            Descriptor::Table(table) => Some(table),
+            _ => None,
+        })
+    }
+
+    /// Every sequence of the database.
+    pub fn sequences(&self) -> impl Iterator<Item = &Arc<SequenceDescriptor>> {
+        self.catalog.objects().filter_map(|object| match object {
+            Descriptor::Sequence(sequence) => Some(sequence),
+            _ => None,
+        })
+    }
+
+    fn key(&self, object: &Descriptor) -> Bytes {
+        catalog_store::descriptor_key(home_of(object, self.actor.database), object.oid())
+    }
+}

@@ -1,0 +1,248 @@
+//! CREATE, ALTER and DROP EXTENSION. An extension is a part of its schema's descriptor; its types have descriptors of their own.
+
+use std::sync::Arc;
+
+use catalog::{
+    Descriptor, ExtensionDescriptor, IndexColumn, IndexDescriptor, TableDescriptor, TypeDescriptor, TypeKind,
+    rights::{DefaultScope, Privileges},
+};
+use functions::{Extension, builtin, extension_named};
+use plan::ExtensionChange;
+use proto::{SqlError, SqlResult, SqlState};
+use types::{
+    Oid,
+    textsearch::{DictionaryDescriptor, Template},
+};
+
+use super::Draft;
+use crate::{
+    Changes,
+    depend::{Dependent, Target, normal, owned},
+    names,
+    who::refused,
+};
+
+/// The catalog of extensions, as comments name it.
+pub(crate) const EXTENSIONS: Oid = Oid(3079);
+
+/// The one that brings a dictionary.
+const UNACCENT: &str = "unaccent";
+
+/// The one that is there from the start.
+const PLPGSQL: &str = "plpgsql";
+
+impl Changes<'_> {
+    pub(crate) async fn change_extension(&mut self, change: &ExtensionChange) -> SqlResult<()> {
+        match change {
+            ExtensionChange::Create { name, schema, version, if_not_exists } => {
+                if name == PLPGSQL || self.draft.catalog.extension(name).is_some() {
+                    return self.exists_already("extension", name, SqlState::DuplicateObject, *if_not_exists);
+                }
+                self.create_extension(name, schema.as_deref(), version.as_deref()).await
+            }
+            ExtensionChange::Update { name, version } => self.update_extension(name, version.as_deref()),
+            ExtensionChange::SetSchema { name, schema } => self.move_extension(name, schema),
+            ExtensionChange::Drop { names, if_exists, cascade } => {
+                self.drop_extensions(names, *if_exists, *cascade).await
+            }
+        }
+    }
+
+    async fn create_extension(&mut self, name: &str, schema: Option<&str>, version: Option<&str>) -> SqlResult<()> {
+        if !self.draft.actor.superuser && !self.draft.rights().on_database(Privileges::CREATE) {
+            return Err(refused(format!("permission denied to create extension \"{name}\""))
+                .with_hint("Must have CREATE privilege on current database to create this extension."));
+        }
+        let Some(found) = extension_named(name) else {
+            let message = format!("extension \"{name}\" is not available");
+            return Err(SqlError::new(SqlState::FeatureNotSupported, message)
+                .with_hint("Functions of common extensions may be built in: see the documentation."));
+        };
+        check_version(found, version)?;
+        let schema = match schema.or(self.draft.actor.search_path.first().map(String::as_str)) {
+            Some(schema) => self.draft.permanent_schema(schema, name)?.oid,
+            None => {
+                let message = "no schema has been selected to create in";
+                return Err(SqlError::new(SqlState::InvalidSchemaName, message));
+            }
+        };
+        for (name, oid) in found.types {
+            self.draft.check_type_name(schema, name)?;
+            let owner = self.draft.actor.role;
+            let acl = self.draft.new_acl(DefaultScope::Types, owner, Some(schema))?;
+            let (oid, name, kind) = (*oid, (*name).to_owned(), TypeKind::Base);
+            self.put(Descriptor::Type(Arc::new(TypeDescriptor { oid, schema, name, owner, kind, acl })))?;
+        }
+        let oid = self.new_oid().await?;
+        let new = ExtensionDescriptor { oid, name: name.to_owned(), owner: self.draft.actor.role };
+        self.change_schema(schema, |schema| schema.extensions.push(new))?;
+        if name == UNACCENT {
+            let mut dictionary = DictionaryDescriptor::new(name.to_owned(), Template::Unaccent, Vec::new(), None);
+            (dictionary.oid, dictionary.owner) = (self.new_oid().await?, self.draft.actor.role);
+            self.change_schema(schema, |schema| schema.text_search.dictionaries.push(dictionary))?;
+        }
+        self.put_comment(EXTENSIONS, oid, 0, Some(found.comment)).await
+    }
+
+    /// There is one version of each.
+    fn update_extension(&mut self, name: &str, version: Option<&str>) -> SqlResult<()> {
+        self.draft.owned_extension(name)?;
+        if let Some(found) = extension_named(name) {
+            check_version(found, version)?;
+            let (name, version) = (found.name, found.version);
+            self.notice(format!("version \"{version}\" of extension \"{name}\" is already installed"));
+        }
+        Ok(())
+    }
+
+    fn move_extension(&mut self, name: &str, schema: &str) -> SqlResult<()> {
+        let (from, found) = self.draft.owned_extension(name)?;
+        let to = self.draft.destination(schema, name)?.oid;
+        if from == to {
+            return Ok(());
+        }
+        for (name, oid) in extension_named(name).map_or(&[][..], |known| known.types) {
+            self.draft.check_type_name(to, name)?;
+            if let Some(known) = self.draft.catalog.user_type(*oid) {
+                let moved = TypeDescriptor { schema: to, ..TypeDescriptor::clone(known) };
+                self.put(Descriptor::Type(Arc::new(moved)))?;
+            }
+        }
+        let dictionary = self.draft.dictionary_of(from, name);
+        if let Some(dictionary) = dictionary.cloned() {
+            self.change_schema(from, |schema| {
+                schema.text_search.dictionaries.retain(|known| known.oid != dictionary.oid);
+            })?;
+            self.change_schema(to, |schema| schema.text_search.dictionaries.push(dictionary))?;
+        }
+        self.change_schema(from, |schema| schema.extensions.retain(|known| known.oid != found.oid))?;
+        self.change_schema(to, |schema| schema.extensions.push(found))
+    }
+
+    async fn drop_extensions(&mut self, names: &[String], if_exists: bool, cascade: bool) -> SqlResult<()> {
+        let mut roots = Vec::with_capacity(names.len());
+        for name in names {
+            if name == PLPGSQL {
+                let message = "cannot drop extension plpgsql because it is required by the database system";
+                return Err(SqlError::new(SqlState::DependentObjectsStillExist, message));
+            }
+            match self.draft.owned_extension(name) {
+                Ok((schema, found)) => roots.push(Target::Extension(schema, found.oid)),
+                Err(error) if if_exists && error.state() == SqlState::UndefinedObject => {
+                    self.notice(format!("{}, skipping", error.message()));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        let all = self.closure(&roots, cascade)?;
+        self.drop_all(&all).await
+    }
+
+    pub(crate) fn drop_extension(&mut self, schema: Oid, extension: Oid) -> SqlResult<()> {
+        self.remove_comments(extension);
+        self.change_schema(schema, |schema| schema.extensions.retain(|known| known.oid != extension))
+    }
+}
+
+impl Draft {
+    /// An extension with its schema: 42704 if there is none, 42501 if it is another's.
+    pub(crate) fn owned_extension(&self, name: &str) -> SqlResult<(Oid, ExtensionDescriptor)> {
+        let Some((schema, found)) = self.catalog.extension(name) else {
+            return Err(SqlError::new(SqlState::UndefinedObject, format!("extension \"{name}\" does not exist")));
+        };
+        if !self.actor.superuser && !self.rights().is_member_of(found.owner) {
+            return Err(refused(format!("must be owner of extension {}", found.name)));
+        }
+        Ok((schema, found.clone()))
+    }
+
+    /// The dictionary that an extension has brought.
+    fn dictionary_of(&self, schema: Oid, extension: &str) -> Option<&DictionaryDescriptor> {
+        let Some(Descriptor::Schema(schema)) = self.catalog.get(schema).filter(|_| extension == UNACCENT) else {
+            return None;
+        };
+        schema.text_search.dictionaries.iter().find(|known| known.template == Template::Unaccent)
+    }
+
+    fn extension_of(&self, schema: Oid, oid: Oid) -> Option<&ExtensionDescriptor> {
+        match self.catalog.get(schema) {
+            Some(Descriptor::Schema(schema)) => schema.extensions.iter().find(|known| known.oid == oid),
+            _ => None,
+        }
+    }
+
+    /// Name of the extension that has a type.
+    pub(crate) fn extension_with(&self, oid: Oid) -> &'static str {
+        let has = |extension: &&Extension| extension.types.iter().any(|(_, known)| *known == oid);
+        functions::EXTENSIONS.iter().find(has).map_or("?", |extension| extension.name)
+    }
+
+    pub(crate) fn extensions_in(&self, schema: Oid) -> Vec<Dependent> {
+        let Some(Descriptor::Schema(found)) = self.catalog.get(schema) else { return Vec::new() };
+        found.extensions.iter().map(|known| normal(Target::Extension(schema, known.oid))).collect()
+    }
+
+    /// Its types, which go with it, and what calls its functions.
+    pub(crate) fn dependents_of_extension(&self, schema: Oid, oid: Oid) -> Vec<Dependent> {
+        let Some(known) = self.extension_of(schema, oid).and_then(|found| extension_named(&found.name)) else {
+            return Vec::new();
+        };
+        let types = known.types.iter().filter(|(_, oid)| self.catalog.user_type(*oid).is_some());
+        let mut found: Vec<Dependent> = types.map(|(_, oid)| owned(Target::Type(*oid))).collect();
+        let dictionary = self.dictionary_of(schema, known.name);
+        found.extend(dictionary.map(|dictionary| owned(Target::SearchObject(schema, dictionary.oid))));
+        let views = self.stored_queries().filter(|view| known.is_called_in(&view.query));
+        found.extend(views.map(|view| normal(self.target_of_view(view.oid))));
+        for table in self.tables() {
+            let uses = |index: &&IndexDescriptor| index.columns.iter().any(|key| is_needed(known, table, index, key));
+            // Columns of its own types go anyway, with their constraints.
+            let needed = |index: &IndexDescriptor| match index.constraint.filter(|_| known.types.is_empty()) {
+                Some(constraint) => normal(Target::Constraint(table.oid, constraint)),
+                None => normal(Target::Index(table.oid, index.id)),
+            };
+            found.extend(table.indexes.iter().filter(uses).map(needed));
+            let calls = |text: &Option<String>| text.as_deref().is_some_and(|text| known.is_called_in(text));
+            for column in &table.columns {
+                if calls(&column.generated) {
+                    found.push(normal(Target::Column(table.oid, column.id)));
+                } else if calls(&column.default) {
+                    found.push(normal(Target::Default(table.oid, column.id)));
+                }
+            }
+        }
+        found
+    }
+
+    pub(crate) fn extension_shown(&self, schema: Oid, oid: Oid) -> String {
+        format!("extension {}", names::quote(self.extension_of(schema, oid).map_or("?", |found| found.name.as_str())))
+    }
+}
+
+/// Whether a key of an index calls a function of an extension, or goes by an operator class of it.
+fn is_needed(
+    extension: &'static Extension,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    key: &IndexColumn,
+) -> bool {
+    let class = match &key.operator_class {
+        Some(name) => builtin::operator_class_named(index.method, name),
+        None => key.sql_type(table).and_then(|of| builtin::default_operator_class(index.method, of.oid)),
+    };
+    class.and_then(builtin::extension_of_class) == Some(extension.name)
+        || key.expression.as_ref().is_some_and(|key| extension.is_called_in(&key.text))
+}
+
+/// 22023 for a version that there is not.
+fn check_version(extension: &Extension, version: Option<&str>) -> SqlResult<()> {
+    match version.filter(|version| *version != extension.version) {
+        None => Ok(()),
+        Some(version) => {
+            let message = format!(
+                "extension \"{}\" has no installation script nor update path for version \"{version}\"",
+                extension.name
+            );
+            Err(SqlError::new(SqlState::InvalidParameterValue, message))
+        }
+    }
+}

@@ -1,0 +1,205 @@
+//! Entries for the rows that a table had before its writers knew of an index.
+//!
+//! A row gets them under its lock and from its newest version, as from any writer: so it does not matter who comes first.
+//!
+//! # Invariant
+//! Nothing is waited for while anything is locked. Writers wait for one batch at most, and never meet a deadlock here.
+
+use std::{sync::Arc, time::Duration};
+
+use access::{
+    bind, eval,
+    rows::{Entry, IndexPlan, PartDecoder, duplicated, wire_span},
+};
+use bytes::Bytes;
+use catalog::{TableDescriptor, key};
+use catalog_store::Snapshot;
+use functions::EvalContext;
+use proto::{
+    SqlError, SqlResult, SqlState,
+    kv::{LockMode, WaitPolicy},
+};
+use types::Datum;
+
+use super::{Build, dropped};
+use crate::Env;
+
+/// Rows of one transaction: some milliseconds of work.
+const BATCH_ROWS: u32 = 1024;
+/// Pause before a unique key is asked for again that somebody has locked.
+const PAUSE: Duration = Duration::from_millis(10);
+/// How often the same rows are tried whose locks were lost with a leader.
+const ATTEMPTS_MAX: usize = 8;
+
+/// An index as one version of the catalog has it.
+struct Filler<'a> {
+    build: Build,
+    env: &'a dyn Env,
+    eval: &'a EvalContext,
+    snapshot: Arc<Snapshot>,
+    table: Arc<TableDescriptor>,
+    plan: IndexPlan,
+    decoder: PartDecoder,
+    /// Somebody has given the table or the index another storage since the build began, and filled that.
+    rewritten: bool,
+}
+
+impl Build {
+    /// Gives every row its entries.
+    ///
+    /// # Errors
+    /// 23505 for rows that a unique index cannot have; 42704 if somebody drops it meanwhile.
+    pub async fn fill(self, env: &dyn Env, eval: &EvalContext) -> SqlResult<()> {
+        let mut filler = Filler::new(self, env, eval).await?;
+        let spans = key::index_spans(&filler.table, key::PRIMARY_INDEX);
+        for span in spans {
+            let mut rest = Some(wire_span(span));
+            while let Some(span) = rest.filter(|_| !filler.rewritten) {
+                let (keys, next) = first_keys(env, span).await?;
+                filler.enter_all(keys).await?;
+                rest = next;
+            }
+        }
+        if filler.plan.index.unique { filler.check_counts().await } else { Ok(()) }
+    }
+}
+
+/// The first keys of a span as they are now, and what is left of it.
+async fn first_keys(env: &dyn Env, span: proto::kv::Span) -> SqlResult<(Vec<Bytes>, Option<proto::kv::Span>)> {
+    // Shards of this process answer at once: without a pause nobody could cancel.
+    tokio::task::yield_now().await;
+    let (rows, rest) = env.store().client().begin(kv::TxnOptions::default()).scan_part(span, BATCH_ROWS).await?;
+    Ok((rows.into_iter().map(|(key, _)| key).collect(), rest))
+}
+
+impl<'a> Filler<'a> {
+    async fn new(build: Build, env: &'a dyn Env, eval: &'a EvalContext) -> SqlResult<Self> {
+        let snapshot = env.store().catalog().get(build.database).await?;
+        let (table, index) = build.find(&snapshot.catalog).ok_or_else(dropped)?;
+        let plan = IndexPlan::new(index, &|text| bind::row_expression(&snapshot.catalog, eval, table, text))?;
+        let (decoder, table) = (PartDecoder::new(table, plan.columns(table))?, Arc::clone(table));
+        Ok(Self { build, env, eval, snapshot, table, plan, decoder, rewritten: false })
+    }
+
+    /// Where the entries are.
+    fn storage(&self) -> (u32, catalog::IndexId) {
+        (self.table.storage_id, self.plan.index.id)
+    }
+
+    /// Enters rows: those that are free at once, the others one by one.
+    async fn enter_all(&mut self, keys: Vec<Bytes>) -> SqlResult<()> {
+        for busy in self.enter(&keys, WaitPolicy::Skip).await? {
+            while !self.enter(std::slice::from_ref(&busy), WaitPolicy::Block).await?.is_empty() {
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Enters rows in one transaction, and answers those that others are at.
+    async fn enter(&mut self, keys: &[Bytes], wait: WaitPolicy) -> SqlResult<Vec<Bytes>> {
+        let mut attempts = 1;
+        loop {
+            match self.try_enter(keys, wait).await {
+                Err(error) if is_lost(&error) && attempts < ATTEMPTS_MAX => attempts += 1,
+                answer => return answer,
+            }
+        }
+    }
+
+    async fn try_enter(&mut self, keys: &[Bytes], wait: WaitPolicy) -> SqlResult<Vec<Bytes>> {
+        let mut txn = self.env.store().client().begin(kv::TxnOptions::default());
+        let rows = txn.lock(keys, kv::RowLock { mode: LockMode::Share, wait, timeout_ms: 0 }).await?;
+        if !self.follow_catalog().await? {
+            return Ok(Vec::new());
+        }
+        let mut busy = Vec::new();
+        let mut entries = Vec::with_capacity(keys.len());
+        for (key, row) in keys.iter().zip(rows) {
+            match row.value {
+                _ if !row.locked => busy.push(key.clone()),
+                Some(value) => {
+                    let found = self.entries(key, &value)?;
+                    entries.extend(found.into_iter().map(|entry| (entry, key.clone(), value.clone())));
+                }
+                None => {}
+            }
+        }
+        busy.extend(self.write(&mut txn, entries).await?);
+        txn.commit().await?;
+        Ok(busy)
+    }
+
+    /// With locks held, a change of the table is either known or waits. Answers whether the entries are where they were.
+    async fn follow_catalog(&mut self) -> SqlResult<bool> {
+        if !self.env.store().catalog().is_current(&self.snapshot) {
+            let now = Self::new(self.build, self.env, self.eval).await?;
+            *self = Self { rewritten: self.rewritten || now.storage() != self.storage(), ..now };
+        }
+        Ok(!self.rewritten)
+    }
+
+    fn entries(&mut self, row_key: &Bytes, value: &[u8]) -> SqlResult<Vec<Entry>> {
+        let (context, mut entries) = (eval::Context { session: self.eval, params: &[] }, Vec::new());
+        self.plan.add_entries(&self.table, (self.decoder.decode(value)?, row_key), &context, &mut entries)?;
+        Ok(entries)
+    }
+
+    /// Writes entries, given with the keys and values of their rows. Answers the rows whose unique keys others are at.
+    async fn write(&mut self, txn: &mut kv::Txn, entries: Vec<(Entry, Bytes, Bytes)>) -> SqlResult<Vec<Bytes>> {
+        let unique: Vec<Bytes> = entries.iter().filter(|new| new.0.unique).map(|new| new.0.key.clone()).collect();
+        let lock = kv::RowLock { mode: LockMode::Update, wait: WaitPolicy::Skip, timeout_ms: 0 };
+        let mut places = if unique.is_empty() { Vec::new() } else { txn.lock(&unique, lock).await? }.into_iter();
+        let (mut busy, mut written) = (Vec::new(), ahash::AHashSet::with_capacity(unique.len()));
+        for (entry, row_key, value) in entries {
+            let Some(place) = entry.unique.then(|| places.next()).flatten() else {
+                txn.put_guarded(entry.key, row_key);
+                continue;
+            };
+            if !place.locked {
+                busy.push(row_key);
+            } else if place.value.is_some_and(|other| other != row_key) || !written.insert(entry.key.clone()) {
+                let row = self.decoder.decode(&value)?.to_vec();
+                return Err(self.duplicated(Some(&row)));
+            } else {
+                txn.put(entry.key, row_key);
+            }
+        }
+        Ok(busy)
+    }
+
+    /// Two rows with the same key can pass unseen: a writer who moves or removes one of them before it has its entry overwrites or
+    /// removes the other one's. Then there are fewer entries than rows.
+    async fn check_counts(&mut self) -> SqlResult<()> {
+        let mut txn = self.env.store().client().begin(kv::TxnOptions::default());
+        txn.snapshot().await?;
+        if !self.follow_catalog().await? {
+            return Ok(());
+        }
+        let mut lacking = 0_i64;
+        for index in [key::PRIMARY_INDEX, self.plan.index.id] {
+            for (start, end) in key::index_spans(&self.table, index) {
+                let mut scanner = txn.scan(start.into(), end.into(), kv::ScanOptions::default()).await?;
+                while let Some(batch) = txn.next_batch(&mut scanner).await? {
+                    lacking += if index == key::PRIMARY_INDEX { self.count(&batch)? } else { -(batch.len() as i64) };
+                    tokio::task::yield_now().await;
+                }
+            }
+        }
+        if lacking == 0 { Ok(()) } else { Err(self.duplicated(None)) }
+    }
+
+    /// How many entries some rows need.
+    fn count(&mut self, rows: &[kv::KeyValue]) -> SqlResult<i64> {
+        rows.iter().map(|(key, value)| Ok(self.entries(key, value)?.len() as i64)).sum()
+    }
+
+    fn duplicated(&self, row: Option<&[Datum]>) -> SqlError {
+        duplicated(&self.snapshot.catalog, (&self.table, &self.plan), row, self.eval)
+    }
+}
+
+/// Whether a batch has failed for no reason of its own. To enter rows twice does no harm.
+fn is_lost(error: &SqlError) -> bool {
+    matches!(error.state(), SqlState::SerializationFailure | SqlState::StatementCompletionUnknown)
+}

@@ -1,0 +1,72 @@
+//! Giving a table the sharding that its dump says it had (see `catalog::sharding_hint`).
+
+use catalog::{
+    ColocationGroup, Sharding, TableDescriptor,
+    sharding_hint::{PendingSharding, ShardingHint, label},
+};
+use plan::{CreateTable, QualifiedName};
+use proto::SqlResult;
+
+use super::Draft;
+use crate::{Changes, rewrite::Change};
+
+impl Changes<'_> {
+    /// Spreads a table anew. In a restore it is still empty; rows that it has are rewritten.
+    pub(crate) async fn restore_sharding(&mut self, table: &mut TableDescriptor, hint: &ShardingHint) -> SqlResult<()> {
+        let old = table.clone();
+        table.replication_factor = hint.replication_factor;
+        if let Some(group) = self.draft.group_named_by(hint) {
+            table.sharding = Sharding::Hash { shards: hint.shards, columns: Vec::new(), group };
+        } else {
+            let schema = self.draft.catalog.schema_name(table.schema).unwrap_or_default().to_owned();
+            let plain = CreateTable::of_columns(QualifiedName { schema, name: table.name.clone() }, Vec::new());
+            let definition = CreateTable { shards: Some(hint.shards), shard_by_hash: Some(hint.by_hash), ..plain };
+            self.set_sharding(&definition, table).await?;
+        }
+        table.pending_sharding = Some(hint.pending.clone()).filter(|pending| *pending != PendingSharding::default());
+        if let Sharding::Hash { columns, .. } = &mut table.sharding {
+            columns.clear();
+        }
+        hash_by_primary_key(table);
+        self.rewrite(&old, table, &Change::None).await
+    }
+}
+
+impl Draft {
+    /// The colocation group of a table that was restored with the same label, or that the label names, if it fits the hint.
+    fn group_named_by(&self, hint: &ShardingHint) -> Option<ColocationGroup> {
+        let wanted = hint.pending.colocate_with.as_ref()?;
+        let fitting = || {
+            self.tables().filter_map(|table| match &table.sharding {
+                Sharding::Hash { shards, group, .. }
+                    if *shards == hint.shards && table.replication_factor == hint.replication_factor =>
+                {
+                    Some((table, *group))
+                }
+                _ => None,
+            })
+        };
+        let is_labelled = |table: &TableDescriptor| {
+            table.pending_sharding.as_ref().is_some_and(|pending| pending.colocate_with.as_ref() == Some(wanted))
+        };
+        let is_named = |table: &TableDescriptor| {
+            label(self.catalog.schema_name(table.schema).unwrap_or_default(), &table.name) == *wanted
+        };
+        let found = fitting().find(|(table, _)| is_labelled(table));
+        found.or_else(|| fitting().find(|(table, _)| is_named(table))).map(|(_, group)| group)
+    }
+}
+
+/// A table spread by its hidden row id is spread by its primary key once it has one, or by as much of it as its dump has said.
+pub(crate) fn hash_by_primary_key(table: &mut TableDescriptor) {
+    let mut key: Vec<_> = table.primary().columns.iter().map(|column| column.column).collect();
+    if let Sharding::Hash { columns, .. } = &mut table.sharding
+        && columns.is_empty()
+        && !key.is_empty()
+    {
+        if let Some(pending) = table.pending_sharding.as_mut().filter(|pending| pending.key_columns > 0) {
+            key.truncate(std::mem::take(&mut pending.key_columns));
+        }
+        *columns = key;
+    }
+}

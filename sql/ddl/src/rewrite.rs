@@ -1,0 +1,193 @@
+//! Changes that give a table a new storage id: TRUNCATE, a new primary key, a new column type.
+//!
+//! Rows are written under a storage id that nobody else knows before this transaction commits, so they need no locks.
+//! The old rows stay for older snapshots until the cleaner removes them.
+
+use access::{
+    bind,
+    rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, new_row_id, yield_point},
+};
+use bytes::Bytes;
+use catalog::{TableDescriptor, key, row};
+use plan::Expr;
+use proto::{SqlError, SqlResult};
+use types::Datum;
+
+use super::Draft;
+use crate::{
+    Changes,
+    types::values::ValueChange,
+    unique_keys::{Seen, Share},
+};
+
+/// What becomes of a row in a rewrite.
+pub(crate) enum Change {
+    /// Its columns stay; only its key changes.
+    None,
+    /// Columns get new values, computed over the old row.
+    Columns(Vec<(usize, Expr)>),
+    /// Values of these columns follow a change of their type.
+    Values(Vec<usize>, ValueChange),
+}
+
+impl Changes<'_> {
+    /// Gives `table` (with a new layout) a new storage id and moves the rows of `old` there. Nobody else can write
+    /// the table meanwhile.
+    pub(crate) async fn rewrite(
+        &mut self,
+        old: &TableDescriptor,
+        table: &mut TableDescriptor,
+        change: &Change,
+    ) -> SqlResult<()> {
+        self.copy_rows(old, table, change).await?;
+        self.drop_storage(old)
+    }
+
+    /// The same, with `old` left as it is.
+    pub(crate) async fn copy_rows(
+        &mut self,
+        old: &TableDescriptor,
+        table: &mut TableDescriptor,
+        change: &Change,
+    ) -> SqlResult<()> {
+        table.storage_id = self.own_storage().await?;
+        self.split(table).await?;
+        let mut filling = Filling::new(catalog_store::dropped(table)?);
+        let plans = self.draft.rewrite_plans(table)?;
+        let primary = IndexPlan::new(table.primary(), &|_| Err(SqlError::internal("a primary key is no expression")))?;
+        let read: Vec<usize> = match change {
+            Change::None => plans.iter().chain([&primary]).flat_map(|plan| plan.columns(table)).collect(),
+            Change::Columns(_) | Change::Values(..) => (0..old.columns.len()).collect(),
+        };
+        let mut decoder = PartDecoder::new(old, read)?;
+        let writer = self.draft.eval.writer()?;
+        let mut seen: Vec<Seen> = std::iter::repeat_with(Seen::default).take(plans.len() + 1).collect();
+        let mut scanner = TableScanner::new(self.txn.kv, old).await?;
+        while let Some(batch) = scanner.next(self.txn.kv).await? {
+            let (mut new, mut entries) = (Vec::with_capacity(batch.len() * (1 + plans.len())), Vec::new());
+            for (old_key, value) in batch {
+                yield_point().await?;
+                let row = self.draft.changed_row(table, change, &mut decoder, &value)?;
+                let row_key = self.rewritten_key(old, table, row, &old_key).await?;
+                if !table.has_hidden_row_id() && !seen[0].insert(&row_key) {
+                    return Err(self.draft.duplicated(table, &primary, row));
+                }
+                for (plan, seen) in plans.iter().zip(&mut seen[1..]) {
+                    plan.add_entries(table, (row, &row_key), &self.draft.eval_context(), &mut entries)?;
+                    for entry in entries.drain(..) {
+                        if !seen.admits(&entry) {
+                            return Err(self.draft.duplicated(table, plan, row));
+                        }
+                        new.push(kv::NewKey { key: entry.key, value: row_key.clone(), guarded: true });
+                    }
+                }
+                let value = match change {
+                    Change::None => value,
+                    Change::Columns(_) | Change::Values(..) => row::encode_row(table, row, writer)?.into(),
+                };
+                new.push(kv::NewKey { key: row_key, value, guarded: true });
+            }
+            filling.add(new, self.txn.own_storage, self.txn.kv).await?;
+        }
+        filling.finish(self.txn.own_storage, self.txn.kv).await?;
+        for (plan, seen) in std::iter::once(&primary).chain(&plans).zip(&seen) {
+            let shares = self.doubtful(table, plan.index.id, seen).await?;
+            if !shares.is_empty() {
+                return Err(self.repeated((old, &*table), change, (plan, &mut decoder), shares).await?);
+            }
+        }
+        Ok(())
+    }
+
+    /// 23505 with the first key of an index that comes again in one of the shares.
+    pub(crate) async fn repeated(
+        &mut self,
+        (old, table): (&TableDescriptor, &TableDescriptor),
+        change: &Change,
+        (plan, decoder): (&IndexPlan, &mut PartDecoder),
+        shares: Vec<Share>,
+    ) -> SqlResult<SqlError> {
+        for mut share in shares {
+            let mut scanner = TableScanner::new(self.txn.kv, old).await?;
+            while let Some(batch) = scanner.next(self.txn.kv).await? {
+                for (old_key, value) in batch {
+                    yield_point().await?;
+                    let row = self.draft.changed_row(table, change, decoder, &value)?;
+                    let row_key = self.rewritten_key(old, table, row, &old_key).await?;
+                    let key = match plan.index.id == key::PRIMARY_INDEX {
+                        true => Some(row_key),
+                        false => {
+                            let entry = plan.entry(table, row, &row_key, &self.draft.eval_context())?;
+                            entry.filter(|entry| entry.unique).map(|entry| entry.key)
+                        }
+                    };
+                    if key.is_some_and(|key| share.repeats(&key)) {
+                        return Ok(self.draft.duplicated(table, plan, row));
+                    }
+                }
+            }
+        }
+        // Values that are others each time they are computed.
+        Ok(duplicated(&self.draft.catalog, (table, plan), None, &self.draft.eval))
+    }
+
+    async fn rewritten_key(
+        &self,
+        old: &TableDescriptor,
+        table: &TableDescriptor,
+        row: &[Datum],
+        old_key: &Bytes,
+    ) -> SqlResult<Bytes> {
+        let row_id = match (table.has_hidden_row_id(), old.has_hidden_row_id()) {
+            (true, true) => Some(row_id_of(old_key)?),
+            (true, false) => Some(new_row_id(self.store.client()).await?),
+            (false, _) => None,
+        };
+        Ok(key::primary_key(table, row, row_id)?.into())
+    }
+
+    /// Gives a table an empty storage.
+    pub async fn empty(&mut self, table: &mut TableDescriptor) -> SqlResult<()> {
+        self.drop_storage(table)?;
+        table.storage_id = self.own_storage().await?;
+        self.split(table).await
+    }
+}
+
+impl Draft {
+    /// A row as it is to be from now on.
+    fn changed_row<'d>(
+        &self,
+        table: &TableDescriptor,
+        change: &Change,
+        decoder: &'d mut PartDecoder,
+        value: &[u8],
+    ) -> SqlResult<&'d mut [Datum]> {
+        let row = decoder.decode(value)?;
+        match change {
+            Change::None => {}
+            Change::Columns(exprs) => {
+                let context = self.eval_context();
+                let values = exprs.iter().map(|(_, expr)| context.value(expr, row));
+                let values = values.collect::<SqlResult<Vec<Datum>>>()?;
+                exprs.iter().zip(values).for_each(|((at, _), value)| row[*at] = value);
+            }
+            Change::Values(columns, change) => {
+                for at in columns {
+                    row[*at] = change.apply(table.columns[*at].sql_type.oid, &row[*at]);
+                }
+            }
+        }
+        Ok(row)
+    }
+
+    fn rewrite_plans(&self, table: &TableDescriptor) -> SqlResult<Vec<IndexPlan>> {
+        access::rows::index_plans(table, |text| bind::row_expression(&self.catalog, &self.eval, table, text))
+    }
+}
+
+/// The hidden row id at the end of a row's key.
+fn row_id_of(key: &[u8]) -> SqlResult<i64> {
+    let bytes = key.last_chunk::<8>().ok_or_else(|| SqlError::internal("a row's key is too short for a row id"))?;
+    Ok((u64::from_be_bytes(*bytes) ^ (1 << 63)) as i64)
+}

@@ -1,0 +1,199 @@
+//! CREATE, ALTER and RENAME ROLE.
+
+use std::sync::Arc;
+
+use catalog::{Descriptor, RoleDescriptor};
+use catalog_store::BOOTSTRAP_ROLE;
+use plan::{RoleName, RoleOptions};
+use proto::{Notice, Severity, SqlError, SqlResult, SqlState};
+use types::{CastContext, Datum, Oid, SqlType};
+
+use super::Draft;
+use crate::{Changes, scram, who::refused};
+
+impl Changes<'_> {
+    pub(crate) async fn create_role(&mut self, name: &str, options: &RoleOptions) -> SqlResult<()> {
+        self.draft.check_attributes(options, "create", "users")?;
+        if !self.draft.manages_roles() {
+            return Err(refused("permission denied to create role"));
+        }
+        check_not_reserved(name, "Role names starting with \"pg_\" are reserved.")?;
+        if self.draft.catalog.role(name).is_some() {
+            let message = format!("role \"{name}\" already exists");
+            return Err(SqlError::new(SqlState::DuplicateObject, message));
+        }
+        let role = RoleDescriptor::new(self.new_oid().await?, name);
+        let role = self.with_options(role, options)?;
+        let oid = role.oid;
+        self.put(Descriptor::Role(Arc::new(role)))?;
+        for role in options.in_roles.iter().flatten() {
+            let role = self.draft.role_named(role)?;
+            self.add_members(&role, &[oid], false)?;
+        }
+        for (members, admin) in [(&options.admins, true), (&options.members, false)] {
+            let members = members.iter().flatten().map(|member| self.draft.role_named(member).map(|role| role.oid));
+            let members: Vec<Oid> = members.collect::<SqlResult<_>>()?;
+            let role = self.draft.role_with(oid)?;
+            self.add_members(&role, &members, admin)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn alter_role(&mut self, name: &RoleName, options: &RoleOptions) -> SqlResult<()> {
+        let role = self.draft.role_named(name)?;
+        check_not_reserved(&role.name, "Cannot alter reserved roles.")?;
+        if !self.draft.actor.superuser {
+            self.draft.check_may_alter(&role, options)?;
+        }
+        // So that the cluster always has a superuser.
+        if role.oid == BOOTSTRAP_ROLE && options.superuser == Some(false) {
+            return Err(SqlError::new(SqlState::FeatureNotSupported, "permission denied to alter role")
+                .with_detail("The bootstrap superuser must have the SUPERUSER attribute."));
+        }
+        let role = self.with_options(RoleDescriptor::clone(&role), options)?;
+        self.put(Descriptor::Role(Arc::new(role)))
+    }
+
+    pub(crate) fn rename_role(&mut self, name: &str, new_name: &str) -> SqlResult<()> {
+        let role = self.draft.role_named(&RoleName::Named(name.to_owned()))?;
+        for (oid, who) in [(self.draft.actor.session_role, "session"), (self.draft.actor.role, "current")] {
+            if role.oid == oid {
+                let message = format!("{who} user cannot be renamed");
+                return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+            }
+        }
+        for name in [name, new_name] {
+            check_not_reserved(name, "Role names starting with \"pg_\" are reserved.")?;
+        }
+        if self.draft.catalog.role(new_name).is_some() {
+            let message = format!("role \"{new_name}\" already exists");
+            return Err(SqlError::new(SqlState::DuplicateObject, message));
+        }
+        if role.superuser && !self.draft.actor.superuser {
+            return Err(refused("must be superuser to rename superusers"));
+        }
+        if !self.draft.manages_roles() {
+            return Err(refused("permission denied to rename role"));
+        }
+        let renamed = RoleDescriptor { name: new_name.to_owned(), ..RoleDescriptor::clone(&role) };
+        self.put(Descriptor::Role(Arc::new(renamed)))
+    }
+
+    fn with_options(&mut self, mut role: RoleDescriptor, options: &RoleOptions) -> SqlResult<RoleDescriptor> {
+        role.login = options.login.unwrap_or(role.login);
+        role.superuser = options.superuser.unwrap_or(role.superuser);
+        role.create_role = options.create_role.unwrap_or(role.create_role);
+        role.create_db = options.create_db.unwrap_or(role.create_db);
+        role.inherit = options.inherit.unwrap_or(role.inherit);
+        role.replication = options.replication.unwrap_or(role.replication);
+        role.bypass_rls = options.bypass_rls.unwrap_or(role.bypass_rls);
+        if let Some(limit) = options.connection_limit {
+            role.connection_limit = connection_limit(limit)?;
+        }
+        if let Some(text) = &options.valid_until {
+            role.valid_until = self.draft.moment(text)?;
+        }
+        match &options.password {
+            None => {}
+            Some(None) => role.password = None,
+            Some(Some(password)) => {
+                role.password = scram::verifier_of(password)?;
+                if role.password.is_none() {
+                    self.notice("empty string is not a valid password, clearing password");
+                } else {
+                    self.warn_of_first_password(&role);
+                }
+            }
+        }
+        Ok(role)
+    }
+
+    /// The first password ends the trust in clients on this machine, which would surprise a superuser without one.
+    fn warn_of_first_password(&mut self, first: &RoleDescriptor) {
+        let roles = || {
+            self.draft.catalog.objects().filter_map(|object| match object {
+                Descriptor::Role(role) => Some(role),
+                _ => None,
+            })
+        };
+        if !self.env.trusts_until_first_password() || roles().any(|role| role.password.is_some()) {
+            return;
+        }
+        let locked_out = roles().filter(|role| role.login && role.oid != first.oid);
+        let locked_out: Vec<&str> = locked_out.map(|role| role.name.as_str()).collect();
+        let mut message = SqlError::new(SqlState::Warning, "from now on every connection over TCP needs a password")
+            .with_hint(
+                "Give roles a password with ALTER ROLE … PASSWORD. The owner of the data directory needs none on the \
+                 Unix-domain socket (SHOW unix_socket_directories).",
+            );
+        if !locked_out.is_empty() {
+            message = message.with_detail(format!("These roles have none: {}.", locked_out.join(", ")));
+        }
+        self.notices.push(Notice { severity: Severity::Warning, message });
+    }
+}
+
+impl Draft {
+    /// Attributes that only superusers give, whatever else the present user may do.
+    fn check_attributes(&self, options: &RoleOptions, verb: &str, whom: &str) -> SqlResult<()> {
+        if self.actor.superuser {
+            return Ok(());
+        }
+        let given = [
+            (options.superuser, "superusers".to_owned()),
+            (options.replication, format!("replication {whom}")),
+            (options.bypass_rls, format!("bypassrls {whom}")),
+        ];
+        match given.iter().find(|(given, _)| *given == Some(true)) {
+            Some((_, what)) => Err(refused(format!("must be superuser to {verb} {what}"))),
+            None => Ok(()),
+        }
+    }
+
+    fn check_may_alter(&self, role: &RoleDescriptor, options: &RoleOptions) -> SqlResult<()> {
+        let attribute = |what: &str| format!("must be superuser to alter {what} roles or change {what} attribute");
+        if role.superuser || options.superuser.is_some() {
+            return Err(refused(attribute("superuser")));
+        }
+        if role.replication || options.replication.is_some() {
+            return Err(refused(attribute("replication")));
+        }
+        if options.bypass_rls.is_some() {
+            return Err(refused("must be superuser to change bypassrls attribute"));
+        }
+        let others = options.login.is_some()
+            || options.create_role.is_some()
+            || options.create_db.is_some()
+            || options.inherit.is_some()
+            || options.connection_limit.is_some()
+            || options.valid_until.is_some();
+        let own_password = role.oid == self.actor.role && options.password.is_some() && !others;
+        if self.manages_roles() || own_password { Ok(()) } else { Err(refused("permission denied")) }
+    }
+
+    /// A time given as text; infinity is as if none was given, but shown.
+    fn moment(&self, text: &str) -> SqlResult<Option<i64>> {
+        let (from, to) = (SqlType::new(Oid::TEXT), SqlType::new(Oid::TIMESTAMPTZ));
+        match functions::cast::cast(&Datum::text(text), from, to, CastContext::Explicit, &self.eval)? {
+            Datum::TimestampTz(micros) => Ok(Some(micros)),
+            _ => Ok(None),
+        }
+    }
+}
+
+/// `None` for -1, which is no limit.
+fn connection_limit(limit: i64) -> SqlResult<Option<u32>> {
+    if limit == -1 {
+        return Ok(None);
+    }
+    let invalid = |_| SqlError::new(SqlState::InvalidParameterValue, format!("invalid connection limit: {limit}"));
+    u32::try_from(limit).map(Some).map_err(invalid)
+}
+
+/// Names that begin with `pg_` are the system's.
+pub(crate) fn check_not_reserved(name: &str, detail: &str) -> SqlResult<()> {
+    if !name.starts_with("pg_") {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::ReservedName, format!("role name \"{name}\" is reserved")).with_detail(detail))
+}

@@ -1,0 +1,51 @@
+//! Shards that dropped tables have left, for new tables.
+//!
+//! A shard is a Raft group, with memory and timers on several nodes, and shards are not merged. Whoever makes and drops tables with
+//! shards of their own, as test suites do, would have more of them for ever. So a new table takes a colocation group that has
+//! the shards it asks for and no table.
+//!
+//! Keys in a group name their table's storage, so rows of the table before are nobody else's, and go when they would anyway.
+//! One transaction at a time changes the catalog, so no two take the same group.
+
+use std::collections::BTreeSet;
+
+use catalog::{Catalog, ColocationGroup, Descriptor, Sharding, key};
+use proto::{SqlResult, meta::RangeDescriptor};
+use types::Oid;
+
+use crate::Changes;
+
+impl Changes<'_> {
+    /// A group without tables that has so many slots in so many shards.
+    pub(crate) async fn spare_group(&self, slots: u16, shards: u16) -> SqlResult<Option<ColocationGroup>> {
+        let ranges = self.store.client().meta().ranges().await?;
+        let fitting: Vec<_> = ranges.windows(shards.into()).filter_map(|ranges| group_of(ranges, slots)).collect();
+        if fitting.is_empty() {
+            return Ok(None);
+        }
+        // A table that this transaction has dropped may come back.
+        let committed = self.store.catalog().all().await?;
+        let catalogs = committed.iter().map(|snapshot| &*snapshot.catalog).chain([&self.draft.catalog]);
+        let used: BTreeSet<u32> = catalogs.flat_map(groups_in).collect();
+        let is_prepared = |id| self.prepared.iter().any(|(_, change)| change.needs(Oid(id)));
+        Ok(fitting.into_iter().find(|group| !used.contains(&group.id) && !is_prepared(group.id)))
+    }
+}
+
+/// The group that consists of exactly these shards, if they are as those of a new one would be.
+fn group_of(ranges: &[RangeDescriptor], slots: u16) -> Option<ColocationGroup> {
+    let group = ColocationGroup { id: proto::group_at(&ranges.first()?.start)?, slots };
+    let (_, end) = key::group_span(group);
+    if ranges.last()?.end != end || ranges.iter().any(|range| range.replication_factor != 0) {
+        return None;
+    }
+    let borders = key::group_borders(group, u16::try_from(ranges.len()).ok()?);
+    ranges.iter().zip(borders).all(|(range, border)| range.start == border).then_some(group)
+}
+
+fn groups_in(catalog: &Catalog) -> impl Iterator<Item = u32> {
+    catalog.objects().filter_map(|object| match object {
+        Descriptor::Table(table) if let Sharding::Hash { group, .. } = &table.sharding => Some(group.id),
+        _ => None,
+    })
+}

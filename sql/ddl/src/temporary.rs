@@ -1,0 +1,110 @@
+//! The schema of a session's temporary relations.
+//!
+//! A session's temporary relations are ordinary ones in a schema of its own, `pg_temp_N`, which is made with the first of
+//! them. It goes when the session ends; what a crash leaves behind goes at the next start.
+
+use std::sync::Arc;
+
+use catalog::{
+    Catalog, Descriptor, SchemaDescriptor, TableDescriptor,
+    temporary::{SESSION_BITS, TEMP_SCHEMA_PREFIX, process_ids_of},
+};
+use proto::{SqlError, SqlResult, SqlState};
+use types::Oid;
+
+use super::Draft;
+use crate::{Changes, Env, SystemChange, depend::Target};
+
+/// Drops the temporary relations of this node's sessions that a crash ended: none has any when the process starts.
+pub async fn drop_left_behind(env: &dyn Env) -> SqlResult<()> {
+    let snapshot = env.store().catalog().get(catalog_store::POSTGRES_DATABASE).await?;
+    let databases = snapshot.catalog.objects().filter_map(|object| match object {
+        Descriptor::Database(database) => Some(database.clone()),
+        _ => None,
+    });
+    for database in databases.collect::<Vec<_>>() {
+        let snapshot = env.store().catalog().get(database.oid).await?;
+        let own = process_ids_of(env.store().client().node()) >> SESSION_BITS;
+        let left: Vec<String> = temp_schemas(&snapshot.catalog, own).map(str::to_owned).collect();
+        if left.is_empty() {
+            continue;
+        }
+        let mut change = SystemChange::new(env, database.oid);
+        let mut changes = change.begin().await?;
+        for name in left {
+            changes.drop_temporary_schema(&name, true).await?;
+        }
+        changes.finish();
+        change.commit().await?;
+    }
+    Ok(())
+}
+
+/// Schemas of sessions with a node's part in their process ids.
+fn temp_schemas(catalog: &Catalog, node: i32) -> impl Iterator<Item = &str> {
+    let is_of_node = move |name: &str| {
+        let pid = name.strip_prefix(TEMP_SCHEMA_PREFIX).and_then(|pid| pid.parse::<i32>().ok());
+        pid.is_some_and(|pid| pid >> SESSION_BITS == node)
+    };
+    catalog.objects().filter_map(move |object| match object {
+        Descriptor::Schema(schema) if is_of_node(&schema.name) => Some(schema.name.as_str()),
+        _ => None,
+    })
+}
+
+impl Changes<'_> {
+    /// The session's schema for temporary relations, made now if there is none.
+    pub async fn temp_schema(&mut self) -> SqlResult<Arc<SchemaDescriptor>> {
+        let name = self.draft.actor.temp_schema.clone();
+        if let Some(schema) = self.draft.catalog.schema(&name) {
+            return Ok(schema.clone());
+        }
+        let schema = Arc::new(SchemaDescriptor::new(self.new_oid().await?, name, self.draft.actor.role));
+        self.put(Descriptor::Schema(schema.clone()))?;
+        Ok(schema)
+    }
+
+    /// Drops the session's temporary relations, and the schema too if `schema` says so.
+    pub async fn drop_temporary(&mut self, schema: bool) -> SqlResult<()> {
+        let name = self.draft.actor.temp_schema.clone();
+        self.drop_temporary_schema(&name, schema).await
+    }
+
+    async fn drop_temporary_schema(&mut self, name: &str, with_schema: bool) -> SqlResult<()> {
+        let Some(schema) = self.draft.catalog.schema(name).map(|schema| schema.oid) else { return Ok(()) };
+        let notices = self.notices.len();
+        let all = self.closure(&[Target::Schema(schema)], true)?;
+        // What goes is known to be all of it.
+        self.notices.truncate(notices);
+        let dropped: Vec<Target> =
+            all.into_iter().filter(|target| with_schema || !matches!(target, Target::Schema(_))).collect();
+        self.drop_all(&dropped).await
+    }
+
+    /// Drops tables at the end of a transaction (ON COMMIT DROP).
+    pub async fn drop_tables(&mut self, tables: &[Oid]) -> SqlResult<()> {
+        let roots: Vec<Target> = tables.iter().map(|table| Target::Table(*table)).collect();
+        let notices = self.notices.len();
+        let all = self.closure(&roots, true)?;
+        self.notices.truncate(notices);
+        self.drop_all(&all).await
+    }
+}
+
+impl Draft {
+    /// A foreign key joins two temporary tables or two permanent ones.
+    pub(crate) fn check_same_persistence(&self, table: &TableDescriptor, parent: &TableDescriptor) -> SqlResult<()> {
+        let temporary = |table: &TableDescriptor| {
+            self.catalog.schema_name(table.schema).is_some_and(|schema| schema.starts_with(TEMP_SCHEMA_PREFIX))
+        };
+        let message = match (temporary(table), temporary(parent)) {
+            (true, false) => "constraints on temporary tables may reference only temporary tables",
+            (false, true) => "constraints on permanent tables may reference only permanent tables",
+            (false, false) if parent.tuning.unlogged && !table.tuning.unlogged => {
+                "constraints on permanent tables may reference only permanent tables"
+            }
+            _ => return Ok(()),
+        };
+        Err(SqlError::new(SqlState::InvalidTableDefinition, message))
+    }
+}

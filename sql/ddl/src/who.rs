@@ -1,0 +1,64 @@
+//! Roles as statements name them, and what the one that runs the statement may do.
+
+use std::sync::Arc;
+
+use catalog::{
+    RoleDescriptor,
+    rights::{PUBLIC, Rights},
+};
+use plan::RoleName;
+use proto::{SqlError, SqlResult, SqlState};
+use types::Oid;
+
+use super::Draft;
+
+impl Draft {
+    /// What the present user may do.
+    pub fn rights(&self) -> Rights<'_> {
+        Rights::of_role(&self.catalog, self.actor.role)
+    }
+
+    /// The role of a name, or 42704.
+    pub(crate) fn role_named(&self, name: &RoleName) -> SqlResult<Arc<RoleDescriptor>> {
+        let name = match name {
+            RoleName::Named(name) => name.as_str(),
+            RoleName::Public => "public",
+            RoleName::CurrentUser => return self.role_with(self.actor.role),
+            RoleName::SessionUser => return self.role_with(self.actor.session_role),
+        };
+        let missing = || SqlError::new(SqlState::UndefinedObject, format!("role \"{name}\" does not exist"));
+        self.catalog.role(name).cloned().ok_or_else(missing)
+    }
+
+    /// OID of the role of a name, or 42704.
+    pub(crate) fn role_oid(&self, name: &str) -> SqlResult<Oid> {
+        self.role_named(&RoleName::Named(name.to_owned())).map(|role| role.oid)
+    }
+
+    /// The role with this OID.
+    pub(crate) fn role_with(&self, oid: Oid) -> SqlResult<Arc<RoleDescriptor>> {
+        match self.catalog.get(oid) {
+            Some(catalog::Descriptor::Role(role)) => Ok(Arc::clone(role)),
+            _ => Err(SqlError::new(SqlState::UndefinedObject, format!("role with OID {oid} does not exist"))),
+        }
+    }
+
+    /// OIDs of grantees, among which PUBLIC may be.
+    pub(crate) fn grantees(&self, names: &[RoleName]) -> SqlResult<Vec<Oid>> {
+        let oid = |name: &RoleName| match name {
+            RoleName::Public => Ok(PUBLIC),
+            name => self.role_named(name).map(|role| role.oid),
+        };
+        names.iter().map(oid).collect()
+    }
+
+    /// Whether the present user may manage roles.
+    pub(crate) fn manages_roles(&self) -> bool {
+        self.actor.superuser || self.role_with(self.actor.role).is_ok_and(|role| role.create_role)
+    }
+}
+
+/// 42501
+pub(crate) fn refused(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::InsufficientPrivilege, message)
+}

@@ -1,0 +1,99 @@
+//! DELETE.
+
+use std::sync::Arc;
+
+use access::rows::yield_point;
+use catalog::Catalog;
+use functions::EvalContext;
+use plan::{Delete, Expr, Returning, TableScan};
+use proto::{SqlResult, kv::LockMode};
+
+use crate::{
+    BATCH_ROWS, Dml, TablePlan, Written,
+    target::{LockRequest, TargetPlan, TargetRow},
+};
+
+/// A DELETE from one table ready to run.
+#[derive(Clone, Debug)]
+pub struct DeletePlan {
+    pub table: Arc<TablePlan>,
+    pub target: TargetPlan,
+    returning: Option<Returning>,
+}
+
+impl DeletePlan {
+    pub fn new(delete: &Delete, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
+        let table = Arc::new(TablePlan::new(&delete.target.table, catalog, eval)?);
+        Self::of_table(table, &delete.target, delete.condition.as_ref(), delete.returning.clone())
+    }
+
+    /// Removes the rows for which a condition holds.
+    pub(crate) fn of_table(
+        table: Arc<TablePlan>,
+        scan: &TableScan,
+        condition: Option<&Expr>,
+        returning: Option<Returning>,
+    ) -> SqlResult<Self> {
+        Ok(Self { target: TargetPlan::new(scan, condition)?, table, returning })
+    }
+}
+
+impl Dml<'_> {
+    /// DELETE from one table.
+    pub async fn delete(&mut self, plan: &DeletePlan) -> SqlResult<Written> {
+        let mut written = Written::default();
+        self.delete_all(plan, &mut written).await?;
+        self.run_deferred().await?;
+        Ok(written)
+    }
+
+    /// The same without the checks that wait for the end of the statement.
+    pub(crate) async fn delete_all(&mut self, plan: &DeletePlan, written: &mut Written) -> SqlResult<()> {
+        let lock = LockRequest::waiting(LockMode::Update);
+        if plan.target.is_point() {
+            let row = self.point(&plan.target, lock).await?;
+            return self.delete_batch(plan, row.into_iter().collect(), written).await;
+        }
+        let mut walk = self.candidates(&plan.target).await?;
+        // Where a row takes others of the table along, all are found before the first goes.
+        let refers_to_itself = plan.table.incoming.iter().any(|key| key.child.oid == key.parent.oid);
+        let (mut found, mut moved) = (Vec::new(), Vec::new());
+        while let Some(rows) = self.next_candidates(&plan.target, &mut walk).await? {
+            let rows = self.lock_candidates(&plan.target, rows, lock, &mut moved).await?;
+            if refers_to_itself {
+                found.extend(rows);
+                continue;
+            }
+            self.delete_batch(plan, rows, written).await?;
+            self.txn.relieve().await?;
+        }
+        for rows in moved.chunks(BATCH_ROWS) {
+            found.extend(self.locked_rows(&plan.target, rows, lock).await?);
+        }
+        self.delete_batch(plan, found, written).await
+    }
+
+    async fn delete_batch(&mut self, plan: &DeletePlan, rows: Vec<TargetRow>, written: &mut Written) -> SqlResult<()> {
+        written.count += rows.len() as u64;
+        if plan.returning.is_some() {
+            for (_, row) in &rows {
+                yield_point().await?;
+                self.returned(plan.returning.as_ref(), row, written)?;
+            }
+        }
+        self.delete_rows(&plan.table, rows).await
+    }
+
+    /// Removes locked rows and follows foreign keys that refer to them.
+    pub async fn delete_rows(&mut self, plan: &TablePlan, rows: Vec<TargetRow>) -> SqlResult<()> {
+        for (key, row) in &rows {
+            plan.writer.delete(key, row, &mut self.write_env()).await?;
+        }
+        if !plan.incoming.is_empty() {
+            for (_, row) in &rows {
+                self.follow_delete(&plan.incoming, row).await?;
+            }
+        }
+        Ok(())
+    }
+}

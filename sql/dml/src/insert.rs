@@ -1,0 +1,350 @@
+//! INSERT, and the rows of COPY FROM.
+
+use std::sync::Arc;
+
+use access::rows::{LOADED_MIN, NewRow, yield_point};
+use bytes::Bytes;
+use catalog::{Catalog, SystemColumns};
+use copy::at_line;
+use functions::EvalContext;
+use plan::{ConflictAction, ConflictTarget, Cte, Expr, Insert, InsertSource, Returning};
+use proto::SqlResult;
+use types::Datum;
+
+use crate::{
+    Checked, Dml, RowPolicies, Stored, TablePlan, Written, insert_checks,
+    references::Deferred,
+    tree::{Place, Share, Tree},
+};
+
+/// Rows of an INSERT that are locked and written together. They go to several shards, and each request costs the same
+/// however many of them it names.
+const BATCH_ROWS: usize = 4096;
+/// Bytes of their values after which fewer will do.
+const BATCH_BYTES: usize = 1 << 20;
+/// The same in a large transaction, where keys are [claimed](kv::Txn::claim). Two such batches are in memory, one under way and
+/// one that is being filled.
+const CLAIMED_ROWS: usize = 32 << 10;
+const CLAIMED_BYTES: usize = 4 << 20;
+/// Rows of one statement that wait for their parents, some MiB. Nearly all parents come before their children.
+const DEFERRED_MAX: usize = 16 << 10;
+
+/// An INSERT ready to run.
+#[derive(Clone, Debug)]
+pub struct InsertPlan {
+    pub table: Arc<TablePlan>,
+    /// Positions in the table that the source gives.
+    pub columns: Vec<usize>,
+    /// Positions filled with defaults.
+    pub defaulted: Vec<usize>,
+    pub values: Option<Vec<Vec<Expr>>>,
+    pub on_conflict: Option<(ConflictTarget, ConflictAction)>,
+    pub returning: Option<Returning>,
+    /// WITH queries, for subqueries of ON CONFLICT.
+    pub ctes: Vec<Cte>,
+    /// Rows of the source for which this is not true are left out.
+    pub condition: Option<Expr>,
+    /// What RETURNING reads that tables do not show.
+    system: SystemColumns,
+    /// The partitions that the rows go to, if the table has none itself.
+    pub tree: Option<Arc<Tree>>,
+    /// For new rows, for those that ON CONFLICT comes upon, and for what it makes of them.
+    pub policies: [RowPolicies; 3],
+}
+
+impl InsertPlan {
+    pub fn new(insert: &Insert, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
+        let mut table = TablePlan::new(&insert.table, catalog, eval)?.through_views(&insert.view_checks);
+        // Views can have defaults of their own.
+        if insert.defaults.len() == table.defaults.len() {
+            table.defaults.clone_from(&insert.defaults);
+        }
+        let table = Arc::new(table);
+        let given = |at: &usize| insert.columns.contains(at);
+        let is_generated = |at: &usize| table.generated.iter().any(|(generated, _)| generated == at);
+        let defaulted = (0..insert.table.columns.len()).filter(|at| !given(at) && !is_generated(at)).collect();
+        let values = match &insert.source {
+            InsertSource::Values(rows) => Some(rows.clone()),
+            InsertSource::Defaults => Some(vec![Vec::new()]),
+            InsertSource::Query(_) => None,
+        };
+        let members = insert.members.as_ref().filter(|members| members.are_partitions());
+        Ok(Self {
+            system: insert.system,
+            tree: members.map(|members| Tree::through_views(members, &insert.view_checks)),
+            columns: insert.columns.clone(),
+            defaulted,
+            values,
+            on_conflict: insert.on_conflict.clone(),
+            returning: insert.returning.clone(),
+            ctes: if insert.on_conflict.is_some() { insert.ctes.clone() } else { Vec::new() },
+            condition: None,
+            policies: [Checked::New, Checked::Existing, Checked::Resolved]
+                .map(|kind| RowPolicies::new(insert_checks(insert, kind))),
+            table,
+        })
+    }
+
+    /// The same for the rows of the source for which a condition is true.
+    pub fn of_rows(self, condition: Option<Expr>) -> Self {
+        Self { condition, ..self }
+    }
+
+    /// Rows of a batch by the tables that they go to.
+    fn shares(&self, rows: Vec<Vec<Datum>>, lines: &[u64], dml: &Dml<'_>) -> SqlResult<Vec<Share>> {
+        match &self.tree {
+            Some(tree) => dml.divide(tree, rows, lines),
+            None => Ok(vec![Share { place: Place::itself(&self.table), rows, numbers: Vec::new() }]),
+        }
+    }
+
+    /// Values of RETURNING over a row that was written.
+    pub fn answer(&self, place: &Place, stored: Stored<'_>, dml: &Dml<'_>) -> SqlResult<Option<Vec<Datum>>> {
+        let Some(returning) = &self.returning else { return Ok(None) };
+        if self.tree.is_none() && self.system.is_empty() {
+            return dml.values_of(&returning.exprs, stored.row).map(Some);
+        }
+        let mut row = place.named_row(stored.row);
+        row.extend(place.table.system_values(self.system, stored, dml.eval)?);
+        dml.values_of(&returning.exprs, &row).map(Some)
+    }
+
+    /// Positions of the columns that the source gives.
+    pub fn columns(&self) -> &[usize] {
+        &self.columns
+    }
+}
+
+/// Takes rows and inserts them batch by batch.
+pub struct Inserter {
+    plan: Arc<InsertPlan>,
+    rows: Vec<Vec<Datum>>,
+    /// The lines of COPY data that they come from; empty for INSERT.
+    lines: Vec<u64>,
+    /// Of their values.
+    bytes: usize,
+    seen: crate::conflict::Proposed,
+    /// Rows whose keys are being claimed.
+    claimed: Vec<(Arc<TablePlan>, Vec<NewRow>)>,
+    /// Rows were written without locks, and the next may come in larger batches.
+    loads: bool,
+    /// Checks put off to the end of the statement, and how many there may be before those that hold already are dropped.
+    deferred: Vec<Deferred>,
+    deferred_max: usize,
+    pub written: Written,
+}
+
+impl Inserter {
+    pub fn new(plan: Arc<InsertPlan>) -> Self {
+        let (rows, lines, seen, claimed, loads, deferred, written) = Default::default();
+        Self { plan, rows, lines, bytes: 0, seen, claimed, loads, deferred, deferred_max: DEFERRED_MAX, written }
+    }
+
+    /// Adds a row of the source: values of `plan.columns`, already converted.
+    pub async fn push(&mut self, values: Vec<Datum>, dml: &mut Dml<'_>) -> SqlResult<()> {
+        self.push_line(values, 0, dml).await
+    }
+
+    /// The same for a line of COPY data, which errors then name.
+    pub async fn push_line(&mut self, values: Vec<Datum>, line: u64, dml: &mut Dml<'_>) -> SqlResult<()> {
+        yield_point().await?;
+        let row = dml.new_row(&self.plan, values).map_err(|error| at_line(error, line))?;
+        if let Some(condition) = &self.plan.condition
+            && !dml.context().condition(condition, &row).map_err(|error| at_line(error, line))?
+        {
+            return Ok(());
+        }
+        if line > 0 {
+            self.lines.push(line);
+        }
+        self.bytes += row.iter().map(Datum::heap_bytes).sum::<usize>();
+        self.rows.push(row);
+        let is_large = self.loads || dml.txn.is_large();
+        let (rows, bytes) = if is_large { (CLAIMED_ROWS, CLAIMED_BYTES) } else { (BATCH_ROWS, BATCH_BYTES) };
+        if self.rows.len() >= rows || self.bytes >= bytes {
+            self.flush(dml).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes what is there.
+    pub async fn flush(&mut self, dml: &mut Dml<'_>) -> SqlResult<()> {
+        if self.rows.is_empty() {
+            return Ok(());
+        }
+        dml.cancel.check()?;
+        let rows = std::mem::take(&mut self.rows);
+        self.bytes = 0;
+        let (policies, table) = (&self.plan.policies[0], &self.plan.table.table().name);
+        if !policies.is_empty() {
+            for row in &rows {
+                yield_point().await?;
+                dml.check_policies(policies, (Checked::New, table), row, &mut self.written)?;
+            }
+        }
+        match &self.plan.on_conflict {
+            None => self.insert(rows, dml).await?,
+            Some(_) => {
+                let plan = self.plan.clone();
+                for row in rows {
+                    let Some(Share { place, mut rows, .. }) = plan.shares(vec![row], &[], dml)?.pop() else { continue };
+                    let row = rows.swap_remove(0);
+                    dml.insert_or_resolve(&plan, &place, row, (&mut self.seen, &mut self.written)).await?;
+                }
+            }
+        }
+        self.deferred.append(&mut dml.deferred);
+        if self.deferred.len() > self.deferred_max {
+            self.settle(dml).await?;
+            self.deferred = dml.unmet(std::mem::take(&mut self.deferred)).await?;
+            self.deferred_max = DEFERRED_MAX.max(2 * self.deferred.len());
+        }
+        dml.txn.relieve().await?;
+        Ok(())
+    }
+
+    async fn insert(&mut self, rows: Vec<Vec<Datum>>, dml: &mut Dml<'_>) -> SqlResult<()> {
+        let plan = self.plan.clone();
+        let lines = std::mem::take(&mut self.lines);
+        let mut shares = plan.shares(rows, &lines, dml)?;
+        let mut ready: Vec<(Arc<TablePlan>, Vec<NewRow>)> = Vec::with_capacity(shares.len());
+        for share in &mut shares {
+            let table = &share.place.table;
+            let numbers = &share.numbers;
+            let line = |at: usize| lines.get(numbers.get(at).copied().unwrap_or(at)).copied().unwrap_or(0);
+            let rows = table.writer.prepare_lines(std::mem::take(&mut share.rows), line, &dml.write_env()).await?;
+            for new in &rows {
+                table.check_place(&new.row, &dml.context()).map_err(|error| at_line(error, new.line))?;
+            }
+            ready.push((Arc::clone(table), rows));
+        }
+        ready.iter().for_each(|(table, rows)| table.writer.count_inserted(rows.len(), &dml.context()));
+        // Rows that are compared with others are written one after the other.
+        let compares = ready.iter().any(|(table, _)| table.writer.compares_rows());
+        let is_claimed = !compares && self.write_ahead(&ready, dml).await?;
+        let mut answers = Vec::new();
+        for (share, (table, rows)) in shares.iter().zip(&ready) {
+            if is_claimed {
+                rows.iter().try_for_each(|new| table.writer.check_shown(&new.row, &dml.context()))?;
+            } else {
+                table.writer.insert(rows, &mut dml.write_env()).await?;
+            }
+            let values: Vec<&[Datum]> = rows.iter().map(|new| new.row.as_slice()).collect();
+            dml.check_parents(table, &values, None).await?;
+            self.written.count += rows.len() as u64;
+            for (at, new) in rows.iter().enumerate().filter(|_| plan.returning.is_some()) {
+                yield_point().await?;
+                let number = share.numbers.get(at).copied().unwrap_or(at);
+                let stored = Stored { key: &new.key, row: &new.row, was_there: false };
+                answers.extend(plan.answer(&share.place, stored, dml)?.map(|answer| (number, answer)));
+            }
+        }
+        // They come as the rows came, whatever tables these went to.
+        answers.sort_by_key(|(number, _)| *number);
+        self.written.returned.extend(answers.into_iter().map(|(_, answer)| answer));
+        if is_claimed {
+            self.claimed = ready;
+        }
+        Ok(())
+    }
+
+    /// Begins to write many rows without locking them first: loads them where all of their tables are this transaction's own, and
+    /// claims their keys otherwise. Answers false where they have to be written the usual way.
+    async fn write_ahead(&mut self, ready: &[(Arc<TablePlan>, Vec<NewRow>)], dml: &mut Dml<'_>) -> SqlResult<bool> {
+        let count = ready.iter().map(|(_, rows)| rows.len()).sum::<usize>();
+        let may_load = (self.loads || count >= LOADED_MIN)
+            && dml.txn.may_load()
+            && ready.iter().all(|(table, _)| dml.own_storage.has(table.table()));
+        // An intent is written once more when it is resolved: what fits into one commit is better off in the buffer.
+        let may_claim = dml.txn.is_large();
+        if !may_load && !may_claim {
+            return Ok(false);
+        }
+        let mut keys = Vec::new();
+        for (table, rows) in ready {
+            keys.extend(table.writer.new_keys(rows)?);
+        }
+        self.settle(dml).await?;
+        if may_load {
+            for (table, _) in ready {
+                dml.own_storage.note(dml.txn, catalog_store::dropped(table.table())?).await?;
+            }
+            if dml.txn.load(&mut keys).await? {
+                self.loads = true;
+                return Ok(true);
+            }
+        }
+        Ok(may_claim && dml.txn.claim(keys).await?)
+    }
+
+    /// Waits for the keys that are being claimed. Where one was not free, the rows are inserted the usual way.
+    async fn settle(&mut self, dml: &mut Dml<'_>) -> SqlResult<()> {
+        let claimed = std::mem::take(&mut self.claimed);
+        if !dml.txn.settle_claim().await? {
+            for (table, rows) in claimed {
+                table.writer.insert(&rows, &mut dml.write_env()).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Dml<'_> {
+    /// INSERT … VALUES.
+    pub async fn insert_values(&mut self, plan: &Arc<InsertPlan>) -> SqlResult<Written> {
+        let mut inserter = Inserter::new(plan.clone());
+        for exprs in plan.values.iter().flatten() {
+            let mut values = Vec::with_capacity(exprs.len());
+            for (expr, column) in exprs.iter().zip(&plan.columns) {
+                values.push(match expr {
+                    Expr::Default => self.default_of(&plan.table, *column)?,
+                    expr => self.context().value(expr, &[])?,
+                });
+            }
+            inserter.push(values, self).await?;
+        }
+        self.finish_insert(inserter).await
+    }
+
+    /// The end of an INSERT: what is left, and checks put off to now.
+    pub async fn finish_insert(&mut self, mut inserter: Inserter) -> SqlResult<Written> {
+        inserter.flush(self).await?;
+        inserter.settle(self).await?;
+        self.deferred.append(&mut inserter.deferred);
+        self.run_deferred().await?;
+        Ok(inserter.written)
+    }
+
+    /// Keeps what RETURNING answers for a row that was written.
+    pub fn returned_by(
+        &self,
+        plan: &InsertPlan,
+        (place, row): (&Place, &[Datum]),
+        was_there: bool,
+        written: &mut Written,
+    ) -> SqlResult<()> {
+        written.returned.extend(plan.answer(place, Stored { key: &Bytes::new(), row, was_there }, self)?);
+        Ok(())
+    }
+
+    pub(crate) fn default_of(&self, plan: &TablePlan, column: usize) -> SqlResult<Datum> {
+        self.context().value(&plan.defaults[column], &[])
+    }
+
+    /// The table's row from a row of the source.
+    fn new_row(&self, plan: &InsertPlan, values: Vec<Datum>) -> SqlResult<Vec<Datum>> {
+        let columns = plan.table.table().columns.len();
+        let mut row = values;
+        if row.len() != columns || !plan.columns.iter().copied().eq(0..columns) {
+            let given = std::mem::replace(&mut row, vec![Datum::Null; columns]);
+            plan.columns.iter().zip(given).for_each(|(column, value)| row[*column] = value);
+        }
+        for column in &plan.defaulted {
+            row[*column] = self.default_of(&plan.table, *column)?;
+        }
+        if plan.tree.is_none() {
+            plan.table.generate(&mut row, &self.context())?;
+        }
+        Ok(row)
+    }
+}

@@ -1,0 +1,289 @@
+//! Changing rows that a query has found.
+
+use std::sync::Arc;
+
+use access::{partitions, rows::yield_point};
+use bytes::Bytes;
+use catalog::{Catalog, SystemColumns, TableDescriptor};
+use functions::EvalContext;
+use plan::{Returning, TableScan, ViewCheck};
+use proto::{SqlError, SqlResult, kv::LockMode};
+use types::Datum;
+
+use crate::{
+    BATCH_ROWS, Checked, Dml, Place, RowPolicies, Stored, TablePlan, Written, moving::Changed, target::TargetRow,
+    tree::Tree,
+};
+
+/// A row found: its key, the target's columns, those of FROM, and assigned values.
+#[derive(Clone, Debug)]
+pub struct JoinedRow {
+    pub key: Bytes,
+    pub values: Vec<Datum>,
+}
+
+/// What becomes of the rows.
+pub enum JoinedChange<'p> {
+    /// The last values go to these columns.
+    Update { columns: Vec<usize>, returning: Option<&'p Returning>, policies: RowPolicies },
+    /// They are removed.
+    Delete { returning: Option<&'p Returning> },
+}
+
+impl JoinedChange<'_> {
+    fn lock(&self, touches_key: &dyn Fn(&[usize]) -> bool) -> LockMode {
+        match self {
+            Self::Update { columns, .. } if !touches_key(columns) => LockMode::NoKeyUpdate,
+            _ => LockMode::Update,
+        }
+    }
+
+    /// How rows of one table are locked.
+    pub fn lock_in(&self, table: &TableDescriptor) -> LockMode {
+        self.lock(&|columns| touches_unique_key(table, columns))
+    }
+}
+
+/// The table that a statement changes.
+pub struct JoinedTarget {
+    pub table: Arc<TablePlan>,
+    /// The tables behind it.
+    tree: Option<Arc<Tree>>,
+    /// Stand behind the columns of a row.
+    system: SystemColumns,
+}
+
+impl JoinedTarget {
+    /// The table of a statement, with what views demand through which it is written.
+    pub fn new(scan: &TableScan, checks: &[ViewCheck], catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
+        Ok(Self {
+            table: Arc::new(TablePlan::new(&scan.table, catalog, eval)?.through_views(checks)),
+            tree: scan.members.as_ref().map(|members| Tree::through_views(members, checks)),
+            system: scan.system,
+        })
+    }
+
+    /// The target of a MERGE, whose rows come with their own columns alone.
+    pub fn of_merge(scan: &TableScan, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
+        Ok(Self { system: SystemColumns::default(), ..Self::new(scan, &[], catalog, eval)? })
+    }
+
+    /// What writing the table that holds a row needs.
+    pub fn place_of(&self, key: &[u8], catalog: &Catalog, eval: &EvalContext) -> SqlResult<Place> {
+        match &self.tree {
+            Some(tree) => Place::behind(tree, partitions::owner(&tree.members, key)?, catalog, eval),
+            None => Ok(Place::itself(&self.table)),
+        }
+    }
+
+    /// The table's part of a row that was found.
+    fn found(&self, row: &JoinedRow) -> TargetRow {
+        (row.key.clone(), row.values[..self.columns()].to_vec())
+    }
+
+    /// Columns of the table in a row that was found.
+    fn columns(&self) -> usize {
+        self.table.table().columns.len()
+    }
+
+    /// How many values of a row that was found are the table's.
+    fn width(&self) -> usize {
+        self.columns() + self.system.len()
+    }
+
+    /// A changed row as RETURNING reads it: what was stored for it, and how the named table shows it.
+    fn answer(
+        &self,
+        (holder, stored): (&TablePlan, Stored<'_>),
+        mut shown: Vec<Datum>,
+        found: &[Datum],
+        eval: &EvalContext,
+    ) -> SqlResult<Vec<Datum>> {
+        shown.extend(holder.system_values(self.system, stored, eval)?);
+        shown.extend_from_slice(&found[self.width()..]);
+        Ok(shown)
+    }
+
+    /// How the rows are locked.
+    pub fn lock(&self, change: &JoinedChange<'_>) -> LockMode {
+        change.lock(&|columns| self.touches_key(columns))
+    }
+
+    /// Whether a change of these columns changes what a foreign key could refer to, or the table that holds the row.
+    fn touches_key(&self, columns: &[usize]) -> bool {
+        let Some(tree) = &self.tree else { return touches_unique_key(self.table.table(), columns) };
+        let in_member = |member: &plan::Member| {
+            let places: Vec<usize> = columns.iter().map(|column| member.places[*column]).collect();
+            touches_unique_key(&member.table, &places)
+        };
+        tree.may_move(columns) || tree.members.tables.iter().any(in_member)
+    }
+}
+
+impl Dml<'_> {
+    /// Changes rows that are locked and known in their newest version.
+    pub async fn change_joined(
+        &mut self,
+        target: &JoinedTarget,
+        rows: Vec<JoinedRow>,
+        change: &JoinedChange<'_>,
+    ) -> SqlResult<Written> {
+        let mut written = Written::default();
+        let mut rows = rows.into_iter().peekable();
+        while rows.peek().is_some() {
+            let batch = rows.by_ref().take(BATCH_ROWS).collect();
+            self.change_batch(target, batch, change, &mut written).await?;
+        }
+        self.run_deferred().await?;
+        Ok(written)
+    }
+
+    /// The same for some of the rows, without the checks that wait for the end of the statement.
+    pub(crate) async fn change_batch(
+        &mut self,
+        target: &JoinedTarget,
+        batch: Vec<JoinedRow>,
+        change: &JoinedChange<'_>,
+        written: &mut Written,
+    ) -> SqlResult<()> {
+        self.cancel.check()?;
+        written.count += batch.len() as u64;
+        match change {
+            JoinedChange::Update { columns, returning, policies } => {
+                let assigned = (columns.as_slice(), policies);
+                let answers = match &target.tree {
+                    Some(tree) => self.update_in_tree(target, tree, batch, assigned, written).await?,
+                    None => self.update_found(target, batch, assigned, written).await?,
+                };
+                for row in answers {
+                    yield_point().await?;
+                    self.returned(*returning, &row, written)?;
+                }
+            }
+            JoinedChange::Delete { returning } => {
+                for row in &batch {
+                    yield_point().await?;
+                    self.returned(*returning, &row.values, written)?;
+                }
+                self.delete_found(target, batch).await?;
+            }
+        }
+        self.txn.relieve().await?;
+        Ok(())
+    }
+
+    /// Assigns values to rows of one table; answers the rows as RETURNING reads them.
+    async fn update_found(
+        &mut self,
+        target: &JoinedTarget,
+        batch: Vec<JoinedRow>,
+        (columns, policies): (&[usize], &RowPolicies),
+        written: &mut Written,
+    ) -> SqlResult<Vec<Vec<Datum>>> {
+        let table = &target.table;
+        let mut changes = Vec::with_capacity(batch.len());
+        let mut answers = Vec::with_capacity(batch.len());
+        for JoinedRow { key, mut values } in batch {
+            yield_point().await?;
+            let assigned = values.split_off(values.len() - columns.len());
+            let old = values[..target.columns()].to_vec();
+            let mut new = old.clone();
+            for (column, value) in columns.iter().zip(assigned) {
+                new[*column] = value;
+            }
+            table.generate(&mut new, &self.context())?;
+            self.check_policies(policies, (Checked::New, &table.table().name), &new, written)?;
+            answers.push(target.answer((table, Stored::changed(&key, &new)), new.clone(), &values, self.eval)?);
+            changes.push((key, old, new));
+        }
+        self.update_rows(table, changes).await?;
+        Ok(answers)
+    }
+
+    /// The same for rows of the tables behind a parent.
+    async fn update_in_tree(
+        &mut self,
+        target: &JoinedTarget,
+        tree: &Arc<Tree>,
+        batch: Vec<JoinedRow>,
+        (columns, policies): (&[usize], &RowPolicies),
+        written: &mut Written,
+    ) -> SqlResult<Vec<Vec<Datum>>> {
+        let may_move = tree.may_move(columns);
+        let stored = self.stored_rows(tree, batch.iter().map(|row| target.found(row)).collect()).await?;
+        let context = self.context();
+        let mut changes = Vec::with_capacity(batch.len());
+        let mut answers = Vec::with_capacity(batch.len());
+        for (JoinedRow { mut values, .. }, (from, (key, old))) in batch.into_iter().zip(stored) {
+            yield_point().await?;
+            let assigned = values.split_off(values.len() - columns.len());
+            let mut whole = values[..target.columns()].to_vec();
+            let mut new = old.clone();
+            for (column, value) in columns.iter().zip(assigned) {
+                new[tree.member(from).places[*column]].clone_from(&value);
+                whole[*column] = value;
+            }
+            let mut to = from;
+            if may_move {
+                to = partitions::partition_of(&tree.members, &whole, &context, self.catalog)?;
+            }
+            if to != from {
+                new = partitions::to_member(tree.member(to), whole);
+            }
+            let plan = tree.plan(to, self.catalog, self.eval)?;
+            plan.generate(&mut new, &context)?;
+            let holder = tree.member(to);
+            let named = partitions::from_member(holder, &new);
+            self.check_policies(policies, (Checked::New, &target.table.table().name), &named, written)?;
+            answers.push(target.answer((&plan, Stored::changed(&key, &new)), named, &values, self.eval)?);
+            changes.push(Changed { from, to, key, old, new });
+        }
+        self.change_in_tree(tree, changes).await?;
+        Ok(answers)
+    }
+
+    async fn delete_found(&mut self, target: &JoinedTarget, batch: Vec<JoinedRow>) -> SqlResult<()> {
+        let found = batch.iter().map(|row| target.found(row)).collect();
+        let Some(tree) = &target.tree else { return self.delete_rows(&target.table, found).await };
+        let mut by_table: Vec<Vec<TargetRow>> = vec![Vec::new(); tree.members.tables.len()];
+        for (at, row) in self.stored_rows(tree, found).await? {
+            by_table[at].push(row);
+        }
+        for (at, rows) in by_table.into_iter().enumerate().filter(|(_, rows)| !rows.is_empty()) {
+            let plan = tree.plan(at, self.catalog, self.eval)?;
+            self.delete_rows(&plan, rows).await?;
+        }
+        Ok(())
+    }
+
+    /// Rows in the layout of the tables that hold them. What a child has beyond its parent's columns is read.
+    pub async fn stored_rows(&mut self, tree: &Tree, rows: Vec<TargetRow>) -> SqlResult<Vec<(usize, TargetRow)>> {
+        let mut found = Vec::with_capacity(rows.len());
+        let (mut partial, mut keys) = (Vec::new(), Vec::new());
+        for (number, (key, row)) in rows.into_iter().enumerate() {
+            let at = partitions::owner(&tree.members, &key)?;
+            let member = tree.member(at);
+            if member.places.len() < member.table.columns.len() {
+                partial.push(number);
+                keys.push(key.clone());
+            }
+            found.push((at, (key, partitions::to_member(member, row))));
+        }
+        if keys.is_empty() {
+            return Ok(found);
+        }
+        for (number, value) in partial.into_iter().zip(self.txn.get_newest(&keys).await?) {
+            let value = value.ok_or_else(|| SqlError::internal("a locked row is gone"))?;
+            let plan = tree.plan(found[number].0, self.catalog, self.eval)?;
+            found[number].1.1 = plan.decoder.decode(&value)?;
+        }
+        Ok(found)
+    }
+}
+
+fn touches_unique_key(table: &TableDescriptor, columns: &[usize]) -> bool {
+    let touched = |column: &catalog::IndexColumn| {
+        table.position(column.column).is_some_and(|position| columns.contains(&position))
+    };
+    table.indexes.iter().any(|index| index.unique && index.columns.iter().any(touched))
+}

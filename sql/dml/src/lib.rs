@@ -1,0 +1,264 @@
+//! INSERT, UPDATE and DELETE.
+//!
+//! A statement finds its rows ([`target`]), locks them, looks at their newest versions, and writes through the table's
+//! writer. Foreign keys are checked as rows are written or, as PostgreSQL does, when the statement ends.
+
+mod cascade;
+mod conflict;
+mod deferral;
+mod delete;
+mod insert;
+mod joined;
+mod locked;
+mod merge;
+mod moving;
+mod parent;
+mod policies;
+mod references;
+mod system;
+mod target;
+mod tree;
+mod triggers;
+mod update;
+
+use std::{collections::HashMap, sync::Arc};
+
+use access::{
+    CancelHandle, bind, eval,
+    rows::{ForeignKey, OwnStorage, TableWriter, WriteEnv, admits, index_plans, outside_partition},
+};
+use catalog::{Catalog, ConstraintDescriptor, ConstraintKind, TableDescriptor, row::RowDecoder};
+pub use conflict::{Proposed, would_move};
+pub use deferral::{Deferral, DeferralMark, Interrupted};
+pub use delete::DeletePlan;
+use functions::EvalContext;
+pub use insert::{InsertPlan, Inserter};
+pub use joined::{JoinedChange, JoinedRow, JoinedTarget};
+pub use locked::LockedSelect;
+pub use merge::{MergePlan, MergeRow, merged_twice};
+pub use parent::ParentChange;
+use plan::{Expr, Guard, Returning, ViewCheck, walk::needs_session};
+pub(crate) use policies::insert_checks;
+pub use policies::{Checked, MergeChecks, RowPolicies, asked_of, precedes_policies, violation};
+use proto::{SqlError, SqlResult, SqlState};
+use query::Frozen;
+pub use references::{Cascade, Followed};
+pub use system::Stored;
+pub use target::{LockRequest, TargetPlan};
+pub use tree::{Place, Tree};
+pub use triggers::{Proposal, Replaced};
+use types::{Datum, Oid};
+pub use update::UpdatePlan;
+
+/// Rows that are locked and written together: few enough for one request, enough to make requests rare.
+pub const BATCH_ROWS: usize = 512;
+
+/// A statement under way.
+pub struct Dml<'a> {
+    pub txn: &'a mut kv::Txn,
+    pub client: &'a kv::Client,
+    pub catalog: &'a Catalog,
+    pub eval: &'a EvalContext,
+    pub params: &'a [Datum],
+    pub lock_timeout_ms: u32,
+    pub cancel: &'a CancelHandle,
+    /// Checks put off to the end of the statement.
+    deferred: Vec<references::Deferred>,
+    /// Checks put off to the end of the transaction.
+    deferral: &'a mut Deferral,
+    /// Tables that the transaction has made.
+    own_storage: &'a mut OwnStorage,
+    /// What foreign keys do to rows of other tables is left to the session, which fires their triggers.
+    pub cascades: Option<Vec<Cascade>>,
+    nesting: cascade::Nesting,
+    /// What was written before the statement, where several parts of it change rows.
+    pub before: Option<Arc<Frozen>>,
+    /// Tables that cascades reached.
+    tables: HashMap<Oid, Arc<TablePlan>>,
+}
+
+/// What a statement answers.
+#[derive(Debug, Default)]
+pub struct Written {
+    /// Rows inserted, updated or deleted.
+    pub count: u64,
+    /// Rows of RETURNING.
+    pub returned: Vec<Vec<Datum>>,
+    /// New rows that policies with subqueries are yet to be asked about.
+    pub unchecked: Vec<(Checked, Vec<Datum>)>,
+}
+
+/// Everything that writing a table needs, made once for a plan.
+#[derive(Clone, Debug)]
+pub struct TablePlan {
+    pub writer: TableWriter,
+    pub(crate) decoder: RowDecoder,
+    /// Foreign keys of this table.
+    pub outgoing: Vec<ForeignKey>,
+    /// Foreign keys that refer to it.
+    pub incoming: Vec<ForeignKey>,
+    /// Generated columns: position and value over the row.
+    pub generated: Vec<(usize, Expr)>,
+    /// Default of each column.
+    pub defaults: Vec<Expr>,
+    /// What the tables above a partition demand.
+    guards: Vec<Guard>,
+    /// CHECK constraints that call routines, which the writer cannot check.
+    pub asked: Vec<(ConstraintDescriptor, Expr)>,
+}
+
+impl TablePlan {
+    pub fn new(table: &Arc<TableDescriptor>, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
+        let indexes = index_plans(table, |text| bind::row_expression(catalog, eval, table, text))?;
+        let mut checks = Vec::new();
+        for constraint in &table.constraints {
+            if let ConstraintKind::Check { expression, .. } = &constraint.kind {
+                checks.push((constraint.clone(), bind::row_expression(catalog, eval, table, expression)?));
+            }
+        }
+        let (mut generated, mut defaults) = (Vec::new(), Vec::with_capacity(table.columns.len()));
+        for (at, column) in table.columns.iter().enumerate() {
+            defaults.push(bind::column_default(catalog, eval, column)?);
+            if let Some(text) = &column.generated {
+                generated.push((at, bind::generated_expression(catalog, eval, table, text, column.sql_type)?));
+            }
+        }
+        let schema: Arc<str> = Arc::from(catalog.schema_name(table.schema).unwrap_or_default());
+        let (asked, checks) = checks.into_iter().partition(|(_, condition)| needs_session(condition));
+        Ok(Self {
+            asked,
+            writer: TableWriter::new(table.clone(), schema, indexes, checks),
+            decoder: RowDecoder::all(table)?,
+            outgoing: ForeignKey::outgoing(table, catalog)?,
+            incoming: ForeignKey::incoming(table, catalog)?,
+            generated,
+            defaults,
+            guards: binder::guards_of(table, &binder::BindContext { catalog, eval })?,
+        })
+    }
+
+    /// The same for rows of which is known that they belong into the table.
+    fn within(table: &Arc<TableDescriptor>, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
+        Ok(Self { guards: Vec::new(), ..Self::new(table, catalog, eval)? })
+    }
+
+    /// The plan for rows that are written through views.
+    pub fn through_views(mut self, checks: &[ViewCheck]) -> Self {
+        self.writer.check_views(checks);
+        self
+    }
+
+    /// 44000 for a row that views do not show through which it is written.
+    pub fn check_shown(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
+        self.writer.check_shown(row, context)
+    }
+
+    pub fn table(&self) -> &Arc<TableDescriptor> {
+        &self.writer.table
+    }
+
+    /// 23514 for a row that does not belong into the table, which is a partition.
+    pub(crate) fn check_place(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
+        for guard in &self.guards {
+            if !admits(guard, row, context)? {
+                return Err(outside_partition(self.table(), &self.writer.schema, row, context.session));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether defaults, generated columns or conditions call routines, which only the session can run.
+    pub fn calls_routines(&self) -> bool {
+        let generated = self.generated.iter().map(|(_, expr)| expr);
+        !self.asked.is_empty() || self.defaults.iter().chain(generated).any(needs_session)
+    }
+
+    /// Computes generated columns of a new row.
+    pub(crate) fn generate(&self, row: &mut [Datum], context: &eval::Context<'_>) -> SqlResult<()> {
+        for (at, expr) in &self.generated {
+            row[*at] = context.value(expr, row)?;
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Dml<'a> {
+    #[allow(clippy::too_many_arguments, reason = "the parts of a session that a statement borrows")]
+    pub fn new(
+        txn: &'a mut kv::Txn,
+        client: &'a kv::Client,
+        catalog: &'a Catalog,
+        eval: &'a EvalContext,
+        params: &'a [Datum],
+        lock_timeout_ms: u32,
+        cancel: &'a CancelHandle,
+        deferral: &'a mut Deferral,
+        own_storage: &'a mut OwnStorage,
+    ) -> Self {
+        let (deferred, cascades, nesting, before, tables) = Default::default();
+        Self {
+            txn,
+            client,
+            catalog,
+            eval,
+            params,
+            lock_timeout_ms,
+            cancel,
+            deferred,
+            deferral,
+            own_storage,
+            cascades,
+            nesting,
+            before,
+            tables,
+        }
+    }
+
+    pub fn context(&self) -> eval::Context<'a> {
+        eval::Context { session: self.eval, params: self.params }
+    }
+
+    pub(crate) fn write_env(&mut self) -> WriteEnv<'_> {
+        let context = eval::Context { session: self.eval, params: self.params };
+        let (lock_timeout_ms, waiting) = (self.lock_timeout_ms, &mut self.deferral.entries);
+        WriteEnv { txn: self.txn, client: self.client, context, lock_timeout_ms, waiting }
+    }
+
+    /// The plan of a table that a cascade reaches.
+    fn table_plan(&mut self, table: &Arc<TableDescriptor>) -> SqlResult<Arc<TablePlan>> {
+        if let Some(plan) = self.tables.get(&table.oid) {
+            return Ok(plan.clone());
+        }
+        let plan = Arc::new(TablePlan::new(table, self.catalog, self.eval)?);
+        self.tables.insert(table.oid, plan.clone());
+        Ok(plan)
+    }
+
+    /// Values of expressions over a row.
+    fn values_of(&self, exprs: &[Expr], row: &[Datum]) -> SqlResult<Vec<Datum>> {
+        let context = self.context();
+        exprs.iter().map(|expr| context.value(expr, row)).collect()
+    }
+
+    /// Values of RETURNING over a row.
+    pub fn returned(&self, returning: Option<&Returning>, row: &[Datum], written: &mut Written) -> SqlResult<()> {
+        if let Some(returning) = returning {
+            written.returned.push(self.values_of(&returning.exprs, row)?);
+        }
+        Ok(())
+    }
+
+    /// 40001 for a row that somebody else changed after this transaction's snapshot.
+    fn check_serializable(&self, newer: bool, gone: bool) -> SqlResult<()> {
+        if !newer || self.txn.isolation() == kv::Isolation::ReadCommitted {
+            return Ok(());
+        }
+        Err(concurrent_change(gone))
+    }
+}
+
+/// 40001 of REPEATABLE READ and SERIALIZABLE for a row with a version that is newer than the snapshot.
+pub fn concurrent_change(deleted: bool) -> SqlError {
+    let what = if deleted { "delete" } else { "update" };
+    SqlError::new(SqlState::SerializationFailure, format!("could not serialize access due to concurrent {what}"))
+}

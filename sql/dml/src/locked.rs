@@ -1,0 +1,62 @@
+//! SELECT … FOR UPDATE of one row by key, and its weaker forms: locked as a row that is to be changed, without operators.
+
+use access::point_get::row_query;
+use plan::{Expr, LockStrength, LockWait, Query, RowLock};
+use proto::{
+    SqlResult,
+    kv::{LockMode, WaitPolicy},
+};
+use types::Datum;
+
+use crate::{
+    Dml,
+    target::{LockRequest, TargetPlan},
+};
+
+/// A SELECT that locks at most one row.
+#[derive(Clone, Debug)]
+pub struct LockedSelect {
+    pub target: TargetPlan,
+    lock: LockRequest,
+    /// The select list over the table's row.
+    exprs: Vec<Expr>,
+}
+
+impl LockedSelect {
+    /// The query as one of this kind, if it is.
+    pub fn of(query: &Query) -> SqlResult<Option<Self>> {
+        let ([lock], Some((scan, condition, exprs))) = (&query.locks[..], row_query(query)) else { return Ok(None) };
+        if scan.members.is_some() {
+            return Ok(None);
+        }
+        let target = TargetPlan::new(scan, Some(&condition))?;
+        let fits = target.is_point() && lock.references == [scan.reference];
+        Ok(fits.then(|| Self { target, lock: lock.into(), exprs: exprs.to_vec() }))
+    }
+}
+
+impl Dml<'_> {
+    /// Locks the row and answers it.
+    pub async fn select_locked(&mut self, plan: &LockedSelect) -> SqlResult<Option<Vec<Datum>>> {
+        let Some((_, row)) = self.point(&plan.target, plan.lock).await? else { return Ok(None) };
+        let context = self.context();
+        plan.exprs.iter().map(|expr| context.value(expr, &row)).collect::<SqlResult<_>>().map(Some)
+    }
+}
+
+impl From<&RowLock> for LockRequest {
+    fn from(lock: &RowLock) -> Self {
+        let mode = match lock.strength {
+            LockStrength::KeyShare => LockMode::KeyShare,
+            LockStrength::Share => LockMode::Share,
+            LockStrength::NoKeyUpdate => LockMode::NoKeyUpdate,
+            LockStrength::Update => LockMode::Update,
+        };
+        let wait = match lock.wait {
+            LockWait::Block => WaitPolicy::Block,
+            LockWait::Nowait => WaitPolicy::Nowait,
+            LockWait::SkipLocked => WaitPolicy::Skip,
+        };
+        Self { mode, wait }
+    }
+}

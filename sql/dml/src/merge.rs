@@ -1,0 +1,115 @@
+//! MERGE: doing what was chosen for each row.
+
+use std::sync::Arc;
+
+use ahash::AHashSet;
+use bytes::Bytes;
+use plan::MergeAction;
+use proto::{SqlError, SqlResult, SqlState};
+use types::Datum;
+
+use crate::{
+    BATCH_ROWS, Checked, Dml, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, MergeChecks, Written,
+};
+
+/// A row that something is done for.
+#[derive(Clone, Debug)]
+pub struct MergeRow {
+    /// Key of the target's row, if one matched.
+    pub key: Option<Bytes>,
+    /// The target's columns.
+    pub old: Vec<Datum>,
+    /// Number of the action.
+    pub action: usize,
+    /// The action's values.
+    pub values: Vec<Datum>,
+}
+
+/// The actions of a MERGE, ready to run.
+pub struct MergePlan<'p> {
+    pub target: &'p JoinedTarget,
+    pub actions: &'p [MergeAction],
+    /// For each INSERT among the actions.
+    pub inserts: Vec<Option<Arc<InsertPlan>>>,
+    pub policies: MergeChecks,
+}
+
+impl Dml<'_> {
+    /// Does what was chosen for rows that are locked, in their order.
+    pub async fn merge(&mut self, plan: &MergePlan<'_>, rows: Vec<MergeRow>) -> SqlResult<Written> {
+        let mut written = Written::default();
+        let mut touched: AHashSet<Bytes> = AHashSet::new();
+        let inserter = |insert: &Option<Arc<InsertPlan>>| insert.clone().map(Inserter::new);
+        let mut inserters: Vec<Option<Inserter>> = plan.inserts.iter().map(inserter).collect();
+        let mut rows = rows.into_iter().peekable();
+        while let Some(first) = rows.next() {
+            let number = first.action;
+            let mut group = vec![first];
+            while let Some(next) = rows.next_if(|row| row.action == number) {
+                group.push(next);
+            }
+            if let Some(inserter) = &mut inserters[number] {
+                for row in group {
+                    inserter.push(row.values, self).await?;
+                }
+                inserter.flush(self).await?;
+                continue;
+            }
+            if !group.iter().all(|row| touched.insert(row.key.clone().unwrap_or_default())) {
+                return Err(merged_twice());
+            }
+            self.change_merged(plan, &plan.actions[number], group, &mut written).await?;
+        }
+        for inserter in inserters.into_iter().flatten() {
+            let added = self.finish_insert(inserter).await?;
+            written.count += added.count;
+            written.unchecked.extend(added.unchecked);
+        }
+        self.run_deferred().await?;
+        Ok(written)
+    }
+
+    /// Updates or deletes rows.
+    async fn change_merged(
+        &mut self,
+        plan: &MergePlan<'_>,
+        action: &MergeAction,
+        rows: Vec<MergeRow>,
+        written: &mut Written,
+    ) -> SqlResult<()> {
+        let (table, policies) = (&plan.target.table.table().name, &plan.policies);
+        let (existing, change) = match action {
+            MergeAction::Update(columns) => {
+                let (columns, policies) = (columns.clone(), policies.changed.clone());
+                (Checked::Updated, JoinedChange::Update { columns, returning: None, policies })
+            }
+            _ => (Checked::Deleted, JoinedChange::Delete { returning: None }),
+        };
+        let present = if existing == Checked::Updated { &policies.updated } else { &policies.deleted };
+        let mut changed = Written::default();
+        let mut rows = rows.into_iter().peekable();
+        while rows.peek().is_some() {
+            let mut batch = Vec::new();
+            for row in rows.by_ref().take(BATCH_ROWS) {
+                self.check_policies(present, (existing, table), &row.old, written)?;
+                batch.push(JoinedRow::from(row));
+            }
+            self.change_batch(plan.target, batch, &change, &mut changed).await?;
+        }
+        written.count += changed.count;
+        written.unchecked.extend(changed.unchecked.into_iter().map(|(_, row)| (Checked::Resolved, row)));
+        Ok(())
+    }
+}
+
+impl From<MergeRow> for JoinedRow {
+    fn from(row: MergeRow) -> Self {
+        Self { key: row.key.unwrap_or_default(), values: [row.old, row.values].concat() }
+    }
+}
+
+/// 21000: two source rows match one row.
+pub fn merged_twice() -> SqlError {
+    SqlError::new(SqlState::CardinalityViolation, "MERGE command cannot affect row a second time")
+        .with_hint("Ensure that not more than one source row matches any one target row.")
+}

@@ -1,0 +1,131 @@
+//! Parts of statements that the session puts together itself, since triggers and routines run between them.
+
+use access::rows::yield_point;
+use bytes::Bytes;
+use catalog::IndexId;
+use proto::{
+    SqlError, SqlResult, SqlState,
+    kv::{LockMode, Span},
+};
+use types::Datum;
+
+use crate::{
+    BATCH_ROWS, Cascade, Dml, TablePlan,
+    conflict::{Proposed, ROUNDS_MAX},
+    references::same,
+    target::{LockRequest, TargetPlan, TargetRow},
+    update::UpdatePlan,
+};
+
+/// What has become of a row that was proposed for insertion.
+pub enum Proposal {
+    /// It is in the table.
+    Inserted(Vec<Datum>),
+    /// This row is in the way, locked: its key and values, and the proposed ones.
+    InTheWay(Bytes, Vec<Datum>, Vec<Datum>),
+}
+
+/// A row to be replaced: key, present values, new values.
+pub type Replaced = (Bytes, Vec<Datum>, Vec<Datum>);
+
+impl Dml<'_> {
+    /// Leaves to the session what foreign keys do to other tables.
+    pub fn attended(mut self) -> Self {
+        self.cascades = Some(Vec::new());
+        self
+    }
+
+    /// Inserts complete rows; answers them as they were stored.
+    pub async fn insert_rows(&mut self, plan: &TablePlan, rows: Vec<Vec<Datum>>) -> SqlResult<Vec<Vec<Datum>>> {
+        let rows = plan.writer.prepare(rows, &self.write_env()).await?;
+        rows.iter().try_for_each(|new| plan.check_place(&new.row, &self.context()))?;
+        plan.writer.insert(&rows, &mut self.write_env()).await?;
+        plan.writer.count_inserted(rows.len(), &self.context());
+        let values: Vec<&[Datum]> = rows.iter().map(|new| new.row.as_slice()).collect();
+        self.check_parents(plan, &values, None).await?;
+        Ok(rows.into_iter().map(|new| new.row).collect())
+    }
+
+    /// Inserts a row unless another one is in the way in one of some indexes, or in any.
+    pub async fn propose(
+        &mut self,
+        plan: &TablePlan,
+        row: Vec<Datum>,
+        arbiters: Option<&[IndexId]>,
+        seen: &mut Proposed,
+    ) -> SqlResult<Proposal> {
+        self.fix_snapshot().await?;
+        let new = plan.writer.prepare(vec![row], &self.write_env()).await?.swap_remove(0);
+        plan.check_place(&new.row, &self.context())?;
+        for _ in 0..ROUNDS_MAX {
+            let Some(conflict) = plan.writer.find_conflict(&new, arbiters, &mut self.write_env()).await? else {
+                self.insert_free(plan, &new, arbiters).await?;
+                seen.keys.insert(new.key.clone());
+                return Ok(Proposal::Inserted(new.row));
+            };
+            let Some(old) = self.locked_row(plan, &conflict.row_key).await? else { continue };
+            if plan.writer.is_in_the_way(&conflict, &old, &self.context())? {
+                return Ok(Proposal::InTheWay(conflict.row_key, old, new.row));
+            }
+        }
+        Err(SqlError::new(SqlState::SerializationFailure, "could not insert a row because of concurrent changes"))
+    }
+
+    /// Notes that ON CONFLICT DO UPDATE changes a row, which it may do once.
+    pub fn resolves(&self, plan: &TablePlan, key: &Bytes, new: &[Datum], seen: &mut Proposed) -> SqlResult<()> {
+        seen.keys.extend([plan.writer.key_after(key, new)?, key.clone()]);
+        Ok(())
+    }
+
+    /// The rows that an UPDATE of one table is about, locked, with their new values.
+    pub async fn updated_rows(&mut self, plan: &UpdatePlan) -> SqlResult<Vec<Replaced>> {
+        let rows = self.targets(&plan.target, plan.lock).await?;
+        let mut replaced = Vec::with_capacity(rows.len());
+        for (key, old) in rows {
+            yield_point().await?;
+            let new = self.assigned(&plan.table, &plan.assignments, &old, &old)?;
+            replaced.push((key, old, new));
+        }
+        Ok(replaced)
+    }
+
+    /// The rows of one table that satisfy a condition, locked, in their newest version.
+    pub async fn targets(&mut self, plan: &TargetPlan, mode: LockMode) -> SqlResult<Vec<TargetRow>> {
+        let lock = LockRequest::waiting(mode);
+        if plan.is_point() {
+            return Ok(self.point(plan, lock).await?.into_iter().collect());
+        }
+        let (mut found, mut moved) = (Vec::new(), Vec::new());
+        let mut walk = self.candidates(plan).await?;
+        while let Some(rows) = self.next_candidates(plan, &mut walk).await? {
+            found.extend(self.lock_candidates(plan, rows, lock, &mut moved).await?);
+        }
+        for rows in moved.chunks(BATCH_ROWS) {
+            found.extend(self.locked_rows(plan, rows, lock).await?);
+        }
+        Ok(found)
+    }
+
+    /// Whether a locked row is still as the statement has found it: a trigger may have changed it since.
+    pub async fn is_as_found(&mut self, plan: &TablePlan, key: &Bytes, old: &[Datum]) -> SqlResult<bool> {
+        let now = if self.txn.is_large() {
+            self.txn.get_newest(std::slice::from_ref(key)).await?.swap_remove(0)
+        } else {
+            let end = [key, &[0][..]].concat();
+            match self.txn.overlay(&Span { start: key.clone(), end: end.into() }).pop() {
+                Some(own) => own.value,
+                None => return Ok(true),
+            }
+        };
+        let Some(now) = now else { return Ok(false) };
+        let now = plan.decoder.decode(&now)?;
+        Ok(now.iter().zip(old).all(|(now, old)| same(now, old)))
+    }
+
+    /// Puts checks off to the end of the statement, and answers what the session has to do to other tables.
+    pub async fn end_part(mut self) -> SqlResult<Vec<Cascade>> {
+        self.run_deferred().await?;
+        self.txn.relieve().await?;
+        Ok(self.cascades.take().unwrap_or_default())
+    }
+}

@@ -1,0 +1,198 @@
+//! UPDATE.
+
+use std::sync::Arc;
+
+use access::rows::{RowChange, yield_point};
+use bytes::Bytes;
+use catalog::Catalog;
+use functions::EvalContext;
+use plan::{Expr, Returning, TableScan, Update};
+use proto::{SqlResult, kv::LockMode};
+use types::Datum;
+
+use crate::{
+    BATCH_ROWS, Checked, Dml, RowPolicies, TablePlan, Written,
+    target::{Candidate, LockRequest, TargetPlan, TargetRow},
+};
+
+/// An UPDATE of one table ready to run.
+#[derive(Clone, Debug)]
+pub struct UpdatePlan {
+    pub table: Arc<TablePlan>,
+    pub target: TargetPlan,
+    pub assignments: Vec<(usize, Expr)>,
+    returning: Option<Returning>,
+    policies: RowPolicies,
+    pub lock: LockMode,
+    /// Rows may move to where the walk has yet to come, so all are found before the first is written.
+    moves: bool,
+    /// A row may get the key that another candidate had at the snapshot, so all are locked before the first is written.
+    changes_key: bool,
+}
+
+impl UpdatePlan {
+    pub fn new(update: &Update, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
+        let table = Arc::new(TablePlan::new(&update.target.table, catalog, eval)?.through_views(&update.view_checks));
+        let (assignments, returning) = (update.assignments.clone(), update.returning.clone());
+        let plan = Self::of_table(table, &update.target, assignments, update.condition.as_ref(), returning)?;
+        Ok(Self { policies: RowPolicies::new(&update.row_checks), ..plan })
+    }
+
+    /// Assigns values to columns of the rows for which a condition holds. No policies are asked.
+    pub(crate) fn of_table(
+        table: Arc<TablePlan>,
+        scan: &TableScan,
+        assignments: Vec<(usize, Expr)>,
+        condition: Option<&Expr>,
+        returning: Option<Returning>,
+    ) -> SqlResult<Self> {
+        let descriptor = table.table().clone();
+        let assigned = |position: Option<usize>| {
+            position.is_some_and(|position| {
+                let direct = assignments.iter().any(|(column, _)| *column == position);
+                direct || table.generated.iter().any(|(generated, _)| *generated == position)
+            })
+        };
+        let touches = |index: &catalog::IndexDescriptor| {
+            index.columns.iter().any(|column| assigned(descriptor.position(column.column)))
+        };
+        // As in PostgreSQL, only changes of what a foreign key could refer to keep out its checks.
+        let keys = descriptor.indexes.iter().any(|index| index.unique && index.predicate.is_none() && touches(index));
+        let target = TargetPlan::new(scan, condition)?;
+        let walked = |index: &catalog::IndexDescriptor| index.has_expressions() || touches(index);
+        let changes_key = touches(descriptor.primary());
+        let moves =
+            changes_key || (!target.access.reads_rows() && descriptor.index(target.access.index()).is_some_and(walked));
+        Ok(Self {
+            table,
+            target,
+            assignments,
+            returning,
+            policies: RowPolicies::default(),
+            lock: if keys { LockMode::Update } else { LockMode::NoKeyUpdate },
+            moves,
+            changes_key,
+        })
+    }
+}
+
+impl Dml<'_> {
+    /// UPDATE of one table.
+    pub async fn update(&mut self, plan: &UpdatePlan) -> SqlResult<Written> {
+        let mut written = Written::default();
+        self.update_all(plan, &mut written).await?;
+        self.run_deferred().await?;
+        Ok(written)
+    }
+
+    /// The same without the checks that wait for the end of the statement.
+    pub(crate) async fn update_all(&mut self, plan: &UpdatePlan, written: &mut Written) -> SqlResult<()> {
+        let lock = LockRequest::waiting(plan.lock);
+        if plan.target.is_point() {
+            let row = self.point(&plan.target, lock).await?;
+            return self.update_batch(plan, row.into_iter().collect(), written).await;
+        }
+        let mut walk = self.candidates(&plan.target).await?;
+        let (mut batches, mut later) = (Vec::new(), Vec::new());
+        while let Some(rows) = self.next_candidates(&plan.target, &mut walk).await? {
+            if plan.moves {
+                batches.push(rows);
+            } else {
+                self.update_candidates(plan, rows, &mut later, written).await?;
+            }
+        }
+        for rows in batches {
+            self.update_candidates(plan, rows, &mut later, written).await?;
+        }
+        for rows in later.chunks(BATCH_ROWS) {
+            let rows = self.locked_rows(&plan.target, rows, lock).await?;
+            self.update_batch(plan, rows, written).await?;
+            self.txn.relieve().await?;
+        }
+        Ok(())
+    }
+
+    /// Locks candidates and changes them, but for those that it puts to `later`.
+    async fn update_candidates(
+        &mut self,
+        plan: &UpdatePlan,
+        rows: Vec<Candidate>,
+        later: &mut Vec<Candidate>,
+        written: &mut Written,
+    ) -> SqlResult<()> {
+        let lock = LockRequest::waiting(plan.lock);
+        if plan.changes_key {
+            return self.lock_for_later(rows, lock, later).await;
+        }
+        let rows = self.lock_candidates(&plan.target, rows, lock, later).await?;
+        self.update_batch(plan, rows, written).await?;
+        Ok(self.txn.relieve().await?)
+    }
+
+    async fn update_batch(&mut self, plan: &UpdatePlan, rows: Vec<TargetRow>, written: &mut Written) -> SqlResult<()> {
+        let mut changes = Vec::with_capacity(rows.len());
+        for (key, old) in rows {
+            yield_point().await?;
+            let new = self.assigned(&plan.table, &plan.assignments, &old, &old)?;
+            let table = &plan.table.table().name;
+            self.check_policies(&plan.policies, (Checked::New, table), &new, written)?;
+            changes.push((key, old, new));
+        }
+        let news: Vec<Vec<Datum>> = match plan.returning {
+            Some(_) => changes.iter().map(|(_, _, new)| new.clone()).collect(),
+            None => Vec::new(),
+        };
+        written.count += changes.len() as u64;
+        self.update_rows(&plan.table, changes).await?;
+        for new in news {
+            self.returned(plan.returning.as_ref(), &new, written)?;
+        }
+        Ok(())
+    }
+
+    /// A row after assignments, which are computed over `input`.
+    pub(crate) fn assigned(
+        &self,
+        plan: &TablePlan,
+        assignments: &[(usize, Expr)],
+        old: &[Datum],
+        input: &[Datum],
+    ) -> SqlResult<Vec<Datum>> {
+        let context = self.context();
+        let mut row = old.to_vec();
+        for (column, expr) in assignments {
+            row[*column] = match expr {
+                Expr::Default => self.default_of(plan, *column)?,
+                expr => context.value(expr, input)?,
+            };
+        }
+        plan.generate(&mut row, &context)?;
+        Ok(row)
+    }
+
+    /// Replaces locked rows (key, old, new) and follows foreign keys in both directions.
+    pub async fn update_rows(&mut self, plan: &TablePlan, rows: Vec<(Bytes, Vec<Datum>, Vec<Datum>)>) -> SqlResult<()> {
+        let context = self.context();
+        let mut changes = Vec::with_capacity(rows.len());
+        for (key, old, new) in rows {
+            yield_point().await?;
+            plan.check_place(&new, &context)?;
+            plan.writer.check(&new, &context)?;
+            changes.push(RowChange { key, old, new });
+        }
+        plan.writer.update(&changes, &mut self.write_env()).await?;
+        let context = self.context();
+        changes.iter().try_for_each(|change| plan.writer.check_shown(&change.new, &context))?;
+        if !plan.outgoing.is_empty() {
+            let news: Vec<&[Datum]> = changes.iter().map(|change| change.new.as_slice()).collect();
+            let olds: Vec<&[Datum]> = changes.iter().map(|change| change.old.as_slice()).collect();
+            self.check_parents(plan, &news, Some(&olds)).await?;
+        }
+        if !plan.incoming.is_empty() {
+            for change in &changes {
+                self.follow_update(&plan.incoming, &change.old, &change.new).await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,255 @@
+//! Extensions: what CREATE EXTENSION adds to a database.
+//!
+//! Their types, functions and operators are compiled in. A database sees the types once the extension is there, since then its
+//! catalog names them, and functions where resolution is told of the extension ([`Extensions`]). An argument of an extension's type
+//! says as much by itself.
+
+mod citext;
+mod granted;
+mod hstore;
+mod hstore_make;
+mod isn;
+mod ltree;
+mod statements;
+mod tablefunc;
+mod trigram;
+mod unaccent;
+
+use std::{borrow::Cow, collections::HashMap, sync::LazyLock};
+
+pub(crate) use granted::{DIGESTS, UUIDS};
+pub(crate) use hstore_make::{from_array as hstore_from_array, to_json as hstore_to_json, to_jsonb as hstore_to_jsonb};
+pub use hstore_make::{hstore_assign, hstore_of_row};
+use types::{Oid, SqlType};
+
+use crate::{Aggregate, Function, SetFunction};
+
+/// What an extension consists of.
+#[derive(Debug)]
+pub struct Extension {
+    /// Its name.
+    pub name: &'static str,
+    /// The version that there is.
+    pub version: &'static str,
+    /// What `\dx` says of it.
+    pub comment: &'static str,
+    /// Its types.
+    pub types: &'static [(&'static str, Oid)],
+    functions: &'static [&'static [Function]],
+    comparisons: &'static [[Function; 6]],
+    sets: &'static [SetFunction],
+    aggregates: &'static [Aggregate],
+}
+
+/// An extension whose functions are there anyway.
+const fn granted(name: &'static str, version: &'static str, comment: &'static str) -> Extension {
+    Extension { name, version, comment, types: &[], functions: &[], comparisons: &[], sets: &[], aggregates: &[] }
+}
+
+/// How many there are; [`Extensions`] has a bit for each.
+const COUNT: usize = 13;
+const _: () = assert!(COUNT <= u16::BITS as usize);
+
+/// Every extension that can be created, by name.
+pub static EXTENSIONS: [Extension; COUNT] = [
+    granted("bloom", "1.0", "bloom access method - signature file based index"),
+    granted("btree_gin", "1.3", "support for indexing common datatypes in GIN"),
+    granted("btree_gist", "1.7", "support for indexing common datatypes in GiST"),
+    Extension {
+        types: &[("citext", Oid::CITEXT)],
+        functions: &[citext::PATTERNS, citext::TEXTS],
+        comparisons: citext::COMPARISONS,
+        sets: citext::ROWS,
+        aggregates: crate::aggregate::CITEXT,
+        ..granted("citext", "1.6", "data type for case-insensitive character strings")
+    },
+    Extension {
+        types: &[("hstore", Oid::HSTORE)],
+        functions: &[hstore::ACCESS, hstore::CHANGE, hstore::COMPARE, hstore_make::MAKE, hstore_make::CONVERT],
+        sets: hstore::ROWS,
+        ..granted("hstore", "1.8", "data type for storing sets of (key, value) pairs")
+    },
+    Extension {
+        types: isn::TYPES,
+        functions: &[isn::MARKS],
+        comparisons: isn::COMPARISONS,
+        ..granted("isn", "1.2", "data types for international product numbering standards")
+    },
+    Extension {
+        types: &[("lquery", Oid::LQUERY), ("ltree", Oid::LTREE), ("ltxtquery", Oid::LTXTQUERY)],
+        functions: &[ltree::PATHS, ltree::SEARCH, ltree::ARRAYS],
+        comparisons: ltree::COMPARISONS,
+        ..granted("ltree", "1.2", "data type for hierarchical tree-like structures")
+    },
+    Extension {
+        functions: &[statements::RESET],
+        ..granted(
+            "pg_stat_statements",
+            "1.10",
+            "track planning and execution statistics of all SQL statements executed",
+        )
+    },
+    Extension {
+        functions: &[trigram::FUNCTIONS, trigram::OPERATORS],
+        ..granted("pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams")
+    },
+    granted("pgcrypto", "1.3", "cryptographic functions"),
+    Extension {
+        functions: &[tablefunc::CATEGORIES],
+        sets: tablefunc::ROWS,
+        ..granted("tablefunc", "1.0", "functions that manipulate whole tables, including crosstab")
+    },
+    Extension {
+        functions: &[unaccent::FUNCTIONS],
+        ..granted("unaccent", "1.1", "text search dictionary that removes accents")
+    },
+    granted("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"),
+];
+
+/// The extension of this name, if it can be created.
+pub fn extension_named(name: &str) -> Option<&'static Extension> {
+    EXTENSIONS.iter().find(|extension| extension.name == name)
+}
+
+/// Some of the extensions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Extensions(u16);
+
+impl Extensions {
+    /// The extension of this name, if there is one.
+    pub fn named(name: &str) -> Self {
+        EXTENSIONS.iter().position(|extension| extension.name == name).map_or(Self::default(), Self::at)
+    }
+
+    /// Those that have been created in a database.
+    pub fn created_in(catalog: &catalog::Catalog) -> Self {
+        catalog.extension_names().map(Self::named).fold(Self::default(), Self::with)
+    }
+
+    /// What is in either.
+    pub fn with(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+
+    /// Whether the extension of this name is among them.
+    pub fn include(self, name: &str) -> bool {
+        self.0 & Self::named(name).0 != 0
+    }
+
+    fn at(place: usize) -> Self {
+        Self(1 << place)
+    }
+
+    fn has(self, place: usize) -> bool {
+        self.0 & 1 << place != 0
+    }
+
+    /// Those that the types of arguments belong to.
+    pub(crate) fn of(args: &[SqlType]) -> Self {
+        let own = args.iter().map(|arg| arg.oid).filter(|oid| oid.is_user_defined());
+        own.map(Self::of_type).fold(Self::default(), Self::with)
+    }
+
+    fn of_type(oid: Oid) -> Self {
+        let oid = oid.element_type().unwrap_or(oid);
+        let has = |extension: &Extension| extension.types.iter().any(|(_, known)| *known == oid);
+        EXTENSIONS.iter().position(has).map_or(Self::default(), Self::at)
+    }
+}
+
+/// Functions by what they are called, each with the place of its extension.
+type Index<F> = HashMap<&'static str, Vec<(usize, &'static F)>>;
+
+fn index<F: 'static, I: Iterator<Item = &'static F>>(
+    parts: impl Fn(&'static Extension) -> I,
+    name: impl Fn(&'static F) -> Option<&'static str>,
+) -> Index<F> {
+    let mut index: Index<F> = HashMap::new();
+    for (at, extension) in EXTENSIONS.iter().enumerate() {
+        for function in parts(extension) {
+            if let Some(name) = name(function) {
+                index.entry(name).or_default().push((at, function));
+            }
+        }
+    }
+    index
+}
+
+fn functions_of(extension: &'static Extension) -> impl Iterator<Item = &'static Function> {
+    extension.functions.iter().flat_map(|table| table.iter()).chain(extension.comparisons.as_flattened())
+}
+
+/// Functions and operators of all extensions.
+pub fn extension_functions() -> impl Iterator<Item = &'static Function> {
+    EXTENSIONS.iter().flat_map(functions_of)
+}
+
+/// Aggregates of all extensions.
+pub(crate) fn aggregates() -> impl Iterator<Item = &'static Aggregate> {
+    EXTENSIONS.iter().flat_map(|extension| extension.aggregates)
+}
+
+pub(crate) static BY_NAME: LazyLock<Index<Function>> =
+    LazyLock::new(|| index(functions_of, |function| Some(function.name)));
+pub(crate) static BY_SYMBOL: LazyLock<Index<Function>> =
+    LazyLock::new(|| index(functions_of, |function| function.operator));
+pub(crate) static AGGREGATES_BY_NAME: LazyLock<Index<Aggregate>> =
+    LazyLock::new(|| index(|extension| extension.aggregates.iter(), |aggregate| Some(aggregate.name)));
+pub(crate) static SETS_BY_NAME: LazyLock<Index<SetFunction>> =
+    LazyLock::new(|| index(|extension| extension.sets.iter(), |function| Some(function.name)));
+
+/// Built-in functions with those that some extensions have under the same name.
+pub(crate) fn extended<F: 'static>(
+    built_in: &'static [&'static F],
+    index: &Index<F>,
+    name: &str,
+    extensions: Extensions,
+) -> Cow<'static, [&'static F]> {
+    let Some(named) = index.get(name).filter(|_| extensions != Extensions::default()) else {
+        return Cow::Borrowed(built_in);
+    };
+    let added = named.iter().filter(|(at, _)| extensions.has(*at)).map(|(_, function)| *function);
+    Cow::Owned(built_in.iter().copied().chain(added).collect())
+}
+
+impl Extension {
+    /// Whether it has a function of this name.
+    pub fn has_function(&'static self, name: &str) -> bool {
+        functions_of(self).any(|known| known.name == name) || self.sets.iter().any(|known| known.name == name)
+    }
+
+    /// Whether a text has a call of one of its functions. Those that take its own types count with these.
+    pub fn is_called_in(&'static self, text: &str) -> bool {
+        let is_own = |oid: &Oid| self.types.iter().any(|(_, known)| known == oid);
+        let mut others = functions_of(self).filter(|function| !function.args.iter().any(is_own));
+        others.any(|function| text.contains(&format!("{}(", function.name)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+    use crate::{all_functions, resolve_function, resolve_function_with, resolve_operator};
+
+    #[test]
+    fn keys_are_unique() {
+        let mut seen: HashSet<String> = all_functions().map(Function::key).collect();
+        for key in extension_functions().map(Function::key) {
+            assert!(seen.insert(key.clone()), "{key} twice");
+        }
+    }
+
+    #[test]
+    fn functions_are_there_with_their_extension() {
+        let text = [SqlType::new(Oid::TEXT); 2];
+        assert!(resolve_function("similarity", &text).is_err());
+        assert!(resolve_function_with("similarity", &text, Extensions::named("pg_trgm")).is_ok());
+        assert!(resolve_function_with("similarity", &text, Extensions::named("hstore")).is_err());
+        let (text, folded) = (SqlType::new(Oid::TEXT), SqlType::new(Oid::CITEXT));
+        let chosen = |left, right| resolve_operator("=", Some(left), right).expect("they compare").function.name;
+        assert_eq!((chosen(folded, folded), chosen(folded, text)), ("citext_eq", "texteq"));
+        assert_eq!(chosen(SqlType::new(Oid::UNKNOWN), folded), "citext_eq");
+    }
+}

@@ -1,0 +1,59 @@
+//! The part of [`Host`](super::Host) for the process.
+
+use types::Oid;
+
+/// The server process: its other sessions, counters, configuration and clock.
+pub trait Process {
+    /// Sends a cancel or terminate request to another session (`pg_cancel_backend`, `pg_terminate_backend`).
+    fn signal(&self, backend_pid: i32, terminate: bool) -> bool;
+    /// Forgets what the statements of a role, of a database, or one of them have cost; 0 stands for all
+    /// (`pg_stat_statements_reset`).
+    fn forget_statements(&self, role: Oid, database: Oid, statement: i64) {
+        let _ = (role, database, statement);
+    }
+    /// Counts how a table or an index is used.
+    fn count_use(&self, relation: Oid, what: RelationUse, count: u64) {
+        let _ = (relation, what, count);
+    }
+    /// Forgets these counts in the session's database (`pg_stat_reset`).
+    fn forget_uses(&self) {}
+    /// Reads again what is read from files (`pg_reload_conf`).
+    fn reload(&self) {}
+    /// The role that another session of this process logged in as; `None` if there is no such session.
+    fn session_role(&self, backend_pid: i32) -> Option<Oid> {
+        let _ = backend_pid;
+        None
+    }
+    /// What the clock says: microseconds since 1970-01-01 UTC (`clock_timestamp`).
+    fn clock_time(&self) -> Option<i64> {
+        None
+    }
+    /// When the process began: microseconds since 1970-01-01 UTC (`pg_postmaster_start_time`).
+    fn process_start(&self) -> Option<i64> {
+        None
+    }
+    /// When the configuration files were last read: microseconds since 1970-01-01 UTC (`pg_conf_load_time`).
+    fn configuration_time(&self) -> Option<i64> {
+        None
+    }
+    /// The text of the running statement of the session with this process id, which is on this node (`current_query`).
+    fn query_text(&self, backend_pid: i32) -> Option<std::sync::Arc<str>> {
+        let _ = backend_pid;
+        None
+    }
+}
+
+/// What is counted of a table or an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RelationUse {
+    /// Times that it was read.
+    Scans,
+    /// Rows that were read in it or by it.
+    RowsRead,
+    /// New rows.
+    Inserted,
+    /// Changed rows.
+    Updated,
+    /// Removed rows.
+    Deleted,
+}

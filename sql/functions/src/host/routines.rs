@@ -1,0 +1,48 @@
+//! The part of [`Host`](super::Host) for routines.
+
+use proto::SqlResult;
+use types::{Datum, Oid, SqlType};
+
+use crate::EvalContext;
+
+/// User-defined code that a built-in function may have to run.
+pub trait Routines {
+    /// Whether a function of the catalog can be called from where nothing waits for the session: it only computes.
+    ///
+    /// # Errors
+    /// What planning its body answers.
+    fn only_computes(&self, env: &EvalContext, call: CatalogCall<'_>) -> SqlResult<bool> {
+        let _ = (env, call);
+        Ok(false)
+    }
+    /// Calls such a function; 0A000 if it is none.
+    fn compute(&self, env: &EvalContext, call: CatalogCall<'_>, args: Vec<Datum>) -> SqlResult<Datum> {
+        let _ = (env, args);
+        Err(call.refused())
+    }
+    /// Checks a value, NULL among them, against the constraints of a domain and of those it is made of: 23502 or 23514 if it
+    /// breaks one.
+    fn check_domain(&self, domain: Oid, value: &Datum) -> SqlResult<()> {
+        let _ = (domain, value);
+        Err(proto::SqlError::internal("domains are checked by sessions"))
+    }
+}
+
+/// A call of a function that the catalog defines, for a plain value.
+#[derive(Clone, Copy, Debug)]
+pub struct CatalogCall<'c> {
+    /// The function.
+    pub routine: &'c std::sync::Arc<catalog::RoutineDescriptor>,
+    /// Types of its arguments.
+    pub types: &'c [SqlType],
+    /// Type of its value.
+    pub result: SqlType,
+}
+
+impl CatalogCall<'_> {
+    /// 0A000 for a function that does more than compute, where no more can be done.
+    pub fn refused(&self) -> proto::SqlError {
+        let name = &self.routine.name;
+        proto::SqlError::unsupported(format!("the function {name}, which does more than compute, at this place"))
+    }
+}

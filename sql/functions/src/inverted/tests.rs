@@ -1,0 +1,142 @@
+//! Whatever satisfies an operator has the terms that are wanted for it.
+
+use proptest::{collection::vec, prelude::*, sample::select};
+use types::{CastContext, Datum, FormatSettings, SqlType, datetime::Now, text::parse_datum};
+
+use super::*;
+use crate::{EvalContext, Function, all_functions, extension_functions};
+
+const TEXTS: Oid = Oid(1009);
+
+fn value(oid: Oid, text: &str) -> Datum {
+    parse_datum(SqlType::new(oid), text, &FormatSettings::default(), Now(0), CastContext::Explicit).expect(text)
+}
+
+fn operators() -> impl Iterator<Item = &'static Function> {
+    all_functions().chain(extension_functions()).filter(|function| function.operator.is_some())
+}
+
+fn has(terms: &[Vec<u8>], wanted: &Wanted) -> bool {
+    match wanted {
+        Wanted::Term(term) => terms.contains(term),
+        Wanted::Prefix(start) => terms.iter().any(|term| term.starts_with(start)),
+        Wanted::All(parts) => parts.iter().all(|part| has(terms, part)),
+        Wanted::Any(parts) => parts.iter().any(|part| has(terms, part)),
+    }
+}
+
+/// Tries every operator between the two types that the terms serve, from either side.
+fn check(terms: Terms, (key_type, key): (Oid, &str), (other_type, other): (Oid, &str)) {
+    let (key, other) = (value(key_type, key), value(other_type, other));
+    let takes = |declared: Oid, given: Oid| declared == given || (declared == Oid::ANYARRAY && given == TEXTS);
+    let mut tried = 0;
+    for (operator, indexed) in operators().flat_map(|operator| [(operator, 0), (operator, 1)]) {
+        let fits = || takes(operator.args[indexed], key_type) && takes(operator.args[1 - indexed], other_type);
+        if !(terms.serve(operator, indexed) && fits()) {
+            continue;
+        }
+        let args = if indexed == 0 { [key.clone(), other.clone()] } else { [other.clone(), key.clone()] };
+        let holds = matches!((operator.eval)(&EvalContext::without_session(), &args), Ok(Datum::Bool(true)));
+        let wanted = terms.wanted(operator, indexed, &other).expect("terms");
+        let found = wanted.is_none_or(|wanted| has(&terms.of_value(&key).expect("terms"), &wanted));
+        assert!(found || !holds, "{} misses {key:?} for {other:?}", operator.name);
+        tried += 1;
+    }
+    assert!(tried > 0);
+}
+
+/// Few, so that they meet; two differ only where terms are cut.
+fn word() -> impl Strategy<Value = String> {
+    let long = "x".repeat(TERM_BYTES_MAX);
+    select(vec![
+        "a".to_owned(),
+        "ab".to_owned(),
+        "b".to_owned(),
+        "é".to_owned(),
+        format!("{long}1"),
+        format!("{long}2"),
+    ])
+}
+
+fn query() -> impl Strategy<Value = String> {
+    let leaf = (word(), select(&["", ":*", ":A"][..])).prop_map(|(word, more)| format!("{word}{more}"));
+    leaf.prop_recursive(3, 8, 2, |inner| {
+        let both = (inner.clone(), select(&["&", "|", "<->"][..]), inner.clone());
+        prop_oneof![
+            both.prop_map(|(a, operator, b)| format!("({a} {operator} {b})")),
+            inner.prop_map(|a| format!("!{a}"))
+        ]
+    })
+}
+
+fn array() -> impl Strategy<Value = String> {
+    vec(prop_oneof![4 => word(), 1 => Just("NULL".to_owned())], 0..4).prop_map(|all| format!("{{{}}}", all.join(",")))
+}
+
+fn json() -> impl Strategy<Value = String> {
+    let plain = select(&["1", "1.0", "2", "null", "true"][..]).prop_map(str::to_owned);
+    prop_oneof![plain, word().prop_map(|word| format!("\"{word}\""))].prop_recursive(3, 8, 3, |inner| {
+        let member = (word(), inner.clone()).prop_map(|(key, value)| format!("\"{key}\": {value}"));
+        prop_oneof![
+            vec(inner, 0..3).prop_map(|all| format!("[{}]", all.join(","))),
+            vec(member, 0..3).prop_map(|all| format!("{{{}}}", all.join(","))),
+        ]
+    })
+}
+
+fn store() -> impl Strategy<Value = String> {
+    let pair = (word(), select(&["1", "2", "NULL"][..])).prop_map(|(key, value)| format!("{key}=>{value}"));
+    vec(pair, 0..4).prop_map(|all| all.join(","))
+}
+
+proptest! {
+    #[test]
+    fn lexemes_find_every_match(words in vec(word(), 0..5), query in query()) {
+        let vector: Vec<String> = words.iter().zip(1..).map(|(word, at)| format!("{word}:{at}A")).collect();
+        check(Terms::Lexemes, (Oid::TSVECTOR, &vector.join(" ")), (Oid::TSQUERY, &query));
+    }
+
+    #[test]
+    fn elements_find_every_match(key in array(), other in array()) {
+        check(Terms::Elements, (TEXTS, &key), (TEXTS, &other));
+    }
+
+    #[test]
+    fn members_find_every_match(key in json(), other in json(), name in word(), names in array()) {
+        let within = format!("[{key}, {other}]");
+        for (key, other) in [(&key, &other), (&key, &key), (&within, &other), (&within, &format!("[{other}]"))] {
+            check(Terms::Members, (Oid::JSONB, key), (Oid::JSONB, other));
+        }
+        check(Terms::Members, (Oid::JSONB, &key), (Oid::TEXT, &name));
+        check(Terms::Members, (Oid::JSONB, &key), (TEXTS, &names));
+    }
+
+    #[test]
+    fn pairs_find_every_match(key in store(), other in store(), name in word(), names in array()) {
+        for other in [(Oid::HSTORE, &*other), (Oid::TEXT, &name), (TEXTS, &names)] {
+            check(Terms::Members, (Oid::HSTORE, &key), other);
+        }
+    }
+
+    #[test]
+    fn trigrams_find_every_match(text in "[aAÉ%]{0,8}", pattern in r"%(a|A|é|É|_|%|\\%){0,5}%") {
+        check(Terms::Trigrams, (Oid::TEXT, &text), (Oid::TEXT, &pattern));
+    }
+}
+
+#[test]
+fn what_lacks_a_term_is_left_out() {
+    let found = |terms: Terms, name: &str, key: Datum, other: Datum| {
+        let operator = operators().find(|operator| operator.name == name).expect(name);
+        has(&terms.of_value(&key).expect("terms"), &terms.wanted(operator, 0, &other).expect("terms").expect("some"))
+    };
+    assert!(!found(Terms::Lexemes, "ts_match_vq", value(Oid::TSVECTOR, "a b"), value(Oid::TSQUERY, "a & c:* & !b")));
+    assert!(!found(
+        Terms::Members,
+        "jsonb_contains",
+        value(Oid::JSONB, r#"{"a": 1}"#),
+        value(Oid::JSONB, r#"{"b": 1}"#)
+    ));
+    assert!(!found(Terms::Elements, "arrayoverlap", value(TEXTS, "{a,NULL}"), value(TEXTS, "{b,NULL}")));
+    assert!(!found(Terms::Trigrams, "textlike", Datum::text("shard"), Datum::text("%hare%")));
+}

@@ -1,0 +1,138 @@
+//! The terms that a value needs to satisfy an operator.
+
+use proto::SqlResult;
+use types::{
+    ArrayValue, Datum, Extended,
+    textsearch::{Item, TsQuery},
+};
+
+use super::{Terms, terms};
+use crate::Function;
+
+/// Terms that are looked for at once. Each costs a request, and this bounds how deep a [`Wanted`] is, too.
+const TERMS_MAX: usize = 512;
+/// The same where all are needed: more of them seldom leave fewer rows.
+const NEEDED_MAX: usize = 16;
+
+/// Terms that a value must have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Wanted {
+    /// This one.
+    Term(Vec<u8>),
+    /// One that begins so.
+    Prefix(Vec<u8>),
+    /// All of these; never empty.
+    All(Vec<Wanted>),
+    /// One of these; no value has one of none.
+    Any(Vec<Wanted>),
+}
+
+/// What an operator asks of the value that is indexed.
+#[derive(Clone, Copy)]
+enum Question {
+    Matches,
+    Contains,
+    Overlaps,
+    HasKey,
+    HasAnyKey,
+    HasAllKeys,
+    IsLike,
+}
+
+impl Terms {
+    /// Whether terms can tell anything of an operator whose argument number `indexed` (0 or 1) is the index's key.
+    pub fn serve(self, operator: &Function, indexed: usize) -> bool {
+        self.question(operator, indexed).is_some()
+    }
+
+    /// What the key needs for the operator to be true with `other` on its other side; `None` if any value may do.
+    ///
+    /// # Errors
+    /// 0A000 for elements of a type without an order.
+    pub fn wanted(self, operator: &Function, indexed: usize, other: &Datum) -> SqlResult<Option<Wanted>> {
+        let Some(question) = self.question(operator, indexed) else { return Ok(None) };
+        Ok(match (question, other) {
+            (_, Datum::Null) => Some(Wanted::Any(Vec::new())),
+            (Question::Matches, Datum::Extended(Extended::SearchQuery(query))) => of_query(query),
+            (Question::Contains, Datum::Array(array)) => all(terms::elements(array)?),
+            (Question::Contains, Datum::Jsonb(text)) => all(terms::json_scalars(&terms::parse(text)?)),
+            (Question::Contains, Datum::Extended(Extended::Hstore(store))) => all(terms::pairs(store)),
+            (Question::Overlaps, Datum::Array(array)) => any(terms::elements(array)?),
+            (Question::HasKey, Datum::Text(key)) => Some(Wanted::Term(terms::member_key(key))),
+            (Question::HasAnyKey, Datum::Array(array)) => any(keys(array)),
+            (Question::HasAllKeys, Datum::Array(array)) => all(keys(array)),
+            (Question::IsLike, Datum::Text(pattern)) => {
+                all(literals(pattern).iter().flat_map(|literal| terms::trigrams(literal)).collect())
+            }
+            _ => None,
+        })
+    }
+
+    fn question(self, operator: &Function, indexed: usize) -> Option<Question> {
+        Some(match (self, operator.name, indexed) {
+            (Self::Lexemes, "ts_match_vq", 0) | (Self::Lexemes, "ts_match_qv", 1) => Question::Matches,
+            (Self::Elements, "arraycontains", 0) | (Self::Elements, "arraycontained", 1) => Question::Contains,
+            (Self::Elements, "arrayoverlap", _) => Question::Overlaps,
+            (Self::Members, "jsonb_contains" | "hs_contains", 0) => Question::Contains,
+            (Self::Members, "jsonb_contained" | "hs_contained", 1) => Question::Contains,
+            (Self::Members, "jsonb_exists" | "exist", 0) => Question::HasKey,
+            (Self::Members, "jsonb_exists_any" | "exists_any", 0) => Question::HasAnyKey,
+            (Self::Members, "jsonb_exists_all" | "exists_all", 0) => Question::HasAllKeys,
+            (Self::Trigrams, "textlike" | "texticlike", 0) => Question::IsLike,
+            _ => return None,
+        })
+    }
+}
+
+fn all(mut terms: Vec<Vec<u8>>) -> Option<Wanted> {
+    terms.sort_unstable();
+    terms.dedup();
+    terms.truncate(NEEDED_MAX);
+    (!terms.is_empty()).then(|| Wanted::All(terms.into_iter().map(Wanted::Term).collect()))
+}
+
+fn any(terms: Vec<Vec<u8>>) -> Option<Wanted> {
+    (terms.len() <= TERMS_MAX).then(|| Wanted::Any(terms.into_iter().map(Wanted::Term).collect()))
+}
+
+fn keys(array: &ArrayValue) -> Vec<Vec<u8>> {
+    let term = |value: &Datum| if let Datum::Text(key) = value { Some(terms::member_key(key)) } else { None };
+    array.values.iter().filter_map(term).collect()
+}
+
+/// A phrase needs both of its operands, wherever they are. What is negated needs nothing.
+fn of_query(query: &TsQuery) -> Option<Wanted> {
+    if query.words().count() > TERMS_MAX {
+        return None;
+    }
+    let mut operands: Vec<Option<Wanted>> = Vec::new();
+    for item in query.items() {
+        let taken = operands.split_off(operands.len().checked_sub(item.operands())?);
+        operands.push(match item {
+            Item::Word(word) if word.prefix => Some(Wanted::Prefix(terms::word(&word.text))),
+            Item::Word(word) => Some(Wanted::Term(terms::word(&word.text))),
+            Item::Not => None,
+            Item::And | Item::Phrase(_) => {
+                let needed: Vec<Wanted> = taken.into_iter().flatten().collect();
+                (!needed.is_empty()).then_some(Wanted::All(needed))
+            }
+            Item::Or => taken.into_iter().collect::<Option<_>>().map(Wanted::Any),
+        });
+    }
+    // An empty query matches nothing.
+    operands.pop().unwrap_or(Some(Wanted::Any(Vec::new())))
+}
+
+/// What stands between the wildcards of a pattern of LIKE.
+fn literals(pattern: &str) -> Vec<String> {
+    let (mut literals, mut literal, mut chars) = (Vec::new(), String::new(), pattern.chars());
+    while let Some(char) = chars.next() {
+        match char {
+            '%' | '_' => literals.push(std::mem::take(&mut literal)),
+            '\\' => literal.extend(chars.next()),
+            char => literal.push(char),
+        }
+    }
+    literals.push(literal);
+    literals
+}

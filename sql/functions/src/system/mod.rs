@@ -1,0 +1,93 @@
+//! Functions that tell of the session, the catalog and the system.
+//!
+//! What they read comes from the evaluation context and, through its host, from the session. Where there is no host a
+//! function that needs one fails; none of them is pushed to shards.
+
+mod acl;
+mod advisory;
+mod builtin_names;
+mod count;
+mod definition;
+mod describe;
+mod domain;
+mod extreme;
+mod files;
+mod index_definition;
+mod index_size;
+mod keywords;
+mod large_object;
+pub(crate) mod names;
+mod notify;
+mod object_description;
+mod option_rows;
+mod own_routine;
+mod partition;
+mod privilege;
+mod record;
+mod routine;
+mod routine_names;
+mod rule_definition;
+mod sample;
+mod search_names;
+mod sequence;
+mod session;
+mod session_names;
+mod signal;
+mod size;
+mod statistics_definition;
+mod trigger;
+mod types;
+mod user_types;
+mod visible;
+mod visible_members;
+
+pub(crate) use acl::{ACL, ACL_ROWS};
+pub(crate) use advisory::ADVISORY;
+pub(crate) use count::COUNT;
+pub use definition::{constraint_definition, expression_text, view_text};
+pub(crate) use describe::DESCRIBE;
+pub use domain::domain_check;
+pub(crate) use extreme::EXTREME;
+pub(crate) use files::FILES;
+pub use index_definition::{index_definition, index_key_text};
+pub(crate) use keywords::KEYWORDS;
+pub use keywords::{Keyword, KeywordClass, keywords};
+pub use large_object::large_object_acl;
+pub(crate) use names::NAMES;
+pub use names::{ObjectNames, object_name, resolve_object};
+pub(crate) use notify::{CHANNELS, NOTIFY};
+pub(crate) use object_description::DESCRIPTIONS;
+pub use object_description::{default_oid, relations_of_derived};
+pub(crate) use option_rows::OPTION_ROWS;
+pub use own_routine::argument_default;
+pub(crate) use partition::{PARTITION, SATISFIES, ancestors, tree};
+pub use partition::{partition_keys, partition_operands};
+pub(crate) use privilege::{COLUMN_PRIVILEGES, PRIVILEGES, ROLES};
+use proto::{SqlError, SqlResult};
+pub use record::{
+    check_returned_row, defined_record, is_one_row, name_fields, record_assign, record_field, record_is_null,
+    row_barrier,
+};
+pub(crate) use routine::ROUTINE;
+pub use rule_definition::rule_definition;
+pub use sample::row_is_sampled;
+pub(crate) use sequence::SEQUENCE;
+pub use sequence::identity_value;
+pub(crate) use session::{CONTROL, SESSION};
+pub(crate) use signal::SIGNALS;
+pub(crate) use size::SIZES;
+pub use size::value_size;
+pub use statistics_definition::rule_oid;
+pub(crate) use trigger::TRIGGER;
+pub use trigger::{trigger_action, trigger_condition};
+pub(crate) use types::{FORMAT, TYPE_OF};
+pub(crate) use visible::VISIBLE;
+pub use visible::{updatable_columns, updatable_events};
+pub(crate) use visible_members::VISIBLE_MEMBERS;
+
+use crate::{EvalContext, Host};
+
+/// The session that runs the statement.
+fn host(env: &EvalContext) -> SqlResult<&dyn Host> {
+    env.host.as_deref().ok_or_else(|| SqlError::internal("a function of the session is called outside of one"))
+}

@@ -1,0 +1,13 @@
+//! Functions on xml, and what the parser makes of XMLELEMENT and its kin, which are syntax to PostgreSQL.
+
+mod build;
+mod query;
+mod value;
+
+pub(crate) use build::{BUILD, concatenated};
+pub(crate) use query::{QUERY, ROWS};
+use types::Oid;
+
+const X: Oid = Oid::XML;
+const T: Oid = Oid::TEXT;
+const B: Oid = Oid::BOOL;

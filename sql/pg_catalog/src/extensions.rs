@@ -1,0 +1,118 @@
+//! Extensions: `pg_extension`, what belongs to one in `pg_depend`, and `pg_init_privs`.
+//!
+//! PL/pgSQL is there from the start. What only this server has counts as a part of it, too: `pg_dump` leaves members of an
+//! extension out, and so a dump has nothing in it that another server could not make.
+
+use catalog::{
+    Descriptor, ExtensionDescriptor,
+    rights::{Acl, SystemObject},
+};
+use catalog_store::is_system_schema;
+use functions::{EXTENSIONS, Extension, extension_named};
+use plan::system_catalog::virtual_tables;
+use types::{Datum, Oid};
+
+use crate::{Rows, Source, code, name, oid, own_routines::PLPGSQL, roles::acl};
+
+/// Its OID.
+const EXTENSION: Oid = Oid(13_559);
+
+/// Catalogs as `classid` names them.
+const CLASSES: u32 = 1259;
+const FUNCTIONS: u32 = 1255;
+const LANGUAGES: u32 = 2612;
+const SCHEMAS: u32 = 2615;
+const EXTENSION_CLASS: u32 = 3079;
+const TYPES: u32 = 1247;
+
+/// `pg_extension`
+pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
+    rows.add([
+        ("oid", oid(EXTENSION)),
+        ("extname", name("plpgsql")),
+        ("extowner", oid(catalog_store::BOOTSTRAP_ROLE)),
+        ("extnamespace", oid(catalog_store::PG_CATALOG)),
+        ("extversion", Datum::text("1.0")),
+    ]);
+    for (schema, extension, known) in created(source) {
+        rows.add([
+            ("oid", oid(extension.oid)),
+            ("extname", name(known.name)),
+            ("extowner", oid(extension.owner)),
+            ("extnamespace", oid(schema)),
+            ("extrelocatable", Datum::Bool(true)),
+            ("extversion", Datum::text(known.version)),
+        ]);
+    }
+}
+
+/// The extensions that the database has, with their schemas.
+fn created<'s>(source: &Source<'s>) -> impl Iterator<Item = (Oid, &'s ExtensionDescriptor, &'static Extension)> {
+    let all = source.catalog.extended_schemas();
+    let all = all.flat_map(|schema| schema.extensions.iter().map(move |extension| (schema.oid, extension)));
+    all.filter_map(|(schema, extension)| Some((schema, extension, extension_named(&extension.name)?)))
+}
+
+/// `pg_available_extensions`
+pub(crate) fn available(source: &Source<'_>, rows: &mut Rows) {
+    for known in &EXTENSIONS {
+        let installed = source.catalog.extension(known.name).map(|_| Datum::text(known.version));
+        rows.add([
+            ("name", name(known.name)),
+            ("default_version", Datum::text(known.version)),
+            ("installed_version", installed.unwrap_or(Datum::Null)),
+            ("comment", Datum::text(known.comment)),
+        ]);
+    }
+}
+
+/// Its members, in `pg_depend`.
+pub(crate) fn members(source: &Source<'_>, rows: &mut Rows) {
+    for (_, extension, known) in created(source) {
+        for (_, member) in known.types {
+            rows.add([
+                ("classid", Datum::Oid(TYPES)),
+                ("objid", oid(*member)),
+                ("refclassid", Datum::Oid(EXTENSION_CLASS)),
+                ("refobjid", oid(extension.oid)),
+                ("deptype", code('e')),
+            ]);
+        }
+    }
+    let own = virtual_tables().filter(|table| table.schema == "sharddb").map(|table| (CLASSES, table.oid));
+    for (class, object) in [(LANGUAGES, PLPGSQL), (SCHEMAS, catalog_store::SHARDDB_SCHEMA)].into_iter().chain(own) {
+        rows.add([
+            ("classid", Datum::Oid(class)),
+            ("objid", oid(object)),
+            ("refclassid", Datum::Oid(EXTENSION_CLASS)),
+            ("refobjid", oid(EXTENSION)),
+            ("deptype", code('e')),
+        ]);
+    }
+}
+
+/// `pg_init_privs`: privileges that are there from the start, which dumps do not repeat.
+pub(crate) fn initial_privileges(source: &Source<'_>, rows: &mut Rows) {
+    let mut add = |class: u32, object: Oid, privileges: Datum| {
+        rows.add([
+            ("objoid", oid(object)),
+            ("classoid", Datum::Oid(class)),
+            ("privtype", code('i')),
+            ("initprivs", privileges),
+        ]);
+    };
+    for table in virtual_tables() {
+        let first = SystemObject::Relation(table.oid).first_acl(table.name);
+        add(CLASSES, table.oid, acl(source, Some(&first)));
+    }
+    for (function, first) in Acl::first_of_functions() {
+        add(FUNCTIONS, function, acl(source, Some(&first)));
+    }
+    for object in source.catalog.objects() {
+        if let Descriptor::Schema(schema) = object
+            && is_system_schema(schema.oid)
+        {
+            add(SCHEMAS, schema.oid, acl(source, schema.acl.as_ref()));
+        }
+    }
+}

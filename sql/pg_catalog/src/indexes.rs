@@ -1,0 +1,89 @@
+//! `pg_index`.
+
+use catalog::{
+    ColumnId, Deferrable, IndexColumn, IndexDescriptor, IndexState, TableDescriptor, tuning::ReplicaIdentity,
+};
+use functions::builtin;
+use types::{Datum, Oid, collation::COLLATIONS};
+
+use crate::{
+    Rows, Source, array,
+    classes::{tables, visible_indexes},
+    oid,
+};
+
+fn number(column: ColumnId) -> Datum {
+    Datum::Int2(column.0.cast_signed())
+}
+
+/// The operator class that a key goes by.
+fn operator_class(index: &IndexDescriptor, column: &IndexColumn, key: Oid) -> Datum {
+    let class = match &column.operator_class {
+        Some(name) => builtin::operator_class_named(index.method, name),
+        None => builtin::default_operator_class(index.method, key),
+    };
+    oid(class.map_or(Oid::INVALID, |class| class.oid))
+}
+
+fn collation(column: &IndexColumn, key: Oid) -> Datum {
+    let named = column.collation.as_ref().and_then(|name| COLLATIONS.iter().find(|(_, known)| known == name));
+    match named {
+        Some((number, _)) => Datum::Oid(*number),
+        None => oid(builtin::type_facts(key).map_or(Oid::INVALID, |facts| facts.collation)),
+    }
+}
+
+/// Expressions of an index, separated by commas as `pg_get_expr` shows them.
+fn expressions(source: &Source<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> Datum {
+    let expressions = index.columns.iter().filter_map(|column| column.expression.as_ref());
+    let shown = |text: &str| functions::expression_text(source.eval, table, text, None, false);
+    let texts: Vec<String> = expressions.map(|expression| shown(&expression.text)).collect();
+    if texts.is_empty() { Datum::Null } else { Datum::text(texts.join(", ")) }
+}
+
+pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
+    for table in tables(source) {
+        for index in visible_indexes(table) {
+            add(source, table, index, rows);
+        }
+    }
+}
+
+fn add(source: &Source<'_>, table: &TableDescriptor, index: &IndexDescriptor, rows: &mut Rows) {
+    let count = |count: usize| Datum::Int2(i16::try_from(count).unwrap_or(i16::MAX));
+    let keys: Vec<(&IndexColumn, Oid)> = index
+        .columns
+        .iter()
+        .map(|column| (column, column.sql_type(table).map_or(Oid::INVALID, |sql_type| sql_type.oid)))
+        .collect();
+    let columns = index.columns.iter().map(|column| column.column).chain(index.include.iter().copied());
+    let direction = |(column, _): &(&IndexColumn, Oid)| {
+        Datum::Int2(i16::from(column.descending) | (i16::from(column.nulls_first) << 1))
+    };
+    let primary = table.primary_key().is_some_and(|key| index.constraint == Some(key.oid));
+    rows.add([
+        ("indexrelid", oid(index.oid)),
+        ("indrelid", oid(table.oid)),
+        ("indnatts", count(index.columns.len() + index.include.len())),
+        ("indnkeyatts", count(index.columns.len())),
+        ("indisunique", Datum::Bool(index.unique)),
+        ("indnullsnotdistinct", Datum::Bool(index.nulls_not_distinct)),
+        ("indisprimary", Datum::Bool(primary)),
+        ("indisclustered", Datum::Bool(index.clustered)),
+        ("indisexclusion", Datum::Bool(index.excludes())),
+        ("indimmediate", Datum::Bool(index.deferrable == Deferrable::No)),
+        ("indisvalid", Datum::Bool(index.state == IndexState::Ready)),
+        ("indisready", Datum::Bool(true)),
+        ("indislive", Datum::Bool(true)),
+        ("indisreplident", Datum::Bool(table.tuning.replica_identity == ReplicaIdentity::Index(index.oid))),
+        ("indkey", array(Oid::INT2, 0, columns.map(number).collect())),
+        ("indcollation", array(Oid::OID, 0, keys.iter().map(|(column, key)| collation(column, *key)).collect())),
+        (
+            "indclass",
+            array(Oid::OID, 0, keys.iter().map(|(column, key)| operator_class(index, column, *key)).collect()),
+        ),
+        ("indoption", array(Oid::INT2, 0, keys.iter().map(direction).collect())),
+    ]);
+    rows.work_out("indexprs", || expressions(source, table, index));
+    rows.work_out("indpred", || index.predicate.as_deref().map_or(Datum::Null, |text| source.expression(table, text)));
+}

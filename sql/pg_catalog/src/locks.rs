@@ -1,0 +1,55 @@
+//! `pg_locks`: advisory locks of the sessions of all nodes, the relations that DDL and LOCK TABLE have locked, and the lock that
+//! each running transaction has on itself. Locks on rows are at the leaders of shards.
+
+use types::{Datum, Oid};
+
+use crate::{Rows, Source, oid, statistics::transaction_began};
+
+pub(crate) fn locks(source: &Source<'_>, rows: &mut Rows) {
+    for session in &source.sessions {
+        if let Some(began) = transaction_began(session) {
+            let transaction = Datum::text(format!("{}/{began}", session.pid));
+            rows.add([
+                ("locktype", Datum::text("virtualxid")),
+                ("virtualxid", transaction.clone()),
+                ("virtualtransaction", transaction),
+                ("pid", Datum::Int4(session.pid)),
+                ("mode", Datum::text("ExclusiveLock")),
+                ("granted", Datum::Bool(true)),
+                ("fastpath", Datum::Bool(true)),
+            ]);
+        }
+        for lock in &session.relations {
+            let began = transaction_began(session).unwrap_or_default();
+            rows.add([
+                ("locktype", Datum::text("relation")),
+                ("database", oid(Oid(session.database))),
+                ("relation", Datum::Oid(lock.relation)),
+                ("virtualtransaction", Datum::text(format!("{}/{began}", session.pid))),
+                ("pid", Datum::Int4(session.pid)),
+                ("mode", Datum::text(lock.mode.as_str())),
+                ("granted", Datum::Bool(true)),
+                ("fastpath", Datum::Bool(false)),
+            ]);
+        }
+        for lock in &session.locks {
+            let (class, object) = advisory_parts(lock.key);
+            rows.add([
+                ("locktype", Datum::text("advisory")),
+                ("database", oid(Oid(session.database))),
+                ("classid", Datum::Oid(class)),
+                ("objid", Datum::Oid(object)),
+                ("objsubid", Datum::Int2(if lock.pair { 2 } else { 1 })),
+                ("pid", Datum::Int4(session.pid)),
+                ("mode", Datum::text(if lock.shared { "ShareLock" } else { "ExclusiveLock" })),
+                ("granted", Datum::Bool(lock.granted)),
+                ("fastpath", Datum::Bool(false)),
+            ]);
+        }
+    }
+}
+
+/// The two integers of an advisory lock's key.
+pub fn advisory_parts(key: i64) -> (u32, u32) {
+    ((key >> 32) as u32, key as u32)
+}

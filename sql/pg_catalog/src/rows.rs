@@ -1,0 +1,104 @@
+//! Rows of one table under construction.
+
+use optimizer::virtual_tables::Wanted;
+use plan::system_catalog::VirtualTable;
+use types::{Datum, Oid};
+
+/// Rows with the columns that are wanted. What is set of others is dropped.
+pub(crate) struct Rows {
+    table: &'static VirtualTable,
+    /// Where each of the table's columns stands in a row, if it does.
+    places: Vec<Option<usize>>,
+    /// A row of which nothing has been set.
+    blank: Vec<Datum>,
+    rows: Vec<Vec<Datum>>,
+}
+
+impl Rows {
+    pub(crate) fn new(table: &'static VirtualTable, wanted: &Wanted) -> Self {
+        let mut places = vec![None; table.columns.len()];
+        let mut blank = Vec::with_capacity(wanted.columns.len());
+        for position in &wanted.columns {
+            blank.push(match table.columns.get(*position) {
+                Some(column) if column.not_null => zero(column.sql_type.oid),
+                Some(_) => Datum::Null,
+                // Behind the columns stands `tableoid`.
+                None => Datum::Oid(table.oid.0),
+            });
+            if let Some(place) = places.get_mut(*position) {
+                *place = Some(blank.len() - 1);
+            }
+        }
+        Self { table, places, blank, rows: Vec::new() }
+    }
+
+    /// Adds a row with these columns set.
+    pub(crate) fn add<const N: usize>(&mut self, values: [(&'static str, Datum); N]) {
+        self.rows.push(self.blank.clone());
+        self.set(values);
+    }
+
+    /// Sets further columns of the last row.
+    pub(crate) fn set<const N: usize>(&mut self, values: [(&'static str, Datum); N]) {
+        let mut next = 0;
+        for (name, value) in values {
+            let Some(position) = self.position(name, next) else { continue };
+            next = position + 1;
+            if let (Some(place), Some(row)) = (self.places[position], self.rows.last_mut()) {
+                row[place] = value;
+            }
+        }
+    }
+
+    /// Sets a column of the last row whose value takes some work, if it is wanted.
+    pub(crate) fn work_out(&mut self, name: &'static str, value: impl FnOnce() -> Datum) {
+        if self.wants(name) {
+            self.set([(name, value())]);
+        }
+    }
+
+    /// Whether a column is wanted.
+    pub(crate) fn wants(&self, name: &str) -> bool {
+        self.position(name, 0).is_some_and(|position| self.places[position].is_some())
+    }
+
+    /// Columns are mostly set in their order, so the search begins behind the last one.
+    fn position(&self, name: &str, next: usize) -> Option<usize> {
+        let columns = &self.table.columns;
+        (next..columns.len()).chain(0..next).find(|position| columns[*position].name == name)
+    }
+
+    /// Counters that nothing was written to are zero; what tells statements apart is none.
+    pub(crate) fn zero_counters(&mut self) {
+        for (column, place) in self.table.columns.iter().zip(&self.places) {
+            let Some(place) =
+                place.filter(|_| matches!(column.sql_type.oid, Oid::INT8 | Oid::FLOAT8) && column.name != "queryid")
+            else {
+                continue;
+            };
+            for row in self.rows.iter_mut().filter(|row| row[place].is_null()) {
+                row[place] = zero(column.sql_type.oid);
+            }
+        }
+    }
+
+    pub(crate) fn finish(self) -> Vec<Vec<Datum>> {
+        self.rows
+    }
+}
+
+/// What a column holds that is never NULL and means nothing here.
+fn zero(oid: Oid) -> Datum {
+    match oid {
+        Oid::BOOL => Datum::Bool(false),
+        Oid::INT2 => Datum::Int2(0),
+        Oid::INT4 => Datum::Int4(0),
+        Oid::INT8 => Datum::Int8(0),
+        Oid::FLOAT4 => Datum::Float4(0.0),
+        Oid::FLOAT8 => Datum::Float8(0.0),
+        Oid::CHAR => Datum::Char(0),
+        oid if oid.is_unsigned() => Datum::Oid(0),
+        Oid::TEXT | Oid::NAME | Oid::VARCHAR => Datum::text(""),
+        _ => Datum::Null,
+    }
+}

@@ -1,0 +1,144 @@
+//! Queries that compute for long do so on threads of their own.
+//!
+//! Operators give way every few milliseconds, but not all: to put a million rows in order, or to give out as many groups, is one
+//! step. Whoever waits for the rows must be able to give up in the middle of it, and the threads that look after sockets, timers
+//! and Raft must not stand still meanwhile. So a query begins where it is asked for, which is fastest, and moves to [`Computing`]
+//! once it has shown that it takes long. One with several partitions has tasks of its own anyway, and begins there.
+
+use std::{
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+use arrow::datatypes::SchemaRef;
+use datafusion::{
+    execution::{RecordBatchStream, SendableRecordBatchStream, TaskContext},
+    physical_plan::{ExecutionPlan, ExecutionPlanProperties, execute_stream, stream::RecordBatchReceiverStream},
+};
+use futures::{Stream, StreamExt, stream};
+use plan::limits::THREAD_STACK_BYTES;
+use proto::{SqlError, SqlResult};
+use tokio::{
+    runtime::{Builder, Handle, Runtime, RuntimeFlavor},
+    time::Instant,
+};
+use types::interrupt;
+
+use crate::context::failed;
+
+/// What a query may compute before it moves: several times what a short one needs.
+const SHORT: Duration = Duration::from_millis(20);
+
+/// Batches that it gives ahead of its reader from then on.
+const AHEAD: usize = 1;
+
+/// The threads for long queries. Operators find it among the extensions of their task's configuration.
+pub(crate) struct Computing(Option<Runtime>);
+
+impl Computing {
+    /// Starts so many threads, unless the process runs on a single one, as simulations do.
+    pub(crate) fn start(threads: usize) -> SqlResult<Self> {
+        if !Handle::try_current().is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread) {
+            return Ok(Self(None));
+        }
+        let mut builder = Builder::new_multi_thread();
+        builder.enable_all().worker_threads(threads).thread_name("sharddb-query").thread_stack_size(THREAD_STACK_BYTES);
+        let failed = |error| SqlError::internal(format!("threads for queries cannot be started: {error}"));
+        Ok(Self(Some(builder.build().map_err(failed)?)))
+    }
+
+    /// Where the long work of a task is done.
+    fn of(task: &TaskContext) -> Handle {
+        let computing = task.session_config().get_extension::<Self>();
+        let own = computing.and_then(|computing| Some(computing.0.as_ref()?.handle().clone()));
+        own.unwrap_or_else(Handle::current)
+    }
+}
+
+impl Drop for Computing {
+    /// The last owner may be a task, which must not wait for threads.
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+/// Starts a plan, which moves if it takes long.
+pub(crate) fn start(plan: Arc<dyn ExecutionPlan>, task: &Arc<TaskContext>) -> SqlResult<SendableRecordBatchStream> {
+    let run = |plan| execute_stream(plan, Arc::clone(task)).map_err(failed);
+    if !is_parallel(&plan) {
+        return Ok(apart(run(plan)?, task));
+    }
+    let computing = Computing::of(task);
+    let _there = computing.enter();
+    Ok(Apart::after(Duration::ZERO, run(plan)?, task))
+}
+
+/// Has rows move if they take long.
+pub(crate) fn apart(rows: SendableRecordBatchStream, task: &Arc<TaskContext>) -> SendableRecordBatchStream {
+    Apart::after(SHORT, rows, task)
+}
+
+fn is_parallel(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    plan.output_partitioning().partition_count() > 1 || plan.children().into_iter().any(is_parallel)
+}
+
+struct Apart {
+    schema: SchemaRef,
+    /// `None` only while it moves.
+    rows: Option<SendableRecordBatchStream>,
+    task: Arc<TaskContext>,
+    /// Time that it may still take here; `None` once it has moved.
+    left: Option<Duration>,
+}
+
+impl Apart {
+    fn after(time: Duration, rows: SendableRecordBatchStream, task: &Arc<TaskContext>) -> SendableRecordBatchStream {
+        Box::pin(Self { schema: rows.schema(), rows: Some(rows), task: Arc::clone(task), left: Some(time) })
+    }
+}
+
+/// The same rows, computed elsewhere in the name of the statement that computes now. Dropping them ends that.
+fn moved(mut rows: SendableRecordBatchStream, there: &Handle) -> SendableRecordBatchStream {
+    let mut receiver = RecordBatchReceiverStream::builder(rows.schema(), AHEAD);
+    let (sender, statement) = (receiver.tx(), interrupt::current());
+    let mut rows = stream::poll_fn(move |context| match &statement {
+        Some(statement) => interrupt::watched(statement, || rows.poll_next_unpin(context)),
+        None => rows.poll_next_unpin(context),
+    });
+    let hand_over = async move {
+        while let Some(batch) = rows.next().await {
+            let is_last = batch.is_err();
+            if sender.send(batch).await.is_err() || is_last {
+                break;
+            }
+        }
+        Ok(())
+    };
+    receiver.spawn_on(hand_over, there);
+    receiver.build()
+}
+
+impl Stream for Apart {
+    type Item = <SendableRecordBatchStream as Stream>::Item;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        if self.left.take_if(|left| left.is_zero()).is_some() {
+            self.rows = self.rows.take().map(|rows| moved(rows, &Computing::of(&self.task)));
+        }
+        let Some(rows) = &mut self.rows else { return Poll::Ready(None) };
+        let begun = Instant::now();
+        let polled = rows.poll_next_unpin(context);
+        self.left = self.left.map(|left| left.saturating_sub(begun.elapsed()));
+        polled
+    }
+}
+
+impl RecordBatchStream for Apart {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+}

@@ -1,0 +1,383 @@
+//! What a statement on the vectorized path runs with.
+
+use std::{
+    collections::HashMap,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use access::rows::wire_span;
+use bytes::Bytes;
+use catalog::{TableDescriptor, key};
+use datafusion::{
+    execution::{
+        TaskContext,
+        memory_pool::{MemoryConsumer, MemoryReservation},
+    },
+    prelude::SessionConfig,
+};
+use fragment::{FragmentTransport, QueryMemory};
+use functions::EvalContext;
+use optimizer::virtual_tables::VirtualTables;
+use parking_lot::Mutex;
+use plan::Expr;
+use proto::{SqlError, SqlResult, TxnId, kv as wire};
+use tokio::sync::{mpsc, oneshot};
+use types::Datum;
+
+use crate::{batch_size::BATCH_ROWS, compute_pool::Computing, queue::Queue};
+
+/// Queries that run at once for each processor: some wait for disks and other nodes, and short ones get past long ones.
+const QUERIES_OF_PROCESSOR: usize = 8;
+
+/// Limits of the vectorized path.
+#[derive(Clone, Debug)]
+pub struct QueryOptions {
+    /// Memory of all statements together for sorts, hash tables and kept rows. Beyond its share of it a statement's sorts,
+    /// aggregates and hash joins go to disk, and everything else fails with 53200.
+    pub memory_bytes: usize,
+    /// Where they go; the system's place for temporary files if not given.
+    pub spill_directory: Option<PathBuf>,
+    /// Partitions that one statement computes at the same time.
+    pub parallelism: usize,
+    /// Queries that run at the same time; further ones wait.
+    pub active_queries: usize,
+    /// Leaves joins to shards of this node too, as it does to those of others.
+    pub near_joins: bool,
+}
+
+impl Default for QueryOptions {
+    fn default() -> Self {
+        let parallelism = std::thread::available_parallelism().map_or(1, usize::from);
+        let active_queries = QUERIES_OF_PROCESSOR * parallelism;
+        Self { memory_bytes: 1 << 30, spill_directory: None, parallelism, active_queries, near_joins: false }
+    }
+}
+
+/// What all statements of a process share.
+pub struct QueryEngine {
+    pub client: kv::Client,
+    pub fragments: Arc<dyn FragmentTransport>,
+    /// Made once: this costs more than many a query.
+    config: SessionConfig,
+    memory: QueryMemory,
+    traffic: Traffic,
+    pub queue: Arc<Queue>,
+    pub(crate) near_joins: bool,
+}
+
+/// Counts of what crossed between shards and the executor: of a statement, or of all of them.
+#[derive(Debug, Default)]
+pub(crate) struct Traffic {
+    rows: AtomicU64,
+    batches: AtomicU64,
+    bytes: AtomicU64,
+    fragments: AtomicU64,
+    resumed: AtomicU64,
+}
+
+/// A statement's counts, and with them those of all.
+pub(crate) struct Counting<'a>([&'a Traffic; 2]);
+
+impl Counting<'_> {
+    pub(crate) fn add_batch(&self, rows: u64, bytes: u64) {
+        self.add(|traffic| &traffic.rows, rows);
+        self.add(|traffic| &traffic.batches, 1);
+        self.add_bytes(bytes);
+    }
+
+    pub(crate) fn add_bytes(&self, bytes: u64) {
+        self.add(|traffic| &traffic.bytes, bytes);
+    }
+
+    pub(crate) fn add_fragment(&self) {
+        self.add(|traffic| &traffic.fragments, 1);
+    }
+
+    pub(crate) fn add_resumed(&self) {
+        self.add(|traffic| &traffic.resumed, 1);
+    }
+
+    /// Rows of the statement.
+    pub(crate) fn rows(&self) -> u64 {
+        self.0[0].rows.load(Ordering::Relaxed)
+    }
+
+    /// Bytes of the statement.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.0[0].bytes.load(Ordering::Relaxed)
+    }
+
+    fn add(&self, count: impl Fn(&Traffic) -> &AtomicU64, number: u64) {
+        for traffic in self.0 {
+            count(traffic).fetch_add(number, Ordering::Relaxed);
+        }
+    }
+}
+
+impl QueryEngine {
+    /// Sets up memory, disk and threads.
+    pub fn new(client: kv::Client, fragments: Arc<dyn FragmentTransport>, options: &QueryOptions) -> SqlResult<Self> {
+        let memory = QueryMemory::new(options.memory_bytes, options.spill_directory.as_deref())?;
+        let parallelism = options.parallelism.max(1);
+        let config = memory
+            .config()
+            .with_batch_size(BATCH_ROWS)
+            .with_target_partitions(parallelism)
+            .with_extension(Arc::new(Computing::start(parallelism)?));
+        let (queue, near_joins) = (Queue::new(options.active_queries), options.near_joins);
+        Ok(Self { client, fragments, config, memory, traffic: Traffic::default(), queue, near_joins })
+    }
+
+    /// Queries that wait now until they may run.
+    pub fn queries_waiting(&self) -> u64 {
+        self.queue.waiting()
+    }
+
+    /// An account for rows that are kept for a client; growing it fails with 53200 once memory is used up.
+    pub fn reservation(&self, name: &str) -> MemoryReservation {
+        MemoryConsumer::new(name).register(&self.memory.account())
+    }
+
+    /// Bytes that running queries and kept rows have reserved.
+    pub fn reserved_bytes(&self) -> usize {
+        self.memory.reserved()
+    }
+
+    /// Rows that shards have sent to the executor since the start.
+    pub fn fragment_rows(&self) -> u64 {
+        self.traffic.rows.load(Ordering::Relaxed)
+    }
+
+    /// Batches that shards have sent to the executor since the start.
+    pub fn fragment_batches(&self) -> u64 {
+        self.traffic.batches.load(Ordering::Relaxed)
+    }
+
+    /// Bytes of rows that shards have sent to the executor since the start.
+    pub fn fragment_bytes(&self) -> u64 {
+        self.traffic.bytes.load(Ordering::Relaxed)
+    }
+
+    /// Fragments that broke off behind some of their rows and were gone on with elsewhere.
+    pub fn fragments_resumed(&self) -> u64 {
+        self.traffic.resumed.load(Ordering::Relaxed)
+    }
+
+    /// Fragments that were sent to shards since the start.
+    pub fn fragments_sent(&self) -> u64 {
+        self.traffic.fragments.load(Ordering::Relaxed)
+    }
+}
+
+/// What a session gives for a statement.
+pub struct RunContext {
+    /// The process's vectorized path.
+    pub queries: Arc<QueryEngine>,
+    /// What functions read.
+    pub eval: Arc<EvalContext>,
+    /// The system catalog.
+    pub virtuals: Arc<dyn VirtualTables>,
+    /// The transaction's own writes as the statement is to see them, if not as they are.
+    pub frozen: Option<Arc<Frozen>>,
+    /// Where calls of routines are asked for.
+    pub routines: Option<mpsc::Sender<RoutineRequest>>,
+    /// Nothing else happens before all rows were taken.
+    pub takes_all: bool,
+    /// Rows are taken one after the other, with other statements in between.
+    pub one_by_one: bool,
+    /// If it reads tables it waits for a place among the running queries. Those over the system catalog never do: by them
+    /// people find out what is going on.
+    pub queues: bool,
+}
+
+/// Rows for which the session is to compute expressions that call routines. While the query waits for the answer, the
+/// session runs the routine in the query's own transaction.
+pub struct RoutineRequest {
+    /// The expressions, over the rows.
+    pub exprs: Arc<[Expr]>,
+    /// The rows.
+    pub rows: Vec<Vec<Datum>>,
+    /// Takes a value for each expression, row by row.
+    pub reply: oneshot::Sender<SqlResult<Vec<Vec<Datum>>>>,
+}
+
+/// Requests that may wait at once: one for each operator that runs beside others.
+pub const ROUTINE_REQUESTS_MAX: usize = 16;
+
+/// A transaction's buffered writes as they were at one moment. What was flushed before is seen by all; nothing must be
+/// flushed as long as this is in use.
+pub struct Frozen {
+    /// In key order.
+    writes: Vec<wire::Write>,
+}
+
+impl Frozen {
+    /// Takes what is buffered now.
+    pub fn take(txn: &kv::Txn) -> Self {
+        Self { writes: txn.overlay(&wire::Span::default()) }
+    }
+
+    /// Whether a key has been written since.
+    pub fn is_changed(&self, txn: &kv::Txn, key: &Bytes) -> bool {
+        let end = [key, &[0][..]].concat();
+        let now = txn.overlay(&wire::Span { start: key.clone(), end: end.into() }).pop().map(|write| write.value);
+        let before = self.writes.binary_search_by(|write| write.key.cmp(key)).ok();
+        now != before.map(|at| self.writes[at].value.clone())
+    }
+
+    fn within(&self, span: &wire::Span) -> Vec<wire::Write> {
+        let from = self.writes.partition_point(|write| write.key < span.start);
+        let to = self.writes.partition_point(|write| write.key < span.end);
+        self.writes[from..to.max(from)].to_vec()
+    }
+}
+
+/// A running statement. Operators that plan at run time keep it.
+pub(crate) struct Statement {
+    pub queries: Arc<QueryEngine>,
+    pub eval: Arc<EvalContext>,
+    pub virtuals: Arc<dyn VirtualTables>,
+    pub task: Arc<TaskContext>,
+    pub view: View,
+    traffic: Traffic,
+    routines: Option<mpsc::Sender<RoutineRequest>>,
+}
+
+/// What a statement sees of the data.
+pub(crate) struct View {
+    /// The snapshot.
+    pub(crate) read_ts: u64,
+    /// The snapshot lies in the past: any replica may answer.
+    pub past: bool,
+    /// Carried by reads that may meet own intents.
+    pub txn: TxnId,
+    /// Own buffered writes of each table read, by storage id, in key order.
+    overlays: HashMap<u32, Arc<Vec<wire::Write>>>,
+    /// Spans read, for SERIALIZABLE; taken over by the transaction before rows are answered.
+    pub(crate) reads: Mutex<Vec<wire::Span>>,
+    _pin: Option<kv::SnapshotPin>,
+}
+
+impl View {
+    /// Takes the statement's snapshot and the own writes to these tables.
+    pub(crate) async fn take(
+        txn: &mut kv::Txn,
+        tables: &[Arc<TableDescriptor>],
+        frozen: Option<&Frozen>,
+    ) -> SqlResult<Self> {
+        let read_ts = txn.snapshot().await?.0;
+        let mut overlays = HashMap::new();
+        let may_have_written = frozen.is_some() || txn.has_writes();
+        for table in tables.iter().filter(|_| may_have_written) {
+            let own = |span: key::KeySpan| match frozen {
+                Some(frozen) => frozen.within(&wire_span(span)),
+                None => txn.overlay(&wire_span(span)),
+            };
+            let writes: Vec<_> =
+                key::table_spans(table.storage_id, &table.sharding).into_iter().flat_map(own).collect();
+            if !writes.is_empty() {
+                overlays.insert(table.storage_id, Arc::new(writes));
+            }
+        }
+        let id = if txn.is_large() { txn.id() } else { TxnId::default() };
+        let past = txn.is_past();
+        Ok(Self { read_ts, past, txn: id, overlays, reads: Mutex::default(), _pin: txn.pin_snapshot() })
+    }
+
+    /// Own writes within spans of a table.
+    pub(crate) fn overlay(&self, storage_id: u32, spans: &[wire::Span]) -> Vec<wire::Write> {
+        let Some(writes) = self.overlays.get(&storage_id) else { return Vec::new() };
+        let inside = |span: &wire::Span| {
+            let from = writes.partition_point(|write| write.key < span.start);
+            let to = if span.end.is_empty() { writes.len() } else { writes.partition_point(|w| w.key < span.end) };
+            &writes[from..to.max(from)]
+        };
+        spans.iter().flat_map(inside).cloned().collect()
+    }
+
+    /// The own write of a key, if there is one; `None` inside for a deletion.
+    pub(crate) fn own_value(&self, storage_id: u32, key: &[u8]) -> Option<Option<Bytes>> {
+        let writes = self.overlays.get(&storage_id)?;
+        let at = writes.binary_search_by(|write| write.key[..].cmp(key)).ok()?;
+        Some(writes[at].value.clone())
+    }
+
+    pub(crate) fn note_read(&self, span: wire::Span) {
+        self.reads.lock().push(span);
+    }
+
+    /// Every row of a table may be read.
+    pub(crate) fn note_rows(&self, table: &TableDescriptor) {
+        self.reads.lock().extend(key::index_spans(table, key::PRIMARY_INDEX).into_iter().map(wire_span));
+    }
+}
+
+impl Statement {
+    pub(crate) fn new(context: &RunContext, view: View, batch_rows: usize) -> Arc<Self> {
+        let queries = Arc::clone(&context.queries);
+        let config = queries.config.clone();
+        // Changing a setting copies all of them.
+        let task =
+            queries.memory.task(if batch_rows == BATCH_ROWS { config } else { config.with_batch_size(batch_rows) });
+        Arc::new(Self {
+            queries,
+            eval: Arc::clone(&context.eval),
+            virtuals: Arc::clone(&context.virtuals),
+            task,
+            view,
+            traffic: Traffic::default(),
+            routines: context.routines.clone(),
+        })
+    }
+
+    /// Has the session compute expressions that call routines.
+    pub(crate) async fn call_routines(&self, exprs: &Arc<[Expr]>, rows: Vec<Vec<Datum>>) -> SqlResult<Vec<Vec<Datum>>> {
+        let gone = || SqlError::unsupported("a function of one's own in this place");
+        let (reply, answer) = oneshot::channel();
+        let requests = self.routines.as_ref().ok_or_else(gone)?;
+        requests.send(RoutineRequest { exprs: Arc::clone(exprs), rows, reply }).await.map_err(|_| gone())?;
+        answer.await.map_err(|_| gone())?
+    }
+}
+
+impl Statement {
+    /// Counts of what shards send for it.
+    pub(crate) fn traffic(&self) -> Counting<'_> {
+        Counting([&self.traffic, &self.queries.traffic])
+    }
+
+    /// A part of the statement's account; growing it fails with 53200 once memory is used up.
+    pub(crate) fn reservation(&self, name: &str) -> MemoryReservation {
+        MemoryConsumer::new(name).register(self.task.memory_pool())
+    }
+
+    /// Reads keys at the statement's snapshot.
+    pub(crate) fn reader(&self) -> kv::SnapshotReader {
+        kv::SnapshotReader::new(self.queries.client.clone(), self.view.txn, self.view.read_ts).of_past(self.view.past)
+    }
+}
+
+impl std::fmt::Debug for Statement {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Statement").finish_non_exhaustive()
+    }
+}
+
+/// An error of DataFusion as a statement's error.
+pub(crate) fn failed(error: datafusion::error::DataFusionError) -> SqlError {
+    fragment::from_datafusion(&error)
+}
+
+impl Statement {
+    /// How the optimizer computes this statement's constant expressions.
+    pub(crate) fn folding(&self) -> optimizer::optimize::Folding<'_> {
+        optimizer::optimize::Folding {
+            eval: &self.eval,
+            evaluate: |eval, expr| crate::lower::Exprs::new(eval, &arrow::datatypes::Schema::empty()).evaluate(expr),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! GROUP BY and aggregates over few rows.
+
+use std::collections::{HashMap, HashSet};
+
+use access::eval;
+use functions::Accumulator;
+use plan::{AggregateCall, Expr, SortKey};
+use proto::SqlResult;
+use types::{Datum, SqlType, ordered::write_value as canonical_key};
+
+use super::run::compare_by;
+
+/// A group: its keys and the states of its aggregates.
+type Group = (Vec<Datum>, Vec<State>);
+
+/// An aggregate on its way.
+struct State {
+    accumulator: Box<dyn Accumulator>,
+    /// Sort keys and arguments of its rows, if it takes them in an order.
+    waiting: Vec<(Vec<Datum>, Vec<Datum>)>,
+}
+
+/// A call and the order in which it takes its rows. Different ones are told by sorting, too.
+struct Call<'c> {
+    call: &'c AggregateCall,
+    order: Vec<SortKey>,
+}
+
+/// One row for each group, in the order in which they begin: the keys, then the aggregates.
+pub(crate) fn group<'r>(
+    rows: impl Iterator<Item = &'r [Datum]>,
+    keys: &[Expr],
+    calls: &[AggregateCall],
+    context: &eval::Context<'_>,
+) -> SqlResult<Vec<Vec<Datum>>> {
+    let calls: Vec<Call<'_>> = calls.iter().map(Call::of).collect();
+    let fresh = || calls.iter().map(Call::begin).collect::<Vec<_>>();
+    let mut groups: Vec<Group> = Vec::new();
+    let mut known: HashMap<Vec<u8>, usize> = HashMap::new();
+    if keys.is_empty() {
+        groups.push((Vec::new(), fresh()));
+    }
+    for row in rows {
+        let at = if keys.is_empty() {
+            0
+        } else {
+            let values = keys.iter().map(|key| context.value(key, row)).collect::<SqlResult<Vec<_>>>()?;
+            *known.entry(identity(keys, &values)?).or_insert_with(|| {
+                groups.push((values, fresh()));
+                groups.len() - 1
+            })
+        };
+        for (call, state) in calls.iter().zip(&mut groups[at].1) {
+            call.add(row, state, context)?;
+        }
+    }
+    let finished = |(mut row, states): Group| {
+        for (call, state) in calls.iter().zip(states) {
+            row.push(call.finish(state)?);
+        }
+        Ok(row)
+    };
+    groups.into_iter().map(finished).collect()
+}
+
+/// The first row of each value of some expressions.
+pub(crate) fn first_of_each(
+    rows: Vec<Vec<Datum>>,
+    keys: &[Expr],
+    context: &eval::Context<'_>,
+) -> SqlResult<Vec<Vec<Datum>>> {
+    let (mut seen, mut first) = (HashSet::new(), Vec::new());
+    for row in rows {
+        let values = keys.iter().map(|key| context.value(key, &row)).collect::<SqlResult<Vec<_>>>()?;
+        if seen.insert(identity(keys, &values)?) {
+            first.push(row);
+        }
+    }
+    Ok(first)
+}
+
+impl<'c> Call<'c> {
+    fn of(call: &'c AggregateCall) -> Self {
+        let ascending = |arg: &Expr| SortKey { expr: arg.clone(), descending: false, nulls_first: false };
+        let args = call.args.iter().filter(|_| call.distinct).map(ascending);
+        Self { call, order: call.order_by.iter().cloned().chain(args).collect() }
+    }
+
+    fn begin(&self) -> State {
+        let types: Vec<SqlType> = self.call.args.iter().map(Expr::sql_type).collect();
+        State { accumulator: (self.call.function.accumulator)(&types), waiting: Vec::new() }
+    }
+
+    fn add(&self, row: &[Datum], state: &mut State, context: &eval::Context<'_>) -> SqlResult<()> {
+        if let Some(filter) = &self.call.filter
+            && !context.condition(filter, row)?
+        {
+            return Ok(());
+        }
+        let args = self.call.args.iter().map(|arg| context.value(arg, row)).collect::<SqlResult<Vec<_>>>()?;
+        if self.call.function.strict && args.iter().any(Datum::is_null) {
+            return Ok(());
+        }
+        if self.order.is_empty() {
+            return state.accumulator.update(&args);
+        }
+        let keys = self.order.iter().map(|key| context.value(&key.expr, row)).collect::<SqlResult<_>>()?;
+        state.waiting.push((keys, args));
+        Ok(())
+    }
+
+    fn finish(&self, State { mut accumulator, mut waiting }: State) -> SqlResult<Datum> {
+        waiting.sort_by(|a, b| compare_by(&self.order, &a.0, &b.0));
+        if self.call.distinct {
+            waiting.dedup_by(|a, b| compare_by(&self.order, &a.0, &b.0).is_eq());
+        }
+        waiting.iter().try_for_each(|(_, args)| accumulator.update(args))?;
+        accumulator.finish()
+    }
+}
+
+/// The same bytes for values that are one group.
+fn identity(keys: &[Expr], values: &[Datum]) -> SqlResult<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(16 * keys.len());
+    for (key, value) in keys.iter().zip(values) {
+        bytes.push(u8::from(value.is_null()));
+        let start = bytes.len();
+        if !value.is_null() {
+            canonical_key(key.sql_type(), value, &mut bytes)?;
+        }
+        // Keys may be prefixes of each other; the length tells them apart.
+        let length = bytes.len() - start;
+        bytes.extend_from_slice(&length.to_be_bytes());
+    }
+    Ok(bytes)
+}

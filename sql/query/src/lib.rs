@@ -1,0 +1,39 @@
+//! Runs queries: vectorized by DataFusion over fragments at the shards, or by a row interpreter where rows are few.
+//!
+//! # Life of a vectorized query
+//! 1. The `optimizer` turns the bound query into a tree of relations and rewrites it.
+//! 2. `lower` makes physical operators of it; filters, projections, limits and partial aggregates go into the fragments
+//!    that the shards run (`scan`).
+//! 3. DataFusion pulls batches through; `operators` adds what it does not have.
+//!
+//! Short reads through indexes take the [`interpreter`] instead. Queries over the system catalog alone leave out the last
+//! two steps while they meet few rows (`catalog_interpreter`).
+//!
+//! Types, NULLs, order and errors are PostgreSQL's: expressions are our own functions except where DataFusion's mean
+//! exactly the same, and values are compared through keys (see the `fragment` crate).
+//!
+//! Does not: bind, write, lock rows, or know sessions.
+
+#![allow(clippy::disallowed_methods, reason = "statements tell the time; nothing here is applied by a state machine")]
+
+mod batch_size;
+mod catalog_interpreter;
+mod compute_pool;
+mod context;
+mod explain;
+mod initial_plans;
+pub mod interpreter;
+mod lower;
+mod operators;
+mod queue;
+mod run;
+mod scan;
+
+pub use context::{Frozen, QueryEngine, QueryOptions, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
+pub use explain::{Explained, Figure, Note, Showing, xml, yaml};
+pub(crate) use lower::row_count;
+pub use queue::Place;
+pub use run::{Rows, analyze, explain, run_with_keys};
+
+#[cfg(test)]
+mod tests;

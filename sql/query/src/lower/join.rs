@@ -1,0 +1,251 @@
+//! Joins: by hash where an equality divides the sides, otherwise by comparing each pair.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{Schema, SchemaRef};
+use datafusion::{
+    common::{JoinSide, JoinType, NullEquality},
+    physical_expr::{PhysicalExprRef, expressions::Column as ColumnExpr},
+    physical_plan::{
+        ExecutionPlan,
+        joins::{
+            HashJoinExec, PartitionMode,
+            utils::{ColumnIndex, JoinFilter},
+        },
+        projection::ProjectionExec,
+    },
+};
+use fragment::{HashJoin, is_encodable};
+use optimizer::{
+    expr::{columns_of, conjunction, is_immutable, remap, sql_type},
+    ir::{Join, Rel},
+    optimize::{
+        equality::{Equality, divide},
+        estimate::Estimator,
+    },
+};
+use plan::Expr;
+use proto::SqlResult;
+
+use super::{Lower, Lowered, Scope, colocation::is_colocated, single};
+use crate::{
+    context::failed,
+    explain::{Note, deparse_all},
+    operators::{NestedLoop, OperatorExec},
+    scan::{Meeting, ShardScanExec},
+};
+
+/// Estimated rows that a shard may keep in memory for a join: some hundred megabytes.
+const PUSHED_ROWS_MAX: f64 = 1e6;
+
+/// Both inputs of a join with what is known of its condition.
+struct Sides {
+    left: Lowered,
+    right: Lowered,
+    /// Keys of the left and right side.
+    keys: Vec<(PhysicalExprRef, PhysicalExprRef)>,
+    nulls: NullEquality,
+    filter: Option<JoinFilter>,
+    /// The right side is built and the left one streams past it.
+    build_right: bool,
+}
+
+impl Lower<'_> {
+    pub(super) fn join(&self, kind: Join, left: &Rel, right: &Rel, on: &[Expr], scope: &Scope) -> SqlResult<Lowered> {
+        let (equalities, rest) = divide(on, left.arity());
+        let colocated = is_colocated(left, right, &equalities);
+        let estimator = Estimator::default();
+        let (left_rows, right_rows) = (estimator.rows(left), estimator.rows(right));
+        // What shards answer should not be more than what they read.
+        let may_push =
+            on.iter().all(is_immutable) && estimator.join_rows(kind, left, right, on) <= left_rows + right_rows;
+        let (built_rows, build_right) = (left_rows.min(right_rows), right_rows < left_rows);
+        let columns = [left.columns.clone(), right.columns.clone()].concat();
+        let text = self.explain.then(|| (deparse_all(&without(on, &rest), &columns), deparse_all(&rest, &columns)));
+        let (left_plan, right_plan) = (self.rel(left, scope)?, self.rel(right, scope)?);
+        let (left_schema, right_schema) = (left_plan.plan.schema(), right_plan.plan.schema());
+        let mut keys = Vec::with_capacity(equalities.len());
+        for equality in &equalities {
+            keys.push(self.join_key(equality, &left_schema, &right_schema)?);
+        }
+        let filter = self.join_filter(&rest, &left_schema, &right_schema)?;
+        let nulls = match equalities.first() {
+            Some(equality) if equality.nulls => NullEquality::NullEqualsNull,
+            _ => NullEquality::NullEqualsNothing,
+        };
+        let sides = Sides { left: left_plan, right: right_plan, keys, nulls, filter, build_right };
+        let hashed = !sides.keys.is_empty();
+        let pushed = if may_push && hashed { sides.push(kind, colocated, built_rows)? } else { None };
+        let is_pushed = pushed.is_some();
+        let (plan, mut left_note, mut right_note) = match pushed {
+            Some(plan) => (plan, sides.left.note, sides.right.note),
+            None => sides.finish(kind)?,
+        };
+        let gather = self.note(|| left_note.clone());
+        if is_pushed {
+            (left_note, right_note) = (left_note.into_fragment(), right_note.into_fragment());
+        }
+        let note = self.note(|| {
+            let mut note = Note::titled(title(kind, hashed));
+            let (hash, rest) = text.unwrap_or_default();
+            note.details.extend((!hash.is_empty()).then(|| format!("Hash Cond: {hash}")));
+            note.details.extend((!rest.is_empty()).then(|| format!("Join Filter: {rest}")));
+            let build = |note: Note| if hashed { Note::titled("Hash").with_child(note) } else { note };
+            let note = if build_right {
+                note.with_child(left_note).with_child(build(right_note))
+            } else {
+                note.with_child(right_note).with_child(build(left_note))
+            };
+            let note = if is_pushed { gather.in_fragment(&|_| note.clone().labelled("Fragment")) } else { note };
+            note.metered(&plan)
+        });
+        Ok(Lowered { plan, note })
+    }
+
+    fn join_key(
+        &self,
+        equality: &Equality,
+        left: &SchemaRef,
+        right: &SchemaRef,
+    ) -> SqlResult<(PhysicalExprRef, PhysicalExprRef)> {
+        let (a, b) = (sql_type(&equality.left).oid, sql_type(&equality.right).oid);
+        let (left, right) = (self.exprs(left), self.exprs(right));
+        if a == b {
+            return Ok((left.key(&equality.left)?, right.key(&equality.right)?));
+        }
+        Ok((left.widened(&equality.left, b)?, right.widened(&equality.right, a)?))
+    }
+
+    /// Conditions over both sides, evaluated over the columns that they read.
+    fn join_filter(&self, on: &[Expr], left: &SchemaRef, right: &SchemaRef) -> SqlResult<Option<JoinFilter>> {
+        if on.is_empty() {
+            return Ok(None);
+        }
+        let mut condition = conjunction(on.to_vec());
+        let columns: Vec<usize> = columns_of(&condition).into_iter().collect();
+        let width = left.fields().len();
+        let mut indexes = Vec::with_capacity(columns.len());
+        let mut fields = Vec::with_capacity(columns.len());
+        for at in &columns {
+            let (index, side, schema) =
+                if *at < width { (*at, JoinSide::Left, left) } else { (at - width, JoinSide::Right, right) };
+            indexes.push(ColumnIndex { index, side });
+            fields.push(Arc::new(schema.field(index).clone().with_nullable(true)));
+        }
+        remap(&mut condition, &|at| columns.binary_search(&at).unwrap_or_default());
+        let schema = Arc::new(Schema::new(fields));
+        let expression = self.exprs(&schema).lower(&condition)?;
+        Ok(Some(JoinFilter::new(expression, indexes, schema)))
+    }
+}
+
+impl Sides {
+    fn finish(self, kind: Join) -> SqlResult<(Arc<dyn ExecutionPlan>, Note, Note)> {
+        if self.keys.is_empty() {
+            let Self { left, right, filter, build_right, .. } = self;
+            let (left_note, right_note) = (left.note, right.note);
+            let (left, right) = (single(left.plan), single(right.plan));
+            let mut fields = left.schema().fields().to_vec();
+            if !matches!(kind, Join::Semi | Join::Anti) {
+                fields.extend(right.schema().fields().iter().cloned());
+            }
+            let fields = fields.iter().map(|field| field.as_ref().clone().with_nullable(true)).collect::<Vec<_>>();
+            let filter = filter.map(Arc::new);
+            let operator = NestedLoop { kind, keep_right: build_right, filter };
+            let plan = OperatorExec::new(operator, vec![left, right], Arc::new(Schema::new(fields)));
+            return Ok((Arc::new(plan), left_note, right_note));
+        }
+        let (left, right) = (Arc::clone(&self.left.plan), Arc::clone(&self.right.plan));
+        Ok((self.hash_join(kind, left, right)?, self.left.note, self.right.note))
+    }
+
+    /// A join by hash of two plans for the sides.
+    fn hash_join(
+        &self,
+        kind: Join,
+        left: Arc<dyn ExecutionPlan>,
+        right: Arc<dyn ExecutionPlan>,
+    ) -> SqlResult<Arc<dyn ExecutionPlan>> {
+        let build_right = self.build_right;
+        let (left_width, right_width) = (left.schema().fields().len(), right.schema().fields().len());
+        let join_type = join_type(kind, build_right);
+        let (build, probe) = if build_right { (right, left) } else { (left, right) };
+        let filter = self.filter.clone().map(|filter| if build_right { filter.swap() } else { filter });
+        let in_order = |(left, right)| if build_right { (right, left) } else { (left, right) };
+        let keys: Vec<_> = self.keys.iter().cloned().map(in_order).collect();
+        let build = single(build);
+        let mode = PartitionMode::CollectLeft;
+        let join = HashJoinExec::try_new(build, probe, keys, filter, &join_type, None, mode, self.nulls, false);
+        let joined = Arc::new(HashJoin::new(join.map_err(failed)?));
+        let both = !matches!(kind, Join::Semi | Join::Anti);
+        if build_right && both { swap_back(joined, left_width, right_width) } else { Ok(joined) }
+    }
+
+    /// The join as fragments of the shards that hold both sides, if there are such. The leaves are in the order of the plan:
+    /// the built side first.
+    fn push(&self, kind: Join, colocated: bool, built_rows: f64) -> SqlResult<Option<Arc<dyn ExecutionPlan>>> {
+        let scan = |side: &Lowered| side.plan.downcast_ref::<ShardScanExec>().cloned();
+        let (Some(left), Some(right)) = (scan(&self.left), scan(&self.right)) else { return Ok(None) };
+        let needs = match kind {
+            Join::Inner | Join::Semi => (true, true),
+            Join::Left | Join::Anti => (true, false),
+            Join::Right => (false, true),
+            Join::Full => (false, false),
+        };
+        let join = |left, right| self.hash_join(kind, left, right);
+        let pushed = if self.build_right {
+            let meeting = Meeting { colocated, needs: (needs.1, needs.0) };
+            right.joined(&left, meeting, |right, left| join(left, right))?
+        } else {
+            left.joined(&right, Meeting { colocated, needs }, join)?
+        };
+        let fits = |pushed: &ShardScanExec| built_rows <= PUSHED_ROWS_MAX * pushed.shards() as f64;
+        let pushed = pushed.filter(|pushed| fits(pushed) && is_encodable(pushed.fragment()));
+        Ok(pushed.map(|pushed| Arc::new(pushed) as Arc<_>))
+    }
+}
+
+/// DataFusion builds its left side, so a join whose right side is built has its sides exchanged.
+fn join_type(kind: Join, swapped: bool) -> JoinType {
+    match (kind, swapped) {
+        (Join::Inner, _) => JoinType::Inner,
+        (Join::Full, _) => JoinType::Full,
+        (Join::Left, false) | (Join::Right, true) => JoinType::Left,
+        (Join::Right, false) | (Join::Left, true) => JoinType::Right,
+        (Join::Semi, false) => JoinType::LeftSemi,
+        (Join::Semi, true) => JoinType::RightSemi,
+        (Join::Anti, false) => JoinType::LeftAnti,
+        (Join::Anti, true) => JoinType::RightAnti,
+    }
+}
+
+/// Puts the columns of a join with exchanged sides back in order.
+fn swap_back(plan: Arc<dyn ExecutionPlan>, left: usize, right: usize) -> SqlResult<Arc<dyn ExecutionPlan>> {
+    let schema = plan.schema();
+    let order = (right..right + left).chain(0..right);
+    let columns: Vec<(PhysicalExprRef, String)> = order
+        .map(|at| {
+            let name = schema.field(at).name();
+            (Arc::new(ColumnExpr::new(name, at)) as PhysicalExprRef, name.clone())
+        })
+        .collect();
+    Ok(Arc::new(ProjectionExec::try_new(columns, plan).map_err(failed)?))
+}
+
+fn without(on: &[Expr], rest: &[Expr]) -> Vec<Expr> {
+    let texts: Vec<String> = rest.iter().map(|expr| format!("{expr:?}")).collect();
+    on.iter().filter(|expr| !texts.contains(&format!("{expr:?}"))).cloned().collect()
+}
+
+fn title(kind: Join, hashed: bool) -> String {
+    let method = if hashed { "Hash" } else { "Nested Loop" };
+    match kind {
+        Join::Inner if hashed => "Hash Join".to_owned(),
+        Join::Inner => "Nested Loop".to_owned(),
+        Join::Left => format!("{method} Left Join"),
+        Join::Right => format!("{method} Right Join"),
+        Join::Full => format!("{method} Full Join"),
+        Join::Semi => format!("{method} Semi Join"),
+        Join::Anti => format!("{method} Anti Join"),
+    }
+}

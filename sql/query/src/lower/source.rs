@@ -1,0 +1,249 @@
+//! Leaves: tables, VALUES, WITH queries, system catalog tables.
+
+use std::sync::Arc;
+
+use access::{eval, relation_counts::Counted, rows::wire_span};
+use arrow::datatypes::Schema;
+use catalog::{IndexId, SystemColumn, key};
+use datafusion::physical_plan::{ExecutionPlan, empty::EmptyExec};
+use fragment::{ScanColumn, ScanLeaf, ScanSpec};
+use functions::RelationUse;
+use optimizer::{
+    ir::{Rel, Scan},
+    virtual_tables::VirtualScan,
+};
+use plan::Expr;
+use proto::{SqlError, SqlResult};
+use types::{Datum, Oid};
+
+use super::{Lower, Lowered, Scope, schema_of};
+use crate::{
+    explain::Note,
+    operators::{OperatorExec, Recursive, Shared, SharedScan, ValuesRows, VirtualRows, batch_of},
+    scan::{Entries, IndexScan, ShardScan, ShardScanExec, bounds},
+};
+
+impl Lower<'_> {
+    pub(super) fn unit(&self) -> SqlResult<Lowered> {
+        let schema = Arc::new(Schema::empty());
+        let rows = Shared::ready(vec![batch_of(&schema, &[], &[Vec::new()])?]);
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(SharedScan(Arc::new(rows)), Vec::new(), schema));
+        Ok(Lowered { plan, note: self.note(|| Note::titled("Result")) })
+    }
+
+    pub(super) fn empty(&self, rel: &Rel) -> SqlResult<Lowered> {
+        let plan = Arc::new(EmptyExec::new(schema_of(&rel.columns)));
+        let note = self.note(|| Note::titled("Result").detail("One-Time Filter: false"));
+        Ok(Lowered { plan, note })
+    }
+
+    /// A scan of the rows that may satisfy some conditions. The conditions are applied by the caller.
+    pub(super) fn scan(&self, rel: &Rel, scan: &Scan, conditions: &[Expr]) -> SqlResult<Lowered> {
+        if let Some(members) = &scan.members {
+            return self.members(rel, scan, members, conditions);
+        }
+        let table = &scan.table;
+        let access = bounds::choose(scan, conditions)?;
+        if access.spans.is_empty() {
+            return self.empty(rel);
+        }
+        if let Some(lowered) = self.inverted_scan(rel, scan, &access, conditions)? {
+            return Ok(lowered);
+        }
+        let view = &self.statement.view;
+        access.spans.iter().for_each(|span| view.note_read(span.clone()));
+        if !access.is_primary(scan) {
+            let detail = self.explain.then(|| access.describe(scan)).flatten();
+            return self.index_scan(rel, scan, (access.index.id, Entries::Spans(access.spans.into())), detail);
+        }
+        let (columns, counted) = (self.scan_columns(rel, scan)?, access.counted(scan));
+        self.count_scan(counted);
+        let spec =
+            ScanSpec { table: table.name.clone(), columns, with_key: scan.with_key, spans: Vec::new(), limit: None };
+        let partitions = bounds::partition(&self.statement.queries.client, &access.spans);
+        let shards = partitions.len();
+        let parts = partitions.into_iter().map(|spans| vec![spans]).collect();
+        let shard_scan = ShardScan { tables: vec![table.storage_id], counted: Some(counted), parts };
+        let leaf = Arc::new(ScanLeaf::new(Arc::new(spec)));
+        let plan: Arc<dyn ExecutionPlan> =
+            Arc::new(ShardScanExec::new(Arc::clone(self.statement), Arc::new(shard_scan), leaf));
+        let note = self.note(|| {
+            let mut leaf = Note::titled(format!("Scan on {}", scan_name(scan)));
+            leaf.details.extend(access.describe(scan));
+            let gather = Note::titled("Gather").detail(format!("Shards: {shards}")).metered(&plan);
+            gather.with_child(leaf.labelled("Fragment"))
+        });
+        Ok(Lowered { plan, note })
+    }
+
+    /// What is read of each row.
+    fn scan_columns(&self, rel: &Rel, scan: &Scan) -> SqlResult<Vec<(String, ScanColumn)>> {
+        let column = |(at, column): (&usize, &optimizer::ir::Column)| {
+            let Some(descriptor) = scan.table.columns.get(*at) else {
+                let system = SystemColumn::ALL.get(at - scan.table.columns.len());
+                let system = system.ok_or_else(|| SqlError::internal("a scan of an unknown column"))?;
+                let (id, oid) = (system.number(), system.sql_type().oid);
+                let missing = system.missing(scan.table.oid);
+                return Ok((column.name.to_string(), ScanColumn { id, oid, missing }));
+            };
+            let missing = catalog::row::missing_value(descriptor)?;
+            Ok((column.name.to_string(), ScanColumn { id: descriptor.id, oid: descriptor.sql_type.oid, missing }))
+        };
+        scan.positions.iter().zip(&rel.columns).map(column).collect()
+    }
+
+    /// Rows through an inverted index, if there is one that is better than another access.
+    fn inverted_scan(
+        &self,
+        rel: &Rel,
+        scan: &Scan,
+        other: &bounds::Access<'_>,
+        conditions: &[Expr],
+    ) -> SqlResult<Option<Lowered>> {
+        let Some(inverted) = other.better_inverted(scan, conditions) else { return Ok(None) };
+        let context = eval::Context { session: &self.statement.eval, params: &[] };
+        // What cannot be computed ahead, such as a value that another query is to bring, is left to the rows.
+        let Ok(Some(postings)) = inverted.postings(&scan.table, &context) else { return Ok(None) };
+        postings.spans().for_each(|span| self.statement.view.note_read(span.clone()));
+        let detail = format!("Terms: {}", postings.spans().count());
+        let rows = key::index_spans(&scan.table, key::PRIMARY_INDEX).into_iter().map(wire_span).collect();
+        self.index_scan(rel, scan, (inverted.index, Entries::Postings(postings, rows)), Some(detail)).map(Some)
+    }
+
+    /// Rows through a secondary index.
+    fn index_scan(
+        &self,
+        rel: &Rel,
+        scan: &Scan,
+        (index, entries): (IndexId, Entries),
+        detail: Option<String>,
+    ) -> SqlResult<Lowered> {
+        // The rows that the entries name are read too; which they are is not known yet.
+        self.statement.view.note_rows(&scan.table);
+        let counted = Counted::index(&scan.table, index);
+        self.count_scan(counted);
+        let operator = IndexScan {
+            statement: Arc::clone(self.statement),
+            storage_id: scan.table.storage_id,
+            entries,
+            columns: self.scan_columns(rel, scan)?.into_iter().map(|(_, column)| column).collect(),
+            with_key: scan.with_key,
+            counted,
+        };
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema_of(&rel.columns)));
+        let note = self.note(|| {
+            let name = scan.table.index(index).map_or("", |index| &index.name);
+            let mut note = Note::titled(format!("Index Scan using {name} on {}", scan_name(scan)));
+            note.details.extend(detail);
+            note.metered(&plan)
+        });
+        Ok(Lowered { plan, note })
+    }
+
+    /// Counts a scan for the statistics, unless it is only explained.
+    fn count_scan(&self, counted: Counted) {
+        counted.add(&self.statement.eval, RelationUse::Scans, usize::from(!self.explain));
+    }
+
+    pub(super) fn values(&self, rel: &Rel, rows: &[Vec<Expr>]) -> SqlResult<Lowered> {
+        let schema = schema_of(&rel.columns);
+        let constant = |expr: &Expr| match expr {
+            Expr::Constant { value, .. } => Some(value.clone()),
+            _ => None,
+        };
+        let constants: Option<Vec<Vec<Datum>>> = rows.iter().map(|row| row.iter().map(constant).collect()).collect();
+        let plan = match constants {
+            Some(rows) => {
+                let types: Vec<Oid> = rel.columns.iter().map(|column| column.sql_type.oid).collect();
+                let size = self.statement.task.session_config().batch_size();
+                let batches = rows.chunks(size).map(|rows| batch_of(&schema, &types, rows));
+                let shared = Shared::ready(batches.collect::<SqlResult<_>>()?);
+                OperatorExec::new(SharedScan(Arc::new(shared)), Vec::new(), schema)
+            }
+            None => {
+                let none = Schema::empty();
+                let exprs = self.exprs(&none);
+                let rows = rows.iter().map(|row| exprs.lower_all(row)).collect::<SqlResult<Vec<_>>>()?;
+                OperatorExec::new(ValuesRows { rows: Arc::new(rows) }, Vec::new(), schema)
+            }
+        };
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(plan);
+        Ok(Lowered { note: self.note(|| Note::titled("Values Scan").metered(&plan)), plan })
+    }
+
+    pub(super) fn shared(&self, rel: &Rel, id: usize, scope: &Scope) -> SqlResult<Lowered> {
+        let shared = scope.get(id)?;
+        let plan: Arc<dyn ExecutionPlan> =
+            Arc::new(OperatorExec::new(SharedScan(Arc::clone(shared)), Vec::new(), schema_of(&rel.columns)));
+        Ok(Lowered { note: self.note(|| Note::titled("CTE Scan").metered(&plan)), plan })
+    }
+
+    pub(super) fn with(&self, shared: &[(usize, Rel)], body: &Rel, scope: &Scope) -> SqlResult<Lowered> {
+        let mut scope = scope.clone();
+        let mut notes = Vec::new();
+        for (id, rel) in shared {
+            let Lowered { plan, note } = self.single_rel(rel, &scope)?;
+            let rows = Shared::planned(plan, Arc::clone(&self.statement.task));
+            scope = scope.with(*id, Arc::new(rows));
+            notes.push(note.labelled("CTE"));
+        }
+        let mut lowered = self.rel(body, &scope)?;
+        lowered.note.children.extend(notes);
+        Ok(lowered)
+    }
+
+    pub(super) fn recursive(
+        &self,
+        rel: &Rel,
+        id: usize,
+        first: &Rel,
+        step: &Rel,
+        distinct: bool,
+        scope: &Scope,
+    ) -> SqlResult<Lowered> {
+        let schema = schema_of(&rel.columns);
+        let input = self.single_rel(first, scope)?;
+        let distinct = distinct.then(|| self.all_keys(rel, &schema)).transpose()?;
+        let step_note = if self.explain {
+            let last = Shared::ready(Vec::new());
+            let step = optimizer::optimize::optimize(&self.statement.folding(), step.clone())?;
+            self.rel(&step, &scope.with(id, Arc::new(last)))?.note
+        } else {
+            Note::default()
+        };
+        let operator = Recursive {
+            statement: Arc::clone(self.statement),
+            scope: scope.clone(),
+            id,
+            step: Arc::new(step.clone()),
+            distinct,
+        };
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, vec![input.plan], schema));
+        let note =
+            self.note(|| Note::titled("Recursive Union").metered(&plan).with_child(input.note).with_child(step_note));
+        Ok(Lowered { plan, note })
+    }
+
+    /// Rows of the system catalog that may satisfy some conditions. The conditions are applied by the caller.
+    pub(super) fn virtual_table(&self, rel: &Rel, scan: &VirtualScan, conditions: &[Expr]) -> Lowered {
+        let operator = VirtualRows {
+            statement: Arc::clone(self.statement),
+            schema: scan.schema.clone(),
+            name: scan.name.clone(),
+            wanted: Arc::new(scan.wanted(conditions)),
+            types: rel.columns.iter().map(|column| column.sql_type.oid).collect(),
+        };
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema_of(&rel.columns)));
+        let note = self.note(|| Note::titled(format!("Catalog Scan on {}.{}", scan.schema, scan.name)).metered(&plan));
+        Lowered { plan, note }
+    }
+}
+
+/// `table` or `table alias`.
+fn scan_name(scan: &Scan) -> String {
+    if *scan.alias == *scan.table.name || scan.alias.is_empty() {
+        scan.table.name.clone()
+    } else {
+        format!("{} {}", scan.table.name, scan.alias)
+    }
+}

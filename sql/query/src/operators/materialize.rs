@@ -1,0 +1,131 @@
+//! Rows that a subquery reads whatever the outer row is.
+//!
+//! A subquery that stays one is planned and run for each outer row. What it reads of its own is then asked of the shards
+//! again and again, unless an index leads to the rows of each outer one. So after some runs those rows are read once, kept,
+//! and only the rest of the subquery runs on. Where they are many, everything stays as it was.
+
+use std::sync::Arc;
+
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use futures::StreamExt;
+use optimizer::{
+    expr::{columns_of, has_effects, has_outer, is_correlated, is_volatile, rewrite_rel},
+    ir::{Node, Rel},
+    optimize::{new_shared, without_unread},
+};
+use plan::Expr;
+use tokio::sync::OnceCell;
+
+use super::Shared;
+use crate::{
+    context::Statement,
+    lower,
+    lower::{Scope, indexed},
+};
+
+/// Runs before rows are kept: for fewer it is better to ask shards for those that each run needs.
+pub(super) const RUNS_BEFORE: usize = 8;
+
+/// Bytes of rows that one subquery may keep: more take as long to go through as it takes to ask for the right ones.
+const KEPT_BYTES: usize = 64 << 20;
+
+/// A subquery over kept rows.
+#[derive(Debug)]
+pub(super) struct Kept {
+    /// It reads its own rows as shared ones.
+    pub(super) rel: Rel,
+    /// What they are, by number.
+    inputs: Vec<(usize, Rel)>,
+    rows: OnceCell<Option<Held>>,
+}
+
+/// Rows that are there.
+#[derive(Debug)]
+struct Held {
+    scope: Scope,
+    _memory: MemoryReservation,
+}
+
+impl Kept {
+    /// `None` for a subquery whose own rows are not worth keeping.
+    pub(super) fn of(rel: &Rel) -> Option<Self> {
+        let mut inputs = Vec::new();
+        let mut rel = rel.clone();
+        if !is_correlated(&mut rel) {
+            return None;
+        }
+        let rel = divide(without_unread(rel), &[], &mut inputs);
+        (!inputs.is_empty()).then(|| Self { rel, inputs, rows: OnceCell::new() })
+    }
+
+    /// Where the subquery finds the rows; `None` if they are too many or cannot be read. Then the subquery itself tells why.
+    pub(super) async fn scope(&self, statement: &Arc<Statement>, scope: &Scope) -> Option<&Scope> {
+        let held = self.rows.get_or_init(|| self.read(statement, scope)).await;
+        held.as_ref().map(|held| &held.scope)
+    }
+
+    async fn read(&self, statement: &Arc<Statement>, scope: &Scope) -> Option<Held> {
+        let memory = MemoryConsumer::new("Materialize").register(statement.task.memory_pool());
+        let mut found = scope.clone();
+        let mut bytes = 0;
+        for (id, rel) in &self.inputs {
+            let mut rows = lower::start(statement, scope, rel.clone()).ok()?;
+            let mut batches = Vec::new();
+            while let Some(batch) = rows.next().await {
+                let batch = batch.ok()?;
+                bytes += batch.get_array_memory_size();
+                if bytes > KEPT_BYTES || memory.try_grow(batch.get_array_memory_size()).is_err() {
+                    return None;
+                }
+                batches.push(batch);
+            }
+            found = found.with(*id, Arc::new(Shared::ready(batches)));
+        }
+        Some(Held { scope: found, _memory: memory })
+    }
+}
+
+/// The relation with its uncorrelated parts taken out; `above` are the correlated conditions over it.
+fn divide(mut rel: Rel, above: &[Expr], inputs: &mut Vec<(usize, Rel)>) -> Rel {
+    if !is_correlated(&mut rel) {
+        return keep(rel, above, inputs);
+    }
+    if let Node::Filter { input, conditions } = rel.node {
+        let (correlated, own): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(has_outer);
+        if correlated.is_empty() || own.iter().any(is_volatile) {
+            return divide(*input, &[], inputs).filter(own).filter(correlated);
+        }
+        return divide((*input).filter(own), &correlated, inputs).filter(correlated);
+    }
+    if matches!(rel.node, Node::Recursive { .. }) {
+        return rel;
+    }
+    for input in rel.inputs_mut() {
+        let inner = std::mem::replace(input, Rel::unit());
+        *input = divide(inner, &[], inputs);
+    }
+    rel
+}
+
+fn keep(mut rel: Rel, above: &[Expr], inputs: &mut Vec<(usize, Rel)>) -> Rel {
+    let leads = |at: usize| indexed(&rel, &rel.column(at)).is_some();
+    let has_index = above.iter().any(|condition| columns_of(condition).into_iter().any(leads));
+    let mut varies = false;
+    rewrite_rel(&mut rel, 0, &mut |expr, _| varies |= is_volatile(expr) || has_effects(expr));
+    if has_index || varies || !reads_table(&rel) || reads_shared(&rel) {
+        return rel;
+    }
+    let id = new_shared();
+    let columns = rel.columns.clone();
+    inputs.push((id, rel));
+    Rel::new(Node::Shared(id), columns)
+}
+
+fn reads_table(rel: &Rel) -> bool {
+    matches!(rel.node, Node::Scan(_)) || rel.inputs().into_iter().any(reads_table)
+}
+
+/// Whether a relation reads rows that others share: those are there already, and may be of a WITH inside of the subquery.
+fn reads_shared(rel: &Rel) -> bool {
+    matches!(rel.node, Node::Shared(_)) || rel.inputs().into_iter().any(reads_shared)
+}

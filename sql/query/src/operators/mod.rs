@@ -1,0 +1,41 @@
+//! Operators that DataFusion does not have, or has with other semantics than PostgreSQL's.
+//!
+//! Each is an [`Operator`]: a function from input streams to an output stream. [`OperatorExec`] makes it a node of a
+//! physical plan.
+
+mod apply;
+mod compare;
+mod compute;
+mod dedup;
+mod each;
+mod exec;
+mod limit_ties;
+mod lookup;
+mod materialize;
+mod nested_loop;
+mod one_by_one;
+mod plain;
+mod project_set;
+mod recursive;
+mod rows;
+mod set_operation;
+mod shared;
+mod window;
+
+pub(crate) use apply::{Apply, Ask, Subplan, SubqueryColumn, array_value, collected_array, single_value};
+pub(crate) use compare::Comparison;
+pub(crate) use compute::Compute;
+pub(crate) use dedup::Dedup;
+pub(crate) use each::{Columns, Keep};
+pub(crate) use exec::{Inputs, Operator, OperatorExec, at_once};
+pub(crate) use limit_ties::LimitTies;
+pub(crate) use lookup::{KEPT, KEYS_MAX, Lookup, LookupKey, LookupSpec, one_of};
+pub(crate) use nested_loop::NestedLoop;
+pub(crate) use one_by_one::one_by_one;
+pub(crate) use plain::PlainExec;
+pub(crate) use project_set::{ProjectSet, SetFunctionCall, as_one_value};
+pub(crate) use recursive::Recursive;
+pub(crate) use rows::{Append, Lateral, ValuesRows, VirtualRows, batch_of};
+pub(crate) use set_operation::SetOperation;
+pub(crate) use shared::{Shared, SharedScan};
+pub(crate) use window::{Bound, Frame, RangeOrder, Window, WindowColumn};

@@ -1,0 +1,46 @@
+//! Rows for a reader that takes them one after the other, a cursor: what is volatile is then computed when its row is asked for.
+
+use std::sync::Arc;
+
+use datafusion::{
+    execution::SendableRecordBatchStream,
+    physical_plan::{ExecutionPlan, ExecutionPlanProperties, projection::ProjectionExec},
+};
+use futures::{StreamExt, future::ready, stream};
+use proto::SqlResult;
+
+use super::{Inputs, Operator, OperatorExec, PlainExec};
+use crate::{compute_pool::apart, context::failed};
+
+/// Cuts batches into rows.
+#[derive(Debug)]
+struct OneByOne;
+
+impl Operator for OneByOne {
+    fn name(&self) -> &'static str {
+        "OneByOne"
+    }
+
+    fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
+        // What they are made of may be computed ahead.
+        let rows = apart(inputs.single(), &inputs.task).flat_map(|batch| match batch {
+            Ok(batch) => stream::iter((0..batch.num_rows()).map(move |at| Ok(batch.slice(at, 1)))).left_stream(),
+            Err(error) => stream::once(ready(Err(failed(error)))).right_stream(),
+        });
+        Ok(inputs.answer(rows))
+    }
+}
+
+/// The same plan, with the volatile columns of its rows computed one row after the other; `None` if it has none.
+pub(crate) fn one_by_one(plan: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>> {
+    // What is volatile stands below such a node.
+    let plain = plan.downcast_ref::<PlainExec>()?;
+    let projection = plain.input().downcast_ref::<ProjectionExec>()?;
+    let input = projection.input();
+    if input.output_partitioning().partition_count() != 1 {
+        return None;
+    }
+    let rows = Arc::new(OperatorExec::new(OneByOne, vec![Arc::clone(input)], input.schema()));
+    let projected = ProjectionExec::try_new(projection.expr().iter().cloned(), rows).ok()?;
+    Some(Arc::new(PlainExec::new(Arc::new(projected))))
+}

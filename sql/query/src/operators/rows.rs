@@ -1,0 +1,268 @@
+//! Rows that are not stored: VALUES, system catalog tables, LATERAL.
+
+use std::sync::Arc;
+
+use arrow::{
+    array::{ArrayRef, UInt32Array},
+    compute::{concat_batches, take},
+    datatypes::SchemaRef,
+    record_batch::{RecordBatch, RecordBatchOptions},
+};
+use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef};
+use fragment::{ColumnBuilder, from_arrow, null_array};
+use futures::{StreamExt, TryStreamExt, stream};
+use optimizer::virtual_tables::Wanted;
+use proto::SqlResult;
+use types::{Datum, Oid};
+
+use super::{
+    Inputs, Operator, Subplan,
+    dedup::{evaluate, relabel},
+};
+use crate::context::{Statement, failed};
+
+/// Rows of expressions without columns.
+#[derive(Debug)]
+pub(crate) struct ValuesRows {
+    pub rows: Arc<Vec<Vec<PhysicalExprRef>>>,
+}
+
+impl Operator for ValuesRows {
+    fn name(&self) -> &'static str {
+        "Values Scan"
+    }
+
+    fn open(&self, inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
+        let schema = Arc::clone(&inputs.schema);
+        let unit = unit_batch()?;
+        let chunks: Vec<Vec<usize>> =
+            (0..self.rows.len()).collect::<Vec<_>>().chunks(inputs.batch_rows()).map(<[usize]>::to_vec).collect();
+        let rows = Arc::clone(&self.rows);
+        let batches = stream::iter(chunks).map(move |chunk| {
+            let one = |at: usize| -> SqlResult<RecordBatch> { batch(&schema, evaluate(&rows[at], &unit)?, 1) };
+            let ones = chunk.into_iter().map(one).collect::<SqlResult<Vec<_>>>()?;
+            concat_batches(&schema, &ones).map_err(|error| from_arrow(&error))
+        });
+        Ok(inputs.answer(batches))
+    }
+}
+
+/// A batch of one row without columns.
+pub(super) fn unit_batch() -> SqlResult<RecordBatch> {
+    batch(&Arc::new(arrow::datatypes::Schema::empty()), Vec::new(), 1)
+}
+
+/// A batch of columns.
+pub(super) fn batch(schema: &SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> SqlResult<RecordBatch> {
+    let options = RecordBatchOptions::new().with_row_count(Some(rows));
+    RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options).map_err(|error| from_arrow(&error))
+}
+
+/// Arrays of rows of datums.
+pub(crate) fn batch_of(schema: &SchemaRef, types: &[Oid], rows: &[Vec<Datum>]) -> SqlResult<RecordBatch> {
+    let mut columns = Vec::with_capacity(types.len());
+    for (at, oid) in types.iter().enumerate() {
+        let mut builder = ColumnBuilder::new(*oid, rows.len());
+        for row in rows {
+            builder.append(&row[at])?;
+        }
+        columns.push(builder.finish());
+    }
+    batch(schema, columns, rows.len())
+}
+
+/// Rows of a system catalog table.
+#[derive(Debug)]
+pub(crate) struct VirtualRows {
+    pub statement: Arc<Statement>,
+    pub schema: String,
+    pub name: String,
+    pub wanted: Arc<Wanted>,
+    /// Types of the wanted columns.
+    pub types: Vec<Oid>,
+}
+
+impl Operator for VirtualRows {
+    fn name(&self) -> &'static str {
+        "Catalog Scan"
+    }
+
+    fn open(&self, inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
+        let (statement, arrow) = (Arc::clone(&self.statement), Arc::clone(&inputs.schema));
+        let (schema, name, types) = (self.schema.clone(), self.name.clone(), self.types.clone());
+        let wanted = Arc::clone(&self.wanted);
+        let size = inputs.batch_rows();
+        let batches = stream::once(async move {
+            let rows = statement.virtuals.rows(&schema, &name, &wanted).await?;
+            let chunk = |rows: &[Vec<Datum>]| batch_of(&arrow, &types, rows);
+            SqlResult::Ok(stream::iter(rows.chunks(size).map(chunk).collect::<Vec<_>>()))
+        });
+        Ok(inputs.answer(batches.try_flatten()))
+    }
+}
+
+/// The rows of several inputs, one input after the other.
+#[derive(Debug)]
+pub(crate) struct Append {
+    /// How many inputs are started before their turn.
+    ahead: usize,
+}
+
+/// Tables behind a parent that are read beside each other.
+const TABLES_AHEAD: usize = 16;
+
+impl Append {
+    /// No input begins before the one in front of it has ended.
+    pub(crate) fn one_by_one() -> Self {
+        Self { ahead: 0 }
+    }
+
+    /// Inputs that are scans.
+    pub(crate) fn of_scans() -> Self {
+        Self { ahead: TABLES_AHEAD }
+    }
+}
+
+impl Operator for Append {
+    fn name(&self) -> &'static str {
+        "Append"
+    }
+
+    fn is_transparent(&self) -> bool {
+        self.ahead > 0
+    }
+
+    fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
+        let schema = Arc::clone(&inputs.schema);
+        let streams = stream::iter(std::mem::take(&mut inputs.streams));
+        let relabelled = move |batch: datafusion::common::Result<RecordBatch>| relabel(batch.map_err(failed)?, &schema);
+        if self.ahead == 0 {
+            return Ok(inputs.answer(streams.flatten().map(relabelled)));
+        }
+        let started = streams.map(|mut rows| async move {
+            let first = rows.next().await;
+            stream::iter(first).chain(rows)
+        });
+        Ok(inputs.answer(started.buffered(self.ahead).flatten().map(relabelled)))
+    }
+}
+
+/// Joins each left row with the rows that a subplan gives for it.
+#[derive(Debug)]
+pub(crate) struct Lateral {
+    pub plan: Arc<Subplan>,
+    /// Keeps left rows without a match.
+    pub(crate) outer: bool,
+    /// The condition over both sides' columns.
+    pub filter: Option<PhysicalExprRef>,
+    pub(crate) right_types: Vec<Oid>,
+}
+
+struct LateralRun {
+    left: SendableRecordBatchStream,
+    plan: Arc<Subplan>,
+    outer: bool,
+    filter: Option<PhysicalExprRef>,
+    right_types: Vec<Oid>,
+    schema: SchemaRef,
+    /// The present left batch, its outer values and the present row.
+    batch: Option<(RecordBatch, Vec<super::apply::OuterRow>, usize)>,
+    right: Option<SendableRecordBatchStream>,
+    matched: bool,
+}
+
+impl Operator for Lateral {
+    fn name(&self) -> &'static str {
+        "Nested Loop"
+    }
+
+    fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
+        let run = LateralRun {
+            left: inputs.single(),
+            plan: Arc::clone(&self.plan),
+            outer: self.outer,
+            filter: self.filter.clone(),
+            right_types: self.right_types.clone(),
+            schema: Arc::clone(&inputs.schema),
+            batch: None,
+            right: None,
+            matched: false,
+        };
+        let batches = stream::try_unfold(run, |mut run| async move {
+            let batch = run.next().await?;
+            Ok(batch.map(|batch| (batch, run)))
+        });
+        Ok(inputs.answer(batches))
+    }
+}
+
+impl LateralRun {
+    async fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
+        loop {
+            if let Some(right) = &mut self.right {
+                match right.next().await {
+                    Some(batch) => {
+                        let joined = self.joined(&batch.map_err(failed)?)?;
+                        if joined.num_rows() > 0 {
+                            self.matched = true;
+                            return Ok(Some(joined));
+                        }
+                    }
+                    None => {
+                        self.right = None;
+                        let unmatched = self.outer && !self.matched;
+                        let alone = unmatched.then(|| self.alone()).transpose()?;
+                        self.advance();
+                        if alone.is_some() {
+                            return Ok(alone);
+                        }
+                    }
+                }
+                continue;
+            }
+            let Some((_, outer, row)) = &self.batch else {
+                let Some(batch) = self.left.next().await else { return Ok(None) };
+                let batch = batch.map_err(failed)?;
+                if batch.num_rows() > 0 {
+                    let outer = self.plan.outer_rows(&batch)?;
+                    self.batch = Some((batch, outer, 0));
+                }
+                continue;
+            };
+            self.right = Some(self.plan.start(&outer[*row]).await?);
+            self.matched = false;
+        }
+    }
+
+    fn advance(&mut self) {
+        if let Some((batch, _, row)) = &mut self.batch {
+            *row += 1;
+            if *row == batch.num_rows() {
+                self.batch = None;
+            }
+        }
+    }
+
+    /// The present left row's columns, repeated.
+    fn left_columns(&self, times: usize) -> SqlResult<Vec<ArrayRef>> {
+        let Some((batch, _, row)) = &self.batch else { return Ok(Vec::new()) };
+        let indexes = UInt32Array::from(vec![*row as u32; times]);
+        let repeat = |column: &ArrayRef| take(column.as_ref(), &indexes, None).map_err(|error| from_arrow(&error));
+        batch.columns().iter().map(repeat).collect()
+    }
+
+    fn joined(&self, right: &RecordBatch) -> SqlResult<RecordBatch> {
+        let mut columns = self.left_columns(right.num_rows())?;
+        columns.extend(right.columns().iter().cloned());
+        let joined = batch(&self.schema, columns, right.num_rows())?;
+        let Some(filter) = &self.filter else { return Ok(joined) };
+        let kept = datafusion::physical_plan::filter::batch_filter(&joined, filter).map_err(failed)?;
+        relabel(kept, &self.schema)
+    }
+
+    fn alone(&self) -> SqlResult<RecordBatch> {
+        let mut columns = self.left_columns(1)?;
+        columns.extend(self.right_types.iter().map(|oid| null_array(*oid, 1)));
+        batch(&self.schema, columns, 1)
+    }
+}

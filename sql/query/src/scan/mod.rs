@@ -1,0 +1,15 @@
+//! Reading tables: which spans of keys, at which shards, and what the shards do with the rows.
+
+pub(crate) mod bounds;
+mod figures;
+mod index_scan;
+mod keys;
+mod partition;
+mod parts;
+mod sequential;
+mod shard_scan;
+
+pub(crate) use index_scan::{Entries, IndexScan};
+pub(crate) use parts::{Meeting, ShardScan};
+pub(crate) use sequential::sequential;
+pub(crate) use shard_scan::ShardScanExec;

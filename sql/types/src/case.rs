@@ -1,0 +1,29 @@
+//! Upper and lower case, one character at a time.
+
+/// One character's other case, where that is one character.
+fn single(mut mapped: impl Iterator<Item = char>, original: char) -> char {
+    match (mapped.next(), mapped.next()) {
+        (Some(c), None) => c,
+        _ => original,
+    }
+}
+
+/// A character in upper case.
+pub fn upper_char(c: char) -> char {
+    single(c.to_uppercase(), c)
+}
+
+/// A character in lower case.
+pub fn lower_char(c: char) -> char {
+    single(c.to_lowercase(), c)
+}
+
+/// Upper case, character by character as the C library does it.
+pub fn upper(text: &str) -> String {
+    if text.is_ascii() { text.to_ascii_uppercase() } else { text.chars().map(upper_char).collect() }
+}
+
+/// Lower case, character by character as the C library does it.
+pub fn lower(text: &str) -> String {
+    if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().map(lower_char).collect() }
+}
