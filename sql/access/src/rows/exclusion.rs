@@ -1,7 +1,8 @@
 //! Exclusion constraints: no two rows for which all operators hold between their values.
 //!
 //! Rows have entries in the constraint's index whatever its method: first the values that must be equal, then one that has an
-//! order. A written row is checked against the entries with the same equal values.
+//! order. A written row is checked against the entries with the same equal values, from the last one that can conflict with it
+//! backwards, until a row shows that no earlier one can (see [`Cutoff`]).
 //!
 //! # Concurrency
 //! Whoever writes a row first locks the *area* in which rows could be in its way (see [`key::area`]): the equal values together
@@ -9,20 +10,14 @@
 //! shards these are in, since all entries of an index are in one order. The area's key is deleted with the commit although it is
 //! never there: a lock may be lost with its leader, and then the version of the key tells that somebody else was here.
 
-use std::cmp::Ordering;
-
 use bytes::Bytes;
-use catalog::{
-    IndexDescriptor, TableDescriptor, key,
-    key::{area, behind, compare_places},
-    row::RowDecoder,
-};
+use catalog::{Deferrable, IndexDescriptor, TableDescriptor, key, key::area, row::RowDecoder};
 use functions::{builtin, resolve_operator};
 use plan::Expr;
 use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
 use types::{Datum, Oid, SqlType};
 
-use super::{IndexPlan, TableWriter, WriteEnv, describe_entry, wire_span, yield_point};
+use super::{IndexPlan, TableWriter, WriteEnv, describe_entry, overlap, wire_span, yield_point};
 
 /// What comes between equal values and an area, greater than all marks of columns.
 const AREA: u8 = u8::MAX;
@@ -43,13 +38,51 @@ pub struct Exclusion {
     equal: usize,
     /// Position of the values that must not overlap and come next in the entries.
     overlap: Option<usize>,
-    /// Nothing else is compared, so rows that are there do not overlap, and those next to a new one tell.
-    is_disjoint: bool,
+    cutoff: Cutoff,
+}
+
+/// Where a check may stop. That follows from the other rows satisfying the constraint among themselves.
+///
+/// With an overlap, this holds even while some of them wait for their own check. A conflict behind the cutoff means that two
+/// earlier rows conflict, and the check of one of those finds a conflict in turn.
+#[derive(Clone, Copy, Debug)]
+enum Cutoff {
+    /// Nowhere: any row with the same equal values may conflict.
+    None,
+    /// Besides the equal values only a range or network at this position is compared, so rows are disjoint. The first one that lies
+    /// before the new row ends the check.
+    Disjoint(usize),
+    /// Besides the equal values only the value at this position is compared, by `<>`, so all rows have the same. The first one
+    /// that is not NULL ends the check.
+    Uniform(usize),
+    /// Both are compared, so rows that overlap have the same value. A conflicting row would overlap all rows between it and the
+    /// new one. So among those that lie before the new row, one with its value ends the check, and so do two that differ.
+    UniformWhereOverlapping { overlap: usize, value: usize },
+}
+
+impl Cutoff {
+    /// `equal` and `overlap` are as in [`Exclusion`].
+    fn of(index: &IndexDescriptor, values: &[Expr], equal: usize, overlap: Option<usize>) -> Self {
+        let oid = |at: usize| values[at].sql_type().oid;
+        let differing =
+            (0..values.len()).find(|at| operator_name(index.exclusion[*at]) == "<>" && oid(*at).has_order());
+        match (overlap.filter(|at| overlap::is_ordered_by_start(oid(*at))), differing, values.len() - equal) {
+            (Some(overlap), None, 1) => Self::Disjoint(overlap),
+            // Rows that wait for their check could vouch for each other.
+            (None, Some(value), 1) if index.deferrable == Deferrable::No => Self::Uniform(value),
+            (Some(overlap), Some(value), 2) => Self::UniformWhereOverlapping { overlap, value },
+            _ => Self::None,
+        }
+    }
+}
+
+fn operator_name(operator: Oid) -> &'static str {
+    builtin::operator(operator).map_or("", |operator| operator.name)
 }
 
 /// The index in which rows have entries for an exclusion: equal values first, then one that has an order.
 fn entry_index(table: &TableDescriptor, index: &IndexDescriptor) -> (IndexDescriptor, usize, Option<usize>) {
-    let names: Vec<&str> = index.exclusion.iter().map(|oid| builtin::operator(*oid).map_or("", |op| op.name)).collect();
+    let names: Vec<&str> = index.exclusion.iter().copied().map(operator_name).collect();
     let is_ordered = |at: &usize| index.columns[*at].sql_type(table).is_some_and(|sql_type| sql_type.oid.has_order());
     let equal: Vec<usize> = (0..names.len()).filter(|at| names[*at] == "=" && is_ordered(at)).collect();
     let overlap = (0..names.len()).find(|at| names[*at] == "&&" && is_ordered(at));
@@ -75,9 +108,8 @@ impl Exclusion {
             conditions.push(condition(at, index.columns.len(), value.sql_type(), *operator)?);
             values.push(value);
         }
-        let is_range = |at: usize| values[at].sql_type().oid.range_subtype().is_some();
-        let is_disjoint = overlap.is_some_and(is_range) && equal + 1 == values.len();
-        let exclusion = Self { index: index.clone(), values, conditions, equal, overlap, is_disjoint };
+        let cutoff = Cutoff::of(index, &values, equal, overlap);
+        let exclusion = Self { index: index.clone(), values, conditions, equal, overlap, cutoff };
         Ok(IndexPlan { exclusion: Some(Box::new(exclusion)), ..IndexPlan::new(&entries, bind)? })
     }
 }
@@ -144,26 +176,42 @@ impl TableWriter {
         let overlapping = exclusion.overlap.map(|at| &values[at]);
         let Some(area) = overlapping.map_or(Ok(Some(Vec::new())), area)? else { return Ok(None) };
         lock_area(&equal, &area, env).await?;
+        let end = match (overlapping, plan.index.columns.last()) {
+            (Some(value), Some(column)) => overlap::entries_end(&self.table, column, &equal, value)?,
+            _ => key::prefix_end(&equal),
+        };
+        self.last_conflict(exclusion, (row_key, &values), (equal, end), env).await
+    }
+
+    /// The last row with an entry in a span that conflicts with a row's values.
+    async fn last_conflict(
+        &self,
+        exclusion: &Exclusion,
+        (row_key, values): (&Bytes, &[Datum]),
+        span: key::KeySpan,
+        env: &mut WriteEnv<'_>,
+    ) -> SqlResult<Option<(Bytes, Vec<Datum>)>> {
         let decoder = RowDecoder::all(&self.table)?;
-        let mut end = key::prefix_end(&equal);
-        if let Some(behind) = overlapping.and_then(behind) {
-            end = behind_key(&self.table, plan, &equal, &behind)?;
-        }
-        let mut scanner = env.txn.scan_newest_backwards(wire_span((equal, end)), NEIGHBOURS).await?;
+        let mut passed = None;
+        let mut scanner = env.txn.scan_newest_backwards(wire_span(span), NEIGHBOURS).await?;
         while let Some(batch) = env.txn.next_batch(&mut scanner).await? {
-            let keys: Vec<Bytes> = batch.into_iter().map(|(_, key)| key).filter(|key| key != row_key).collect();
-            let found = env.txn.get_newest(&keys).await?;
-            for (key, value) in keys.into_iter().zip(found) {
-                yield_point().await?;
-                let Some(value) = value else { continue };
-                let other = decoder.decode(&value)?;
-                let theirs = exclusion.values_of(&other, env)?;
-                if exclusion.holds(&values, &theirs, env)? {
-                    return Ok(Some((key, other)));
-                }
-                let place = exclusion.overlap.and_then(|at| compare_places(&theirs[at], &values[at]));
-                if exclusion.is_disjoint && place == Some(Ordering::Less) {
-                    return Ok(None);
+            // The transaction's own entries come on top of those that were asked for.
+            for entries in batch.chunks(NEIGHBOURS as usize) {
+                let keys: Vec<Bytes> =
+                    entries.iter().map(|(_, key)| key).filter(|key| *key != row_key).cloned().collect();
+                // As of the scan: the cutoff needs each row to be where its entry is.
+                let found = env.txn.get_beside(&scanner, &keys).await?;
+                for (key, value) in keys.into_iter().zip(found) {
+                    yield_point().await?;
+                    let Some(value) = value else { continue };
+                    let other = decoder.decode(&value)?;
+                    let theirs = exclusion.values_of(&other, env)?;
+                    if exclusion.holds(values, &theirs, env)? {
+                        return Ok(Some((key, other)));
+                    }
+                    if exclusion.is_cutoff(values, theirs, &mut passed, env)? {
+                        return Ok(None);
+                    }
                 }
             }
         }
@@ -218,6 +266,31 @@ impl Exclusion {
         Ok(true)
     }
 
+    /// Whether no row before one that does not conflict can. `passed` keeps the values of the last row that nearly showed that.
+    fn is_cutoff(
+        &self,
+        own: &[Datum],
+        theirs: Vec<Datum>,
+        passed: &mut Option<Vec<Datum>>,
+        env: &WriteEnv<'_>,
+    ) -> SqlResult<bool> {
+        match self.cutoff {
+            Cutoff::None => Ok(false),
+            Cutoff::Disjoint(at) => Ok(overlap::lies_before(&theirs[at], &own[at])),
+            Cutoff::Uniform(at) => Ok(!theirs[at].is_null()),
+            Cutoff::UniformWhereOverlapping { overlap: at, value } => {
+                if theirs[value].is_null() || !overlap::lies_before(&theirs[at], &own[at]) {
+                    return Ok(false);
+                }
+                let differs =
+                    |other: &[Datum]| env.context.condition(&self.conditions[value], &[other, &theirs[..]].concat());
+                let ends = !differs(own)? || passed.as_deref().map_or(Ok(false), differs)?;
+                *passed = Some(theirs);
+                Ok(ends)
+            }
+        }
+    }
+
     /// Whether a row excludes the same ones as before.
     fn are_same(&self, plan: &IndexPlan, old: &[Datum], new: &[Datum], env: &WriteEnv<'_>) -> SqlResult<bool> {
         let was_in = match &plan.predicate {
@@ -257,15 +330,6 @@ fn equal_prefix(
 ) -> SqlResult<Vec<u8>> {
     let first = IndexDescriptor { columns: plan.index.columns[..equal].to_vec(), ..plan.index.clone() };
     key::entry_prefix(table, &first, row, computed)
-}
-
-/// The key that all entries lie before whose ranges begin before this one.
-fn behind_key(table: &TableDescriptor, plan: &IndexPlan, equal: &[u8], behind: &Datum) -> SqlResult<Vec<u8>> {
-    let mut key = equal.to_vec();
-    let column = plan.index.columns.last().ok_or_else(|| SqlError::internal("an exclusion without an ordered key"))?;
-    let sql_type = column.sql_type(table).ok_or_else(|| SqlError::internal("a column of an exclusion is missing"))?;
-    key::append_value(column, sql_type, behind, &mut key)?;
-    Ok(key)
 }
 
 /// Keeps others from writing rows whose areas overlap with this one.

@@ -9,6 +9,7 @@ mod exclusion;
 mod guard;
 mod latest;
 mod messages;
+mod overlap;
 mod own_storage;
 mod references;
 mod scan;
