@@ -1,20 +1,24 @@
 //! `inputs op ANY / ALL (rows)` over rows that are there.
+//!
+//! `= ANY` (IN) and its negation `<> ALL` (NOT IN) look the inputs up in a [`RowSet`] where the types allow it. Other
+//! comparisons go through the rows one by one.
 
-use ahash::AHashSet;
 use functions::{EvalContext, Function};
 use proto::SqlResult;
-use types::{Datum, Oid, SqlType, ordered::write_value as canonical_key};
+use types::{Datum, Oid};
+
+use super::row_set::RowSet;
 
 /// Rows of a subquery, ready to be compared with many inputs.
 pub(crate) struct Comparison {
     operators: Vec<&'static Function>,
     all: bool,
-    /// Compared one by one: every row, or with `keys` only those that hold a NULL.
-    rows: Vec<Vec<Datum>>,
-    /// Keys of rows without NULL, where equality of keys decides.
-    keys: Option<AHashSet<Box<[u8]>>>,
-    types: Vec<Oid>,
-    empty: bool,
+    rows: Rows,
+}
+
+enum Rows {
+    Listed(Vec<Vec<Datum>>),
+    Hashed(RowSet),
 }
 
 impl Comparison {
@@ -25,74 +29,35 @@ impl Comparison {
         types: Vec<Oid>,
         rows: Vec<Vec<Datum>>,
     ) -> SqlResult<Self> {
-        let empty = rows.is_empty();
         let wanted = if all { "<>" } else { "=" };
-        // Rows of several columns are kept as they are: a NULL among the inputs leaves the other columns to decide.
-        let by_key = types.len() == 1
-            && types.iter().all(|oid| oid.has_equality())
-            && operators
-                .iter()
-                .zip(&types)
-                .all(|(operator, oid)| operator.operator == Some(wanted) && operator.args == [*oid, *oid]);
-        let mut comparison = Self { operators, all, rows, keys: None, types, empty };
-        if by_key {
-            comparison.make_keys()?;
-        }
-        Ok(comparison)
+        let columns = operators.iter().zip(types);
+        let key_types: Option<Vec<Oid>> = columns
+            .map(|(operator, oid)| key_type(operator, oid).filter(|_| operator.operator == Some(wanted)))
+            .collect();
+        let rows = match key_types {
+            Some(key_types) => Rows::Hashed(RowSet::new(key_types, rows)?),
+            None => Rows::Listed(rows),
+        };
+        Ok(Self { operators, all, rows })
     }
 
     /// Estimated bytes held.
     pub(crate) fn bytes(&self) -> usize {
-        let keys = self.keys.as_ref().map_or(0, |keys| keys.iter().map(|key| key.len() + 48).sum::<usize>());
-        keys + self.rows.iter().flatten().map(|value| size_of::<Datum>() + value.heap_bytes()).sum::<usize>()
-    }
-
-    fn make_keys(&mut self) -> SqlResult<()> {
-        let mut keys = AHashSet::new();
-        let mut with_null = Vec::new();
-        for row in std::mem::take(&mut self.rows) {
-            if row.iter().any(Datum::is_null) {
-                with_null.push(row);
-            } else {
-                keys.insert(self.key(&row)?.into_boxed_slice());
-            }
+        match &self.rows {
+            Rows::Listed(rows) => rows.iter().flatten().map(|value| size_of::<Datum>() + value.heap_bytes()).sum(),
+            Rows::Hashed(set) => set.bytes(),
         }
-        (self.rows, self.keys) = (with_null, Some(keys));
-        Ok(())
-    }
-
-    fn key(&self, row: &[Datum]) -> SqlResult<Vec<u8>> {
-        let mut key = Vec::with_capacity(16);
-        for (oid, value) in self.types.iter().zip(row) {
-            let start = key.len();
-            canonical_key(SqlType::new(*oid), value, &mut key)?;
-            // Keys of columns may be prefixes of each other; the length tells them apart.
-            key.extend_from_slice(&((key.len() - start) as u32).to_be_bytes());
-        }
-        Ok(key)
     }
 
     /// The condition's value for these inputs.
     pub(crate) fn answer(&self, context: &EvalContext, inputs: &[Datum]) -> SqlResult<Datum> {
-        if self.empty {
-            return Ok(Datum::Bool(self.all));
+        match &self.rows {
+            Rows::Listed(rows) => self.scan(context, inputs, rows),
+            Rows::Hashed(set) => Ok(set.contains(inputs)?.map_or(Datum::Null, |found| Datum::Bool(found != self.all))),
         }
-        let Some(keys) = &self.keys else { return self.scan(context, inputs, &mut self.rows.iter()) };
-        if inputs.iter().any(Datum::is_null) {
-            return Ok(Datum::Null);
-        }
-        if keys.contains(self.key(inputs)?.as_slice()) {
-            return Ok(Datum::Bool(!self.all));
-        }
-        self.scan(context, inputs, &mut self.rows.iter())
     }
 
-    fn scan(
-        &self,
-        context: &EvalContext,
-        inputs: &[Datum],
-        rows: &mut dyn Iterator<Item = &Vec<Datum>>,
-    ) -> SqlResult<Datum> {
+    fn scan(&self, context: &EvalContext, inputs: &[Datum], rows: &[Vec<Datum>]) -> SqlResult<Datum> {
         let mut unknown = false;
         for row in rows {
             match self.holds(context, inputs, row)? {
@@ -120,5 +85,17 @@ impl Comparison {
             }
         }
         Ok(if unknown { None } else { Some(!any) })
+    }
+}
+
+/// The type in whose canonical bytes the operands of `=` or `<>` are equal exactly if the operator says so. `column` is the type
+/// of the right operand.
+fn key_type(operator: &Function, column: Oid) -> Option<Oid> {
+    match *operator.args {
+        [Oid::INT2 | Oid::INT4 | Oid::INT8, Oid::INT2 | Oid::INT4 | Oid::INT8] => Some(Oid::INT8),
+        [Oid::TEXT | Oid::NAME, Oid::TEXT | Oid::NAME] => Some(Oid::TEXT),
+        [Oid::ANYENUM, Oid::ANYENUM] | [Oid::ANYRANGE, Oid::ANYRANGE] => Some(column),
+        [left, right] if left == column && right == column && column.has_equality() => Some(column),
+        _ => None,
     }
 }

@@ -17,6 +17,7 @@ mod one_by_one;
 mod plain;
 mod project_set;
 mod recursive;
+mod row_set;
 mod rows;
 mod set_operation;
 mod shared;
