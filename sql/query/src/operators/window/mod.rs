@@ -5,6 +5,7 @@
 
 mod builtin;
 mod frame;
+mod moving;
 mod own;
 mod partition;
 

@@ -1,17 +1,13 @@
 //! One partition: its peers, and the value of a call for each of its rows.
 
-use arrow::{
-    array::{Array, ArrayRef, AsArray},
-    record_batch::RecordBatch,
-};
+use arrow::{array::ArrayRef, record_batch::RecordBatch};
 use datafusion::physical_expr::PhysicalExprRef;
 use fragment::{Column, ColumnBuilder};
-use functions::{Aggregate, EvalContext};
+use functions::EvalContext;
 use plan::WindowFunction;
 use proto::{SqlError, SqlResult};
-use types::{Datum, SqlType};
 
-use super::{WindowColumn, frame::Frames};
+use super::{WindowColumn, frame::Frames, moving::Aggregation};
 use crate::operators::dedup::row_keys;
 
 /// Rows of a partition by peer group: rows that are equal in ORDER BY.
@@ -53,8 +49,8 @@ impl Partition {
         let mut builder = ColumnBuilder::new(call.sql_type.oid, self.rows);
         match &call.function {
             WindowFunction::Aggregate(function) => {
-                let input = Input { columns: &columns, filter, function };
-                self.aggregate(&input, &call.arg_types, &frames, &mut builder)?;
+                let aggregation = Aggregation { function, types: &call.arg_types, columns: &columns, filter };
+                aggregation.compute(&frames, self.rows, &mut builder)?;
             }
             WindowFunction::Builtin(name) => {
                 for row in 0..self.rows {
@@ -64,78 +60,5 @@ impl Partition {
             WindowFunction::Own(_) => return Err(SqlError::internal("an aggregate that only the session knows")),
         }
         Ok(builder.finish())
-    }
-
-    fn aggregate(
-        &self,
-        input: &Input<'_>,
-        types: &[SqlType],
-        frames: &Frames<'_>,
-        builder: &mut ColumnBuilder,
-    ) -> SqlResult<()> {
-        if frames.excludes() {
-            return self.aggregate_anew(input, types, frames, builder);
-        }
-        let mut accumulator = (input.function.accumulator)(types);
-        let mut done = 0..0;
-        let mut value = accumulator.finish()?;
-        for row in 0..self.rows {
-            let frame = frames.of(row)?;
-            if frame != done || row == 0 {
-                // A frame that only grew at its end goes on from where it was.
-                if frame.start != done.start || frame.end < done.end || row == 0 {
-                    accumulator = (input.function.accumulator)(types);
-                    done = frame.start..frame.start;
-                }
-                for at in done.end..frame.end {
-                    if let Some(args) = input.row(at)? {
-                        accumulator.update(&args)?;
-                    }
-                }
-                value = accumulator.finish()?;
-                done = frame;
-            }
-            builder.append(&value)?;
-        }
-        Ok(())
-    }
-
-    /// An aggregate over frames that have gaps: each is computed for itself.
-    fn aggregate_anew(
-        &self,
-        input: &Input<'_>,
-        types: &[SqlType],
-        frames: &Frames<'_>,
-        builder: &mut ColumnBuilder,
-    ) -> SqlResult<()> {
-        for row in 0..self.rows {
-            let mut accumulator = (input.function.accumulator)(types);
-            for at in frames.parts(row)?.into_iter().flatten() {
-                if let Some(args) = input.row(at)? {
-                    accumulator.update(&args)?;
-                }
-            }
-            builder.append(&accumulator.finish()?)?;
-        }
-        Ok(())
-    }
-}
-
-/// Rows as an aggregate takes them.
-struct Input<'a> {
-    columns: &'a [Column<'a>],
-    filter: Option<&'a ArrayRef>,
-    function: &'static Aggregate,
-}
-
-impl Input<'_> {
-    /// A row's arguments, unless the row does not count.
-    fn row(&self, row: usize) -> SqlResult<Option<Vec<Datum>>> {
-        let passes = self.filter.is_none_or(|filter| filter.is_valid(row) && filter.as_boolean().value(row));
-        let null = self.function.strict && self.columns.iter().any(|column| column.is_null(row));
-        if !passes || null {
-            return Ok(None);
-        }
-        self.columns.iter().map(|column| column.datum(row)).collect::<SqlResult<_>>().map(Some)
     }
 }
