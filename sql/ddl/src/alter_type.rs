@@ -9,7 +9,7 @@ use proto::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;
-use crate::{Changes, exclusions::retype_exclusion, rewrite::Change};
+use crate::{Changes, exclusions::retype_exclusion, rewrite::Change, type_widening::changes_time_zone};
 
 /// ALTER COLUMN TYPE of one column.
 struct NewType<'n> {
@@ -67,23 +67,37 @@ impl Changes<'_> {
         self.draft.check_comparable(table)?;
         self.table_columns_changed(&old, table).await?;
         let mut is_kept = !self.draft.retype_indexes(table)?;
-        for ((at, _), new) in exprs.iter().zip(types) {
+        for ((at, expr), new) in exprs.iter().zip(types) {
             if table.columns[*at].identity.is_some() {
                 self.set_identity_type(table, *at, new.sql_type.oid).await?;
             }
-            let before = old.columns[*at].sql_type;
-            is_kept &= new.using.is_none()
-                && keeps_representation(before, new.sql_type)
-                && !is_key_column(table, *at, before, new.sql_type);
-        }
-        if is_kept {
-            return Ok(());
+            is_kept &= self.draft.keeps_storage(table, *at, old.columns[*at].sql_type, new.using.and(Some(expr)))?;
         }
         let columns: Vec<usize> = exprs.iter().map(|(at, _)| *at).collect();
+        if is_kept {
+            for at in columns {
+                if changes_time_zone(old.columns[at].sql_type, table.columns[at].sql_type) {
+                    self.revalidate_checks(table, at).await?;
+                }
+            }
+            return Ok(());
+        }
         columns.iter().for_each(|at| table.columns[*at].missing = None);
         self.rewrite(&old, table, &Change::Columns(exprs)).await?;
         for at in columns {
             self.revalidate(table, at).await?;
+        }
+        Ok(())
+    }
+
+    /// Values that stay as they are can still fail a CHECK constraint, whose operators follow the column's type.
+    async fn revalidate_checks(&mut self, table: &TableDescriptor, at: usize) -> SqlResult<()> {
+        let column = table.columns[at].id;
+        for constraint in &table.constraints {
+            let ConstraintKind::Check { columns, .. } = &constraint.kind else { continue };
+            if constraint.validated && columns.contains(&column) {
+                self.validate_rows(table, constraint.oid).await?;
+            }
         }
         Ok(())
     }
@@ -201,31 +215,4 @@ impl Draft {
         let view = self.stored_queries().find(|view| self.view_reads(view, table, column));
         view.map_or(Ok(()), |view| Err(self.read_by_view(&view, name)))
     }
-}
-
-/// Whether stored values of one type are values of the other as they are.
-fn keeps_representation(from: SqlType, to: SqlType) -> bool {
-    // What becomes a value of a domain is checked.
-    if to.domain != Oid::INVALID && to.domain != from.domain {
-        return false;
-    }
-    let limit = |sql_type: SqlType| if sql_type.oid == Oid::TEXT { -1 } else { sql_type.modifier };
-    let is_varying = |oid| matches!(oid, Oid::TEXT | Oid::VARCHAR);
-    let is_integer = |oid| matches!(oid, Oid::INT2 | Oid::INT4 | Oid::INT8);
-    let width = |oid: Oid| oid.type_info().map_or(0, |info| info.length);
-    if is_varying(from.oid) && is_varying(to.oid) {
-        return limit(to) == -1 || (limit(from) != -1 && limit(from) <= limit(to));
-    }
-    if is_integer(from.oid) && is_integer(to.oid) {
-        return width(from.oid) <= width(to.oid);
-    }
-    // A domain's values are those of its base type.
-    from == to || from.base() == to || (from.oid == Oid::NUMERIC && to.oid == Oid::NUMERIC && to.modifier == -1)
-}
-
-/// Whether keys would change with the type: integers are as wide in keys as their type.
-fn is_key_column(table: &TableDescriptor, at: usize, from: SqlType, to: SqlType) -> bool {
-    let id = table.columns[at].id;
-    let in_key = table.indexes.iter().any(|index| index.columns.iter().any(|column| column.column == id));
-    in_key && from.oid != to.oid && !(matches!(from.oid, Oid::TEXT | Oid::VARCHAR))
 }

@@ -74,6 +74,7 @@ mod triggers;
 mod truncate;
 mod tuning;
 mod type_uses;
+mod type_widening;
 mod types;
 mod unique_keys;
 mod validate;
