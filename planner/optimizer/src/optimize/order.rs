@@ -1,10 +1,10 @@
 //! The order of inner joins.
 //!
 //! Up to [`EXHAUSTIVE_MAX`] inputs, every order is considered and the one with the fewest intermediate rows taken;
-//! beyond, the pair with the smallest result is joined again and again. Pairs without a condition between them are joined
-//! only when there is nothing else to join.
+//! beyond, the pair with the smallest result is joined again and again. Two sets without a condition between them are joined
+//! only if their inputs cannot be divided otherwise.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 use ahash::AHashMap;
 use plan::Expr;
@@ -16,15 +16,18 @@ use crate::{
     ir::{Join, Node, Rel},
 };
 
-/// Inputs up to which all orders are considered: 3^10 steps take some milliseconds.
+/// Inputs up to which all orders are considered: it takes 3^10 steps.
 const EXHAUSTIVE_MAX: usize = 10;
 
-/// A set of inputs, of a join with few.
-type Set = u64;
+/// A set of inputs, of a join with few: one bit for each.
+type Set = usize;
 
 /// The best plan known for a set.
-#[derive(Clone)]
+#[derive(Clone, Copy, Default)]
 struct Best {
+    rows: f64,
+    /// Inputs that any of its own has a condition with.
+    neighbours: Set,
     cost: f64,
     /// The two sets joined last; `None` for a single input.
     split: Option<(Set, Set)>,
@@ -63,8 +66,8 @@ enum Tree {
     Join(Box<Tree>, Box<Tree>),
 }
 
-fn tree_of(best: &HashMap<Set, Best>, set: Set) -> Tree {
-    match best.get(&set).and_then(|best| best.split) {
+fn tree_of(best: &[Best], set: Set) -> Tree {
+    match best[set].split {
         Some((left, right)) => Tree::Join(Box::new(tree_of(best, left)), Box::new(tree_of(best, right))),
         None => Tree::Input(set.trailing_zeros() as usize),
     }
@@ -129,47 +132,37 @@ impl<'g> Ordering<'g> {
         result + 2.0 * left.min(right) + 0.5 * left.max(right)
     }
 
-    fn exhaustive(&self) -> HashMap<Set, Best> {
+    /// The best plan of each set, at the set's number. Subsets have smaller numbers, so they are planned first.
+    fn exhaustive(&self) -> Vec<Best> {
         let count = self.graph.inputs.len();
-        let as_set = |inputs: &BTreeSet<usize>| inputs.iter().fold(0, |set, input| set | 1 << input);
-        let neighbours: Vec<Set> = self.neighbours.iter().map(as_set).collect();
-        let connected =
-            |left: Set, right: Set| (0..count).any(|input| left & 1 << input != 0 && neighbours[input] & right != 0);
-        let mut best: HashMap<Set, Best> = HashMap::new();
-        let mut known_rows: HashMap<Set, f64> = HashMap::new();
-        for input in 0..count {
-            best.insert(1 << input, Best { cost: 0.0, split: None });
-            known_rows.insert(1 << input, self.rows[input]);
+        let mut best = vec![Best::default(); 1 << count];
+        for (input, neighbours) in self.neighbours.iter().enumerate() {
+            let neighbours = neighbours.iter().fold(0, |set: Set, other| set | 1 << *other);
+            best[1 << input] = Best { rows: self.rows[input], neighbours, cost: 0.0, split: None };
         }
-        for set in 1..=full(count) {
-            if set.count_ones() < 2 {
-                continue;
-            }
-            let result = self.rows_of(|input| set & 1 << input != 0);
-            known_rows.insert(set, result);
-            let mut found: Option<Best> = None;
-            // First with conditions between the sides; pairs without only where there is no other way.
-            for need_condition in [true, false] {
-                let mut left = (set - 1) & set;
-                while left > 0 {
-                    let right = set & !left;
-                    if left > right && (!need_condition || connected(left, right)) {
-                        let cost = best[&left].cost
-                            + best[&right].cost
-                            + self.step(known_rows[&left], known_rows[&right], result);
-                        if found.as_ref().is_none_or(|found| cost < found.cost) {
-                            found = Some(Best { cost, split: Some((left, right)) });
-                        }
-                    }
-                    left = (left - 1) & set;
-                }
-                if found.is_some() {
-                    break;
-                }
-            }
-            best.extend(found.map(|found| (set, found)));
+        for set in (1..=full(count)).filter(|set| set.count_ones() > 1) {
+            best[set] = self.best_split(set, &best);
         }
         best
+    }
+
+    /// The cheapest way to join a set from two parts, of which those with a condition between them come first.
+    fn best_split(&self, set: Set, best: &[Best]) -> Best {
+        let rows = self.rows_of(|input| set & 1 << input != 0);
+        let (mut found, mut found_is_cross) = (Best::default(), true);
+        let mut left = (set - 1) & set;
+        // Further on, the same pairs come with their sides exchanged.
+        while left > set & !left {
+            let right = set & !left;
+            let (a, b) = (&best[left], &best[right]);
+            let (is_cross, cost) = (a.neighbours & right == 0, a.cost + b.cost + self.step(a.rows, b.rows, rows));
+            if found.split.is_none() || (is_cross, cost) < (found_is_cross, found.cost) {
+                found = Best { rows, neighbours: a.neighbours | b.neighbours, cost, split: Some((left, right)) };
+                found_is_cross = is_cross;
+            }
+            left = (left - 1) & set;
+        }
+        found
     }
 
     /// Greedy operator ordering. A tree goes by the number of one of its inputs; after each step only the pairs of the new tree
@@ -269,5 +262,58 @@ impl Builder {
         let rel = Rel::join(Join::Inner, left.rel, right.rel, on);
         debug_assert!(matches!(rel.node, Node::Join { .. }), "two sides are joined");
         Built { rel, columns }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::{Rng, SeedableRng, rngs::StdRng, seq::SliceRandom};
+    use types::{Datum, Oid, SqlType};
+
+    use super::*;
+    use crate::{
+        ir::{Column, constant},
+        optimize::{equality::equality_of, graph::Class},
+    };
+
+    const INT4: SqlType = SqlType::new(Oid::INT4);
+
+    /// Inputs of two columns in shuffled order. The first column of each equals the second one of its parent; one input has a
+    /// single row, and nothing is known of the others.
+    fn shuffled(parents: &[usize], rng: &mut StdRng) -> Graph {
+        let count = parents.len() + 1;
+        let mut places: Vec<usize> = (0..count).collect();
+        places.shuffle(rng);
+        let columns = vec![Column::new("a", INT4), Column::new("b", INT4)];
+        let mut inputs = vec![Rel::new(Node::Shared(1), columns); count];
+        inputs[rng.random_range(0..count)].node = Node::Values(vec![vec![constant(Datum::Int4(1), INT4); 2]]);
+        let mut members: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+        for (before, parent) in parents.iter().enumerate() {
+            members.entry(*parent).or_default().extend([2 * places[*parent] + 1, 2 * places[before + 1]]);
+        }
+        let column = inputs[0].column(0);
+        let equal = equality_of(&column, &column).expect("integers have an equality");
+        let classes = members.into_values().map(|columns| Class { columns, equal, sql_type: INT4 }).collect();
+        Graph { inputs, offsets: (0..count).map(|input| 2 * input).collect(), conditions: Vec::new(), classes }
+    }
+
+    fn joins_with_conditions(rel: &Rel) -> usize {
+        let own = matches!(&rel.node, Node::Join { on, .. } if !on.is_empty());
+        usize::from(own) + rel.inputs().into_iter().map(joins_with_conditions).sum::<usize>()
+    }
+
+    #[test]
+    fn connected_inputs_are_joined_without_a_cross_product() {
+        for count in (2..=EXHAUSTIVE_MAX + 2).chain([32, 64, 100]) {
+            let mut rng = StdRng::seed_from_u64(count as u64);
+            let chain: Vec<usize> = (0..count - 1).collect();
+            let tree: Vec<usize> = (1..count).map(|child| rng.random_range(0..child)).collect();
+            for parents in [chain, vec![0; count - 1], tree] {
+                let (rel, mut places) = order(shuffled(&parents, &mut rng));
+                assert_eq!(joins_with_conditions(&rel), count - 1, "parents {parents:?}");
+                places.sort_unstable();
+                assert!(places.into_iter().eq(0..2 * count), "parents {parents:?}");
+            }
+        }
     }
 }
