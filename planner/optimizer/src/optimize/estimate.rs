@@ -12,12 +12,16 @@ use types::Datum;
 
 use super::selectivity::column_of_table;
 use crate::{
+    expr::{columns_of, has_outer, is_volatile},
     ir::{Join, Node, Rel},
     optimize::equality::divide,
 };
 
 /// Rows of a table that was never analyzed.
 const UNKNOWN_ROWS: f64 = 1000.0;
+
+/// Rows that a LIMIT lets through whose count is not known yet: a page of results.
+const UNKNOWN_LIMIT: f64 = 100.0;
 
 /// No estimate is larger, so that products of hundreds of tables stay numbers.
 const ROWS_MAX: f64 = 1e100;
@@ -76,7 +80,9 @@ impl<'r> Estimator<'r> {
             }
             Node::Limit { input, limit, .. } => match limit {
                 Some(Expr::Constant { value: Datum::Int8(limit), .. }) => self.rows(input).min(*limit as f64),
-                _ => self.rows(input),
+                Some(Expr::Constant { .. }) | None => self.rows(input),
+                Some(count) if is_fixed(count) => self.rows(input).min(UNKNOWN_LIMIT),
+                Some(_) => self.rows(input),
             },
             Node::SetOperation { operator: SetOperator::Union, left, right, .. } => self.rows(left) + self.rows(right),
             Node::SetOperation { left, .. } => self.rows(left),
@@ -121,8 +127,8 @@ impl<'r> Estimator<'r> {
     pub fn distinct(&self, expr: &Expr, rel: &'r Rel) -> f64 {
         match expr {
             Expr::Column { index, .. } => self.distinct_values(rel, *index),
-            Expr::Constant { .. } => 1.0,
             Expr::Cast { input, .. } => self.distinct(input, rel),
+            _ if is_fixed(expr) => 1.0,
             _ => (self.rows(rel) / 10.0).max(1.0),
         }
     }
@@ -146,6 +152,11 @@ impl<'r> Estimator<'r> {
         };
         known.unwrap_or(rows / 10.0).clamp(1.0, rows)
     }
+}
+
+/// Whether an expression has one value throughout a statement: it is made of constants and parameters.
+pub(super) fn is_fixed(expr: &Expr) -> bool {
+    columns_of(expr).is_empty() && !has_outer(expr) && !is_volatile(expr)
 }
 
 /// Rows of a table.

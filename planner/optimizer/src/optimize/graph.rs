@@ -273,7 +273,7 @@ impl Graph {
     fn equivalents(&self, condition: &Expr) -> Vec<(usize, Expr)> {
         let read = columns_of(condition);
         let [column] = read.iter().copied().collect::<Vec<_>>()[..] else { return Vec::new() };
-        // Only comparisons with constants: they can be used for bounds and cost little.
+        // Only comparisons with constants and parameters: they can be used for bounds and cost little.
         if !is_comparison(condition) {
             return Vec::new();
         }
@@ -331,7 +331,7 @@ fn column_equality(condition: &Expr) -> Option<(usize, usize, &'static Function)
 }
 
 fn is_comparison(condition: &Expr) -> bool {
-    let simple = |expr: &Expr| matches!(expr, Expr::Column { .. } | Expr::Constant { .. });
+    let simple = |expr: &Expr| matches!(expr, Expr::Column { .. }) || estimate::is_fixed(expr);
     match condition {
         Expr::Call { function, args, .. } => {
             matches!(function.operator, Some("=" | "<" | "<=" | ">" | ">=")) && args.iter().all(simple)
