@@ -13,7 +13,7 @@ use types::Datum;
 use super::selectivity::column_of_table;
 use crate::{
     expr::{columns_of, has_outer, is_volatile},
-    ir::{Join, Node, Rel},
+    ir::{Join, Node, Rel, SetCall},
     optimize::equality::divide,
 };
 
@@ -22,6 +22,15 @@ const UNKNOWN_ROWS: f64 = 1000.0;
 
 /// Rows that a LIMIT lets through whose count is not known yet: a page of results.
 const UNKNOWN_LIMIT: f64 = 100.0;
+
+/// Rows of one round of a recursion. Most walks are narrow, and a look-up by too many keys falls back on a scan.
+const WORKING_ROWS: f64 = 10.0;
+
+/// Rows of a set-returning function whose arguments do not tell.
+const UNKNOWN_SET_ROWS: f64 = 10.0;
+
+/// The bit of a shared number that marks a working table. Numbers with a higher bit are none.
+const WORKING_BIT: u32 = 60;
 
 /// No estimate is larger, so that products of hundreds of tables stay numbers.
 const ROWS_MAX: f64 = 1e100;
@@ -34,6 +43,11 @@ pub struct Estimator<'r> {
     rows: RefCell<AHashMap<*const Rel, f64>>,
     /// Invariant in the lifetime, so that no relation that lives shorter is estimated.
     tree: PhantomData<Cell<&'r Rel>>,
+}
+
+/// Marks a shared number as that of the working table of a recursive term, which is optimized without the `Recursive` around it.
+pub fn working_table(id: usize) -> usize {
+    id | (1 << WORKING_BIT)
 }
 
 /// Estimated rows of a relation.
@@ -58,6 +72,7 @@ impl<'r> Estimator<'r> {
             Node::Empty => 0.0,
             Node::Scan(scan) => scan.tables().into_iter().map(|table| table_rows(table)).sum(),
             Node::Values(rows) => rows.len() as f64,
+            Node::Shared(id) if *id >> WORKING_BIT == 1 => WORKING_ROWS,
             Node::Shared(_) => UNKNOWN_ROWS,
             Node::Virtual(scan) => scan.extent.rows,
             Node::With { body, .. } => self.rows(body),
@@ -68,7 +83,9 @@ impl<'r> Estimator<'r> {
                 self.rows(input)
                     * conditions.iter().map(|condition| self.selectivity(condition, input)).product::<f64>()
             }
-            Node::ProjectSet { input, .. } => self.rows(input) * 10.0,
+            Node::ProjectSet { input, functions, .. } => {
+                self.rows(input) * set_rows(functions).unwrap_or(UNKNOWN_SET_ROWS)
+            }
             Node::Aggregate(aggregate) => {
                 let groups = aggregate.groups.iter().map(|group| self.distinct(group, &aggregate.input));
                 groups.product::<f64>().min(self.rows(&aggregate.input)).max(1.0)
@@ -143,6 +160,7 @@ impl<'r> Estimator<'r> {
                     aggregate.groups.get(index).map(|group| self.distinct(group, &aggregate.input))
                 }
                 Node::Project { input, exprs } => Some(self.distinct(&exprs[index], input)),
+                Node::ProjectSet { input, functions, .. } if index >= input.arity() => set_rows(functions),
                 Node::Virtual(scan) => scan.rows_of_value(index).map(|same| scan.extent.rows / same),
                 Node::Filter { input, .. } | Node::Sort { input, .. } if index < input.arity() => {
                     Some(self.distinct_values(input, index))
@@ -151,6 +169,41 @@ impl<'r> Estimator<'r> {
             },
         };
         known.unwrap_or(rows / 10.0).clamp(1.0, rows)
+    }
+}
+
+/// Rows of set-returning functions in step, if the arguments of all of them tell.
+fn set_rows(functions: &[SetCall]) -> Option<f64> {
+    let rows = |call: &SetCall| match call.name.as_str() {
+        "generate_series" => series_rows(&call.args),
+        "unnest" => greatest(call.args.iter().map(array_length)),
+        _ => None,
+    };
+    greatest(functions.iter().map(rows))
+}
+
+fn greatest(mut counts: impl Iterator<Item = Option<f64>>) -> Option<f64> {
+    counts.try_fold(0.0, |most: f64, count| Some(most.max(count?)))
+}
+
+fn series_rows(args: &[Expr]) -> Option<f64> {
+    let number = |expr: &Expr| match expr {
+        Expr::Constant { value: Datum::Int4(value), .. } => Some(f64::from(*value)),
+        Expr::Constant { value: Datum::Int8(value), .. } => Some(*value as f64),
+        Expr::Constant { value: Datum::Numeric(value), .. } => Some(value.to_f64()),
+        _ => None,
+    };
+    let (first, last) = (number(args.first()?)?, number(args.get(1)?)?);
+    let steps = (last - first) / args.get(2).map_or(Some(1.0), number)?;
+    steps.is_finite().then(|| (steps.floor() + 1.0).max(0.0))
+}
+
+fn array_length(array: &Expr) -> Option<f64> {
+    match array {
+        Expr::Constant { value: Datum::Array(array), .. } => Some(array.values.len() as f64),
+        // A lower bound if the elements are arrays.
+        Expr::Array { elements, .. } => Some(elements.len() as f64),
+        _ => None,
     }
 }
 
@@ -174,4 +227,41 @@ pub fn table_distinct(table: &TableDescriptor, at: usize) -> f64 {
     }
     let unique = |index: &IndexDescriptor| index.unique && matches!(&index.columns[..], [only] if only.column == id);
     if table.indexes.iter().any(unique) { rows } else { (rows / 10.0).max(1.0) }
+}
+
+#[cfg(test)]
+mod tests {
+    use types::{Oid, SqlType};
+
+    use super::*;
+    use crate::ir::{Column, constant};
+
+    const INT4: SqlType = SqlType::new(Oid::INT4);
+
+    fn numbers(values: &[i32]) -> Vec<Expr> {
+        values.iter().map(|value| constant(Datum::Int4(*value), INT4)).collect()
+    }
+
+    fn rows_of_call(name: &str, args: Vec<Expr>) -> f64 {
+        let functions = vec![SetCall { name: name.to_owned(), args, width: 1 }];
+        let node = Node::ProjectSet { input: Box::new(Rel::unit()), functions, ordinality: false };
+        rows(&Rel::new(node, vec![Column::new("n", INT4)]))
+    }
+
+    #[test]
+    fn series_and_arrays_are_counted_where_their_arguments_tell() {
+        let series = |values: &[i32]| rows_of_call("generate_series", numbers(values));
+        assert_eq!([series(&[1, 5000]), series(&[10, 1, -4]), series(&[2, 1, 5])], [5000.0, 3.0, 0.0]);
+        assert_eq!(series(&[1, 5, 0]), UNKNOWN_SET_ROWS);
+        let array = |values: &[i32]| Expr::Array { elements: numbers(values), sql_type: SqlType::new(Oid(1007)) };
+        assert_eq!(rows_of_call("unnest", vec![array(&[7]), array(&[7, 8, 9])]), 3.0);
+        let parameter = Expr::Parameter { index: 0, sql_type: SqlType::new(Oid(1007)) };
+        assert_eq!(rows_of_call("unnest", vec![parameter]), UNKNOWN_SET_ROWS);
+    }
+
+    #[test]
+    fn only_a_working_table_counts_as_few_rows() {
+        let shared = |id| rows(&Rel::new(Node::Shared(id), Vec::new()));
+        assert_eq!([working_table(2), 2, usize::MAX].map(shared), [WORKING_ROWS, UNKNOWN_ROWS, UNKNOWN_ROWS]);
+    }
 }
