@@ -1,11 +1,9 @@
-//! Assigning values to variables, fields and elements.
-
-use std::sync::Arc;
+//! Assigning values to variables and their fields.
 
 use functions::{EvalContext, cast::cast};
 use proto::{SqlError, SqlResult, SqlState};
 use types::{
-    ArrayValue, CastContext, Datum, Oid, SqlType,
+    CastContext, Datum, SqlType,
     datetime::Now,
     text::{check_domain, parse_datum, write_text},
     type_names::format_type,
@@ -158,52 +156,6 @@ pub(super) fn numbered(value: &Datum) -> Option<Columns> {
     };
     let named = fields.iter().enumerate().map(|(at, (oid, _))| (name(at), SqlType::new(*oid)));
     Some(named.collect())
-}
-
-/// An array with one element set; it grows where the element is beyond its ends.
-pub(super) fn with_element(array: &Datum, element: Oid, indexes: &[i32], value: Datum) -> SqlResult<Datum> {
-    let mut array = match array {
-        Datum::Array(array) if !array.values.is_empty() => ArrayValue::clone(array),
-        _ => ArrayValue { element, dims: indexes.iter().map(|index| (1, *index)).collect(), values: vec![Datum::Null] },
-    };
-    if array.dims.len() != indexes.len() {
-        return Err(SqlError::new(SqlState::ArraySubscriptError, "wrong number of array subscripts"));
-    }
-    if let ([(length, lower)], [index]) = (array.dims.as_mut_slice(), indexes) {
-        extend(&mut array.values, length, lower, *index)?;
-    }
-    let mut place = 0usize;
-    for ((length, lower), index) in array.dims.iter().zip(indexes) {
-        let offset = index.checked_sub(*lower).filter(|offset| (0..*length).contains(offset));
-        let offset = offset.and_then(|offset| usize::try_from(offset).ok());
-        let offset =
-            offset.ok_or_else(|| SqlError::new(SqlState::ArraySubscriptError, "array subscript out of range"))?;
-        place = place * usize::try_from(*length).unwrap_or(0) + offset;
-    }
-    array.values[place] = value;
-    Ok(Datum::Array(Arc::new(array)))
-}
-
-/// Most elements of an array, as in PostgreSQL.
-const ELEMENTS_MAX: i64 = 134_217_727;
-
-/// Lets an array reach up or down to an index, with NULLs between.
-fn extend(values: &mut Vec<Datum>, length: &mut i32, lower: &mut i32, index: i32) -> SqlResult<()> {
-    let end = i64::from(*lower) + i64::from(*length);
-    let wanted = (end.max(i64::from(index) + 1)) - i64::from((*lower).min(index));
-    if wanted > ELEMENTS_MAX {
-        let message = format!("array size exceeds the maximum allowed ({ELEMENTS_MAX})");
-        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
-    }
-    if index < *lower {
-        let missing = usize::try_from(i64::from(*lower) - i64::from(index)).unwrap_or(0);
-        values.splice(0..0, std::iter::repeat_n(Datum::Null, missing));
-        *lower = index;
-    } else if i64::from(index) >= end {
-        values.resize(usize::try_from(wanted).unwrap_or(values.len()), Datum::Null);
-    }
-    *length = i32::try_from(values.len()).unwrap_or(i32::MAX);
-    Ok(())
 }
 
 /// 42804: a row that is not what the function answers.

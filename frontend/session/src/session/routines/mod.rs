@@ -6,6 +6,7 @@
 //!
 //! SQL functions are planned statements ([`sql`]); PL/pgSQL is read by its own crate and interpreted here ([`run`]).
 
+mod arrays;
 mod assign;
 mod call;
 mod callers;

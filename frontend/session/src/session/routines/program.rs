@@ -23,6 +23,7 @@ use super::{
         planning::{denial, work_of},
         prepared::Plan,
     },
+    arrays::Append,
     frame::{Columns, Frame},
     run::only_computes,
 };
@@ -60,6 +61,8 @@ pub(super) struct Value {
     pub(super) plain: Option<Expr>,
     /// It can be computed without the session.
     pub(super) is_simple: bool,
+    /// What it adds to an array variable, if that is all it does.
+    pub(super) append: Option<Append>,
     pub(super) sql_type: SqlType,
     /// Its fields, if it is a row.
     pub(super) columns: Option<Columns>,
@@ -212,7 +215,8 @@ fn plan_value(text: &str, inner: &Inner, target: Option<SqlType>, frame: &Frame)
     let parsed = single(text)?;
     let BoundValue { query, plain, sql_type, fields } = binder::bind_value(&parsed, &context, frame, target)?;
     let is_simple = plain.as_ref().is_some_and(|expr| !plan::walk::needs_session(expr));
-    Ok(Value { query, plain, is_simple, sql_type, columns: fields.map(Into::into) })
+    let append = plain.as_ref().and_then(Append::of);
+    Ok(Value { query, plain, is_simple, append, sql_type, columns: fields.map(Into::into) })
 }
 
 fn plan_statement(text: &str, inner: &Inner, frame: &Frame) -> SqlResult<Plan> {

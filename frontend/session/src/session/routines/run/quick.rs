@@ -106,6 +106,13 @@ impl Run {
         let is_plain = matches!(self.frame.slot(slot).kind, Kind::Value(_));
         let fields = &target.name[parts..];
         let Some(planned) = self.known(inner, value).filter(|_| is_plain == fields.is_empty()) else { return Ok(None) };
+        if let Some(append) = &planned.append
+            && append.extends(&self.frame, slot)
+        {
+            let tail = plan::eval(&append.tail, &[], &self.frame.values, &inner.eval)?;
+            append.apply(&mut self.frame.values[slot], &tail, &inner.eval)?;
+            return Ok(Some(Flow::Next));
+        }
         match fields {
             [] => {
                 let value = self.computed(inner, &planned)?;

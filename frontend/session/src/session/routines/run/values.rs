@@ -10,7 +10,8 @@ use types::{Datum, Oid, SqlType};
 use super::{
     super::{
         super::Session,
-        assign::{Typed, converted, empty_row, numbered, reshaped, with_element},
+        arrays::set_element,
+        assign::{Typed, converted, empty_row, numbered, reshaped},
         evaluate::Over,
         frame::{Columns, Kind},
     },
@@ -62,6 +63,14 @@ impl Run {
                 Kind::Value(sql_type) => Some(*sql_type),
                 Kind::Row(..) | Kind::Record(_) => None,
             };
+            let (planned, inner) = session.value_of(&self.program, value, wanted, &self.frame).await?;
+            if let Some(append) = &planned.append
+                && append.extends(&self.frame, slot)
+            {
+                let over = Over { row: &[], params: &self.frame.values, eval: &inner.eval };
+                let tail = session.value(&append.tail, over).await?;
+                return append.apply(&mut self.frame.values[slot], &tail, &inner.eval);
+            }
             let typed = self.typed(session, value, wanted).await?;
             let inner = session.inner().await?;
             return self.frame.assign(slot, typed, &inner.eval);
@@ -113,18 +122,23 @@ impl Run {
             [field] => Some(self.frame.field(slot, field)?.0),
             _ => None,
         };
-        let before = match (place, &self.frame.values[slot]) {
-            (Some(place), Datum::Record(row)) => row.get(place).map_or(Datum::Null, |(_, value)| value.clone()),
-            (Some(_), _) => Datum::Null,
-            (None, value) => value.clone(),
-        };
         let whole = self.type_of(slot, fields)?;
         let value = match whole.oid {
             _ if target.steps.is_empty() => value,
-            Oid::HSTORE | Oid::JSONB => Box::pin(self.with_member(session, (whole, before), target, value)).await?,
+            Oid::HSTORE | Oid::JSONB => {
+                let before = self.present_value(slot, place);
+                Box::pin(self.with_member(session, (whole, before), target, value)).await?
+            }
             _ => {
                 let indexes = self.indexes(session, target).await?;
-                with_element(&before, self.element_type(slot, target, fields)?.oid, &indexes, value)?
+                let element = self.element_type(slot, target, fields)?.oid;
+                // A domain may refuse the new value, so the old one has to last until then.
+                if place.is_none() && whole.domain == Oid::INVALID {
+                    return set_element(&mut self.frame.values[slot], element, &indexes, value);
+                }
+                let mut array = self.present_value(slot, place);
+                set_element(&mut array, element, &indexes, value)?;
+                array
             }
         };
         let inner = session.inner().await?;
@@ -135,6 +149,15 @@ impl Run {
             None => self.frame.values[slot] = value,
         }
         Ok(())
+    }
+
+    /// The value of a variable, or of its field at a place.
+    fn present_value(&self, slot: usize, place: Option<usize>) -> Datum {
+        match (place, &self.frame.values[slot]) {
+            (Some(place), Datum::Record(row)) => row.get(place).map_or(Datum::Null, |(_, value)| value.clone()),
+            (Some(_), _) => Datum::Null,
+            (None, value) => value.clone(),
+        }
     }
 
     /// The subscripts of an array's element.
