@@ -104,7 +104,12 @@ pub(crate) async fn collect_garbage(replica: &Arc<Replica>, safe: Timestamp) -> 
         return Ok(response::Body::Done(kv::Done {}));
     }
     let garbage = Arc::clone(replica);
-    let collect = move || mvcc::collect(garbage.engine(), &garbage.shared.span(), safe);
+    let collect = move || {
+        let span = garbage.shared.span();
+        let gaps =
+            mvcc::GapFinder::new(Arc::clone(&garbage.shared.empty_spans), span.clone(), mvcc::Direction::Forward);
+        mvcc::collect(garbage.engine(), &span, safe, Some(gaps))
+    };
     let collected = replica.environment.raft.blocking().run(collect).await;
     let collected = collected.ok_or_else(|| Failure::Internal("collecting garbage panicked".to_owned()))?;
     let collected = collected.map_err(|error| read_failure(&error))?;

@@ -93,7 +93,7 @@ impl Replica {
         self.await_writers(&span, ts).await?;
         let (part, overlay) = self.first_part(&span, ts, TxnId(header.txn), direction).await?;
         let mut rows = Rows::bounded(&scan);
-        let cursor = VersionCursor::open(self.engine(), &inner_span(&part), ts, direction);
+        let cursor = self.shared.empty_spans.scan(inner_span(&part), ts, direction);
         let rest = cursor.and_then(|cursor| rows.fill(cursor, &part, direction, overlay));
         let rest = rest.map_err(|error| read_failure(&error))?;
         self.check_still(at)?;
@@ -181,11 +181,12 @@ impl Rows {
                 let (key, value) = (self.copied(0, cursor.key()), self.copied(1, cursor.value()));
                 self.push(key, value, cursor.commit_ts());
             }
-            if !from_overlay || same {
-                more = cursor.advance()?;
-            }
+            // Before the cursor moves on: the next row may be large, or far away.
             if self.rows.len() >= self.rows_max || self.bytes >= self.bytes_max {
                 return Ok(self.rest(span, forward));
+            }
+            if !from_overlay || same {
+                more = cursor.advance()?;
             }
         }
     }

@@ -8,7 +8,7 @@ use proto::{
     kv::{self, response},
 };
 use raft::Fatal;
-use storage::{Cf, Source};
+use storage::{Cf, Source, Span};
 
 use super::machine::{Effect, Run, fatal};
 use crate::mvcc;
@@ -45,7 +45,9 @@ impl Run<'_> {
         let newest = mvcc::newest(self.shared.engine.as_ref(), &key).map_err(fatal)?;
         if newest.is_none_or(|newest| newest.commit_ts.0 <= command.begun_ts) {
             let mut versions = Versions { entries, ts, key: Vec::new(), value: Vec::new() };
-            self.shared.engine.load(Cf::Data, &mut versions).map_err(fatal)?;
+            let load = || self.shared.engine.load(Cf::Data, &mut versions);
+            // Entries ascend, and the last one is not known before all are read.
+            self.shared.empty_spans.write_within(&Span::new(key.to_vec(), ""), load).map_err(fatal)?;
         }
         // The mark of a load is that of its first key.
         self.after(Effect::Prepared((txn, ts), vec![kv::Write { key, ..kv::Write::default() }]));

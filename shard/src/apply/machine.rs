@@ -25,8 +25,9 @@ use crate::{
     latches::{Latches, Mark},
     local,
     locks::LockTable,
-    mvcc::{encode_signed, stored_value, version_key, version_suffix},
+    mvcc::{EmptySpans, encode_signed, stored_value, version_key, version_suffix},
     node::Environment,
+    read::inner_span,
     replicated_locks::Kept,
 };
 
@@ -43,6 +44,8 @@ pub(crate) struct Shared {
     pub(crate) locks: Arc<LockTable>,
     /// Keys with intents in the range.
     pub(crate) intents: IntentKeys,
+    /// Spans in which every key is deleted. Whatever adds versions to the range goes through it.
+    pub(crate) empty_spans: Arc<EmptySpans>,
     /// Locks that outlive their leader.
     pub(crate) kept: Kept,
     /// Oldest accepted layout version of tables that were altered.
@@ -111,6 +114,7 @@ impl Shared {
             fences: RwLock::new(range::read_fences(engine.as_ref(), shard)?),
             swept_ms: AtomicU64::new(range::read_swept(engine.as_ref(), shard)?),
             has_aborts: AtomicBool::new(true),
+            empty_spans: Arc::new(EmptySpans::new(Arc::clone(&engine), span_of(&range))),
             engine,
             range: RwLock::new(range),
             marks: Latches::default(),
@@ -152,18 +156,18 @@ impl Shared {
 
     /// Takes over another range.
     pub(super) fn set_range(&self, range: kv::Range) {
+        self.empty_spans.set_range(span_of(&range));
         *self.range.write() = range;
         self.ranges_version.fetch_add(1, Ordering::SeqCst);
     }
 
     pub(crate) fn span(&self) -> Span {
-        let range = self.range.read();
-        let span = range.span.as_ref();
-        Span::new(
-            span.map(|span| span.start.to_vec()).unwrap_or_default(),
-            span.map(|span| span.end.to_vec()).unwrap_or_default(),
-        )
+        span_of(&self.range.read())
     }
+}
+
+fn span_of(range: &kv::Range) -> Span {
+    range.span.as_ref().map(inner_span).unwrap_or_default()
 }
 
 impl Machine {
@@ -190,7 +194,7 @@ impl<'a> Run<'a> {
             self.shared.intents.add(std::mem::take(&mut self.intents_added));
         }
         if !self.batch.is_empty() {
-            self.shared.engine.write(&std::mem::take(&mut self.batch)).map_err(fatal)?;
+            self.shared.empty_spans.write(&std::mem::take(&mut self.batch)).map_err(fatal)?;
         }
         if adds_intents {
             self.shared.intents.written();
@@ -348,7 +352,8 @@ impl StateMachine for Machine {
             return Ok(());
         }
         self.shared.restores.fetch_add(1, Ordering::SeqCst);
-        let restored = snapshot::restore(&self.shared, directory, position);
+        let restore = || snapshot::restore(&self.shared, directory, position);
+        let restored = self.shared.empty_spans.write_within(&Span::default(), restore);
         self.shared.restores.fetch_add(1, Ordering::SeqCst);
         self.shared.changes.fetch_add(1, Ordering::SeqCst);
         restored

@@ -28,12 +28,14 @@ use fragment::{
 };
 use futures::{StreamExt, stream};
 use proto::{SqlError, SqlResult, Timestamp, TxnId, kv};
+use storage::Span;
 use tokio::{sync::mpsc, time::Instant};
 
 pub(crate) use self::memory::FragmentMemory;
 use self::{leaf::ShardSource, run::Run, spans::SpanReader};
 use crate::{
     intent_resolution::Standing,
+    mvcc::ReadView,
     node::Node,
     replica::{Failure, Replica},
 };
@@ -142,8 +144,9 @@ async fn prepare(
     let mut readers = Vec::with_capacity(leaves.len());
     if header.past_index > 0 {
         for spans in leaves.iter().map(spans_of) {
-            let mut reader = SpanReader::new(ts, overlay);
-            reader.read_from(replica.past_view(header, &spans, ts.0).await.map_err(FragmentError::Refused)?);
+            let mut reader = SpanReader::new(overlay);
+            let snapshot = replica.past_view(header, &spans, ts.0).await.map_err(FragmentError::Refused)?;
+            reader.read_from(ReadView::plain(snapshot, ts));
             spans.iter().for_each(|span| reader.add(span, Standing::Values(Vec::new())));
             readers.push(reader);
         }
@@ -152,7 +155,7 @@ async fn prepare(
     replica.check_kept(header, ts.0).map_err(FragmentError::Refused)?;
     let at = replica.check(header, std::iter::empty()).map_err(FragmentError::Refused)?;
     for spans in leaves.iter().map(spans_of) {
-        let mut reader = SpanReader::new(ts, overlay);
+        let mut reader = SpanReader::new(overlay);
         for span in spans {
             replica.check_span(header, &span).map_err(FragmentError::Refused)?;
             let intents = replica.prepare_span(&span, ts, TxnId(header.txn)).await.map_err(FragmentError::Refused)?;
@@ -161,7 +164,7 @@ async fn prepare(
         readers.push(reader);
     }
     // Were the shard cut before this, writers elsewhere might not know of the read. A later cut hands the snapshot on.
-    readers.iter_mut().for_each(|reader| reader.read_from(replica.engine().snapshot()));
+    readers.iter_mut().for_each(|reader| reader.read_from(replica.shared.empty_spans.view(&Span::default(), ts)));
     // From here on the rows can be read here, whoever leads.
     replica.check_still(at).map_err(FragmentError::Refused)?;
     Ok(readers)

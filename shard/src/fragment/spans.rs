@@ -8,19 +8,18 @@ use std::{
 use bytes::Bytes;
 use fragment::RowsBuilder;
 use proto::{SqlError, SqlResult, SqlState, Timestamp, kv};
-use storage::{Cf, Snapshot, Span};
+use storage::Span;
 
 use super::above::{Above, Values};
 use crate::{
     intent_resolution::Standing,
-    mvcc::{Direction, VersionCursor},
+    mvcc::{Direction, ReadView, VersionCursor},
 };
 
 /// Reads spans one after the other. A cursor is opened when its span's turn comes: there may be many spans of a row each.
 pub(super) struct SpanReader {
     /// Once every span is ready: the replica may be cut, moved or removed while the fragment runs.
-    engine: Option<Box<dyn Snapshot>>,
-    ts: Timestamp,
+    view: Option<ReadView>,
     /// The transaction's buffered writes in all spans.
     own: Values,
     spans: VecDeque<ReadySpan>,
@@ -51,9 +50,9 @@ impl std::fmt::Debug for SpanReader {
 }
 
 impl SpanReader {
-    pub(super) fn new(ts: Timestamp, own: &[kv::Write]) -> Self {
+    pub(super) fn new(own: &[kv::Write]) -> Self {
         let own = own.iter().map(|write| (write.key.clone(), write.value.clone())).collect();
-        Self { engine: None, ts, own, spans: VecDeque::new(), open: None, last: Vec::new() }
+        Self { view: None, own, spans: VecDeque::new(), open: None, last: Vec::new() }
     }
 
     /// Adds a span that is ready to be read, with what stands there of intents.
@@ -72,8 +71,8 @@ impl SpanReader {
     }
 
     /// Sets what to read, once every span was added.
-    pub(super) fn read_from(&mut self, engine: Box<dyn Snapshot>) {
-        self.engine = Some(engine);
+    pub(super) fn read_from(&mut self, view: ReadView) {
+        self.view = Some(view);
     }
 
     /// Where reading goes on behind the last row.
@@ -90,9 +89,8 @@ impl SpanReader {
                 return Ok(Some(bytes));
             }
             let Some(next) = self.spans.pop_front() else { return Ok(None) };
-            let engine =
-                self.engine.as_deref().ok_or_else(|| SqlError::internal("a leaf is read before it is ready"))?;
-            self.open = Some(OpenSpan::new(engine, self.ts, next).map_err(|error| failed(&error))?);
+            let view = self.view.as_ref().ok_or_else(|| SqlError::internal("a leaf is read before it is ready"))?;
+            self.open = Some(OpenSpan::new(view, next).map_err(|error| failed(&error))?);
         }
     }
 }
@@ -103,9 +101,9 @@ fn failed(error: &storage::Error) -> SqlError {
 }
 
 impl OpenSpan {
-    fn new(engine: &dyn Snapshot, ts: Timestamp, ready: ReadySpan) -> storage::Result<Self> {
-        let above = Above::open(engine, &ready.span, ready.writers, ready.overlay)?;
-        let mut cursor = VersionCursor::over(engine.cursor(Cf::Data, &ready.span)?, ts, Direction::Forward)?;
+    fn new(view: &ReadView, ready: ReadySpan) -> storage::Result<Self> {
+        let above = Above::open(view.snapshot(), &ready.span, ready.writers, ready.overlay)?;
+        let mut cursor = view.scan(ready.span, Direction::Forward)?;
         let more = cursor.advance()?;
         Ok(Self { cursor, more, above })
     }

@@ -4,6 +4,7 @@ use proto::Timestamp;
 use storage::{Batch, Cf, Engine, Result, Span};
 
 use super::{
+    gaps::GapFinder,
     key::{decode_version, split_version},
     read::damaged,
 };
@@ -24,7 +25,14 @@ pub(crate) struct Collected {
 /// too when it is a deletion.
 ///
 /// Needs no order with concurrent commits: those add versions above `safe` only.
-pub(crate) fn collect(engine: &dyn Engine, span: &Span, safe: Timestamp) -> Result<Collected> {
+///
+/// Tells `gaps` of every key. A dropped version leaves a tombstone in the engine, which slows scans that cannot count it.
+pub(crate) fn collect(
+    engine: &dyn Engine,
+    span: &Span,
+    safe: Timestamp,
+    mut gaps: Option<GapFinder>,
+) -> Result<Collected> {
     let mut cursor = engine.cursor(Cf::Data, span)?;
     let mut batch = Batch::default();
     let mut collected = Collected::default();
@@ -36,13 +44,14 @@ pub(crate) fn collect(engine: &dyn Engine, span: &Span, safe: Timestamp) -> Resu
     let mut more = cursor.first()?;
     while more {
         let (here, ts) = split_version(cursor.key()).ok_or_else(damaged)?;
+        let tombstone = decode_version(cursor.value()).ok_or_else(damaged)?.is_none();
         if here != key {
+            gaps.as_mut().map_or(Ok(()), |gaps| gaps.note_key(here, !tombstone))?;
             key = here.to_vec();
             passed = false;
             deletion.take().into_iter().for_each(|version| batch.delete(Cf::Data, version));
         }
         let visible = ts <= safe && !passed;
-        let tombstone = decode_version(cursor.value()).ok_or_else(damaged)?.is_none();
         if visible && tombstone {
             deletion = Some(cursor.key().to_vec());
             collected.dropped += 1;
@@ -61,6 +70,7 @@ pub(crate) fn collect(engine: &dyn Engine, span: &Span, safe: Timestamp) -> Resu
     if !batch.is_empty() {
         engine.write(&batch)?;
     }
+    gaps.as_mut().map_or(Ok(()), GapFinder::note_end)?;
     Ok(collected)
 }
 
@@ -128,7 +138,7 @@ mod tests {
             memory.write(&versions).expect("memory takes every write");
             let engine = FaultyEngine::new(Arc::clone(&memory));
             engine.fail_writes([Fault::None, Fault::Io]);
-            collect(&engine, &Span::default(), Timestamp(9)).expect_err("the second batch fails");
+            collect(&engine, &Span::default(), Timestamp(9), None).expect_err("the second batch fails");
             assert_eq!(scan(memory.as_ref(), 9, Direction::Forward), []);
         }
     }
@@ -153,12 +163,12 @@ mod tests {
         fn collecting_garbage_changes_no_snapshot_at_or_above_the_safe_point(history in histories(), safe in 0_u64..45) {
             let engine = engine(&history);
             let before: Vec<_> = (safe..46).map(|ts| scan(engine.as_ref(), ts, Direction::Forward)).collect();
-            let collected = collect(engine.as_ref(), &Span::default(), Timestamp(safe)).expect("collects");
+            let collected = collect(engine.as_ref(), &Span::default(), Timestamp(safe), None).expect("collects");
             let after: Vec<_> = (safe..46).map(|ts| scan(engine.as_ref(), ts, Direction::Forward)).collect();
             prop_assert_eq!(before, after);
-            let again = collect(engine.as_ref(), &Span::default(), Timestamp(safe)).expect("collects");
+            let again = collect(engine.as_ref(), &Span::default(), Timestamp(safe), None).expect("collects");
             prop_assert_eq!(again, Collected { dropped: 0, unripe: collected.unripe });
-            let late = collect(engine.as_ref(), &Span::default(), Timestamp::MAX).expect("collects");
+            let late = collect(engine.as_ref(), &Span::default(), Timestamp::MAX, None).expect("collects");
             prop_assert!(collected.unripe || late.dropped == 0);
         }
     }

@@ -14,11 +14,15 @@
 //!
 //! Does not: look at intents or locks (see `replica`).
 
+mod empty_spans;
+mod gaps;
 mod garbage;
 mod key;
 mod read;
 mod scan;
 
+pub(crate) use empty_spans::{EmptySpans, ReadView};
+pub(crate) use gaps::GapFinder;
 pub(crate) use garbage::collect;
 #[cfg(test)]
 pub(crate) use key::encode_put;

@@ -1,9 +1,12 @@
 //! Range reads of versions: one value for each key that has one at a timestamp.
 
+use std::{collections::VecDeque, sync::Arc};
+
 use proto::Timestamp;
-use storage::{Cf, Cursor, Engine, Result, Span};
+use storage::{Cf, Cursor, Engine, Result, Snapshot, Span};
 
 use super::{
+    gaps::GapFinder,
     key::{decode_version, split_version, version_key},
     read::damaged,
 };
@@ -31,6 +34,34 @@ pub struct VersionCursor {
     key: Vec<u8>,
     value: Vec<u8>,
     commit_ts: Timestamp,
+    /// What is read after the inner cursor's span, if the scan skips empty spans.
+    parts: Option<Parts>,
+    gaps: Option<GapFinder>,
+}
+
+/// Spans of a snapshot in key order. Each gets a cursor of its own, whose bounds keep the engine from stepping over its
+/// own tombstones in between.
+struct Parts {
+    snapshot: Arc<dyn Snapshot>,
+    spans: VecDeque<Span>,
+}
+
+impl Parts {
+    fn open_next(&mut self, direction: Direction) -> Result<Option<Box<dyn Cursor>>> {
+        let span = match direction {
+            Direction::Forward => self.spans.pop_front(),
+            Direction::Reverse => self.spans.pop_back(),
+        };
+        span.map(|span| self.snapshot.cursor(Cf::Data, &span)).transpose()
+    }
+}
+
+/// Moves a cursor to where a scan begins. Answers whether there is an entry.
+fn rewind(cursor: &mut dyn Cursor, direction: Direction) -> Result<bool> {
+    match direction {
+        Direction::Forward => cursor.first(),
+        Direction::Reverse => cursor.last(),
+    }
 }
 
 impl VersionCursor {
@@ -41,25 +72,58 @@ impl VersionCursor {
 
     /// The same over a cursor of `Cf::Data`.
     pub(crate) fn over(mut cursor: Box<dyn Cursor>, ts: Timestamp, direction: Direction) -> Result<Self> {
-        let more = match direction {
-            Direction::Forward => cursor.first()?,
-            Direction::Reverse => cursor.last()?,
-        };
-        Ok(Self { cursor, ts, direction, more, key: Vec::new(), value: Vec::new(), commit_ts: Timestamp::ZERO })
+        let more = rewind(cursor.as_mut(), direction)?;
+        let (key, value) = (Vec::new(), Vec::new());
+        Ok(Self { cursor, ts, direction, more, key, value, commit_ts: Timestamp::ZERO, parts: None, gaps: None })
+    }
+
+    /// The same over one or more spans in key order.
+    pub(super) fn over_parts(
+        snapshot: Arc<dyn Snapshot>,
+        spans: VecDeque<Span>,
+        ts: Timestamp,
+        direction: Direction,
+    ) -> Result<Self> {
+        let mut parts = Parts { snapshot, spans };
+        let first = parts.open_next(direction)?.expect("a scan has at least one span");
+        Ok(Self { parts: Some(parts), ..Self::over(first, ts, direction)? })
+    }
+
+    /// Has the scan report the gaps that it crosses.
+    pub(super) fn reporting(self, gaps: GapFinder) -> Self {
+        Self { gaps: Some(gaps), ..self }
     }
 
     /// Moves to the next key with a value. Answers whether there is one.
     pub fn advance(&mut self) -> Result<bool> {
-        while self.more {
+        while self.more || self.open_next_part()? {
             let found = match self.direction {
                 Direction::Forward => self.next_key_forward()?,
                 Direction::Reverse => self.next_key_reverse()?,
             };
+            if let Some(gaps) = &mut self.gaps {
+                gaps.note_key(&self.key, found)?;
+            }
             if found {
                 return Ok(true);
             }
         }
+        if let Some(gaps) = &mut self.gaps {
+            gaps.note_end()?;
+        }
         Ok(false)
+    }
+
+    /// The same for a forward scan of the newest versions in one span. Also answers the newest tombstone on the way.
+    pub(super) fn skip_tombstones(&mut self) -> Result<(bool, Timestamp)> {
+        let mut newest = Timestamp::ZERO;
+        while self.more {
+            if self.next_key_forward()? {
+                return Ok((true, newest));
+            }
+            newest = newest.max(self.commit_ts);
+        }
+        Ok((false, newest))
     }
 
     /// The key here.
@@ -75,6 +139,21 @@ impl VersionCursor {
     /// When the value here was committed.
     pub fn commit_ts(&self) -> Timestamp {
         self.commit_ts
+    }
+
+    /// Moves to the next part that has an entry. Answers whether there is one.
+    fn open_next_part(&mut self) -> Result<bool> {
+        let Some(parts) = &mut self.parts else { return Ok(false) };
+        while !self.more
+            && let Some(cursor) = parts.open_next(self.direction)?
+        {
+            self.cursor = cursor;
+            self.more = rewind(self.cursor.as_mut(), self.direction)?;
+            if let Some(gaps) = &mut self.gaps {
+                gaps.note_cursor();
+            }
+        }
+        Ok(self.more)
     }
 
     /// Reads one key's versions, newest first, and leaves the cursor at the next key.
