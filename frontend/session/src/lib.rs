@@ -24,6 +24,7 @@ mod normalize;
 mod notify;
 mod plan_cache;
 mod reclaim;
+mod row_changes;
 mod session;
 mod transaction_numbers;
 mod virtuals;

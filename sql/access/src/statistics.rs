@@ -4,7 +4,9 @@
 //! [`HASHES_MAX`], then within a few percent. How values are spread is found in a sample of rows.
 
 mod distribution;
+mod row_count;
 mod sample;
+mod size;
 
 use std::{cmp::Ordering, collections::BTreeSet, hash::BuildHasher};
 
@@ -18,6 +20,10 @@ use types::{Datum, FormatSettings, SqlType, compare};
 use self::{
     distribution::{Distribution, Origin},
     sample::Sample,
+};
+pub use self::{
+    row_count::RowCount,
+    size::{BLOCK_BYTES, Probe},
 };
 use crate::{
     CancelHandle, eval,

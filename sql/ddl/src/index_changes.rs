@@ -114,7 +114,7 @@ impl Changes<'_> {
                     *index = new;
                 }
             }
-            self.build_index(&table, new).await?;
+            self.build_index(&mut table, new).await?;
             self.drop_entries(&table, old)?;
         }
         self.put_table(table)

@@ -3,6 +3,7 @@
 use access::{
     bind,
     rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, yield_point},
+    statistics::RowCount,
 };
 use catalog::{
     ColumnId, IndexColumn, IndexDescriptor, IndexExpression, IndexId, IndexMethod, IndexState, TableDescriptor,
@@ -22,8 +23,8 @@ const INDEX_COLUMNS_MAX: usize = 32;
 impl Changes<'_> {
     /// CREATE INDEX.
     pub(crate) async fn create_index(&mut self, definition: &CreateIndex) -> SqlResult<()> {
-        let Some((table, id)) = self.with_new_index(definition).await? else { return Ok(()) };
-        self.build_index(&table, id).await?;
+        let Some((mut table, id)) = self.with_new_index(definition).await? else { return Ok(()) };
+        self.build_index(&mut table, id).await?;
         let oid = table.oid;
         self.put_table(table)?;
         self.spread_index(oid, id, definition.only).await
@@ -90,20 +91,29 @@ impl Changes<'_> {
         Ok(Some((table, id)))
     }
 
-    /// Writes an entry for every row of a table that nobody else can write.
-    pub(crate) async fn build_index(&mut self, table: &TableDescriptor, id: IndexId) -> SqlResult<()> {
+    /// Writes an entry for every row of a table that nobody else can write, and updates the table's row count.
+    pub(crate) async fn build_index(&mut self, table: &mut TableDescriptor, id: IndexId) -> SqlResult<()> {
+        if let Some(count) = self.write_entries(table, id).await? {
+            count.store_unless_new(table, &self.draft.eval);
+        }
+        Ok(())
+    }
+
+    /// Returns the rows that it has read; `None` for an index that has no entries.
+    async fn write_entries(&mut self, table: &TableDescriptor, id: IndexId) -> SqlResult<Option<RowCount>> {
         let index = table.index(id).ok_or_else(|| SqlError::internal("the index to build is missing"))?;
         if !index.is_stored() {
-            return Ok(());
+            return Ok(None);
         }
         let plan = IndexPlan::of(table, index, &|text| {
             bind::row_expression(&self.draft.catalog, &self.draft.eval, table, text)
         })?;
         let mut decoder = PartDecoder::new(table, plan.columns(table))?;
-        let mut seen = Seen::default();
+        let (mut seen, mut count) = (Seen::default(), RowCount::default());
         let mut filling = Filling::new(catalog_store::dropped_index(table, id)?);
         let mut scanner = TableScanner::new(self.txn.kv, table).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
+            count.add_batch(&batch);
             let (mut entries, mut of_row) = (Vec::with_capacity(batch.len()), Vec::new());
             for (row_key, value) in batch {
                 yield_point().await?;
@@ -120,7 +130,7 @@ impl Changes<'_> {
         }
         filling.finish(self.txn.own_storage, self.txn.kv).await?;
         match self.doubtful(table, id, &seen).await? {
-            shares if shares.is_empty() => Ok(()),
+            shares if shares.is_empty() => Ok(Some(count)),
             shares => Err(self.repeated((table, table), &Change::None, (&plan, &mut decoder), shares).await?),
         }
     }

@@ -5,10 +5,13 @@
 
 use access::{
     bind,
+    relation_counts::change_key,
     rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, new_row_id, yield_point},
+    statistics::RowCount,
 };
 use bytes::Bytes;
 use catalog::{TableDescriptor, key, row};
+use functions::RelationUse;
 use plan::Expr;
 use proto::{SqlError, SqlResult};
 use types::Datum;
@@ -39,17 +42,22 @@ impl Changes<'_> {
         table: &mut TableDescriptor,
         change: &Change,
     ) -> SqlResult<()> {
-        self.copy_rows(old, table, change).await?;
+        let count = self.copy_rows(old, table, change).await?;
+        count.store_unless_new(table, &self.draft.eval);
+        if let Some(host) = &self.draft.eval.host {
+            // The counted changes stay behind with the old storage, so any row may be newer than the statistics of the columns.
+            host.count_changes(change_key(table), RelationUse::Updated, count.rows);
+        }
         self.drop_storage(old)
     }
 
-    /// The same, with `old` left as it is.
+    /// The same, with `old` left as it is. Returns the rows that it has read.
     pub(crate) async fn copy_rows(
         &mut self,
         old: &TableDescriptor,
         table: &mut TableDescriptor,
         change: &Change,
-    ) -> SqlResult<()> {
+    ) -> SqlResult<RowCount> {
         table.storage_id = self.own_storage().await?;
         self.split(table).await?;
         let mut filling = Filling::new(catalog_store::dropped(table)?);
@@ -62,8 +70,10 @@ impl Changes<'_> {
         let mut decoder = PartDecoder::new(old, read)?;
         let writer = self.draft.eval.writer()?;
         let mut seen: Vec<Seen> = std::iter::repeat_with(Seen::default).take(plans.len() + 1).collect();
+        let mut count = RowCount::default();
         let mut scanner = TableScanner::new(self.txn.kv, old).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
+            count.add_batch(&batch);
             let (mut new, mut entries) = (Vec::with_capacity(batch.len() * (1 + plans.len())), Vec::new());
             for (old_key, value) in batch {
                 yield_point().await?;
@@ -96,7 +106,7 @@ impl Changes<'_> {
                 return Err(self.repeated((old, &*table), change, (plan, &mut decoder), shares).await?);
             }
         }
-        Ok(())
+        Ok(count)
     }
 
     /// 23505 with the first key of an index that comes again in one of the shares.
@@ -146,9 +156,10 @@ impl Changes<'_> {
         Ok(key::primary_key(table, row, row_id)?.into())
     }
 
-    /// Gives a table an empty storage.
+    /// Gives a table an empty storage, and no statistics, like a new table.
     pub async fn empty(&mut self, table: &mut TableDescriptor) -> SqlResult<()> {
         self.drop_storage(table)?;
+        table.statistics = None;
         table.storage_id = self.own_storage().await?;
         self.split(table).await
     }

@@ -1,10 +1,11 @@
 //! How relations are used: `pg_stat_user_tables`, `pg_stat_user_indexes` and their like.
 //!
-//! Live rows are those of the last ANALYZE. Pages, dead rows and vacuums are PostgreSQL's own, and nothing is counted for
-//! single transactions: these columns are zero.
+//! Live rows are the stored row count, corrected by the changes since. Pages, dead rows and vacuums are PostgreSQL's own, and nothing
+//! is counted for single transactions: these columns are zero.
 
 use std::collections::HashMap;
 
+use access::relation_counts::{RowChanges, change_key};
 use catalog::{Descriptor, TableDescriptor};
 use plan::system_catalog::virtual_tables;
 use proto::kv::RelationReport;
@@ -54,7 +55,11 @@ fn number(count: u64) -> Datum {
 pub(crate) fn of_tables(source: &Source<'_>, scope: Scope, rows: &mut Rows) {
     if scope != Scope::System {
         let reports = Reports::new(source);
-        tables(source).for_each(|table| add_table(source, table, &reports, rows));
+        let changes = RowChanges::by_key(&source.relations);
+        for table in tables(source) {
+            add_table(source, table, &reports, rows);
+            set_freshness(table, changes.get(&change_key(table)).copied().unwrap_or_default(), rows);
+        }
     }
     if scope != Scope::User {
         for table in virtual_tables().filter(|table| table.schema == "pg_catalog") {
@@ -76,8 +81,12 @@ fn add_table(source: &Source<'_>, table: &TableDescriptor, reports: &Reports<'_>
         ("n_tup_ins", reports.sum(&[table.oid], |report| report.inserted)),
         ("n_tup_upd", reports.sum(&[table.oid], |report| report.updated)),
         ("n_tup_del", reports.sum(&[table.oid], |report| report.deleted)),
-        ("n_live_tup", number(table.statistics.as_ref().map_or(0, |found| found.rows))),
     ]);
+}
+
+/// The columns that tell how current a table's statistics are.
+fn set_freshness(table: &TableDescriptor, changes: RowChanges, rows: &mut Rows) {
+    rows.set([("n_live_tup", number(changes.expected_rows(table))), ("n_mod_since_analyze", number(changes.total()))]);
 }
 
 pub(crate) fn of_indexes(source: &Source<'_>, rows: &mut Rows) {

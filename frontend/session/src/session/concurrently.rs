@@ -40,9 +40,13 @@ impl Session {
         self.routines.ended += 1;
         self.commit_transaction().await?;
         if let Some(build) = self.building.as_ref().map(|building| building.build) {
-            build.fill(&self.state.engine, &eval).await?;
+            let counted = build.fill(&self.state.engine, &eval).await?;
             let mut changes = self.changes(&eval).await?;
             build.complete(&mut changes)?;
+            if let Some((table, count)) = counted.filter(|(table, count)| count.rows > 0 || table.statistics.is_some())
+            {
+                changes.put_row_count(&table, count)?;
+            }
             changes.finish();
             self.commit_transaction().await?;
             self.building = None;

@@ -13,7 +13,8 @@ use std::{
 use access::{CancelHandle, clock::micros_now};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use catalog::{
-    Catalog, ColumnId, Descriptor, Domain, SequenceDescriptor, TableDescriptor, TriggerDescriptor, ViewDescriptor,
+    Catalog, ColumnId, Descriptor, Domain, IndexId, SequenceDescriptor, TableDescriptor, TriggerDescriptor,
+    ViewDescriptor,
     rights::{Privileges, Rights},
 };
 use catalog_store::{
@@ -35,7 +36,8 @@ use types::{Datum, Oid, SqlType};
 
 use super::{
     advisory::AdvisoryLocks, domains::Domains, listed::Listed, notice::cut_name, notice_queue::NoticeQueue,
-    routines::ComputedFunctions, temporary::is_temporary, transaction::HostMark, weak_host::WeakHost,
+    pending_changes::PendingChanges, routines::ComputedFunctions, sizes::ReportedChanges, temporary::is_temporary,
+    transaction::HostMark, weak_host::WeakHost,
 };
 use crate::{
     Engine, Signal,
@@ -84,6 +86,10 @@ pub(crate) struct SessionHost {
     /// Whether all its statements see the same rows.
     pub(super) snapshot_stays: AtomicBool,
     pub(super) functions: Arc<FunctionState>,
+    /// Rows that the open transaction has changed.
+    pub(super) changes: PendingChanges,
+    /// Rows that others had changed when the session last asked for a size.
+    pub(super) reported_changes: Mutex<Option<ReportedChanges>>,
 }
 
 /// Privileges on a sequence that a role was found to have.
@@ -147,6 +153,8 @@ impl SessionHost {
             read_only,
             snapshot_stays,
             functions: Arc::default(),
+            changes: PendingChanges::default(),
+            reported_changes: Mutex::default(),
         }
     }
 
@@ -218,6 +226,7 @@ impl SessionHost {
     /// Undoes what functions have done in a transaction that rolls back.
     pub(super) async fn rolled_back(&self) {
         self.end_number(false);
+        self.end_changes(false).await;
         self.rollback_to(&HostMark::default()).await;
         for (sequence, _) in self.own_sequences.lock().drain() {
             self.engine.sequences().give_back(sequence);
@@ -545,6 +554,22 @@ impl Process for SessionHost {
 
     fn forget_uses(&self) {
         wait(self.engine.forget_relations(self.advisory.database));
+    }
+
+    fn count_changes(&self, key: Oid, what: functions::RelationUse, count: u64) {
+        self.changes.count(key, what, count);
+    }
+
+    fn reset_changes(&self, key: Oid, analyzed: bool) {
+        self.changes.reset(key, analyzed);
+    }
+
+    fn index_bytes(&self, table: &TableDescriptor, index: IndexId, statement: i64) -> SqlResult<u64> {
+        wait(self.size_of_index(self.advisory.database, table, index, statement))
+    }
+
+    fn database_bytes(&self, database: Oid, statement: i64) -> SqlResult<u64> {
+        wait(self.size_of_database(database, statement))
     }
 
     fn reload(&self) {

@@ -2,16 +2,28 @@
 
 use std::sync::Arc;
 
-use access::{bind, partitions::with_children, rows::wire_span, statistics};
+use access::{
+    bind,
+    partitions::with_children,
+    relation_counts::change_key,
+    rows::wire_span,
+    statistics::{self, RowCount},
+};
 use catalog::{
-    Descriptor, TableDescriptor, key,
+    Catalog, Descriptor, TableDescriptor, key,
     rights::{PredefinedRole, Privileges, Rights, denied},
 };
 use catalog_store::prepared_transactions;
 use functions::EvalContext;
-use proto::{Notice, SqlResult, SqlState, kv::WaitPolicy};
+use proto::{
+    Notice, SqlResult, SqlState,
+    kv::{LockMode, WaitPolicy},
+};
 
 use super::{Block, CommandTag, Session, SessionState};
+
+/// How VACUUM locks the catalog to store row counts. It outwaits ordinary DDL, but not a migration: its real work is done by then.
+const VACUUM_LOCK: kv::RowLock = kv::RowLock { mode: LockMode::Update, wait: WaitPolicy::Block, timeout_ms: 5000 };
 
 impl Session {
     /// The named tables, or all, that the user owns, or all of them for the database's owner. Others are skipped with a warning;
@@ -36,7 +48,7 @@ impl Session {
         Ok(Some(own).filter(|own| !own.is_empty()))
     }
 
-    /// VACUUM: collects versions and dropped tables that no snapshot sees any more, now.
+    /// VACUUM: collects versions and dropped tables that no snapshot sees any more, now, and counts the rows.
     pub(super) async fn vacuum(
         &mut self,
         tables: &[Arc<TableDescriptor>],
@@ -56,8 +68,40 @@ impl Session {
         self.state.engine.reclaim(safe).await?;
         if analyze {
             self.analyze(&tables, eval).await?;
+        } else {
+            Box::pin(self.count_rows(&tables, eval)).await?;
         }
         Ok(CommandTag::Named("VACUUM"))
+    }
+
+    /// Counts the rows of tables, and stores the counts that have changed.
+    async fn count_rows(&mut self, tables: &[Arc<TableDescriptor>], eval: &EvalContext) -> SqlResult<()> {
+        let snapshot = self.state.snapshot().await?;
+        let mut reader = self.state.separate_reader();
+        let mut found = Vec::new();
+        for table in tables_with_rows(tables, &snapshot.catalog) {
+            let txn = reader.as_mut().unwrap_or(&mut self.state.transaction().kv);
+            let count = RowCount::read(txn, &table, &self.cancel).await?;
+            if !count.is_stored_in(&table) {
+                found.push((table, count));
+            }
+        }
+        if found.is_empty() {
+            return Ok(());
+        }
+        let locked = self.state.transaction().kv.lock(&[catalog_store::version_key()], VACUUM_LOCK).await;
+        if matches!(locked, Err(kv::Error::LockTimeout { .. })) {
+            let message = "row estimates were not updated because another transaction is changing the catalog";
+            self.notices.push(Notice::warning(SqlState::Warning, message));
+            return Ok(());
+        }
+        locked?;
+        let mut changes = self.changes(eval).await?;
+        for (table, count) in found {
+            changes.put_row_count(&table, count)?;
+        }
+        changes.finish();
+        Ok(())
     }
 
     /// ANALYZE: reads the tables and keeps their statistics in the catalog.
@@ -69,14 +113,10 @@ impl Session {
         let Some(own) = self.maintained(tables, "analyze", eval).await? else {
             return Ok(CommandTag::Named("ANALYZE"));
         };
-        let mut tables = with_children(&own, &self.state.snapshot().await?.catalog);
-        tables.sort_by_key(|table| table.oid);
-        tables.dedup_by_key(|table| table.oid);
-        let tables = tables.into_iter().filter(|table| !table.family.is_partitioned());
         let mut found = Vec::new();
         let cancel = self.cancel.clone();
         let snapshot = self.state.snapshot().await?;
-        for table in tables {
+        for table in tables_with_rows(&own, &snapshot.catalog) {
             // Expressions of indexes are their owner's code, which must not run with the privileges of whoever analyzes.
             let mark = self.state.host.settings.lock().mark();
             if let Some(Descriptor::Role(owner)) = snapshot.catalog.get(table.owner) {
@@ -92,6 +132,9 @@ impl Session {
         for (oid, statistics) in found {
             let Some(Descriptor::Table(table)) = changes.draft.catalog.get(oid).cloned() else { continue };
             let table = TableDescriptor { statistics: Some(statistics), ..TableDescriptor::clone(&table) };
+            if let Some(host) = &eval.host {
+                host.reset_changes(change_key(&table), true);
+            }
             changes.put(Descriptor::Table(Arc::new(table)))?;
         }
         changes.check_prepared()?;
@@ -100,7 +143,24 @@ impl Session {
     }
 }
 
+/// The tables and their descendants, each once, without the partitioned ones.
+fn tables_with_rows(tables: &[Arc<TableDescriptor>], catalog: &Catalog) -> Vec<Arc<TableDescriptor>> {
+    let mut tables = with_children(tables, catalog);
+    tables.retain(|table| !table.family.is_partitioned());
+    tables.sort_by_key(|table| table.oid);
+    tables.dedup_by_key(|table| table.oid);
+    tables
+}
+
 impl SessionState {
+    /// A transaction in which to read whole tables for their statistics; `None` if the session's own has writes that must be seen.
+    /// At SERIALIZABLE the session's would fail to commit as soon as anybody else changes a row.
+    fn separate_reader(&mut self) -> Option<kv::Txn> {
+        let options = kv::TxnOptions { read_only: true, ..kv::TxnOptions::default() };
+        let has_writes = self.transaction().kv.has_writes();
+        (!has_writes).then(|| self.engine.client().begin(options))
+    }
+
     /// 42501 unless the user has any of these privileges on each table.
     pub(super) fn check_may_lock(
         &self,

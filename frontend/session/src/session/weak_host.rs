@@ -5,7 +5,9 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use catalog::{Catalog, ColumnId, Domain, TableDescriptor, TriggerDescriptor, ViewDescriptor, rights::Privileges};
+use catalog::{
+    Catalog, ColumnId, Domain, IndexId, TableDescriptor, TriggerDescriptor, ViewDescriptor, rights::Privileges,
+};
 use functions::{
     AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, RunningTransactions,
     host::{Coordination, Deparser, Process, Routines, Sequences, SystemRelations, Transactions},
@@ -220,6 +222,26 @@ impl Process for WeakHost {
         if let Some(host) = self.0.upgrade() {
             host.forget_uses();
         }
+    }
+
+    fn count_changes(&self, key: Oid, what: functions::RelationUse, count: u64) {
+        if let Some(host) = self.0.upgrade() {
+            host.count_changes(key, what, count);
+        }
+    }
+
+    fn reset_changes(&self, key: Oid, analyzed: bool) {
+        if let Some(host) = self.0.upgrade() {
+            host.reset_changes(key, analyzed);
+        }
+    }
+
+    fn index_bytes(&self, table: &TableDescriptor, index: IndexId, statement: i64) -> SqlResult<u64> {
+        self.host()?.index_bytes(table, index, statement)
+    }
+
+    fn database_bytes(&self, database: Oid, statement: i64) -> SqlResult<u64> {
+        self.host()?.database_bytes(database, statement)
     }
 
     fn reload(&self) {

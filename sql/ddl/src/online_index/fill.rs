@@ -10,6 +10,7 @@ use std::{sync::Arc, time::Duration};
 use access::{
     bind, eval,
     rows::{Entry, IndexPlan, PartDecoder, duplicated, wire_span},
+    statistics::RowCount,
 };
 use bytes::Bytes;
 use catalog::{TableDescriptor, key};
@@ -45,30 +46,39 @@ struct Filler<'a> {
 }
 
 impl Build {
-    /// Gives every row its entries.
+    /// Gives every row its entries. Returns the table as it was read, with its row count, unless it was rewritten meanwhile.
     ///
     /// # Errors
     /// 23505 for rows that a unique index cannot have; 42704 if somebody drops it meanwhile.
-    pub async fn fill(self, env: &dyn Env, eval: &EvalContext) -> SqlResult<()> {
+    pub async fn fill(self, env: &dyn Env, eval: &EvalContext) -> SqlResult<Option<(Arc<TableDescriptor>, RowCount)>> {
         let mut filler = Filler::new(self, env, eval).await?;
+        let mut count = RowCount::default();
         let spans = key::index_spans(&filler.table, key::PRIMARY_INDEX);
         for span in spans {
             let mut rest = Some(wire_span(span));
             while let Some(span) = rest.filter(|_| !filler.rewritten) {
-                let (keys, next) = first_keys(env, span).await?;
+                let (keys, next) = first_keys(env, span, &mut count).await?;
                 filler.enter_all(keys).await?;
                 rest = next;
             }
         }
-        if filler.plan.index.unique { filler.check_counts().await } else { Ok(()) }
+        if filler.plan.index.unique {
+            filler.check_counts().await?;
+        }
+        Ok((!filler.rewritten).then_some((filler.table, count)))
     }
 }
 
 /// The first keys of a span as they are now, and what is left of it.
-async fn first_keys(env: &dyn Env, span: proto::kv::Span) -> SqlResult<(Vec<Bytes>, Option<proto::kv::Span>)> {
+async fn first_keys(
+    env: &dyn Env,
+    span: proto::kv::Span,
+    count: &mut RowCount,
+) -> SqlResult<(Vec<Bytes>, Option<proto::kv::Span>)> {
     // Shards of this process answer at once: without a pause nobody could cancel.
     tokio::task::yield_now().await;
     let (rows, rest) = env.store().client().begin(kv::TxnOptions::default()).scan_part(span, BATCH_ROWS).await?;
+    count.add_batch(&rows);
     Ok((rows.into_iter().map(|(key, _)| key).collect(), rest))
 }
 

@@ -1,5 +1,7 @@
 //! The part of [`Host`](super::Host) for the process.
 
+use catalog::{IndexId, TableDescriptor};
+use proto::{SqlError, SqlResult};
 use types::Oid;
 
 /// The server process: its other sessions, counters, configuration and clock.
@@ -17,6 +19,25 @@ pub trait Process {
     }
     /// Forgets these counts in the session's database (`pg_stat_reset`).
     fn forget_uses(&self) {}
+    /// Counts rows that the open transaction has changed, under their table's change key.
+    fn count_changes(&self, key: Oid, what: RelationUse, count: u64) {
+        let _ = (key, what, count);
+    }
+    /// Notes that the open transaction stores a row count that covers the changes counted so far, and, if `analyzed`, statistics of
+    /// the columns.
+    fn reset_changes(&self, key: Oid, analyzed: bool) {
+        let _ = (key, analyzed);
+    }
+    /// Bytes of an index in the session's database, for the statement that began at this time. The primary index holds the rows.
+    fn index_bytes(&self, table: &TableDescriptor, index: IndexId, statement: i64) -> SqlResult<u64> {
+        let _ = (table, index, statement);
+        Err(SqlError::unsupported("sizes of relations without storage"))
+    }
+    /// Bytes of all tables and indexes of a database.
+    fn database_bytes(&self, database: Oid, statement: i64) -> SqlResult<u64> {
+        let _ = (database, statement);
+        Err(SqlError::unsupported("sizes of databases without storage"))
+    }
     /// Reads again what is read from files (`pg_reload_conf`).
     fn reload(&self) {}
     /// The role that another session of this process logged in as; `None` if there is no such session.

@@ -13,7 +13,6 @@ mod domain;
 mod extreme;
 mod files;
 mod index_definition;
-mod index_size;
 mod keywords;
 mod large_object;
 pub(crate) mod names;

@@ -1,16 +1,14 @@
-//! Sizes: of relations by the catalog's statistics, of values, and in words.
+//! Sizes: of relations and databases, of values, and in words.
 
 use catalog::{
-    Descriptor,
+    Descriptor, IndexId, TableDescriptor,
+    key::PRIMARY_INDEX,
     rights::{PredefinedRole, Privileges, Rights, denied},
 };
 use proto::{SqlError, SqlResult, SqlState};
 use types::{Datum, Numeric, Oid, payload::encode_payload};
 
-use super::{
-    host,
-    index_size::{index_size, indexes_size},
-};
+use super::host;
 use crate::{
     EvalContext, Function,
     table::function,
@@ -21,21 +19,20 @@ const C: Oid = Oid::REGCLASS;
 const N: Oid = Oid::INT8;
 const T: Oid = Oid::TEXT;
 
-const BLOCK_BYTES: u64 = 8192;
-
-/// Bytes of a table's rows as ANALYZE found them, in whole blocks; NULL if there is no such relation. Whatever ANALYZE has seen
-/// there is a first block, since tools read by ranges of `ctid` up to this size and all rows are in that one.
-fn relation_size(env: &EvalContext, oid: u32) -> SqlResult<Option<i64>> {
-    let catalog = host(env)?.catalog();
-    if let Some(table) = catalog.table(Oid(oid)) {
-        let blocks = table.statistics.as_ref().map_or(0, |found| found.bytes / BLOCK_BYTES) + 1;
-        return Ok(Some(table.file().map_or(0, |_| (blocks * BLOCK_BYTES) as i64)));
-    }
-    Ok(super::names::relation_parts(env, Oid(oid)).map(|_| 0))
+fn signed(bytes: u64) -> i64 {
+    i64::try_from(bytes).unwrap_or(i64::MAX)
 }
 
-/// Bytes of the rows of a database as ANALYZE found them. Of other databases only the present one's session knows:
-/// NULL.
+/// Bytes of an index's entries. Those of the primary index are the rows.
+fn stored_size(env: &EvalContext, table: &TableDescriptor, index: IndexId) -> SqlResult<i64> {
+    host(env)?.index_bytes(table, index, env.statement_time).map(signed)
+}
+
+/// 0 for a relation, NULL if there is no such relation.
+fn no_size(env: &EvalContext, oid: u32) -> Option<i64> {
+    super::names::relation_parts(env, Oid(oid)).map(|_| 0)
+}
+
 fn database_size(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let catalog = host(env)?.catalog();
     let database = catalog.objects().find_map(|object| match (object, args) {
@@ -48,7 +45,7 @@ fn database_size(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
         rights.check(&Descriptor::Database(found.clone()), Privileges::CONNECT)?;
     }
     match (database, args) {
-        (Some(found), _) if *found.name == *env.database => tables_size(env).map(Datum::Int8),
+        (Some(found), _) => Ok(Datum::Int8(signed(host(env)?.database_bytes(found.oid, env.statement_time)?))),
         (None, [Datum::Text(name)]) => {
             Err(SqlError::new(SqlState::InvalidCatalogName, format!("database \"{name}\" does not exist")))
         }
@@ -56,15 +53,26 @@ fn database_size(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     }
 }
 
-/// Bytes of a table's rows or of an index's entries.
+/// Bytes of a table's rows or of an index's entries. A primary key takes no room of its own: the rows are stored under it.
 fn own_size(env: &EvalContext, oid: u32) -> SqlResult<Option<i64>> {
-    let entries = index_size(&host(env)?.catalog(), Oid(oid));
-    Ok(relation_size(env, oid)?.map(|rows| rows + entries))
+    let catalog = host(env)?.catalog();
+    if let Some(table) = catalog.table(Oid(oid)) {
+        return stored_size(env, table, PRIMARY_INDEX).map(Some);
+    }
+    match catalog.index(Oid(oid)) {
+        Some((table, index)) if index.id != PRIMARY_INDEX => stored_size(env, table, index.id).map(Some),
+        _ => Ok(no_size(env, oid)),
+    }
 }
 
 fn size_of_indexes(env: &EvalContext, oid: u32) -> SqlResult<Option<i64>> {
-    let entries = indexes_size(&host(env)?.catalog(), Oid(oid));
-    Ok(relation_size(env, oid)?.map(|_| entries))
+    let catalog = host(env)?.catalog();
+    let Some(table) = catalog.table(Oid(oid)) else { return Ok(no_size(env, oid)) };
+    let mut bytes = 0_i64;
+    for index in table.indexes.iter().filter(|index| index.id != PRIMARY_INDEX) {
+        bytes = bytes.saturating_add(stored_size(env, table, index.id)?);
+    }
+    Ok(Some(bytes))
 }
 
 fn total_size(env: &EvalContext, oid: u32) -> SqlResult<Option<i64>> {
@@ -75,13 +83,13 @@ fn total_size(env: &EvalContext, oid: u32) -> SqlResult<Option<i64>> {
 fn fork_size(env: &EvalContext, oid: u32, fork: &str) -> SqlResult<Option<i64>> {
     match fork {
         "main" => own_size(env, oid),
-        "fsm" | "vm" | "init" => Ok(relation_size(env, oid)?.map(|_| 0)),
+        "fsm" | "vm" | "init" => Ok(no_size(env, oid)),
         _ => Err(SqlError::new(SqlState::InvalidParameterValue, "invalid fork name")
             .with_hint("Valid fork names are \"main\", \"fsm\", \"vm\", and \"init\".")),
     }
 }
 
-/// All tables are in `pg_default`; those of other databases are not counted.
+/// All tables are in `pg_default`.
 fn tablespace_size(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let is_default = match args {
         [Datum::Oid(oid @ (1663 | 1664))] => *oid == 1663,
@@ -94,17 +102,18 @@ fn tablespace_size(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     if !is_default && !Rights::of(&host(env)?.catalog(), &env.user).has_role(PredefinedRole::READ_ALL_STATS) {
         return Err(denied("tablespace", "pg_global"));
     }
-    Ok(Datum::Int8(if is_default { tables_size(env)? } else { 0 }))
+    Ok(Datum::Int8(if is_default { size_of_databases(env)? } else { 0 }))
 }
 
-/// Bytes of the rows of all tables.
-fn tables_size(env: &EvalContext) -> SqlResult<i64> {
+fn size_of_databases(env: &EvalContext) -> SqlResult<i64> {
     let catalog = host(env)?.catalog();
-    let bytes = catalog.objects().map(|object| match object {
-        Descriptor::Table(table) => table.statistics.as_ref().map_or(0, |found| found.bytes),
-        _ => 0,
-    });
-    Ok(bytes.sum::<u64>() as i64)
+    let mut bytes = 0_u64;
+    for object in catalog.objects() {
+        if let Descriptor::Database(database) = object {
+            bytes = bytes.saturating_add(host(env)?.database_bytes(database.oid, env.statement_time)?);
+        }
+    }
+    Ok(signed(bytes))
 }
 
 /// Bytes of a value as it is stored.

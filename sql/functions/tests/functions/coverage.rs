@@ -70,8 +70,8 @@ fn document(recorded: &str) -> String {
     let mut out =
         "# Functions and operators\n\nWhat PostgreSQL 15 has, and for which arguments it works here. Functions \
                    that only PostgreSQL itself calls are left out.\nThis file is written by a test of the crate \
-                   `functions`, which fails when it is out of date.\n\nSizes of relations are estimates from the last \
-                   `ANALYZE`. `pg_database_size` is NULL for other databases, and `pg_relation_filepath` answers 0A000 \
+                   `functions`, which fails when it is out of date.\n\nSizes of relations and databases are \
+                   [estimates](statistics.md#sizes). `pg_relation_filepath` answers 0A000 \
                    for a relation with rows.\n"
             .to_owned();
     for (kind, title) in [
