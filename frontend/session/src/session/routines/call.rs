@@ -68,7 +68,7 @@ impl Session {
 
     pub(super) fn enter(&mut self, routine: &RoutineDescriptor) -> SqlResult<Outside> {
         let stack = self.state.host.settings.lock().effective().stack_kb;
-        if self.routines.depth >= DEPTH_MAX.min(stack / KB_OF_CALL) {
+        if self.routines.running.len() >= DEPTH_MAX.min(stack / KB_OF_CALL) {
             let message = "stack depth limit exceeded";
             return Err(SqlError::new(SqlState::StatementTooComplex, message).with_hint(format!(
                 "Increase the configuration parameter \"max_stack_depth\" (currently {stack}kB), after ensuring the \
@@ -76,7 +76,7 @@ impl Session {
             )));
         }
         let settings = self.state.set_for_routine(routine)?;
-        self.routines.depth += 1;
+        self.routines.running.push(routine.oid);
         let is_procedure = routine.kind == RoutineKind::Procedure;
         let volatility =
             self.routines.volatility.replace(if is_procedure { Volatility::Volatile } else { routine.volatility });
@@ -93,7 +93,7 @@ impl Session {
     }
 
     pub(super) fn leave(&mut self, outside: Outside) {
-        self.routines.depth = self.routines.depth.saturating_sub(1);
+        self.routines.running.pop();
         self.routines.volatility = outside.volatility;
         self.routines.may_commit = outside.may_commit;
         if let Some(Interrupted { snapshot, checks, frozen, after }) = outside.statement {

@@ -21,6 +21,7 @@ mod program;
 mod run;
 mod serve;
 mod sql;
+mod stable_calls;
 mod stack;
 mod statements;
 mod subtransaction;
@@ -54,8 +55,8 @@ const PROGRAMS_MAX: usize = 2_000;
 /// What a session knows of its routines.
 #[derive(Default)]
 pub(super) struct Routines {
-    /// Those that run now.
-    depth: usize,
+    /// Those that run now, outermost first.
+    running: Vec<Oid>,
     /// They run within a security-restricted operation.
     pub(super) restricted: bool,
     /// Those that wait for others inside of them.
@@ -99,13 +100,14 @@ impl ProgramKey {
 impl Routines {
     /// A statement failed: whatever ran inside of it runs no more.
     pub(super) fn reset(&mut self) {
-        (self.depth, self.volatility, self.may_commit) = (0, None, false);
+        self.running.clear();
+        (self.volatility, self.may_commit) = (None, false);
         self.callers = Callers::default();
     }
 
     /// Whether one runs.
     pub(super) fn is_inside(&self) -> bool {
-        self.depth > 0
+        !self.running.is_empty()
     }
 
     /// A top-level statement begins: clocks are read again.

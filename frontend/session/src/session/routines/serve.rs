@@ -17,6 +17,7 @@ use types::Datum;
 use super::{
     super::{RowStream, Session},
     evaluate::Over,
+    stable_calls::Hoisted,
 };
 use crate::session::SessionState;
 
@@ -66,14 +67,14 @@ impl Session {
         keys: &[usize],
     ) -> SqlResult<Served> {
         let context = self.run_context().await?;
-        self.state.start_in(context, query, params, keys).await
+        self.start_hoisted(context, query, params, keys).await
     }
 
     /// The same, once it is the query's turn, for whoever takes all rows before anything else happens: with [`Self::serve_all`], if
     /// routines are called.
     pub(in crate::session) async fn start_in_turn(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Served> {
         let context = RunContext { takes_all: true, queues: self.may_queue(), ..self.run_context().await? };
-        self.state.start_in(context, query, params, &[]).await
+        self.start_hoisted(context, query, params, &[]).await
     }
 
     /// Starts the query of a cursor.
@@ -84,12 +85,27 @@ impl Session {
         keys: &[usize],
     ) -> SqlResult<Served> {
         let context = RunContext { takes_all: true, one_by_one: true, ..self.run_context().await? };
+        self.start_hoisted(context, query, params, keys).await
+    }
+
+    /// Starts a query after the calls whose values its indexes can use.
+    async fn start_hoisted(
+        &mut self,
+        context: RunContext,
+        query: &Query,
+        params: &[Datum],
+        keys: &[usize],
+    ) -> SqlResult<Served> {
+        let hoisted = self.hoist_stable_calls(query, params, &context.eval).await?;
+        let (query, params) = hoisted.as_ref().map_or((query, params), Hoisted::parts);
         self.state.start_in(context, query, params, keys).await
     }
 
     /// Runs a query for EXPLAIN ANALYZE and drops its rows.
     pub(in crate::session) async fn analyzed(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Explained> {
         let mut context: RunContext = self.run_context().await?;
+        let hoisted = self.hoist_stable_calls(query, params, &context.eval).await?;
+        let (query, params) = hoisted.as_ref().map_or((query, params), Hoisted::parts);
         let (sender, requests) = mpsc::channel(ROUTINE_REQUESTS_MAX);
         context.routines = Some(sender);
         let (rows, analyzed) = query::analyze(query, params, &mut self.state.transaction().kv, &context).await?;
