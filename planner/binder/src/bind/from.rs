@@ -500,6 +500,7 @@ impl Binder<'_> {
             }
             other => other,
         };
+        let relation = self.inlined_rows(&relation, &fields).unwrap_or(relation);
         self.function_rows((relation, fields), row_type, &name.name, alias, parent).map(Some)
     }
 }

@@ -238,6 +238,8 @@ pub(crate) struct Binder<'a> {
     shown: usize,
     /// A view in it locks rows.
     views_lock: bool,
+    /// A query with a locking clause is being bound, or has been.
+    locks_rows: bool,
     /// What is known of collations.
     collations: collate::Collating,
     /// Columns that tables do not show and that the bound text names, once somebody has looked.
@@ -290,6 +292,7 @@ impl<'a> Binder<'a> {
             showing: None,
             shown: 0,
             views_lock: false,
+            locks_rows: false,
             collations: collate::Collating::default(),
             system_columns: Cell::new(None),
         }

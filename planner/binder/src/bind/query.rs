@@ -107,6 +107,7 @@ impl Binder<'_> {
     /// A query without its WITH.
     fn query_body(&mut self, query: &ast::Query, parent: Option<&Scope<'_>>) -> SqlResult<(Body, Vec<RowLock>)> {
         refuse_foreign_clauses(query)?;
+        self.locks_rows |= !query.locks.is_empty();
         let order_by = order_items(query.order_by.as_ref())?;
         let mut body = match &*query.body {
             SetExpr::Select(select) => self.select(select, order_by, query, parent)?,

@@ -62,6 +62,11 @@ impl Binder<'_> {
         self.collations.needed = true;
     }
 
+    /// Whether the query that was bound last had such a collation.
+    pub(super) fn had_collations(&self) -> bool {
+        !self.collations.columns.is_empty()
+    }
+
     /// A number for a question of COLLATION FOR.
     pub(super) fn collation_question(&mut self) -> i64 {
         self.collations.questions += 1;

@@ -18,7 +18,7 @@ use super::{
 };
 
 /// Functions inside each other that are looked into.
-const DEPTH_MAX: usize = 8;
+pub(super) const DEPTH_MAX: usize = 8;
 
 /// An expression, the objects that it depends on, and those that it takes privileges for.
 type Body = (Expr, Vec<Oid>, Vec<Rc<Uses>>);

@@ -5,6 +5,7 @@ mod body;
 mod call;
 mod definition;
 mod inline;
+mod inline_rows;
 mod inputs;
 mod internal;
 mod names;
