@@ -14,6 +14,7 @@ mod composite_source;
 mod constants;
 mod copy;
 mod crosstab;
+mod ctid;
 mod cursors;
 mod ddl;
 mod definition;

@@ -63,9 +63,7 @@ impl Binder<'_> {
         let source = self.from(&select.from, parent)?;
         let (mut relation, scope) = (source.relation, source.scope);
         if let Some(selection) = &select.selection {
-            scope.clause.set(Clause::Where);
-            let condition = self.boolean(selection, "WHERE", &scope)?;
-            relation = Relation::Filter { input: Box::new(relation), condition };
+            relation = self.where_clause(relation, selection, &scope)?;
         }
         self.resolver.named_windows(&select.named_window, &scope)?;
         scope.clause.set(Clause::SelectList);
@@ -128,6 +126,14 @@ impl Binder<'_> {
         relation = Relation::Project { input: Box::new(spread.relation), exprs, fields: fields.clone() };
         let body = Body { relation, fields, lockable };
         self.finish_select(body, visible, distinct, keys, limits, late)
+    }
+
+    /// The rows of FROM that WHERE keeps.
+    fn where_clause(&mut self, from: Relation, selection: &ast::Expr, scope: &Scope<'_>) -> SqlResult<Relation> {
+        scope.clause.set(Clause::Where);
+        let mut condition = self.boolean(selection, "WHERE", scope)?;
+        self.compare_keys_for_ctids(&mut condition, &from);
+        Ok(Relation::Filter { input: Box::new(from), condition })
     }
 
     /// DISTINCT, ORDER BY and LIMIT, and the removal of columns that were only sorted by.

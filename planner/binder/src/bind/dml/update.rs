@@ -51,7 +51,8 @@ impl Binder<'_> {
         let assignments = self.assignments(&given, &written.names, &scope)?;
         assignments.iter().for_each(|(at, _)| written.shown.note_update(*at));
         scope.clause.set(Clause::Where);
-        let (condition, cursor) = self.which_rows(update.selection.as_ref(), &written, &scope)?;
+        let (mut condition, cursor) = self.which_rows(update.selection.as_ref(), &written, &scope)?;
+        self.compare_target_keys_for_ctids(condition.as_mut(), &target);
         let returning = self.returning(update.returning.as_ref(), &scope)?;
         self.ctes.pop();
         let condition = self.narrowed(condition, &written.shown, PolicyCommand::Update)?;
@@ -91,7 +92,8 @@ impl Binder<'_> {
         let Sources { written, target, view, from: using, scope } =
             self.target_and_sources(&table.relation, delete.using.as_ref(), Event::Delete)?;
         scope.clause.set(Clause::Where);
-        let (condition, cursor) = self.which_rows(delete.selection.as_ref(), &written, &scope)?;
+        let (mut condition, cursor) = self.which_rows(delete.selection.as_ref(), &written, &scope)?;
+        self.compare_target_keys_for_ctids(condition.as_mut(), &target);
         let returning = self.returning(delete.returning.as_ref(), &scope)?;
         self.ctes.pop();
         let condition = self.narrowed(condition, &written.shown, PolicyCommand::Delete)?;
