@@ -178,7 +178,9 @@ impl Rows {
                     self.push(key, value, commit_ts);
                 }
             } else {
-                let (key, value) = (self.copied(0, cursor.key()), self.copied(1, cursor.value()));
+                let key = self.copied(0, cursor.key());
+                let is_large = cursor.value().len() >= PIECE_BYTES_MAX;
+                let value = if is_large { Bytes::from(cursor.detach_value()) } else { self.copied(1, cursor.value()) };
                 self.push(key, value, cursor.commit_ts());
             }
             // Before the cursor moves on: the next row may be large, or far away.

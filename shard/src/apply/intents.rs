@@ -17,6 +17,9 @@ use storage::{Cf, Span};
 use super::machine::{Effect, Run, failed, fatal};
 use crate::{local, mvcc};
 
+/// The most that an intent takes beside its key, primary and value: three numbers and two lengths, each with a tag.
+const INTENT_BYTES: usize = 48;
+
 impl Run<'_> {
     /// Writes intents, and the pending record when this shard holds the primary. Refused once the transaction is aborted.
     pub(super) fn intent(&mut self, command: kv::IntentCommand) -> Result<response::Body, Fatal> {
@@ -61,6 +64,12 @@ impl Run<'_> {
         let is_ascending = command.writes.is_sorted_by(|a, b| a.key < b.key);
         let mut new = BTreeSet::new();
         let mut standing = own.into_iter().peekable();
+        // A batch that grows as it is filled copies large values again and again.
+        let size = |write: &kv::Write| {
+            write.key.len() + command.primary.len() + write.value.as_ref().map_or(0, Bytes::len) + INTENT_BYTES
+        };
+        self.batch().reserve(command.writes.len(), command.writes.iter().map(size).sum());
+        let mut encoded = Vec::new();
         for (at, write) in command.writes.iter().enumerate() {
             let own = standing.next_if(|(place, _)| *place == at).map(|(_, intent)| intent);
             if own.is_none() && (is_ascending || new.insert(write.key.clone())) {
@@ -73,7 +82,10 @@ impl Run<'_> {
             }
             let (primary, value) = (command.primary.clone(), write.value.clone());
             let intent = kv::Intent { txn: command.txn, primary, prepare_ts, value, batch: command.batch };
-            self.batch().put(Cf::Intents, &write.key[..], intent.encode_to_vec());
+            encoded.clear();
+            encoded.reserve(intent.encoded_len());
+            intent.encode(&mut encoded).expect("a vector has room");
+            self.batch().put(Cf::Intents, &write.key[..], &encoded);
         }
         min_commit_ts
     }

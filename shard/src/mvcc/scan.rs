@@ -136,6 +136,11 @@ impl VersionCursor {
         &self.value
     }
 
+    /// Takes the value here away, without a copy. The next one needs new memory.
+    pub(crate) fn detach_value(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.value)
+    }
+
     /// When the value here was committed.
     pub fn commit_ts(&self) -> Timestamp {
         self.commit_ts

@@ -76,6 +76,14 @@ impl UpdatePlan {
     }
 }
 
+/// The generated columns that are assigned DEFAULT or computed from an assigned column. The others keep their values, which
+/// may have taken long to compute.
+fn outdated_columns<'p>(plan: &'p TablePlan, assignments: &[(usize, Expr)]) -> Vec<&'p (usize, Expr)> {
+    let is_assigned = |at: usize| assignments.iter().any(|(column, _)| *column == at);
+    let generated = plan.generated.iter();
+    generated.filter(|(at, expr)| is_assigned(*at) || binder::columns_of(expr).into_iter().any(is_assigned)).collect()
+}
+
 impl Dml<'_> {
     /// UPDATE of one table.
     pub async fn update(&mut self, plan: &UpdatePlan) -> SqlResult<Written> {
@@ -130,10 +138,14 @@ impl Dml<'_> {
     }
 
     async fn update_batch(&mut self, plan: &UpdatePlan, rows: Vec<TargetRow>, written: &mut Written) -> SqlResult<()> {
+        let generated = outdated_columns(&plan.table, &plan.assignments);
         let mut changes = Vec::with_capacity(rows.len());
         for (key, old) in rows {
             yield_point().await?;
-            let new = self.assigned(&plan.table, &plan.assignments, &old, &old)?;
+            let mut new = self.with_assignments(&plan.table, &plan.assignments, &old, &old)?;
+            for (column, expr) in &generated {
+                new[*column] = self.context().value(expr, &new)?;
+            }
             let table = &plan.table.table().name;
             self.check_policies(&plan.policies, (Checked::New, table), &new, written)?;
             changes.push((key, old, new));
@@ -158,6 +170,19 @@ impl Dml<'_> {
         old: &[Datum],
         input: &[Datum],
     ) -> SqlResult<Vec<Datum>> {
+        let mut row = self.with_assignments(plan, assignments, old, input)?;
+        plan.generate(&mut row, &self.context())?;
+        Ok(row)
+    }
+
+    /// The same before generated columns are computed.
+    fn with_assignments(
+        &self,
+        plan: &TablePlan,
+        assignments: &[(usize, Expr)],
+        old: &[Datum],
+        input: &[Datum],
+    ) -> SqlResult<Vec<Datum>> {
         let context = self.context();
         let mut row = old.to_vec();
         for (column, expr) in assignments {
@@ -166,7 +191,6 @@ impl Dml<'_> {
                 expr => context.value(expr, input)?,
             };
         }
-        plan.generate(&mut row, &context)?;
         Ok(row)
     }
 

@@ -1,6 +1,6 @@
 //! Index entries of a row.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use ahash::AHashSet;
 use bytes::Bytes;
@@ -8,7 +8,7 @@ use catalog::{IndexDescriptor, IndexId, TableDescriptor, key, row::RowDecoder};
 use functions::inverted::Terms;
 use plan::Expr;
 use proto::SqlResult;
-use types::Datum;
+use types::{Datum, payload::encode_payload};
 
 use super::Exclusion;
 use crate::eval;
@@ -50,6 +50,23 @@ pub(super) fn lacking<'e>(entries: &'e [Entry], others: &[Entry]) -> Vec<&'e Ent
     }
     let others: AHashSet<&Entry> = others.iter().collect();
     entries.iter().filter(|entry| !others.contains(entry)).collect()
+}
+
+/// Whether two values are stored alike. Equal ones need not be: an expression can tell 1.0 from 1.00.
+pub(super) fn is_unchanged(old: &Datum, new: &Datum) -> bool {
+    let stored = |value: &Datum| {
+        let mut bytes = Vec::new();
+        encode_payload(value, &mut bytes);
+        bytes
+    };
+    match (old, new) {
+        (Datum::Text(a), Datum::Text(b)) | (Datum::Json(a), Datum::Json(b)) | (Datum::Jsonb(a), Datum::Jsonb(b)) => {
+            Arc::ptr_eq(a, b) || a == b
+        }
+        (Datum::Bytes(a), Datum::Bytes(b)) => Arc::ptr_eq(a, b) || a == b,
+        (Datum::Array(a), Datum::Array(b)) if Arc::ptr_eq(a, b) => true,
+        _ => stored(old) == stored(new),
+    }
 }
 
 /// Decodes rows of which few columns are asked for; the others are NULL.
@@ -105,6 +122,12 @@ impl IndexPlan {
         let keys = keys.filter_map(|key| table.columns.iter().position(|column| column.id == key.column));
         let computed = self.expressions.iter().chain(&self.predicate).flat_map(binder::columns_of);
         keys.chain(computed).filter(|at| *at < table.columns.len()).collect()
+    }
+
+    /// The same if entries take expressions or a search for terms, which may cost far more than comparing the columns.
+    pub(super) fn costly_inputs(&self, table: &TableDescriptor) -> Option<Vec<usize>> {
+        let is_costly = self.index.inverted || !self.expressions.is_empty() || self.predicate.is_some();
+        is_costly.then(|| self.columns(table))
     }
 
     /// Values of the keys that are no columns.

@@ -18,7 +18,11 @@ use plan::{Expr, ViewCheck};
 use proto::{SqlError, SqlResult, Timestamp};
 use types::Datum;
 
-use super::{Entry, IndexPlan, WaitingEntries, entries::lacking, forward, messages, wire_span, yield_point};
+use super::{
+    Entry, IndexPlan, WaitingEntries,
+    entries::{is_unchanged, lacking},
+    forward, messages, wire_span, yield_point,
+};
 use crate::{eval, relation_counts::Counted};
 
 /// What writing needs besides the rows.
@@ -65,6 +69,8 @@ pub struct TableWriter {
     /// Name of the table's schema, for errors.
     pub schema: Arc<str>,
     pub(super) indexes: Vec<IndexPlan>,
+    /// For each index whose entries are costly to compute, the columns that they depend on.
+    costly_inputs: Vec<Option<Vec<usize>>>,
     checks: Vec<(ConstraintDescriptor, Expr)>,
     /// Conditions of the views that rows are written through.
     view_checks: Vec<ViewCheck>,
@@ -88,7 +94,8 @@ impl TableWriter {
         indexes: Vec<IndexPlan>,
         checks: Vec<(ConstraintDescriptor, Expr)>,
     ) -> Self {
-        Self { table, schema, indexes, checks, view_checks: Vec::new() }
+        let costly_inputs = indexes.iter().map(|index| index.costly_inputs(&table)).collect();
+        Self { table, schema, indexes, costly_inputs, checks, view_checks: Vec::new() }
     }
 
     /// Has new rows satisfy views, too. Conditions with subqueries are the session's to check.
@@ -275,8 +282,7 @@ impl TableWriter {
     async fn update_one(&self, change: &RowChange, env: &mut WriteEnv<'_>) -> SqlResult<()> {
         let new_key = self.key_after(&change.key, &change.new)?;
         let moved = new_key != change.key;
-        let old_entries = self.entries(&change.old, &change.key, &env.context)?;
-        let new_entries = self.entries(&change.new, &new_key, &env.context)?;
+        let (old_entries, new_entries) = self.entries_of_change(change, &new_key, &env.context)?;
         let fresh = lacking(&new_entries, if moved { &[] } else { &old_entries });
         let mut claimed: Vec<(IndexId, Bytes)> = Vec::new();
         if moved {
@@ -390,6 +396,25 @@ impl TableWriter {
             index.add_entries(&self.table, (row, row_key), context, &mut entries)?;
         }
         Ok(entries)
+    }
+
+    /// A row's entries before and after a change, without those of costly indexes that it leaves as they are.
+    fn entries_of_change(
+        &self,
+        change: &RowChange,
+        new_key: &Bytes,
+        context: &eval::Context<'_>,
+    ) -> SqlResult<(Vec<Entry>, Vec<Entry>)> {
+        let stays = |at: &usize| is_unchanged(&change.old[*at], &change.new[*at]);
+        let (mut old, mut new) = (Vec::with_capacity(self.indexes.len()), Vec::with_capacity(self.indexes.len()));
+        for (index, inputs) in self.indexes.iter().zip(&self.costly_inputs) {
+            if *new_key == change.key && inputs.as_ref().is_some_and(|inputs| inputs.iter().all(stays)) {
+                continue;
+            }
+            index.add_entries(&self.table, (change.old.as_slice(), &change.key[..]), context, &mut old)?;
+            index.add_entries(&self.table, (change.new.as_slice(), &new_key[..]), context, &mut new)?;
+        }
+        Ok((old, new))
     }
 
     /// The keys a new row must be alone with: its own, unless made up, and those of unique entries.

@@ -12,7 +12,9 @@ pub fn encode_row(table: &TableDescriptor, row: &[Datum], writer: u32) -> SqlRes
     if row.len() != table.columns.len() {
         return Err(SqlError::internal("row has another number of columns than its table"));
     }
-    let mut fields = Writer { out: Vec::with_capacity(16 + row.len() * 12), last: 0 };
+    // Growing behind a large value would copy it once more, into twice the memory.
+    let strings: usize = row.iter().map(string_bytes).sum();
+    let mut fields = Writer { out: Vec::with_capacity(16 + row.len() * 12 + strings), last: 0 };
     fields.out.push(FORMAT);
     if table.columns.is_sorted_by_key(|column| column.id) {
         for (column, value) in table.columns.iter().zip(row) {
@@ -27,6 +29,15 @@ pub fn encode_row(table: &TableDescriptor, row: &[Datum], writer: u32) -> SqlRes
     }
     fields.out.extend_from_slice(&writer.to_le_bytes());
     Ok(fields.out)
+}
+
+/// The length of a value that is stored as it is in memory; 0 for any other.
+fn string_bytes(value: &Datum) -> usize {
+    match value {
+        Datum::Text(v) | Datum::Json(v) | Datum::Jsonb(v) => v.len(),
+        Datum::Bytes(v) => v.len(),
+        _ => 0,
+    }
 }
 
 struct Writer {
