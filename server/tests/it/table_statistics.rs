@@ -1,9 +1,10 @@
 //! Row estimates and sizes across nodes, and next to other sessions' DDL.
 
 use crate::{
-    cluster::Cluster,
+    cluster::{Cluster, eventually, metric},
+    process::Process,
     protocol::server::{done, value},
-    raw::Raw,
+    raw::{Raw, message, startup, text},
 };
 
 /// Estimated rows, live rows and rows changed since ANALYZE.
@@ -45,7 +46,28 @@ fn sizes_and_live_rows_follow_the_commits_of_all_nodes() {
     let size = ask(&mut first, "select pg_database_size('postgres')");
     done(&first.query("create database other"));
     let mut other = Raw::connect(cluster.nodes[1].sql);
-    other.send(&crate::raw::startup(3 << 16, b"user\0postgres\0database\0other\0\0"));
+    other.send(&startup(3 << 16, b"user\0postgres\0database\0other\0\0"));
     done(&other.until_ready());
     assert_eq!(ask(&mut other, "select pg_database_size('postgres')"), size);
+}
+
+#[test]
+fn analyze_reads_before_it_locks_the_catalog_and_drops_a_result_that_is_stale_by_then() {
+    let server = Process::start();
+    let [mut analyzer, mut other] = [0, 1].map(|_| Raw::session(server.sql));
+    done(&other.query("create table t (id int primary key, a text); create table busy (id int primary key, a text)"));
+    insert(&mut other, "t", 1, 10);
+    insert(&mut other, "busy", 1, 10);
+    done(&other.query("begin; truncate t"));
+
+    done(&analyzer.query("set default_transaction_isolation = serializable"));
+    analyzer.send(&message(b'Q', &text("analyze t, busy")));
+    eventually("ANALYZE waits for the catalog", || metric(&server, "sharddb_lock_waiters") > 0);
+    insert(&mut other, "busy", 11, 20);
+    done(&other.query("commit"));
+    done(&analyzer.until_ready());
+
+    let estimates =
+        "select string_agg(reltuples::text, ' ' order by relname) from pg_class where relname in ('busy', 't')";
+    assert_eq!(ask(&mut other, estimates), "10 -1");
 }

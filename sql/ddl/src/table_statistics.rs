@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use access::statistics::RowCount;
-use catalog::{Descriptor, TableDescriptor};
+use access::{relation_counts::change_key, statistics::RowCount};
+use catalog::{Descriptor, TableDescriptor, TableStatistics};
 use proto::SqlResult;
 
 use crate::Changes;
@@ -16,6 +16,16 @@ impl Changes<'_> {
     pub fn put_row_count(&mut self, read: &TableDescriptor, count: RowCount) -> SqlResult<()> {
         let Some(mut table) = self.with_same_storage(read) else { return Ok(()) };
         count.store_in(&mut table, &self.draft.eval);
+        self.put(Descriptor::Table(Arc::new(table)))
+    }
+
+    /// Stores the result of ANALYZE for a table, given as it was when it was read.
+    pub fn put_statistics(&mut self, read: &TableDescriptor, statistics: TableStatistics) -> SqlResult<()> {
+        let Some(mut table) = self.with_same_storage(read) else { return Ok(()) };
+        table.statistics = Some(statistics);
+        if let Some(host) = &self.draft.eval.host {
+            host.reset_changes(change_key(&table), true);
+        }
         self.put(Descriptor::Table(Arc::new(table)))
     }
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use access::{
     bind,
     partitions::with_children,
-    relation_counts::change_key,
     rows::wire_span,
     statistics::{self, RowCount},
 };
@@ -104,7 +103,7 @@ impl Session {
         Ok(())
     }
 
-    /// ANALYZE: reads the tables and keeps their statistics in the catalog.
+    /// ANALYZE: reads all the tables, and only then locks the catalog to store their statistics.
     pub(super) async fn analyze(
         &mut self,
         tables: &[Arc<TableDescriptor>],
@@ -114,7 +113,7 @@ impl Session {
             return Ok(CommandTag::Named("ANALYZE"));
         };
         let mut found = Vec::new();
-        let cancel = self.cancel.clone();
+        let mut reader = self.state.separate_reader();
         let snapshot = self.state.snapshot().await?;
         for table in tables_with_rows(&own, &snapshot.catalog) {
             // Expressions of indexes are their owner's code, which must not run with the privileges of whoever analyzes.
@@ -124,20 +123,15 @@ impl Session {
             }
             let (eval, _) = self.state.environment(&snapshot);
             let bind = |text: &str| bind::row_expression(&snapshot.catalog, &eval, &table, text);
-            let collected = statistics::collect(&mut self.state.transaction().kv, &table, bind, &eval, &cancel).await;
+            let txn = reader.as_mut().unwrap_or(&mut self.state.transaction().kv);
+            let collected = statistics::collect(txn, &table, bind, &eval, &self.cancel).await;
             self.state.host.settings.lock().rollback_to(mark);
-            found.push((table.oid, collected?));
+            found.push((table, collected?));
         }
         let mut changes = self.changes(eval).await?;
-        for (oid, statistics) in found {
-            let Some(Descriptor::Table(table)) = changes.draft.catalog.get(oid).cloned() else { continue };
-            let table = TableDescriptor { statistics: Some(statistics), ..TableDescriptor::clone(&table) };
-            if let Some(host) = &eval.host {
-                host.reset_changes(change_key(&table), true);
-            }
-            changes.put(Descriptor::Table(Arc::new(table)))?;
+        for (table, statistics) in found {
+            changes.put_statistics(&table, statistics)?;
         }
-        changes.check_prepared()?;
         changes.finish();
         Ok(CommandTag::Named("ANALYZE"))
     }
