@@ -105,6 +105,7 @@ pub struct Instance {
     http_addr: SocketAddr,
     http: JoinHandle<io::Result<()>>,
     reclaim: JoinHandle<()>,
+    auto_analyze: JoinHandle<()>,
     stop_http: CancellationToken,
     stop_grace: Duration,
 }
@@ -151,6 +152,9 @@ impl Instance {
         let _ = status.engine.set(engine.clone());
         status.ready.store(true, Ordering::Release);
         let reclaim = tokio::spawn(reclaim(engine.clone(), Arc::clone(directory.space())));
+        let space = Arc::clone(directory.space());
+        // Statistics would take room that is needed for more urgent writes.
+        let auto_analyze = tokio::spawn(engine.clone().auto_analyze(move || space.is_short()));
         Ok(Self {
             _directory: directory,
             status,
@@ -161,6 +165,7 @@ impl Instance {
             http_addr,
             http,
             reclaim,
+            auto_analyze,
             stop_http,
             stop_grace: config.stop_grace,
         })
@@ -213,6 +218,7 @@ impl Instance {
     pub async fn stop(self) {
         self.status.ready.store(false, Ordering::Release);
         self.reclaim.abort();
+        self.auto_analyze.abort();
         self.sql.shutdown(self.stop_grace).await;
         self.stop_http.cancel();
         self.http.abort();

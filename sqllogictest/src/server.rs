@@ -3,13 +3,14 @@
 use std::{
     fs,
     io::{self, BufRead, BufReader},
+    net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
 
 use tempfile::TempDir;
 
-use crate::Error;
+use crate::{Error, raw::Raw};
 
 /// A running `sharddb start`, killed when dropped.
 pub struct Server {
@@ -39,6 +40,8 @@ impl Server {
         let mut server = Self { process, port: 0, data };
         server.port = wait_for_ready(&mut server.process)?;
         copy_search_files(server.data.path())?;
+        // Results must not depend on when auto-analyze runs. A release without it refuses this, which is as good.
+        Raw::session(SocketAddr::from((Ipv4Addr::LOCALHOST, server.port))).query("alter system set autovacuum = off");
         Ok(server)
     }
 

@@ -4,7 +4,7 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicI64, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
 };
 
@@ -54,6 +54,8 @@ struct Inner {
     sessions: Arc<Sessions>,
     statements: StatementCounts,
     relations: RelationCounts,
+    /// Changed rows have been counted since auto-analyze last looked.
+    has_changes: AtomicBool,
     /// When the process began: microseconds since 1970.
     began: i64,
     /// When it last read its configuration files.
@@ -105,6 +107,7 @@ impl Engine {
             sessions,
             statements,
             relations: RelationCounts::default(),
+            has_changes: AtomicBool::new(false),
             began,
             reloaded: AtomicI64::new(began),
             ended,
@@ -179,6 +182,11 @@ impl Engine {
     /// How tables and indexes were used.
     pub(crate) fn relations(&self) -> &RelationCounts {
         &self.inner.relations
+    }
+
+    /// Set when changed rows are counted, and cleared by auto-analyze.
+    pub(crate) fn has_changes(&self) -> &AtomicBool {
+        &self.inner.has_changes
     }
 
     /// Drops the plans that nobody has used since the catalog changed: each keeps the catalog of its time in memory.

@@ -15,6 +15,7 @@
 
 mod access_file;
 mod activity;
+mod auto_analyze;
 mod auto_parameterize;
 mod copy_writer;
 mod engine;

@@ -3,7 +3,7 @@
 //! Each node counts the commits of its own sessions in memory, and whoever stores statistics resets the counts everywhere. They are
 //! estimates: a node that restarts loses its share, and one that misses a reset overstates it until the next.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::atomic::Ordering};
 
 use access::relation_counts::RowChanges;
 use types::Oid;
@@ -17,6 +17,7 @@ impl Engine {
     /// Counts changes that have committed.
     pub(crate) fn add_changes(&self, database: Oid, key: Oid, changes: RowChanges) {
         self.relations().add_changes(database, key, changes);
+        self.has_changes().store(true, Ordering::Release);
     }
 
     /// The changes in a database by change key, summed over the nodes that answer.

@@ -67,6 +67,15 @@ impl RowChanges {
         }
     }
 
+    /// The changes that were counted after an earlier reading.
+    pub fn since(self, earlier: Self) -> Self {
+        Self {
+            inserted: self.inserted.saturating_sub(earlier.inserted),
+            updated: self.updated.saturating_sub(earlier.updated),
+            deleted: self.deleted.saturating_sub(earlier.deleted),
+        }
+    }
+
     /// All changes, of any kind.
     pub fn total(self) -> u64 {
         self.inserted + self.updated + self.deleted

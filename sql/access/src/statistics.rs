@@ -27,7 +27,8 @@ pub use self::{
 };
 use crate::{
     CancelHandle, eval,
-    rows::{IndexPlan, TableScanner},
+    handover::blocking,
+    rows::{IndexPlan, TableScanner, yield_point},
     text::datum_text,
 };
 
@@ -49,12 +50,14 @@ struct Column {
 }
 
 impl Column {
-    fn add(&mut self, value: &Datum, state: &RandomState) {
+    /// Returns the value's width in bytes.
+    fn add(&mut self, value: &Datum, state: &RandomState) -> i32 {
         if value.is_null() {
             self.nulls += 1;
-            return;
+            return 0;
         }
-        self.bytes += u64::from(value_size(value).unsigned_abs());
+        let width = value_size(value);
+        self.bytes += u64::from(width.unsigned_abs());
         let mut hasher = state.build_hasher();
         compare::hash(value, &mut hasher);
         self.hashes.insert(std::hash::Hasher::finish(&hasher));
@@ -67,6 +70,7 @@ impl Column {
         if self.max.as_ref().is_none_or(|max| compare::compare(value, max) == Ordering::Greater) {
             self.max = Some(value.clone());
         }
+        width
     }
 
     fn distinct(&self) -> u64 {
@@ -95,7 +99,7 @@ impl Column {
             (text.chars().count() <= BOUND_CHARS_MAX).then_some(text)
         };
         let origin = Origin { sampled: values.len(), rows, distinct: self.distinct() };
-        values.retain(|value| !value.is_null() && value_size(value) <= WIDTH_MAX);
+        values.retain(|value| !value.is_null());
         let spread = match sql_type.oid.has_order() {
             true => Distribution::of(values, origin),
             false => Distribution::default(),
@@ -129,9 +133,14 @@ impl Gathered {
         Self { rows: 0, columns, sample: Sample::default(), state: RandomState::with_seeds(1, 2, 3, 4) }
     }
 
-    fn add(&mut self, row: Vec<Datum>) {
+    fn add(&mut self, mut row: Vec<Datum>) {
         self.rows += 1;
-        self.columns.iter_mut().zip(&row).for_each(|(column, value)| column.add(value, &self.state));
+        for (column, value) in self.columns.iter_mut().zip(&mut row) {
+            // The distribution leaves wide values out as it does NULLs, so the sample need not hold them in memory.
+            if column.add(value, &self.state) > WIDTH_MAX {
+                *value = Datum::Null;
+            }
+        }
         self.sample.add(row);
     }
 
@@ -193,6 +202,7 @@ pub async fn collect(
     while let Some(batch) = scanner.next(txn).await? {
         cancel.check()?;
         for (_, value) in batch {
+            yield_point().await?;
             bytes += value.len() as u64;
             let row = decoder.decode(&value)?;
             keys.iter_mut().try_for_each(|keys| keys.add(&row, &context))?;
@@ -202,6 +212,10 @@ pub async fn collect(
     // Whoever reads it may have other settings.
     let format = FormatSettings { names: eval.format.names.clone(), ..FormatSettings::default() };
     let of: Vec<_> = table.columns.iter().map(|column| (column.id, column.sql_type)).collect();
-    let indexes = keys.into_iter().filter_map(|keys| keys.finish(&format)).collect();
-    Ok(TableStatistics { rows: found.rows, bytes, columns: found.finish(&of, &format), indexes })
+    // Sorting the sample takes long for a thread that also serves sockets.
+    Ok(blocking(|| {
+        let indexes = keys.into_iter().filter_map(|keys| keys.finish(&format)).collect();
+        let (rows, columns) = (found.rows, found.finish(&of, &format));
+        TableStatistics { rows, bytes, columns, indexes, ..TableStatistics::default() }
+    }))
 }

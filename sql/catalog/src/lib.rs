@@ -46,6 +46,6 @@ pub use routine::{
 };
 pub use rule::RuleDescriptor;
 pub use system_column::{SystemColumn, SystemColumns};
-pub use table_statistics::{ColumnStatistics, IndexStatistics, TableStatistics};
+pub use table_statistics::{AnalyzeRuns, ColumnStatistics, IndexStatistics, TableStatistics};
 pub use type_descriptor::{Attribute, Domain, DomainCheck, EnumLabel, RangeDefinition, TypeDescriptor, TypeKind};
 pub use view_descriptor::{CheckOption, MaterializedQuery, NamedRelation, QueryNames, ViewDescriptor};

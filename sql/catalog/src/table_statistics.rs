@@ -12,11 +12,26 @@ pub struct TableStatistics {
     pub rows: u64,
     /// Bytes of row values.
     pub bytes: u64,
-    /// One for each analyzed column.
+    /// One for each analyzed column; none if the rows were only counted.
     pub columns: Vec<ColumnStatistics>,
     /// What keys of indexes are like that are no columns.
     #[serde(default)]
     pub indexes: Vec<IndexStatistics>,
+    /// Runs of the ANALYZE statement.
+    #[serde(default)]
+    pub manual_runs: AnalyzeRuns,
+    /// Runs of auto-analyze.
+    #[serde(default)]
+    pub automatic_runs: AnalyzeRuns,
+}
+
+/// How often a table was analyzed, and when last. Only shown to monitors, so an older binary may drop it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AnalyzeRuns {
+    /// How often.
+    pub count: u64,
+    /// Microseconds since 1970.
+    pub last: Option<i64>,
 }
 
 /// Statistics of an index with keys that are no columns, as ANALYZE left them.

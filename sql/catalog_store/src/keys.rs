@@ -19,6 +19,7 @@ const CHANGED: u32 = 17;
 const BUILDING: u32 = 18;
 const BUILDERS: u32 = 19;
 const MOCK_SECRET: u32 = 24;
+const ANALYZER: u32 = 25;
 
 /// In a note on dropped storage, in place of an index: there is none with this id.
 const WHOLE_TABLE: u32 = 0;
@@ -142,6 +143,11 @@ pub fn building_span() -> (Bytes, Bytes) {
 /// What the builder of such an index locks. There is never a value.
 pub fn builder_key(index: Oid) -> Bytes {
     key(BUILDERS, &[index.0])
+}
+
+/// What the node that runs a round of auto-analyze locks. There is never a value.
+pub fn analyzer_key() -> Bytes {
+    key(ANALYZER, &[])
 }
 
 /// The number of the next user-defined type.

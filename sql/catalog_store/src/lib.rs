@@ -34,8 +34,9 @@ pub(crate) use changed::{note, note_on};
 pub use codec::encode;
 pub use dropped::{dropped, dropped_index, dropped_spans, given_up, loading};
 pub use keys::{
-    advisory_key, builder_key, building_key, building_span, descriptor_key, dropped_span, mock_secret_key, nothing_key,
-    notification_key, notified_key, parse_building_key, seat_key, sequence_key, type_numbers_key, version_key,
+    advisory_key, analyzer_key, builder_key, building_key, building_span, descriptor_key, dropped_span,
+    mock_secret_key, nothing_key, notification_key, notified_key, parse_building_key, seat_key, sequence_key,
+    type_numbers_key, version_key,
 };
 pub(crate) use keys::{parse_prepared_key, prepared_key, prepared_span};
 pub use shared::{home_of, is_shared_class, is_system_schema};

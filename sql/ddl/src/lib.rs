@@ -66,7 +66,7 @@ mod spare_groups;
 mod statistics;
 mod system_change;
 mod system_grants;
-mod table_statistics;
+pub mod table_statistics;
 mod tags;
 pub mod temporary;
 mod text_search;

@@ -1,10 +1,13 @@
-//! Changes of the catalog that no session asks for: removing what one has left behind.
+//! Changes of the catalog that no session asks for: removing what one has left behind, and auto-analyze.
 
 use std::sync::Arc;
 
 use access::rows::OwnStorage;
 use functions::EvalContext;
-use proto::{Notice, SqlResult};
+use proto::{
+    Notice, SqlResult,
+    kv::{LockMode, WaitPolicy},
+};
 use types::Oid;
 
 use crate::{Actor, Changes, Env, Txn};
@@ -34,6 +37,13 @@ impl<'a> SystemChange<'a> {
         Changes::begin(*env, txn, actor(*database), context(), notices).await
     }
 
+    /// Fails with 55P03 instead of waiting.
+    pub(crate) async fn try_begin(&mut self) -> SqlResult<Changes<'_>> {
+        let lock = kv::RowLock { mode: LockMode::Update, wait: WaitPolicy::Nowait, timeout_ms: 0 };
+        self.kv.lock(&[catalog_store::version_key()], lock).await?;
+        self.begin().await
+    }
+
     /// Commits what [`Changes::finish`] has left.
     pub(crate) async fn commit(self) -> SqlResult<()> {
         self.env.store().commit_changes(self.kv).await.map(drop)
@@ -53,7 +63,7 @@ fn actor(database: Oid) -> Actor {
     }
 }
 
-/// Nothing is evaluated when relations are dropped.
+/// These changes evaluate nothing.
 fn context() -> EvalContext {
     EvalContext { user: "postgres".into(), session_user: "postgres".into(), ..EvalContext::without_session() }
 }

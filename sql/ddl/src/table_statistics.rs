@@ -5,11 +5,40 @@
 
 use std::sync::Arc;
 
-use access::{relation_counts::change_key, statistics::RowCount};
-use catalog::{Descriptor, TableDescriptor, TableStatistics};
+use access::{clock::micros_now, relation_counts::change_key, statistics::RowCount};
+use catalog::{AnalyzeRuns, Descriptor, TableDescriptor, TableStatistics};
 use proto::SqlResult;
+use types::Oid;
 
-use crate::Changes;
+use crate::{Changes, Env, SystemChange};
+
+/// Stores the results of auto-analyze in a transaction of their own, each with its table as it was when it was read. Returns the
+/// change keys of the tables whose results were still current.
+///
+/// # Errors
+/// 55P03 at once if another transaction is changing the catalog.
+pub async fn store_automatic(
+    env: &dyn Env,
+    database: Oid,
+    results: &[(Arc<TableDescriptor>, TableStatistics)],
+) -> SqlResult<Vec<Oid>> {
+    let mut change = SystemChange::new(env, database);
+    let mut changes = change.try_begin().await?;
+    let mut stored = Vec::new();
+    for (read, statistics) in results {
+        // Statistics that somebody else has stored meanwhile may be newer.
+        let current = changes.with_same_storage(read).filter(|table| table.statistics == read.statistics);
+        let Some(mut table) = current else { continue };
+        count_run(&mut replace_statistics(&mut table, statistics.clone()).automatic_runs);
+        stored.push(change_key(&table));
+        changes.put(Descriptor::Table(Arc::new(table)))?;
+    }
+    changes.finish();
+    if !stored.is_empty() {
+        change.commit().await?;
+    }
+    Ok(stored)
+}
 
 impl Changes<'_> {
     /// Stores the row count of a table, given as it was when it was read.
@@ -22,7 +51,7 @@ impl Changes<'_> {
     /// Stores the result of ANALYZE for a table, given as it was when it was read.
     pub fn put_statistics(&mut self, read: &TableDescriptor, statistics: TableStatistics) -> SqlResult<()> {
         let Some(mut table) = self.with_same_storage(read) else { return Ok(()) };
-        table.statistics = Some(statistics);
+        count_run(&mut replace_statistics(&mut table, statistics).manual_runs);
         if let Some(host) = &self.draft.eval.host {
             host.reset_changes(change_key(&table), true);
         }
@@ -36,4 +65,14 @@ impl Changes<'_> {
         let is_prepared = self.prepared.iter().any(|(_, change)| change.has_written(read.oid));
         (table.storage_id == read.storage_id && !is_prepared).then(|| TableDescriptor::clone(table))
     }
+}
+
+/// Gives a table new statistics, and keeps its counts of runs.
+fn replace_statistics(table: &mut TableDescriptor, new: TableStatistics) -> &mut TableStatistics {
+    let TableStatistics { manual_runs, automatic_runs, .. } = table.statistics.take().unwrap_or_default();
+    table.statistics.insert(TableStatistics { manual_runs, automatic_runs, ..new })
+}
+
+fn count_run(runs: &mut AnalyzeRuns) {
+    *runs = AnalyzeRuns { count: runs.count + 1, last: Some(micros_now()) };
 }

@@ -87,6 +87,14 @@ fn add_table(source: &Source<'_>, table: &TableDescriptor, reports: &Reports<'_>
 /// The columns that tell how current a table's statistics are.
 fn set_freshness(table: &TableDescriptor, changes: RowChanges, rows: &mut Rows) {
     rows.set([("n_live_tup", number(changes.expected_rows(table))), ("n_mod_since_analyze", number(changes.total()))]);
+    let (manual, automatic) =
+        table.statistics.as_ref().map(|known| (known.manual_runs, known.automatic_runs)).unwrap_or_default();
+    rows.set([
+        ("last_analyze", manual.last.map_or(Datum::Null, Datum::TimestampTz)),
+        ("last_autoanalyze", automatic.last.map_or(Datum::Null, Datum::TimestampTz)),
+        ("analyze_count", number(manual.count)),
+        ("autoanalyze_count", number(automatic.count)),
+    ]);
 }
 
 pub(crate) fn of_indexes(source: &Source<'_>, rows: &mut Rows) {

@@ -43,7 +43,7 @@ pub fn show(parameter: &Parameter, stored: &str) -> String {
 }
 
 /// true, false, yes, no, on, off and their prefixes, 1 and 0.
-pub(crate) fn parse_bool(text: &str) -> Option<bool> {
+pub fn parse_bool(text: &str) -> Option<bool> {
     let text = text.trim().to_ascii_lowercase();
     let prefix_of = |word: &str, min: usize| text.len() >= min && word.starts_with(&text);
     if prefix_of("true", 1) || prefix_of("yes", 1) || text == "on" || text == "1" {

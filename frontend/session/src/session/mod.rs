@@ -4,6 +4,7 @@ mod admission;
 mod advisory;
 mod alter_system;
 mod as_of;
+mod background;
 mod client_encoding;
 mod concurrently;
 mod conditions;
@@ -53,6 +54,7 @@ mod weak_host;
 mod writable_cte;
 
 pub(crate) use advisory::ShownLock;
+pub(crate) use background::collect_as_owner;
 pub use copy_streams::{CopyIn, CopyOut};
 pub(crate) use host::SessionHost;
 pub use notice_queue::NoticeStream;

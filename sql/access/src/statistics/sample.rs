@@ -4,6 +4,8 @@ use types::Datum;
 
 /// Rows of a sample: PostgreSQL takes as many for its 100 shares of a histogram.
 const ROWS_MAX: usize = 30_000;
+/// Values of a sample, which bounds its memory: a table of more than a hundred columns gives fewer rows.
+const VALUES_MAX: usize = 100 * ROWS_MAX;
 
 /// A row with its place among all rows.
 type Row = (u64, Vec<Datum>);
@@ -27,7 +29,7 @@ impl Sample {
     /// Takes a row, or not.
     pub(super) fn add(&mut self, row: Vec<Datum>) {
         self.seen += 1;
-        if self.rows.len() < ROWS_MAX {
+        if self.rows.len() < ROWS_MAX.min(VALUES_MAX / row.len().max(1)) {
             self.rows.push((self.seen, row));
             return;
         }

@@ -1,0 +1,213 @@
+//! The rounds of auto-analyze on one node, and the pauses that bound their cost.
+
+use std::{
+    collections::HashMap,
+    panic::AssertUnwindSafe,
+    sync::{Arc, atomic::Ordering},
+    time::{Duration, Instant},
+};
+
+use access::{
+    relation_counts::{RowChanges, change_key},
+    statistics::Probe,
+};
+use catalog::{Descriptor, TableDescriptor, key::PRIMARY_INDEX, temporary::TEMP_SCHEMA_PREFIX};
+use catalog_store::Snapshot;
+use futures::FutureExt;
+use proto::{
+    SqlError, SqlResult,
+    kv::{LockMode, WaitPolicy},
+};
+use types::Oid;
+
+use super::{batch::Batch, policy::Policy};
+use crate::{Engine, session::collect_as_owner};
+
+/// How often the task checks whether a round is due: the shortest nap that can be set.
+const TICK: Duration = Duration::from_secs(1);
+/// A table is left alone for this multiple of the time that its scan took, so a huge and busy one costs a tenth of a core.
+const BACKOFF_FACTOR: u32 = 10;
+/// The longest scan. Its snapshot holds back garbage collection, and an index's expression may never return.
+const SCAN_TIME_MAX: Duration = Duration::from_secs(3600);
+/// A round is left to the node that is running one.
+const CLAIM: kv::RowLock = kv::RowLock { mode: LockMode::Update, wait: WaitPolicy::Skip, timeout_ms: 0 };
+
+impl Engine {
+    /// Runs auto-analyze until the future is dropped. No round begins while `is_paused` says so.
+    pub async fn auto_analyze(self, is_paused: impl Fn() -> bool + Send + Sync) {
+        let mut worker = Worker::new(self);
+        loop {
+            tokio::time::sleep(TICK).await;
+            if !worker.has_work() || is_paused() {
+                continue;
+            }
+            if let Err(error) = worker.run_round_if_due().await {
+                tracing::debug!(%error, "could not begin a round of auto-analyze");
+            }
+        }
+    }
+}
+
+struct Worker {
+    engine: Engine,
+    /// When the last round ended, or the node started.
+    round_ended: Instant,
+    /// How long the last round took. The nap is at least as long.
+    round_time: Duration,
+    /// The catalog version at the start of the last round.
+    catalog_version: u64,
+    /// The last round has left a table that is due, or there has been no round yet.
+    unfinished: bool,
+    /// No round has finished since the start, so tables may have changes whose counts the restart has lost.
+    recovering: bool,
+    /// When tables that were scanned lately may be scanned again, by change key.
+    backoff: HashMap<Oid, Instant>,
+}
+
+/// A table that is to be analyzed.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Due {
+    expected_rows: u64,
+    table: Oid,
+    change_key: Oid,
+}
+
+impl Worker {
+    fn new(engine: Engine) -> Self {
+        Self {
+            engine,
+            round_ended: Instant::now(),
+            round_time: Duration::ZERO,
+            catalog_version: 0,
+            unfinished: true,
+            recovering: true,
+            backoff: HashMap::new(),
+        }
+    }
+
+    /// Whether a table may have become due since the last round.
+    fn has_work(&self) -> bool {
+        self.unfinished
+            || self.engine.has_changes().load(Ordering::Acquire)
+            || self.engine.client().catalog_version().0 != self.catalog_version
+    }
+
+    async fn run_round_if_due(&mut self) -> SqlResult<()> {
+        let settings = self.engine.client().meta().cluster().settings().await?;
+        let policy = Policy::new(&settings);
+        if !policy.enabled || self.round_ended.elapsed() < policy.nap.max(self.round_time) {
+            return Ok(());
+        }
+        let mut claim = self.engine.client().begin(kv::TxnOptions::default());
+        let locked = claim.lock(&[catalog_store::analyzer_key()], CLAIM).await?;
+        if locked.iter().all(|row| row.locked) {
+            self.run_round(&policy).await?;
+        }
+        claim.rollback().await;
+        Ok(())
+    }
+
+    async fn run_round(&mut self, policy: &Policy) -> SqlResult<()> {
+        let (began, catalog_version) = (Instant::now(), self.engine.client().catalog_version().0);
+        let databases = self.engine.catalog().all().await?;
+        self.engine.has_changes().store(false, Ordering::SeqCst);
+        self.catalog_version = catalog_version;
+        self.unfinished = false;
+        self.backoff.retain(|_, until| *until > began);
+        for snapshot in databases {
+            if let Err(error) = self.analyze_database(&snapshot, policy).await {
+                tracing::info!(database = %snapshot.database.name, %error, "auto-analyze is postponed");
+                self.unfinished = true;
+            }
+        }
+        self.recovering &= self.unfinished;
+        self.round_time = began.elapsed();
+        self.round_ended = Instant::now();
+        Ok(())
+    }
+
+    async fn analyze_database(&mut self, snapshot: &Snapshot, policy: &Policy) -> SqlResult<()> {
+        let database = snapshot.database.oid;
+        let tables = self.due_tables(snapshot, policy).await?;
+        let mut batch = Batch::default();
+        for due in tables {
+            if self.backoff.contains_key(&due.change_key) {
+                self.unfinished = true;
+                continue;
+            }
+            if !batch.has_room_for(due.expected_rows) {
+                std::mem::take(&mut batch).store(&self.engine, database).await?;
+            }
+            let began = Instant::now();
+            let scanned = self.scan(database, due.table, &mut batch).await;
+            self.backoff.insert(due.change_key, Instant::now() + began.elapsed() * BACKOFF_FACTOR);
+            if let Err(error) = scanned {
+                tracing::warn!(database = %snapshot.database.name, table = %due.table, %error, "could not analyze a table");
+                self.unfinished = true;
+            }
+        }
+        batch.store(&self.engine, database).await
+    }
+
+    /// The tables of a database that are due, smallest first.
+    async fn due_tables(&self, snapshot: &Snapshot, policy: &Policy) -> SqlResult<Vec<Due>> {
+        let tables = candidates(snapshot);
+        if tables.is_empty() {
+            return Ok(Vec::new());
+        }
+        let counted = self.engine.all_changes(snapshot.database.oid).await;
+        let mut due = Vec::new();
+        for table in tables {
+            let Some(limit) = policy.limit(&table) else { continue };
+            let key = change_key(&table);
+            let changes = counted.get(&key).copied().unwrap_or_default();
+            let changed = changes.total().max(self.uncounted_changes(&table, changes).await?);
+            if changed as f64 > limit {
+                due.push(Due { expected_rows: changes.expected_rows(&table), table: table.oid, change_key: key });
+            }
+        }
+        due.sort_unstable();
+        Ok(due)
+    }
+
+    /// A lower bound on a table's changed rows that does not depend on counts in memory.
+    async fn uncounted_changes(&self, table: &TableDescriptor, counted: RowChanges) -> SqlResult<u64> {
+        let rows = table.statistics.as_ref().map_or(0, |known| known.rows);
+        let is_analyzed = table.statistics.as_ref().is_some_and(|known| !known.columns.is_empty());
+        if !is_analyzed && rows > 0 {
+            return Ok(rows);
+        }
+        if !self.recovering || counted.total() > 0 {
+            return Ok(0);
+        }
+        let probe = Probe::read(self.engine.client(), table, PRIMARY_INDEX).await?;
+        Ok(if probe.complete { probe.entries.abs_diff(rows) } else { probe.entries.saturating_sub(rows) })
+    }
+
+    /// Reads a table as it is now, since the round may have begun long ago, and adds the result to a batch.
+    async fn scan(&self, database: Oid, table: Oid, batch: &mut Batch) -> SqlResult<()> {
+        let snapshot = self.engine.catalog().get(database).await?;
+        let Some(table) = snapshot.catalog.table(table).cloned() else { return Ok(()) };
+        let covered = self.engine.all_changes(database).await.remove(&change_key(&table)).unwrap_or_default();
+        let collecting = Box::pin(collect_as_owner(&self.engine, &snapshot, &table, Instant::now() + SCAN_TIME_MAX));
+        // Like a panic in a session, one here must not affect anybody else.
+        let Ok(collected) = AssertUnwindSafe(collecting).catch_unwind().await else {
+            return Err(SqlError::internal("the scan panicked"));
+        };
+        batch.push(table, collected?, covered);
+        Ok(())
+    }
+}
+
+/// The permanent tables of a database that hold rows with columns.
+fn candidates(snapshot: &Snapshot) -> Vec<Arc<TableDescriptor>> {
+    let mut tables = Vec::new();
+    for object in snapshot.catalog.objects() {
+        let Descriptor::Table(table) = object else { continue };
+        let schema = snapshot.catalog.schema_name(table.schema).unwrap_or_default();
+        if !schema.starts_with(TEMP_SCHEMA_PREFIX) && !table.family.is_partitioned() && !table.columns.is_empty() {
+            tables.push(Arc::clone(table));
+        }
+    }
+    tables
+}
