@@ -8,6 +8,7 @@
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     ops::Bound,
+    sync::Arc,
 };
 
 use bytes::Bytes;
@@ -31,10 +32,35 @@ pub struct Savepoint {
     undo: usize,
 }
 
+/// A transaction's buffered writes as they were at one moment. Taking them costs nothing; the transaction copies its buffer if it
+/// writes while they are held.
+#[derive(Clone, Debug, Default)]
+pub struct OwnWrites(Arc<BTreeMap<Bytes, Buffered>>);
+
+impl OwnWrites {
+    /// The write of a key: its value, or `None` for a deletion.
+    pub fn get(&self, key: &[u8]) -> Option<&Option<Bytes>> {
+        self.0.get(key).map(|buffered| &buffered.value)
+    }
+
+    /// Writes with keys in `[start, end)` in key order; an empty end is the end of the key space.
+    pub fn range(&self, start: &[u8], end: &[u8]) -> impl DoubleEndedIterator<Item = (&Bytes, &Option<Bytes>)> {
+        let end = if end.is_empty() { Bound::Unbounded } else { Bound::Excluded(end) };
+        let empty = matches!(end, Bound::Excluded(end) if end <= start);
+        let bounds =
+            if empty { (Bound::Included(start), Bound::Excluded(start)) } else { (Bound::Included(start), end) };
+        self.0.range::<[u8], _>(bounds).map(|(key, buffered)| (key, &buffered.value))
+    }
+
+    fn changed(&mut self) -> &mut BTreeMap<Bytes, Buffered> {
+        Arc::make_mut(&mut self.0)
+    }
+}
+
 /// Writes not yet sent to a shard, newest for each key.
 #[derive(Debug, Default)]
 pub(crate) struct WriteBuffer {
-    entries: BTreeMap<Bytes, Buffered>,
+    entries: OwnWrites,
     undo: Vec<(Bytes, Option<Buffered>)>,
     savepoints: usize,
     /// Where the running statement began. Unlike a savepoint it keeps no write from leaving the buffer, and is forgotten then.
@@ -44,7 +70,7 @@ pub(crate) struct WriteBuffer {
 
 impl WriteBuffer {
     pub(crate) fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+        self.entries.0.is_empty()
     }
 
     /// Bytes of keys and values.
@@ -58,7 +84,11 @@ impl WriteBuffer {
 
     /// The buffered write of a key.
     pub(crate) fn get(&self, key: &[u8]) -> Option<&Value> {
-        self.entries.get(key).map(|buffered| &buffered.value)
+        self.entries.get(key)
+    }
+
+    pub(crate) fn writes(&self) -> &OwnWrites {
+        &self.entries
     }
 
     pub(crate) fn put(&mut self, key: Bytes, value: Value) {
@@ -74,7 +104,7 @@ impl WriteBuffer {
         let length = key.len();
         let undoing = (self.savepoints > 0 || self.statement.is_some()).then(|| key.clone());
         self.bytes += size(length, &new);
-        let before = match self.entries.entry(key) {
+        let before = match self.entries.changed().entry(key) {
             Entry::Vacant(free) => {
                 free.insert(new);
                 None
@@ -94,21 +124,18 @@ impl WriteBuffer {
 
     /// Writes with keys in `[start, end)` in key order; an empty end is the end of the key space.
     pub(crate) fn range(&self, start: &[u8], end: &[u8]) -> impl DoubleEndedIterator<Item = (&Bytes, &Value)> {
-        let end = if end.is_empty() { Bound::Unbounded } else { Bound::Excluded(end) };
-        let empty = matches!(end, Bound::Excluded(end) if end <= start);
-        let bounds =
-            if empty { (Bound::Included(start), Bound::Excluded(start)) } else { (Bound::Included(start), end) };
-        self.entries.range::<[u8], _>(bounds).map(|(key, buffered)| (key, &buffered.value))
+        self.entries.range(start, end)
     }
 
     /// The first and the last key.
     pub(crate) fn ends(&self) -> Option<(&Bytes, &Bytes)> {
-        self.entries.first_key_value().zip(self.entries.last_key_value()).map(|((first, _), (last, _))| (first, last))
+        let entries = &self.entries.0;
+        entries.first_key_value().zip(entries.last_key_value()).map(|((first, _), (last, _))| (first, last))
     }
 
     #[cfg(test)]
     fn iter(&self) -> impl Iterator<Item = (&Bytes, &Value)> {
-        self.entries.iter().map(|(key, buffered)| (key, &buffered.value))
+        self.entries.0.iter().map(|(key, buffered)| (key, &buffered.value))
     }
 
     /// Opens a savepoint.
@@ -127,9 +154,9 @@ impl WriteBuffer {
             let now = match before {
                 Some(before) => {
                     self.bytes += size(key.len(), &before);
-                    self.entries.insert(key.clone(), before)
+                    self.entries.changed().insert(key.clone(), before)
                 }
-                None => self.entries.remove(&key),
+                None => self.entries.changed().remove(&key),
             };
             if let Some(now) = now {
                 self.bytes -= size(key.len(), &now);
@@ -187,7 +214,7 @@ impl WriteBuffer {
     pub(crate) fn take_all(&mut self) -> BTreeMap<Bytes, Buffered> {
         self.release_all();
         self.bytes = 0;
-        std::mem::take(&mut self.entries)
+        std::mem::take(self.entries.changed())
     }
 }
 

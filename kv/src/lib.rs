@@ -51,7 +51,7 @@ mod two_phase;
 mod txn;
 mod validation;
 
-pub use buffer::Savepoint;
+pub use buffer::{OwnWrites, Savepoint};
 pub use checksums::ReplicaChecksum;
 pub use client::Client;
 pub use cluster_client::ClusterClient;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use proto::kv::{self, request, response};
 
 use crate::{
-    Attempts, Client, Result, SnapshotPin, Txn,
+    Attempts, Client, OwnWrites, Result, SnapshotPin, Txn,
     as_of::ReadAt,
     client::{Routed, unexpected},
 };
@@ -61,13 +61,13 @@ impl Txn {
     /// The next batch of a scan, own writes included; `None` at the end. A batch may be empty.
     pub async fn next_batch(&self, scanner: &mut Scanner) -> Result<Option<Vec<KeyValue>>> {
         let Some(span) = scanner.rest.front().cloned() else { return Ok(None) };
-        let (rows, rest) = fetch_batch(&self.client, self.read_at(scanner.read_ts), &span, scanner.options).await?;
-        let covered = covered(&span, rest.as_ref(), scanner.options.reverse);
+        let (at, own) = (self.read_at(scanner.read_ts), self.buffer.writes());
+        let (rows, rest) = fetch_with_own(&self.client, (at, own), &span, scanner.options).await?;
         scanner.rest.pop_front();
         if let Some(rest) = rest {
             scanner.rest.push_front(rest);
         }
-        Ok(Some(self.lay_over(rows, &covered, scanner.options.reverse)))
+        Ok(Some(rows))
     }
 
     /// The first rows of a span at the statement's snapshot, own writes included, and what is left of the span.
@@ -86,12 +86,35 @@ impl Txn {
         }
         Ok(rows)
     }
+}
 
-    /// Merges sorted rows of `covered` with the buffered writes there.
-    fn lay_over(&self, rows: Vec<KeyValue>, covered: &kv::Span, reverse: bool) -> Vec<KeyValue> {
-        let own = self.buffer.range(&covered.start, &covered.end);
-        if reverse { merge(rows, own.rev(), reverse) } else { merge(rows, own, reverse) }
+/// The first rows of a span with own writes laid over them, and what is left of the span.
+pub(crate) async fn fetch_with_own(
+    client: &Client,
+    (at, own): (ReadAt, &OwnWrites),
+    span: &kv::Span,
+    options: ScanOptions,
+) -> Result<Batch> {
+    let reverse = options.reverse;
+    let part = first_part(span, own, options);
+    let (rows, rest) = fetch_batch(client, at, &part, options).await?;
+    let rest = rest_of(span, &part, rest, reverse);
+    let covered = covered(span, rest.as_ref(), reverse);
+    let own = own.range(&covered.start, &covered.end);
+    Ok((if reverse { merge(rows, own.rev(), reverse) } else { merge(rows, own, reverse) }, rest))
+}
+
+/// The first part of a span, in the scan's direction, with at most a batch of own rows: a scan that needs few rows must not copy
+/// all that its transaction has written.
+fn first_part(span: &kv::Span, own: &OwnWrites, options: ScanOptions) -> kv::Span {
+    let mut keys = own.range(&span.start, &span.end).filter(|(_, value)| value.is_some()).map(|(key, _)| key);
+    let mut part = span.clone();
+    match (options.batch_rows as usize, options.reverse) {
+        (0, _) => {}
+        (rows, true) => part.start = keys.nth_back(rows - 1).unwrap_or(&span.start).clone(),
+        (rows, false) => part.end = keys.nth(rows).unwrap_or(&span.end).clone(),
     }
+    part
 }
 
 fn merge<'a>(
@@ -119,7 +142,7 @@ fn merge<'a>(
 }
 
 /// The part of `span` that an answer with this rest has covered.
-fn covered(span: &kv::Span, rest: Option<&kv::Span>, reverse: bool) -> kv::Span {
+pub(crate) fn covered(span: &kv::Span, rest: Option<&kv::Span>, reverse: bool) -> kv::Span {
     match rest {
         None => span.clone(),
         Some(rest) if reverse => kv::Span { start: rest.end.clone(), end: span.end.clone() },
@@ -128,7 +151,7 @@ fn covered(span: &kv::Span, rest: Option<&kv::Span>, reverse: bool) -> kv::Span 
 }
 
 /// The first rows of a span and what is left of it, following ranges as they move.
-pub(crate) async fn fetch_batch(client: &Client, at: ReadAt, span: &kv::Span, options: ScanOptions) -> Result<Batch> {
+async fn fetch_batch(client: &Client, at: ReadAt, span: &kv::Span, options: ScanOptions) -> Result<Batch> {
     let mut attempts = Attempts::default();
     loop {
         client.check_snapshot(at.ts)?;

@@ -1,27 +1,49 @@
-//! Reads at a snapshot by code that runs beside its transaction.
+//! Reads at a snapshot by code that runs beside its transaction, or several requests at once.
+
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use proto::{TxnId, kv};
 
 use crate::{
-    Client, Result, ScanOptions,
+    Client, OwnWrites, Result, ScanOptions, Txn,
     as_of::ReadAt,
-    reads::fetch_missing,
-    scan::{KeyValue, fetch_batch},
+    reads::{fetch_missing, point_span},
+    scan::{KeyValue, covered, fetch_with_own},
 };
 
-/// Reads what was committed at a timestamp. It knows nothing of a transaction's buffered writes; its flushed intents are
-/// seen if the reader carries its id. Whoever reads keeps the snapshot from being collected (see `Txn::pin_snapshot`).
+/// Reads what was committed at a timestamp, with the buffered writes that it was given laid over it. A transaction's flushed
+/// intents are seen if the reader carries its id. Whoever reads keeps the snapshot from being collected (see `Txn::pin_snapshot`).
 #[derive(Clone)]
 pub struct SnapshotReader {
     client: Client,
     at: ReadAt,
+    own: OwnWrites,
+    /// The spans read, if a transaction has to validate them.
+    reads: Option<Arc<Mutex<Vec<kv::Span>>>>,
+}
+
+impl Txn {
+    /// A reader at the statement's snapshot that sees these own writes. Hand it to [`Self::note_reads`] before its rows are used.
+    pub async fn reader(&mut self, own: OwnWrites) -> Result<SnapshotReader> {
+        let read_ts = self.snapshot().await?.0;
+        let reads = self.tracks_reads().then(Arc::default);
+        Ok(SnapshotReader { client: self.client.clone(), at: self.read_at(read_ts), own, reads })
+    }
+
+    /// Remembers what a reader has read, for SERIALIZABLE.
+    pub fn note_reads(&mut self, reader: SnapshotReader) {
+        if let Some(reads) = reader.reads {
+            self.read_spans.append(&mut reads.lock());
+        }
+    }
 }
 
 impl SnapshotReader {
     /// A reader at a timestamp.
     pub fn new(client: Client, txn: TxnId, read_ts: u64) -> Self {
-        Self { client, at: ReadAt { txn, ts: read_ts, past: false } }
+        Self { client, at: ReadAt { txn, ts: read_ts, past: false }, own: OwnWrites::default(), reads: None }
     }
 
     /// The same for a timestamp in the past, which any replica may answer for.
@@ -29,14 +51,26 @@ impl SnapshotReader {
         Self { at: ReadAt { past, ..self.at }, ..self }
     }
 
+    /// The same with buffered writes laid over what is committed.
+    pub fn with_own(self, own: OwnWrites) -> Self {
+        Self { own, ..self }
+    }
+
     /// Values of keys, in order.
     pub async fn get(&self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
-        Ok(fetch_missing(&self.client, self.at, keys, vec![None; keys.len()]).await?.values)
+        if let Some(reads) = &self.reads {
+            reads.lock().extend(keys.iter().map(point_span));
+        }
+        let own = keys.iter().map(|key| self.own.get(key).cloned()).collect();
+        Ok(fetch_missing(&self.client, self.at, keys, own).await?.values)
     }
 
     /// The first rows of a span, and what is left of it.
-    pub async fn scan(&self, span: &kv::Span, max_rows: u32) -> Result<(Vec<KeyValue>, Option<kv::Span>)> {
-        let options = ScanOptions { reverse: false, batch_rows: max_rows };
-        fetch_batch(&self.client, self.at, span, options).await
+    pub async fn scan(&self, span: &kv::Span, options: ScanOptions) -> Result<(Vec<KeyValue>, Option<kv::Span>)> {
+        let (rows, rest) = fetch_with_own(&self.client, (self.at, &self.own), span, options).await?;
+        if let Some(reads) = &self.reads {
+            reads.lock().push(covered(span, rest.as_ref(), options.reverse));
+        }
+        Ok((rows, rest))
     }
 }

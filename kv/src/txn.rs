@@ -351,6 +351,16 @@ impl Txn {
         !self.is_large() && self.buffer.undo_statement()
     }
 
+    /// The own buffered writes as they are now.
+    pub fn own_writes(&self) -> crate::OwnWrites {
+        self.buffer.writes().clone()
+    }
+
+    /// Whether its reads are validated at the commit.
+    pub(crate) fn tracks_reads(&self) -> bool {
+        self.options.isolation == Isolation::Serializable && !self.options.read_only
+    }
+
     /// The own buffered writes in a span, for a fragment to lay over what it reads.
     pub fn overlay(&self, span: &kv::Span) -> Vec<kv::Write> {
         self.buffer
@@ -361,7 +371,7 @@ impl Txn {
 
     /// Remembers a span read by a fragment, for SERIALIZABLE.
     pub fn note_read(&mut self, span: kv::Span) {
-        if self.options.isolation == Isolation::Serializable && !self.options.read_only {
+        if self.tracks_reads() {
             self.read_spans.push(span);
         }
     }

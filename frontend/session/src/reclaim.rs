@@ -30,7 +30,7 @@ impl Engine {
         let mut rest = Some(proto::kv::Span { start, end });
         let mut reclaimed = 0;
         while let Some(span) = rest {
-            let (notes, next) = reader.scan(&span, BATCH).await?;
+            let (notes, next) = reader.scan(&span, kv::ScanOptions { reverse: false, batch_rows: BATCH }).await?;
             for (key, note) in notes {
                 reclaimed += usize::from(self.empty(key, &note).await?);
             }

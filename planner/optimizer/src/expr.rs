@@ -63,7 +63,7 @@ pub fn relabelled_column(expr: &Expr) -> Option<usize> {
 }
 
 /// Changes every node of an expression, operands first.
-pub(crate) fn rewrite(expr: &mut Expr, change: &mut dyn FnMut(&mut Expr)) {
+pub fn rewrite(expr: &mut Expr, change: &mut dyn FnMut(&mut Expr)) {
     for child in children_mut(expr) {
         rewrite(child, change);
     }
@@ -229,6 +229,17 @@ pub fn bind_outer(rel: &mut Rel, row: &[Datum]) {
     rewrite_outer(rel, &mut |node, depth| match node {
         Expr::Outer { index, sql_type, .. } if depth == 1 => {
             *node = Expr::Constant { value: row[*index].clone(), sql_type: *sql_type };
+        }
+        Expr::Outer { depth, .. } => *depth -= 1,
+        _ => {}
+    });
+}
+
+/// Puts parameters in the place of the outer columns of the row directly around a relation.
+pub fn parameterize_outer(rel: &mut Rel, parameter: &dyn Fn(usize) -> usize) {
+    rewrite_outer(rel, &mut |node, depth| match node {
+        Expr::Outer { index, sql_type, .. } if depth == 1 => {
+            *node = Expr::Parameter { index: parameter(*index), sql_type: *sql_type };
         }
         Expr::Outer { depth, .. } => *depth -= 1,
         _ => {}

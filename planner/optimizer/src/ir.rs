@@ -2,7 +2,7 @@
 //!
 //! It differs from the bound plan in three ways: WITH queries and subqueries are nodes of the tree (`With`, `Apply`)
 //! instead of being nested in expressions, every node knows its columns, and joins may be semi and anti joins.
-//! Expressions are those of the bound plan without parameters and subqueries.
+//! Expressions are those of the bound plan without subqueries. They have parameters only in a generic plan.
 //!
 //! # Outer columns
 //! `Expr::Outer` of depth 1 refers to the row of the nearest enclosing `Apply` call or the left row of the nearest

@@ -29,6 +29,7 @@ mod released;
 mod signals;
 mod startup;
 mod stretch;
+mod table_statistics;
 mod terminal;
 mod through;
 mod time_zones;

@@ -7,13 +7,16 @@ use plan::{Expr, Members, Query, Relation, TableScan};
 use proto::{SqlError, SqlResult};
 use types::Datum;
 
-use crate::{eval, partitions, paths, paths::Access};
+use crate::{
+    eval, partitions,
+    paths::{Indexed, Point},
+};
 
 /// A SELECT of at most one row.
 #[derive(Clone, Debug)]
 pub struct KeyedSelect {
     pub table: Arc<TableDescriptor>,
-    pub access: Access,
+    pub point: Point,
     /// What of the condition the key does not answer, over the decoded columns.
     residual: Option<Expr>,
     /// The select list over the decoded columns.
@@ -42,7 +45,7 @@ pub fn row_query(query: &Query) -> Option<(&TableScan, Expr, &[Expr])> {
 }
 
 /// A table and the condition on its rows, if a relation is no more.
-pub fn filtered(mut relation: &Relation) -> Option<(&TableScan, Option<Expr>)> {
+fn filtered(mut relation: &Relation) -> Option<(&TableScan, Option<Expr>)> {
     let mut filters = Vec::new();
     while let Relation::Filter { input, condition } = relation {
         filters.push(condition);
@@ -86,10 +89,10 @@ impl KeyedSelect {
 
     /// Columns of the one row of a table that a condition asks for; `None` if there may be more.
     fn new(scan: &TableScan, condition: &Expr, exprs: &[Expr]) -> SqlResult<Option<Self>> {
-        let (access, residual) = paths::choose(scan, Some(condition));
-        if !matches!(access, Access::Point { .. }) || !scan.table.is_populated() {
+        let Some((point, residual)) = Point::of(Indexed::of(scan), condition).filter(|_| scan.table.is_populated())
+        else {
             return Ok(None);
-        }
+        };
         let mut columns: Vec<usize> = exprs.iter().chain(&residual).flat_map(binder::columns_of).collect();
         columns.sort_unstable();
         columns.dedup();
@@ -98,7 +101,7 @@ impl KeyedSelect {
         exprs.iter_mut().chain(&mut residual).for_each(|expr| binder::remap_columns(expr, &place));
         let table = Arc::clone(&scan.table);
         let decoder = RowDecoder::new(&table, columns.iter().copied())?;
-        Ok(Some(Self { table, access, residual, exprs, decoder, partitions: None }))
+        Ok(Some(Self { table, point, residual, exprs, decoder, partitions: None }))
     }
 
     /// The query of the table that has the row; `None` if there is no such table.
@@ -112,30 +115,30 @@ impl KeyedSelect {
     /// The row as committed now, without a transaction.
     pub async fn run_alone(&self, client: &kv::Client, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
         let Some(at) = self.placed(context)? else { return Ok(None) };
-        let Some(key) = at.access.point(&at.table, context)? else { return Ok(None) };
+        let Some(key) = at.point.key(&at.table, context)? else { return Ok(None) };
         at.project(client.read_latest(key).await?, context)
     }
 
     /// The same for a statement of a transaction that [sees the newest version](kv::Txn::sees_newest) of a row.
     pub async fn run_newest(&self, txn: &mut kv::Txn, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
         let Some(at) = self.placed(context)? else { return Ok(None) };
-        let Some(key) = at.access.point(&at.table, context)? else { return Ok(None) };
+        let Some(key) = at.point.key(&at.table, context)? else { return Ok(None) };
         at.project(txn.get_latest(&key).await?, context)
     }
 
     /// The row as the transaction sees it.
     pub async fn run(&self, txn: &mut kv::Txn, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
         let Some(at) = self.placed(context)? else { return Ok(None) };
-        let Some(key) = at.access.point(&at.table, context)? else { return Ok(None) };
+        let Some(key) = at.point.key(&at.table, context)? else { return Ok(None) };
         let value = match txn.get(&[key]).await?.swap_remove(0) {
-            Some(row_key) if !at.access.reads_rows() => txn.get(&[row_key]).await?.swap_remove(0),
+            Some(row_key) if !at.point.reads_rows() => txn.get(&[row_key]).await?.swap_remove(0),
             value => value,
         };
         at.project(value, context)
     }
 
     fn project(&self, value: Option<bytes::Bytes>, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
-        self.access.count(&self.table, context.session, usize::from(value.is_some()));
+        self.point.count(&self.table, context.session, usize::from(value.is_some()));
         let Some(value) = value else { return Ok(None) };
         let row = self.decoder.decode(&value)?;
         if let Some(residual) = &self.residual

@@ -39,8 +39,8 @@ pub struct IndexExpression {
     pub name: String,
 }
 
-/// How an index finds rows. Those in order and by hash have an entry for each row, gin has one for each term; the others are
-/// known by name and help nobody yet.
+/// How an index finds rows. Those in order and by hash have an entry for each row, gin and some gist have one for each term;
+/// the others are only known by name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexMethod {
     /// btree
@@ -98,7 +98,7 @@ pub struct IndexDescriptor {
     /// USING.
     #[serde(default)]
     pub method: IndexMethod,
-    /// Rows have entries for their terms. A gin index from before there were such has none until REINDEX.
+    /// Rows have entries for their terms. A gin or gist index from before there were such has none until REINDEX.
     #[serde(default)]
     pub inverted: bool,
     /// INCLUDE: columns that belong to the index and are no part of its key. Entries do not hold them, since the rows are read anyway.

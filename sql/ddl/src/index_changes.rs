@@ -96,7 +96,7 @@ impl Changes<'_> {
             if index.columns.is_empty() || !wanted(index) {
                 continue;
             }
-            let (old, inverted) = (index.id, index.method == IndexMethod::Gin);
+            let (old, inverted) = (index.id, self.is_inverted(&table, index));
             let is_kept = index.is_stored() || inverted;
             table.indexes[at].inverted = inverted;
             table.indexes[at].rebuilt = Some(self.new_oid().await?);

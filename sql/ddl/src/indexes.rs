@@ -85,6 +85,8 @@ impl Changes<'_> {
             }
         };
         index.oid = self.new_oid().await?;
+        index.inverted = self.is_inverted(&table, &index);
+        self.warn_if_unusable(&table, &index);
         let id = index.id;
         table.next_index += 1;
         table.indexes.push(index);
@@ -158,7 +160,6 @@ impl Draft {
             nulls_not_distinct: definition.nulls_not_distinct,
             predicate: definition.predicate.clone(),
             method: definition.method,
-            inverted: definition.method == IndexMethod::Gin,
             include: included(table, definition)?,
             options: definition.options.clone(),
             ..IndexDescriptor::new(IndexId(table.next_index), Oid::INVALID, String::new(), columns)

@@ -30,6 +30,7 @@ mod grant_targets;
 mod grants;
 mod identity;
 mod index_changes;
+mod index_methods;
 mod indexes;
 mod inheritance;
 mod languages;

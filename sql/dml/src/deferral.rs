@@ -14,6 +14,8 @@ use crate::{Dml, references::Deferred};
 #[derive(Debug, Default)]
 pub struct Deferral {
     checks: Vec<Deferred>,
+    /// How many of the first checks were made already. They stay only because a rollback to a savepoint may bring them back.
+    made: usize,
     /// Checks put off to the end of a statement of several parts, while one runs.
     of_parts: Option<Vec<Deferred>>,
     modes: Modes,
@@ -34,6 +36,7 @@ struct Modes {
 #[derive(Clone, Debug)]
 pub struct DeferralMark {
     checks: usize,
+    made: usize,
     modes: Modes,
 }
 
@@ -69,12 +72,13 @@ impl Deferral {
     }
 
     pub fn mark(&self) -> DeferralMark {
-        DeferralMark { checks: self.checks.len(), modes: self.modes.clone() }
+        DeferralMark { checks: self.checks.len(), made: self.made, modes: self.modes.clone() }
     }
 
     /// Forgets the checks of statements that were undone.
     pub fn rollback_to(&mut self, mark: DeferralMark) {
         self.checks.truncate(mark.checks);
+        self.made = self.made.min(mark.made);
         self.of_parts = None;
         self.entries.take();
         self.modes = mark.modes;
@@ -117,9 +121,12 @@ impl Deferral {
             all || !modes.defers(constraint, deferrable)
         };
         if has_savepoints {
-            return Waiting(self.checks.iter().filter(|check| is_due(check)).cloned().collect());
+            let waiting = &self.checks[self.made..];
+            self.made += waiting.iter().take_while(|check| is_due(check)).count();
+            return Waiting(waiting.iter().filter(|check| is_due(check)).cloned().collect());
         }
-        let (due, rest) = std::mem::take(&mut self.checks).into_iter().partition(is_due);
+        let made = std::mem::take(&mut self.made);
+        let (due, rest) = std::mem::take(&mut self.checks).into_iter().skip(made).partition(is_due);
         self.checks = rest;
         Waiting(due)
     }

@@ -6,16 +6,16 @@
 //! A row whose key has changed meanwhile is written after all others: the walk sees the transaction's own writes, and could
 //! meet the row a second time at its new key.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use access::{
-    paths,
-    paths::{Access, Inverted, Postings},
+    eval,
+    paths::{Answered, Indexed, Path, Paths, Point, Postings},
     relation_counts::Counted,
-    rows::{Latest, lock_latest, yield_point},
+    rows::{Latest, PartDecoder, lock_latest, yield_point},
 };
 use bytes::Bytes;
-use catalog::{TableDescriptor, row::RowDecoder};
+use catalog::{IndexDescriptor, TableDescriptor, row::RowDecoder};
 use functions::RelationUse;
 use plan::{Expr, TableScan};
 use proto::{
@@ -30,13 +30,13 @@ use crate::{BATCH_ROWS, Dml};
 #[derive(Clone, Debug)]
 pub struct TargetPlan {
     pub table: Arc<TableDescriptor>,
-    pub access: Access,
-    /// An inverted index that may spare a full access.
-    pub inverted: Option<Inverted>,
+    /// The key of the only row that can be concerned.
+    pub point: Option<Point>,
+    /// What of the condition the key does not answer.
+    residual: Option<Expr>,
+    paths: Paths,
     /// The whole condition, over the table's row.
     condition: Option<Expr>,
-    /// What of it the access does not answer.
-    residual: Option<Expr>,
     decoder: RowDecoder,
 }
 
@@ -64,6 +64,10 @@ pub(crate) struct Candidates {
     spans: std::vec::IntoIter<(Bytes, Bytes)>,
     /// Each span is that of one key.
     names_keys: bool,
+    /// The keys are those of rows, not of index entries.
+    reads_rows: bool,
+    /// The parts of the condition that need no check.
+    answered: Answered,
     /// For whom the rows are counted.
     counted: Counted,
     scanner: Option<kv::Scanner>,
@@ -73,16 +77,34 @@ impl TargetPlan {
     pub fn new(scan: &TableScan, condition: Option<&Expr>) -> SqlResult<Self> {
         let table = Arc::clone(&scan.table);
         let condition = condition.map(binder::in_order);
-        let (access, residual) = paths::choose(scan, condition.as_ref());
-        let decoder = RowDecoder::all(&table)?;
-        let inverted = (condition.as_ref().filter(|_| matches!(access, Access::Full)))
-            .and_then(|condition| Inverted::find(&table, &scan.shapes, &binder::conjuncts(condition)));
-        Ok(Self { access, inverted, condition, residual, decoder, table })
+        let (indexed, decoder) = (Indexed::of(scan), RowDecoder::all(&table)?);
+        let (point, residual) = condition.as_ref().and_then(|condition| Point::of(indexed, condition)).unzip();
+        let paths = Paths::new(indexed, &condition.iter().flat_map(demands).collect::<Vec<_>>(), &[]);
+        Ok(Self { table, point, residual: residual.flatten(), paths, condition, decoder })
     }
 
     /// Whether at most one row is concerned.
     pub(crate) fn is_point(&self) -> bool {
-        matches!(self.access, Access::Point { .. })
+        self.point.is_some()
+    }
+
+    /// How the rows are reached with these values.
+    pub fn path(&self, context: &eval::Context<'_>) -> SqlResult<Path> {
+        Ok(self.paths.narrowest(context)?.unwrap_or_else(|| Path::full(&self.table)))
+    }
+
+    /// The secondary indexes that a walk over the candidates may go along.
+    pub(crate) fn walked_indexes(&self) -> impl Iterator<Item = &IndexDescriptor> {
+        self.paths.secondary_indexes()
+    }
+}
+
+/// The parts of a condition that all have to be true. A policy's `c IS TRUE` says no more than `c` where they are tried one by one.
+fn demands(condition: &Expr) -> Vec<&Expr> {
+    match condition {
+        Expr::And(parts) => parts.iter().flat_map(demands).collect(),
+        Expr::IsBool { input, expected: Some(true), negated: false } => demands(input),
+        other => vec![other],
     }
 }
 
@@ -93,23 +115,29 @@ fn keys_of(rows: &[Candidate]) -> Vec<Bytes> {
 impl Dml<'_> {
     /// The one row of a point access, locked; `None` if there is none or the condition does not hold.
     pub(crate) async fn point(&mut self, plan: &TargetPlan, lock: LockRequest) -> SqlResult<Option<TargetRow>> {
-        let found = self.find_point(plan, lock).await?;
-        plan.access.count(&plan.table, self.eval, usize::from(found.is_some()));
+        let point = plan.point.as_ref().ok_or_else(|| proto::SqlError::internal("the condition names no key"))?;
+        let found = self.find_point(plan, point, lock).await?;
+        point.count(&plan.table, self.eval, usize::from(found.is_some()));
         Ok(found)
     }
 
-    async fn find_point(&mut self, plan: &TargetPlan, lock: LockRequest) -> SqlResult<Option<TargetRow>> {
-        let Some(entry) = plan.access.point(&plan.table, &self.context())? else { return Ok(None) };
+    async fn find_point(
+        &mut self,
+        plan: &TargetPlan,
+        point: &Point,
+        lock: LockRequest,
+    ) -> SqlResult<Option<TargetRow>> {
+        let Some(entry) = point.key(&plan.table, &self.context())? else { return Ok(None) };
         let newest_counts = self.txn.isolation() == kv::Isolation::ReadCommitted;
-        if newest_counts && plan.access.reads_rows() {
+        if newest_counts && point.reads_rows() {
             // The condition names the key, so a row that has left it would not qualify.
             let request = self.row_lock(lock);
             let found = self.txn.lock(std::slice::from_ref(&entry), request).await?.swap_remove(0);
             return Ok(self.qualifying(plan, [((entry, Bytes::new()), found)], plan.residual.as_ref()).await?.pop());
         }
         let Some(value) = self.txn.get(std::slice::from_ref(&entry)).await?.swap_remove(0) else { return Ok(None) };
-        let row_key = if plan.access.reads_rows() { entry } else { value.clone() };
-        let value = match plan.access.reads_rows() {
+        let row_key = if point.reads_rows() { entry } else { value.clone() };
+        let value = match point.reads_rows() {
             true => value,
             false => match self.txn.get(std::slice::from_ref(&row_key)).await?.swap_remove(0) {
                 Some(value) => value,
@@ -127,31 +155,27 @@ impl Dml<'_> {
 
     /// Starts a walk over the rows that the snapshot shows.
     pub(crate) async fn candidates(&mut self, plan: &TargetPlan) -> SqlResult<Candidates> {
-        let table = &plan.table;
-        let (spans, names_keys, counted) = match self.rows_with_terms(plan).await? {
-            Some((keys, counted)) => (keys.into_iter().map(|key| (key, Bytes::new())).collect(), true, counted),
-            None => {
-                let spans = plan.access.spans(table, &self.context())?;
-                (spans, plan.access.names_keys(table), plan.access.counted(table))
-            }
+        let mut path = plan.path(&self.context())?;
+        path.count_scan(&plan.table, self.eval);
+        let (counted, answered) = (path.counted(&plan.table), path.answered);
+        let keys = match path.search.take() {
+            Some(search) => Box::pin(self.read_postings(search.postings)).await?,
+            None => None,
         };
-        counted.add(self.eval, RelationUse::Scans, 1);
-        Ok(Candidates { spans: spans.into_iter(), names_keys, counted, scanner: None })
+        let (names_keys, reads_rows) = (keys.is_some() || path.names_keys, keys.is_some() || path.reads_rows());
+        let spans: Vec<_> = match keys {
+            Some(keys) => keys.into_iter().map(|key| (key, Bytes::new())).collect(),
+            None => path.spans.into_iter().map(|span| (span.start, span.end)).collect(),
+        };
+        Ok(Candidates { spans: spans.into_iter(), names_keys, reads_rows, answered, counted, scanner: None })
     }
 
-    /// Keys of the rows that an inverted index leaves; `None` if there is none, or it leaves too many.
-    async fn rows_with_terms(&mut self, plan: &TargetPlan) -> SqlResult<Option<(Vec<Bytes>, Counted)>> {
-        let Some(inverted) = &plan.inverted else { return Ok(None) };
-        let Some(postings) = inverted.postings(&plan.table, &self.context())? else { return Ok(None) };
-        let keys = Box::pin(self.read_postings(postings)).await?;
-        Ok(keys.map(|keys| (keys, Counted::index(&plan.table, inverted.index))))
-    }
-
+    /// Keys of the rows that a search leaves; `None` if it leaves too many.
     async fn read_postings(&mut self, mut postings: Postings) -> SqlResult<Option<Vec<Bytes>>> {
         while let Some((span, count)) = postings.next_read() {
             self.cancel.check()?;
             let (entries, rest) = self.txn.scan_part(span, count).await?;
-            postings.take(entries.into_iter().map(|(_, row_key)| row_key), rest);
+            postings.take(entries, rest);
         }
         Ok(postings.finish())
     }
@@ -172,7 +196,7 @@ impl Dml<'_> {
             let values = self.txn.get(&keys).await?;
             let entries: Vec<_> = keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect();
             walk.counted.add(self.eval, RelationUse::RowsRead, entries.len());
-            return self.satisfying(plan, entries).await.map(Some);
+            return self.satisfying(plan, walk, entries).await.map(Some);
         }
         let scanner = match &mut walk.scanner {
             Some(scanner) => scanner,
@@ -187,12 +211,17 @@ impl Dml<'_> {
             return Ok(Some(Vec::new()));
         };
         walk.counted.add(self.eval, RelationUse::RowsRead, batch.len());
-        self.satisfying(plan, batch).await.map(Some)
+        self.satisfying(plan, walk, batch).await.map(Some)
     }
 
     /// The rows of some entries for which the condition holds.
-    async fn satisfying(&mut self, plan: &TargetPlan, entries: Vec<kv::KeyValue>) -> SqlResult<Vec<Candidate>> {
-        let stored = match plan.access.reads_rows() {
+    async fn satisfying(
+        &mut self,
+        plan: &TargetPlan,
+        walk: &Candidates,
+        entries: Vec<kv::KeyValue>,
+    ) -> SqlResult<Vec<Candidate>> {
+        let stored = match walk.reads_rows {
             true => entries,
             false => {
                 let keys: Vec<Bytes> = entries.into_iter().map(|(_, row_key)| row_key).collect();
@@ -200,10 +229,18 @@ impl Dml<'_> {
                 keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect()
             }
         };
-        let mut rows = Vec::with_capacity(stored.len());
+        let conjuncts = plan.condition.iter().flat_map(demands).enumerate();
+        let residual: Vec<&Expr> = conjuncts.filter(|(at, _)| !walk.answered.has(*at)).map(|(_, part)| part).collect();
+        if residual.is_empty() || stored.is_empty() {
+            return Ok(stored);
+        }
+        // Large values beside these columns are not decoded.
+        let columns: BTreeSet<usize> = residual.iter().flat_map(|part| binder::columns_of(part)).collect();
+        let (mut decoder, mut rows) = (PartDecoder::new(&plan.table, columns)?, Vec::with_capacity(stored.len()));
         for (key, value) in stored {
             yield_point().await?;
-            if plan.residual.is_none() || self.holds(plan.residual.as_ref(), &plan.decoder.decode(&value)?)? {
+            let row = decoder.decode(&value)?;
+            if residual.iter().try_fold(true, |all, part| SqlResult::Ok(all && self.context().condition(part, row)?))? {
                 rows.push((key, value));
             }
         }

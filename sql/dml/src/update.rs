@@ -61,8 +61,7 @@ impl UpdatePlan {
         let target = TargetPlan::new(scan, condition)?;
         let walked = |index: &catalog::IndexDescriptor| index.has_expressions() || touches(index);
         let changes_key = touches(descriptor.primary());
-        let moves =
-            changes_key || (!target.access.reads_rows() && descriptor.index(target.access.index()).is_some_and(walked));
+        let moves = changes_key || target.walked_indexes().any(walked);
         Ok(Self {
             table,
             target,

@@ -1,7 +1,6 @@
 //! What a statement on the vectorized path runs with.
 
 use std::{
-    collections::HashMap,
     path::PathBuf,
     sync::{
         Arc,
@@ -189,6 +188,10 @@ pub struct RunContext {
     pub takes_all: bool,
     /// Rows are taken one after the other, with other statements in between.
     pub one_by_one: bool,
+    /// The row interpreter has not had its turn yet.
+    pub interprets: bool,
+    /// The reader may stop after about so many rows, which an index's order may give without a sort.
+    pub first_rows: Option<usize>,
     /// If it reads tables it waits for a place among the running queries. Those over the system catalog never do: by them
     /// people find out what is going on.
     pub queues: bool,
@@ -211,28 +214,18 @@ pub const ROUTINE_REQUESTS_MAX: usize = 16;
 /// A transaction's buffered writes as they were at one moment. What was flushed before is seen by all; nothing must be
 /// flushed as long as this is in use.
 pub struct Frozen {
-    /// In key order.
-    writes: Vec<wire::Write>,
+    pub(crate) writes: kv::OwnWrites,
 }
 
 impl Frozen {
     /// Takes what is buffered now.
     pub fn take(txn: &kv::Txn) -> Self {
-        Self { writes: txn.overlay(&wire::Span::default()) }
+        Self { writes: txn.own_writes() }
     }
 
     /// Whether a key has been written since.
     pub fn is_changed(&self, txn: &kv::Txn, key: &Bytes) -> bool {
-        let end = [key, &[0][..]].concat();
-        let now = txn.overlay(&wire::Span { start: key.clone(), end: end.into() }).pop().map(|write| write.value);
-        let before = self.writes.binary_search_by(|write| write.key.cmp(key)).ok();
-        now != before.map(|at| self.writes[at].value.clone())
-    }
-
-    fn within(&self, span: &wire::Span) -> Vec<wire::Write> {
-        let from = self.writes.partition_point(|write| write.key < span.start);
-        let to = self.writes.partition_point(|write| write.key < span.end);
-        self.writes[from..to.max(from)].to_vec()
+        txn.own_writes().get(key) != self.writes.get(key)
     }
 }
 
@@ -255,8 +248,8 @@ pub(crate) struct View {
     pub past: bool,
     /// Carried by reads that may meet own intents.
     pub txn: TxnId,
-    /// Own buffered writes of each table read, by storage id, in key order.
-    overlays: HashMap<u32, Arc<Vec<wire::Write>>>,
+    /// Own buffered writes, if there are any to the tables read.
+    own: kv::OwnWrites,
     /// Spans read, for SERIALIZABLE; taken over by the transaction before rows are answered.
     pub(crate) reads: Mutex<Vec<wire::Span>>,
     _pin: Option<kv::SnapshotPin>,
@@ -270,40 +263,25 @@ impl View {
         frozen: Option<&Frozen>,
     ) -> SqlResult<Self> {
         let read_ts = txn.snapshot().await?.0;
-        let mut overlays = HashMap::new();
-        let may_have_written = frozen.is_some() || txn.has_writes();
-        for table in tables.iter().filter(|_| may_have_written) {
-            let own = |span: key::KeySpan| match frozen {
-                Some(frozen) => frozen.within(&wire_span(span)),
-                None => txn.overlay(&wire_span(span)),
-            };
-            let writes: Vec<_> =
-                key::table_spans(table.storage_id, &table.sharding).into_iter().flat_map(own).collect();
-            if !writes.is_empty() {
-                overlays.insert(table.storage_id, Arc::new(writes));
-            }
-        }
+        let own = frozen.map_or_else(|| txn.own_writes(), |frozen| frozen.writes.clone());
+        let is_written = |table: &Arc<TableDescriptor>| {
+            let spans = key::table_spans(table.storage_id, &table.sharding);
+            spans.iter().any(|(start, end)| own.range(start, end).next().is_some())
+        };
+        // While they are held, the transaction's next write copies them all.
+        let is_needed = (frozen.is_some() || txn.has_writes()) && tables.iter().any(is_written);
+        let own = if is_needed { own } else { kv::OwnWrites::default() };
         let id = if txn.is_large() { txn.id() } else { TxnId::default() };
         let past = txn.is_past();
-        Ok(Self { read_ts, past, txn: id, overlays, reads: Mutex::default(), _pin: txn.pin_snapshot() })
+        Ok(Self { read_ts, past, txn: id, own, reads: Mutex::default(), _pin: txn.pin_snapshot() })
     }
 
-    /// Own writes within spans of a table.
-    pub(crate) fn overlay(&self, storage_id: u32, spans: &[wire::Span]) -> Vec<wire::Write> {
-        let Some(writes) = self.overlays.get(&storage_id) else { return Vec::new() };
-        let inside = |span: &wire::Span| {
-            let from = writes.partition_point(|write| write.key < span.start);
-            let to = if span.end.is_empty() { writes.len() } else { writes.partition_point(|w| w.key < span.end) };
-            &writes[from..to.max(from)]
-        };
-        spans.iter().flat_map(inside).cloned().collect()
-    }
-
-    /// The own write of a key, if there is one; `None` inside for a deletion.
-    pub(crate) fn own_value(&self, storage_id: u32, key: &[u8]) -> Option<Option<Bytes>> {
-        let writes = self.overlays.get(&storage_id)?;
-        let at = writes.binary_search_by(|write| write.key[..].cmp(key)).ok()?;
-        Some(writes[at].value.clone())
+    /// Own writes within spans.
+    pub(crate) fn overlay(&self, spans: &[wire::Span]) -> Vec<wire::Write> {
+        let writes = spans.iter().flat_map(|span| self.own.range(&span.start, &span.end));
+        writes
+            .map(|(key, value)| wire::Write { key: key.clone(), value: value.clone(), ..wire::Write::default() })
+            .collect()
     }
 
     pub(crate) fn note_read(&self, span: wire::Span) {
@@ -355,9 +333,10 @@ impl Statement {
         MemoryConsumer::new(name).register(self.task.memory_pool())
     }
 
-    /// Reads keys at the statement's snapshot.
+    /// Reads keys at the statement's snapshot, own writes included.
     pub(crate) fn reader(&self) -> kv::SnapshotReader {
-        kv::SnapshotReader::new(self.queries.client.clone(), self.view.txn, self.view.read_ts).of_past(self.view.past)
+        let View { txn, read_ts, past, own, .. } = &self.view;
+        kv::SnapshotReader::new(self.queries.client.clone(), *txn, *read_ts).of_past(*past).with_own(own.clone())
     }
 }
 
@@ -375,7 +354,7 @@ pub(crate) fn failed(error: datafusion::error::DataFusionError) -> SqlError {
 impl Statement {
     /// How the optimizer computes this statement's constant expressions.
     pub(crate) fn folding(&self) -> optimizer::optimize::Folding<'_> {
-        optimizer::optimize::Folding {
+        optimizer::optimize::Folding::Custom {
             eval: &self.eval,
             evaluate: |eval, expr| crate::lower::Exprs::new(eval, &arrow::datatypes::Schema::empty()).evaluate(expr),
         }

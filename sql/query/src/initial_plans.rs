@@ -10,7 +10,7 @@ use optimizer::{
 };
 use plan::Expr;
 use proto::{SqlError, SqlResult};
-use types::{Datum, Oid};
+use types::{Datum, Oid, SqlType};
 
 use crate::{
     compute_pool,
@@ -19,11 +19,6 @@ use crate::{
     lower::Scope,
     operators::single_value,
 };
-
-/// A subquery that runs first, for EXPLAIN.
-pub(crate) struct InitialPlan {
-    pub(crate) rel: Rel,
-}
 
 /// Runs the subqueries and puts their values in their place.
 pub(crate) fn run_initial_plans<'a>(statement: &'a Arc<Statement>, rel: &'a mut Rel) -> BoxFuture<'a, SqlResult<()>> {
@@ -42,22 +37,26 @@ pub(crate) fn run_initial_plans<'a>(statement: &'a Arc<Statement>, rel: &'a mut 
 }
 
 /// Takes the subqueries out and leaves names in their place, for a plan that is only shown.
-pub(crate) fn name_initial_plans(rel: &mut Rel, plans: &mut Vec<InitialPlan>) {
+pub(crate) fn name_initial_plans(rel: &mut Rel, plans: &mut Vec<Call>) {
+    // Nothing evaluates it: a value from outside that is shown by its number.
+    take_initial_plans(rel, plans, &|at, sql_type| Expr::Outer { depth: 1, index: at + 1, sql_type });
+}
+
+/// Takes the subqueries out, each behind those that it reads, and leaves in their place what `name` makes of their positions.
+pub(crate) fn take_initial_plans(rel: &mut Rel, plans: &mut Vec<Call>, name: &dyn Fn(usize, SqlType) -> Expr) {
     for input in rel.inputs_mut() {
-        name_initial_plans(input, plans);
+        take_initial_plans(input, plans, name);
     }
     let Node::Apply { calls, .. } = &mut rel.node else { return };
     let mut values = Vec::with_capacity(calls.len());
     for call in calls {
-        let name = is_initial(call).then(|| {
-            name_initial_plans(&mut call.rel, plans);
-            let columns = call.rel.columns.clone();
-            let rel = std::mem::replace(&mut call.rel, Rel::empty(columns));
-            plans.push(InitialPlan { rel });
-            // Nothing evaluates it: a value from outside that is shown by its number.
-            Expr::Outer { depth: 1, index: plans.len(), sql_type: call.sql_type }
-        });
-        values.push(name);
+        values.push(is_initial(call).then(|| {
+            take_initial_plans(&mut call.rel, plans, name);
+            let empty = Rel::empty(call.rel.columns.clone());
+            let rel = std::mem::replace(&mut call.rel, empty);
+            plans.push(Call { kind: call.kind.clone(), rel, sql_type: call.sql_type, guard: None });
+            name(plans.len() - 1, call.sql_type)
+        }));
     }
     replace(rel, values);
 }

@@ -6,8 +6,7 @@
 //!    that the shards run (`scan`).
 //! 3. DataFusion pulls batches through; `operators` adds what it does not have.
 //!
-//! Short reads through indexes take the [`interpreter`] instead. Queries over the system catalog alone leave out the last
-//! two steps while they meet few rows (`catalog_interpreter`).
+//! Queries over few rows that indexes lead to, or over the system catalog, take the row [`interpreter`] instead.
 //!
 //! Types, NULLs, order and errors are PostgreSQL's: expressions are our own functions except where DataFusion's mean
 //! exactly the same, and values are compared through keys (see the `fragment` crate).
@@ -17,7 +16,6 @@
 #![allow(clippy::disallowed_methods, reason = "statements tell the time; nothing here is applied by a state machine")]
 
 mod batch_size;
-mod catalog_interpreter;
 mod compute_pool;
 mod context;
 mod explain;
@@ -30,8 +28,7 @@ mod run;
 mod scan;
 
 pub use context::{Frozen, QueryEngine, QueryOptions, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
-pub use explain::{Explained, Figure, Note, Showing, xml, yaml};
-pub(crate) use lower::row_count;
+pub use explain::{Explained, Figure, Note, Showing, path_note, point_note, xml, yaml};
 pub use queue::Place;
 pub use run::{Rows, analyze, explain, run_with_keys};
 

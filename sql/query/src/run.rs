@@ -6,11 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use access::eval;
 use catalog::TableDescriptor;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::{execution::SendableRecordBatchStream, physical_plan::execute_stream};
 use optimizer::{
     convert::{Converted, convert},
-    ir::{Node, Rel},
+    ir::{Call, Node, Rel},
     optimize,
 };
 use plan::Query;
@@ -20,12 +22,13 @@ use types::Datum;
 use crate::{
     Place, RunContext,
     batch_size::batch_rows,
-    catalog_interpreter, compute_pool,
+    compute_pool,
     context::{Statement, View, failed},
     explain::{Explained, Figure, Note, folds_hidden_values},
+    interpreter::{RowPlan, Sources},
     lower,
-    lower::Scope,
-    operators::{at_once, one_by_one},
+    lower::schema_of,
+    operators::{at_once, batch_of, one_by_one},
     scan::sequential,
 };
 
@@ -50,19 +53,17 @@ pub async fn run_with_keys(
     txn: &mut kv::Txn,
     context: &RunContext,
 ) -> SqlResult<Rows> {
+    if let Some(plan) = row_plan(query, keys, context)
+        && let Some(rows) = interpreted(plan, params, txn, context).await?
+    {
+        return Ok(rows);
+    }
     let Converted { mut rel, keys, calls_routines } = convert(query, params, keys, &*context.virtuals)?;
     let place = if context.queues && reads_tables(&rel) { Some(context.queries.queue.enter().await) } else { None };
     let statement = begin(&mut rel, txn, context, true).await?;
     crate::initial_plans::run_initial_plans(&statement, &mut rel).await?;
-    let mut rel = optimize::optimize(&statement.folding(), rel)?;
-    // Rows that are taken between other statements may depend on these.
-    if !context.one_by_one
-        && let Some(batches) = catalog_interpreter::run(&statement, &mut rel).await
-    {
-        note_reads(&statement, &rel, txn);
-        return Ok(Rows { keys, batches, calls_routines, place });
-    }
-    let plan = lower::plan(&statement, &Scope::default(), &rel)?;
+    let rel = optimize::optimize(&statement.folding(), rel)?;
+    let plan = lower::plan_of_query(&statement, &rel, context.first_rows)?;
     let plan = if context.takes_all { at_once(plan) } else { plan };
     note_reads(&statement, &rel, txn);
     let batches = match one_by_one(&plan).filter(|_| context.one_by_one) {
@@ -77,17 +78,45 @@ pub async fn run_with_keys(
     Ok(Rows { keys, batches, calls_routines, place })
 }
 
+/// The query as a row plan, if the interpreter is to try it. That computes all rows ahead, so it is not for a reader that may stop.
+fn row_plan(query: &Query, keys: &[usize], context: &RunContext) -> Option<RowPlan> {
+    let extent = |schema: &str, name: &str| context.virtuals.extent(schema, name);
+    (context.interprets && context.first_rows.is_none()).then(|| RowPlan::of(query, keys, &extent)).flatten()
+}
+
+/// The rows of a row plan; `None` if it has given up.
+async fn interpreted(
+    plan: RowPlan,
+    params: &[Datum],
+    txn: &mut kv::Txn,
+    context: &RunContext,
+) -> SqlResult<Option<Rows>> {
+    let sources = Sources { virtuals: Some(&*context.virtuals), frozen: context.frozen.as_deref() };
+    let Some(rows) = plan.run(txn, sources, &eval::Context { session: &context.eval, params }).await? else {
+        return Ok(None);
+    };
+    let (schema, types): (_, Vec<_>) =
+        (schema_of(&plan.columns), plan.columns.iter().map(|one| one.sql_type.oid).collect());
+    let batch = (!rows.is_empty()).then(|| batch_of(&schema, &types, &rows)).transpose()?;
+    let batches = Box::pin(RecordBatchStreamAdapter::new(schema, futures::stream::iter(batch.map(Ok))));
+    Ok(Some(Rows { keys: plan.keys, batches, calls_routines: false, place: None }))
+}
+
 /// EXPLAIN of a query that does not run.
 pub async fn explain(query: &Query, params: &[Datum], txn: &mut kv::Txn, context: &RunContext) -> SqlResult<Explained> {
+    let values = eval::Context { session: &context.eval, params };
+    if let Some(note) = row_plan(query, &[], context).and_then(|plan| plan.note(&values)) {
+        return Ok(Explained { note, figures: Vec::new() });
+    }
     let Converted { mut rel, .. } = convert(query, params, &[], &*context.virtuals)?;
     let statement = begin(&mut rel, txn, context, false).await?;
     let mut initial = Vec::new();
     crate::initial_plans::name_initial_plans(&mut rel, &mut initial);
     let rel = optimize::optimize(&statement.folding(), rel)?;
-    let mut note = lower::plan_with_notes(&statement, &rel)?.note;
-    for crate::initial_plans::InitialPlan { rel } in initial {
+    let mut note = lower::plan_with_notes(&statement, &rel, context.first_rows)?.note;
+    for Call { rel, .. } in initial {
         let rel = optimize::optimize(&statement.folding(), rel)?;
-        note.children.push(lower::plan_with_notes(&statement, &rel)?.note.labelled("InitPlan"));
+        note.children.push(lower::plan_with_notes(&statement, &rel, None)?.note.labelled("InitPlan"));
     }
     Ok(Explained { note, figures: Vec::new() })
 }
@@ -103,12 +132,8 @@ pub struct Analyzed {
 impl Analyzed {
     /// The query has ended.
     pub fn finish(self) -> Explained {
-        let figures = vec![
-            ("Rows from Shards", Figure::Count(self.statement.traffic().rows())),
-            ("Bytes from Shards", Figure::Count(self.statement.traffic().bytes())),
-            ("Planning Time", Figure::Time(self.planned)),
-            ("Execution Time", Figure::Time(self.since.elapsed())),
-        ];
+        let traffic = self.statement.traffic();
+        let figures = Figure::of_run((traffic.rows(), traffic.bytes()), self.planned, self.since.elapsed());
         Explained { note: self.note, figures }
     }
 }
@@ -126,7 +151,7 @@ pub async fn analyze(
     let is_hidden = folds_hidden_values(&rel, &context.eval);
     crate::initial_plans::run_initial_plans(&statement, &mut rel).await?;
     let rel = optimize::optimize(&statement.folding(), rel)?;
-    let lowered = lower::plan_with_notes(&statement, &rel)?;
+    let lowered = lower::plan_with_notes(&statement, &rel, None)?;
     let planned = planning.elapsed();
     note_reads(&statement, &rel, txn);
     let since = Instant::now();

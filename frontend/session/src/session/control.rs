@@ -186,6 +186,7 @@ impl Session {
         let held = self.cancel.hold();
         let result = txn.commit(&self.state.engine).await;
         self.state.host.end_number(result.is_ok());
+        self.state.host.end_changes(result.is_ok()).await;
         self.state.host.advisory.end_transaction(0).await;
         match (speech, &result) {
             (None, _) => {}

@@ -12,6 +12,7 @@ use functions::EvalContext;
 use plan::{Ddl, Query, Statement};
 use proto::{SqlError, SqlResult, SqlState};
 use query::RunContext;
+use query::interpreter::{RowPlan, Sources};
 use types::Datum;
 
 use super::{
@@ -89,7 +90,7 @@ impl Session {
                 return Err(no_parameter(params.len() + 1));
             }
             if let (Block::None, Work::Keyed(keyed), None) = (self.state.block, &plan.work, &self.state.txn)
-                && keyed.access.reads_rows()
+                && keyed.point.reads_rows()
                 && !plan.of_transaction
             {
                 return self.state.run_keyed_alone(&plan, keyed, &params).await;
@@ -189,21 +190,10 @@ impl Session {
                 let row = keyed.run(&mut self.state.transaction().kv, &context).await?;
                 Ok(rows_outcome(plan, row.into_iter().collect()))
             }
-            Work::Few(few) => {
-                let context = eval::Context { session: &eval, params };
-                // Parts of a statement that changes data itself see what was before.
-                let rows = match self.frozen {
-                    None => {
-                        let client = self.state.engine.client().clone();
-                        Box::pin(few.run(&mut self.state.transaction().kv, &client, &context)).await?
-                    }
-                    Some(_) => None,
-                };
-                match rows {
-                    Some(rows) => Ok(rows_outcome(plan, rows)),
-                    None => self.run_statement(plan, &eval, params).await,
-                }
-            }
+            Work::Few(few) => match Box::pin(self.run_few(few, &eval, params)).await? {
+                Some(rows) => Ok(rows_outcome(plan, rows)),
+                None => self.run_statement(plan, &eval, params).await,
+            },
             Work::Locked(locked) => {
                 let row = self.dml(plan, &eval, params).select_locked(locked).await?;
                 self.state.check_tables(plan).await?;
@@ -235,6 +225,18 @@ impl Session {
         }
     }
 
+    /// The rows of a row plan; `None` if it has given up.
+    async fn run_few(
+        &mut self,
+        few: &RowPlan,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
+        let virtuals = if few.reads_catalog() { Some(self.run_context().await?.virtuals) } else { None };
+        let sources = Sources { virtuals: virtuals.as_deref(), frozen: self.frozen.as_deref() };
+        few.run(&mut self.state.transaction().kv, sources, &eval::Context { session: eval, params }).await
+    }
+
     /// What DML works with.
     pub(super) fn dml<'s>(&'s mut self, plan: &'s Plan, eval: &'s EvalContext, params: &'s [Datum]) -> Dml<'s> {
         self.dml_over(&plan.snapshot.catalog, eval, params)
@@ -261,7 +263,8 @@ impl Session {
     async fn run_statement(&mut self, plan: &Arc<Plan>, eval: &EvalContext, params: &[Datum]) -> SqlResult<Outcome> {
         match &plan.statement {
             Statement::Query(query) if query.locks.is_empty() => {
-                let rows = self.run_query(query, params).await?;
+                // Its plan has been through the row interpreter, if it is one for it.
+                let rows = self.query_rows(query, params, false).await?;
                 Ok(Outcome::Rows { fields: plan.fields.clone().unwrap_or_default(), rows })
             }
             Statement::Query(query) => {
@@ -285,7 +288,7 @@ impl Session {
             Statement::CopyTo(copy) => self.copy_out(plan, copy, eval, params).await,
             Statement::Explain(explain) => {
                 let lines = self.explain(plan, explain, eval, params).await?;
-                let rows = lines.into_iter().map(|line| vec![Datum::text(line)]).collect();
+                let rows = lines.into_iter().map(|line| vec![super::explain::output(line, explain.format)]).collect();
                 Ok(Outcome::Rows {
                     fields: plan.fields.clone().unwrap_or_default(),
                     rows: RowStream::ready(rows, CommandTag::Named("EXPLAIN")),
@@ -364,6 +367,8 @@ impl Session {
             frozen,
             routines: None,
             takes_all: false,
+            interprets: true,
+            first_rows: None,
             one_by_one: false,
             queues: false,
         })
@@ -371,7 +376,11 @@ impl Session {
 
     /// Runs a query without row locks.
     pub(super) async fn run_query(&mut self, query: &Query, params: &[Datum]) -> SqlResult<RowStream> {
-        let served = self.start_in_turn(query, params).await?;
+        self.query_rows(query, params, true).await
+    }
+
+    async fn query_rows(&mut self, query: &Query, params: &[Datum], interprets: bool) -> SqlResult<RowStream> {
+        let served = self.start_in_turn(query, params, interprets).await?;
         match served.calls_routines {
             true => self.serve_all(served).await,
             false => Ok(served.into_stream()),

@@ -1,18 +1,20 @@
 //! EXPLAIN.
 
-use std::{sync::Arc, time::Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
-use access::{eval, paths::Access};
-use catalog::TableDescriptor;
+use access::eval;
 use dml::TablePlan;
 use functions::EvalContext;
 use plan::{Ddl, Explain, ExplainFormat, Insert, InsertSource, Query, Statement};
 use proto::{SqlError, SqlResult};
-use query::{Explained, Figure, Note, Showing};
+use query::{Explained, Figure, Note, Showing, interpreter::Sources, path_note, point_note};
 use types::Datum;
 
 use super::{
-    Session, SessionState,
+    Session,
     joined::{delete_query, update_query},
     planning::work_of,
     prepared::{Plan, Work},
@@ -70,11 +72,12 @@ impl Session {
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Explained> {
+        let planning = Instant::now();
         let work = work_of(statement, &plan.snapshot.catalog, eval)?;
-        if let Statement::Query(query) = statement
-            && self.state.is_general(&work, eval, params)?
-        {
-            return self.explained_query(query, showing.analyze, params).await;
+        if let (Statement::Query(query), Work::Statement | Work::Few(_)) = (statement, &work) {
+            return self
+                .explained_select((query, &work), showing.analyze.then(|| planning.elapsed()), eval, params)
+                .await;
         }
         let note = self.note_for(plan, (statement, &work), eval, params).await?;
         let mut explained = Explained { note, figures: Vec::new() };
@@ -94,22 +97,18 @@ impl Session {
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Note> {
+        let context = eval::Context { session: eval, params };
         Ok(match (statement, work) {
-            (_, Work::Keyed(keyed)) => access_note(&keyed.table, &keyed.access).detail("Path: keyed"),
+            (_, Work::Keyed(keyed)) => point_note(&keyed.table, &keyed.point).detail("Path: keyed"),
             (_, Work::Computed(_)) => Note::titled("Result"),
-            (Statement::Query(query), work) if self.state.is_general(work, eval, params)? => {
-                self.note_of(query, params).await?
+            (Statement::Query(query), Work::Statement | Work::Few(_)) => {
+                self.explained_select((query, work), None, eval, params).await?.note
             }
-            (_, Work::Few(few)) => few.note(access_note),
-            (_, Work::Locked(locked)) => {
-                Note::titled("LockRows").with_child(access_note(&locked.target.table, &locked.target.access))
-            }
-            (_, Work::Update(update)) => {
-                Note::titled(format!("Update on {}", update.target.table.name)).with_child(target_note(&update.target))
-            }
-            (_, Work::Delete(delete)) => {
-                Note::titled(format!("Delete on {}", delete.target.table.name)).with_child(target_note(&delete.target))
-            }
+            (_, Work::Locked(locked)) => Note::titled("LockRows").with_child(target_note(&locked.target, &context)?),
+            (_, Work::Update(update)) => Note::titled(format!("Update on {}", update.target.table.name))
+                .with_child(target_note(&update.target, &context)?),
+            (_, Work::Delete(delete)) => Note::titled(format!("Delete on {}", delete.target.table.name))
+                .with_child(target_note(&delete.target, &context)?),
             (Statement::Insert(insert), _) => self.insert_note(insert, params).await?,
             (Statement::Update(update), _) => {
                 let title = format!("Update on {}", update.target.table.name);
@@ -163,17 +162,39 @@ impl Session {
         Ok(note)
     }
 
-    async fn explained_query(&mut self, query: &Query, analyze: bool, params: &[Datum]) -> SqlResult<Explained> {
-        if analyze {
+    /// The plan of a SELECT: its row plan unless that gives up, which only running it can show for sure. `analyze` runs it, and is
+    /// the time that its planning took.
+    async fn explained_select(
+        &mut self,
+        (query, work): (&Query, &Work),
+        analyze: Option<Duration>,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Explained> {
+        if let Work::Few(few) = work
+            && let Some(note) = few.note(&eval::Context { session: eval, params })
+        {
+            let Some(planning) = analyze else { return Ok(Explained { note, figures: Vec::new() }) };
+            let context = self.run_context().await?;
+            let sources = Sources { virtuals: Some(&*context.virtuals), frozen: context.frozen.as_deref() };
+            let values = eval::Context { session: eval, params };
+            if let Some(explained) =
+                Box::pin(few.analyze(&mut self.state.transaction().kv, sources, &values, planning)).await?
+            {
+                return Ok(explained);
+            }
+        }
+        if analyze.is_some() {
             return self.analyzed(query, params).await;
         }
-        let context = self.run_context().await?;
+        let context = query::RunContext { interprets: false, ..self.run_context().await? };
         query::explain(query, params, &mut self.state.transaction().kv, &context).await
     }
 
     /// The plan of a query inside a statement.
     async fn note_of(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Note> {
-        self.explained_query(query, false, params).await.map(|explained| explained.note)
+        let context = self.run_context().await?;
+        Ok(query::explain(query, params, &mut self.state.transaction().kv, &context).await?.note)
     }
 
     async fn insert_note(&mut self, insert: &Insert, params: &[Datum]) -> SqlResult<Note> {
@@ -185,14 +206,12 @@ impl Session {
     }
 }
 
-impl SessionState {
-    /// Whether a query is run by operators.
-    fn is_general(&self, work: &Work, eval: &EvalContext, params: &[Datum]) -> SqlResult<bool> {
-        match work {
-            Work::Statement => Ok(true),
-            Work::Few(few) => Ok(!few.may_run(self.engine.client(), &eval::Context { session: eval, params })?),
-            _ => Ok(false),
-        }
+/// A line of the output as a value of the type that its format has.
+pub(super) fn output(line: String, format: ExplainFormat) -> Datum {
+    match format {
+        ExplainFormat::Json => Datum::Json(line.into()),
+        ExplainFormat::Xml => Datum::Extended(types::Extended::Xml(types::extended::Xml(line.into()))),
+        ExplainFormat::Text | ExplainFormat::Yaml => Datum::text(line),
     }
 }
 
@@ -206,25 +225,9 @@ fn filling(ddl: &Ddl) -> Option<&Query> {
 }
 
 /// How the rows that a statement changes are reached.
-fn target_note(target: &dml::TargetPlan) -> Note {
-    match target.inverted.as_ref().and_then(|inverted| target.table.index(inverted.index)) {
-        Some(index) => Note::titled(format!("Index Scan using {} on {}", index.name, target.table.name)),
-        None => access_note(&target.table, &target.access),
-    }
-}
-
-/// How the rows of one table are reached.
-fn access_note(table: &TableDescriptor, access: &Access) -> Note {
-    let shards = match table.sharding {
-        catalog::Sharding::Range { shards } | catalog::Sharding::Hash { shards, .. } => shards,
-    };
-    let index = table.index(access.index()).map_or("", |index| index.name.as_str());
-    match access {
-        Access::Point { .. } => {
-            Note::titled(format!("Index Scan using {index} on {}", table.name)).detail(format!("Shards: 1 of {shards}"))
-        }
-        Access::Span { .. } => Note::titled(format!("Index Range Scan using {index} on {}", table.name))
-            .detail(format!("Shards: up to {shards}")),
-        Access::Full => Note::titled(format!("Seq Scan on {}", table.name)).detail(format!("Shards: {shards}")),
-    }
+fn target_note(target: &dml::TargetPlan, context: &eval::Context<'_>) -> SqlResult<Note> {
+    Ok(match &target.point {
+        Some(point) => point_note(&target.table, point),
+        None => path_note(&target.table, &target.path(context)?),
+    })
 }

@@ -141,7 +141,7 @@ impl Session {
         params: &[Datum],
     ) -> SqlResult<Vec<JoinedRow>> {
         let mut running =
-            self.start_locking(query, vec![(vec![reference], LockRequest::waiting(mode))], params).await?;
+            self.start_locking((query, None), vec![(vec![reference], LockRequest::waiting(mode))], params).await?;
         // By their keys at the snapshot.
         let mut taken: AHashSet<Bytes> = AHashSet::new();
         let mut rows = Vec::new();

@@ -57,9 +57,10 @@ impl Session {
         stripped.locks.clear();
         let window = take_window(&mut stripped.body, &context)?;
         let locks = query.locks.iter().map(|lock| (lock.references.clone(), lock.into())).collect();
-        let mut running = self.start_locking(&stripped, locks, params).await?;
-        running.names_deletions = false;
         let wanted = window.limit.saturating_add(window.offset);
+        let first_rows = (wanted < usize::MAX).then_some(wanted);
+        let mut running = self.start_locking((&stripped, first_rows), locks, params).await?;
+        running.names_deletions = false;
         let mut rows = Vec::new();
         while rows.len() < wanted
             && let Some(found) = self.next_found(&mut running, (wanted - rows.len()).min(LOCK_ROWS)).await?

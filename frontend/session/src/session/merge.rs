@@ -35,7 +35,7 @@ impl Session {
     /// anew, which is one of NOT MATCHED if the match is gone.
     pub(super) async fn locked_merge_rows(&mut self, merge: &Merge, params: &[Datum]) -> SqlResult<Vec<MergeRow>> {
         let lock = (vec![merge.target.reference], LockRequest::waiting(LockMode::Update));
-        let mut running = self.start_locking(&merge.rows, vec![lock], params).await?;
+        let mut running = self.start_locking((&merge.rows, None), vec![lock], params).await?;
         let mut rows = Vec::new();
         while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {
             for row in self.lock_found(&mut running, found).await?.into_iter().flatten() {

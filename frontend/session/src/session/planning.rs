@@ -11,7 +11,7 @@ use dml::{DeletePlan, InsertPlan, LockedSelect, ParentChange, UpdatePlan};
 use functions::EvalContext;
 use plan::{Access, Ddl, Delete, Expr, Field, InsertSource, Query, Relation, Statement, Update};
 use proto::{SqlError, SqlResult, SqlState};
-use query::interpreter::FewRows;
+use query::interpreter::RowPlan;
 use types::Oid;
 
 use super::{
@@ -230,9 +230,9 @@ fn normalized(sql: &str) -> Option<Normalized> {
 /// A prepared statement with literals for its parameters, if it means the same as the text with the literals in it.
 fn with_literals(known: &Prepared, sql: &str, normalized: Normalized) -> Option<Arc<Prepared>> {
     let plan = known.shared.plan.load();
-    // Which index serves a query on tables may depend on a quoted value.
+    // Which unique index serves a statement by key may depend on a quoted value.
     let is_quoted = normalized.types.contains(&Oid::INVALID);
-    if known.computes_parameters || (is_quoted && !matches!(plan.work, Work::Statement)) {
+    if known.computes_parameters || (is_quoted && !matches!(plan.work, Work::Statement | Work::Few(_))) {
         return None;
     }
     let literals = auto_parameterize::typed(normalized.values, &normalized.types, &known.parameters)?;
@@ -261,7 +261,10 @@ pub(super) fn work_of(statement: &Statement, catalog: &Catalog, eval: &EvalConte
             Some(keyed) => Work::Keyed(Box::new(keyed)),
             None => match LockedSelect::of(query)? {
                 Some(locked) => Work::Locked(Box::new(locked)),
-                None => FewRows::of(query)?.map_or(Work::Statement, |few| Work::Few(Box::new(few))),
+                None => {
+                    let extent = |schema: &str, name: &str| pg_catalog::extent(catalog, schema, name);
+                    RowPlan::of(query, &[], &extent).map_or(Work::Statement, |few| Work::Few(Box::new(few)))
+                }
             },
         },
         Statement::Insert(insert) => {

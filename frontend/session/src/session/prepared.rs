@@ -9,7 +9,7 @@ use dml::{DeletePlan, InsertPlan, LockedSelect, ParentChange, UpdatePlan};
 use parser::Shape;
 use plan::{Expr, Field, Statement};
 use proto::{SqlError, SqlResult};
-use query::interpreter::FewRows;
+use query::interpreter::RowPlan;
 use types::{Datum, Oid, SqlType};
 
 use super::triggers::Triggered;
@@ -125,7 +125,7 @@ pub(crate) enum Work {
     /// A SELECT of at most one row by key.
     Keyed(Box<KeyedSelect>),
     /// A SELECT that an index may lead to few rows of one table.
-    Few(Box<FewRows>),
+    Few(Box<RowPlan>),
     /// A SELECT of at most one row by key, with a row lock.
     Locked(Box<LockedSelect>),
     /// INSERT … VALUES.

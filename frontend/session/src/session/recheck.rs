@@ -84,10 +84,10 @@ pub(super) fn key_in(column: &Datum) -> Option<Bytes> {
 }
 
 impl Session {
-    /// Starts a query that has no locking clause of its own.
+    /// Starts a query that has no locking clause of its own. `first_rows` may be all that are locked.
     pub(super) async fn start_locking<'q>(
         &mut self,
-        query: &'q Query,
+        (query, first_rows): (&'q Query, Option<usize>),
         locks: Vec<TableLock>,
         params: &'q [Datum],
     ) -> SqlResult<LockingQuery<'q>> {
@@ -97,7 +97,7 @@ impl Session {
         let rechecks = self.state.transaction().kv.isolation() == kv::Isolation::ReadCommitted;
         let (marked, recheck) = rechecks.then(|| Recheck::plan(query, &locked)).flatten().unzip();
         let marked = marked.as_ref().unwrap_or(query);
-        let mut served = self.start_query(marked, params, &locked).await?;
+        let mut served = self.start_lazily((marked, first_rows), params, &locked).await?;
         let references = std::mem::take(&mut served.keys);
         let columns = marked.fields.iter().map(|field| field.sql_type.oid);
         let types = columns.chain(references.iter().map(|_| Oid::BYTEA)).collect();

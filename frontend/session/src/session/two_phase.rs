@@ -70,6 +70,7 @@ impl Session {
         self.state.host.advisory.leave_to(&mut txn.kv).await?;
         let held = self.cancel.hold();
         let prepared = self.state.prepare_for_good(txn, gid, (owner, number), change).await;
+        self.state.host.end_changes(prepared.is_ok()).await;
         drop(held);
         prepared
     }

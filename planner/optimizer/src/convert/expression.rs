@@ -104,7 +104,8 @@ impl Converter<'_> {
     fn bind(&self, expr: &mut Expr) -> SqlResult<()> {
         match expr {
             Expr::Parameter { index, sql_type } => {
-                let value = self.params.get(*index).cloned();
+                let Some(params) = self.params else { return Ok(()) };
+                let value = params.get(*index).cloned();
                 let value = value.ok_or_else(|| SqlError::internal("a parameter has no value"))?;
                 *expr = Expr::Constant { value, sql_type: *sql_type };
             }

@@ -1,6 +1,6 @@
 //! Joins, LATERAL among them.
 
-use plan::{Expr, JoinKind, Relation};
+use plan::{Expr, JoinKind, Relation, walk::any};
 use proto::{SqlError, SqlResult};
 
 use super::{
@@ -9,7 +9,7 @@ use super::{
     relation::remove_level,
 };
 use crate::{
-    expr::{collect_columns, conjuncts, outer_columns, remap, rewrite, rewrite_outer},
+    expr::{collect_columns, conjuncts, is_volatile, outer_columns, remap, rewrite, rewrite_outer},
     ir::{Call, Join, Node, Rel},
 };
 
@@ -102,6 +102,7 @@ impl Converter<'_> {
             && kind == JoinKind::Inner
             && on.is_none()
             && !args.iter().any(has_subquery)
+            && !is_joined(&left.rel, args)
         {
             return self.lateral_function(left, right);
         }
@@ -160,6 +161,16 @@ fn pull_down(rel: &mut Rel) {
             _ => {}
         });
     }
+}
+
+/// Whether a function beside tables is better joined with them than called for each of their rows: its arguments do not look at
+/// these rows, and a condition may find them by the function's, as in `UPDATE t … FROM unnest($1) u WHERE t.id = u`.
+fn is_joined(left: &Rel, args: &[Expr]) -> bool {
+    fn has_table(rel: &Rel) -> bool {
+        matches!(rel.node, Node::Scan(_)) || rel.inputs().into_iter().any(has_table)
+    }
+    let looks_left = |arg: &Expr| any(arg, &mut |node| matches!(node, Expr::Outer { depth: 1, .. }));
+    has_table(left) && !args.iter().any(|arg| looks_left(arg) || is_volatile(arg))
 }
 
 /// Whether the right side of a join may look at the left row.

@@ -17,15 +17,19 @@ use types::{Datum, Oid, SqlType};
 
 use crate::{
     ir::{Column, Node, Rel},
-    virtual_tables::VirtualTables,
+    virtual_tables::{Extent, VirtualTables},
 };
+
+/// Tells how large a table of the system catalog is, by its schema and name.
+pub type Extents<'a> = &'a dyn Fn(&str, &str) -> Extent;
 
 /// Converts one statement.
 pub(crate) struct Converter<'a> {
-    params: &'a [Datum],
+    /// `None` keeps parameters as they are.
+    params: Option<&'a [Datum]>,
     /// `TableScan::reference` of the tables whose row keys are wanted.
     keys: &'a [usize],
-    virtuals: &'a dyn VirtualTables,
+    extent: Extents<'a>,
     next_shared: usize,
     /// WITH queries of the queries around the present place, innermost last.
     levels: Vec<Vec<CteEntry>>,
@@ -71,16 +75,27 @@ pub struct Converted {
 
 /// Converts a query.
 pub fn convert(query: &Query, params: &[Datum], keys: &[usize], virtuals: &dyn VirtualTables) -> SqlResult<Converted> {
-    let mut converter = Converter { params, keys, virtuals, next_shared: 0, levels: Vec::new() };
-    let Rows { rel, keys } = converter.query(query)?;
-    bounds::check_height(&rel)?;
-    let mut rel = sharing::simplify(rel);
-    bounds::bound_merging(&mut rel);
+    let Rows { mut rel, keys } = tree(query, Some(params), keys, &|schema, name| virtuals.extent(schema, name))?;
     let calls_routines = routines::any_calls(&mut rel);
     if calls_routines {
         rel = routines::separate(rel)?;
     }
     Ok(Converted { rel, keys, calls_routines })
+}
+
+/// Converts a query for any values of its parameters. Calls of routines stay where they stand. Answers the tree and the references
+/// of the key columns at its end.
+pub fn convert_generic(query: &Query, keys: &[usize], extent: Extents<'_>) -> SqlResult<(Rel, Vec<usize>)> {
+    tree(query, None, keys, extent).map(|rows| (rows.rel, rows.keys))
+}
+
+fn tree(query: &Query, params: Option<&[Datum]>, keys: &[usize], extent: Extents<'_>) -> SqlResult<Rows> {
+    let mut converter = Converter { params, keys, extent, next_shared: 0, levels: Vec::new() };
+    let Rows { rel, keys } = converter.query(query)?;
+    bounds::check_height(&rel)?;
+    let mut rel = sharing::simplify(rel);
+    bounds::bound_merging(&mut rel);
+    Ok(Rows { rel, keys })
 }
 
 impl Converter<'_> {
@@ -113,7 +128,7 @@ impl Converter<'_> {
             None => first,
             Some(step) => {
                 // The recursive term sees the rows of the last round under a number of their own.
-                let round = self.next_shared();
+                let round = crate::optimize::estimate::working_table(self.next_shared());
                 self.add_cte(CteEntry { id: round, columns: columns.clone() })?;
                 let step = self.query(step).map(Rows::visible_only);
                 self.levels.last_mut().map(Vec::pop);

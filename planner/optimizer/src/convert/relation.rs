@@ -48,7 +48,7 @@ impl Converter<'_> {
                 let scan = VirtualScan {
                     schema: schema.clone(),
                     name: name.clone(),
-                    extent: Arc::new(self.virtuals.extent(schema, name)),
+                    extent: Arc::new((self.extent)(schema, name)),
                     positions: (0..fields.len()).collect(),
                 };
                 Ok(Rows::plain(Rel::new(Node::Virtual(Box::new(scan)), columns_of(fields))))

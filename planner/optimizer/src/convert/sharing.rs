@@ -1,9 +1,11 @@
 //! Which WITH queries are computed once and kept, and which take the place of their reference.
 //!
 //! A query that is read once takes the place of the reference; one that is not read is dropped; others are kept.
-//! MATERIALIZED keeps, NOT MATERIALIZED does not keep unless that would evaluate volatile functions twice.
+//! MATERIALIZED keeps all but VALUES, NOT MATERIALIZED does not keep unless that would evaluate volatile functions twice.
 
 use std::collections::HashMap;
+
+use plan::Expr;
 
 use crate::{
     expr::{is_correlated, is_volatile, rewrite_rel},
@@ -58,13 +60,13 @@ fn simplify_in_place(rel: &mut Rel) {
         }
         let mut uses = HashMap::new();
         count(body, false, &mut uses);
-        kept.iter().for_each(|(_, later)| count(later, false, &mut uses));
+        kept.iter_mut().for_each(|(_, later)| count(later, false, &mut uses));
         let uses = uses.get(&id).copied().unwrap_or_default();
         if uses.count == 0 {
             continue;
         }
         let mut definition = definition;
-        let once = uses.count == 1 && !uses.repeated && id & KEEP == 0;
+        let once = uses.count == 1 && !uses.repeated && (id & KEEP == 0 || is_constant_rows(&definition));
         let asked = id & INLINE != 0
             && uses.count * nodes(body).max(nodes(&definition)) <= INLINED_NODES_MAX
             && !has_volatile(&mut definition);
@@ -95,8 +97,14 @@ fn has_volatile(rel: &mut Rel) -> bool {
     found
 }
 
-fn count(rel: &Rel, repeated: bool, uses: &mut HashMap<usize, Uses>) {
-    match &rel.node {
+/// Whether nothing is computed for a relation's rows, as for those that a locking read has found.
+fn is_constant_rows(rel: &Rel) -> bool {
+    matches!(&rel.node, Node::Values(rows) if rows.iter().flatten().all(|value| matches!(value, Expr::Constant { .. })))
+}
+
+/// Takes the relation to change only to share the walk for outer columns.
+fn count(rel: &mut Rel, repeated: bool, uses: &mut HashMap<usize, Uses>) {
+    match &mut rel.node {
         Node::Shared(id) => {
             let entry = uses.entry(*id).or_default();
             entry.count += 1;
@@ -104,7 +112,11 @@ fn count(rel: &Rel, repeated: bool, uses: &mut HashMap<usize, Uses>) {
         }
         Node::Apply { input, calls } => {
             count(input, repeated, uses);
-            calls.iter().for_each(|call| count(&call.rel, true, uses));
+            for call in calls {
+                // A subquery that looks at no outer row runs once.
+                let repeated = repeated || is_correlated(&mut call.rel);
+                count(&mut call.rel, repeated, uses);
+            }
         }
         Node::Lateral { left, right, .. } => {
             count(left, repeated, uses);
@@ -114,7 +126,7 @@ fn count(rel: &Rel, repeated: bool, uses: &mut HashMap<usize, Uses>) {
             count(first, repeated, uses);
             count(step, true, uses);
         }
-        _ => rel.inputs().into_iter().for_each(|input| count(input, repeated, uses)),
+        _ => rel.inputs_mut().into_iter().for_each(|input| count(input, repeated, uses)),
     }
 }
 

@@ -52,6 +52,7 @@ pub(super) fn decorrelate(folding: &Folding<'_>, mut rel: Rel) -> SqlResult<Rel>
     let Rel { node, columns } = rel;
     match node {
         Node::Filter { input, conditions } => filter(folding, *input, conditions),
+        node if matches!(folding, Folding::Generic) => Ok(Rel::new(node, columns)),
         Node::Apply { input, calls } => {
             joined_calls(folding, *input, calls, columns, &|call, width| scalar(folding, call, width))
         }
@@ -66,6 +67,9 @@ pub(super) fn decorrelate(folding: &Folding<'_>, mut rel: Rel) -> SqlResult<Rel>
 /// EXISTS that is no condition of a filter: a left join with the values for which there is a row. Done after
 /// [`decorrelate`], which has made joins of all that can be semi joins.
 pub(super) fn marks(folding: &Folding<'_>, mut rel: Rel) -> SqlResult<Rel> {
+    if matches!(folding, Folding::Generic) {
+        return Ok(rel);
+    }
     match &mut rel.node {
         Node::Lateral { left: input, .. } | Node::Recursive { first: input, .. } => {
             let inner = std::mem::replace(&mut **input, Rel::unit());

@@ -61,7 +61,7 @@ fn equality(condition: &Expr, width: usize) -> Option<Equality> {
 }
 
 /// Whether equal values of the types have equal keys. Some types have no equality; integers of different widths are widened.
-fn hashable(a: Oid, b: Oid) -> bool {
+pub fn hashable(a: Oid, b: Oid) -> bool {
     let integer = |oid| matches!(oid, Oid::INT2 | Oid::INT4 | Oid::INT8);
     let text = |oid| matches!(oid, Oid::TEXT | Oid::VARCHAR | Oid::NAME);
     (a == b && a.has_equality() && !a.is_row()) || (integer(a) && integer(b)) || (text(a) && text(b))

@@ -15,12 +15,18 @@ use crate::{
 
 const BOOL: SqlType = SqlType::new(Oid::BOOL);
 
-/// How constant expressions are computed: by the evaluator that runs the query, so that both give the same values.
-pub struct Folding<'a> {
-    /// What stable functions read.
-    pub eval: &'a Arc<EvalContext>,
-    /// Evaluates an expression that reads no columns.
-    pub evaluate: fn(&Arc<EvalContext>, &Expr) -> SqlResult<Datum>,
+/// For which executions a relation is optimized, which decides what can be computed ahead.
+pub enum Folding<'a> {
+    /// For one. Constant expressions are computed by the evaluator that runs the query, so that both give the same values.
+    Custom {
+        /// What stable functions read.
+        eval: &'a Arc<EvalContext>,
+        /// Evaluates an expression that reads no columns.
+        evaluate: fn(&Arc<EvalContext>, &Expr) -> SqlResult<Datum>,
+    },
+    /// For many, by the row interpreter. Nothing is computed ahead, since settings and the time change. Subqueries that are values
+    /// stay subqueries: they are cheap to run for each row there.
+    Generic,
 }
 
 /// Folds the expressions of a relation and its inputs.
@@ -48,9 +54,10 @@ pub(super) fn fold_expr(folding: &Folding<'_>, expr: &mut Expr) {
             *node = simpler;
         }
         // Whoever folds looks afterwards whether the statement is cancelled.
-        if is_foldable(node)
+        if let Folding::Custom { eval, evaluate } = folding
+            && is_foldable(node)
             && types::interrupt::check_now().is_ok()
-            && let Ok(value) = (folding.evaluate)(folding.eval, node)
+            && let Ok(value) = evaluate(eval, node)
         {
             *node = constant(value, node.sql_type());
         }

@@ -34,12 +34,13 @@ pub(super) struct Class {
     pub sql_type: types::SqlType,
 }
 
-/// What a subtree comes apart into.
-struct Parts {
-    inputs: Vec<Rel>,
-    conditions: Vec<Expr>,
-    /// The subtree's columns over those of its inputs.
-    outputs: Vec<Expr>,
+/// What a tree of inner joins comes apart into.
+pub struct JoinParts {
+    pub inputs: Vec<Rel>,
+    /// Over the columns of all inputs.
+    pub conditions: Vec<Expr>,
+    /// The tree's columns over those of its inputs.
+    pub outputs: Vec<Expr>,
     width: usize,
 }
 
@@ -81,7 +82,8 @@ pub(super) fn join_tree(folding: &Folding<'_>, rel: Rel, mut above: Vec<Expr>) -
     result.filter(volatile)
 }
 
-fn take_apart(rel: Rel) -> Parts {
+/// The inputs of the inner joins at the top of a relation. Filters and projections between them dissolve.
+pub fn take_apart(rel: Rel) -> JoinParts {
     let Rel { node, columns } = rel;
     match node {
         Node::Join { kind: Join::Inner, left, right, on } if !on.iter().any(is_volatile) => {
@@ -104,7 +106,7 @@ fn take_apart(rel: Rel) -> Parts {
         Node::Join { kind: kind @ (Join::Semi | Join::Anti), left, right, on } => {
             match narrowable(&left, &right, &on) {
                 Some((parts, number)) => narrow_input(kind, parts, number, *right, on),
-                None => Parts::of_input(Rel::new(Node::Join { kind, left, right, on }, columns)),
+                None => JoinParts::of_input(Rel::new(Node::Join { kind, left, right, on }, columns)),
             }
         }
         Node::Filter { input, conditions } if !conditions.iter().any(is_volatile) => {
@@ -122,11 +124,11 @@ fn take_apart(rel: Rel) -> Parts {
             parts.outputs = outputs;
             parts
         }
-        node => Parts::of_input(Rel::new(node, columns)),
+        node => JoinParts::of_input(Rel::new(node, columns)),
     }
 }
 
-impl Parts {
+impl JoinParts {
     fn of_input(rel: Rel) -> Self {
         Self { outputs: rel.all_columns(), width: rel.arity(), conditions: Vec::new(), inputs: vec![rel] }
     }
@@ -134,7 +136,7 @@ impl Parts {
 
 /// The parts of a semi or anti join's left side and the input at which the join belongs, if that side is a join tree. The side is
 /// taken apart once: twice would be exponential in a chain of such joins.
-fn narrowable(left: &Rel, right: &Rel, on: &[Expr]) -> Option<(Parts, usize)> {
+fn narrowable(left: &Rel, right: &Rel, on: &[Expr]) -> Option<(JoinParts, usize)> {
     let parts = has_inner_join(left).then(|| take_apart(left.clone())).filter(|parts| parts.inputs.len() > 1)?;
     let number = narrowed_input(&parts, right, on)?;
     Some((parts, number))
@@ -150,7 +152,7 @@ fn has_inner_join(rel: &Rel) -> bool {
 }
 
 /// The conditions of a semi or anti join over the columns of all inputs, the right side's columns behind them.
-fn over_inputs(parts: &Parts, right: &Rel, on: &[Expr]) -> Vec<Expr> {
+fn over_inputs(parts: &JoinParts, right: &Rel, on: &[Expr]) -> Vec<Expr> {
     let mut exprs = parts.outputs.clone();
     let column = |at: usize| Expr::Column { index: parts.width + at, sql_type: right.columns[at].sql_type };
     exprs.extend((0..right.arity()).map(column));
@@ -160,7 +162,7 @@ fn over_inputs(parts: &Parts, right: &Rel, on: &[Expr]) -> Vec<Expr> {
 }
 
 /// The only input that a semi or anti join looks at, if the join keeps few of its rows: there it belongs.
-fn narrowed_input(parts: &Parts, right: &Rel, on: &[Expr]) -> Option<usize> {
+fn narrowed_input(parts: &JoinParts, right: &Rel, on: &[Expr]) -> Option<usize> {
     if on.iter().any(is_volatile) {
         return None;
     }
@@ -177,7 +179,7 @@ fn narrowed_input(parts: &Parts, right: &Rel, on: &[Expr]) -> Option<usize> {
     None
 }
 
-fn narrow_input(kind: Join, mut parts: Parts, number: usize, right: Rel, on: Vec<Expr>) -> Parts {
+fn narrow_input(kind: Join, mut parts: JoinParts, number: usize, right: Rel, on: Vec<Expr>) -> JoinParts {
     let mut on = over_inputs(&parts, &right, &on);
     let first: usize = parts.inputs[..number].iter().map(Rel::arity).sum();
     let (width, own) = (parts.width, parts.inputs[number].arity());

@@ -25,6 +25,7 @@ mod single;
 
 pub(crate) use decorrelate::DECORRELATED_MAX;
 pub use fold::Folding;
+pub use graph::{JoinParts, take_apart};
 pub use normalize::new_shared;
 use plan::Expr;
 use proto::SqlResult;

@@ -6,7 +6,7 @@ use plan::{Expr, walk::any};
 
 use crate::{
     expr::{collect_columns, has_outer, is_correlated, is_volatile, remap, rewrite},
-    ir::{Join, Node, Rel},
+    ir::{Call, CallKind, Join, Node, Rel},
 };
 
 /// A subquery without outer columns, and what was taken out.
@@ -41,6 +41,7 @@ pub(super) fn pull(rel: Rel, outer: usize) -> Option<Pulled> {
             Some(project(rel, exprs, columns, &mut conditions, outer))
         }
         Node::Join { kind, left, right, on } => pull_join(kind, *left, *right, on, outer),
+        Node::Apply { input, calls } => pull_apply(*input, calls, outer),
         Node::Sort { input, keys } if !keys.iter().any(|key| has_outer(&key.expr)) => {
             let Pulled { rel, conditions } = pull(*input, outer)?;
             let columns = rel.columns.clone();
@@ -71,6 +72,22 @@ fn project(
     };
     conditions.iter_mut().for_each(|condition| remap(condition, &place));
     Pulled { rel: rel.project(exprs, columns), conditions: std::mem::take(conditions) }
+}
+
+/// EXISTS within the subquery that looks at the subquery's rows alone, as filters on nested relationships are written.
+fn pull_apply(input: Rel, calls: Vec<Call>, outer: usize) -> Option<Pulled> {
+    let is_plain = |call: &Call| matches!(call.kind, CallKind::Exists) && call.guard.is_none();
+    if !calls.iter().all(is_plain) || is_correlated(&mut Rel::empty(input.columns.clone()).apply(calls.clone())) {
+        return None;
+    }
+    let (width, count) = (input.arity(), calls.len());
+    let Pulled { rel, mut conditions } = pull(input, outer)?;
+    // Columns that only the conditions read stay last.
+    let order: Vec<usize> = (0..width).chain(rel.arity()..rel.arity() + count).chain(width..rel.arity()).collect();
+    conditions
+        .iter_mut()
+        .for_each(|condition| remap(condition, &|at| if at < outer + width { at } else { at + count }));
+    Some(Pulled { rel: rel.apply(calls).select(&order), conditions })
 }
 
 fn pull_join(kind: Join, left: Rel, right: Rel, on: Vec<Expr>, outer: usize) -> Option<Pulled> {

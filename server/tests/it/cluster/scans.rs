@@ -43,7 +43,7 @@ async fn partial_results_cross_the_network_and_not_rows() {
             ("SELECT count(*) FROM t", 12),
             ("SELECT kind, sum(id) FROM t GROUP BY kind", 12 * 5),
             ("SELECT id, kind FROM t ORDER BY kind DESC, id LIMIT 10", 12 * 10),
-            ("SELECT id FROM t WHERE kind = 3 AND id < 20", 4),
+            ("SELECT id FROM t WHERE kind = 3 AND id + 0 < 20", 4),
         ] {
             let (rows, bytes) = traffic(&client, sql).await;
             assert!(rows > 0 && rows <= rows_max, "{sql}: {rows} rows");

@@ -34,3 +34,24 @@ fn an_endless_stream_of_notices_comes_in_order_and_ends_with_its_client() {
     done(&server.session().query(&format!("update {table} set name = 'free'")));
     assert_eq!(server.count(), "1");
 }
+
+#[test]
+fn an_index_that_no_query_can_use_is_created_with_a_warning() {
+    let server = Server::start();
+    if server.is_oracle() {
+        return;
+    }
+    let mut raw = server.session();
+    let exclusion = "create table t (n int, span int4range, words tsvector, exclude using gist (span with &&))";
+    assert_eq!(tags(&raw.query(exclusion)), "CZ");
+    for usable in ["btree (n)", "hash (n)", "gin (words)", "gist (words)"] {
+        assert_eq!(tags(&raw.query(&format!("create index on t using {usable}"))), "CZ", "{usable}");
+    }
+    for (method, key, how) in [("gist", "span", ""), ("spgist", "span", ""), ("brin", "n", "concurrently")] {
+        let answers = raw.query(&format!("create index {how} by_{method} on t using {method} ({key})"));
+        assert_eq!(tags(&answers), "NCZ", "{method}");
+        assert_eq!(answers[0].field(b'S').as_deref(), Some("WARNING"));
+        assert_eq!(answers[0].field(b'M'), Some(format!("index \"by_{method}\" will not speed up queries")));
+        assert!(answers[0].field(b'H').is_some());
+    }
+}

@@ -1,18 +1,24 @@
-//! Reading the posting lists of an inverted index: for each term, the rows that have it.
+//! Searching several lists of rows for those that a formula of ANDs and ORs wants. A list is a span of an index: the posting list
+//! of a term, or a range.
 //!
 //! All lists are read in turns, more of each every time, until those that have ended bound the answer. So a search for a rare
-//! and a common word costs what the rare one costs, without statistics that say which is which.
+//! and a common value costs what the rare one costs, without statistics that say which is which.
 //!
 //! Does not: read. It says which span is next, and takes the answer.
 
 use bytes::Bytes;
+use kv::KeyValue;
 use proto::kv::Span;
 
 /// Entries of each list in the first turn, and in those that are largest: as many as one answer of a shard has.
-const FIRST_ENTRIES: u32 = 256;
+const FIRST_ENTRIES: u32 = 64;
 const TURN_ENTRIES_MAX: u32 = 16_384;
+
 /// Entries of all lists together, some tens of megabytes. Beyond it the table is read instead.
 const ENTRIES_MAX: usize = if cfg!(test) { 4096 } else { 1 << 19 };
+
+/// With so few entries, fetching their rows is cheaper than reading another list to rule some out.
+const FEW: usize = 32;
 
 /// Things joined by AND and OR.
 #[derive(Clone, Debug)]
@@ -21,6 +27,8 @@ pub(super) enum Formula<T> {
     /// Never empty.
     All(Vec<Formula<T>>),
     Any(Vec<Formula<T>>),
+    /// So many of the parts or more; at least one.
+    AtLeast(usize, Vec<Formula<T>>),
 }
 
 impl<T> Formula<T> {
@@ -36,10 +44,12 @@ impl<T> Formula<T> {
     }
 
     fn map<U>(self, change: &mut impl FnMut(T) -> U) -> Formula<U> {
+        let mut each = |parts: Vec<Self>| parts.into_iter().map(|part| part.map(change)).collect();
         match self {
+            Self::All(parts) => Formula::All(each(parts)),
+            Self::Any(parts) => Formula::Any(each(parts)),
+            Self::AtLeast(count, parts) => Formula::AtLeast(count, each(parts)),
             Self::One(one) => Formula::One(change(one)),
-            Self::All(parts) => Formula::All(parts.into_iter().map(|part| part.map(change)).collect()),
-            Self::Any(parts) => Formula::Any(parts.into_iter().map(|part| part.map(change)).collect()),
         }
     }
 }
@@ -50,52 +60,60 @@ pub struct Postings {
     /// Over positions in `lists`.
     formula: Formula<usize>,
     lists: Vec<List>,
-    /// The lists whose turn is still to come.
+    /// The lists whose turn is still to come, the next one last.
     waiting: Vec<usize>,
     turn_entries: u32,
     entries: usize,
 }
 
 #[derive(Clone, Debug)]
-struct List {
+pub(super) struct List {
     /// What is not read yet.
     rest: Option<Span>,
+    /// The span is one of rows, not of index entries.
+    of_rows: bool,
     /// Keys of rows.
     rows: Vec<Bytes>,
 }
 
+impl List {
+    pub(super) fn new(span: Span, of_rows: bool) -> Self {
+        Self { rest: Some(span), of_rows, rows: Vec::new() }
+    }
+}
+
 impl Postings {
-    pub(super) fn new(spans: Formula<Span>) -> Self {
+    pub(super) fn new(formula: Formula<List>) -> Self {
         let mut lists = Vec::new();
-        let formula = spans.map(&mut |span| {
-            lists.push(List { rest: Some(span), rows: Vec::new() });
+        let formula = formula.map(&mut |list| {
+            lists.push(list);
             lists.len() - 1
         });
-        Self { formula, waiting: (0..lists.len()).collect(), lists, turn_entries: FIRST_ENTRIES, entries: 0 }
-    }
-
-    /// Everything that may still be read.
-    pub fn spans(&self) -> impl Iterator<Item = &Span> {
-        self.lists.iter().filter_map(|list| list.rest.as_ref())
+        Self { formula, waiting: (0..lists.len()).rev().collect(), lists, turn_entries: FIRST_ENTRIES, entries: 0 }
     }
 
     /// The span to read next, and how many entries of it; `None` when the search has ended.
     pub fn next_read(&mut self) -> Option<(Span, u32)> {
+        if self.entries <= FEW && self.lists.len() <= FEW && self.needed(&self.formula).is_empty() {
+            return None;
+        }
         if self.waiting.is_empty() {
             self.waiting = self.needed(&self.formula);
+            self.waiting.reverse();
             self.turn_entries = (self.turn_entries * 4).min(TURN_ENTRIES_MAX);
         }
         let next = self.waiting.last().filter(|_| self.entries <= ENTRIES_MAX)?;
         Some((self.lists[*next].rest.clone()?, self.turn_entries))
     }
 
-    /// Takes the values of the entries that were read, and what is left of their span.
-    pub fn take(&mut self, rows: impl IntoIterator<Item = Bytes>, rest: Option<Span>) {
+    /// Takes the entries that were read, and what is left of their span.
+    pub fn take(&mut self, entries: Vec<KeyValue>, rest: Option<Span>) {
         let Some(read) = self.waiting.pop() else { return };
         let list = &mut self.lists[read];
-        self.entries -= list.rows.len();
-        list.rows.extend(rows);
-        self.entries += list.rows.len();
+        self.entries += entries.len();
+        // The key of a row may share its memory with the row.
+        let row = |(key, value): KeyValue| if list.of_rows { Bytes::copy_from_slice(&key) } else { value };
+        list.rows.extend(entries.into_iter().map(row));
         list.rest = rest;
     }
 
@@ -106,36 +124,39 @@ impl Postings {
 
     /// The lists that have to be read on before something bounds a formula.
     fn needed(&self, formula: &Formula<usize>) -> Vec<usize> {
-        let each = |parts: &[Formula<usize>]| -> Vec<_> { parts.iter().map(|part| self.needed(part)).collect() };
-        match formula {
-            Formula::One(list) => self.lists[*list].rest.iter().map(|_| *list).collect(),
-            Formula::Any(parts) => each(parts).concat(),
-            Formula::All(parts) => {
-                let needed = each(parts);
-                if needed.iter().any(Vec::is_empty) { Vec::new() } else { needed.concat() }
-            }
-        }
+        let (wanted, parts) = match formula {
+            Formula::One(list) => return self.lists[*list].rest.iter().map(|_| *list).collect(),
+            Formula::Any(parts) => (1, parts),
+            Formula::All(parts) => (parts.len(), parts),
+            Formula::AtLeast(count, parts) => (*count, parts),
+        };
+        let open: Vec<Vec<usize>> =
+            parts.iter().map(|part| self.needed(part)).filter(|lists| !lists.is_empty()).collect();
+        // Then every wanted row is in a part that has ended.
+        if open.len() < wanted { Vec::new() } else { open.concat() }
     }
 }
 
 fn rows_of(formula: &Formula<usize>, lists: &mut [List]) -> Option<Vec<Bytes>> {
-    match formula {
-        Formula::One(list) => lists[*list].rest.is_none().then(|| in_order(std::mem::take(&mut lists[*list].rows))),
-        Formula::Any(parts) => {
-            let each: Vec<Vec<Bytes>> = parts.iter().map(|part| rows_of(part, lists)).collect::<Option<_>>()?;
-            Some(in_order(each.into_iter().flatten().collect()))
+    let (wanted, parts) = match formula {
+        Formula::One(list) => {
+            let List { rest: None, rows, .. } = &mut lists[*list] else { return None };
+            return Some(repeated(std::mem::take(rows), 1));
         }
-        Formula::All(parts) => parts.iter().filter_map(|part| rows_of(part, lists)).reduce(|mut rows, others| {
-            rows.retain(|row| others.binary_search(row).is_ok());
-            rows
-        }),
-    }
+        Formula::Any(parts) => (1, parts),
+        Formula::All(parts) => (parts.len(), parts),
+        Formula::AtLeast(count, parts) => (*count, parts),
+    };
+    let ended: Vec<Vec<Bytes>> = parts.iter().filter_map(|part| rows_of(part, lists)).collect();
+    // A row may be in every part that has not ended.
+    let times = wanted.checked_sub(parts.len() - ended.len()).filter(|times| *times > 0)?;
+    Some(repeated(ended.into_iter().flatten().collect(), times))
 }
 
-fn in_order(mut rows: Vec<Bytes>) -> Vec<Bytes> {
+/// The rows that occur at least so many times, ascending.
+fn repeated(mut rows: Vec<Bytes>, times: usize) -> Vec<Bytes> {
     rows.sort_unstable();
-    rows.dedup();
-    rows
+    rows.chunk_by(|a, b| a == b).filter(|same| same.len() >= times).map(|same| same[0].clone()).collect()
 }
 
 #[cfg(test)]
@@ -153,18 +174,19 @@ mod tests {
         Span { start: key(from), end: key(step) }
     }
 
-    fn multiples(step: u32) -> Formula<Span> {
-        Formula::One(span(step, 0))
+    fn multiples(step: u32) -> Formula<List> {
+        Formula::One(List::new(span(step, 0), false))
     }
 
     /// The rows that are found, and how many entries were read.
-    fn search(formula: Formula<Span>) -> (Option<Vec<Bytes>>, usize) {
+    fn search(formula: Formula<List>) -> (Option<Vec<Bytes>>, usize) {
         let number = |key: &Bytes| u32::from_be_bytes(key[..].try_into().expect("four bytes"));
         let mut postings = Postings::new(formula);
         while let Some((rest, entries)) = postings.next_read() {
             let (from, step) = (number(&rest.start), number(&rest.end));
             let to = ROWS.min(from + step * entries);
-            postings.take((from..to).step_by(step as usize).map(key), (to < ROWS).then(|| span(step, to)));
+            let entries = (from..to).step_by(step as usize).map(|row| (Bytes::new(), key(row))).collect();
+            postings.take(entries, (to < ROWS).then(|| span(step, to)));
         }
         let entries = postings.entries;
         (postings.finish(), entries)
@@ -188,6 +210,20 @@ mod tests {
         let (found, entries) = search(Formula::All(vec![multiples(1), multiples(100)]));
         assert_eq!(found, rows(|row| row % 100 == 0));
         assert!(entries < 2500, "{entries} entries were read");
+    }
+
+    #[test]
+    fn a_list_of_few_rows_ends_the_search_alone() {
+        let (found, entries) = search(Formula::All(vec![multiples(10_000), multiples(3)]));
+        assert_eq!((found, entries), (rows(|row| row % 10_000 == 0), 10));
+    }
+
+    #[test]
+    fn rows_in_enough_lists_are_found_without_the_longest() {
+        let all = Formula::AtLeast(2, vec![multiples(2000), multiples(3000), multiples(5000)]);
+        assert_eq!(search(all).0, rows(|row| [2000, 3000, 5000].iter().filter(|step| row % *step == 0).count() >= 2));
+        let one_open = Formula::AtLeast(3, vec![multiples(1), multiples(2000), multiples(3000)]);
+        assert_eq!(search(one_open).0, rows(|row| row % 6000 == 0));
     }
 
     #[test]

@@ -12,7 +12,7 @@ mod isn;
 mod ltree;
 mod statements;
 mod tablefunc;
-mod trigram;
+pub(crate) mod trigram;
 mod unaccent;
 
 use std::{borrow::Cow, collections::HashMap, sync::LazyLock};

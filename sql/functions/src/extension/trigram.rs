@@ -20,13 +20,44 @@ const F: Oid = Oid::FLOAT4;
 /// Three letters. Of others than ASCII, PostgreSQL keeps a checksum instead. The order is that of signed bytes.
 type Trigram = [i8; 3];
 
-/// The trigrams of a text in their order, each with whether a word begins and ends with it.
-fn sequence(text: &str) -> Vec<(Trigram, bool, bool)> {
+/// What an operator compares with a threshold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Measure {
+    Similarity,
+    WordSimilarity,
+    StrictWordSimilarity,
+}
+
+impl Measure {
+    /// The least likeness that an operator is content with: a parameter of the session, or what it is at first.
+    pub(crate) fn threshold(self, env: &EvalContext) -> f32 {
+        let (name, default) = match self {
+            Self::Similarity => ("pg_trgm.similarity_threshold", 0.3),
+            Self::WordSimilarity => ("pg_trgm.word_similarity_threshold", 0.6),
+            Self::StrictWordSimilarity => ("pg_trgm.strict_word_similarity_threshold", 0.5),
+        };
+        let setting = env.host.as_ref().and_then(|host| host.setting(name));
+        setting.and_then(|value| value.parse().ok()).unwrap_or(default)
+    }
+}
+
+/// The letters of each word, with its blanks.
+fn padded_words(text: &str) -> Vec<Vec<char>> {
     let small = lower(text);
     let words = small.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
+    words.map(|word| "  ".chars().chain(word.chars()).chain([' ']).collect()).collect()
+}
+
+/// The trigrams of a text by their letters.
+pub(crate) fn padded_trigrams(text: &str) -> BTreeSet<[char; 3]> {
+    let words = padded_words(text);
+    words.iter().flat_map(|letters| letters.windows(3)).map(|three| [three[0], three[1], three[2]]).collect()
+}
+
+/// The trigrams of a text in their order, each with whether a word begins and ends with it.
+fn sequence(text: &str) -> Vec<(Trigram, bool, bool)> {
     let mut all = Vec::new();
-    for word in words {
-        let letters: Vec<char> = "  ".chars().chain(word.chars()).chain([' ']).collect();
+    for letters in padded_words(text) {
         let last = letters.len() - 3;
         all.extend(letters.windows(3).enumerate().map(|(at, three)| (pack(three), at == 0, at == last)));
     }
@@ -54,7 +85,7 @@ fn trigrams(text: &str) -> BTreeSet<Trigram> {
 }
 
 /// What two sets share, of all that is in either.
-fn share(common: usize, first: usize, second: usize) -> f32 {
+pub(crate) fn share(common: usize, first: usize, second: usize) -> f32 {
     if common == 0 { 0.0 } else { common as f32 / (first + second - common) as f32 }
 }
 
@@ -109,20 +140,14 @@ fn word_similarity(a: &str, b: &str, whole: bool) -> SqlResult<f32> {
     Ok(most)
 }
 
-/// The least likeness that an operator is content with: a parameter of the session, or what it is at first.
-fn threshold(env: &EvalContext, name: &str, default: f32) -> f32 {
-    let setting = env.host.as_ref().and_then(|host| host.setting(&format!("pg_trgm.{name}threshold")));
-    setting.and_then(|value| value.parse().ok()).unwrap_or(default)
-}
-
 fn alike(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
-    let least = threshold(env, "similarity_", 0.3);
+    let least = Measure::Similarity.threshold(env);
     two(args, |a: &str, b: &str| similarity(a, b) >= least)
 }
 
 fn word_alike(env: &EvalContext, args: &[Datum], whole: bool) -> SqlResult<Datum> {
-    let (name, default) = if whole { ("strict_word_similarity_", 0.5) } else { ("word_similarity_", 0.6) };
-    let least = threshold(env, name, default);
+    let measure = if whole { Measure::StrictWordSimilarity } else { Measure::WordSimilarity };
+    let least = measure.threshold(env);
     two(args, |a: &str, b: &str| word_similarity(a, b, whole).map(|found| found >= least))
 }
 
@@ -153,7 +178,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     function("word_similarity", &[T, T], F, |_, args| two(args, |a: &str, b: &str| word_similarity(a, b, false))),
     function("strict_word_similarity", &[T, T], F, |_, args| two(args, |a: &str, b: &str| word_similarity(a, b, true))),
     function("show_trgm", &[T], Oid(1009), |_, args| one(args, shown)),
-    function("show_limit", &[], F, |env, _| Ok(Datum::Float4(threshold(env, "similarity_", 0.3)))).stable(),
+    function("show_limit", &[], F, |env, _| Ok(Datum::Float4(Measure::Similarity.threshold(env)))).stable(),
 ];
 
 /// Operators: whether texts are alike, and how far apart they are.

@@ -1,4 +1,4 @@
-//! Inverted indexes (`USING gin`): a row has an entry for each *term* of its value, such as a lexeme, an element or a key.
+//! Inverted indexes (`USING gin`, and some `USING gist`): a row has an entry for each *term* of its value, such as a lexeme, an element or a key.
 //!
 //! [`Terms::of_value`] takes a value apart, [`Terms::wanted`] says which terms a value needs to satisfy an operator.
 //!
@@ -9,6 +9,8 @@
 //!
 //! Does not: make keys (see `key::term_key`); read entries.
 
+mod json_path;
+mod similar;
 mod terms;
 #[cfg(test)]
 mod tests;
@@ -38,7 +40,9 @@ impl Terms {
     /// Those of a key; `None` for one whose values are not taken apart, such as a number beside an array.
     pub fn of_key(table: &TableDescriptor, key: &IndexColumn) -> Option<Self> {
         match key.sql_type(table)?.oid {
-            _ if key.operator_class.as_deref() == Some("gin_trgm_ops") => Some(Self::Trigrams),
+            _ if matches!(key.operator_class.as_deref(), Some("gin_trgm_ops" | "gist_trgm_ops")) => {
+                Some(Self::Trigrams)
+            }
             Oid::TSVECTOR => Some(Self::Lexemes),
             Oid::JSONB | Oid::HSTORE => Some(Self::Members),
             other => other.element_type().map(|_| Self::Elements),

@@ -97,6 +97,13 @@ pub(super) fn json_scalars(json: &Value) -> Vec<Vec<u8>> {
     terms
 }
 
+/// The term of one scalar with the keys that lead to it.
+pub(super) fn json_scalar(keys: &[&str], scalar: &Value) -> Vec<u8> {
+    let mut term = keys.iter().fold(vec![SCALAR], |path, key| longer(&path, key));
+    types::ordered::write_json(scalar, &mut term);
+    cut(term)
+}
+
 fn longer(path: &[u8], key: &str) -> Vec<u8> {
     let mut longer = path.to_vec();
     types::ordered::write_bytes(&key.as_bytes()[..key.len().min(TERM_BYTES_MAX)], &mut longer);

@@ -22,6 +22,7 @@ fn has(terms: &[Vec<u8>], wanted: &Wanted) -> bool {
         Wanted::Prefix(start) => terms.iter().any(|term| term.starts_with(start)),
         Wanted::All(parts) => parts.iter().all(|part| has(terms, part)),
         Wanted::Any(parts) => parts.iter().any(|part| has(terms, part)),
+        Wanted::AtLeast(count, parts) => parts.iter().filter(|part| has(terms, part)).count() >= *count,
     }
 }
 
@@ -37,7 +38,7 @@ fn check(terms: Terms, (key_type, key): (Oid, &str), (other_type, other): (Oid, 
         }
         let args = if indexed == 0 { [key.clone(), other.clone()] } else { [other.clone(), key.clone()] };
         let holds = matches!((operator.eval)(&EvalContext::without_session(), &args), Ok(Datum::Bool(true)));
-        let wanted = terms.wanted(operator, indexed, &other).expect("terms");
+        let wanted = terms.wanted(&EvalContext::without_session(), operator, indexed, &other).expect("terms");
         let found = wanted.is_none_or(|wanted| has(&terms.of_value(&key).expect("terms"), &wanted));
         assert!(found || !holds, "{} misses {key:?} for {other:?}", operator.name);
         tried += 1;
@@ -89,7 +90,48 @@ fn store() -> impl Strategy<Value = String> {
     vec(pair, 0..4).prop_map(|all| all.join(","))
 }
 
+/// A condition of a JSON path whose operands begin at `head`.
+fn predicate(head: &'static str) -> impl Strategy<Value = String> {
+    let step = prop_oneof![
+        3 => word().prop_map(|key| format!(".\"{key}\"")),
+        1 => select(&["[*]", "[0]", ".*", ".**", ".size()", " ? (@ == 1)", " ? (@.a == 2)"][..]).prop_map(str::to_owned),
+    ];
+    let literal = select(&["1", "2.0", "null", "true", "\"a\""][..]);
+    let leaf = (vec(step, 0..3), select(&["==", "==", "!="][..]), literal)
+        .prop_map(move |(steps, operator, literal)| format!("{head}{} {operator} {literal}", steps.concat()));
+    leaf.prop_recursive(2, 4, 2, |inner| {
+        let both = (inner.clone(), select(&["&&", "||"][..]), inner.clone());
+        prop_oneof![
+            both.prop_map(|(a, operator, b)| format!("({a}) {operator} ({b})")),
+            inner.prop_map(|a| format!("!({a})"))
+        ]
+    })
+}
+
 proptest! {
+    #[test]
+    fn members_find_every_match_of_a_path(key in json(), whole in predicate("$"), filter in predicate("@")) {
+        let paths = [format!("strict {whole}"), whole, format!("$ ? ({filter})"), format!("exists($.a ? ({filter}))")];
+        for key in [format!("{{\"a\": {key}}}"), key] {
+            for path in &paths {
+                check(Terms::Members, (Oid::JSONB, &key), (Oid::JSONPATH, path));
+            }
+        }
+    }
+
+    #[test]
+    fn trigrams_find_every_similar_text(
+        query in "[a-fÉ]{0,14}( [a-c]{1,4})?",
+        kept in 0..20usize,
+        more in "[a-f -]{0,4}",
+    ) {
+        let start: String = query.chars().take(kept).collect();
+        let end: String = query.chars().skip(kept + 3).collect();
+        for text in [format!("{start}{more}"), format!("{more}{end}"), format!("{start}{more}{end}")] {
+            check(Terms::Trigrams, (Oid::TEXT, &text), (Oid::TEXT, &query));
+        }
+    }
+
     #[test]
     fn lexemes_find_every_match(words in vec(word(), 0..5), query in query()) {
         let vector: Vec<String> = words.iter().zip(1..).map(|(word, at)| format!("{word}:{at}A")).collect();
@@ -128,7 +170,8 @@ proptest! {
 fn what_lacks_a_term_is_left_out() {
     let found = |terms: Terms, name: &str, key: Datum, other: Datum| {
         let operator = operators().find(|operator| operator.name == name).expect(name);
-        has(&terms.of_value(&key).expect("terms"), &terms.wanted(operator, 0, &other).expect("terms").expect("some"))
+        let wanted = terms.wanted(&EvalContext::without_session(), operator, 0, &other).expect("terms");
+        has(&terms.of_value(&key).expect("terms"), &wanted.expect("some"))
     };
     assert!(!found(Terms::Lexemes, "ts_match_vq", value(Oid::TSVECTOR, "a b"), value(Oid::TSQUERY, "a & c:* & !b")));
     assert!(!found(
@@ -139,4 +182,10 @@ fn what_lacks_a_term_is_left_out() {
     ));
     assert!(!found(Terms::Elements, "arrayoverlap", value(TEXTS, "{a,NULL}"), value(TEXTS, "{b,NULL}")));
     assert!(!found(Terms::Trigrams, "textlike", Datum::text("shard"), Datum::text("%hare%")));
+    // One trigram in common is too few.
+    assert!(!found(Terms::Trigrams, "similarity_op", Datum::text("xxa42xx"), Datum::text("c4ca4238a0b8")));
+    assert!(!found(Terms::Trigrams, "word_similarity_commutator_op", Datum::text("a post"), Datum::text("postgres")));
+    let json = || value(Oid::JSONB, r#"{"a": 1, "b": [{"c": 2}]}"#);
+    assert!(!found(Terms::Members, "jsonb_path_match_opr", json(), value(Oid::JSONPATH, "$.a == 2 || 1 == $.b.c")));
+    assert!(!found(Terms::Members, "jsonb_path_exists_opr", json(), value(Oid::JSONPATH, "$.b[*] ? (@.c == 1)")));
 }

@@ -6,11 +6,11 @@ use types::{
     textsearch::{Item, TsQuery},
 };
 
-use super::{Terms, terms};
-use crate::Function;
+use super::{Terms, json_path, similar, terms};
+use crate::{EvalContext, Function, extension::trigram::Measure};
 
 /// Terms that are looked for at once. Each costs a request, and this bounds how deep a [`Wanted`] is, too.
-const TERMS_MAX: usize = 512;
+pub(super) const TERMS_MAX: usize = 512;
 /// The same where all are needed: more of them seldom leave fewer rows.
 const NEEDED_MAX: usize = 16;
 
@@ -25,6 +25,15 @@ pub enum Wanted {
     All(Vec<Wanted>),
     /// One of these; no value has one of none.
     Any(Vec<Wanted>),
+    /// At least so many of these, which all differ. The count is from 2 to their number.
+    AtLeast(usize, Vec<Wanted>),
+}
+
+impl Wanted {
+    /// All of some parts; `None` if there are none.
+    pub(super) fn all_of(mut parts: Vec<Self>) -> Option<Self> {
+        if parts.len() > 1 { Some(Self::All(parts)) } else { parts.pop() }
+    }
 }
 
 /// What an operator asks of the value that is indexed.
@@ -37,6 +46,9 @@ enum Question {
     HasAnyKey,
     HasAllKeys,
     IsLike,
+    IsSimilar(Measure),
+    MatchesPath,
+    HasPath,
 }
 
 impl Terms {
@@ -45,11 +57,18 @@ impl Terms {
         self.question(operator, indexed).is_some()
     }
 
-    /// What the key needs for the operator to be true with `other` on its other side; `None` if any value may do.
+    /// What the key needs for the operator to be true with `other` on its other side; `None` if any value may do. The
+    /// answer depends on the session's settings, so it holds for one statement.
     ///
     /// # Errors
     /// 0A000 for elements of a type without an order.
-    pub fn wanted(self, operator: &Function, indexed: usize, other: &Datum) -> SqlResult<Option<Wanted>> {
+    pub fn wanted(
+        self,
+        env: &EvalContext,
+        operator: &Function,
+        indexed: usize,
+        other: &Datum,
+    ) -> SqlResult<Option<Wanted>> {
         let Some(question) = self.question(operator, indexed) else { return Ok(None) };
         Ok(match (question, other) {
             (_, Datum::Null) => Some(Wanted::Any(Vec::new())),
@@ -64,6 +83,9 @@ impl Terms {
             (Question::IsLike, Datum::Text(pattern)) => {
                 all(literals(pattern).iter().flat_map(|literal| terms::trigrams(literal)).collect())
             }
+            (Question::IsSimilar(measure), Datum::Text(query)) => similar::wanted(env, measure, query),
+            (Question::MatchesPath, Datum::Extended(Extended::JsonPath(path))) => json_path::wanted_to_match(&path.0),
+            (Question::HasPath, Datum::Extended(Extended::JsonPath(path))) => json_path::wanted_to_exist(&path.0),
             _ => None,
         })
     }
@@ -78,7 +100,17 @@ impl Terms {
             (Self::Members, "jsonb_exists" | "exist", 0) => Question::HasKey,
             (Self::Members, "jsonb_exists_any" | "exists_any", 0) => Question::HasAnyKey,
             (Self::Members, "jsonb_exists_all" | "exists_all", 0) => Question::HasAllKeys,
+            (Self::Members, "jsonb_path_match_opr", 0) => Question::MatchesPath,
+            (Self::Members, "jsonb_path_exists_opr", 0) => Question::HasPath,
             (Self::Trigrams, "textlike" | "texticlike", 0) => Question::IsLike,
+            (Self::Trigrams, "similarity_op", _) => Question::IsSimilar(Measure::Similarity),
+            (Self::Trigrams, "word_similarity_op", 1) | (Self::Trigrams, "word_similarity_commutator_op", 0) => {
+                Question::IsSimilar(Measure::WordSimilarity)
+            }
+            (Self::Trigrams, "strict_word_similarity_op", 1)
+            | (Self::Trigrams, "strict_word_similarity_commutator_op", 0) => {
+                Question::IsSimilar(Measure::StrictWordSimilarity)
+            }
             _ => return None,
         })
     }
@@ -112,10 +144,7 @@ fn of_query(query: &TsQuery) -> Option<Wanted> {
             Item::Word(word) if word.prefix => Some(Wanted::Prefix(terms::word(&word.text))),
             Item::Word(word) => Some(Wanted::Term(terms::word(&word.text))),
             Item::Not => None,
-            Item::And | Item::Phrase(_) => {
-                let needed: Vec<Wanted> = taken.into_iter().flatten().collect();
-                (!needed.is_empty()).then_some(Wanted::All(needed))
-            }
+            Item::And | Item::Phrase(_) => Wanted::all_of(taken.into_iter().flatten().collect()),
             Item::Or => taken.into_iter().collect::<Option<_>>().map(Wanted::Any),
         });
     }

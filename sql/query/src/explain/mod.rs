@@ -7,16 +7,21 @@ mod deparse;
 mod hidden;
 mod json;
 mod kind;
+mod path;
 mod written;
 
 use std::{sync::Arc, time::Duration};
 
 use datafusion::physical_plan::{ExecutionPlan, metrics::MetricsSet};
 
-pub use self::written::{xml, yaml};
 pub(crate) use self::{
     deparse::{deparse, deparse_aggregate, deparse_all, deparse_keys},
     hidden::folds_hidden_values,
+    path::index_note,
+};
+pub use self::{
+    path::{path_note, point_note},
+    written::{xml, yaml},
 };
 use crate::scan::ShardScanExec;
 
@@ -48,6 +53,20 @@ pub enum Figure {
 }
 
 impl Figure {
+    /// What stands below the plan of a query that has run.
+    pub(crate) fn of_run(
+        (rows, bytes): (u64, u64),
+        planning: Duration,
+        execution: Duration,
+    ) -> Vec<(&'static str, Self)> {
+        vec![
+            ("Rows from Shards", Self::Count(rows)),
+            ("Bytes from Shards", Self::Count(bytes)),
+            ("Planning Time", Self::Time(planning)),
+            ("Execution Time", Self::Time(execution)),
+        ]
+    }
+
     pub(crate) fn milliseconds(time: Duration) -> f64 {
         time.as_secs_f64() * 1000.0
     }
@@ -76,6 +95,8 @@ pub struct Note {
     pub label: Option<&'static str>,
     /// Where rows and time are counted.
     pub plan: Option<Arc<dyn ExecutionPlan>>,
+    /// Rows and time of an operator of the row interpreter.
+    pub(crate) actual: Option<(usize, Duration)>,
     pub children: Vec<Note>,
     /// The children are scans of the tables behind a parent.
     pub(crate) gathers_scans: bool,
@@ -201,6 +222,9 @@ impl Note {
 
     /// Milliseconds and rows that were counted.
     fn counted(&self, showing: Showing) -> (Option<f64>, Option<usize>) {
+        if let Some((rows, time)) = self.actual {
+            return ((!showing.without_times).then(|| Figure::milliseconds(time)), Some(rows));
+        }
         let Some(metrics) = self.plan.as_ref().and_then(counted) else { return (None, None) };
         let time = metrics.elapsed_compute().filter(|_| !showing.without_times);
         (time.map(|nanos| nanos as f64 / 1e6), metrics.output_rows())

@@ -1,4 +1,4 @@
-//! GROUP BY and aggregates over few rows.
+//! GROUP BY, aggregates, DISTINCT, INTERSECT and EXCEPT over few rows.
 
 use std::collections::{HashMap, HashSet};
 
@@ -8,7 +8,10 @@ use plan::{AggregateCall, Expr, SortKey};
 use proto::SqlResult;
 use types::{Datum, SqlType, ordered::write_value as canonical_key};
 
-use super::run::compare_by;
+use super::{
+    frames::Row,
+    sort::{compare_by, sorted},
+};
 
 /// A group: its keys and the states of its aggregates.
 type Group = (Vec<Datum>, Vec<State>);
@@ -26,13 +29,14 @@ struct Call<'c> {
     order: Vec<SortKey>,
 }
 
-/// One row for each group, in the order in which they begin: the keys, then the aggregates.
-pub(crate) fn group<'r>(
-    rows: impl Iterator<Item = &'r [Datum]>,
-    keys: &[Expr],
-    calls: &[AggregateCall],
+/// One row for each group: the keys, then the aggregates. They come in the order in which they begin, or with `may_sort` as the
+/// vectorized path has them: sorted, if a call sorts its rows.
+pub(super) fn group(
+    rows: &[Row],
+    (keys, calls): (&[Expr], &[AggregateCall]),
+    may_sort: bool,
     context: &eval::Context<'_>,
-) -> SqlResult<Vec<Vec<Datum>>> {
+) -> SqlResult<Vec<Row>> {
     let calls: Vec<Call<'_>> = calls.iter().map(Call::of).collect();
     let fresh = || calls.iter().map(Call::begin).collect::<Vec<_>>();
     let mut groups: Vec<Group> = Vec::new();
@@ -60,16 +64,24 @@ pub(crate) fn group<'r>(
         }
         Ok(row)
     };
-    groups.into_iter().map(finished).collect()
+    let groups = groups.into_iter().map(finished).collect::<SqlResult<_>>()?;
+    if !may_sort || calls.iter().all(|call| call.order.is_empty()) {
+        return Ok(groups);
+    }
+    let types = keys.iter().map(Expr::sql_type).enumerate().filter(|(_, of)| of.oid.has_order());
+    let key =
+        |(index, sql_type)| SortKey { expr: Expr::Column { index, sql_type }, descending: false, nulls_first: false };
+    sorted(groups, &types.map(key).collect::<Vec<_>>(), context)
 }
 
-/// The first row of each value of some expressions.
-pub(crate) fn first_of_each(
-    rows: Vec<Vec<Datum>>,
+/// The first row of each value of some expressions that is not among those `seen`, to which it is added.
+pub(super) fn unseen(
+    rows: Vec<Row>,
     keys: &[Expr],
+    seen: &mut HashSet<Vec<u8>>,
     context: &eval::Context<'_>,
-) -> SqlResult<Vec<Vec<Datum>>> {
-    let (mut seen, mut first) = (HashSet::new(), Vec::new());
+) -> SqlResult<Vec<Row>> {
+    let mut first = Vec::new();
     for row in rows {
         let values = keys.iter().map(|key| context.value(key, &row)).collect::<SqlResult<Vec<_>>>()?;
         if seen.insert(identity(keys, &values)?) {
@@ -77,6 +89,27 @@ pub(crate) fn first_of_each(
         }
     }
     Ok(first)
+}
+
+/// INTERSECT, or with `except` EXCEPT, of rows whose columns are `keys`. With `all`, each right row matches one left row.
+pub(super) fn combine(
+    (left, right): (Vec<Row>, &[Row]),
+    keys: &[Expr],
+    (except, all): (bool, bool),
+    context: &eval::Context<'_>,
+) -> SqlResult<Vec<Row>> {
+    let mut unmatched: HashMap<Vec<u8>, usize> = HashMap::new();
+    for row in right {
+        *unmatched.entry(identity(keys, row)?).or_default() += 1;
+    }
+    let mut kept = Vec::new();
+    for row in if all { left } else { unseen(left, keys, &mut HashSet::new(), context)? } {
+        let partner = unmatched.get_mut(&identity(keys, &row)?).filter(|count| **count > 0);
+        if partner.map(|count| *count -= 1).is_some() != except {
+            kept.push(row);
+        }
+    }
+    Ok(kept)
 }
 
 impl<'c> Call<'c> {

@@ -1,26 +1,37 @@
-//! Queries over few rows that indexes lead to: read, joined, grouped and sorted row by row.
+//! The row interpreter: queries over few rows that indexes lead to, or over the system catalog.
 //!
-//! This is what applications ask most: the rows of a parent, some by their keys, the newest ten. Planning and starting operators
-//! would cost many times what such a query does. Whether the rows are few shows when they are read: with more of them the
-//! query gives up and runs on the vectorized path, and so do the next ones of the same plan.
+//! This is what applications ask most: the rows of a parent, some by their keys, the newest ten with what belongs to them. Planning
+//! and starting vectorized operators would cost many times what such a query does. Whether the rows are few shows when they are
+//! read: past a budget the query gives up and runs on the vectorized path.
+//!
+//! A plan is generic: it is made once and serves all values of its parameters. Joins, subqueries and LATERAL are parameterized
+//! nested loops. Each operator runs for a whole batch of parameter sets (*frames*) at once, so the lookups of all outer rows share
+//! their requests.
 //!
 //! # Invariants
 //! * A query that has given up has changed nothing: it calls no volatile function, takes no lock and writes nothing.
+//! * An expression that fails makes the query give up, too. So no error tells of a row that a policy hides, or that the vectorized
+//!   path would not have reached.
 //! * Rows of one table for which no order is asked come in the order of their keys.
 //!
-//! Does not: read whole tables, subqueries, set operations, window functions, row locks.
+//! Does not: read whole tables, window functions, full joins, cursors.
 
-mod from;
+mod budget;
+mod catalog_read;
+mod compile;
+mod compile_join;
+mod explain;
+mod filter;
+mod frames;
+mod functions;
 mod groups;
-mod order;
+mod limit;
+mod nested;
+mod operator;
 mod plan;
-mod read;
+mod profile;
 mod run;
-mod source;
-mod steps;
+mod sort;
+mod table_read;
 
-pub use self::plan::FewRows;
-pub(crate) use self::{
-    groups::{first_of_each, group},
-    run::sorted,
-};
+pub use self::plan::{RowPlan, Sources};

@@ -1,216 +1,228 @@
-//! Runs a query over few rows.
+//! Runs the operators of a row plan.
+//!
+//! An operator is asked for the first rows of each frame, or for all. Where filters leave too few, it runs again over a four
+//! times longer beginning of its input. So no operator keeps a state, and all runs together cost a third more than the last one.
 
-use std::cmp::Ordering;
+use std::{collections::HashSet, time::Instant};
 
-use access::{eval, partitions, paths::Access};
-use catalog::TableDescriptor;
-use plan::{Expr, SortKey};
-use proto::SqlResult;
-use types::{Datum, compare::compare};
+use access::{eval, rows::yield_point};
+use functions::EvalContext;
+use futures::future::BoxFuture;
+use optimizer::virtual_tables::VirtualTables;
+use plan::Expr;
+use proto::{SqlError, SqlResult};
+use types::Datum;
 
 use super::{
-    groups::group,
-    plan::{FewRows, Level, MemberSources, Needed},
-    read::{Budget, Found},
-    source::Ordered,
-    steps::Step,
+    budget::{Attempt, Budget, Stop},
+    frames::{Distinct, Frame, Row, Rows},
+    groups::{combine, group, unseen},
+    operator::{Operator, Step},
+    profile::Profile,
+    sort::{sorted, with_all_peers},
 };
-use crate::{Note, row_count};
 
-impl FewRows {
-    /// The query's rows at the statement's snapshot. `None` if there are too many to read them so; nothing has happened then.
-    pub async fn run(
-        &self,
-        txn: &mut kv::Txn,
-        client: &kv::Client,
-        context: &eval::Context<'_>,
-    ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
-        if !self.is_promising() {
-            return Ok(None);
-        }
-        let needed = match self.needed {
-            Needed::All => None,
-            Needed::One => Some(1),
-            Needed::Limited => self.first_limit(context)?,
-        };
-        let rows = match &self.members {
-            Some(members) => members.read(txn, context, needed, Budget::new(client, needed)).await?,
-            None => self.read(txn, context, needed, Budget::new(client, needed)).await?,
-        };
-        let Some(mut rows) = rows else {
-            self.give_up();
-            return Ok(None);
-        };
-        for step in &self.steps {
-            rows = run_step(step, rows, context)?;
-        }
-        Ok(Some(rows))
+/// What each of several plans may spend for a frame in the first rounds. In the last one they share the rest.
+const TRIALS: [usize; 2] = [600, 4000];
+
+/// What it may spend more for each row that is wanted: about one lookup.
+const TRIAL_ROW: usize = 40;
+
+/// A query on its way.
+#[derive(Clone, Copy)]
+pub(super) struct Run<'r> {
+    pub(super) reader: &'r kv::SnapshotReader,
+    pub(super) session: &'r EvalContext,
+    pub(super) virtuals: Option<&'r dyn VirtualTables>,
+    pub(super) budget: Budget<'r>,
+    pub(super) profile: Option<&'r Profile>,
+}
+
+impl<'r> Run<'r> {
+    pub(super) fn context<'f>(self, frame: &'f Frame) -> eval::Context<'f>
+    where
+        'r: 'f,
+    {
+        eval::Context { session: self.session, params: &frame.params }
     }
 
-    /// Whether the first table can be read so. What the query meets then is not known yet.
-    pub fn may_run(&self, client: &kv::Client, context: &eval::Context<'_>) -> SqlResult<bool> {
-        let Some(Level { source, .. }) = self.levels.first() else { return Ok(false) };
-        let spans = source.access.spans(&source.table, context)?;
-        Ok(Budget::new(client, None).ask(&spans, source.access.names_keys(&source.table)))
+    pub(super) fn values(self, exprs: &[Expr], frame: &Frame, row: &[Datum]) -> SqlResult<Row> {
+        exprs.iter().map(|expr| self.context(frame).value(expr, row)).collect()
     }
 
-    /// How many rows the first LIMIT and its OFFSET take.
-    fn first_limit(&self, context: &eval::Context<'_>) -> SqlResult<Option<usize>> {
-        let limit = self.steps.iter().find_map(|step| match step {
-            Step::Limit(limit, offset) => Some((limit, offset)),
-            _ => None,
-        });
-        let Some((limit, offset)) = limit else { return Ok(None) };
-        let (limit, offset) = (count_of(limit, false, context)?, count_of(offset, true, context)?);
-        Ok(limit.map(|limit| limit.saturating_add(offset.unwrap_or(0))))
-    }
-
-    /// Joined rows.
-    async fn read(
-        &self,
-        txn: &mut kv::Txn,
-        context: &eval::Context<'_>,
-        needed: Option<usize>,
-        mut budget: Budget<'_>,
-    ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
-        if let [only] = &self.levels[..] {
-            let found = only.source.read(txn, context, needed, &mut budget).await?;
-            return Ok(found.map(|found| values_in_order(found, only.source.ordered)));
-        }
-        let mut rows = vec![vec![Datum::Null; self.width]];
-        for level in &self.levels {
-            let mut joined = Vec::with_capacity(rows.len());
-            for row in rows {
-                let params = [context.params.get(..self.first_parameter).unwrap_or_default(), &row[..]].concat();
-                let context = eval::Context { session: context.session, params: &params };
-                let Some(found) = level.source.read(txn, &context, None, &mut budget).await? else { return Ok(None) };
-                level.join(row, values_in_order(found, Ordered::No), &mut joined);
+    /// For each frame at least the `wanted` first rows, or all if there are no more or no number is given.
+    pub(super) fn rows<'a>(
+        self,
+        operator: &'a Operator,
+        frames: &'a [Frame],
+        wanted: Option<usize>,
+    ) -> BoxFuture<'a, Attempt<Vec<Rows>>>
+    where
+        'r: 'a,
+    {
+        Box::pin(async move {
+            if frames.is_empty() || wanted == Some(0) {
+                return Ok(vec![Rows { rows: Vec::new(), ended: false }; frames.len()]);
             }
-            rows = joined;
-        }
-        Ok(Some(rows))
-    }
-
-    /// For EXPLAIN: what is read, and what becomes of it. `access_note` says how the rows of one table are reached.
-    pub fn note(&self, access_note: fn(&TableDescriptor, &Access) -> Note) -> Note {
-        let of_level = |level: &Level| {
-            let note = access_note(&level.source.table, &level.source.access).detail("Path: few rows");
-            if level.source.ordered == Ordered::Backward { note.detail("Direction: backward") } else { note }
-        };
-        let mut levels = self.levels.iter().map(of_level);
-        let first = levels.next().unwrap_or_default();
-        let joined = levels.fold(first, |left, right| Note::titled("Nested Loop").with_child(left).with_child(right));
-        let is_sorted = self.levels.len() == 1 && self.levels[0].source.ordered != Ordered::No;
-        self.steps.iter().fold(joined, |note, step| match step {
-            Step::Filter(_) | Step::Project(_) => note,
-            Step::Sort(_) if is_sorted => note,
-            Step::Sort(_) => Note::titled("Sort").with_child(note),
-            Step::Group(..) => Note::titled("Aggregate").with_child(note),
-            Step::Limit(..) => Note::titled("Limit").with_child(note),
+            let (mut asked, began) = (wanted, self.profile.map(|_| Instant::now()));
+            loop {
+                yield_point().await.map_err(Stop::Read)?;
+                self.budget.spend(1)?;
+                let found = self.once(operator, frames, (wanted, asked)).await?;
+                if wanted.is_none_or(|wanted| found.iter().all(|found| found.ended || found.rows.len() >= wanted)) {
+                    if let Some((profile, began)) = self.profile.zip(began) {
+                        profile.add(operator, found.iter().map(|found| found.rows.len()).sum(), began.elapsed());
+                    }
+                    return Ok(found);
+                }
+                asked = asked.and_then(|asked| asked.checked_mul(4));
+            }
         })
     }
-}
 
-impl Level {
-    /// Adds a row with each of the table's rows that belong to it.
-    fn join(&self, row: Vec<Datum>, found: Vec<Vec<Datum>>, joined: &mut Vec<Vec<Datum>>) {
-        if found.is_empty() && self.outer {
-            joined.push(row);
-            return;
-        }
-        for values in found {
-            let mut row = row.clone();
-            row[self.first..].iter_mut().zip(values).for_each(|(place, value)| *place = value);
-            joined.push(row);
+    /// One run of an operator, for which so many rows are `asked` of what it reads.
+    async fn once(
+        self,
+        operator: &Operator,
+        frames: &[Frame],
+        counts: (Option<usize>, Option<usize>),
+    ) -> Attempt<Vec<Rows>> {
+        let (wanted, asked) = counts;
+        match operator {
+            Operator::Values(rows) => {
+                self.each(frames, |frame| rows.iter().map(|row| self.values(row, frame, &[])).collect())
+            }
+            Operator::Table(read) => self.table(read, frames, asked).await,
+            Operator::Catalog(read) => self.catalog(read, frames).await,
+            Operator::Kept(id) => self.each(frames, |frame| {
+                frame
+                    .kept(*id)
+                    .map(<[Row]>::to_vec)
+                    .ok_or_else(|| SqlError::internal("rows of a WITH query are missing"))
+            }),
+            Operator::With { id, rows, body } => {
+                let kept = self.rows(rows, frames, None).await?;
+                let frames: Vec<Frame> =
+                    frames.iter().zip(kept).map(|(frame, kept)| frame.with_kept(*id, kept.rows)).collect();
+                self.rows(body, &frames, wanted).await
+            }
+            Operator::Initial { value, body } => {
+                let values = self.rows(value, frames, None).await?;
+                let extended = |(frame, value): (&Frame, Rows)| frame.with_params(value.rows.into_iter().flatten());
+                let frames: Vec<Frame> = frames.iter().zip(values).map(extended).collect();
+                self.rows(body, &frames, wanted).await
+            }
+            Operator::Recursive { id, first, step, distinct } => {
+                self.recursive((*id, first, step), distinct.as_deref(), frames, wanted).await
+            }
+            Operator::Append { inputs, order } => {
+                let mut parts: Vec<Vec<Rows>> = vec![Vec::new(); frames.len()];
+                for input in inputs {
+                    let found = self.rows(input, frames, asked).await?;
+                    parts.iter_mut().zip(found).for_each(|(parts, found)| parts.push(found));
+                }
+                frames.iter().zip(parts).map(|(frame, parts)| self.merged(parts, order, frame)).collect()
+            }
+            Operator::Either(plans) => self.either(plans, frames, wanted).await,
+            Operator::Limit(limit) => self.limit(limit, frames, wanted).await,
+            Operator::SetOperation { left, right, keys, except, all } => {
+                let (left, right) = (self.rows(left, frames, None).await?, self.rows(right, frames, None).await?);
+                let mut combined = Vec::with_capacity(frames.len());
+                for ((frame, left), right) in frames.iter().zip(left).zip(right) {
+                    combined.push(Rows::all(combine(
+                        (left.rows, &right.rows),
+                        keys,
+                        (*except, *all),
+                        &self.context(frame),
+                    )?));
+                }
+                Ok(combined)
+            }
+            Operator::Filter { input, reads, filter } => {
+                let (distinct, places) = Distinct::of(frames, reads);
+                let inputs = self.rows(input, &distinct, asked).await?;
+                self.select(filter, frames, (inputs, &places))
+            }
+            Operator::Step { input, step } => self.step(input, step, frames, counts).await,
         }
     }
-}
 
-impl MemberSources {
-    /// Rows of the tables below a parent.
-    async fn read(
-        &self,
-        txn: &mut kv::Txn,
-        context: &eval::Context<'_>,
-        needed: Option<usize>,
-        mut budget: Budget<'_>,
-    ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
-        let conditions: Vec<&Expr> = self.condition.iter().collect();
-        let mut rows = Vec::new();
-        for at in partitions::surviving(&self.members, &conditions, context)? {
-            let Some(source) = self.source(at)? else { return Ok(None) };
-            let Some(found) = source.read(txn, context, needed, &mut budget).await? else { return Ok(None) };
-            rows.extend(values_in_order(found, source.ordered));
-        }
-        Ok(Some(rows))
+    /// All rows of each frame, from nothing.
+    fn each(self, frames: &[Frame], make: impl Fn(&Frame) -> SqlResult<Vec<Row>>) -> Attempt<Vec<Rows>> {
+        let one = |frame| {
+            let rows = make(frame)?;
+            rows.iter().try_for_each(|row| self.budget.spend_row(row))?;
+            Ok(Rows::all(rows))
+        };
+        frames.iter().map(one).collect()
     }
-}
 
-/// Values of rows: in the order in which an index has brought them if it is the wanted one, or else in that of the table.
-fn values_in_order(mut found: Vec<Found>, ordered: Ordered) -> Vec<Vec<Datum>> {
-    if ordered == Ordered::No {
-        found.sort_unstable_by(|a, b| a.key.cmp(&b.key));
-    }
-    found.into_iter().map(|found| found.row).collect()
-}
-
-fn run_step(step: &Step, mut rows: Vec<Vec<Datum>>, context: &eval::Context<'_>) -> SqlResult<Vec<Vec<Datum>>> {
-    match step {
-        Step::Filter(condition) => {
-            let mut kept = Vec::with_capacity(rows.len());
-            for row in rows {
-                if context.condition(condition, &row)? {
-                    kept.push(row);
+    /// Tries plans in turns, each time with more of the budget, until one of them gets by.
+    async fn either(self, plans: &[Operator], frames: &[Frame], wanted: Option<usize>) -> Attempt<Vec<Rows>> {
+        for round in 0..=TRIALS.len() {
+            for (at, plan) in plans.iter().enumerate() {
+                let share = self.budget.left() / (plans.len() - at);
+                let for_rows = wanted.unwrap_or(0).saturating_mul(TRIAL_ROW);
+                let trial = TRIALS.get(round).map(|trial| trial.saturating_add(for_rows).saturating_mul(frames.len()));
+                let run = Self { budget: self.budget.part(trial.unwrap_or(share).min(share)), ..self };
+                match run.rows(plan, frames, wanted).await {
+                    Err(Stop::TooMany) => {}
+                    found => return found,
                 }
             }
-            Ok(kept)
         }
-        Step::Project(exprs) => rows.iter().map(|row| values_of(exprs, row, context)).collect(),
-        Step::Group(keys, calls) => group(rows.iter().map(Vec::as_slice), keys, calls, context),
-        Step::Sort(keys) => sorted(rows, keys, context),
-        Step::Limit(limit, offset) => {
-            let (limit, offset) = (count_of(limit, false, context)?, count_of(offset, true, context)?);
-            rows.drain(..offset.unwrap_or(0).min(rows.len()));
-            rows.truncate(limit.unwrap_or(usize::MAX));
-            Ok(rows)
+        Err(Stop::TooMany)
+    }
+
+    async fn step(
+        self,
+        input: &Operator,
+        step: &Step,
+        frames: &[Frame],
+        (wanted, asked): (Option<usize>, Option<usize>),
+    ) -> Attempt<Vec<Rows>> {
+        let needed = match step {
+            Step::Sort { presorted: 0, .. } => None,
+            Step::Group { presorted, .. } if presorted.is_empty() => None,
+            // One more shows whether the last one has peers.
+            Step::Sort { .. } | Step::Group { .. } => asked.map(|asked| asked.saturating_add(1)),
+            _ => asked,
+        };
+        let mut inputs = self.rows(input, frames, needed).await?;
+        if matches!(step, Step::Project(_) | Step::Subquery(_) | Step::Join { .. }) {
+            inputs.iter_mut().for_each(|input| input.truncate(needed));
+        }
+        match step {
+            Step::Join { kind, inner, width } => self.join((*kind, inner, *width), (frames, inputs), wanted).await,
+            Step::Subquery(subquery) => self.subquery(subquery, frames, inputs).await,
+            _ => frames.iter().zip(inputs).map(|(frame, input)| self.computed(step, frame, input)).collect(),
         }
     }
-}
 
-/// Rows in an order. Where the keys say nothing, they stay as they are.
-pub(crate) fn sorted(
-    rows: Vec<Vec<Datum>>,
-    keys: &[SortKey],
-    context: &eval::Context<'_>,
-) -> SqlResult<Vec<Vec<Datum>>> {
-    let key = |row: &[Datum]| keys.iter().map(|key| context.value(&key.expr, row)).collect::<SqlResult<Vec<_>>>();
-    let mut keyed = rows.into_iter().map(|row| Ok((key(&row)?, row))).collect::<SqlResult<Vec<_>>>()?;
-    keyed.sort_by(|a, b| compare_by(keys, &a.0, &b.0));
-    Ok(keyed.into_iter().map(|(_, row)| row).collect())
-}
-
-fn values_of(exprs: &[Expr], row: &[Datum], context: &eval::Context<'_>) -> SqlResult<Vec<Datum>> {
-    exprs.iter().map(|expr| context.value(expr, row)).collect()
-}
-
-/// The value of a LIMIT or OFFSET.
-fn count_of(expr: &Option<Expr>, offset: bool, context: &eval::Context<'_>) -> SqlResult<Option<usize>> {
-    match expr {
-        Some(expr) => row_count(&context.value(expr, &[])?, offset),
-        None => Ok(None),
+    /// A step that reads nothing.
+    fn computed(self, step: &Step, frame: &Frame, input: Rows) -> Attempt<Rows> {
+        let (context, ended) = (self.context(frame), input.ended);
+        if !matches!(step, Step::Project(_)) {
+            self.budget.spend(input.rows.len())?;
+        }
+        let rows = match step {
+            Step::Project(exprs) => {
+                let projected = |row: Row| {
+                    let row = self.values(exprs, frame, &row)?;
+                    self.budget.spend_row(&row).map(|()| row)
+                };
+                input.rows.into_iter().map(projected).collect::<Attempt<_>>()?
+            }
+            Step::SetFunctions(functions) => self.set_functions(functions, frame, input.rows)?,
+            Step::Group { keys, calls, presorted } => {
+                group(&with_all_peers(input, presorted, &context)?, (keys, calls), presorted.is_empty(), &context)?
+            }
+            Step::Distinct(keys) => unseen(input.rows, keys, &mut HashSet::new(), &context)?,
+            Step::Sort { keys, presorted } => {
+                sorted(with_all_peers(input, &keys[..*presorted], &context)?, keys, &context)?
+            }
+            Step::Join { .. } | Step::Subquery(_) => return Err(SqlError::internal("a step that reads rows").into()),
+        };
+        Ok(Rows { rows, ended })
     }
-}
-
-/// The order of two rows of sort keys' values.
-pub(super) fn compare_by(keys: &[SortKey], a: &[Datum], b: &[Datum]) -> Ordering {
-    let by = |(key, (a, b)): (&SortKey, (&Datum, &Datum))| match (a.is_null(), b.is_null()) {
-        (true, true) => Ordering::Equal,
-        (true, false) if key.nulls_first => Ordering::Less,
-        (true, false) => Ordering::Greater,
-        (false, true) if key.nulls_first => Ordering::Greater,
-        (false, true) => Ordering::Less,
-        (false, false) if key.descending => compare(b, a),
-        (false, false) => compare(a, b),
-    };
-    keys.iter().zip(a.iter().zip(b)).map(by).find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use access::eval;
 use datafusion::physical_plan::ExecutionPlan;
 use optimizer::{
     ir::{Join, Node, Rel, Scan},
@@ -18,7 +19,7 @@ use super::{Lower, Lowered, Scope, schema_of};
 use crate::{
     explain::{Note, deparse_all},
     operators::{KEPT, KEYS_MAX, Lookup, LookupKey, LookupSpec, OperatorExec},
-    scan::bounds,
+    scan::paths_of,
 };
 
 /// The table looked up must have this many rows for each row of the smaller side, or reading it in order is as good.
@@ -53,7 +54,7 @@ impl Lower<'_> {
         let mut exprs = Vec::new();
         for equality in &equalities {
             let (own, looked_up) = sides(equality, kept_left);
-            if let (Some(equal), Some(_)) = (equality_of(own, looked_up), indexed(other, looked_up)) {
+            if let (Some(equal), Some(_)) = (equality_of(own, looked_up), indexed(other, looked_up, &self.context())) {
                 keys.push(LookupKey { oid: own.sql_type().oid, other: looked_up.clone(), equal });
                 exprs.push(own);
             }
@@ -97,7 +98,7 @@ impl Lower<'_> {
             && equalities.iter().filter(|equality| !equality.nulls).any(|equality| {
                 let (own, looked_up) = sides(equality, kept_left);
                 equality_of(own, looked_up).is_some()
-                    && indexed(other, looked_up).is_some_and(|cost| cost >= few.max(1.0) * ADVANTAGE)
+                    && indexed(other, looked_up, &self.context()).is_some_and(|cost| cost >= few.max(1.0) * ADVANTAGE)
             })
     }
 
@@ -124,40 +125,40 @@ const MADE_AT_ONCE: f64 = 300.0;
 
 /// Cost of reading the table whose keys or index a condition on this expression would narrow, or of grouping all rows where
 /// it leaves few groups.
-pub(crate) fn indexed(rel: &Rel, expr: &Expr) -> Option<f64> {
+pub(crate) fn indexed(rel: &Rel, expr: &Expr, context: &eval::Context<'_>) -> Option<f64> {
     let Expr::Column { index, .. } = expr else { return None };
     match &rel.node {
-        Node::Scan(scan) => scan_indexed(scan, *index, &[]),
+        Node::Scan(scan) => scan_indexed(scan, *index, &[], context),
         Node::Virtual(scan) => virtual_indexed(scan, *index, &[]),
         Node::Filter { input, conditions } if matches!(input.node, Node::Scan(_) | Node::Virtual(_)) => {
             match &input.node {
-                Node::Scan(scan) => scan_indexed(scan, *index, conditions),
+                Node::Scan(scan) => scan_indexed(scan, *index, conditions, context),
                 Node::Virtual(scan) => virtual_indexed(scan, *index, conditions),
                 _ => None,
             }
         }
-        Node::Filter { input, .. } | Node::Sort { input, .. } => indexed(input, expr),
-        Node::Project { input, exprs } => indexed(input, &exprs[*index]),
+        Node::Filter { input, .. } | Node::Sort { input, .. } => indexed(input, expr, context),
+        Node::Project { input, exprs } => indexed(input, &exprs[*index], context),
         Node::Join { kind: Join::Inner, left, right, .. } => match index.checked_sub(left.arity()) {
-            None => indexed(left, expr),
-            Some(index) => indexed(right, &right.column(index)),
+            None => indexed(left, expr, context),
+            Some(index) => indexed(right, &right.column(index), context),
         },
         Node::Join { kind: Join::Left | Join::Semi | Join::Anti, left, .. } if *index < left.arity() => {
-            indexed(left, expr)
+            indexed(left, expr, context)
         }
         // What these add comes behind the columns of their input.
         Node::ProjectSet { input, .. } | Node::Apply { input, .. } | Node::Lateral { left: input, .. }
             if *index < input.arity() =>
         {
-            indexed(input, expr)
+            indexed(input, expr, context)
         }
         Node::Aggregate(aggregate) if aggregate.sets.len() == 1 => {
             let group = aggregate.groups.get(*index)?;
-            indexed(&aggregate.input, group).or_else(|| Some(estimate::rows(&aggregate.input)))
+            indexed(&aggregate.input, group, context).or_else(|| Some(estimate::rows(&aggregate.input)))
         }
         Node::Distinct { input, on } => {
             let is_key = on.iter().any(|key| matches!(key, Expr::Column { index: at, .. } if at == index));
-            is_key.then(|| indexed(input, expr).unwrap_or_else(|| estimate::rows(input)))
+            is_key.then(|| indexed(input, expr, context).unwrap_or_else(|| estimate::rows(input)))
         }
         _ => None,
     }
@@ -167,9 +168,10 @@ fn virtual_indexed(scan: &VirtualScan, index: usize, conditions: &[Expr]) -> Opt
     scan.rows_of_value(index).map(|_| scan.cost(conditions)).filter(|cost| *cost > MADE_AT_ONCE)
 }
 
-fn scan_indexed(scan: &Scan, index: usize, conditions: &[Expr]) -> Option<f64> {
+fn scan_indexed(scan: &Scan, index: usize, conditions: &[Expr], context: &eval::Context<'_>) -> Option<f64> {
     if let Some(members) = &scan.members {
-        let costs = members.tables.iter().map(|member| scan_indexed(&scan.of_member(member), index, conditions));
+        let costs =
+            members.tables.iter().map(|member| scan_indexed(&scan.of_member(member), index, conditions, context));
         return costs.sum();
     }
     let id = scan.table.columns[scan.column(index)?].id;
@@ -178,5 +180,5 @@ fn scan_indexed(scan: &Scan, index: usize, conditions: &[Expr]) -> Option<f64> {
         .indexes
         .iter()
         .any(|index| index.is_whole() && index.columns.first().is_some_and(|column| column.column == id));
-    leads.then(|| bounds::choose(scan, conditions).map_or(0.0, |access| access.cost))
+    leads.then(|| paths_of(scan, conditions, &[]).cheapest(context).map_or(0.0, |(_, cost)| cost))
 }

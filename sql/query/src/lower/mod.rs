@@ -7,6 +7,7 @@
 mod aggregate;
 mod colocation;
 mod expr;
+mod index_order;
 mod join;
 mod lookup;
 mod opaque;
@@ -93,14 +94,32 @@ pub(crate) fn plan(statement: &Arc<Statement>, scope: &Scope, rel: &Rel) -> SqlR
     Ok(single(lower.rel(rel, scope)?.plan))
 }
 
+/// The same for a whole query, whose reader may stop after about `first_rows` rows.
+pub(crate) fn plan_of_query(
+    statement: &Arc<Statement>,
+    rel: &Rel,
+    first_rows: Option<usize>,
+) -> SqlResult<Arc<dyn ExecutionPlan>> {
+    Ok(single(Lower { statement, explain: false }.query(rel, first_rows)?.plan))
+}
+
 /// The same, with notes for EXPLAIN.
-pub(crate) fn plan_with_notes(statement: &Arc<Statement>, rel: &Rel) -> SqlResult<Lowered> {
-    let lower = Lower { statement, explain: true };
-    let Lowered { plan, note } = lower.rel(rel, &Scope::default())?;
+pub(crate) fn plan_with_notes(statement: &Arc<Statement>, rel: &Rel, first_rows: Option<usize>) -> SqlResult<Lowered> {
+    let Lowered { plan, note } = Lower { statement, explain: true }.query(rel, first_rows)?;
     Ok(Lowered { plan: single(plan), note })
 }
 
 impl Lower<'_> {
+    fn query(&self, rel: &Rel, first_rows: Option<usize>) -> SqlResult<Lowered> {
+        let lazy = first_rows.map(|wanted| self.lazily(rel, wanted)).transpose()?.flatten();
+        lazy.map_or_else(|| self.rel(rel, &Scope::default()), Ok)
+    }
+
+    /// What constant expressions are computed with.
+    fn context(&self) -> access::eval::Context<'_> {
+        access::eval::Context { session: &self.statement.eval, params: &[] }
+    }
+
     fn rel(&self, rel: &Rel, scope: &Scope) -> SqlResult<Lowered> {
         types::interrupt::check_now()?;
         let mut lowered = self.node(rel, scope)?;

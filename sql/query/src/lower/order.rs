@@ -41,6 +41,11 @@ impl Lower<'_> {
         fetch: Option<usize>,
         scope: &Scope,
     ) -> SqlResult<Lowered> {
+        if let Some(wanted) = fetch
+            && let Some(lowered) = self.in_index_order(input, keys, wanted)?
+        {
+            return Ok(lowered);
+        }
         let lowered = self.rel(input, scope)?;
         self.sort_plan(lowered, keys, fetch, &input.columns)
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::{eval, partitions};
+use access::partitions;
 use datafusion::physical_plan::{ExecutionPlan, coalesce_partitions::CoalescePartitionsExec};
 use optimizer::{
     expr::remap,
@@ -25,7 +25,7 @@ impl Lower<'_> {
         // The row's key and the table's OID are in no partition key.
         let place = |at: usize| scan.positions.get(at).copied().unwrap_or(usize::MAX);
         over_parent.iter_mut().for_each(|condition| remap(condition, &place));
-        let context = eval::Context { session: &self.statement.eval, params: &[] };
+        let context = self.context();
         let found = partitions::surviving(members, &over_parent.iter().collect::<Vec<_>>(), &context)?;
         let read = |at: usize| self.scan(rel, &scan.of_member(&members.tables[at]), conditions);
         match found.as_slice() {

@@ -32,7 +32,13 @@ impl Lower<'_> {
             Node::Virtual(scan) => self.virtual_table(input, scan, conditions),
             _ => self.rel(input, scope)?,
         };
-        let (pushable, rest): (Vec<Expr>, Vec<Expr>) = conditions.iter().cloned().partition(is_immutable);
+        self.filtered(lowered, input, conditions)
+    }
+
+    /// Applies conditions to the lowered `input`, at the shards where they can be.
+    pub(super) fn filtered(&self, lowered: Lowered, input: &Rel, conditions: &[Expr]) -> SqlResult<Lowered> {
+        let conditions = conditions.iter().filter(|condition| !is_fence(condition));
+        let (pushable, rest): (Vec<Expr>, Vec<Expr>) = conditions.cloned().partition(is_immutable);
         let lowered = self.filter_plan(lowered, pushable, input, true)?;
         self.filter_plan(lowered, rest, input, false)
     }

@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use access::{eval, relation_counts::Counted, rows::wire_span};
+use access::paths::Path;
 use arrow::datatypes::Schema;
-use catalog::{IndexId, SystemColumn, key};
+use catalog::SystemColumn;
 use datafusion::physical_plan::{ExecutionPlan, empty::EmptyExec};
 use fragment::{ScanColumn, ScanLeaf, ScanSpec};
-use functions::RelationUse;
 use optimizer::{
     ir::{Rel, Scan},
     virtual_tables::VirtualScan,
@@ -20,8 +19,11 @@ use super::{Lower, Lowered, Scope, schema_of};
 use crate::{
     explain::Note,
     operators::{OperatorExec, Recursive, Shared, SharedScan, ValuesRows, VirtualRows, batch_of},
-    scan::{Entries, IndexScan, ShardScan, ShardScanExec, bounds},
+    scan::{ENTRIES, IndexScan, ShardScan, ShardScanExec, bounds, paths_of},
 };
+
+/// Spans that are sent to shards as part of a fragment. The coordinator reads more of them a batch at a time.
+const FRAGMENT_SPANS_MAX: usize = 4096;
 
 impl Lower<'_> {
     pub(super) fn unit(&self) -> SqlResult<Lowered> {
@@ -43,33 +45,29 @@ impl Lower<'_> {
             return self.members(rel, scan, members, conditions);
         }
         let table = &scan.table;
-        let access = bounds::choose(scan, conditions)?;
-        if access.spans.is_empty() {
+        // What cannot be computed ahead is left to the rows, and fails if there are any.
+        let cheapest = paths_of(scan, conditions, &[]).cheapest(&self.context());
+        let path = cheapest.map_or_else(|_| Path::full(table), |(path, _)| path);
+        if path.spans.is_empty() {
             return self.empty(rel);
         }
-        if let Some(lowered) = self.inverted_scan(rel, scan, &access, conditions)? {
-            return Ok(lowered);
+        if !path.reads_rows() || path.search.is_some() || path.spans.len() > FRAGMENT_SPANS_MAX {
+            return self.index_scan(rel, scan, path, ENTRIES);
         }
-        let view = &self.statement.view;
-        access.spans.iter().for_each(|span| view.note_read(span.clone()));
-        if !access.is_primary(scan) {
-            let detail = self.explain.then(|| access.describe(scan)).flatten();
-            return self.index_scan(rel, scan, (access.index.id, Entries::Spans(access.spans.into())), detail);
-        }
-        let (columns, counted) = (self.scan_columns(rel, scan)?, access.counted(scan));
-        self.count_scan(counted);
+        self.note_path(scan, &path);
+        let (columns, counted) = (self.scan_columns(rel, scan)?, path.counted(table));
         let spec =
             ScanSpec { table: table.name.clone(), columns, with_key: scan.with_key, spans: Vec::new(), limit: None };
-        let partitions = bounds::partition(&self.statement.queries.client, &access.spans);
+        let partitions = bounds::partition(&self.statement.queries.client, &path.spans);
         let shards = partitions.len();
         let parts = partitions.into_iter().map(|spans| vec![spans]).collect();
-        let shard_scan = ShardScan { tables: vec![table.storage_id], counted: Some(counted), parts };
+        let shard_scan = ShardScan { leaves: 1, counted: Some(counted), parts };
         let leaf = Arc::new(ScanLeaf::new(Arc::new(spec)));
         let plan: Arc<dyn ExecutionPlan> =
             Arc::new(ShardScanExec::new(Arc::clone(self.statement), Arc::new(shard_scan), leaf));
         let note = self.note(|| {
             let mut leaf = Note::titled(format!("Scan on {}", scan_name(scan)));
-            leaf.details.extend(access.describe(scan));
+            leaf.details.extend(bounds::describe(scan, &path));
             let gather = Note::titled("Gather").detail(format!("Shards: {shards}")).metered(&plan);
             gather.with_child(leaf.labelled("Fragment"))
         });
@@ -92,57 +90,41 @@ impl Lower<'_> {
         scan.positions.iter().zip(&rel.columns).map(column).collect()
     }
 
-    /// Rows through an inverted index, if there is one that is better than another access.
-    fn inverted_scan(
-        &self,
-        rel: &Rel,
-        scan: &Scan,
-        other: &bounds::Access<'_>,
-        conditions: &[Expr],
-    ) -> SqlResult<Option<Lowered>> {
-        let Some(inverted) = other.better_inverted(scan, conditions) else { return Ok(None) };
-        let context = eval::Context { session: &self.statement.eval, params: &[] };
-        // What cannot be computed ahead, such as a value that another query is to bring, is left to the rows.
-        let Ok(Some(postings)) = inverted.postings(&scan.table, &context) else { return Ok(None) };
-        postings.spans().for_each(|span| self.statement.view.note_read(span.clone()));
-        let detail = format!("Terms: {}", postings.spans().count());
-        let rows = key::index_spans(&scan.table, key::PRIMARY_INDEX).into_iter().map(wire_span).collect();
-        self.index_scan(rel, scan, (inverted.index, Entries::Postings(postings, rows)), Some(detail)).map(Some)
-    }
-
-    /// Rows through a secondary index.
-    fn index_scan(
-        &self,
-        rel: &Rel,
-        scan: &Scan,
-        (index, entries): (IndexId, Entries),
-        detail: Option<String>,
-    ) -> SqlResult<Lowered> {
-        // The rows that the entries name are read too; which they are is not known yet.
-        self.statement.view.note_rows(&scan.table);
-        let counted = Counted::index(&scan.table, index);
-        self.count_scan(counted);
+    /// Rows that the coordinator reads itself, `first` of them in the first batch.
+    pub(super) fn index_scan(&self, rel: &Rel, scan: &Scan, path: Path, first: usize) -> SqlResult<Lowered> {
+        self.note_path(scan, &path);
+        let note = self.note(|| {
+            let indexes = path.search.as_ref().map_or(std::slice::from_ref(&path.index), |search| &search.indexes);
+            let name = indexes.first().and_then(|index| scan.table.index(*index)).map_or("", |index| &index.name);
+            let mut note = Note::titled(format!("Index Scan using {name} on {}", scan_name(scan)));
+            note.details.extend(bounds::describe(scan, &path));
+            note.details.extend(path.is_backward().then(|| "Direction: backward".to_owned()));
+            note.with_indexes(&scan.table, indexes)
+        });
         let operator = IndexScan {
             statement: Arc::clone(self.statement),
-            storage_id: scan.table.storage_id,
-            entries,
+            counted: path.counted(&scan.table),
+            path,
+            first,
             columns: self.scan_columns(rel, scan)?.into_iter().map(|(_, column)| column).collect(),
             with_key: scan.with_key,
-            counted,
         };
         let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema_of(&rel.columns)));
-        let note = self.note(|| {
-            let name = scan.table.index(index).map_or("", |index| &index.name);
-            let mut note = Note::titled(format!("Index Scan using {name} on {}", scan_name(scan)));
-            note.details.extend(detail);
-            note.metered(&plan)
-        });
-        Ok(Lowered { plan, note })
+        Ok(Lowered { note: self.note(|| note.metered(&plan)), plan })
     }
 
-    /// Counts a scan for the statistics, unless it is only explained.
-    fn count_scan(&self, counted: Counted) {
-        counted.add(&self.statement.eval, RelationUse::Scans, usize::from(!self.explain));
+    /// Notes what a path may read, for SERIALIZABLE, and counts its scan unless it is only explained.
+    fn note_path(&self, scan: &Scan, path: &Path) {
+        let view = &self.statement.view;
+        if path.reads_rows() && path.search.is_none() {
+            path.spans.iter().for_each(|span| view.note_read(span.clone()));
+        } else {
+            // Which rows the entries name is not known yet.
+            view.note_rows(&scan.table);
+        }
+        if !self.explain {
+            path.count_scan(&scan.table, &self.statement.eval);
+        }
     }
 
     pub(super) fn values(&self, rel: &Rel, rows: &[Vec<Expr>]) -> SqlResult<Lowered> {

@@ -64,7 +64,8 @@ impl Subplan {
         let mut answers_each = false;
         rewrite_rel(&mut rel, 0, &mut |expr, _| answers_each |= !columns.is_empty() && is_volatile(expr));
         let columns = columns.into_iter().map(|at| (at, outer[at])).collect();
-        let (kept, runs) = (Kept::of(&rel), AtomicUsize::new(0));
+        let (kept, runs) =
+            (Kept::of(&rel, &access::eval::Context { session: &statement.eval, params: &[] }), AtomicUsize::new(0));
         Self { statement, rel, scope, outer: columns, arity: outer.len(), answers_each, kept, runs }
     }
 

@@ -149,7 +149,7 @@ impl LookupSpec {
 }
 
 /// The condition that an expression has one of some values, which are of its type or integers of another width.
-pub(crate) fn one_of(expr: &Expr, values: impl IntoIterator<Item = Datum>, equal: &'static Function) -> Expr {
+fn one_of(expr: &Expr, values: impl IntoIterator<Item = Datum>, equal: &'static Function) -> Expr {
     let sql_type = SqlType::new(expr.sql_type().oid);
     let list = values.into_iter().filter_map(|value| converted(value, sql_type.oid));
     let list = list.map(|value| constant(value, sql_type)).collect();

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use access::eval;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use futures::StreamExt;
 use optimizer::{
@@ -48,13 +49,13 @@ struct Held {
 
 impl Kept {
     /// `None` for a subquery whose own rows are not worth keeping.
-    pub(super) fn of(rel: &Rel) -> Option<Self> {
+    pub(super) fn of(rel: &Rel, context: &eval::Context<'_>) -> Option<Self> {
         let mut inputs = Vec::new();
         let mut rel = rel.clone();
         if !is_correlated(&mut rel) {
             return None;
         }
-        let rel = divide(without_unread(rel), &[], &mut inputs);
+        let rel = divide(without_unread(rel), &[], &mut inputs, context);
         (!inputs.is_empty()).then(|| Self { rel, inputs, rows: OnceCell::new() })
     }
 
@@ -86,29 +87,29 @@ impl Kept {
 }
 
 /// The relation with its uncorrelated parts taken out; `above` are the correlated conditions over it.
-fn divide(mut rel: Rel, above: &[Expr], inputs: &mut Vec<(usize, Rel)>) -> Rel {
+fn divide(mut rel: Rel, above: &[Expr], inputs: &mut Vec<(usize, Rel)>, context: &eval::Context<'_>) -> Rel {
     if !is_correlated(&mut rel) {
-        return keep(rel, above, inputs);
+        return keep(rel, above, inputs, context);
     }
     if let Node::Filter { input, conditions } = rel.node {
         let (correlated, own): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(has_outer);
         if correlated.is_empty() || own.iter().any(is_volatile) {
-            return divide(*input, &[], inputs).filter(own).filter(correlated);
+            return divide(*input, &[], inputs, context).filter(own).filter(correlated);
         }
-        return divide((*input).filter(own), &correlated, inputs).filter(correlated);
+        return divide((*input).filter(own), &correlated, inputs, context).filter(correlated);
     }
     if matches!(rel.node, Node::Recursive { .. }) {
         return rel;
     }
     for input in rel.inputs_mut() {
         let inner = std::mem::replace(input, Rel::unit());
-        *input = divide(inner, &[], inputs);
+        *input = divide(inner, &[], inputs, context);
     }
     rel
 }
 
-fn keep(mut rel: Rel, above: &[Expr], inputs: &mut Vec<(usize, Rel)>) -> Rel {
-    let leads = |at: usize| indexed(&rel, &rel.column(at)).is_some();
+fn keep(mut rel: Rel, above: &[Expr], inputs: &mut Vec<(usize, Rel)>, context: &eval::Context<'_>) -> Rel {
+    let leads = |at: usize| indexed(&rel, &rel.column(at), context).is_some();
     let has_index = above.iter().any(|condition| columns_of(condition).into_iter().any(leads));
     let mut varies = false;
     rewrite_rel(&mut rel, 0, &mut |expr, _| varies |= is_volatile(expr) || has_effects(expr));

@@ -30,7 +30,7 @@ pub(crate) use dedup::Dedup;
 pub(crate) use each::{Columns, Keep};
 pub(crate) use exec::{Inputs, Operator, OperatorExec, at_once};
 pub(crate) use limit_ties::LimitTies;
-pub(crate) use lookup::{KEPT, KEYS_MAX, Lookup, LookupKey, LookupSpec, one_of};
+pub(crate) use lookup::{KEPT, KEYS_MAX, Lookup, LookupKey, LookupSpec};
 pub(crate) use nested_loop::NestedLoop;
 pub(crate) use one_by_one::one_by_one;
 pub(crate) use plain::PlainExec;

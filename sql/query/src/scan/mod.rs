@@ -3,13 +3,13 @@
 pub(crate) mod bounds;
 mod figures;
 mod index_scan;
-mod keys;
 mod partition;
 mod parts;
 mod sequential;
 mod shard_scan;
 
-pub(crate) use index_scan::{Entries, IndexScan};
+pub(crate) use bounds::paths_of;
+pub(crate) use index_scan::{ENTRIES, IndexScan};
 pub(crate) use parts::{Meeting, ShardScan};
 pub(crate) use sequential::sequential;
 pub(crate) use shard_scan::ShardScanExec;

@@ -178,8 +178,7 @@ impl PartitionReader {
 
     fn request(&self, route: &kv::Route, past_index: u64, part: &Part) -> SqlResult<wire::Fragment> {
         let statement = self.exec.statement();
-        let tables = self.exec.scan().tables.iter().zip(part);
-        let overlay = tables.flat_map(|(table, spans)| statement.view.overlay(*table, spans)).collect();
+        let overlay = part.iter().flat_map(|spans| statement.view.overlay(spans)).collect();
         let plan = with_spans(self.exec.fragment(), &mut part.iter().map(Vec::as_slice))?;
         Ok(wire::Fragment {
             header: Some(wire::Header {

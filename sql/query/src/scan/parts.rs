@@ -9,8 +9,8 @@ pub(crate) type Part = Vec<Vec<wire::Span>>;
 /// What is scanned.
 #[derive(Clone, Debug)]
 pub(crate) struct ShardScan {
-    /// Storage id of each leaf's table, for the own writes laid over the scan.
-    pub tables: Vec<u32>,
+    /// Tables that the fragment reads.
+    pub leaves: usize,
     /// For whom the rows are counted that shards read. Of a join they tell only the sum.
     pub counted: Option<Counted>,
     /// One for each shard.
@@ -68,7 +68,7 @@ impl ShardScan {
     pub(super) fn joined(&self, right: &Self) -> Self {
         let both = |(left, right): (&Part, &Part)| [left.clone(), right.clone()].concat();
         Self {
-            tables: [self.tables.clone(), right.tables.clone()].concat(),
+            leaves: self.leaves + right.leaves,
             counted: None,
             parts: self.parts.iter().zip(&right.parts).map(both).collect(),
         }
@@ -76,9 +76,9 @@ impl ShardScan {
 
     /// Parts in another order; `None` stands for one without rows.
     pub(super) fn arranged(&self, places: &[Option<usize>]) -> Self {
-        let nothing = || vec![Vec::new(); self.tables.len()];
+        let nothing = || vec![Vec::new(); self.leaves];
         let part = |place: &Option<usize>| place.map_or_else(nothing, |at| self.parts[at].clone());
-        Self { tables: self.tables.clone(), counted: self.counted, parts: places.iter().map(part).collect() }
+        Self { leaves: self.leaves, counted: self.counted, parts: places.iter().map(part).collect() }
     }
 }
 

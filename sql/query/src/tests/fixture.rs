@@ -108,6 +108,8 @@ impl Fixture {
 
     pub(super) fn context(&self) -> RunContext {
         RunContext {
+            interprets: false,
+            first_rows: None,
             queries: Arc::clone(&self.queries),
             eval: Arc::clone(&self.eval),
             virtuals: Arc::new(NoVirtuals),

@@ -35,7 +35,7 @@ impl Session {
         if sees_now {
             txn.kv.start_statement();
             if let Work::Keyed(keyed) = &plan.work
-                && keyed.access.reads_rows()
+                && keyed.point.reads_rows()
                 && txn.kv.sees_newest()
             {
                 return Box::pin(self.state.read_row(plan, keyed, params)).await;

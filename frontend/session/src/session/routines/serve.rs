@@ -30,6 +30,9 @@ const PATIENCE: usize = 64;
 /// How much more a batch of one row takes than its row does among others.
 const SMALL_SHARE: usize = 8;
 
+/// Rows that a cursor is planned to give quickly, and reads at first.
+const CURSOR_ROWS: usize = 32;
+
 /// A running query that may call routines.
 pub(in crate::session) struct Served {
     batches: SendableRecordBatchStream,
@@ -66,14 +69,29 @@ impl Session {
         params: &[Datum],
         keys: &[usize],
     ) -> SqlResult<Served> {
-        let context = self.run_context().await?;
+        self.start_lazily((query, None), params, keys).await
+    }
+
+    /// The same for a reader that may stop after about `first_rows` rows.
+    pub(in crate::session) async fn start_lazily(
+        &mut self,
+        (query, first_rows): (&Query, Option<usize>),
+        params: &[Datum],
+        keys: &[usize],
+    ) -> SqlResult<Served> {
+        let context = RunContext { first_rows, ..self.run_context().await? };
         self.start_hoisted(context, query, params, keys).await
     }
 
     /// The same, once it is the query's turn, for whoever takes all rows before anything else happens: with [`Self::serve_all`], if
-    /// routines are called.
-    pub(in crate::session) async fn start_in_turn(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Served> {
-        let context = RunContext { takes_all: true, queues: self.may_queue(), ..self.run_context().await? };
+    /// routines are called. With `interprets`, the row interpreter tries it first.
+    pub(in crate::session) async fn start_in_turn(
+        &mut self,
+        query: &Query,
+        params: &[Datum],
+        interprets: bool,
+    ) -> SqlResult<Served> {
+        let context = RunContext { takes_all: true, interprets, queues: self.may_queue(), ..self.run_context().await? };
         self.start_hoisted(context, query, params, &[]).await
     }
 
@@ -84,19 +102,22 @@ impl Session {
         params: &[Datum],
         keys: &[usize],
     ) -> SqlResult<Served> {
-        let context = RunContext { takes_all: true, one_by_one: true, ..self.run_context().await? };
+        let first_rows = Some(CURSOR_ROWS);
+        let context = RunContext { takes_all: true, one_by_one: true, first_rows, ..self.run_context().await? };
         self.start_hoisted(context, query, params, keys).await
     }
 
     /// Starts a query after the calls whose values its indexes can use.
     async fn start_hoisted(
         &mut self,
-        context: RunContext,
+        mut context: RunContext,
         query: &Query,
         params: &[Datum],
         keys: &[usize],
     ) -> SqlResult<Served> {
         let hoisted = self.hoist_stable_calls(query, params, &context.eval).await?;
+        // Without these calls it may be a query for the row interpreter.
+        context.interprets |= hoisted.is_some();
         let (query, params) = hoisted.as_ref().map_or((query, params), Hoisted::parts);
         self.state.start_in(context, query, params, keys).await
     }

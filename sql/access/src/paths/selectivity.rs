@@ -1,0 +1,159 @@
+//! How many rows lie in a range of an index: by the statistics and the values where both are known, or else by rule of thumb.
+
+use std::ops::Bound;
+
+use catalog::{ColumnId, ColumnStatistics, IndexDescriptor, TableDescriptor};
+use functions::EvalContext;
+use optimizer::optimize::estimate::{table_distinct, table_rows};
+use types::{CastContext, Datum, FormatSettings, SqlType, datetime::Now, text::parse_datum};
+
+use super::ranges::{Limit, Range, Values, order};
+use crate::text::datum_text;
+
+/// The part of the rows that is taken to lie beyond one bound, between two, and in a partial index.
+const ONE_SIDE: f64 = 0.33;
+const BETWEEN: f64 = 0.1;
+const PARTIAL: f64 = 0.1;
+
+/// Distinct values that an expression is taken to have, and elements of an array.
+const EXPRESSION_DISTINCT: f64 = 200.0;
+const ELEMENTS: usize = 10;
+
+/// Values of a list that are looked for among the most common ones. A longer list is taken to hold average values.
+const COMPARED_MAX: usize = 32;
+
+/// Estimates for one index.
+#[derive(Clone, Copy)]
+pub(super) struct Estimate<'t> {
+    pub(super) table: &'t TableDescriptor,
+    pub(super) index: &'t IndexDescriptor,
+}
+
+impl<'t> Estimate<'t> {
+    /// Rows in a range whose values are not known.
+    pub(super) fn generic_rows(self, range: &Range) -> f64 {
+        let counts = range.equal.iter().map(|sought| sought.count().unwrap_or(ELEMENTS) as f64);
+        if range.names_keys(self.index) {
+            return counts.product();
+        }
+        let equal: f64 = counts.enumerate().map(|(at, count)| (count / self.distinct(at)).min(1.0)).product();
+        let limited = match &range.limits[..] {
+            [] | [Limit::NotNull] => 1.0,
+            [Limit::Lower(..) | Limit::Upper(..) | Limit::Around { .. }] => ONE_SIDE,
+            _ => BETWEEN,
+        };
+        self.entries() * equal * limited
+    }
+
+    /// Rows in a range.
+    pub(super) fn rows(self, values: &Values, session: &EvalContext) -> f64 {
+        // Statistics are written in the default formats.
+        let format = FormatSettings { names: session.format.names.clone(), ..FormatSettings::default() };
+        let equal: f64 = values.equal.iter().enumerate().map(|(at, values)| self.equal(at, values, &format)).product();
+        self.entries() * equal * self.limited(values, &format)
+    }
+
+    /// Whether most rows are known to have NULL for a key.
+    pub(super) fn is_mostly_null(self, at: usize) -> bool {
+        self.statistics(at).is_some_and(|(known, _)| known.null_fraction > 0.5)
+    }
+
+    /// Whether the values of the first key were analyzed.
+    pub(super) fn is_analyzed(self) -> bool {
+        self.statistics(0).is_some()
+    }
+
+    fn entries(self) -> f64 {
+        table_rows(self.table) * if self.index.predicate.is_some() { PARTIAL } else { 1.0 }
+    }
+
+    fn statistics(self, at: usize) -> Option<(&'t ColumnStatistics, SqlType)> {
+        let (known, key) = (self.table.statistics.as_ref()?, self.index.columns.get(at)?);
+        let (columns, id) = match key.expression {
+            None => (&known.columns, key.column),
+            Some(_) => {
+                let of_index = known.indexes.iter().find(|index| index.index == self.index.oid)?;
+                (&of_index.keys, ColumnId(u16::try_from(at + 1).ok()?))
+            }
+        };
+        columns.iter().find(|column| column.column == id).zip(key.sql_type(self.table))
+    }
+
+    fn distinct(self, at: usize) -> f64 {
+        let position = self.index.columns.get(at).and_then(|key| self.table.position(key.column));
+        match (self.statistics(at), position) {
+            (Some((known, _)), _) => (known.distinct as f64).max(1.0),
+            (None, Some(position)) => table_distinct(self.table, position),
+            (None, None) => EXPRESSION_DISTINCT,
+        }
+    }
+
+    /// The part of the rows whose key has one of some values.
+    fn equal(self, at: usize, values: &[Datum], format: &FormatSettings) -> f64 {
+        let Some((known, sql_type)) = self.statistics(at).filter(|_| values.len() <= COMPARED_MAX) else {
+            return (values.len() as f64 / self.distinct(at)).min(1.0);
+        };
+        let other = uncommon(known) / (known.distinct as f64 - known.common.len() as f64).max(1.0);
+        let part = |value: &Datum| {
+            if value.is_null() || known.common.is_empty() {
+                return if value.is_null() { known.null_fraction } else { other };
+            }
+            let text = datum_text(value, sql_type, format);
+            known.common.iter().find(|(common, _)| *common == text).map_or(other, |(_, part)| f64::from(*part))
+        };
+        values.iter().map(part).sum::<f64>().min(1.0)
+    }
+
+    /// The part of the rows whose key behind the leading ones lies within the bounds.
+    fn limited(self, values: &Values, format: &FormatSettings) -> f64 {
+        let statistics = self.statistics(values.equal.len());
+        if !values.is_bounded() {
+            return statistics.filter(|_| values.not_null).map_or(1.0, |(known, _)| 1.0 - known.null_fraction);
+        }
+        let known = statistics.and_then(|(known, sql_type)| Distribution { known, sql_type, format }.within(values));
+        let is_open = matches!((&values.lower, &values.upper), (Bound::Unbounded, _) | (_, Bound::Unbounded));
+        known.unwrap_or(if is_open { ONE_SIDE } else { BETWEEN })
+    }
+}
+
+/// The part of the rows that the histogram describes.
+fn uncommon(known: &ColumnStatistics) -> f64 {
+    (1.0 - known.null_fraction - known.common.iter().map(|(_, part)| f64::from(*part)).sum::<f64>()).max(0.0)
+}
+
+/// The most common values of a key and the histogram of the others.
+struct Distribution<'s> {
+    known: &'s ColumnStatistics,
+    sql_type: SqlType,
+    format: &'s FormatSettings,
+}
+
+impl Distribution<'_> {
+    fn within(&self, values: &Values) -> Option<f64> {
+        let (common, bounds) = (&self.known.common, &self.known.bounds);
+        if common.is_empty() && bounds.is_empty() {
+            return None;
+        }
+        let is_below = |value: &Datum| match &values.lower {
+            Bound::Included(lower) => order(value, lower).is_lt(),
+            Bound::Excluded(lower) => order(value, lower).is_le(),
+            Bound::Unbounded => false,
+        };
+        let is_above = |value: &Datum| match &values.upper {
+            Bound::Included(upper) => order(value, upper).is_gt(),
+            Bound::Excluded(upper) => order(value, upper).is_ge(),
+            Bound::Unbounded => false,
+        };
+        let is_inside = |text: &str| self.read(text).is_some_and(|value| !is_below(&value) && !is_above(&value));
+        let of_common: f64 = common.iter().filter(|(text, _)| is_inside(text)).map(|(_, part)| f64::from(*part)).sum();
+        let first = bounds.partition_point(|text| self.read(text).is_some_and(|value| is_below(&value)));
+        let end = bounds.partition_point(|text| self.read(text).is_some_and(|value| !is_above(&value)));
+        // A range between two bounds of the histogram, or beyond them, is taken to hold half a bucket.
+        let buckets = (end.saturating_sub(first) as f64).max(0.5) / bounds.len().max(1) as f64;
+        Some(of_common + uncommon(self.known) * buckets)
+    }
+
+    fn read(&self, text: &str) -> Option<Datum> {
+        parse_datum(SqlType::new(self.sql_type.oid), text, self.format, Now(0), CastContext::Implicit).ok()
+    }
+}

@@ -1,0 +1,67 @@
+//! How much a query may do before it gives up. The unit is one row through one operator, about a third of a microsecond.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use proto::SqlError;
+use types::Datum;
+
+/// Some ten milliseconds of work. Shards read more rows faster, and beside each other.
+const UNITS_MAX: usize = 32_000;
+
+/// A key that a shard sends, a row that is decoded, and a request.
+pub(super) const KEY_COST: usize = 2;
+pub(super) const ROW_COST: usize = 3;
+pub(super) const REQUEST_COST: usize = 12;
+
+/// Bytes that count as one unit. So the budget bounds memory, too.
+pub(super) const UNIT_BYTES: usize = 1024;
+
+/// Why an attempt has ended without rows.
+pub(super) enum Stop {
+    /// The budget is used up, or no index serves these values.
+    TooMany,
+    /// Something could not be computed. The vectorized path decides whether that is the statement's error.
+    Evaluation(SqlError),
+    /// The shards could not be read.
+    Read(SqlError),
+}
+
+pub(super) type Attempt<T> = Result<T, Stop>;
+
+impl From<SqlError> for Stop {
+    fn from(error: SqlError) -> Self {
+        Self::Evaluation(error)
+    }
+}
+
+/// What a part of a query may spend of what all its parts share.
+#[derive(Clone, Copy)]
+pub(super) struct Budget<'b> {
+    spent: &'b AtomicUsize,
+    limit: usize,
+}
+
+impl<'b> Budget<'b> {
+    pub(super) fn new(spent: &'b AtomicUsize) -> Self {
+        Self { spent, limit: UNITS_MAX }
+    }
+
+    pub(super) fn left(self) -> usize {
+        self.limit.saturating_sub(self.spent.load(Ordering::Relaxed))
+    }
+
+    /// At most so many of the units that are left.
+    pub(super) fn part(self, units: usize) -> Self {
+        Self { limit: self.limit - self.left().saturating_sub(units), ..self }
+    }
+
+    pub(super) fn spend(self, units: usize) -> Attempt<()> {
+        let spent = self.spent.fetch_add(units, Ordering::Relaxed) + units;
+        if spent > self.limit { Err(Stop::TooMany) } else { Ok(()) }
+    }
+
+    /// Pays for a row that was made.
+    pub(super) fn spend_row(self, row: &[Datum]) -> Attempt<()> {
+        self.spend(1 + row.iter().map(Datum::heap_bytes).sum::<usize>() / UNIT_BYTES)
+    }
+}

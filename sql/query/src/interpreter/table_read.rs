@@ -1,0 +1,234 @@
+//! Tables in a row plan: read through an access path for each frame, with the requests of all frames under way together.
+
+use std::sync::{Arc, OnceLock};
+
+use access::{
+    eval, partitions,
+    paths::{Answered, Cursor, Entry, Path, Paths, fill},
+};
+use catalog::{
+    SystemColumn, TableDescriptor,
+    row::{RowDecoder, writer_of},
+    system_column::place,
+};
+use functions::RelationUse;
+use futures::{StreamExt, TryStreamExt, stream};
+use optimizer::{
+    expr::remap,
+    ir::{Column, Scan},
+};
+use plan::{Expr, Members};
+use proto::SqlResult;
+use types::Datum;
+
+use super::{
+    budget::{Attempt, KEY_COST, REQUEST_COST, ROW_COST, Stop, UNIT_BYTES},
+    compile::{Goal, Planned},
+    filter::Filter,
+    frames::{Frame, Rows},
+    operator::Operator,
+    run::Run,
+};
+use crate::scan::paths_of;
+
+/// Frames whose requests are under way at once.
+const CONCURRENT_FRAMES: usize = 32;
+
+/// Entries of the first request where all are needed. Each further one asks for four times as many.
+const FIRST_ENTRIES: usize = 128;
+
+/// Entries that are read at least where a condition may leave some out.
+const FILTERED_ENTRIES_MIN: usize = 8;
+
+/// Up to so many rows come in the order of their keys under a LIMIT, too. More come in that of the index, on every page.
+const KEY_ORDER_MAX: usize = 32;
+
+#[derive(Debug)]
+pub(super) struct TableRead {
+    pub(super) scan: Scan,
+    pub(super) columns: Vec<Column>,
+    pub(super) filter: Filter,
+    /// Its order has the keys that the paths give.
+    pub(super) goal: Goal,
+    /// For the table itself. That of a parent only tells which indexes its members will have.
+    pub(super) own: Leaf,
+    /// For each member, made when it is first read; `None` if no index helps there.
+    members: Vec<OnceLock<Option<Leaf>>>,
+    /// The conditions over the parent's row.
+    pruning: Vec<Expr>,
+}
+
+/// One table that holds rows.
+#[derive(Debug)]
+pub(super) struct Leaf {
+    table: Arc<TableDescriptor>,
+    pub(super) paths: Paths,
+    decoder: RowDecoder,
+    /// They stand behind the table's own columns.
+    system: Vec<SystemColumn>,
+}
+
+impl Leaf {
+    fn new(scan: &Scan, conditions: &[Expr], goal: &Goal) -> Option<Self> {
+        let paths = paths_of(scan, conditions, &goal.order);
+        let serves =
+            if goal.order.is_empty() { goal.is_limited || paths.is_narrowed() } else { paths.sorted_keys() > 0 };
+        let (table, width) = (Arc::clone(&scan.table), scan.table.columns.len());
+        let decoder = RowDecoder::new(&table, scan.positions.iter().copied().filter(|at| *at < width)).ok()?;
+        let system =
+            scan.positions.iter().filter_map(|at| SystemColumn::ALL.get(at.checked_sub(width)?)).copied().collect();
+        (serves && table.is_populated()).then_some(Self { table, paths, decoder, system })
+    }
+
+    fn decode(&self, key: &[u8], value: &[u8]) -> SqlResult<Vec<Datum>> {
+        let mut row = self.decoder.decode(value)?;
+        for column in &self.system {
+            row.push(match column {
+                SystemColumn::Ctid => place(key),
+                SystemColumn::Xmin => Datum::Oid(writer_of(value)?),
+                other => other.missing(self.table.oid),
+            });
+        }
+        Ok(row)
+    }
+
+    /// `None` if no index serves these values.
+    pub(super) fn path(&self, goal: &Goal, context: &eval::Context<'_>) -> SqlResult<Option<Path>> {
+        if !goal.order.is_empty() {
+            return self.paths.ordered(context);
+        }
+        Ok(self.paths.narrowest(context)?.or_else(|| goal.is_limited.then(|| Path::full(&self.table))))
+    }
+}
+
+impl TableRead {
+    pub(super) fn planned(scan: Scan, columns: Vec<Column>, conditions: Vec<Expr>, goal: &Goal) -> Option<Planned> {
+        let own = Leaf::new(&scan, &conditions, goal)?;
+        let (rows, sorted, is_narrowest) =
+            (own.paths.generic_rows(), own.paths.sorted_keys(), own.paths.is_ordered_narrowest());
+        let goal = Goal { order: goal.order[..sorted].to_vec(), is_limited: goal.is_limited };
+        let members = scan.members.iter().flat_map(|members| &members.tables).map(|_| OnceLock::new()).collect();
+        let mut pruning = if scan.members.is_some() { conditions.clone() } else { Vec::new() };
+        // The row's key is in no partition key.
+        let place = |at: usize| scan.positions.get(at).copied().unwrap_or(usize::MAX);
+        pruning.iter_mut().for_each(|condition| remap(condition, &place));
+        let read = Self { scan, columns, filter: Filter::new(conditions), goal, own, members, pruning };
+        Some(Planned { operator: Operator::Table(Box::new(read)), rows, sorted, is_narrowest })
+    }
+
+    fn member(&self, members: &Members, at: usize) -> Option<&Leaf> {
+        let leaf = self.members[at].get_or_init(|| {
+            let leaf = Leaf::new(&self.scan.of_member(&members.tables[at]), &self.filter.conditions, &self.goal)?;
+            (leaf.paths.sorted_keys() == self.goal.order.len()).then_some(leaf)
+        });
+        leaf.as_ref()
+    }
+}
+
+/// What a path has led to.
+struct Found {
+    entries: Vec<Entry>,
+    answered: Answered,
+    ended: bool,
+}
+
+impl Run<'_> {
+    /// For each frame, the rows that satisfy the conditions among the first `asked` entries or more.
+    pub(super) async fn table(self, read: &TableRead, frames: &[Frame], asked: Option<usize>) -> Attempt<Vec<Rows>> {
+        let Some(members) = &read.scan.members else {
+            return self.leaf(read, &read.own, frames.iter().collect(), asked).await;
+        };
+        let conditions: Vec<&Expr> = read.pruning.iter().collect();
+        let mut readers: Vec<(usize, usize)> = Vec::new();
+        for (number, frame) in frames.iter().enumerate() {
+            let surviving = partitions::surviving(members, &conditions, &self.context(frame))?;
+            self.budget.spend(surviving.len())?;
+            readers.extend(surviving.into_iter().map(|member| (member, number)));
+        }
+        // One frame reads its members in their own order.
+        if frames.len() > 1 {
+            readers.sort_unstable();
+        }
+        let groups: Vec<&[(usize, usize)]> = readers.chunk_by(|a, b| a.0 == b.0).collect();
+        let mut parts: Vec<Vec<Rows>> = vec![Vec::new(); frames.len()];
+        for group in groups {
+            let leaf = read.member(members, group[0].0).ok_or(Stop::TooMany)?;
+            let own: Vec<&Frame> = group.iter().map(|(_, number)| &frames[*number]).collect();
+            let found = self.leaf(read, leaf, own, asked).await?;
+            group.iter().zip(found).for_each(|((_, number), rows)| parts[*number].push(rows));
+        }
+        frames.iter().zip(parts).map(|(frame, parts)| self.merged(parts, &read.goal.order, frame)).collect()
+    }
+
+    async fn leaf(
+        self,
+        read: &TableRead,
+        leaf: &Leaf,
+        frames: Vec<&Frame>,
+        asked: Option<usize>,
+    ) -> Attempt<Vec<Rows>> {
+        let mut reads = Vec::with_capacity(frames.len());
+        for frame in &frames {
+            self.budget.spend(1)?;
+            let path = leaf.path(&read.goal, &self.context(frame))?.ok_or(Stop::TooMany)?;
+            reads.push(self.entries(read, &leaf.table, path, asked));
+        }
+        let mut found: Vec<Found> = stream::iter(reads).buffered(CONCURRENT_FRAMES).try_collect().await?;
+        let entries: Vec<&mut Entry> = found.iter_mut().flat_map(|found| &mut found.entries).collect();
+        self.budget.spend(entries.len() * ROW_COST)?;
+        fill(self.reader, entries).await.map_err(Stop::Read)?;
+        frames.into_iter().zip(found).map(|(frame, found)| self.decoded(read, leaf, frame, found)).collect()
+    }
+
+    async fn entries(
+        self,
+        read: &TableRead,
+        table: &TableDescriptor,
+        path: Path,
+        asked: Option<usize>,
+    ) -> Attempt<Found> {
+        let (answered, counted, is_ordered) = (path.answered, path.counted(table), !read.goal.order.is_empty());
+        let least =
+            match (is_ordered || !read.goal.is_limited, (0..read.filter.conditions.len()).all(|at| answered.has(at))) {
+                (false, _) if !path.reads_rows() => KEY_ORDER_MAX + 1,
+                (_, false) => FILTERED_ENTRIES_MIN,
+                (_, true) => 0,
+            };
+        let count = asked.map(|asked| asked.max(least));
+        path.count_scan(table, self.session);
+        let (mut cursor, mut entries, mut step) = (Cursor::new(path), Vec::new(), FIRST_ENTRIES);
+        while !cursor.has_ended() && count.is_none_or(|count| entries.len() < count) {
+            // One more than can be paid for tells that there are too many.
+            let more = count.map_or(step, |count| count - entries.len()).min(self.budget.left() / KEY_COST + 1);
+            let batch = cursor.next(self.reader, more, count.is_none()).await.map_err(Stop::Read)?;
+            counted.add(self.session, RelationUse::RowsRead, batch.entries.len());
+            let bytes: usize = batch.entries.iter().flat_map(|(_, row)| row).map(|row| row.len()).sum();
+            let keys = batch.keys_read.max(batch.entries.len());
+            self.budget.spend(batch.requests * REQUEST_COST + keys * KEY_COST + bytes / UNIT_BYTES)?;
+            entries.extend(batch.entries);
+            step = step.saturating_mul(4);
+        }
+        let ended = cursor.has_ended();
+        if !is_ordered && ended && (count.is_none() || entries.len() <= KEY_ORDER_MAX) {
+            entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+        }
+        Ok(Found { entries, answered, ended })
+    }
+
+    fn decoded(self, read: &TableRead, leaf: &Leaf, frame: &Frame, found: Found) -> Attempt<Rows> {
+        let mut rows = Vec::with_capacity(found.entries.len());
+        for (key, value) in found.entries {
+            let Some(value) = value else { continue };
+            self.budget.spend(value.len() / UNIT_BYTES)?;
+            if let Some(profile) = self.profile {
+                profile.add_sent(key.len() + value.len());
+            }
+            let mut row = leaf.decode(&key, &value)?;
+            row.extend(read.scan.with_key.then(|| Datum::Bytes(key[..].into())));
+            if self.holds(&read.filter, |at| found.answered.has(at), frame, &row)? {
+                rows.push(row);
+            }
+        }
+        Ok(Rows { rows, ended: found.ended })
+    }
+}
