@@ -3,6 +3,7 @@
 mod admission;
 mod catalog;
 mod causality;
+mod cliffs;
 mod cluster;
 mod ddl;
 mod dump;

@@ -1,0 +1,94 @@
+"""Runs the shapes on PostgreSQL and on ShardDB at several sizes, and exits with 1 if it finds a cliff or a difference.
+
+On both servers it replaces the database and the role sharddb_cliffs, and drops them at the end.
+"""
+
+import argparse
+import re
+import sys
+from collections.abc import Iterator
+
+import workload
+from report import Case, Measurement, report
+from servers import Run, Session, loaded
+from workload import Shape, Statement
+
+# The schema and the placeholders take fractions of the size, which must be whole.
+ROWS_STEP = 1000
+# A case that has taken this long in every run so far is not repeated after the second: noise no longer matters.
+REPEAT_SECONDS_MAX = 0.1
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="bench/cliffs/run", description=__doc__, allow_abbrev=False)
+    add = parser.add_argument
+    add("--postgresql", required=True, metavar="URL", help="a running PostgreSQL, as a superuser")
+    add("--sharddb", required=True, metavar="URL", help="a running ShardDB, as a superuser")
+    add("--rows", type=int, nargs="+", default=[10_000, 1_000_000], help="sizes of the largest table")
+    add("--shards", type=int, nargs="+", default=[1, 8], help="shards of each table; 1 is a plain table")
+    add("--only", type=re.compile, default="", metavar="REGEX", help="run only shapes whose name matches")
+    add("--seed", type=int, default=1, help="seed of the first variation")
+    add("--variations", type=int, default=4, help="consecutive seeds to run; even seeds bind parameters")
+    add("--runs", type=int, default=5, help="runs of each variation, of which the fastest counts")
+    add("--timeout", type=float, default=1, metavar="SECONDS", help="time after which a statement is cancelled")
+    add("--verbose", action="store_true", help="print every measurement")
+    options = parser.parse_args()
+    if any(rows < ROWS_STEP or rows % ROWS_STEP for rows in options.rows):
+        parser.error(f"--rows must be a positive multiple of {ROWS_STEP}")
+    if min(*options.shards, options.seed, options.variations, options.runs) < 1 or options.timeout <= 0:
+        parser.error("--shards, --seed, --variations, --runs and --timeout must be positive")
+    return options
+
+
+def fastest(session: Session, shape: Shape, statements: list[Statement], runs_max: int) -> Run:
+    """The fastest of some runs, or the first that fails or gives other rows than the one before."""
+    runs = [session.run(statements, shape.needs_transaction)]
+    while len(runs) < runs_max and runs[-1].finished:
+        if len(runs) > 1 and all(run.seconds > REPEAT_SECONDS_MAX for run in runs):
+            break
+        run = session.run(statements, shape.needs_transaction)
+        if run.finished and run.results != runs[0].results:
+            run.error = "a repeated run gives other rows"
+        if run.error:
+            return run
+        runs.append(run)
+    return min(runs, key=lambda run: run.seconds)
+
+
+def measure(options: argparse.Namespace, shapes: list[Shape], rows: int, shards: int) -> Iterator[Measurement]:
+    """Loads one size and layout, and runs all variations of the shapes before and after ANALYZE."""
+    print(f"{len(shapes)} shapes, --rows {rows}, --shards {shards}", file=sys.stderr)
+    with (
+        loaded(options.postgresql, rows, 1, options.timeout) as postgresql,
+        loaded(options.sharddb, rows, shards, options.timeout) as sharddb,
+    ):
+        for analyzed in (False, True):
+            if analyzed:
+                postgresql.analyze()
+                sharddb.analyze()
+            for seed in range(options.seed, options.seed + options.variations):
+                values = postgresql.values(rows, seed)
+                for shape in shapes:
+                    case = Case(shape.name, shards, analyzed, seed, bound=seed % 2 == 0)
+                    statements = shape.fill(values, case.bound)
+                    expected = fastest(postgresql, shape, statements, options.runs)
+                    yield Measurement(case, rows, expected, fastest(sharddb, shape, statements, options.runs))
+
+
+def main() -> None:
+    options = parse_options()
+    shapes = [shape for shape in workload.shapes() if options.only.search(shape.name)]
+    if not shapes:
+        sys.exit("no shape matches --only")
+    measurements = []
+    for shards in sorted(set(options.shards)):
+        for rows in sorted(set(options.rows)):
+            for measurement in measure(options, shapes, rows, shards):
+                measurements.append(measurement)
+                if options.verbose:
+                    print(measurement, flush=True)
+    sys.exit(0 if report(measurements) else 1)
+
+
+if __name__ == "__main__":
+    main()
