@@ -1,8 +1,12 @@
 //! The terms that a text needs to be similar to another, by the operators of pg_trgm.
 //!
-//! Similarity counts the trigrams of words that are padded with blanks, but an index has terms for the unpadded text. So every
-//! padded trigram is assumed to be shared, and only the rest of the required count is wanted. A short text under a low
-//! threshold leaves no rest.
+//! Similarity counts the trigrams of words that are padded with blanks, but an index has terms for the unpadded text.
+//! * A trigram of three letters is a term.
+//! * A text with `" ab"` or `"ab "` has a term that begins with `ab`, unless these are its last two characters. That exception
+//!   holds for one pair of letters at most, so the trigrams of one pair are assumed to be shared.
+//! * Too many terms begin with any one letter, so trigrams such as `"  a"` are all assumed to be shared.
+//!
+//! Only the rest of the required count is wanted. Short words under a low threshold leave no rest.
 //!
 //! Trigrams are compared by their letters. Two different ones with the same checksum, which similarity takes for equal, are not.
 
@@ -23,12 +27,24 @@ pub(super) fn wanted(env: &EvalContext, measure: Measure, query: &str) -> Option
     let Some(shared) = least_shared(&trigrams, measure, measure.threshold(env)) else {
         return Some(Wanted::Any(Vec::new()));
     };
-    let unpadded = trigrams.iter().filter(|trigram| !trigram.contains(&' '));
-    let terms: Vec<Wanted> = unpadded.map(|trigram| Wanted::Term(String::from_iter(trigram).into_bytes())).collect();
-    match shared.saturating_sub(trigrams.len() - terms.len()) {
+    let parts: Vec<Wanted> = trigrams.iter().filter_map(wanted_for).collect();
+    // A pair of letters that both begins and ends words stands for two trigrams.
+    let ends_too = |[blank, a, b]: &[char; 3]| *blank == ' ' && *a != ' ' && trigrams.contains(&[*a, *b, ' ']);
+    let of_last_pair = 1 + usize::from(trigrams.iter().any(ends_too));
+    match shared.saturating_sub(trigrams.len() - parts.len() + of_last_pair) {
         0 => None,
-        1 => Some(Wanted::Any(terms)),
-        count => Some(Wanted::AtLeast(count, terms)),
+        1 => Some(Wanted::Any(parts)),
+        count => Some(Wanted::AtLeast(count, parts)),
+    }
+}
+
+/// What a text with a trigram has, except at its very end; `None` for a trigram of one letter.
+fn wanted_for(trigram: &[char; 3]) -> Option<Wanted> {
+    let letters: String = trigram.iter().filter(|letter| **letter != ' ').collect();
+    match letters.chars().count() {
+        3 => Some(Wanted::Term(letters.into_bytes())),
+        2 => Some(Wanted::Prefix(letters.into_bytes())),
+        _ => None,
     }
 }
 

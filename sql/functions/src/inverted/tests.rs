@@ -133,6 +133,17 @@ proptest! {
     }
 
     #[test]
+    fn trigrams_find_texts_that_share_only_the_ends_of_words(words in vec("[a-fÉ]{2,9}", 1..4), blank in "[ -]") {
+        let start = |word: &String| word.chars().take(2).collect::<String>();
+        let end = |word: &String| word.chars().skip(word.chars().count() - 2).collect::<String>();
+        let starts: Vec<String> = words.iter().map(start).collect();
+        let both: Vec<String> = words.iter().map(|word| format!("{}{}", start(word), end(word))).collect();
+        for text in [starts, both] {
+            check(Terms::Trigrams, (Oid::TEXT, &text.join(blank.as_str())), (Oid::TEXT, &words.join(" ")));
+        }
+    }
+
+    #[test]
     fn lexemes_find_every_match(words in vec(word(), 0..5), query in query()) {
         let vector: Vec<String> = words.iter().zip(1..).map(|(word, at)| format!("{word}:{at}A")).collect();
         check(Terms::Lexemes, (Oid::TSVECTOR, &vector.join(" ")), (Oid::TSQUERY, &query));
@@ -184,6 +195,9 @@ fn what_lacks_a_term_is_left_out() {
     assert!(!found(Terms::Trigrams, "textlike", Datum::text("shard"), Datum::text("%hare%")));
     // One trigram in common is too few.
     assert!(!found(Terms::Trigrams, "similarity_op", Datum::text("xxa42xx"), Datum::text("c4ca4238a0b8")));
+    // The padded trigrams of these two words alone would reach the threshold.
+    assert!(!found(Terms::Trigrams, "similarity_op", Datum::text("1234"), Datum::text("quartely budget")));
+    assert!(!found(Terms::Trigrams, "similarity_op", Datum::text("1234"), Datum::text("house")));
     assert!(!found(Terms::Trigrams, "word_similarity_commutator_op", Datum::text("a post"), Datum::text("postgres")));
     let json = || value(Oid::JSONB, r#"{"a": 1, "b": [{"c": 2}]}"#);
     assert!(!found(Terms::Members, "jsonb_path_match_opr", json(), value(Oid::JSONPATH, "$.a == 2 || 1 == $.b.c")));

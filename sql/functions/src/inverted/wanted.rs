@@ -25,7 +25,7 @@ pub enum Wanted {
     All(Vec<Wanted>),
     /// One of these; no value has one of none.
     Any(Vec<Wanted>),
-    /// At least so many of these, which all differ. The count is from 2 to their number.
+    /// At least so many of these; one that is listed twice counts twice. The count is from 2 to their number.
     AtLeast(usize, Vec<Wanted>),
 }
 
