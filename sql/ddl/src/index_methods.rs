@@ -9,7 +9,7 @@ use proto::{ClusterVersion, Notice, SqlState};
 
 use crate::Changes;
 
-/// Before it, a node may write rows without knowing the terms of `gist_trgm_ops`.
+/// Before it, a node may write rows without knowing the terms of ranges, ltree and `gist_trgm_ops`.
 const INVERTED_GIST: ClusterVersion = ClusterVersion(2);
 
 impl Changes<'_> {
@@ -38,7 +38,7 @@ impl Changes<'_> {
         }
         let detail = format!("Access method \"{}\" stores no entries for these keys.", index.method.name());
         let hint =
-            "Use btree for equality, ranges of values and order, or gin for arrays, jsonb, text search and trigrams.";
+            "Use btree for comparisons and order, gist for range types and ltree, or gin for arrays, jsonb and text.";
         let mut notice =
             Notice::warning(SqlState::Warning, format!("index \"{}\" will not speed up queries", index.name));
         notice.message = notice.message.with_detail(detail).with_hint(hint);

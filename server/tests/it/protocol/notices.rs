@@ -42,12 +42,13 @@ fn an_index_that_no_query_can_use_is_created_with_a_warning() {
         return;
     }
     let mut raw = server.session();
-    let exclusion = "create table t (n int, span int4range, words tsvector, exclude using gist (span with &&))";
+    let exclusion =
+        "create table t (n int, spot point, span int4range, words tsvector, exclude using gist (span with &&))";
     assert_eq!(tags(&raw.query(exclusion)), "CZ");
-    for usable in ["btree (n)", "hash (n)", "gin (words)", "gist (words)"] {
+    for usable in ["btree (n)", "hash (n)", "gin (words)", "gist (words)", "gist (span)"] {
         assert_eq!(tags(&raw.query(&format!("create index on t using {usable}"))), "CZ", "{usable}");
     }
-    for (method, key, how) in [("gist", "span", ""), ("spgist", "span", ""), ("brin", "n", "concurrently")] {
+    for (method, key, how) in [("gist", "spot", ""), ("spgist", "span", ""), ("brin", "n", "concurrently")] {
         let answers = raw.query(&format!("create index {how} by_{method} on t using {method} ({key})"));
         assert_eq!(tags(&answers), "NCZ", "{method}");
         assert_eq!(answers[0].field(b'S').as_deref(), Some("WARNING"));

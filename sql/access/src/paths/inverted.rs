@@ -1,6 +1,6 @@
 //! What a condition asks of an inverted index.
 
-use catalog::{IndexId, IndexState, TableDescriptor, key};
+use catalog::{IndexId, IndexMethod, IndexState, TableDescriptor, key};
 use functions::{
     Function,
     inverted::{Terms, Wanted},
@@ -36,6 +36,10 @@ impl TermTest {
         for index in ready.filter(|index| indexed.has_all(index, given)) {
             for (key, (column, own)) in index.columns.iter().zip(indexed.keys(index)?).enumerate() {
                 let Some(terms) = Terms::of_key(indexed.table, column) else { continue };
+                // A gin index gets such a key only by a change of its column's type, and release 0.1.0 wrote no entries for it.
+                if matches!(terms, Terms::Cells | Terms::LabelPath) && index.method != IndexMethod::Gist {
+                    continue;
+                }
                 for (side, subject, value) in [(0, left, right), (1, right, left)] {
                     if terms.serve(operator, side) && own.is(Key::of(subject)) && binder::is_constant(value) {
                         return Some(Self { index: index.id, key, terms, operator, side, value: value.clone() });
@@ -64,6 +68,7 @@ fn lists_of(wanted: &Wanted, prefix: &[u8]) -> Formula<List> {
     match wanted {
         Wanted::Term(term) => one(key::term_span(prefix, term)),
         Wanted::Prefix(start) => one(key::terms_span(prefix, start)),
+        Wanted::Between(low, high) => one((key::term_span(prefix, low).0, key::term_span(prefix, high).1)),
         Wanted::All(parts) => Formula::All(each(parts)),
         Wanted::Any(parts) => Formula::Any(each(parts)),
         Wanted::AtLeast(count, parts) => Formula::AtLeast(*count, each(parts)),

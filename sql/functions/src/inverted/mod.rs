@@ -10,6 +10,8 @@
 //! Does not: make keys (see `key::term_key`); read entries.
 
 mod json_path;
+mod label_paths;
+mod ranges;
 mod similar;
 mod terms;
 #[cfg(test)]
@@ -34,6 +36,10 @@ pub enum Terms {
     Members,
     /// Of a text: every three characters in a row, in lower case.
     Trigrams,
+    /// Of a range or multirange: the cells of a grid that cover it.
+    Cells,
+    /// Of an ltree: all its labels as one term.
+    LabelPath,
 }
 
 impl Terms {
@@ -45,6 +51,8 @@ impl Terms {
             }
             Oid::TSVECTOR => Some(Self::Lexemes),
             Oid::JSONB | Oid::HSTORE => Some(Self::Members),
+            Oid::LTREE => Some(Self::LabelPath),
+            other if other.range_subtype().is_some() || other.range_of_multirange().is_some() => Some(Self::Cells),
             other => other.element_type().map(|_| Self::Elements),
         }
     }

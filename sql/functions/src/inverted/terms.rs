@@ -4,7 +4,8 @@ use proto::{SqlError, SqlResult};
 use serde_json::Value;
 use types::{ArrayValue, Datum, Extended, Oid, SqlType, case::lower, extended::Hstore};
 
-use super::{TERM_BYTES_MAX, Terms, cut};
+use super::{TERM_BYTES_MAX, Terms, cut, label_paths, ranges};
+use crate::{range::Spans, value::Arg};
 
 /// What a term of [`Terms::Members`] begins with.
 const KEY: u8 = 0;
@@ -16,6 +17,7 @@ impl Terms {
     /// # Errors
     /// 0A000 for elements of a type without an order.
     pub fn of_value(self, value: &Datum) -> SqlResult<Vec<Vec<u8>>> {
+        let mismatch = || SqlError::internal("a value of another type than its inverted index has");
         let mut terms = match (self, value) {
             (_, Datum::Null) => Vec::new(),
             (Self::Lexemes, Datum::Extended(Extended::SearchVector(vector))) => {
@@ -30,7 +32,9 @@ impl Terms {
                 store.pairs().iter().map(|(key, _)| member_key(key)).chain(pairs(store)).collect()
             }
             (Self::Trigrams, Datum::Text(text)) => trigrams(text),
-            _ => return Err(SqlError::internal("a value of another type than its inverted index has")),
+            (Self::Cells, _) => ranges::terms(Spans::get(value).ok_or_else(mismatch)?)?,
+            (Self::LabelPath, Datum::Extended(Extended::Ltree(path))) => vec![label_paths::term(path)],
+            _ => return Err(mismatch()),
         };
         terms.sort_unstable();
         terms.dedup();

@@ -20,6 +20,7 @@ fn has(terms: &[Vec<u8>], wanted: &Wanted) -> bool {
     match wanted {
         Wanted::Term(term) => terms.contains(term),
         Wanted::Prefix(start) => terms.iter().any(|term| term.starts_with(start)),
+        Wanted::Between(low, high) => terms.iter().any(|term| low <= term && term <= high),
         Wanted::All(parts) => parts.iter().all(|part| has(terms, part)),
         Wanted::Any(parts) => parts.iter().any(|part| has(terms, part)),
         Wanted::AtLeast(count, parts) => parts.iter().filter(|part| has(terms, part)).count() >= *count,
@@ -29,7 +30,13 @@ fn has(terms: &[Vec<u8>], wanted: &Wanted) -> bool {
 /// Tries every operator between the two types that the terms serve, from either side.
 fn check(terms: Terms, (key_type, key): (Oid, &str), (other_type, other): (Oid, &str)) {
     let (key, other) = (value(key_type, key), value(other_type, other));
-    let takes = |declared: Oid, given: Oid| declared == given || (declared == Oid::ANYARRAY && given == TEXTS);
+    let takes = |declared: Oid, given: Oid| match declared {
+        Oid::ANYARRAY => given == TEXTS,
+        Oid::ANYRANGE => given.range_subtype().is_some(),
+        Oid::ANYMULTIRANGE => given.range_of_multirange().is_some(),
+        Oid::ANYELEMENT => matches!(given, Oid::INT4 | Oid::NUMERIC),
+        _ => declared == given,
+    };
     let mut tried = 0;
     for (operator, indexed) in operators().flat_map(|operator| [(operator, 0), (operator, 1)]) {
         let fits = || takes(operator.args[indexed], key_type) && takes(operator.args[1 - indexed], other_type);
@@ -88,6 +95,25 @@ fn json() -> impl Strategy<Value = String> {
 fn store() -> impl Strategy<Value = String> {
     let pair = (word(), select(&["1", "2", "NULL"][..])).prop_map(|(key, value)| format!("{key}=>{value}"));
     vec(pair, 0..4).prop_map(|all| all.join(","))
+}
+
+/// Near to each other, near the borders of cells, or anywhere.
+fn bound() -> impl Strategy<Value = i32> {
+    prop_oneof![-20..20_i32, 4080..4110_i32, -2_000_000_000..2_000_000_000_i32]
+}
+
+fn range() -> impl Strategy<Value = String> {
+    (bound(), bound(), 0..8_u8).prop_map(|(a, b, form)| {
+        let (low, high) = (a.min(b), a.max(b));
+        match form {
+            0 => "empty".to_owned(),
+            1 => format!("(,{high})"),
+            2 => format!("({low},)"),
+            3 => format!("[{low},{low}]"),
+            4 => format!("({low},{high}]"),
+            _ => format!("[{low},{high})"),
+        }
+    })
 }
 
 /// A condition of a JSON path whose operands begin at `head`.
@@ -150,6 +176,32 @@ proptest! {
     }
 
     #[test]
+    fn cells_find_every_match(key in range(), other in range(), more in range(), element in bound()) {
+        let (element, several) = (element.to_string(), format!("{{{other},{more}}}"));
+        for (range_type, subtype) in [(Oid::INT4RANGE, Oid::INT4), (Oid::NUMRANGE, Oid::NUMERIC)] {
+            for other in [(range_type, &*other), (range_type, &*key), (subtype, &*element)] {
+                check(Terms::Cells, (range_type, &key), other);
+            }
+        }
+        check(Terms::Cells, (Oid::INT4RANGE, &key), (Oid::INT4MULTIRANGE, &several));
+        for other in [(Oid::INT4RANGE, &*key), (Oid::INT4, &*element)] {
+            check(Terms::Cells, (Oid::INT4MULTIRANGE, &several), other);
+        }
+    }
+
+    #[test]
+    fn label_paths_find_every_match(
+        key in vec(word(), 0..4),
+        other in vec(word(), 0..3),
+        items in vec(select(&["a", "ab", "a*", "A@", "!b", "a|b", "a{0,1}", "*"][..]), 1..4),
+    ) {
+        let (key, other, pattern) = (key.join("."), other.join("."), items.join("."));
+        for other in [(Oid::LTREE, &*other), (Oid::LTREE, &*key), (Oid::LQUERY, &*pattern)] {
+            check(Terms::LabelPath, (Oid::LTREE, &key), other);
+        }
+    }
+
+    #[test]
     fn elements_find_every_match(key in array(), other in array()) {
         check(Terms::Elements, (TEXTS, &key), (TEXTS, &other));
     }
@@ -199,6 +251,10 @@ fn what_lacks_a_term_is_left_out() {
     assert!(!found(Terms::Trigrams, "similarity_op", Datum::text("1234"), Datum::text("quartely budget")));
     assert!(!found(Terms::Trigrams, "similarity_op", Datum::text("1234"), Datum::text("house")));
     assert!(!found(Terms::Trigrams, "word_similarity_commutator_op", Datum::text("a post"), Datum::text("postgres")));
+    assert!(!found(Terms::Cells, "range_contains_elem", value(Oid::INT4RANGE, "[800,810)"), Datum::Int4(775)));
+    assert!(!found(Terms::Cells, "range_overlaps", value(Oid::NUMRANGE, "[1,2)"), value(Oid::NUMRANGE, "[50,)")));
+    assert!(!found(Terms::LabelPath, "ltree_risparent", value(Oid::LTREE, "a70.b"), value(Oid::LTREE, "a7")));
+    assert!(!found(Terms::LabelPath, "ltq_regex", value(Oid::LTREE, "a.c"), value(Oid::LQUERY, "a.b.*")));
     let json = || value(Oid::JSONB, r#"{"a": 1, "b": [{"c": 2}]}"#);
     assert!(!found(Terms::Members, "jsonb_path_match_opr", json(), value(Oid::JSONPATH, "$.a == 2 || 1 == $.b.c")));
     assert!(!found(Terms::Members, "jsonb_path_exists_opr", json(), value(Oid::JSONPATH, "$.b[*] ? (@.c == 1)")));

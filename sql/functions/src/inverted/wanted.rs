@@ -6,7 +6,7 @@ use types::{
     textsearch::{Item, TsQuery},
 };
 
-use super::{Terms, json_path, similar, terms};
+use super::{Terms, json_path, label_paths, ranges, similar, terms};
 use crate::{EvalContext, Function, extension::trigram::Measure};
 
 /// Terms that are looked for at once. Each costs a request, and this bounds how deep a [`Wanted`] is, too.
@@ -21,6 +21,8 @@ pub enum Wanted {
     Term(Vec<u8>),
     /// One that begins so.
     Prefix(Vec<u8>),
+    /// One from the first to the second, both included, in the order of their bytes.
+    Between(Vec<u8>, Vec<u8>),
     /// All of these; never empty.
     All(Vec<Wanted>),
     /// One of these; no value has one of none.
@@ -49,6 +51,11 @@ enum Question {
     IsSimilar(Measure),
     MatchesPath,
     HasPath,
+    Lies(ranges::Relation),
+    IsAncestor,
+    IsDescendant,
+    IsSamePath,
+    MatchesLabels,
 }
 
 impl Terms {
@@ -86,6 +93,13 @@ impl Terms {
             (Question::IsSimilar(measure), Datum::Text(query)) => similar::wanted(env, measure, query),
             (Question::MatchesPath, Datum::Extended(Extended::JsonPath(path))) => json_path::wanted_to_match(&path.0),
             (Question::HasPath, Datum::Extended(Extended::JsonPath(path))) => json_path::wanted_to_exist(&path.0),
+            (Question::Lies(relation), _) => ranges::wanted(relation, other)?,
+            (Question::IsAncestor, Datum::Extended(Extended::Ltree(path))) => Some(label_paths::ancestors(path)),
+            (Question::IsDescendant, Datum::Extended(Extended::Ltree(path))) => label_paths::descendants(path),
+            (Question::IsSamePath, Datum::Extended(Extended::Ltree(path))) => {
+                Some(Wanted::Term(label_paths::term(path)))
+            }
+            (Question::MatchesLabels, Datum::Extended(Extended::Lquery(_))) => label_paths::matching(other),
             _ => None,
         })
     }
@@ -111,6 +125,11 @@ impl Terms {
             | (Self::Trigrams, "strict_word_similarity_commutator_op", 0) => {
                 Question::IsSimilar(Measure::StrictWordSimilarity)
             }
+            (Self::Cells, ..) => Question::Lies(ranges::Relation::of(operator, indexed)?),
+            (Self::LabelPath, "ltree_isparent", 0) | (Self::LabelPath, "ltree_risparent", 1) => Question::IsAncestor,
+            (Self::LabelPath, "ltree_risparent", 0) | (Self::LabelPath, "ltree_isparent", 1) => Question::IsDescendant,
+            (Self::LabelPath, "ltree_eq", _) => Question::IsSamePath,
+            (Self::LabelPath, "ltq_regex", 0) | (Self::LabelPath, "ltq_rregex", 1) => Question::MatchesLabels,
             _ => return None,
         })
     }
