@@ -20,6 +20,7 @@ mod one_phase;
 mod online_ddl;
 mod parallel_commit;
 mod pipelined_inserts;
+mod ports;
 mod privileges;
 mod process;
 mod protocol;

@@ -10,6 +10,8 @@ use std::{
 
 use tempfile::TempDir;
 
+use crate::ports;
+
 /// A data directory that is removed when nobody uses it any more.
 pub(crate) type Directory = Arc<TempDir>;
 
@@ -41,12 +43,12 @@ pub(crate) fn command() -> Command {
     command
 }
 
-/// Arguments that start a server in a directory on free ports.
+/// Arguments that start a server in a directory, on ports that stay reserved when it stops.
 pub(crate) fn start_arguments(data: &Path) -> Vec<String> {
     let data = data.to_str().expect("a path in UTF-8");
-    let free = "127.0.0.1:0";
-    let arguments =
-        ["start", "--data", data, "--sql-addr", free, "--rpc-addr", free, "--http-addr", free, "--cache-mb", "64"];
+    let (sql, rpc, http) = (ports::reserve(), ports::reserve(), ports::reserve());
+    let arguments: [&str; 11] =
+        ["start", "--data", data, "--sql-addr", &sql, "--rpc-addr", &rpc, "--http-addr", &http, "--cache-mb", "64"];
     arguments.map(str::to_owned).to_vec()
 }
 

@@ -1,9 +1,12 @@
 //! Nodes that join.
 
-use std::{net::TcpListener, thread, time::Duration};
+use std::{thread, time::Duration};
 
 use super::{Cluster, client, rpc_address};
-use crate::process::{Directory, Process, command, data, directory, start_arguments};
+use crate::{
+    ports,
+    process::{Directory, Process, command, data, directory, start_arguments},
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_there_before_a_node_came_is_there_with_it() {
@@ -34,7 +37,7 @@ async fn what_was_there_before_a_node_came_is_there_with_it() {
 
 #[test]
 fn nodes_started_at_once_wait_for_their_founder() {
-    let free = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address").to_string();
+    let free = ports::reserve();
     let joining = [(); 2].map(|()| {
         let founder = free.clone();
         let join = move || Process::start_with(directory(), &["--join", &founder]);
@@ -84,7 +87,7 @@ fn nodes_that_all_have_other_addresses_find_each_other() {
         node.wait().1
     });
     let mut places: Vec<Directory> = places.collect();
-    let free = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address").to_string();
+    let free = ports::reserve();
     // The last one is where the others are told to ask; it is told nothing itself.
     let (known, address) = (places.remove(2), free.clone());
     let known = thread::Builder::new().spawn(move || start_at(known, &address)).expect("a thread");

@@ -1,9 +1,12 @@
 //! What is refused, and how that is said.
 
-use std::{fs, net::TcpListener};
+use std::fs;
 
 use super::{Cluster, client, rpc_address, said};
-use crate::process::{Process, command, data, directory, refusal, start_arguments};
+use crate::{
+    ports,
+    process::{Process, command, data, directory, refusal, start_arguments},
+};
 
 #[test]
 fn commands_say_what_is_wrong() {
@@ -15,7 +18,7 @@ fn commands_say_what_is_wrong() {
         assert_eq!(output.status.code(), Some(1));
         said(&output)
     };
-    let free = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address").to_string();
+    let free = ports::reserve();
     assert!(run(&free).contains(&format!("could not connect to {free}")));
     assert!(run("no address").contains("is neither an address"));
     let rpc = rpc_address(&cluster.nodes[0]);

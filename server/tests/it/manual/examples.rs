@@ -8,6 +8,7 @@ use std::{collections::HashMap, fs, process::Output, sync::Arc};
 use super::{Block, Page};
 use crate::{
     cluster::{Cluster, rpc_address, said},
+    ports,
     process::{Directory, Process, command, directory},
     psql::psql,
 };
@@ -86,7 +87,7 @@ impl Reader {
         for (flag, variable, default) in ADDRESSES {
             let address = words.iter().position(|word| *word == flag).and_then(|at| words.drain(at..at + 2).nth(1));
             named.push(address.map_or(default, port).to_owned());
-            command.env(variable, "127.0.0.1:0");
+            command.env(variable, ports::reserve());
         }
         command.args(words.iter().map(|word| self.with_real_ports(word)));
         command.env("SHARDDB_CACHE_MB", "64").current_dir(self.directory.path());

@@ -1,11 +1,12 @@
 //! Data directories that a release has written, killed in the middle of work.
 
-use std::{fs, io::Read, net::TcpListener, path::Path, process::Command, sync::Arc, thread};
+use std::{fs, io::Read, path::Path, process::Command, sync::Arc, thread};
 
 use proto::ClusterVersion;
 
 use crate::{
     cluster::{Cluster, eventually, metric},
+    ports,
     process::{Directory, Process, command, directory, start_arguments},
     psql::psql,
 };
@@ -60,7 +61,7 @@ fn is_upgraded(node: &Process) -> bool {
 #[test]
 fn the_data_of_one_node_opens_whole() {
     let Some(folder) = super::folder().map(|folder| folder.join("format-2")) else { return };
-    let node = start(&unpack(&folder.join("one-node.tar.xz")), 1, "127.0.0.1:0");
+    let node = start(&unpack(&folder.join("one-node.tar.xz")), 1, &ports::reserve());
     check(&folder, &node);
     eventually("the version is raised", || is_upgraded(&node));
 }
@@ -71,7 +72,8 @@ fn the_data_of_three_nodes_opens_whole_and_the_version_rises_with_the_last_node(
     let place = unpack(&folder.join("three-nodes.tar.xz"));
     let files =
         |name: &str| [1, 2, 3].map(|node| fs::read_to_string(place.path().join(format!("n{node}/{name}"))).ok());
-    eventually("the nodes' ports are free", || RPC_ADDRESSES.iter().all(|address| TcpListener::bind(address).is_ok()));
+    let is_free = |address: &str| ports::is_free(address.parse().expect("an address"));
+    eventually("the nodes' ports are free", || RPC_ADDRESSES.into_iter().all(is_free));
     let mut nodes = start_together(&place, 2);
     check(&folder, &nodes[1]);
     assert!(!nodes.iter().any(is_upgraded), "node 3 may come back with the old binary");
