@@ -185,7 +185,7 @@ impl Txn {
     /// Takes out what a commit is about.
     pub(crate) fn take_changes(&mut self) -> Changes {
         let writes = self.buffer.take_all().into_iter().map(|write| with_grant(&mut self.locks, write)).collect();
-        let locked = |(key, Grant { version, tenure })| kv::LockedKey { key, locked_version: version, tenure };
+        let locked = |(key, Grant { version, tenure, .. })| kv::LockedKey { key, locked_version: version, tenure };
         let mut locked: Vec<kv::LockedKey> = std::mem::take(&mut self.locks).into_iter().map(locked).collect();
         locked.sort_unstable_by(|a, b| a.key.cmp(&b.key));
         Changes { writes, locked }
@@ -202,7 +202,7 @@ pub(crate) struct Changes {
 /// A write as requests carry it, with the lock on its key, which is taken out.
 pub(crate) fn with_grant(locks: &mut AHashMap<Bytes, Grant>, (key, buffered): (Bytes, Buffered)) -> kv::Write {
     let other = if buffered.guarded { Grant::ELSEWHERE } else { Grant::default() };
-    let Grant { version, tenure } = locks.remove(&key).unwrap_or(other);
+    let Grant { version, tenure, .. } = locks.remove(&key).unwrap_or(other);
     kv::Write { key, value: buffered.value, locked_version: version, tenure }
 }
 

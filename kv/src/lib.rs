@@ -63,7 +63,7 @@ pub use pipelined_inserts::NewKey;
 pub use prepared::{Preparation, Standing};
 pub use retry::Attempts;
 pub use router::{RangeMap, Route};
-pub use row_size::ROW_BYTES_MAX;
+pub use row_size::{ROW_BYTES_MAX, check as check_row_size};
 pub use scan::{KeyValue, ScanOptions, Scanner};
 pub use sessions::SessionsHost;
 pub use snapshot_reader::SnapshotReader;

@@ -49,11 +49,13 @@ pub(crate) struct Grant {
     pub(crate) version: u64,
     /// The tenure in which it was granted last.
     pub(crate) tenure: u64,
+    /// First byte of the newest value when it was granted last; 0 if there was none.
+    format: u8,
 }
 
 impl Grant {
     /// Of a key that another key's lock protects.
-    pub(crate) const ELSEWHERE: Self = Self { version: LOCKED_ELSEWHERE, tenure: 0 };
+    pub(crate) const ELSEWHERE: Self = Self { version: LOCKED_ELSEWHERE, tenure: 0, format: 0 };
 
     /// Whether the key has changed since, if this is its newest version now. None is left of one that was deleted once that
     /// is long ago.
@@ -100,6 +102,15 @@ impl Txn {
                 }
                 Some(reason) => self.client.reroute(&mut attempts, reason).await?,
             }
+        }
+    }
+
+    /// The first byte of a locked key's value, with which every stored encoding names its format; 0 if there is no value. `None` if
+    /// that is not known without a read.
+    pub fn locked_format(&self, key: &Bytes) -> Option<u8> {
+        match self.buffer.get(key) {
+            Some(own) => Some(own.as_deref().map_or(0, format_of)),
+            None => self.locks.get(key).map(|grant| grant.format),
         }
     }
 
@@ -192,9 +203,10 @@ impl Txn {
         }
         let newest = row.newest.unwrap_or_default();
         self.observed = self.observed.max(Timestamp(newest.commit_ts));
+        let format = format_of(&newest.value);
         let was_held = match self.locks.entry(key.clone()) {
             Entry::Vacant(free) => {
-                free.insert(Grant { version: newest.commit_ts, tenure });
+                free.insert(Grant { version: newest.commit_ts, tenure, format });
                 false
             }
             Entry::Occupied(held) => {
@@ -202,7 +214,7 @@ impl Txn {
                 if grant.tenure != tenure && grant.is_outdated(newest.commit_ts) {
                     return Err(Error::Conflict { key: key.clone() });
                 }
-                grant.tenure = tenure;
+                (grant.tenure, grant.format) = (tenure, format);
                 true
             }
         };
@@ -213,6 +225,10 @@ impl Txn {
         let value = newest.present.then_some(newest.value);
         Ok(LockedRow { locked: true, value, newer_than_snapshot, was_held })
     }
+}
+
+fn format_of(value: &[u8]) -> u8 {
+    value.first().copied().unwrap_or(0)
 }
 
 fn lock_request(keys: Vec<Bytes>, lock: RowLock, beside: u64) -> request::Body {

@@ -1,4 +1,4 @@
-//! The largest row. A row travels whole: in one request, one log entry and one write to the storage engine.
+//! The largest row. A key and its value travel whole: in one request, one log entry and one write to the storage engine.
 
 use proto::SqlState;
 
@@ -8,7 +8,7 @@ use crate::{Error, Result};
 pub const ROW_BYTES_MAX: usize = 260 << 20;
 
 /// 54000 for a row that is too large, before any of it is sent.
-pub(crate) fn check(bytes: usize) -> Result<()> {
+pub fn check(bytes: usize) -> Result<()> {
     if bytes <= ROW_BYTES_MAX {
         return Ok(());
     }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use proto::{TxnId, kv};
 
 use crate::{
-    Client, OwnWrites, Result, ScanOptions, Txn,
+    Client, OwnWrites, Result, ScanOptions, Scanner, SnapshotPin, Txn,
     as_of::ReadAt,
     reads::{fetch_missing, point_span},
     scan::{KeyValue, covered, fetch_with_own},
@@ -30,6 +30,24 @@ impl Txn {
         let read_ts = self.snapshot().await?.0;
         let reads = self.tracks_reads().then(Arc::default);
         Ok(SnapshotReader { client: self.client.clone(), at: self.read_at(read_ts), own, reads })
+    }
+
+    /// A reader as of the same moment as a scan, own writes included. What it reads is not validated for SERIALIZABLE.
+    pub fn reader_beside(&self, scanner: &Scanner) -> SnapshotReader {
+        self.untracked_reader(scanner.read_ts)
+    }
+
+    /// The same for what is committed now, whatever the transaction's snapshot. It is good for as long as the pin lives.
+    pub async fn newest_reader(&mut self) -> Result<(SnapshotReader, SnapshotPin)> {
+        let now = self.client.timestamp().await?;
+        // The commit lands above what the reader sees.
+        self.begin_at(now);
+        let read_ts = now.max(self.observed);
+        Ok((self.untracked_reader(read_ts.0), SnapshotPin::new(self.client.clone(), read_ts)))
+    }
+
+    fn untracked_reader(&self, read_ts: u64) -> SnapshotReader {
+        SnapshotReader { client: self.client.clone(), at: self.read_at(read_ts), own: self.own_writes(), reads: None }
     }
 
     /// Remembers what a reader has read, for SERIALIZABLE.
@@ -63,6 +81,11 @@ impl SnapshotReader {
         }
         let own = keys.iter().map(|key| self.own.get(key).cloned()).collect();
         Ok(fetch_missing(&self.client, self.at, keys, own).await?.values)
+    }
+
+    /// The latest committed value of a key, whatever the reader's timestamp and own writes.
+    pub async fn get_committed(&self, key: Bytes) -> Result<Option<Bytes>> {
+        self.client.read_latest(key).await
     }
 
     /// The first rows of a span, and what is left of it.

@@ -23,6 +23,8 @@ impl ClusterVersion {
     pub const LARGE_VALUES: Self = Self(2);
     /// Nodes without certificates prove to each other that they hold the cluster's join token.
     pub const JOIN_TOKENS: Self = Self(2);
+    /// Rows that store their large values out of line.
+    pub const OUT_OF_LINE_VALUES: Self = Self(2);
 
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {

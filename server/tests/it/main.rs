@@ -18,6 +18,7 @@ mod memory;
 mod money;
 mod one_phase;
 mod online_ddl;
+mod out_of_line;
 mod parallel_commit;
 mod pipelined_inserts;
 mod ports;

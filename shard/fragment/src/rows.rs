@@ -7,7 +7,12 @@ use arrow::{
     datatypes::SchemaRef,
     record_batch::{RecordBatch, RecordBatchOptions},
 };
-use catalog::{ColumnId, SystemColumn, row::RowReader, system_column::place};
+use bytes::Bytes;
+use catalog::{
+    ColumnId, SystemColumn,
+    row::{Pointer, RowReader, unexpanded},
+    system_column::place,
+};
 use proto::SqlResult;
 use types::{Datum, Oid};
 
@@ -23,6 +28,9 @@ pub struct ScanColumn {
     /// What rows without it read as.
     pub missing: Datum,
 }
+
+/// Looks up a value that is stored out of line.
+pub type FindValue<'f> = &'f dyn Fn(&[u8]) -> SqlResult<Option<Bytes>>;
 
 /// Decodes rows into batches.
 #[derive(Debug)]
@@ -63,12 +71,29 @@ impl RowsBuilder {
 
     /// Adds a row. After an error the builder is of no further use.
     pub fn push(&mut self, key: &[u8], value: &[u8]) -> SqlResult<()> {
-        let mut reader = RowReader::new(value)?;
+        self.push_expanding(key, value, &|_| Ok(None)).map(drop)
+    }
+
+    /// The same for a row that may store values out of line, which `find` looks up by their keys. Answers the bytes of the row and
+    /// of these values.
+    ///
+    /// # Errors
+    /// [`unexpanded`] if one is not found.
+    pub fn push_expanding(&mut self, key: &[u8], value: &[u8], find: FindValue<'_>) -> SqlResult<usize> {
+        let (mut reader, mut bytes) = (RowReader::new(value)?, key.len() + value.len());
         for (id, place) in &self.columns {
             let builder = &mut self.builders[*place];
-            match reader.seek(*id)? {
-                Some(field) => builder.append_raw(&field)?,
-                None => builder.append(&self.missing[*place])?,
+            let Some(field) = reader.seek(*id)? else {
+                builder.append(&self.missing[*place])?;
+                continue;
+            };
+            match Pointer::of(&field) {
+                None => builder.append_raw(&field)?,
+                Some(pointer) => {
+                    let found = find(&pointer.key(key))?.ok_or_else(unexpanded)?;
+                    builder.append_raw(&pointer.field(&found)?)?;
+                    bytes += found.len();
+                }
             }
         }
         for at in &self.places {
@@ -78,7 +103,7 @@ impl RowsBuilder {
             keys.append_value(key);
         }
         self.rows += 1;
-        Ok(())
+        Ok(bytes)
     }
 
     /// The batch of the rows added since the last one.

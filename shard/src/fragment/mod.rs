@@ -11,6 +11,7 @@
 mod above;
 mod leaf;
 mod memory;
+mod out_of_line;
 mod pooled;
 mod run;
 mod spans;

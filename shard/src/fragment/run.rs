@@ -11,12 +11,9 @@ use bytes::Bytes;
 use datafusion::{
     error::DataFusionError,
     execution::TaskContext,
-    physical_plan::{
-        ExecutionPlan, execution_plan::reset_plan_states, filter::FilterExec, limit::GlobalLimitExec,
-        projection::ProjectionExec,
-    },
+    physical_plan::{ExecutionPlan, execution_plan::reset_plan_states},
 };
-use fragment::{FragmentEnd, FragmentError, FragmentPart, FragmentRows, ScanLeaf, from_arrow, from_datafusion};
+use fragment::{FragmentEnd, FragmentError, FragmentPart, FragmentRows, from_arrow, from_datafusion, row_by_row};
 use futures::StreamExt;
 use tokio::{sync::mpsc, time::Instant};
 
@@ -124,23 +121,6 @@ impl Run {
 /// Whether a reader may go on behind some rows.
 pub(super) fn is_resumable(plan: &Arc<dyn ExecutionPlan>) -> bool {
     row_by_row(plan).is_some()
-}
-
-/// The part of a plan that makes rows of rows one after the other, if that is all it does but for a limit.
-fn row_by_row(plan: &Arc<dyn ExecutionPlan>) -> Option<(Arc<dyn ExecutionPlan>, Option<usize>)> {
-    let (plan, limit) = match plan.downcast_ref::<GlobalLimitExec>() {
-        Some(limit) if limit.skip() == 0 => (limit.input(), limit.fetch()),
-        _ => (plan, None),
-    };
-    is_row_by_row(plan).then(|| (Arc::clone(plan), limit))
-}
-
-fn is_row_by_row(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    if plan.is::<ScanLeaf>() {
-        return true;
-    }
-    let each = plan.is::<ProjectionExec>() || (plan.is::<FilterExec>() && plan.fetch().is_none());
-    each && plan.children().into_iter().all(is_row_by_row)
 }
 
 /// Rows that wait for more, so that a filter that passes few does not make many small batches.

@@ -6,11 +6,14 @@ use std::{
 };
 
 use bytes::Bytes;
-use fragment::RowsBuilder;
+use fragment::{FindValue, RowsBuilder};
 use proto::{SqlError, SqlResult, SqlState, Timestamp, kv};
 use storage::Span;
 
-use super::above::{Above, Values};
+use super::{
+    above::{Above, Values},
+    out_of_line,
+};
 use crate::{
     intent_resolution::Standing,
     mvcc::{Direction, ReadView, VersionCursor},
@@ -20,7 +23,7 @@ use crate::{
 pub(super) struct SpanReader {
     /// Once every span is ready: the replica may be cut, moved or removed while the fragment runs.
     view: Option<ReadView>,
-    /// The transaction's buffered writes in all spans.
+    /// The transaction's buffered writes in all spans, and the values that these store out of line.
     own: Values,
     spans: VecDeque<ReadySpan>,
     open: Option<OpenSpan>,
@@ -82,14 +85,16 @@ impl SpanReader {
 
     /// Adds the next row to the builder. Answers its size, `None` at the end.
     pub(super) fn read_row(&mut self, builder: &mut RowsBuilder) -> SqlResult<Option<usize>> {
+        let view = self.view.as_ref().ok_or_else(|| SqlError::internal("a leaf is read before it is ready"))?;
+        let own = &self.own;
+        let find = |key: &[u8]| out_of_line::find(view, own, key).map_err(|error| failed(&error));
         loop {
             if let Some(open) = &mut self.open
-                && let Some(bytes) = open.read_row(builder, &mut self.last)?
+                && let Some(bytes) = open.read_row(builder, &find, &mut self.last)?
             {
                 return Ok(Some(bytes));
             }
             let Some(next) = self.spans.pop_front() else { return Ok(None) };
-            let view = self.view.as_ref().ok_or_else(|| SqlError::internal("a leaf is read before it is ready"))?;
             self.open = Some(OpenSpan::new(view, next).map_err(|error| failed(&error))?);
         }
     }
@@ -108,7 +113,12 @@ impl OpenSpan {
         Ok(Self { cursor, more, above })
     }
 
-    fn read_row(&mut self, builder: &mut RowsBuilder, last: &mut Vec<u8>) -> SqlResult<Option<usize>> {
+    fn read_row(
+        &mut self,
+        builder: &mut RowsBuilder,
+        find: FindValue<'_>,
+        last: &mut Vec<u8>,
+    ) -> SqlResult<Option<usize>> {
         loop {
             let is_above = match (self.above.key(), self.more) {
                 (None, false) => return Ok(None),
@@ -118,8 +128,7 @@ impl OpenSpan {
             };
             if !is_above {
                 let (key, value) = (self.cursor.key(), self.cursor.value());
-                let bytes = key.len() + value.len();
-                builder.push(key, value)?;
+                let bytes = builder.push_expanding(key, value, find)?;
                 note(last, key);
                 self.advance()?;
                 return Ok(Some(bytes));
@@ -129,9 +138,9 @@ impl OpenSpan {
                 self.advance()?;
             }
             if let Some(value) = value {
-                builder.push(&key, &value)?;
+                let bytes = builder.push_expanding(&key, &value, find)?;
                 note(last, &key);
-                return Ok(Some(key.len() + value.len()));
+                return Ok(Some(bytes));
             }
         }
     }

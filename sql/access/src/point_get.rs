@@ -10,6 +10,7 @@ use types::Datum;
 use crate::{
     eval, partitions,
     paths::{Indexed, Point},
+    rows::{expand_seen, read_expanded, unread_bytes},
 };
 
 /// A SELECT of at most one row.
@@ -116,25 +117,47 @@ impl KeyedSelect {
     pub async fn run_alone(&self, client: &kv::Client, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
         let Some(at) = self.placed(context)? else { return Ok(None) };
         let Some(key) = at.point.key(&at.table, context)? else { return Ok(None) };
-        at.project(client.read_latest(key).await?, context)
+        let mut value = client.read_latest(key.clone()).await?;
+        if at.lacks_values(value.as_deref()) {
+            value = Box::pin(at.read_alone(client, &key)).await?;
+        }
+        at.project(value, context)
     }
 
     /// The same for a statement of a transaction that [sees the newest version](kv::Txn::sees_newest) of a row.
     pub async fn run_newest(&self, txn: &mut kv::Txn, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
         let Some(at) = self.placed(context)? else { return Ok(None) };
         let Some(key) = at.point.key(&at.table, context)? else { return Ok(None) };
-        at.project(txn.get_latest(&key).await?, context)
+        let mut value = txn.get_latest(&key).await?;
+        if at.lacks_values(value.as_deref()) {
+            value = Box::pin(read_expanded(txn, &key, at.decoder.columns())).await?;
+        }
+        at.project(value, context)
     }
 
     /// The row as the transaction sees it.
     pub async fn run(&self, txn: &mut kv::Txn, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
         let Some(at) = self.placed(context)? else { return Ok(None) };
-        let Some(key) = at.point.key(&at.table, context)? else { return Ok(None) };
-        let value = match txn.get(&[key]).await?.swap_remove(0) {
-            Some(row_key) if !at.point.reads_rows() => txn.get(&[row_key]).await?.swap_remove(0),
-            value => value,
-        };
+        let Some(mut key) = at.point.key(&at.table, context)? else { return Ok(None) };
+        let mut value = txn.get(std::slice::from_ref(&key)).await?.swap_remove(0);
+        if let Some(row_key) = value.take_if(|_| !at.point.reads_rows()) {
+            key = row_key;
+            value = txn.get(std::slice::from_ref(&key)).await?.swap_remove(0);
+        }
+        if let Some(stored) = value.take() {
+            value = Some(expand_seen(txn, &key, stored, at.decoder.columns()).await?);
+        }
         at.project(value, context)
+    }
+
+    /// Whether a row stores a value out of line that the query reads. Both must then be read as of one timestamp.
+    fn lacks_values(&self, value: Option<&[u8]>) -> bool {
+        value.is_some_and(|value| unread_bytes(value, self.decoder.columns()) > 0)
+    }
+
+    async fn read_alone(&self, client: &kv::Client, key: &bytes::Bytes) -> SqlResult<Option<bytes::Bytes>> {
+        let mut txn = client.begin(kv::TxnOptions { read_only: true, ..kv::TxnOptions::default() });
+        read_expanded(&mut txn, key, self.decoder.columns()).await
     }
 
     fn project(&self, value: Option<bytes::Bytes>, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {

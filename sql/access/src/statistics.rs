@@ -198,12 +198,12 @@ pub async fn collect(
     let decoder = RowDecoder::all(table)?;
     let (mut bytes, mut found, mut keys) = (0u64, Gathered::new(table.columns.len()), Keys::all(table, bind)?);
     let context = eval::Context { session: eval, params: &[] };
-    let mut scanner = TableScanner::new(txn, table).await?;
+    let mut scanner = TableScanner::new(txn, table, decoder.columns()).await?;
     while let Some(batch) = scanner.next(txn).await? {
         cancel.check()?;
         for (_, value) in batch {
             yield_point().await?;
-            bytes += value.len() as u64;
+            bytes += catalog::row::full_size(&value);
             let row = decoder.decode(&value)?;
             keys.iter_mut().try_for_each(|keys| keys.add(&row, &context))?;
             found.add(row);

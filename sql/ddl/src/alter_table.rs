@@ -250,7 +250,7 @@ impl Changes<'_> {
     ) -> SqlResult<()> {
         let source = TableDescriptor { storage_id: old.storage_id, indexes: old.indexes.clone(), ..table.clone() };
         let decoder = row::RowDecoder::new(&source, [at])?;
-        let mut scanner = TableScanner::new(self.txn.kv, &source).await?;
+        let mut scanner = TableScanner::new(self.txn.kv, &source, decoder.columns()).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             for (_, value) in batch {
                 if matches!(decoder.decode(&value)?[0], Datum::Null) {

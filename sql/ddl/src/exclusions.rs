@@ -72,7 +72,7 @@ impl Changes<'_> {
         let decoder = RowDecoder::all(table)?;
         let (client, mut waiting) = (self.store.client(), WaitingEntries::default());
         let context = eval::Context { session: &self.draft.eval, params: &[] };
-        let mut scanner = TableScanner::new(self.txn.kv, table).await?;
+        let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             for (row_key, value) in batch {
                 let row = decoder.decode(&value)?;

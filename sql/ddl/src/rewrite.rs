@@ -6,11 +6,11 @@
 use access::{
     bind,
     relation_counts::change_key,
-    rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, new_row_id, yield_point},
+    rows::{Filling, IndexPlan, PartDecoder, StoredRow, TableScanner, duplicated, new_row_id, yield_point},
     statistics::RowCount,
 };
 use bytes::Bytes;
-use catalog::{TableDescriptor, key, row};
+use catalog::{ColumnId, TableDescriptor, key, row};
 use functions::RelationUse;
 use plan::Expr;
 use proto::{SqlError, SqlResult};
@@ -71,7 +71,8 @@ impl Changes<'_> {
         let writer = self.draft.eval.writer()?;
         let mut seen: Vec<Seen> = std::iter::repeat_with(Seen::default).take(plans.len() + 1).collect();
         let mut count = RowCount::default();
-        let mut scanner = TableScanner::new(self.txn.kv, old).await?;
+        let live: Vec<ColumnId> = old.columns.iter().map(|column| column.id).collect();
+        let mut scanner = TableScanner::new(self.txn.kv, old, &live).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             count.add_batch(&batch);
             let (mut new, mut entries) = (Vec::with_capacity(batch.len() * (1 + plans.len())), Vec::new());
@@ -92,9 +93,12 @@ impl Changes<'_> {
                     }
                 }
                 let value = match change {
+                    // What is still out of line belongs to dropped columns, and stays behind.
+                    Change::None if row::pointers(&value).count() > 0 => row::without_pointers(&value)?.into(),
                     Change::None => value,
                     Change::Columns(_) | Change::Values(..) => row::encode_row(table, row, writer)?.into(),
                 };
+                let value = StoredRow::new(self.store.client(), &row_key, value, &[])?.add_values(&mut new);
                 new.push(kv::NewKey { key: row_key, value, guarded: true });
             }
             filling.add(new, self.txn.own_storage, self.txn.kv).await?;
@@ -118,7 +122,7 @@ impl Changes<'_> {
         shares: Vec<Share>,
     ) -> SqlResult<SqlError> {
         for mut share in shares {
-            let mut scanner = TableScanner::new(self.txn.kv, old).await?;
+            let mut scanner = TableScanner::new(self.txn.kv, old, decoder.columns()).await?;
             while let Some(batch) = scanner.next(self.txn.kv).await? {
                 for (old_key, value) in batch {
                     yield_point().await?;

@@ -71,7 +71,7 @@ impl Changes<'_> {
             return Ok(());
         }
         let decoder = row::RowDecoder::all(table)?;
-        let mut scanner = TableScanner::new(self.txn.kv, table).await?;
+        let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             for (_, value) in batch {
                 yield_point().await?;
@@ -97,7 +97,7 @@ impl Changes<'_> {
             }
         }
         let decoder = row::RowDecoder::all(table)?;
-        let mut scanner = TableScanner::new(self.txn.kv, table).await?;
+        let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             // Many rows refer to few parents: each is asked for once in a batch, and all of them together.
             let mut children = BTreeMap::new();

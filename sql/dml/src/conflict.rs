@@ -127,7 +127,8 @@ impl Dml<'_> {
         if self.txn.isolation() != kv::Isolation::ReadCommitted && locked.newer_than_snapshot {
             self.check_serializable(true, false)?;
         }
-        locked.value.map(|value| plan.decoder.decode(&value)).transpose()
+        let Some(value) = locked.value else { return Ok(None) };
+        self.decode_locked(&plan.decoder, key, value).await.map(Some)
     }
 
     /// The row that DO UPDATE makes of the existing one; `both` is that row followed by the proposed one.

@@ -200,7 +200,7 @@ impl Dml<'_> {
         let plan = self.table_plan(&table)?;
         let found = self.txn.get_newest(std::slice::from_ref(&entry.row_key)).await?.swap_remove(0);
         let Some(value) = found else { return Ok(()) };
-        let row = plan.decoder.decode(&value)?;
+        let row = self.decode_locked(&plan.decoder, &entry.row_key, value).await?;
         plan.writer.settle_entry(entry.index, (&entry.row_key, &row), &mut self.write_env()).await
     }
 

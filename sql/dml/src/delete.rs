@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::rows::yield_point;
-use catalog::Catalog;
+use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
 use plan::{Delete, Expr, Returning, TableScan};
 use proto::{SqlResult, kv::LockMode};
@@ -11,6 +11,7 @@ use proto::{SqlResult, kv::LockMode};
 use crate::{
     BATCH_ROWS, Dml, TablePlan, Written,
     target::{LockRequest, TargetPlan, TargetRow},
+    wanted::returned_columns,
 };
 
 /// A DELETE from one table ready to run.
@@ -19,6 +20,8 @@ pub struct DeletePlan {
     pub table: Arc<TablePlan>,
     pub target: TargetPlan,
     returning: Option<Returning>,
+    /// The columns that it reads.
+    wanted: Vec<ColumnId>,
 }
 
 impl DeletePlan {
@@ -34,7 +37,9 @@ impl DeletePlan {
         condition: Option<&Expr>,
         returning: Option<Returning>,
     ) -> SqlResult<Self> {
-        Ok(Self { target: TargetPlan::new(scan, condition)?, table, returning })
+        let target = TargetPlan::new(scan, condition)?;
+        let wanted = target.wanted([table.read_by_delete(), returned_columns(returning.as_ref())].concat());
+        Ok(Self { target, table, returning, wanted })
     }
 }
 
@@ -51,15 +56,15 @@ impl Dml<'_> {
     pub(crate) async fn delete_all(&mut self, plan: &DeletePlan, written: &mut Written) -> SqlResult<()> {
         let lock = LockRequest::waiting(LockMode::Update);
         if plan.target.is_point() {
-            let row = self.point(&plan.target, lock).await?;
+            let row = self.point(&plan.target, &plan.wanted, lock).await?;
             return self.delete_batch(plan, row.into_iter().collect(), written).await;
         }
         let mut walk = self.candidates(&plan.target).await?;
         // Where a row takes others of the table along, all are found before the first goes.
         let refers_to_itself = plan.table.incoming.iter().any(|key| key.child.oid == key.parent.oid);
         let (mut found, mut moved) = (Vec::new(), Vec::new());
-        while let Some(rows) = self.next_candidates(&plan.target, &mut walk).await? {
-            let rows = self.lock_candidates(&plan.target, rows, lock, &mut moved).await?;
+        while let Some(rows) = self.next_candidates(&plan.target, &plan.wanted, &mut walk).await? {
+            let rows = self.lock_candidates(&plan.target, &plan.wanted, rows, lock, &mut moved).await?;
             if refers_to_itself {
                 found.extend(rows);
                 continue;
@@ -68,7 +73,7 @@ impl Dml<'_> {
             self.txn.relieve().await?;
         }
         for rows in moved.chunks(BATCH_ROWS) {
-            found.extend(self.locked_rows(&plan.target, rows, lock).await?);
+            found.extend(self.locked_rows(&plan.target, &plan.wanted, rows, lock).await?);
         }
         self.delete_batch(plan, found, written).await
     }
@@ -86,9 +91,7 @@ impl Dml<'_> {
 
     /// Removes locked rows and follows foreign keys that refer to them.
     pub async fn delete_rows(&mut self, plan: &TablePlan, rows: Vec<TargetRow>) -> SqlResult<()> {
-        for (key, row) in &rows {
-            plan.writer.delete(key, row, &mut self.write_env()).await?;
-        }
+        plan.writer.delete(&rows, &mut self.write_env()).await?;
         if !plan.incoming.is_empty() {
             for (_, row) in &rows {
                 self.follow_delete(&plan.incoming, row).await?;

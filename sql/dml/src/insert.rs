@@ -262,7 +262,7 @@ impl Inserter {
         }
         let mut keys = Vec::new();
         for (table, rows) in ready {
-            keys.extend(table.writer.new_keys(rows)?);
+            keys.extend(table.writer.new_keys(rows, dml.client)?);
         }
         self.settle(dml).await?;
         if may_load {

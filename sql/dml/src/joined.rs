@@ -272,10 +272,11 @@ impl Dml<'_> {
         if keys.is_empty() {
             return Ok(found);
         }
-        for (number, value) in partial.into_iter().zip(self.txn.get_newest(&keys).await?) {
+        let values = self.txn.get_newest(&keys).await?;
+        for ((number, key), value) in partial.into_iter().zip(keys).zip(values) {
             let value = value.ok_or_else(|| SqlError::internal("a locked row is gone"))?;
             let plan = tree.plan(found[number].0, self.catalog, self.eval)?;
-            found[number].1.1 = plan.decoder.decode(&value)?;
+            found[number].1.1 = self.decode_locked(&plan.decoder, &key, value).await?;
         }
         Ok(found)
     }

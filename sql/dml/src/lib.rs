@@ -20,13 +20,15 @@ mod target;
 mod tree;
 mod triggers;
 mod update;
+mod wanted;
 
 use std::{collections::HashMap, sync::Arc};
 
 use access::{
     CancelHandle, bind, eval,
-    rows::{ForeignKey, OwnStorage, TableWriter, WriteEnv, admits, index_plans, outside_partition},
+    rows::{ForeignKey, OwnStorage, TableWriter, WriteEnv, admits, expand_locked, index_plans, outside_partition},
 };
+use bytes::Bytes;
 use catalog::{Catalog, ConstraintDescriptor, ConstraintKind, TableDescriptor, row::RowDecoder};
 pub use conflict::{Proposed, would_move};
 pub use deferral::{Deferral, DeferralMark, Interrupted};
@@ -232,6 +234,11 @@ impl<'a> Dml<'a> {
         let plan = Arc::new(TablePlan::new(table, self.catalog, self.eval)?);
         self.tables.insert(table.oid, plan.clone());
         Ok(plan)
+    }
+
+    /// The newest version of a locked row with all its values.
+    async fn decode_locked(&mut self, decoder: &RowDecoder, key: &Bytes, value: Bytes) -> SqlResult<Vec<Datum>> {
+        decoder.decode(&expand_locked(self.txn, key, value, decoder.columns()).await?)
     }
 
     /// Values of expressions over a row.

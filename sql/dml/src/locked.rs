@@ -1,6 +1,7 @@
 //! SELECT … FOR UPDATE of one row by key, and its weaker forms: locked as a row that is to be changed, without operators.
 
 use access::point_get::row_query;
+use catalog::ColumnId;
 use plan::{Expr, LockStrength, LockWait, Query, RowLock};
 use proto::{
     SqlResult,
@@ -20,6 +21,8 @@ pub struct LockedSelect {
     lock: LockRequest,
     /// The select list over the table's row.
     exprs: Vec<Expr>,
+    /// The columns that it reads.
+    wanted: Vec<ColumnId>,
 }
 
 impl LockedSelect {
@@ -31,14 +34,15 @@ impl LockedSelect {
         }
         let target = TargetPlan::new(scan, Some(&condition))?;
         let fits = target.is_point() && lock.references == [scan.reference];
-        Ok(fits.then(|| Self { target, lock: lock.into(), exprs: exprs.to_vec() }))
+        let wanted = target.wanted(exprs.iter().flat_map(binder::columns_of).collect());
+        Ok(fits.then(|| Self { target, lock: lock.into(), exprs: exprs.to_vec(), wanted }))
     }
 }
 
 impl Dml<'_> {
     /// Locks the row and answers it.
     pub async fn select_locked(&mut self, plan: &LockedSelect) -> SqlResult<Option<Vec<Datum>>> {
-        let Some((_, row)) = self.point(&plan.target, plan.lock).await? else { return Ok(None) };
+        let Some((_, row)) = self.point(&plan.target, &plan.wanted, plan.lock).await? else { return Ok(None) };
         let context = self.context();
         plan.exprs.iter().map(|expr| context.value(expr, &row)).collect::<SqlResult<_>>().map(Some)
     }

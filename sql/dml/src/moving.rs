@@ -65,7 +65,7 @@ impl Dml<'_> {
             let plan = tree.plan(change.from, self.catalog, self.eval)?;
             check_ancestors(tree, &plan)?;
             forward(self.txn, &change.key, Fate::LeftPartition);
-            plan.writer.delete(&change.key, &change.old, &mut self.write_env()).await?;
+            plan.writer.delete(&[(change.key.clone(), change.old.clone())], &mut self.write_env()).await?;
             arriving.entry(change.to).or_default().push(change.new.clone());
         }
         for (at, rows) in arriving {

@@ -43,6 +43,14 @@ impl RowPolicies {
         self.plain.is_empty() && !self.asks
     }
 
+    /// Positions of the columns that they read of a row with so many.
+    pub(crate) fn columns(&self, width: usize) -> Vec<usize> {
+        if self.asks {
+            return (0..width).collect();
+        }
+        self.plain.iter().flat_map(|check| binder::columns_of(&check.condition)).collect()
+    }
+
     pub fn new(checks: &[RowCheck]) -> Self {
         let (asking, plain): (Vec<RowCheck>, Vec<RowCheck>) =
             checks.iter().cloned().partition(|check| needs_session(&check.condition));

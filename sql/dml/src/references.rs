@@ -4,10 +4,10 @@ use std::{ops::Bound, sync::Arc};
 
 use access::{
     relation_counts::Counted,
-    rows::{ForeignKey, WaitingEntry, wire_span, yield_point},
+    rows::{ForeignKey, PartDecoder, WaitingEntry, expand_beside, expand_locked, wire_span, yield_point},
 };
 use bytes::Bytes;
-use catalog::{Deferrable, ReferentialAction, TableDescriptor, key};
+use catalog::{Deferrable, ReferentialAction, TableDescriptor, key, row::RowDecoder};
 use functions::RelationUse;
 use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
 use types::{Datum, Oid, compare};
@@ -196,8 +196,9 @@ impl Dml<'_> {
     async fn lock_parent_row(&mut self, foreign: &ForeignKey, key: &Bytes, row: &[Datum]) -> SqlResult<bool> {
         let locked = self.write_env().lock(std::slice::from_ref(key), LockMode::KeyShare).await?.swap_remove(0);
         let Some(value) = locked.value else { return Ok(false) };
-        let parent = catalog::row::decode_row(&foreign.parent, &value)?;
-        let Some(values) = foreign.child_values(&parent, self.eval) else { return Ok(false) };
+        let mut decoder = PartDecoder::new(&foreign.parent, foreign.referenced.iter().copied())?;
+        let value = expand_locked(self.txn, key, value, decoder.columns()).await?;
+        let Some(values) = foreign.child_values(decoder.decode(&value)?, self.eval) else { return Ok(false) };
         Ok(foreign.columns.iter().zip(&values).all(|(column, value)| compare::equal(&row[*column], value)))
     }
 
@@ -360,6 +361,7 @@ impl Dml<'_> {
         values: &[Datum],
         mode: LockMode,
     ) -> SqlResult<Vec<TargetRow>> {
+        let decoder = RowDecoder::all(&foreign.child)?;
         for _ in 0..ROUNDS_MAX {
             let found = self.children(foreign, values).await?;
             let keys: Vec<Bytes> = found.into_iter().map(|(key, _)| key).collect();
@@ -367,8 +369,11 @@ impl Dml<'_> {
             let mut rows = Vec::with_capacity(keys.len());
             for (key, locked) in keys.iter().zip(locked) {
                 yield_point().await?;
-                let row = locked.value.map(|value| catalog::row::decode_row(&foreign.child, &value)).transpose()?;
-                rows.extend(row.filter(|row| refers(foreign, row, values)).map(|row| (key.clone(), row)));
+                let Some(value) = locked.value else { continue };
+                let row = self.decode_locked(&decoder, key, value).await?;
+                if refers(foreign, &row, values) {
+                    rows.push((key.clone(), row));
+                }
             }
             // A child that is missing may only have got another primary key, which takes no lock on its parent.
             if rows.len() == keys.len() {
@@ -378,14 +383,14 @@ impl Dml<'_> {
         Err(keys_keep_changing())
     }
 
-    /// Children with these values as of now, whatever this transaction's snapshot.
+    /// Children with these values as of now, whatever this transaction's snapshot. Only their referencing columns are read.
     async fn children(&mut self, foreign: &ForeignKey, values: &[Datum]) -> SqlResult<Vec<TargetRow>> {
         let child = &foreign.child;
         let (index, spans) = child_spans(foreign, values)?;
         let is_whole = spans == key::index_spans(child, index);
         let counted = if is_whole { Counted::table(child) } else { Counted::index(child, index) };
         counted.add(self.eval, RelationUse::Scans, 1);
-        let mut rows = Vec::new();
+        let (mut decoder, mut rows) = (PartDecoder::new(child, foreign.columns.iter().copied())?, Vec::new());
         let mut scanner = self.txn.scan_newest(spans.into_iter().map(wire_span)).await?;
         while let Some(batch) = self.txn.next_batch(&mut scanner).await? {
             yield_point().await?;
@@ -400,9 +405,10 @@ impl Dml<'_> {
             counted.add(self.eval, RelationUse::RowsRead, stored.len());
             for (key, value) in stored {
                 yield_point().await?;
-                let row = catalog::row::decode_row(child, &value)?;
-                if refers(foreign, &row, values) {
-                    rows.push((key, row));
+                let value = expand_beside((&*self.txn, &scanner), &key, value, decoder.columns()).await?;
+                let row = decoder.decode(&value)?;
+                if refers(foreign, row, values) {
+                    rows.push((key, row.to_vec()));
                 }
             }
         }

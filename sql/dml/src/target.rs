@@ -5,6 +5,8 @@
 //!
 //! A row whose key has changed meanwhile is written after all others: the walk sees the transaction's own writes, and could
 //! meet the row a second time at its new key.
+//!
+//! Of the values that a row stores out of line only the `wanted` ones are fetched, which include those that the condition reads.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -12,10 +14,10 @@ use access::{
     eval,
     paths::{Answered, Indexed, Path, Paths, Point, Postings},
     relation_counts::Counted,
-    rows::{Latest, PartDecoder, lock_latest, yield_point},
+    rows::{Latest, PartDecoder, expand_locked, expand_seen, lock_latest, take_batch, try_expand_seen, yield_point},
 };
 use bytes::Bytes;
-use catalog::{IndexDescriptor, TableDescriptor, row::RowDecoder};
+use catalog::{ColumnId, IndexDescriptor, TableDescriptor, row::RowDecoder};
 use functions::RelationUse;
 use plan::{Expr, TableScan};
 use proto::{
@@ -24,7 +26,7 @@ use proto::{
 };
 use types::Datum;
 
-use crate::{BATCH_ROWS, Dml};
+use crate::{BATCH_ROWS, Dml, wanted::column_ids};
 
 /// The rows of one table that satisfy a condition.
 #[derive(Clone, Debug)]
@@ -71,6 +73,8 @@ pub(crate) struct Candidates {
     /// For whom the rows are counted.
     counted: Counted,
     scanner: Option<kv::Scanner>,
+    /// Rows that were read and not yet tested.
+    pending: Vec<kv::KeyValue>,
 }
 
 impl TargetPlan {
@@ -81,6 +85,16 @@ impl TargetPlan {
         let (point, residual) = condition.as_ref().and_then(|condition| Point::of(indexed, condition)).unzip();
         let paths = Paths::new(indexed, &condition.iter().flat_map(demands).collect::<Vec<_>>(), &[]);
         Ok(Self { table, point, residual: residual.flatten(), paths, condition, decoder })
+    }
+
+    /// The columns at some positions, and those that the condition reads.
+    pub(crate) fn wanted(&self, positions: Vec<usize>) -> Vec<ColumnId> {
+        column_ids(&self.table, self.condition.iter().flat_map(binder::columns_of).chain(positions))
+    }
+
+    /// Every column of the table.
+    pub(crate) fn all_columns(&self) -> &[ColumnId] {
+        self.decoder.columns()
     }
 
     /// Whether at most one row is concerned.
@@ -114,9 +128,14 @@ fn keys_of(rows: &[Candidate]) -> Vec<Bytes> {
 
 impl Dml<'_> {
     /// The one row of a point access, locked; `None` if there is none or the condition does not hold.
-    pub(crate) async fn point(&mut self, plan: &TargetPlan, lock: LockRequest) -> SqlResult<Option<TargetRow>> {
+    pub(crate) async fn point(
+        &mut self,
+        plan: &TargetPlan,
+        wanted: &[ColumnId],
+        lock: LockRequest,
+    ) -> SqlResult<Option<TargetRow>> {
         let point = plan.point.as_ref().ok_or_else(|| proto::SqlError::internal("the condition names no key"))?;
-        let found = self.find_point(plan, point, lock).await?;
+        let found = self.find_point(plan, wanted, point, lock).await?;
         point.count(&plan.table, self.eval, usize::from(found.is_some()));
         Ok(found)
     }
@@ -124,6 +143,7 @@ impl Dml<'_> {
     async fn find_point(
         &mut self,
         plan: &TargetPlan,
+        wanted: &[ColumnId],
         point: &Point,
         lock: LockRequest,
     ) -> SqlResult<Option<TargetRow>> {
@@ -133,7 +153,8 @@ impl Dml<'_> {
             // The condition names the key, so a row that has left it would not qualify.
             let request = self.row_lock(lock);
             let found = self.txn.lock(std::slice::from_ref(&entry), request).await?.swap_remove(0);
-            return Ok(self.qualifying(plan, [((entry, Bytes::new()), found)], plan.residual.as_ref()).await?.pop());
+            let locked = [((entry, Bytes::new()), found)];
+            return Ok(self.qualifying(plan, wanted, locked, plan.residual.as_ref()).await?.pop());
         }
         let Some(value) = self.txn.get(std::slice::from_ref(&entry)).await?.swap_remove(0) else { return Ok(None) };
         let row_key = if point.reads_rows() { entry } else { value.clone() };
@@ -144,13 +165,15 @@ impl Dml<'_> {
                 None => return Ok(None),
             },
         };
-        let row = plan.decoder.decode(&value)?;
-        if !self.holds(plan.residual.as_ref(), &row)? {
-            return Ok(None);
+        if let Some(residual) = &plan.residual {
+            let expanded = expand_seen(self.txn, &row_key, value.clone(), wanted).await?;
+            if !self.context().condition(residual, &plan.decoder.decode_unread(&expanded)?)? {
+                return Ok(None);
+            }
         }
         let request = self.row_lock(lock);
         let (key, found) = lock_latest(self.txn, &[row_key], request).await?.swap_remove(0);
-        Ok(self.qualifying(plan, [((key, value), found)], plan.condition.as_ref()).await?.pop())
+        Ok(self.qualifying(plan, wanted, [((key, value), found)], plan.condition.as_ref()).await?.pop())
     }
 
     /// Starts a walk over the rows that the snapshot shows.
@@ -167,7 +190,8 @@ impl Dml<'_> {
             Some(keys) => keys.into_iter().map(|key| (key, Bytes::new())).collect(),
             None => path.spans.into_iter().map(|span| (span.start, span.end)).collect(),
         };
-        Ok(Candidates { spans: spans.into_iter(), names_keys, reads_rows, answered, counted, scanner: None })
+        let (scanner, pending) = Default::default();
+        Ok(Candidates { spans: spans.into_iter(), names_keys, reads_rows, answered, counted, scanner, pending })
     }
 
     /// Keys of the rows that a search leaves; `None` if it leaves too many.
@@ -184,10 +208,20 @@ impl Dml<'_> {
     pub(crate) async fn next_candidates(
         &mut self,
         plan: &TargetPlan,
+        wanted: &[ColumnId],
         walk: &mut Candidates,
     ) -> SqlResult<Option<Vec<Candidate>>> {
         yield_point().await?;
+        if walk.pending.is_empty() {
+            let Some(entries) = self.next_entries(walk).await? else { return Ok(None) };
+            walk.pending = if walk.reads_rows { entries } else { self.rows_of(entries).await? };
+        }
+        let stored = take_batch(&mut walk.pending, wanted);
+        self.satisfying(plan, walk, stored).await.map(Some)
+    }
 
+    /// The next rows or index entries of a walk.
+    async fn next_entries(&mut self, walk: &mut Candidates) -> SqlResult<Option<Vec<kv::KeyValue>>> {
         if walk.names_keys {
             let keys: Vec<Bytes> = walk.spans.by_ref().take(BATCH_ROWS).map(|(key, _)| key).collect();
             if keys.is_empty() {
@@ -196,7 +230,7 @@ impl Dml<'_> {
             let values = self.txn.get(&keys).await?;
             let entries: Vec<_> = keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect();
             walk.counted.add(self.eval, RelationUse::RowsRead, entries.len());
-            return self.satisfying(plan, walk, entries).await.map(Some);
+            return Ok(Some(entries));
         }
         let scanner = match &mut walk.scanner {
             Some(scanner) => scanner,
@@ -211,24 +245,23 @@ impl Dml<'_> {
             return Ok(Some(Vec::new()));
         };
         walk.counted.add(self.eval, RelationUse::RowsRead, batch.len());
-        self.satisfying(plan, walk, batch).await.map(Some)
+        Ok(Some(batch))
     }
 
-    /// The rows of some entries for which the condition holds.
+    /// The rows that index entries lead to.
+    async fn rows_of(&mut self, entries: Vec<kv::KeyValue>) -> SqlResult<Vec<kv::KeyValue>> {
+        let keys: Vec<Bytes> = entries.into_iter().map(|(_, row_key)| row_key).collect();
+        let values = self.txn.get(&keys).await?;
+        Ok(keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect())
+    }
+
+    /// Those of some rows for which the condition holds.
     async fn satisfying(
         &mut self,
         plan: &TargetPlan,
         walk: &Candidates,
-        entries: Vec<kv::KeyValue>,
+        stored: Vec<kv::KeyValue>,
     ) -> SqlResult<Vec<Candidate>> {
-        let stored = match walk.reads_rows {
-            true => entries,
-            false => {
-                let keys: Vec<Bytes> = entries.into_iter().map(|(_, row_key)| row_key).collect();
-                let values = self.txn.get(&keys).await?;
-                keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect()
-            }
-        };
         let conjuncts = plan.condition.iter().flat_map(demands).enumerate();
         let residual: Vec<&Expr> = conjuncts.filter(|(at, _)| !walk.answered.has(*at)).map(|(_, part)| part).collect();
         if residual.is_empty() || stored.is_empty() {
@@ -239,7 +272,12 @@ impl Dml<'_> {
         let (mut decoder, mut rows) = (PartDecoder::new(&plan.table, columns)?, Vec::with_capacity(stored.len()));
         for (key, value) in stored {
             yield_point().await?;
-            let row = decoder.decode(&value)?;
+            let Some(expanded) = try_expand_seen(self.txn, &key, value.clone(), decoder.columns()).await? else {
+                // A cascade has changed the row since it was read. It is tested once it is locked.
+                rows.push((key, Bytes::new()));
+                continue;
+            };
+            let row = decoder.decode(&expanded)?;
             if residual.iter().try_fold(true, |all, part| SqlResult::Ok(all && self.context().condition(part, row)?))? {
                 rows.push((key, value));
             }
@@ -252,6 +290,7 @@ impl Dml<'_> {
     pub async fn lock_candidates(
         &mut self,
         plan: &TargetPlan,
+        wanted: &[ColumnId],
         rows: Vec<Candidate>,
         lock: LockRequest,
         later: &mut Vec<Candidate>,
@@ -264,7 +303,7 @@ impl Dml<'_> {
                 later.push((key, seen));
             }
         }
-        self.qualifying(plan, in_place, plan.condition.as_ref()).await
+        self.qualifying(plan, wanted, in_place, plan.condition.as_ref()).await
     }
 
     /// Locks candidates and puts all that are still there to `later`.
@@ -285,12 +324,13 @@ impl Dml<'_> {
     pub async fn locked_rows(
         &mut self,
         plan: &TargetPlan,
+        wanted: &[ColumnId],
         rows: &[Candidate],
         lock: LockRequest,
     ) -> SqlResult<Vec<TargetRow>> {
         let (keys, request) = (keys_of(rows), self.row_lock(lock));
         let locked = self.txn.lock(&keys, request).await?;
-        self.qualifying(plan, rows.iter().cloned().zip(locked), plan.condition.as_ref()).await
+        self.qualifying(plan, wanted, rows.iter().cloned().zip(locked), plan.condition.as_ref()).await
     }
 
     async fn lock_latest(&mut self, rows: &[Candidate], lock: LockRequest) -> SqlResult<Vec<Latest>> {
@@ -310,6 +350,7 @@ impl Dml<'_> {
     async fn qualifying(
         &mut self,
         plan: &TargetPlan,
+        wanted: &[ColumnId],
         locked: impl IntoIterator<Item = (Candidate, kv::LockedRow), IntoIter: Send> + Send,
         condition: Option<&Expr>,
     ) -> SqlResult<Vec<TargetRow>> {
@@ -321,7 +362,10 @@ impl Dml<'_> {
             }
             self.check_serializable(found.newer_than_snapshot, found.value.is_none())?;
             let row = match &found.value {
-                Some(value) => Some(plan.decoder.decode(value)?),
+                Some(value) => {
+                    let expanded = expand_locked(self.txn, &key, value.clone(), wanted).await?;
+                    Some(plan.decoder.decode_unread(&expanded)?)
+                }
                 None => None,
             };
             match row {

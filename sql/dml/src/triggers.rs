@@ -91,17 +91,17 @@ impl Dml<'_> {
 
     /// The rows of one table that satisfy a condition, locked, in their newest version.
     pub async fn targets(&mut self, plan: &TargetPlan, mode: LockMode) -> SqlResult<Vec<TargetRow>> {
-        let lock = LockRequest::waiting(mode);
+        let (lock, wanted) = (LockRequest::waiting(mode), plan.all_columns());
         if plan.is_point() {
-            return Ok(self.point(plan, lock).await?.into_iter().collect());
+            return Ok(self.point(plan, wanted, lock).await?.into_iter().collect());
         }
         let (mut found, mut moved) = (Vec::new(), Vec::new());
         let mut walk = self.candidates(plan).await?;
-        while let Some(rows) = self.next_candidates(plan, &mut walk).await? {
-            found.extend(self.lock_candidates(plan, rows, lock, &mut moved).await?);
+        while let Some(rows) = self.next_candidates(plan, wanted, &mut walk).await? {
+            found.extend(self.lock_candidates(plan, wanted, rows, lock, &mut moved).await?);
         }
         for rows in moved.chunks(BATCH_ROWS) {
-            found.extend(self.locked_rows(plan, rows, lock).await?);
+            found.extend(self.locked_rows(plan, wanted, rows, lock).await?);
         }
         Ok(found)
     }
@@ -118,7 +118,7 @@ impl Dml<'_> {
             }
         };
         let Some(now) = now else { return Ok(false) };
-        let now = plan.decoder.decode(&now)?;
+        let now = self.decode_locked(&plan.decoder, key, now).await?;
         Ok(now.iter().zip(old).all(|(now, old)| same(now, old)))
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::rows::{RowChange, yield_point};
 use bytes::Bytes;
-use catalog::Catalog;
+use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
 use plan::{Expr, Returning, TableScan, Update};
 use proto::{SqlResult, kv::LockMode};
@@ -13,6 +13,7 @@ use types::Datum;
 use crate::{
     BATCH_ROWS, Checked, Dml, RowPolicies, TablePlan, Written,
     target::{Candidate, LockRequest, TargetPlan, TargetRow},
+    wanted::{column_ids, returned_columns},
 };
 
 /// An UPDATE of one table ready to run.
@@ -28,14 +29,19 @@ pub struct UpdatePlan {
     moves: bool,
     /// A row may get the key that another candidate had at the snapshot, so all are locked before the first is written.
     changes_key: bool,
+    /// The columns that it reads.
+    wanted: Vec<ColumnId>,
 }
 
 impl UpdatePlan {
     pub fn new(update: &Update, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
         let table = Arc::new(TablePlan::new(&update.target.table, catalog, eval)?.through_views(&update.view_checks));
         let (assignments, returning) = (update.assignments.clone(), update.returning.clone());
-        let plan = Self::of_table(table, &update.target, assignments, update.condition.as_ref(), returning)?;
-        Ok(Self { policies: RowPolicies::new(&update.row_checks), ..plan })
+        let mut plan = Self::of_table(table, &update.target, assignments, update.condition.as_ref(), returning)?;
+        plan.policies = RowPolicies::new(&update.row_checks);
+        let descriptor = &update.target.table;
+        plan.wanted.extend(column_ids(descriptor, plan.policies.columns(descriptor.columns.len())));
+        Ok(plan)
     }
 
     /// Assigns values to columns of the rows for which a condition holds. No policies are asked.
@@ -62,6 +68,12 @@ impl UpdatePlan {
         let walked = |index: &catalog::IndexDescriptor| index.has_expressions() || touches(index);
         let changes_key = touches(descriptor.primary());
         let moves = changes_key || target.walked_indexes().any(walked);
+        let changed: Vec<_> = assignments.iter().chain(outdated_columns(&table, &assignments)).collect();
+        let read = [table.read_by_update(&changed), returned_columns(returning.as_ref())].concat();
+        // Values move with their row.
+        let is_key = |at: usize| descriptor.primary().columns.iter().any(|key| key.column == descriptor.columns[at].id);
+        let wanted =
+            if changed.iter().any(|(at, _)| is_key(*at)) { target.all_columns().to_vec() } else { target.wanted(read) };
         Ok(Self {
             table,
             target,
@@ -71,6 +83,7 @@ impl UpdatePlan {
             lock: if keys { LockMode::Update } else { LockMode::NoKeyUpdate },
             moves,
             changes_key,
+            wanted,
         })
     }
 }
@@ -96,12 +109,12 @@ impl Dml<'_> {
     pub(crate) async fn update_all(&mut self, plan: &UpdatePlan, written: &mut Written) -> SqlResult<()> {
         let lock = LockRequest::waiting(plan.lock);
         if plan.target.is_point() {
-            let row = self.point(&plan.target, lock).await?;
+            let row = self.point(&plan.target, &plan.wanted, lock).await?;
             return self.update_batch(plan, row.into_iter().collect(), written).await;
         }
         let mut walk = self.candidates(&plan.target).await?;
         let (mut batches, mut later) = (Vec::new(), Vec::new());
-        while let Some(rows) = self.next_candidates(&plan.target, &mut walk).await? {
+        while let Some(rows) = self.next_candidates(&plan.target, &plan.wanted, &mut walk).await? {
             if plan.moves {
                 batches.push(rows);
             } else {
@@ -112,7 +125,7 @@ impl Dml<'_> {
             self.update_candidates(plan, rows, &mut later, written).await?;
         }
         for rows in later.chunks(BATCH_ROWS) {
-            let rows = self.locked_rows(&plan.target, rows, lock).await?;
+            let rows = self.locked_rows(&plan.target, &plan.wanted, rows, lock).await?;
             self.update_batch(plan, rows, written).await?;
             self.txn.relieve().await?;
         }
@@ -131,7 +144,7 @@ impl Dml<'_> {
         if plan.changes_key {
             return self.lock_for_later(rows, lock, later).await;
         }
-        let rows = self.lock_candidates(&plan.target, rows, lock, later).await?;
+        let rows = self.lock_candidates(&plan.target, &plan.wanted, rows, lock, later).await?;
         self.update_batch(plan, rows, written).await?;
         Ok(self.txn.relieve().await?)
     }
@@ -147,6 +160,9 @@ impl Dml<'_> {
             }
             let table = &plan.table.table().name;
             self.check_policies(&plan.policies, (Checked::New, table), &new, written)?;
+            if self.fails_unread(&plan.table, &new) {
+                Box::pin(self.fill_unread(&plan.table, &key, &mut new)).await?;
+            }
             changes.push((key, old, new));
         }
         let news: Vec<Vec<Datum>> = match plan.returning {

@@ -5,7 +5,7 @@
 use bytes::BytesMut;
 use catalog::{
     ColumnId,
-    row::{RowReader, decode_value},
+    row::{RowReader, decode_value, full_size, pointers, without_pointers},
 };
 use libfuzzer_sys::fuzz_target;
 use types::{
@@ -26,6 +26,10 @@ fuzz_target!(|data: &[u8]| {
     }
     if let Ok(mut reader) = RowReader::new(data) {
         let _ = reader.seek(ColumnId(u16::from(*choice)));
+    }
+    let _ = full_size(data);
+    if let Ok(row) = without_pointers(data) {
+        assert_eq!(pointers(&row).count(), 0);
     }
     let _ = decode_payload(data);
     let settings = FormatSettings::default();

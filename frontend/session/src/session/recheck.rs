@@ -5,11 +5,12 @@
 
 use access::{
     partitions,
-    rows::{Latest, lock_latest, yield_point},
+    rows::{Latest, expand_locked, expand_seen, lock_latest, yield_point},
 };
 use binder::{Recheck, StaleRow, Versions};
 use bytes::Bytes;
 use catalog::{
+    ColumnId,
     row::{decode_row, writer_of},
     system_column::WrittenRow,
 };
@@ -226,21 +227,36 @@ impl SessionState {
             let place = running.references.iter().position(|known| known == reference);
             let (scan, place) = scan.zip(place).ok_or_else(|| SqlError::internal("a locked table is not read"))?;
             let keys: Vec<Bytes> = stale.iter().filter_map(|(_, row)| row.key(place)).collect();
-            let olds = self.transaction().kv.get(&keys).await?;
+            let txn = &mut self.transaction().kv;
+            let olds = txn.get(&keys).await?;
             let mut olds = keys.iter().zip(olds);
             for ((_, row), versioned) in stale.iter().zip(&mut versioned) {
                 let (mut old, mut new) = (None, None);
                 if let Some((key, found)) = &row.latest[place]
                     && let Some((old_key, old_value)) = olds.next()
                 {
-                    old = old_value.map(|value| scanned(scan, old_key, &value)).transpose()?;
-                    new = found.value.as_ref().map(|value| scanned(scan, key, value)).transpose()?;
+                    let wanted = columns_at(scan, old_key)?;
+                    if let Some(value) = old_value {
+                        old = Some(scanned(scan, old_key, &expand_seen(txn, old_key, value, &wanted).await?)?);
+                    }
+                    if let Some(value) = found.value.clone() {
+                        new = Some(scanned(scan, key, &expand_locked(txn, key, value, &wanted).await?)?);
+                    }
                 }
                 versioned.versions.push(Versions { old, new });
             }
         }
         Ok(versioned)
     }
+}
+
+/// The columns of the table that holds a row of a scan.
+fn columns_at(scan: &TableScan, key: &[u8]) -> SqlResult<Vec<ColumnId>> {
+    let table = match &scan.members {
+        None => &scan.table,
+        Some(all) => &all.tables[partitions::owner(all, key)?].table,
+    };
+    Ok(table.columns.iter().map(|column| column.id).collect())
 }
 
 /// A stored row as a scan shows it.

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use ahash::AHashSet;
 use bytes::Bytes;
-use catalog::{IndexDescriptor, IndexId, TableDescriptor, key, row::RowDecoder};
+use catalog::{ColumnId, IndexDescriptor, IndexId, TableDescriptor, key, row::RowDecoder};
 use functions::inverted::Terms;
 use plan::Expr;
 use proto::SqlResult;
@@ -83,6 +83,11 @@ impl PartDecoder {
         let decoder = RowDecoder::new(table, positions.iter().copied())?;
         let row = vec![Datum::Null; table.columns.len()];
         Ok(Self { positions: positions.into_iter().collect(), decoder, decoded: Vec::new(), row })
+    }
+
+    /// Numbers of the columns that are asked for.
+    pub fn columns(&self) -> &[ColumnId] {
+        self.decoder.columns()
     }
 
     /// The row in table order, until the next is decoded.

@@ -204,6 +204,7 @@ impl TableWriter {
                 for (key, value) in keys.into_iter().zip(found) {
                     yield_point().await?;
                     let Some(value) = value else { continue };
+                    let value = super::expand_beside((&*env.txn, &scanner), &key, value, decoder.columns()).await?;
                     let other = decoder.decode(&value)?;
                     let theirs = exclusion.values_of(&other, env)?;
                     if exclusion.holds(values, &theirs, env)? {

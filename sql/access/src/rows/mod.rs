@@ -6,9 +6,11 @@ mod cooperative;
 mod disclosure;
 mod entries;
 mod exclusion;
+mod expand;
 mod guard;
 mod latest;
 mod messages;
+mod out_of_line;
 mod overlap;
 mod own_storage;
 mod references;
@@ -20,11 +22,15 @@ pub use cooperative::yield_point;
 pub use disclosure::Readable;
 pub use entries::{Entry, IndexPlan, PartDecoder, index_plans};
 pub(crate) use exclusion::Exclusion;
+pub use expand::{
+    expand, expand_beside, expand_locked, expand_seen, read_expanded, take_batch, try_expand_seen, unread_bytes,
+};
 pub use guard::admits;
 pub(crate) use guard::key_values;
 pub use latest::{Latest, forward, has_left_partition, lock_latest};
 pub(crate) use messages::{describe_entry, detailed};
 pub use messages::{duplicated, hidden_row, outside_partition};
+pub use out_of_line::StoredRow;
 pub use own_storage::{Filling, LOADED_MIN, OwnStorage};
 pub use references::ForeignKey;
 pub use scan::{TableScanner, wire_span};

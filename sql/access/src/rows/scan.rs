@@ -1,8 +1,10 @@
 //! Every row of a table, in batches, as it is now.
 
 use bytes::Bytes;
-use catalog::{TableDescriptor, key, key::KeySpan};
+use catalog::{ColumnId, TableDescriptor, key, key::KeySpan};
 use proto::SqlResult;
+
+use super::{expand, take_batch};
 
 /// A span of keys as requests carry it.
 pub fn wire_span((start, end): KeySpan) -> proto::kv::Span {
@@ -12,20 +14,30 @@ pub fn wire_span((start, end): KeySpan) -> proto::kv::Span {
 /// A scan of a table's rows in key order.
 pub struct TableScanner {
     scanner: kv::Scanner,
+    /// Columns whose values are fetched where they are stored out of line.
+    wanted: Vec<ColumnId>,
+    /// Rows that were read and not yet expanded.
+    pending: Vec<kv::KeyValue>,
 }
 
 impl TableScanner {
     /// Starts a scan of what is committed now and of the transaction's own writes, whatever its snapshot: what is made of the
-    /// rows stands for all of them.
-    pub async fn new(txn: &mut kv::Txn, table: &TableDescriptor) -> SqlResult<Self> {
+    /// rows stands for all of them. The `wanted` columns can be decoded.
+    pub async fn new(txn: &mut kv::Txn, table: &TableDescriptor, wanted: &[ColumnId]) -> SqlResult<Self> {
         let spans = key::index_spans(table, key::PRIMARY_INDEX).into_iter().map(wire_span);
-        Ok(Self { scanner: txn.scan_newest(spans).await? })
+        Ok(Self { scanner: txn.scan_newest(spans).await?, wanted: wanted.to_vec(), pending: Vec::new() })
     }
 
     /// The next keys and values; `None` at the end.
     pub async fn next(&mut self, txn: &kv::Txn) -> SqlResult<Option<Vec<(Bytes, Bytes)>>> {
         // Shards of this process answer at once: without a pause nobody could cancel what is done with the rows.
         tokio::task::yield_now().await;
-        Ok(txn.next_batch(&mut self.scanner).await?)
+        if self.pending.is_empty() {
+            let Some(rows) = txn.next_batch(&mut self.scanner).await? else { return Ok(None) };
+            self.pending = rows;
+        }
+        let mut rows = take_batch(&mut self.pending, &self.wanted);
+        expand(&txn.reader_beside(&self.scanner), &mut rows, &self.wanted).await?;
+        Ok(Some(rows))
     }
 }

@@ -11,7 +11,11 @@ use std::sync::Arc;
 
 use ahash::AHashSet;
 use bytes::Bytes;
-use catalog::{ConstraintDescriptor, IndexId, TableDescriptor, key, key::forwarding::Fate, row};
+use catalog::{
+    ConstraintDescriptor, IndexId, TableDescriptor, key,
+    key::forwarding::Fate,
+    row::{self, Pointer},
+};
 use copy::at_line;
 use functions::RelationUse;
 use plan::{Expr, ViewCheck};
@@ -19,9 +23,11 @@ use proto::{SqlError, SqlResult, Timestamp};
 use types::Datum;
 
 use super::{
-    Entry, IndexPlan, WaitingEntries,
+    Entry, IndexPlan, StoredRow, WaitingEntries,
     entries::{is_unchanged, lacking},
-    forward, messages, wire_span, yield_point,
+    forward, messages,
+    out_of_line::{Pointers, delete_values, replace_values},
+    wire_span, yield_point,
 };
 use crate::{eval, relation_counts::Counted};
 
@@ -102,6 +108,26 @@ impl TableWriter {
     pub fn check_views(&mut self, checks: &[ViewCheck]) {
         let plain = checks.iter().filter(|check| !binder::has_subquery(&check.condition));
         self.view_checks = plain.cloned().collect();
+    }
+
+    /// Positions of the columns that are read for a row's key and index entries when some columns change and the key does not.
+    pub fn indexed_columns(&self, is_changed: &dyn Fn(usize) -> bool) -> Vec<usize> {
+        let primary = self.table.primary().columns.iter();
+        let mut columns: Vec<usize> = primary.filter_map(|key| self.table.position(key.column)).collect();
+        for (index, inputs) in self.indexes.iter().zip(&self.costly_inputs) {
+            // As in `entries_of_change`.
+            let stays = inputs.as_ref().is_some_and(|inputs| !inputs.iter().copied().any(is_changed));
+            if !stays || index.exclusion.is_some() {
+                columns.extend(index.columns(&self.table));
+            }
+        }
+        columns
+    }
+
+    /// Positions of the columns that CHECK and WITH CHECK OPTION read.
+    pub fn checked_columns(&self) -> Vec<usize> {
+        let checks = self.checks.iter().map(|(_, condition)| condition);
+        checks.chain(self.view_checks.iter().map(|check| &check.condition)).flat_map(binder::columns_of).collect()
     }
 
     /// NOT NULL and CHECK.
@@ -271,15 +297,17 @@ impl TableWriter {
 
     /// Replaces rows whose keys are locked.
     pub async fn update(&self, changes: &[RowChange], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let pointing = Pointers::candidates(env.txn, changes.iter().map(|change| &change.key));
+        let pointers = Pointers::read(env.txn, pointing).await?;
         for change in changes {
             yield_point().await?;
-            self.update_one(change, env).await?;
+            self.update_one(change, pointers.of(&change.key), env).await?;
         }
         self.count(RelationUse::Updated, changes.len(), &env.context);
         Ok(())
     }
 
-    async fn update_one(&self, change: &RowChange, env: &mut WriteEnv<'_>) -> SqlResult<()> {
+    async fn update_one(&self, change: &RowChange, pointers: &[Pointer], env: &mut WriteEnv<'_>) -> SqlResult<()> {
         let new_key = self.key_after(&change.key, &change.new)?;
         let moved = new_key != change.key;
         let (old_entries, new_entries) = self.entries_of_change(change, &new_key, &env.context)?;
@@ -304,7 +332,7 @@ impl TableWriter {
                 waiting.push(*index);
             }
         }
-        let value = Bytes::from(row::encode_row(&self.table, &change.new, env.context.session.writer()?)?);
+        let value = replace_values(&self.table, (change, &new_key), pointers, env)?;
         for entry in lacking(&old_entries, if moved { &[] } else { &new_entries }) {
             let waited = self.remove_entry(entry, &change.key, env).await?;
             if waited && new_entries.iter().any(|new| new.key == entry.key) {
@@ -342,13 +370,18 @@ impl TableWriter {
     }
 
     /// Removes rows whose keys are locked.
-    pub async fn delete(&self, key: &Bytes, old: &[Datum], env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        yield_point().await?;
-        for entry in self.entries(old, key, &env.context)? {
-            self.remove_entry(&entry, key, env).await?;
+    pub async fn delete(&self, rows: &[(Bytes, Vec<Datum>)], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let pointing = Pointers::candidates(env.txn, rows.iter().map(|(key, _)| key));
+        let pointers = Pointers::read(env.txn, pointing).await?;
+        for (key, old) in rows {
+            yield_point().await?;
+            for entry in self.entries(old, key, &env.context)? {
+                self.remove_entry(&entry, key, env).await?;
+            }
+            delete_values(env.txn, key, pointers.of(key));
+            env.txn.delete(key.clone());
+            self.count(RelationUse::Deleted, 1, &env.context);
         }
-        env.txn.delete(key.clone());
-        self.count(RelationUse::Deleted, 1, &env.context);
         Ok(())
     }
 
@@ -446,7 +479,7 @@ impl TableWriter {
         for entry in &new.entries {
             self.put_entry(entry, &new.key, waiting.contains(&entry.index), env)?;
         }
-        let value = row::encode_row(&self.table, &new.row, new.writer)?.into();
+        let value = self.stored(new, env.client)?.put_values(env.txn);
         if self.table.has_hidden_row_id() {
             env.txn.put_guarded(new.key.clone(), value);
         } else {
@@ -458,14 +491,18 @@ impl TableWriter {
         Ok(())
     }
 
+    fn stored(&self, new: &NewRow, client: &kv::Client) -> SqlResult<StoredRow> {
+        StoredRow::new(client, &new.key, row::encode_row(&self.table, &new.row, new.writer)?.into(), &[])
+    }
+
     /// Everything that new rows are stored as, for [`kv::Txn::claim`].
-    pub fn new_keys(&self, rows: &[NewRow]) -> SqlResult<Vec<kv::NewKey>> {
+    pub fn new_keys(&self, rows: &[NewRow], client: &kv::Client) -> SqlResult<Vec<kv::NewKey>> {
         let mut keys = Vec::with_capacity(rows.len() * (1 + self.indexes.len()));
         for new in rows {
             let entry =
                 |entry: &Entry| kv::NewKey { key: entry.key.clone(), value: new.key.clone(), guarded: !entry.unique };
             keys.extend(new.entries.iter().map(entry));
-            let value = row::encode_row(&self.table, &new.row, new.writer)?.into();
+            let value = self.stored(new, client)?.add_values(&mut keys);
             keys.push(kv::NewKey { key: new.key.clone(), value, guarded: self.table.has_hidden_row_id() });
         }
         Ok(keys)

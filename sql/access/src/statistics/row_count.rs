@@ -1,6 +1,6 @@
 //! A table's row count, as VACUUM, an index build or a rewrite finds it. Unlike ANALYZE, none of them looks at the values.
 
-use catalog::{TableDescriptor, TableStatistics};
+use catalog::{TableDescriptor, TableStatistics, row::full_size};
 use functions::EvalContext;
 use proto::SqlResult;
 
@@ -14,7 +14,7 @@ const GROWING_FRACTION: f64 = 0.1;
 pub struct RowCount {
     /// How many.
     pub rows: u64,
-    /// Bytes of their values.
+    /// Bytes of their values, those that are stored out of line included.
     pub bytes: u64,
 }
 
@@ -22,7 +22,7 @@ impl RowCount {
     /// Counts the committed rows of a table and those that the transaction has written.
     pub async fn read(txn: &mut kv::Txn, table: &TableDescriptor, cancel: &CancelHandle) -> SqlResult<Self> {
         let mut count = Self::default();
-        let mut scanner = TableScanner::new(txn, table).await?;
+        let mut scanner = TableScanner::new(txn, table, &[]).await?;
         while let Some(batch) = scanner.next(txn).await? {
             cancel.check()?;
             count.add_batch(&batch);
@@ -33,7 +33,7 @@ impl RowCount {
     /// Counts more rows.
     pub fn add_batch(&mut self, batch: &[kv::KeyValue]) {
         self.rows += batch.len() as u64;
-        self.bytes += batch.iter().map(|(_, value)| value.len() as u64).sum::<u64>();
+        self.bytes += batch.iter().map(|(_, value)| full_size(value)).sum::<u64>();
     }
 
     /// Whether the table's statistics have this count already.

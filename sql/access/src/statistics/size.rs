@@ -3,7 +3,7 @@
 //! If that read reaches the end, the size is exact. Otherwise it is the expected number of rows times the average width of an
 //! entry, which assumes one index entry for each row. Old versions and compression do not count.
 
-use catalog::{IndexId, TableDescriptor, key};
+use catalog::{IndexId, TableDescriptor, key, row::full_size};
 use proto::SqlResult;
 
 use crate::rows::wire_span;
@@ -42,8 +42,8 @@ impl Probe {
             let (batch, left) = txn.scan_part(span, ENTRIES_MAX).await?;
             for (entry_key, value) in &batch {
                 // A row's value repeats the columns of its key.
-                let key_bytes = if index == key::PRIMARY_INDEX { 0 } else { entry_key.len() };
-                probe.bytes += (key_bytes + value.len()) as u64;
+                let is_row = index == key::PRIMARY_INDEX;
+                probe.bytes += if is_row { full_size(value) } else { (entry_key.len() + value.len()) as u64 };
             }
             probe.entries += batch.len() as u64;
             rest = left.or_else(|| spans.next().map(wire_span));

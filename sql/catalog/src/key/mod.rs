@@ -3,6 +3,7 @@
 //! * A row, an entry of an index: storage id (u32) · index id (u32) · columns. Index 1 holds the rows, index 0 [`forwarding`] keys.
 //! * An entry of an inverted index: storage id (u32) · index id (u32) · number of the key (u8) · term · columns of the row's key.
 //! * A row of a table spread by hash: colocation group (u32) · slot (u16) · storage id (u32) · index id (u32) · columns.
+//! * A value that is stored out of line: its row's key with the highest index id in place of 1 · id of the value (u64).
 //!
 //! Numbers are big endian. The group's highest bit is set, that of storage ids is not. A column is a marker byte and its ordered
 //! bytes (see `ordered`). A table without a primary key has the hidden row id as its only key column, without a marker.
@@ -36,6 +37,9 @@ pub type KeySpan = (Vec<u8>, Vec<u8>);
 
 /// The index that holds the rows.
 pub const PRIMARY_INDEX: IndexId = IndexId(1);
+
+/// The index that holds the values which are stored out of line.
+const VALUES_INDEX: IndexId = IndexId(u32::MAX);
 
 /// What follows the columns in entries of a unique key that is deferrable.
 const IN_PLACE: u8 = 0;
@@ -93,6 +97,16 @@ pub fn primary_key(table: &TableDescriptor, row: &[Datum], hidden_row_id: Option
         write_columns(table, &index.columns, (row, &[]), &mut key)?;
     }
     Ok(key)
+}
+
+/// Key of a value that a row stores out of line. It lies in the row's slot, and goes with the table's storage.
+pub fn value_key(row_key: &[u8], id: u64) -> Vec<u8> {
+    [proto::table_part(row_key), &VALUES_INDEX.0.to_be_bytes(), own_part(row_key), &id.to_be_bytes()].concat()
+}
+
+/// The values that are stored out of line in the table and the slot of a key.
+pub fn values_span(key: &[u8]) -> KeySpan {
+    span_of([proto::table_part(key), &VALUES_INDEX.0.to_be_bytes()].concat())
 }
 
 /// Key of a row's entry in a secondary index; the entry's value is the primary key.

@@ -5,7 +5,7 @@
 //! upper five bits the distance to the previous column's number (31: a varint follows), its lower three bits the
 //! [`Kind`]; then the payload, little endian. NULLs are left out. Since a field says its own length and column,
 //! readers skip columns that were dropped, and a column added later reads as its `missing` value: ADD and DROP
-//! COLUMN rewrite nothing.
+//! COLUMN rewrite nothing. Format 3 is format 2 with [pointers](Pointer) to values that are stored out of line.
 //!
 //! # Invariants
 //! * Tags and payloads are part of the disk format.
@@ -14,10 +14,15 @@
 //! Example: (7::int4, NULL, 'ab') of transaction 9 is `02 0c 07000000 10 02 6162 09000000`.
 
 mod missing;
+mod out_of_line;
 mod read;
 mod write;
 
 pub use missing::missing_text;
+pub use out_of_line::{
+    OUT_OF_LINE_MIN, Pointer, full_size, is_unexpanded, is_unread, large_fields, pointers, unexpanded, with_fields,
+    with_pointers, without_pointers,
+};
 pub use read::{RawField, RowDecoder, RowReader, decode_row, decode_value, missing_value, writer_of};
 pub use write::encode_row;
 
@@ -27,6 +32,8 @@ use crate::{ColumnId, SystemColumn};
 const FORMAT: u8 = 2;
 /// That of one without the number of its transaction.
 const ANONYMOUS_FORMAT: u8 = 1;
+/// That of one with pointers.
+pub const POINTING_FORMAT: u8 = 3;
 
 /// The column that holds the number of the transaction which wrote a row. Behind all of the table's own.
 const WRITER: ColumnId = SystemColumn::Xmin.number();
@@ -52,6 +59,8 @@ pub enum Kind {
     Fixed8 = 5,
     /// 16 bytes
     Fixed16 = 6,
+    /// A [`Pointer`] in place of a variable payload.
+    OutOfLine = 7,
 }
 
 #[cfg(test)]

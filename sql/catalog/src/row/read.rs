@@ -5,7 +5,10 @@ use std::sync::Arc;
 use proto::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType, payload};
 
-use super::{ANONYMOUS_FORMAT, FORMAT, Kind, LONG_DISTANCE, WRITER};
+use super::{
+    ANONYMOUS_FORMAT, FORMAT, Kind, LONG_DISTANCE, POINTING_FORMAT, WRITER,
+    out_of_line::{POINTER_BYTES, unexpanded, unread},
+};
 use crate::{ColumnDescriptor, ColumnId, TableDescriptor};
 
 #[cold]
@@ -57,7 +60,11 @@ impl<'a> RawField<'a> {
 
     /// Bytes of any length.
     pub fn variable(&self) -> SqlResult<&'a [u8]> {
-        if self.kind == Kind::Variable { Ok(self.bytes) } else { Err(corrupted()) }
+        match self.kind {
+            Kind::Variable => Ok(self.bytes),
+            Kind::OutOfLine => Err(unexpanded()),
+            _ => Err(corrupted()),
+        }
     }
 
     /// Text.
@@ -86,7 +93,7 @@ impl<'a> RowReader<'a> {
     #[inline]
     pub fn new(value: &'a [u8]) -> SqlResult<Self> {
         match value.split_first() {
-            Some((&FORMAT, rest)) if rest.len() >= WRITER_BYTES => {
+            Some((&(FORMAT | POINTING_FORMAT), rest)) if rest.len() >= WRITER_BYTES => {
                 let (rest, writer) = rest.split_at(rest.len() - WRITER_BYTES);
                 Ok(Self { rest, last: 0, pending: None, writer })
             }
@@ -140,7 +147,7 @@ impl<'a> RowReader<'a> {
             4 => (Kind::Fixed4, 4),
             5 => (Kind::Fixed8, 8),
             6 => (Kind::Fixed16, 16),
-            _ => return Err(corrupted()),
+            _ => (Kind::OutOfLine, POINTER_BYTES),
         };
         let (bytes, rest) = self.rest.split_at_checked(length).ok_or_else(corrupted)?;
         self.rest = rest;
@@ -212,6 +219,8 @@ pub struct RowDecoder {
     columns: Vec<(ColumnId, SqlType, usize)>,
     /// What rows without the column read as, in output order.
     missing: Vec<Datum>,
+    /// The numbers alone.
+    ids: Vec<ColumnId>,
 }
 
 impl RowDecoder {
@@ -225,12 +234,18 @@ impl RowDecoder {
             missing.push(missing_value(column)?);
         }
         columns.sort_unstable_by_key(|column| column.0);
-        Ok(Self { columns, missing })
+        let ids = columns.iter().map(|column| column.0).collect();
+        Ok(Self { columns, missing, ids })
     }
 
     /// A decoder of all live columns in table order.
     pub fn all(table: &TableDescriptor) -> SqlResult<Self> {
         Self::new(table, 0..table.columns.len())
+    }
+
+    /// Numbers of the chosen columns. Their values must be in a row before it is decoded, not out of line.
+    pub fn columns(&self) -> &[ColumnId] {
+        &self.ids
     }
 
     /// The chosen columns of a row.
@@ -240,8 +255,27 @@ impl RowDecoder {
         Ok(row)
     }
 
-    /// The same in place of another row.
+    /// The same with a [placeholder](super::is_unread) for each value that is out of line, for a caller that does not look at these.
+    pub fn decode_unread(&self, value: &[u8]) -> SqlResult<Vec<Datum>> {
+        let mut row = Vec::new();
+        self.decode_with(value, &mut row, |sql_type, field| match field.kind {
+            Kind::OutOfLine => Ok(unread()),
+            _ => decode_value(sql_type, field),
+        })?;
+        Ok(row)
+    }
+
+    /// The chosen columns of a row in place of another row.
     pub fn decode_into(&self, value: &[u8], row: &mut Vec<Datum>) -> SqlResult<()> {
+        self.decode_with(value, row, decode_value)
+    }
+
+    fn decode_with(
+        &self,
+        value: &[u8],
+        row: &mut Vec<Datum>,
+        decode: impl Fn(SqlType, &RawField<'_>) -> SqlResult<Datum>,
+    ) -> SqlResult<()> {
         row.clone_from(&self.missing);
         let mut reader = RowReader::new(value)?;
         let mut field = reader.next_field()?;
@@ -250,7 +284,7 @@ impl RowDecoder {
                 field = reader.next_field()?;
             }
             match &field {
-                Some(found) if found.column == *id => row[*place] = decode_value(*sql_type, found)?,
+                Some(found) if found.column == *id => row[*place] = decode(*sql_type, found)?,
                 Some(_) => {}
                 None => break,
             }

@@ -113,6 +113,33 @@ fn dropped_columns_are_skipped_and_added_ones_read_as_missing() {
 }
 
 #[test]
+fn a_pointer_is_never_read_as_its_value() {
+    let table = table(&[Oid::INT4, Oid::TEXT, Oid::TEXT]);
+    let body = "x".repeat(OUT_OF_LINE_MIN);
+    let inline = encode_row(&table, &[Datum::Int4(7), Datum::text(body.as_str()), Datum::text("ab")], 9).unwrap();
+    let large: Vec<ColumnId> = large_fields(&inline).unwrap().iter().map(|field| field.column).collect();
+    assert_eq!(large, [ColumnId(2)]);
+    let pointer = Pointer { column: ColumnId(2), length: 0x8000, id: 5 };
+    let value = with_pointers(&inline, &[pointer]).unwrap();
+    let stored_pointer = [0x0f, 0, 0x80, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0];
+    let parts: [&[u8]; 3] = [&[0x03, 0x0c, 7, 0, 0, 0], &stored_pointer, &[0x08, 2, b'a', b'b', 9, 0, 0, 0]];
+    assert_eq!(value, parts.concat());
+    assert_eq!(pointers(&value).collect::<Vec<_>>(), [pointer]);
+    assert_eq!(full_size(&value), inline.len() as u64);
+
+    assert!(is_unexpanded(&decode_row(&table, &value).unwrap_err()));
+    let beside = RowDecoder::new(&table, [0, 2]).unwrap().decode(&value).unwrap();
+    assert_eq!(shown(&beside), shown(&[Datum::Int4(7), Datum::text("ab")]));
+    let unread = RowDecoder::all(&table).unwrap().decode_unread(&value).unwrap();
+    assert_eq!(unread.iter().map(is_unread).collect::<Vec<_>>(), [false, true, false]);
+    assert!(!is_unread(&Datum::text("...")));
+
+    assert!(pointer.field(b"short").is_err());
+    assert_eq!(with_fields(&value, &[pointer.field(body.as_bytes()).unwrap()]).unwrap(), inline);
+    assert!(decode_row(&table, &without_pointers(&value).unwrap()).unwrap()[1].is_null());
+}
+
+#[test]
 fn widened_integers_read_old_rows() {
     let mut table = table(&[Oid::INT4]);
     let value = encode_row(&table, &[Datum::Int4(-7)], 9).unwrap();

@@ -3,7 +3,7 @@
 use proto::{SqlError, SqlResult};
 use types::{Datum, payload::encode_payload};
 
-use super::{FORMAT, Kind, LONG_DISTANCE};
+use super::{FORMAT, Kind, LONG_DISTANCE, RawField};
 use crate::{ColumnDescriptor, ColumnId, TableDescriptor};
 
 /// The value of a row: one datum for each live column of the table, in table order, and the number of the transaction that writes
@@ -14,8 +14,7 @@ pub fn encode_row(table: &TableDescriptor, row: &[Datum], writer: u32) -> SqlRes
     }
     // Growing behind a large value would copy it once more, into twice the memory.
     let strings: usize = row.iter().map(string_bytes).sum();
-    let mut fields = Writer { out: Vec::with_capacity(16 + row.len() * 12 + strings), last: 0 };
-    fields.out.push(FORMAT);
+    let mut fields = Writer::new(FORMAT, row.len(), strings);
     if table.columns.is_sorted_by_key(|column| column.id) {
         for (column, value) in table.columns.iter().zip(row) {
             fields.field(column, value)?;
@@ -27,8 +26,7 @@ pub fn encode_row(table: &TableDescriptor, row: &[Datum], writer: u32) -> SqlRes
             fields.field(&table.columns[at], &row[at])?;
         }
     }
-    fields.out.extend_from_slice(&writer.to_le_bytes());
-    Ok(fields.out)
+    Ok(fields.finish(writer))
 }
 
 /// The length of a value that is stored as it is in memory; 0 for any other.
@@ -40,13 +38,34 @@ fn string_bytes(value: &Datum) -> usize {
     }
 }
 
-struct Writer {
+pub(super) struct Writer {
     out: Vec<u8>,
     /// Number of the last column written.
     last: u16,
 }
 
 impl Writer {
+    /// Starts a row with room for so many fields, and for so many bytes of long payloads.
+    pub(super) fn new(format: u8, fields: usize, bytes: usize) -> Self {
+        let mut out = Vec::with_capacity(16 + fields * 12 + bytes);
+        out.push(format);
+        Self { out, last: 0 }
+    }
+
+    /// Adds a field as it is.
+    pub(super) fn raw(&mut self, field: &RawField<'_>) -> SqlResult<()> {
+        match field.kind {
+            Kind::Variable => self.variable(field.column, field.bytes),
+            kind => self.fixed(field.column, kind, field.bytes),
+        }
+    }
+
+    /// Ends the row with the number of the transaction that writes it.
+    pub(super) fn finish(mut self, writer: u32) -> Vec<u8> {
+        self.out.extend_from_slice(&writer.to_le_bytes());
+        self.out
+    }
+
     fn field(&mut self, descriptor: &ColumnDescriptor, value: &Datum) -> SqlResult<()> {
         let column = descriptor.id;
         match value {

@@ -64,7 +64,7 @@ impl Changes<'_> {
     /// Whether a table has a row for which the answer of a guard passes a test.
     async fn any_row(&mut self, table: &TableDescriptor, test: fn(bool) -> bool, guard: &Guard) -> SqlResult<bool> {
         let decoder = row::RowDecoder::all(table)?;
-        let mut scanner = TableScanner::new(self.txn.kv, table).await?;
+        let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             for (_, value) in batch {
                 let row: Vec<Datum> = decoder.decode(&value)?;

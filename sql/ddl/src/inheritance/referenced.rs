@@ -78,7 +78,7 @@ impl Changes<'_> {
         for key in ForeignKey::to_tables_above(partition, &self.draft.catalog)? {
             self.lock_table(&key.child).await?;
             let decoder = RowDecoder::all(&key.child)?;
-            let mut scanner = TableScanner::new(self.txn.kv, &key.child).await?;
+            let mut scanner = TableScanner::new(self.txn.kv, &key.child, decoder.columns()).await?;
             while let Some(batch) = scanner.next(self.txn.kv).await? {
                 for (_, value) in batch {
                     yield_point().await?;

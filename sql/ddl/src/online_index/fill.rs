@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 
 use access::{
     bind, eval,
-    rows::{Entry, IndexPlan, PartDecoder, duplicated, wire_span},
+    rows::{Entry, IndexPlan, PartDecoder, duplicated, expand_locked, expand_seen, wire_span},
     statistics::RowCount,
 };
 use bytes::Bytes;
@@ -129,7 +129,8 @@ impl<'a> Filler<'a> {
             match row.value {
                 _ if !row.locked => busy.push(key.clone()),
                 Some(value) => {
-                    let found = self.entries(key, &value)?;
+                    let expanded = expand_locked(&mut txn, key, value.clone(), self.decoder.columns()).await?;
+                    let found = self.entries(key, &expanded)?;
                     entries.extend(found.into_iter().map(|entry| (entry, key.clone(), value.clone())));
                 }
                 None => {}
@@ -169,6 +170,7 @@ impl<'a> Filler<'a> {
             if !place.locked {
                 busy.push(row_key);
             } else if place.value.is_some_and(|other| other != row_key) || !written.insert(entry.key.clone()) {
+                let value = expand_locked(txn, &row_key, value, self.decoder.columns()).await?;
                 let row = self.decoder.decode(&value)?.to_vec();
                 return Err(self.duplicated(Some(&row)));
             } else {
@@ -191,7 +193,8 @@ impl<'a> Filler<'a> {
             for (start, end) in key::index_spans(&self.table, index) {
                 let mut scanner = txn.scan(start.into(), end.into(), kv::ScanOptions::default()).await?;
                 while let Some(batch) = txn.next_batch(&mut scanner).await? {
-                    lacking += if index == key::PRIMARY_INDEX { self.count(&batch)? } else { -(batch.len() as i64) };
+                    let is_rows = index == key::PRIMARY_INDEX;
+                    lacking += if is_rows { self.count(&mut txn, batch).await? } else { -(batch.len() as i64) };
                     tokio::task::yield_now().await;
                 }
             }
@@ -200,8 +203,13 @@ impl<'a> Filler<'a> {
     }
 
     /// How many entries some rows need.
-    fn count(&mut self, rows: &[kv::KeyValue]) -> SqlResult<i64> {
-        rows.iter().map(|(key, value)| Ok(self.entries(key, value)?.len() as i64)).sum()
+    async fn count(&mut self, txn: &mut kv::Txn, rows: Vec<kv::KeyValue>) -> SqlResult<i64> {
+        let mut count = 0;
+        for (key, value) in rows {
+            let value = expand_seen(txn, &key, value, self.decoder.columns()).await?;
+            count += self.entries(&key, &value)?.len() as i64;
+        }
+        Ok(count)
     }
 
     fn duplicated(&self, row: Option<&[Datum]>) -> SqlError {

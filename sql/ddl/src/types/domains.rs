@@ -132,7 +132,7 @@ impl Changes<'_> {
             Demand::Check(check) => Some(binder::bind_domain_check(&check.expression, domain.base, &context)?),
         };
         let decoder = row::RowDecoder::new(table, columns.iter().copied())?;
-        let mut scanner = TableScanner::new(self.txn.kv, table).await?;
+        let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             for (_, value) in batch {
                 for (value, at) in decoder.decode(&value)?.into_iter().zip(columns) {

@@ -5,9 +5,11 @@ use std::sync::{Arc, OnceLock};
 use access::{
     eval, partitions,
     paths::{Answered, Cursor, Entry, Path, Paths, fill},
+    rows::{expand, unread_bytes},
 };
+use bytes::Bytes;
 use catalog::{
-    SystemColumn, TableDescriptor,
+    ColumnId, SystemColumn, TableDescriptor,
     row::{RowDecoder, writer_of},
     system_column::place,
 };
@@ -132,6 +134,19 @@ struct Found {
     ended: bool,
 }
 
+/// The keys and rows that store a wanted value out of line.
+fn lacking_values<'f>(found: &'f mut [Found], wanted: &[ColumnId]) -> Vec<(Bytes, &'f mut Bytes)> {
+    let mut lacking = Vec::new();
+    for (key, value) in found.iter_mut().flat_map(|found| &mut found.entries) {
+        if let Some(value) = value
+            && unread_bytes(value, wanted) > 0
+        {
+            lacking.push((key.clone(), value));
+        }
+    }
+    lacking
+}
+
 impl Run<'_> {
     /// For each frame, the rows that satisfy the conditions among the first `asked` entries or more.
     pub(super) async fn table(self, read: &TableRead, frames: &[Frame], asked: Option<usize>) -> Attempt<Vec<Rows>> {
@@ -177,7 +192,26 @@ impl Run<'_> {
         let entries: Vec<&mut Entry> = found.iter_mut().flat_map(|found| &mut found.entries).collect();
         self.budget.spend(entries.len() * ROW_COST)?;
         fill(self.reader, entries).await.map_err(Stop::Read)?;
+        let lacking = lacking_values(&mut found, leaf.decoder.columns());
+        if !lacking.is_empty() {
+            Box::pin(self.expand_rows(lacking, leaf.decoder.columns())).await?;
+        }
         frames.into_iter().zip(found).map(|(frame, found)| self.decoded(read, leaf, frame, found)).collect()
+    }
+
+    /// Fetches the values that rows store out of line, if there is enough budget left to decode them.
+    async fn expand_rows(self, lacking: Vec<(Bytes, &mut Bytes)>, wanted: &[ColumnId]) -> Attempt<()> {
+        let mut rows: Vec<kv::KeyValue> =
+            lacking.iter().map(|(key, value)| (key.clone(), Bytes::clone(value))).collect();
+        let bytes: usize = rows.iter().map(|(_, value)| unread_bytes(value, wanted)).sum();
+        if bytes / UNIT_BYTES > self.budget.left() {
+            return Err(Stop::TooMany);
+        }
+        expand(self.reader, &mut rows, wanted).await.map_err(Stop::Read)?;
+        for ((_, value), (_, expanded)) in lacking.into_iter().zip(rows) {
+            *value = expanded;
+        }
+        Ok(())
     }
 
     async fn entries(

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use access::{
     paths::{Cursor, Path, fetch},
     relation_counts::Counted,
-    rows::yield_point,
+    rows::{expand, take_batch, yield_point},
 };
 use arrow::record_batch::RecordBatch;
+use catalog::ColumnId;
 use datafusion::execution::SendableRecordBatchStream;
 use fragment::{RowsBuilder, ScanColumn};
 use functions::RelationUse;
@@ -40,6 +41,9 @@ struct Run {
     reader: kv::SnapshotReader,
     cursor: Cursor,
     count: usize,
+    wanted: Vec<ColumnId>,
+    /// Rows that were read and not yet expanded.
+    pending: Vec<kv::KeyValue>,
     builder: RowsBuilder,
     counted: Counted,
 }
@@ -56,6 +60,8 @@ impl Operator for IndexScan {
             statement: Arc::clone(&self.statement),
             cursor: Cursor::new(self.path.clone()),
             count,
+            wanted: self.columns.iter().map(|column| column.id).collect(),
+            pending: Vec::new(),
             builder: RowsBuilder::new(Arc::clone(&inputs.schema), &self.columns, self.with_key, count),
             counted: self.counted,
         };
@@ -69,15 +75,18 @@ impl Operator for IndexScan {
 
 impl Run {
     async fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
-        while self.builder.rows() == 0 {
+        while self.pending.is_empty() {
             if self.cursor.has_ended() {
                 return Ok(None);
             }
             yield_point().await?;
             let entries = self.cursor.next(&self.reader, self.count, true).await?.entries;
-            for (key, value) in fetch(&self.reader, entries).await? {
-                self.builder.push(&key, &value)?;
-            }
+            self.pending = fetch(&self.reader, entries).await?;
+        }
+        let mut rows = take_batch(&mut self.pending, &self.wanted);
+        expand(&self.reader, &mut rows, &self.wanted).await?;
+        for (key, value) in rows {
+            self.builder.push(&key, &value)?;
         }
         self.count = (self.count * 4).min(ENTRIES);
         self.counted.add(&self.statement.eval, RelationUse::RowsRead, self.builder.rows());

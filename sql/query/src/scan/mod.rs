@@ -3,6 +3,8 @@
 pub(crate) mod bounds;
 mod figures;
 mod index_scan;
+mod local_fragment;
+mod out_of_line;
 mod partition;
 mod parts;
 mod sequential;

@@ -10,11 +10,15 @@
 //! * Other rows (partial aggregates, the first rows in some order, joins) are a result only as a whole. They are held back until the
 //!   fragment has ended, and dropped if it breaks off. What would be too large to hold is handed on; after that the statement
 //!   cannot go on and fails with 40001.
+//!
+//! A shard gives a fragment up when a row's value is stored out of line on another node. The rest of it is then run here
+//! (`local_fragment`), by the same rules. Where that may happen, no partial result of the shard is handed on.
 
 use std::{collections::VecDeque, sync::Arc};
 
 use arrow::{datatypes::SchemaRef, record_batch::RecordBatch};
 use bytes::Bytes;
+use catalog::row::is_unexpanded;
 use datafusion::{
     execution::{
         SendableRecordBatchStream,
@@ -34,6 +38,8 @@ use proto::{
 use super::{
     ShardScanExec,
     figures::Entry,
+    local_fragment,
+    out_of_line::{has_values_elsewhere, own_values},
     parts::{Part, one_route},
 };
 use crate::context::failed;
@@ -51,7 +57,7 @@ pub(super) struct PartitionReader {
     /// The whole of a join, unless it was sent.
     joined: Option<Part>,
     running: Option<Running>,
-    /// A join that is computed here.
+    /// A join or the rest of a fragment that is computed here.
     apart: Option<SendableRecordBatchStream>,
     /// A replica that does not lead could not answer.
     leader_only: bool,
@@ -95,17 +101,20 @@ impl PartitionReader {
                 return with_schema(batch, &self.exec.fragment().schema()).map(Some);
             }
             if let Some(apart) = &mut self.apart {
-                let batch = apart.next().await.transpose().map_err(failed)?;
-                self.rows.add(batch.as_ref().map_or(0, RecordBatch::num_rows));
-                return Ok(batch);
+                match apart.next().await.transpose().map_err(failed)? {
+                    Some(batch) => self.ready.push_back(batch),
+                    None => self.apart = None,
+                }
+                continue;
             }
             if self.running.is_none() && !self.start().await? {
                 return Ok(None);
             }
             let Some(running) = &mut self.running else { continue };
             match running.stream.next().await {
-                Some(Ok(FragmentPart::Rows(rows))) => self.take(rows),
+                Some(Ok(FragmentPart::Rows(rows))) => self.take(rows).await?,
                 Some(Ok(FragmentPart::End(end))) => self.end(end),
+                Some(Err(FragmentError::Failed(error))) if is_unexpanded(&error) => self.take_over()?,
                 Some(Err(FragmentError::Failed(error))) => return Err(error),
                 Some(Err(FragmentError::Refused(kind))) => self.broken(kind).await?,
                 None => self.broken(failure::Kind::Ambiguous("its answer was cut off".to_owned())).await?,
@@ -178,7 +187,9 @@ impl PartitionReader {
 
     fn request(&self, route: &kv::Route, past_index: u64, part: &Part) -> SqlResult<wire::Fragment> {
         let statement = self.exec.statement();
-        let overlay = part.iter().flat_map(|spans| statement.view.overlay(spans)).collect();
+        let mut overlay: Vec<wire::Write> = part.iter().flat_map(|spans| statement.view.overlay(spans)).collect();
+        let values = own_values(statement, self.exec.fragment(), &overlay);
+        overlay.extend(values);
         let plan = with_spans(self.exec.fragment(), &mut part.iter().map(Vec::as_slice))?;
         Ok(wire::Fragment {
             header: Some(wire::Header {
@@ -197,8 +208,9 @@ impl PartitionReader {
         })
     }
 
-    fn take(&mut self, FragmentRows { batch, bytes, resume }: FragmentRows) {
-        let Some(running) = &mut self.running else { return };
+    async fn take(&mut self, FragmentRows { batch, bytes, resume }: FragmentRows) -> SqlResult<()> {
+        let Some(running) = &mut self.running else { return Ok(()) };
+        let was_exposed = running.exposed;
         // The shard answers: whatever happens next is a new trouble.
         self.attempts = kv::Attempts::default();
         self.exec.statement().traffic().add_batch(batch.num_rows() as u64, bytes);
@@ -208,11 +220,33 @@ impl PartitionReader {
             self.ready.push_back(batch);
         } else if running.may_hold(bytes) {
             running.held.push(batch);
+        } else if !was_exposed && has_values_elsewhere(self.exec.statement(), &running.route, &running.part).await? {
+            running.exposed = false;
+            return self.take_over();
         } else {
             self.ready.extend(running.held.drain(..));
             running.reservation.free();
             self.ready.push_back(batch);
         }
+        Ok(())
+    }
+
+    /// Ends the fragment at its shard, and runs here what it has not handed on.
+    fn take_over(&mut self) -> SqlResult<()> {
+        let Some(running) = self.running.take() else { return Ok(()) };
+        self.exec.figures().lost(running.entry);
+        if running.exposed {
+            let message = "could not read on: a value was not at its shard in the middle of a large partial result";
+            let error = SqlError::new(SqlState::SerializationFailure, message);
+            return Err(error.with_hint("The transaction might succeed if retried."));
+        }
+        let part: Part = match &running.resume {
+            Some(key) => running.part.into_iter().map(|spans| rest(spans, key)).collect(),
+            None => running.part,
+        };
+        let plan = with_spans(self.exec.fragment(), &mut part.iter().map(Vec::as_slice))?;
+        self.apart = Some(local_fragment::run(self.exec.statement(), &plan, self.exec.scan().counted)?);
+        Ok(())
     }
 
     fn end(&mut self, end: FragmentEnd) {

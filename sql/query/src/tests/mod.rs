@@ -5,6 +5,7 @@
 //! sets.
 
 mod fixture;
+mod out_of_line;
 mod plans;
 mod resuming;
 mod scripts;

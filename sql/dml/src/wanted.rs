@@ -1,0 +1,73 @@
+//! The columns that a statement reads of its rows. Values of other columns that are stored out of line are not fetched: a
+//! placeholder stands for them (`catalog::row::is_unread`), and the writer keeps their pointers.
+
+use access::{eval, rows::read_expanded};
+use bytes::Bytes;
+use catalog::{ColumnId, TableDescriptor, row::is_unread};
+use plan::{Expr, Returning};
+use proto::SqlResult;
+use types::Datum;
+
+use crate::{Dml, TablePlan};
+
+/// The numbers of the columns at some positions. System columns, which stand behind the table's own, are left out.
+pub(crate) fn column_ids(table: &TableDescriptor, positions: impl IntoIterator<Item = usize>) -> Vec<ColumnId> {
+    let mut ids: Vec<ColumnId> = positions.into_iter().filter_map(|at| Some(table.columns.get(at)?.id)).collect();
+    ids.sort_unstable();
+    ids.dedup();
+    ids
+}
+
+/// Positions of the columns that RETURNING reads.
+pub(crate) fn returned_columns(returning: Option<&Returning>) -> Vec<usize> {
+    returning.iter().flat_map(|returning| &returning.exprs).flat_map(binder::columns_of).collect()
+}
+
+impl TablePlan {
+    /// Positions of the columns that are read to delete a row.
+    pub(crate) fn read_by_delete(&self) -> Vec<usize> {
+        let mut columns = self.writer.indexed_columns(&|_| true);
+        columns.extend(self.incoming.iter().flat_map(|key| &key.referenced));
+        columns
+    }
+
+    /// Positions of the columns that are read to give some columns the values of expressions, while the row keeps its key.
+    pub(crate) fn read_by_update(&self, changed: &[&(usize, Expr)]) -> Vec<usize> {
+        let mut columns = self.writer.indexed_columns(&|at| changed.iter().any(|(column, _)| *column == at));
+        columns.extend(self.writer.checked_columns());
+        columns.extend(self.guards.iter().flat_map(|guard| &guard.keys).flat_map(binder::columns_of));
+        columns.extend(self.outgoing.iter().flat_map(|key| &key.columns));
+        columns.extend(self.incoming.iter().flat_map(|key| &key.referenced));
+        for (column, expr) in changed {
+            // The writer compares it with the old value, which need not be written again if it is the same.
+            columns.push(*column);
+            columns.extend(binder::columns_of(expr));
+        }
+        columns
+    }
+
+    /// Whether a row passes all checks whose errors show the whole row.
+    fn accepts(&self, row: &[Datum], context: &eval::Context<'_>) -> bool {
+        self.check_place(row, context).is_ok()
+            && self.writer.check(row, context).is_ok()
+            && self.check_shown(row, context).is_ok()
+    }
+}
+
+impl Dml<'_> {
+    /// Whether a new row has placeholders and is going to be shown in an error.
+    pub(crate) fn fails_unread(&self, plan: &TablePlan, row: &[Datum]) -> bool {
+        row.iter().any(is_unread) && !plan.accepts(row, &self.context())
+    }
+
+    /// Puts the values of a locked row in place of the placeholders in its new version.
+    pub(crate) async fn fill_unread(&mut self, plan: &TablePlan, key: &Bytes, row: &mut [Datum]) -> SqlResult<()> {
+        let Some(stored) = read_expanded(self.txn, key, plan.decoder.columns()).await? else { return Ok(()) };
+        for (value, stored) in row.iter_mut().zip(plan.decoder.decode(&stored)?) {
+            if is_unread(value) {
+                *value = stored;
+            }
+        }
+        Ok(())
+    }
+}
