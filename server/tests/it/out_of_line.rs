@@ -71,8 +71,13 @@ impl Database {
 }
 
 /// None of them needs the large value.
-const SMALL_UPDATES: [&str; 2] =
-    ["UPDATE t SET hits = hits + 1", "UPDATE t SET hits = hits + 1 WHERE id = 3 RETURNING hits"];
+const SMALL_UPDATES: [&str; 5] = [
+    "UPDATE t SET hits = hits + 1",
+    "UPDATE t SET hits = hits + 1 WHERE id = 3 RETURNING hits",
+    "UPDATE t SET hits = hits + 1 WHERE id IN (SELECT id FROM t ORDER BY id LIMIT 2 FOR UPDATE SKIP LOCKED)",
+    "UPDATE t SET hits = hits + n FROM (VALUES (4, 1)) v (k, n) WHERE id = k",
+    "INSERT INTO t VALUES (5, 1, '') ON CONFLICT (id) DO UPDATE SET hits = t.hits + excluded.hits",
+];
 
 #[test]
 fn an_update_writes_only_the_values_that_it_changes() {
@@ -104,7 +109,7 @@ fn a_statement_reads_only_the_values_that_it_needs() {
         for sql in SMALL_UPDATES {
             database.run(sql).await;
         }
-        assert_eq!(database.number("SELECT sum(hits) FROM t").await, 11);
+        assert_eq!(database.number("SELECT sum(hits) FROM t").await, 15);
         for sql in ["SELECT body FROM t WHERE id = 1", "SELECT max(body) FROM t", "UPDATE t SET hits = length(body)"] {
             let error = database.client.batch_execute(sql).await.expect_err(sql);
             assert_eq!(error.code(), Some(&SqlState::INTERNAL_ERROR), "{sql}");

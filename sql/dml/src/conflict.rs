@@ -1,14 +1,18 @@
 //! INSERT … ON CONFLICT.
 
-use access::rows::NewRow;
+use access::rows::{NewRow, expand_locked};
 use ahash::AHashSet;
 use bytes::Bytes;
-use catalog::{IndexDescriptor, IndexId};
+use catalog::{ColumnId, IndexDescriptor, IndexId, key::PRIMARY_INDEX, row::pointers};
 use plan::{ConflictAction, Expr};
 use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
 use types::Datum;
 
-use crate::{Checked, Dml, InsertPlan, Stored, TablePlan, Written, precedes_policies, tree::Place};
+use crate::{
+    Checked, Dml, InsertPlan, Stored, TablePlan, Written, precedes_policies,
+    tree::Place,
+    wanted::{assigned_columns, column_ids, returned_columns},
+};
 
 /// How often a row that keeps vanishing is inserted anew. Each round waits for the transaction in the way.
 pub(crate) const ROUNDS_MAX: usize = 100;
@@ -17,6 +21,28 @@ pub(crate) const ROUNDS_MAX: usize = 100;
 #[derive(Debug, Default)]
 pub struct Proposed {
     pub keys: AHashSet<Bytes>,
+}
+
+impl InsertPlan {
+    /// The columns that DO UPDATE reads of a row which is in the way in an index.
+    fn read_on_conflict(&self, plan: &TablePlan, index: IndexId) -> Vec<ColumnId> {
+        let (None, Some((_, ConflictAction::Update { assignments, condition, .. }))) = (&self.tree, &self.on_conflict)
+        else {
+            return plan.decoder.columns().to_vec();
+        };
+        let mut columns = plan.read_by_assignments(assignments);
+        columns.extend(condition.iter().flat_map(binder::columns_of));
+        columns.extend(returned_columns(self.returning.as_ref()));
+        let [_, existing, resolved] = &self.policies;
+        let width = plan.table().columns.len();
+        columns.extend([existing.columns(width), resolved.columns(width)].concat());
+        if index != PRIMARY_INDEX {
+            // Its entries tell whether it is still in the way.
+            columns.extend(plan.writer.indexed_columns(&|_| true));
+        }
+        // The columns of the proposed row stand behind the table's, and are left out.
+        column_ids(plan.table(), columns)
+    }
 }
 
 impl Dml<'_> {
@@ -53,7 +79,9 @@ impl Dml<'_> {
             if !self.can_resolve(&conflict.row_key, seen, action)? {
                 return Ok(());
             }
-            let Some(old) = self.locked_row(plan, &conflict.row_key).await? else { continue };
+            let Some(old) = self.row_in_the_way(insert, plan, (&conflict.row_key, conflict.index)).await? else {
+                continue;
+            };
             // It may have got other values while this transaction waited for it.
             if !plan.writer.is_in_the_way(&conflict, &old, &self.context())? {
                 continue;
@@ -71,8 +99,11 @@ impl Dml<'_> {
             if condition.as_ref().filter(|_| early.is_none()).map_or(Ok(false), fails)? {
                 return Ok(());
             }
-            let row = self.resolve(insert, place, (named, &both), assignments)?;
+            let mut row = self.resolve(insert, place, (named, &both), assignments)?;
             self.check_policies(resolved, (Checked::Resolved, table), &place.named_row(&row), written)?;
+            if self.fails_unread(plan, &row) {
+                Box::pin(self.fill_unread(plan, &conflict.row_key, &mut row)).await?;
+            }
             seen.keys.extend([plan.writer.key_after(&conflict.row_key, &row)?, conflict.row_key.clone()]);
             self.update_rows(plan, vec![(conflict.row_key.clone(), old, row.clone())]).await?;
             written.count += 1;
@@ -123,12 +154,32 @@ impl Dml<'_> {
 
     /// The newest version of a row, locked.
     pub async fn locked_row(&mut self, plan: &TablePlan, key: &Bytes) -> SqlResult<Option<Vec<Datum>>> {
+        let Some(value) = self.locked_version(key).await? else { return Ok(None) };
+        self.decode_locked(&plan.decoder, key, value).await.map(Some)
+    }
+
+    /// The same without the values that are stored out of line and that DO UPDATE does not read.
+    async fn row_in_the_way(
+        &mut self,
+        insert: &InsertPlan,
+        plan: &TablePlan,
+        (key, index): (&Bytes, IndexId),
+    ) -> SqlResult<Option<Vec<Datum>>> {
+        let Some(mut value) = self.locked_version(key).await? else { return Ok(None) };
+        let has_pointers = pointers(&value).next().is_some();
+        if has_pointers {
+            let wanted = insert.read_on_conflict(plan, index);
+            value = expand_locked(self.txn, key, value, &wanted).await?;
+        }
+        plan.decoder.decode_unread(&value).map(Some)
+    }
+
+    async fn locked_version(&mut self, key: &Bytes) -> SqlResult<Option<Bytes>> {
         let locked = self.write_env().lock(std::slice::from_ref(key), LockMode::Update).await?.swap_remove(0);
         if self.txn.isolation() != kv::Isolation::ReadCommitted && locked.newer_than_snapshot {
             self.check_serializable(true, false)?;
         }
-        let Some(value) = locked.value else { return Ok(None) };
-        self.decode_locked(&plan.decoder, key, value).await.map(Some)
+        Ok(locked.value)
     }
 
     /// The row that DO UPDATE makes of the existing one; `both` is that row followed by the proposed one.
@@ -150,7 +201,11 @@ impl Dml<'_> {
             return Err(would_move());
         }
         let mut row = place.own_row(row);
-        place.table.generate(&mut row, &context)?;
+        if insert.tree.is_some() {
+            place.table.generate(&mut row, &context)?;
+        } else {
+            self.regenerate(&place.table.outdated(&assigned_columns(assignments)), &mut row)?;
+        }
         Ok(row)
     }
 

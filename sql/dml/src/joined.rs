@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::{partitions, rows::yield_point};
 use bytes::Bytes;
-use catalog::{Catalog, SystemColumns, TableDescriptor};
+use catalog::{Catalog, SystemColumns, TableDescriptor, row::RowDecoder};
 use functions::EvalContext;
 use plan::{Returning, TableScan, ViewCheck};
 use proto::{SqlError, SqlResult, kv::LockMode};
@@ -12,7 +12,7 @@ use types::Datum;
 
 use crate::{
     BATCH_ROWS, Checked, Dml, Place, RowPolicies, Stored, TablePlan, Written, moving::Changed, target::TargetRow,
-    tree::Tree,
+    tree::Tree, wanted::returned_columns,
 };
 
 /// A row found: its key, the target's columns, those of FROM, and assigned values.
@@ -41,6 +41,23 @@ impl JoinedChange<'_> {
     /// How rows of one table are locked.
     pub fn lock_in(&self, table: &TableDescriptor) -> LockMode {
         self.lock(&|columns| touches_unique_key(table, columns))
+    }
+}
+
+/// Columns of the target that may be large and that a change does not read. Its query answers NULL for them.
+pub struct Omitted {
+    /// Positions in the table.
+    pub columns: Vec<usize>,
+    decoder: RowDecoder,
+}
+
+impl Omitted {
+    /// Takes their values from the locked version of a row, with placeholders for those that are stored out of line.
+    pub fn fill(&self, row: &mut [Datum], stored: &[u8]) -> SqlResult<()> {
+        for (at, value) in self.columns.iter().zip(self.decoder.decode_unread(stored)?) {
+            row[*at] = value;
+        }
+        Ok(())
     }
 }
 
@@ -74,6 +91,28 @@ impl JoinedTarget {
             Some(tree) => Place::behind(tree, partitions::owner(&tree.members, key)?, catalog, eval),
             None => Ok(Place::itself(&self.table)),
         }
+    }
+
+    /// What the query of a change need not read, if there is anything. Rows behind a parent may move, and are read whole.
+    pub fn omitted(&self, change: &JoinedChange<'_>) -> SqlResult<Option<Omitted>> {
+        if self.tree.is_some() {
+            return Ok(None);
+        }
+        let table = self.table.table();
+        let is_fixed = |at: usize| table.columns[at].sql_type.oid.type_info().is_some_and(|info| info.length > 0);
+        let read = match change {
+            JoinedChange::Update { columns, returning, policies } => {
+                [self.table.read_by_update(columns), returned_columns(*returning), policies.columns(self.columns())]
+                    .concat()
+            }
+            JoinedChange::Delete { returning } => [self.table.read_by_delete(), returned_columns(*returning)].concat(),
+        };
+        let columns: Vec<usize> = (0..self.columns()).filter(|at| !is_fixed(*at) && !read.contains(at)).collect();
+        if columns.is_empty() {
+            return Ok(None);
+        }
+        let decoder = RowDecoder::new(table, columns.iter().copied())?;
+        Ok(Some(Omitted { columns, decoder }))
     }
 
     /// The table's part of a row that was found.
@@ -181,6 +220,7 @@ impl Dml<'_> {
         written: &mut Written,
     ) -> SqlResult<Vec<Vec<Datum>>> {
         let table = &target.table;
+        let generated = table.outdated(columns);
         let mut changes = Vec::with_capacity(batch.len());
         let mut answers = Vec::with_capacity(batch.len());
         for JoinedRow { key, mut values } in batch {
@@ -191,8 +231,11 @@ impl Dml<'_> {
             for (column, value) in columns.iter().zip(assigned) {
                 new[*column] = value;
             }
-            table.generate(&mut new, &self.context())?;
+            self.regenerate(&generated, &mut new)?;
             self.check_policies(policies, (Checked::New, &table.table().name), &new, written)?;
+            if self.fails_unread(table, &new) {
+                Box::pin(self.fill_unread(table, &key, &mut new)).await?;
+            }
             answers.push(target.answer((table, Stored::changed(&key, &new)), new.clone(), &values, self.eval)?);
             changes.push((key, old, new));
         }

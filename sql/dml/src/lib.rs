@@ -35,7 +35,7 @@ pub use deferral::{Deferral, DeferralMark, Interrupted};
 pub use delete::DeletePlan;
 use functions::EvalContext;
 pub use insert::{InsertPlan, Inserter};
-pub use joined::{JoinedChange, JoinedRow, JoinedTarget};
+pub use joined::{JoinedChange, JoinedRow, JoinedTarget, Omitted};
 pub use locked::LockedSelect;
 pub use merge::{MergePlan, MergeRow, merged_twice};
 pub use parent::ParentChange;

@@ -13,7 +13,7 @@ use types::Datum;
 use crate::{
     BATCH_ROWS, Checked, Dml, RowPolicies, TablePlan, Written,
     target::{Candidate, LockRequest, TargetPlan, TargetRow},
-    wanted::{column_ids, returned_columns},
+    wanted::{assigned_columns, column_ids, returned_columns},
 };
 
 /// An UPDATE of one table ready to run.
@@ -68,12 +68,8 @@ impl UpdatePlan {
         let walked = |index: &catalog::IndexDescriptor| index.has_expressions() || touches(index);
         let changes_key = touches(descriptor.primary());
         let moves = changes_key || target.walked_indexes().any(walked);
-        let changed: Vec<_> = assignments.iter().chain(outdated_columns(&table, &assignments)).collect();
-        let read = [table.read_by_update(&changed), returned_columns(returning.as_ref())].concat();
-        // Values move with their row.
-        let is_key = |at: usize| descriptor.primary().columns.iter().any(|key| key.column == descriptor.columns[at].id);
-        let wanted =
-            if changed.iter().any(|(at, _)| is_key(*at)) { target.all_columns().to_vec() } else { target.wanted(read) };
+        let read = [table.read_by_assignments(&assignments), returned_columns(returning.as_ref())].concat();
+        let wanted = target.wanted(read);
         Ok(Self {
             table,
             target,
@@ -86,14 +82,6 @@ impl UpdatePlan {
             wanted,
         })
     }
-}
-
-/// The generated columns that are assigned DEFAULT or computed from an assigned column. The others keep their values, which
-/// may have taken long to compute.
-fn outdated_columns<'p>(plan: &'p TablePlan, assignments: &[(usize, Expr)]) -> Vec<&'p (usize, Expr)> {
-    let is_assigned = |at: usize| assignments.iter().any(|(column, _)| *column == at);
-    let generated = plan.generated.iter();
-    generated.filter(|(at, expr)| is_assigned(*at) || binder::columns_of(expr).into_iter().any(is_assigned)).collect()
 }
 
 impl Dml<'_> {
@@ -150,14 +138,12 @@ impl Dml<'_> {
     }
 
     async fn update_batch(&mut self, plan: &UpdatePlan, rows: Vec<TargetRow>, written: &mut Written) -> SqlResult<()> {
-        let generated = outdated_columns(&plan.table, &plan.assignments);
+        let generated = plan.table.outdated(&assigned_columns(&plan.assignments));
         let mut changes = Vec::with_capacity(rows.len());
         for (key, old) in rows {
             yield_point().await?;
             let mut new = self.with_assignments(&plan.table, &plan.assignments, &old, &old)?;
-            for (column, expr) in &generated {
-                new[*column] = self.context().value(expr, &new)?;
-            }
+            self.regenerate(&generated, &mut new)?;
             let table = &plan.table.table().name;
             self.check_policies(&plan.policies, (Checked::New, table), &new, written)?;
             if self.fails_unread(&plan.table, &new) {

@@ -18,6 +18,11 @@ pub(crate) fn column_ids(table: &TableDescriptor, positions: impl IntoIterator<I
     ids
 }
 
+/// Positions of the columns that get new values.
+pub(crate) fn assigned_columns(assignments: &[(usize, Expr)]) -> Vec<usize> {
+    assignments.iter().map(|(column, _)| *column).collect()
+}
+
 /// Positions of the columns that RETURNING reads.
 pub(crate) fn returned_columns(returning: Option<&Returning>) -> Vec<usize> {
     returning.iter().flat_map(|returning| &returning.exprs).flat_map(binder::columns_of).collect()
@@ -31,19 +36,41 @@ impl TablePlan {
         columns
     }
 
-    /// Positions of the columns that are read to give some columns the values of expressions, while the row keeps its key.
-    pub(crate) fn read_by_update(&self, changed: &[&(usize, Expr)]) -> Vec<usize> {
-        let mut columns = self.writer.indexed_columns(&|at| changed.iter().any(|(column, _)| *column == at));
+    /// Positions of the columns that are read to assign some columns, apart from what the new values are computed from.
+    pub(crate) fn read_by_update(&self, assigned: &[usize]) -> Vec<usize> {
+        let (table, outdated) = (self.table(), self.outdated(assigned));
+        let changed: Vec<usize> = assigned.iter().copied().chain(outdated.iter().map(|(at, _)| *at)).collect();
+        let keys = &table.primary().columns;
+        if keys.iter().filter_map(|key| table.position(key.column)).any(|at| changed.contains(&at)) {
+            // Values move with their row.
+            return (0..table.columns.len()).collect();
+        }
+        let mut columns = self.writer.indexed_columns(&|at| changed.contains(&at));
         columns.extend(self.writer.checked_columns());
+        columns.extend(outdated.iter().flat_map(|(_, expr)| binder::columns_of(expr)));
         columns.extend(self.guards.iter().flat_map(|guard| &guard.keys).flat_map(binder::columns_of));
         columns.extend(self.outgoing.iter().flat_map(|key| &key.columns));
         columns.extend(self.incoming.iter().flat_map(|key| &key.referenced));
-        for (column, expr) in changed {
-            // The writer compares it with the old value, which need not be written again if it is the same.
-            columns.push(*column);
-            columns.extend(binder::columns_of(expr));
-        }
+        // The writer compares them with their old values, which need not be written again if they are the same.
+        columns.extend(changed);
         columns
+    }
+
+    /// The same with what the new values are computed from.
+    pub(crate) fn read_by_assignments(&self, assignments: &[(usize, Expr)]) -> Vec<usize> {
+        let mut columns = self.read_by_update(&assigned_columns(assignments));
+        columns.extend(assignments.iter().flat_map(|(_, expr)| binder::columns_of(expr)));
+        columns
+    }
+
+    /// The generated columns that are assigned DEFAULT or computed from an assigned column. The others keep their values, which
+    /// may have taken long to compute.
+    pub(crate) fn outdated(&self, assigned: &[usize]) -> Vec<&(usize, Expr)> {
+        let is_assigned = |at: usize| assigned.contains(&at);
+        let generated = self.generated.iter();
+        generated
+            .filter(|(at, expr)| is_assigned(*at) || binder::columns_of(expr).into_iter().any(is_assigned))
+            .collect()
     }
 
     /// Whether a row passes all checks whose errors show the whole row.
@@ -55,6 +82,14 @@ impl TablePlan {
 }
 
 impl Dml<'_> {
+    /// Computes the [outdated](TablePlan::outdated) columns of a new row.
+    pub(crate) fn regenerate(&self, outdated: &[&(usize, Expr)], row: &mut [Datum]) -> SqlResult<()> {
+        for (column, expr) in outdated {
+            row[*column] = self.context().value(expr, row)?;
+        }
+        Ok(())
+    }
+
     /// Whether a new row has placeholders and is going to be shown in an error.
     pub(crate) fn fails_unread(&self, plan: &TablePlan, row: &[Datum]) -> bool {
         row.iter().any(is_unread) && !plan.accepts(row, &self.context())

@@ -6,8 +6,8 @@ use ahash::AHashSet;
 use bytes::Bytes;
 use catalog_store::Snapshot;
 use dml::{
-    BATCH_ROWS, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, LockRequest, RowPolicies, TablePlan,
-    Written,
+    BATCH_ROWS, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, LockRequest, Omitted, RowPolicies,
+    TablePlan, Written,
 };
 use functions::EvalContext;
 use plan::{Delete, Expr, Field, Insert, InsertSource, JoinKind, QualifiedName, Query, Relation, TableScan, Update};
@@ -114,7 +114,7 @@ impl Session {
         let target = JoinedTarget::new(&update.target, &update.view_checks, &plan.snapshot.catalog, eval)?;
         let query = update_query(update, &target.table);
         let change = update_change(update);
-        let rows = self.locked_rows((&query, update.target.reference), target.lock(&change), params).await?;
+        let rows = self.rows_to_change((query, update.target.reference), (&target, &change), params).await?;
         self.dml(plan, eval, params).change_joined(&target, rows, &change).await
     }
 
@@ -129,15 +129,42 @@ impl Session {
         let target = JoinedTarget::new(&delete.target, &[], &plan.snapshot.catalog, eval)?;
         let query = delete_query(delete);
         let change = JoinedChange::Delete { returning: delete.returning.as_ref() };
-        let rows = self.locked_rows((&query, delete.target.reference), target.lock(&change), params).await?;
+        let rows = self.rows_to_change((query, delete.target.reference), (&target, &change), params).await?;
         self.dml(plan, eval, params).change_joined(&target, rows, &change).await
+    }
+
+    /// The locked rows of a change, without fetching values that are stored out of line and that it does not read.
+    async fn rows_to_change(
+        &mut self,
+        (mut query, reference): (Query, usize),
+        (target, change): (&JoinedTarget, &JoinedChange<'_>),
+        params: &[Datum],
+    ) -> SqlResult<Vec<JoinedRow>> {
+        let omitted = target.omitted(change)?;
+        if let (Some(omitted), Relation::Project { exprs, .. }) = (&omitted, &mut query.body) {
+            for at in &omitted.columns {
+                exprs[*at] = Expr::Constant { value: Datum::Null, sql_type: exprs[*at].sql_type() };
+            }
+        }
+        self.lock_and_fill((&query, reference), target.lock(change), omitted.as_ref(), params).await
     }
 
     /// Finds rows by a query and locks them. Of several rows for one row of the target, the first that qualifies counts.
     pub(super) async fn locked_rows(
         &mut self,
+        query: (&Query, usize),
+        mode: LockMode,
+        params: &[Datum],
+    ) -> SqlResult<Vec<JoinedRow>> {
+        self.lock_and_fill(query, mode, None, params).await
+    }
+
+    /// The same for a query that may omit columns, which the locked versions then supply.
+    async fn lock_and_fill(
+        &mut self,
         (query, reference): (&Query, usize),
         mode: LockMode,
+        omitted: Option<&Omitted>,
         params: &[Datum],
     ) -> SqlResult<Vec<JoinedRow>> {
         let mut running =
@@ -148,11 +175,17 @@ impl Session {
         while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {
             let is_open = |row: Vec<Datum>| Some((key_in(row.last()?).filter(|key| !taken.contains(key))?, row));
             let (keys, found): (Vec<Bytes>, Vec<_>) = found.into_iter().filter_map(is_open).unzip();
-            for (old_key, row) in keys.into_iter().zip(self.lock_found(&mut running, found).await?) {
+            let (found, versions) = self.lock_versions(&mut running, found).await?;
+            for ((old_key, row), version) in keys.into_iter().zip(found).zip(versions) {
                 if let Some(mut values) = row
                     && let Some(key) = values.pop().as_ref().and_then(key_in)
                     && taken.insert(old_key)
                 {
+                    if let Some(omitted) = omitted {
+                        // A routine that the query calls may have deleted it.
+                        let Some(version) = version else { continue };
+                        omitted.fill(&mut values, &version)?;
+                    }
                     rows.push(JoinedRow { key, values });
                 }
             }

@@ -24,6 +24,9 @@ use super::{Session, SessionState, routines::Served};
 /// A result row: the query's columns, then a key (bytea or NULL) for each of [`LockingQuery::references`].
 pub(super) type KeyedRow = Vec<Datum>;
 
+/// What locking has made of some rows, and the stored version of each.
+type LockedVersions = (Vec<Option<KeyedRow>>, Vec<Option<Bytes>>);
+
 /// How the rows of some tables, known by `TableScan::reference`, are locked.
 pub(super) type TableLock = (Vec<usize>, LockRequest);
 
@@ -59,6 +62,11 @@ impl Candidate {
 
     fn is_stale(&self) -> bool {
         !self.is_skipped() && self.latest.iter().flatten().any(|(_, found)| found.newer_than_snapshot)
+    }
+
+    /// The stored version of its first locked row.
+    fn version(&self) -> Option<Bytes> {
+        self.latest.first()?.as_ref()?.1.value.clone()
     }
 
     /// The key that it was found with.
@@ -137,6 +145,15 @@ impl Session {
         running: &mut LockingQuery<'_>,
         rows: Vec<Vec<Datum>>,
     ) -> SqlResult<Vec<Option<KeyedRow>>> {
+        Ok(self.lock_versions(running, rows).await?.0)
+    }
+
+    /// The same, and for each row the stored version that was locked in the first of the tables.
+    pub(super) async fn lock_versions(
+        &mut self,
+        running: &mut LockingQuery<'_>,
+        rows: Vec<Vec<Datum>>,
+    ) -> SqlResult<LockedVersions> {
         let (width, keys) = (running.query.fields.len(), running.references.len());
         let mut rows: Vec<Candidate> =
             rows.into_iter().map(|row| Candidate { row, latest: vec![None; keys] }).collect();
@@ -147,13 +164,14 @@ impl Session {
         if rows.iter().any(Candidate::is_stale) {
             Box::pin(self.recheck(running, &rows, &mut answers)).await?;
         }
+        let versions = rows.iter().map(Candidate::version).collect();
         for (mut candidate, answer) in rows.into_iter().zip(&mut answers) {
             if !candidate.is_skipped() && !candidate.is_stale() {
                 candidate.row.drain(width..candidate.row.len() - keys);
                 *answer = Some(candidate.row);
             }
         }
-        Ok(answers)
+        Ok((answers, versions))
     }
 
     /// Computes the stale ones among some rows again.
