@@ -27,7 +27,7 @@ use proto::{SqlError, SqlResult, TxnId, kv as wire};
 use tokio::sync::{mpsc, oneshot};
 use types::Datum;
 
-use crate::{batch_size::BATCH_ROWS, compute_pool::Computing, queue::Queue};
+use crate::{batch_size::BATCH_ROWS, compute_pool::Computing, planner::Rules, queue::Queue};
 
 /// Queries that run at once for each processor: some wait for disks and other nodes, and short ones get past long ones.
 const QUERIES_OF_PROCESSOR: usize = 8;
@@ -62,6 +62,7 @@ pub struct QueryEngine {
     pub fragments: Arc<dyn FragmentTransport>,
     /// Made once: this costs more than many a query.
     config: SessionConfig,
+    pub(crate) rules: Rules,
     memory: QueryMemory,
     traffic: Traffic,
     pub queue: Arc<Queue>,
@@ -128,7 +129,8 @@ impl QueryEngine {
             .with_target_partitions(parallelism)
             .with_extension(Arc::new(Computing::start(parallelism)?));
         let (queue, near_joins) = (Queue::new(options.active_queries), options.near_joins);
-        Ok(Self { client, fragments, config, memory, traffic: Traffic::default(), queue, near_joins })
+        let rules = Rules::new();
+        Ok(Self { client, fragments, config, rules, memory, traffic: Traffic::default(), queue, near_joins })
     }
 
     /// Queries that wait now until they may run.

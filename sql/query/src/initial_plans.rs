@@ -15,9 +15,9 @@ use types::{Datum, Oid, SqlType};
 use crate::{
     compute_pool,
     context::{Statement, failed},
-    lower,
     lower::Scope,
     operators::single_value,
+    planner,
 };
 
 /// Runs the subqueries and puts their values in their place.
@@ -106,7 +106,8 @@ async fn run(statement: &Arc<Statement>, call: &mut Call) -> SqlResult<Datum> {
     let mut rel = call.rel.clone();
     run_initial_plans(statement, &mut rel).await?;
     let types: Vec<Oid> = rel.columns.iter().map(|column| column.sql_type.oid).collect();
-    let plan = lower::plan(statement, &Scope::default(), &optimizer::optimize::optimize(&statement.folding(), rel)?)?;
+    let rel = optimizer::optimize::optimize(&statement.folding(), rel)?;
+    let plan = planner::plan(statement, &Scope::default(), &rel, None)?;
     let mut rows = compute_pool::start(plan, &statement.task)?;
     match call.kind {
         CallKind::Exists => {

@@ -2,9 +2,10 @@
 //!
 //! # Life of a vectorized query
 //! 1. The `optimizer` turns the bound query into a tree of relations and rewrites it.
-//! 2. `lower` makes physical operators of it; filters, projections, limits and partial aggregates go into the fragments
+//! 2. `planner` makes a DataFusion logical plan of it and optimizes that.
+//! 3. `lower` makes the physical operators; filters, projections, limits and partial aggregates go into the fragments
 //!    that the shards run (`scan`).
-//! 3. DataFusion pulls batches through; `operators` adds what it does not have.
+//! 4. DataFusion pulls batches through; `operators` adds what it does not have.
 //!
 //! Queries over few rows that indexes lead to, or over the system catalog, take the row [`interpreter`] instead.
 //!
@@ -23,6 +24,7 @@ mod initial_plans;
 pub mod interpreter;
 mod lower;
 mod operators;
+mod planner;
 mod queue;
 mod run;
 mod scan;

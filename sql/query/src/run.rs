@@ -26,9 +26,9 @@ use crate::{
     context::{Statement, View, failed},
     explain::{Explained, Figure, Note, folds_hidden_values},
     interpreter::{RowPlan, Sources},
-    lower,
-    lower::schema_of,
+    lower::{Scope, schema_of},
     operators::{at_once, batch_of, one_by_one},
+    planner,
     scan::sequential,
 };
 
@@ -63,7 +63,7 @@ pub async fn run_with_keys(
     let statement = begin(&mut rel, txn, context, true).await?;
     crate::initial_plans::run_initial_plans(&statement, &mut rel).await?;
     let rel = optimize::optimize(&statement.folding(), rel)?;
-    let plan = lower::plan_of_query(&statement, &rel, context.first_rows)?;
+    let plan = planner::plan(&statement, &Scope::default(), &rel, context.first_rows)?;
     let plan = if context.takes_all { at_once(plan) } else { plan };
     note_reads(&statement, &rel, txn);
     let batches = match one_by_one(&plan).filter(|_| context.one_by_one) {
@@ -113,12 +113,19 @@ pub async fn explain(query: &Query, params: &[Datum], txn: &mut kv::Txn, context
     let mut initial = Vec::new();
     crate::initial_plans::name_initial_plans(&mut rel, &mut initial);
     let rel = optimize::optimize(&statement.folding(), rel)?;
-    let mut note = lower::plan_with_notes(&statement, &rel, context.first_rows)?.note;
+    let mut note = planner::plan_with_notes(&statement, &Scope::default(), &rel, context.first_rows)?.note;
     for Call { rel, .. } in initial {
-        let rel = optimize::optimize(&statement.folding(), rel)?;
-        note.children.push(lower::plan_with_notes(&statement, &rel, None)?.note.labelled("InitPlan"));
+        note.children.push(planner::note_of_subplan(&statement, &Scope::default(), rel)?.labelled("InitPlan"));
     }
     Ok(Explained { note, figures: Vec::new() })
+}
+
+/// The logical plan of a query, as DataFusion prints it.
+#[cfg(test)]
+pub(crate) async fn logical_plan(query: &Query, txn: &mut kv::Txn, context: &RunContext) -> SqlResult<String> {
+    let Converted { mut rel, .. } = convert(query, &[], &[], &*context.virtuals)?;
+    let statement = begin(&mut rel, txn, context, false).await?;
+    planner::logical_text(&statement, &optimize::optimize(&statement.folding(), rel)?)
 }
 
 /// What EXPLAIN ANALYZE tells of a query once all its rows were taken.
@@ -151,7 +158,7 @@ pub async fn analyze(
     let is_hidden = folds_hidden_values(&rel, &context.eval);
     crate::initial_plans::run_initial_plans(&statement, &mut rel).await?;
     let rel = optimize::optimize(&statement.folding(), rel)?;
-    let lowered = lower::plan_with_notes(&statement, &rel, None)?;
+    let lowered = planner::plan_with_notes(&statement, &Scope::default(), &rel, None)?;
     let planned = planning.elapsed();
     note_reads(&statement, &rel, txn);
     let since = Instant::now();

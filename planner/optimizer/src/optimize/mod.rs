@@ -22,6 +22,7 @@ mod pushdown;
 mod reduce;
 mod selectivity;
 mod single;
+mod window_limit;
 
 pub(crate) use decorrelate::DECORRELATED_MAX;
 pub use fold::Folding;
@@ -50,7 +51,8 @@ pub fn optimize(folding: &Folding<'_>, rel: Rel) -> SqlResult<Rel> {
     let mut rel = decorrelate::decorrelate(folding, rel)?;
     rel = once::share_functions(decorrelate::marks(folding, rel)?);
     fold::fold(folding, &mut rel);
-    let rel = late::raise(pushdown::push(folding, rel, Vec::new()));
+    let mut rel = late::raise(pushdown::push(folding, rel, Vec::new()));
+    window_limit::push_limits(&mut rel);
     // Pushdown cannot fail: once the statement is cancelled it leaves the rest as it is.
     types::interrupt::check_now()?;
     Ok(prune::prune_all(rel))

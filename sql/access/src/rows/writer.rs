@@ -492,6 +492,10 @@ impl TableWriter {
     }
 
     fn stored(&self, new: &NewRow, client: &kv::Client) -> SqlResult<StoredRow> {
+        // A new row has no pointer to keep, so the placeholder would be stored as the value.
+        if new.row.iter().any(row::is_unread) {
+            return Err(row::unexpanded());
+        }
         StoredRow::new(client, &new.key, row::encode_row(&self.table, &new.row, new.writer)?.into(), &[])
     }
 

@@ -1,6 +1,6 @@
 //! EXPLAIN: the plan as an indented tree in PostgreSQL's style.
 //!
-//! Lowering leaves a note for each operator; operators inside a fragment hang below their scan. ANALYZE adds what the
+//! Physical planning leaves a note for each operator; operators inside a fragment hang below their scan. ANALYZE adds what the
 //! physical operators have counted.
 
 mod deparse;
@@ -128,6 +128,11 @@ impl Note {
     pub fn with_child(mut self, child: Note) -> Self {
         self.children.push(child);
         self
+    }
+
+    /// Whether it stands for one row without columns, as in a SELECT without FROM.
+    pub(crate) fn is_unit(&self) -> bool {
+        self.title == "Result" && self.details.is_empty() && self.expected.is_some_and(|(_, width)| width == 0)
     }
 
     /// Counts are those of this operator.

@@ -19,18 +19,18 @@ use fragment::{AggregateSpec, CallOrder, PgAggregate};
 use functions::FIRST;
 use optimizer::{
     expr::{is_immutable, sql_type},
-    ir::{Aggregate, Node, Rel, constant},
+    ir::Column,
 };
 use plan::{AggregateCall, Expr, SortKey};
-use proto::{SqlError, SqlResult};
+use proto::SqlResult;
 use types::{Datum, Oid, SqlType};
 
-use super::{Lower, Lowered, Scope, partitions, single};
+use super::{Lower, Lowered, partitions, single};
 use crate::{
     context::failed,
     explain::{Note, deparse, deparse_aggregate},
     lower::expr::{equal_as_they_are, literal},
-    operators::{Dedup, OperatorExec, at_once},
+    operators::{Dedup, at_once},
 };
 
 /// Group keys and calls of a physical aggregate.
@@ -53,9 +53,9 @@ impl Physical {
     }
 
     /// The output columns in order, named.
-    fn finish(&self, plan: Arc<dyn ExecutionPlan>, rel: &Rel) -> SqlResult<Arc<dyn ExecutionPlan>> {
+    fn finish(&self, plan: Arc<dyn ExecutionPlan>, output: &[Column]) -> SqlResult<Arc<dyn ExecutionPlan>> {
         let schema = plan.schema();
-        let columns = self.output.iter().zip(&rel.columns).map(|(at, column)| {
+        let columns = self.output.iter().zip(output).map(|(at, column)| {
             let value: PhysicalExprRef = Arc::new(ColumnExpr::new(schema.field(*at).name(), *at));
             (value, column.name.to_string())
         });
@@ -65,40 +65,39 @@ impl Physical {
 }
 
 impl Lower<'_> {
-    pub(super) fn aggregate(&self, rel: &Rel, aggregate: &Aggregate, scope: &Scope) -> SqlResult<Lowered> {
-        if aggregate.sets.len() != 1 || aggregate.sets[0].len() != aggregate.groups.len() {
-            return Err(SqlError::internal("grouping sets were not divided"));
-        }
-        if aggregate.groups.is_empty() && aggregate.calls.is_empty() {
-            // One row whatever the input is, and nothing to show of it.
-            return self.rel(&Rel::unit(), scope);
-        }
-        let input = self.rel(&aggregate.input, scope)?;
-        let input = Lowered { plan: at_once(input.plan), note: input.note };
-        let physical = self.physical(&input.plan.schema(), &aggregate.groups, &aggregate.calls)?;
-        let immutable = aggregate.groups.iter().all(is_immutable) && aggregate.calls.iter().all(is_pushable);
-        let text = self.note(|| describe(aggregate));
-        let grouped = self.aggregate_plan(rel, input, &physical, immutable, text)?;
+    pub(crate) fn aggregate(
+        &self,
+        input: Lowered,
+        over: &[Column],
+        (groups, calls): (&[Expr], &[AggregateCall]),
+        output: &[Column],
+    ) -> SqlResult<Lowered> {
+        // Without calls it is a DISTINCT, whose first rows come before all are read.
+        let input = if calls.is_empty() { input } else { Lowered { plan: at_once(input.plan), note: input.note } };
+        let physical = self.physical(&input.plan.schema(), groups, calls)?;
+        let immutable = groups.iter().all(is_immutable) && calls.iter().all(is_pushable);
+        let text = self.note(|| describe(groups, calls, over));
+        let grouped = self.aggregate_plan(output, input, &physical, immutable, text)?;
         let sorts = |call: &AggregateCall| call.distinct || !call.order_by.is_empty();
-        if aggregate.groups.is_empty() || !aggregate.calls.iter().any(sorts) {
+        if groups.is_empty() || !calls.iter().any(sorts) {
             return Ok(grouped);
         }
         // Calls that sort their rows keep PostgreSQL from hashing: its groups come sorted, and there are few beside the rows.
-        let types = aggregate.groups.iter().map(sql_type).enumerate().filter(|(_, of)| of.oid.has_order());
+        let types = groups.iter().map(sql_type).enumerate().filter(|(_, of)| of.oid.has_order());
         let key = |(index, sql_type)| SortKey {
             expr: Expr::Column { index, sql_type },
             descending: false,
             nulls_first: false,
         };
         let note = grouped.note.clone();
-        let sorted = self.sort_plan(grouped, &types.map(key).collect::<Vec<_>>(), None, &rel.columns)?;
+        let sorted = self.sort(grouped, &types.map(key).collect::<Vec<_>>(), None, output)?;
         Ok(Lowered { plan: sorted.plan, note })
     }
 
     /// One stage over one partition; otherwise partial stages, at the shards if they can, and a final one.
     fn aggregate_plan(
         &self,
-        rel: &Rel,
+        output: &[Column],
         input: Lowered,
         physical: &Physical,
         may_push: bool,
@@ -114,7 +113,7 @@ impl Lower<'_> {
                 let scan = input.note.wrap_fragment(partial).metered(&plan);
                 Note { title: format!("Finalize {}", text.title), ..text }.metered(&finished).with_child(scan)
             });
-            return Ok(Lowered { plan: physical.finish(finished, rel)?, note });
+            return Ok(Lowered { plan: physical.finish(finished, output)?, note });
         }
         let plan = if partitions(&input.plan) > 1 {
             physical.node(AggregateMode::Final, single(partial(input.plan)?))?
@@ -122,7 +121,7 @@ impl Lower<'_> {
             physical.node(AggregateMode::Single, input.plan)?
         };
         let note = self.note(|| text.metered(&plan).with_child(input.note));
-        Ok(Lowered { plan: physical.finish(plan, rel)?, note })
+        Ok(Lowered { plan: physical.finish(plan, output)?, note })
     }
 
     fn physical(&self, input: &SchemaRef, groups: &[Expr], calls: &[AggregateCall]) -> SqlResult<Physical> {
@@ -144,62 +143,41 @@ impl Lower<'_> {
         for (at, call) in calls.iter().enumerate() {
             output.push(groups.len() + physical_calls.len());
             let keys = call.order_by.iter().map(|key| &key.expr);
-            let args: Vec<&Expr> = call.args.iter().chain(keys).collect();
-            let spec = AggregateSpec {
-                function: call.function,
-                args: args.iter().map(|arg| sql_type(arg)).collect(),
-                result: call.sql_type,
-                distinct: call.distinct,
-                order: call
-                    .order_by
-                    .iter()
-                    .map(|key| CallOrder { descending: key.descending, nulls_first: key.nulls_first })
-                    .collect(),
-            };
-            physical_calls.push(call_expr(spec, exprs.lower_all(args)?, input, format!("call{at}"))?);
+            let args = exprs.lower_all(call.args.iter().chain(keys))?;
+            physical_calls.push(call_expr(aggregate_spec(call), args, input, format!("call{at}"))?);
             filters.push(call.filter.as_ref().map(|filter| exprs.lower(filter)).transpose()?);
         }
         let group_by = Arc::new(PhysicalGroupBy::new_single(keys));
         Ok(Physical { group_by, calls: physical_calls, filters, input: Arc::clone(input), output })
     }
 
-    /// DISTINCT without keys groups by all columns, unless its rows come in order: then the first of each stays in place.
-    pub(super) fn distinct(&self, input: &Rel, on: &[Expr], scope: &Scope) -> SqlResult<Lowered> {
-        if on.is_empty() && input.arity() == 0 {
-            // All rows are the same.
-            let one = constant(Datum::Int8(1), SqlType::new(Oid::INT8));
-            let node = Node::Limit { input: Box::new(input.clone()), limit: Some(one), offset: None, ties: None };
-            return self.rel(&Rel::new(node, Vec::new()), scope);
-        }
-        if on.is_empty() && !is_ordered(input) {
-            let lowered = self.rel(input, scope)?;
-            let groups = input.all_columns();
-            let physical = self.physical(&lowered.plan.schema(), &groups, &[])?;
-            let text = self.note(|| {
-                let mut note = Note::titled("HashAggregate");
-                note.details.push(format!("Group Key: {}", list(&groups, input)));
-                note
-            });
-            return self.aggregate_plan(input, lowered, &physical, true, text);
-        }
-        let lowered = self.single_rel(input, scope)?;
-        let schema = lowered.plan.schema();
+    /// The first row of each key, in the input's order.
+    pub(crate) fn unique(&self, input: Lowered, over: &[Column], on: &[Expr]) -> SqlResult<Lowered> {
+        let schema = input.plan.schema();
         let exprs = self.exprs(&schema);
-        let on = if on.is_empty() { input.all_columns() } else { on.to_vec() };
         let keys = on.iter().map(|expr| exprs.key(expr)).collect::<SqlResult<Vec<_>>>()?;
-        let plan: Arc<dyn ExecutionPlan> =
-            Arc::new(OperatorExec::new(Dedup { keys }, vec![lowered.plan], Arc::clone(&schema)));
-        let note = self.note(|| {
-            let detail = format!("Key: {}", list(&on, input));
-            Note::titled("Unique").detail(detail).metered(&plan).with_child(lowered.note)
-        });
-        Ok(Lowered { plan, note })
+        Ok(self
+            .above(input, Dedup { keys }, over, || Note::titled("Unique").detail(format!("Key: {}", list(on, over)))))
     }
 
     /// Keys of every column.
-    pub(super) fn all_keys(&self, rel: &Rel, schema: &SchemaRef) -> SqlResult<Vec<PhysicalExprRef>> {
+    pub(super) fn all_keys(&self, columns: &[Column], schema: &SchemaRef) -> SqlResult<Vec<PhysicalExprRef>> {
         let exprs = self.exprs(schema);
-        rel.all_columns().iter().map(|column| exprs.key(column)).collect()
+        let key = |(index, column): (usize, &Column)| exprs.key(&Expr::Column { index, sql_type: column.sql_type });
+        columns.iter().enumerate().map(key).collect()
+    }
+}
+
+/// What a call computes. Its sort keys are further arguments.
+pub(crate) fn aggregate_spec(call: &AggregateCall) -> AggregateSpec {
+    let keys = call.order_by.iter().map(|key| &key.expr);
+    let order = |key: &SortKey| CallOrder { descending: key.descending, nulls_first: key.nulls_first };
+    AggregateSpec {
+        function: call.function,
+        args: call.args.iter().chain(keys).map(sql_type).collect(),
+        result: call.sql_type,
+        distinct: call.distinct,
+        order: call.order_by.iter().map(order).collect(),
     }
 }
 
@@ -228,31 +206,17 @@ fn call_expr(
     Ok(Arc::new(builder.schema(Arc::clone(input)).alias(name).build().map_err(failed)?))
 }
 
-/// Whether rows come in an order that something asked for.
-pub(super) fn is_ordered(rel: &Rel) -> bool {
-    match &rel.node {
-        Node::Sort { .. } => true,
-        Node::Filter { input, .. }
-        | Node::Project { input, .. }
-        | Node::Limit { input, .. }
-        | Node::Window { input, .. }
-        | Node::ProjectSet { input, .. }
-        | Node::Apply { input, .. } => is_ordered(input),
-        _ => false,
-    }
+fn list(exprs: &[Expr], over: &[Column]) -> String {
+    exprs.iter().map(|expr| deparse(expr, over)).collect::<Vec<_>>().join(", ")
 }
 
-fn list(exprs: &[Expr], input: &Rel) -> String {
-    exprs.iter().map(|expr| deparse(expr, &input.columns)).collect::<Vec<_>>().join(", ")
-}
-
-fn describe(aggregate: &Aggregate) -> Note {
-    let mut note = Note::titled(if aggregate.groups.is_empty() { "Aggregate" } else { "HashAggregate" });
-    if !aggregate.groups.is_empty() {
-        note.details.push(format!("Group Key: {}", list(&aggregate.groups, &aggregate.input)));
+fn describe(groups: &[Expr], calls: &[AggregateCall], over: &[Column]) -> Note {
+    let mut note = Note::titled(if groups.is_empty() { "Aggregate" } else { "HashAggregate" });
+    if !groups.is_empty() {
+        note.details.push(format!("Group Key: {}", list(groups, over)));
     }
-    if !aggregate.calls.is_empty() {
-        let calls = aggregate.calls.iter().map(|call| deparse_aggregate(call, &aggregate.input.columns));
+    if !calls.is_empty() {
+        let calls = calls.iter().map(|call| deparse_aggregate(call, over));
         note.details.push(format!("Aggregates: {}", calls.collect::<Vec<_>>().join(", ")));
     }
     note

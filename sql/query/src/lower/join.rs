@@ -18,16 +18,13 @@ use datafusion::{
 use fragment::{HashJoin, is_encodable};
 use optimizer::{
     expr::{columns_of, conjunction, is_immutable, remap, sql_type},
-    ir::{Join, Rel},
-    optimize::{
-        equality::{Equality, divide},
-        estimate::Estimator,
-    },
+    ir::{Column, Join},
+    optimize::equality::{Equality, divide},
 };
 use plan::Expr;
 use proto::SqlResult;
 
-use super::{Lower, Lowered, Scope, colocation::is_colocated, single};
+use super::{Lower, Lowered, single};
 use crate::{
     context::failed,
     explain::{Note, deparse_all},
@@ -37,6 +34,16 @@ use crate::{
 
 /// Estimated rows that a shard may keep in memory for a join: some hundred megabytes.
 const PUSHED_ROWS_MAX: f64 = 1e6;
+
+/// Estimated rows of a join and its sides, and where they lie.
+#[derive(Clone, Copy)]
+pub(crate) struct JoinSizes {
+    pub left: f64,
+    pub right: f64,
+    pub joined: f64,
+    /// Rows that match are in the same shard.
+    pub colocated: bool,
+}
 
 /// Both inputs of a join with what is known of its condition.
 struct Sides {
@@ -51,19 +58,21 @@ struct Sides {
 }
 
 impl Lower<'_> {
-    pub(super) fn join(&self, kind: Join, left: &Rel, right: &Rel, on: &[Expr], scope: &Scope) -> SqlResult<Lowered> {
-        let (equalities, rest) = divide(on, left.arity());
-        let colocated = is_colocated(left, right, &equalities);
-        let estimator = Estimator::default();
-        let (left_rows, right_rows) = (estimator.rows(left), estimator.rows(right));
-        // What shards answer should not be more than what they read.
-        let may_push =
-            on.iter().all(is_immutable) && estimator.join_rows(kind, left, right, on) <= left_rows + right_rows;
-        let (built_rows, build_right) = (left_rows.min(right_rows), right_rows < left_rows);
-        let columns = [left.columns.clone(), right.columns.clone()].concat();
-        let text = self.explain.then(|| (deparse_all(&without(on, &rest), &columns), deparse_all(&rest, &columns)));
-        let (left_plan, right_plan) = (self.rel(left, scope)?, self.rel(right, scope)?);
+    /// `columns` are those of both sides.
+    pub(crate) fn join(
+        &self,
+        kind: Join,
+        (left_plan, right_plan): (Lowered, Lowered),
+        columns: &[Column],
+        on: &[Expr],
+        sizes: JoinSizes,
+    ) -> SqlResult<Lowered> {
         let (left_schema, right_schema) = (left_plan.plan.schema(), right_plan.plan.schema());
+        let (equalities, rest) = divide(on, left_schema.fields().len());
+        // What shards answer should not be more than what they read.
+        let may_push = on.iter().all(is_immutable) && sizes.joined <= sizes.left + sizes.right;
+        let (built_rows, build_right) = (sizes.left.min(sizes.right), sizes.right < sizes.left);
+        let text = self.explain.then(|| (deparse_all(&without(on, &rest), columns), deparse_all(&rest, columns)));
         let mut keys = Vec::with_capacity(equalities.len());
         for equality in &equalities {
             keys.push(self.join_key(equality, &left_schema, &right_schema)?);
@@ -75,7 +84,7 @@ impl Lower<'_> {
         };
         let sides = Sides { left: left_plan, right: right_plan, keys, nulls, filter, build_right };
         let hashed = !sides.keys.is_empty();
-        let pushed = if may_push && hashed { sides.push(kind, colocated, built_rows)? } else { None };
+        let pushed = if may_push && hashed { sides.push(kind, sizes.colocated, built_rows)? } else { None };
         let is_pushed = pushed.is_some();
         let (plan, mut left_note, mut right_note) = match pushed {
             Some(plan) => (plan, sides.left.note, sides.right.note),

@@ -6,7 +6,7 @@ use access::partitions;
 use datafusion::physical_plan::{ExecutionPlan, coalesce_partitions::CoalescePartitionsExec};
 use optimizer::{
     expr::remap,
-    ir::{Rel, Scan},
+    ir::{Column, Scan},
 };
 use plan::{Expr, Members};
 use proto::SqlResult;
@@ -20,23 +20,28 @@ use crate::{
 
 impl Lower<'_> {
     /// The rows of a parent that may satisfy some conditions. The conditions are applied by the caller.
-    pub(super) fn members(&self, rel: &Rel, scan: &Scan, members: &Members, conditions: &[Expr]) -> SqlResult<Lowered> {
+    pub(super) fn members(
+        &self,
+        columns: &[Column],
+        scan: &Scan,
+        members: &Members,
+        conditions: &[Expr],
+    ) -> SqlResult<Lowered> {
         let mut over_parent = conditions.to_vec();
         // The row's key and the table's OID are in no partition key.
         let place = |at: usize| scan.positions.get(at).copied().unwrap_or(usize::MAX);
         over_parent.iter_mut().for_each(|condition| remap(condition, &place));
         let context = self.context();
         let found = partitions::surviving(members, &over_parent.iter().collect::<Vec<_>>(), &context)?;
-        let read = |at: usize| self.scan(rel, &scan.of_member(&members.tables[at]), conditions);
+        let read = |at: usize| self.scan(columns, &scan.of_member(&members.tables[at]), conditions);
         match found.as_slice() {
-            [] => return self.empty(rel),
+            [] => return Ok(self.empty(columns)),
             [only] => return read(*only),
             _ => {}
         }
         let scans = found.into_iter().map(read).collect::<SqlResult<Vec<_>>>()?;
         let (plans, notes): (Vec<_>, Vec<_>) = scans.into_iter().map(|scan| (single(scan.plan), scan.note)).unzip();
-        let plan: Arc<dyn ExecutionPlan> =
-            Arc::new(OperatorExec::new(Append::of_scans(), plans, schema_of(&rel.columns)));
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(Append::of_scans(), plans, schema_of(columns)));
         let note = self.note(|| Note { children: notes, gathers_scans: true, ..Note::titled("Append").metered(&plan) });
         Ok(Lowered { plan, note })
     }

@@ -5,49 +5,39 @@ use std::sync::Arc;
 use datafusion::physical_plan::{ExecutionPlan, filter::FilterExec, projection::ProjectionExec};
 use functions::{ROUTINE_ROWS, set_function};
 use optimizer::{
-    expr::{calls_routine, columns_of, conjunction, has_effects, is_fence, is_immutable, is_volatile, sql_type},
-    ir::{Call, CallKind, Node, Rel, SetCall},
+    expr::{calls_routine, columns_of, conjunction, has_effects, is_immutable, is_volatile, sql_type},
+    ir::{Column, SetCall},
 };
 use plan::Expr;
 use proto::{SqlError, SqlResult};
 use types::Oid;
 
-use super::{Lower, Lowered, Scope, schema_of, single};
+use super::{Lower, Lowered, schema_of, single, types_of};
 use crate::{
     context::failed,
-    explain::{Note, deparse, deparse_all},
-    operators::{
-        Apply, Ask, Columns, Compute, Keep, Lateral, OperatorExec, PlainExec, ProjectSet, SetFunctionCall, Subplan,
-        SubqueryColumn,
-    },
+    explain::{Note, deparse_all},
+    operators::{Columns, Compute, Keep, OperatorExec, PlainExec, ProjectSet, SetFunctionCall},
 };
 
 impl Lower<'_> {
-    pub(super) fn filter(&self, input: &Rel, conditions: &[Expr], scope: &Scope) -> SqlResult<Lowered> {
-        if conditions.iter().all(is_fence) {
-            return self.rel(input, scope);
-        }
-        let lowered = match &input.node {
-            Node::Scan(scan) => self.scan(input, scan, conditions)?,
-            Node::Virtual(scan) => self.virtual_table(input, scan, conditions),
-            _ => self.rel(input, scope)?,
-        };
-        self.filtered(lowered, input, conditions)
+    /// Applies conditions over an input's columns, at the shards where they can be.
+    pub(crate) fn filter(&self, input: Lowered, over: &[Column], conditions: Vec<Expr>) -> SqlResult<Lowered> {
+        let (pushable, rest): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(is_immutable);
+        let input = self.filter_plan(input, pushable, over, true)?;
+        self.filter_plan(input, rest, over, false)
     }
 
-    /// Applies conditions to the lowered `input`, at the shards where they can be.
-    pub(super) fn filtered(&self, lowered: Lowered, input: &Rel, conditions: &[Expr]) -> SqlResult<Lowered> {
-        let conditions = conditions.iter().filter(|condition| !is_fence(condition));
-        let (pushable, rest): (Vec<Expr>, Vec<Expr>) = conditions.cloned().partition(is_immutable);
-        let lowered = self.filter_plan(lowered, pushable, input, true)?;
-        self.filter_plan(lowered, rest, input, false)
-    }
-
-    fn filter_plan(&self, input: Lowered, conditions: Vec<Expr>, rel: &Rel, may_push: bool) -> SqlResult<Lowered> {
+    fn filter_plan(
+        &self,
+        input: Lowered,
+        conditions: Vec<Expr>,
+        over: &[Column],
+        may_push: bool,
+    ) -> SqlResult<Lowered> {
         if conditions.is_empty() {
             return Ok(input);
         }
-        let text = self.explain.then(|| deparse_all(&conditions, &rel.columns));
+        let text = self.explain.then(|| deparse_all(&conditions, over));
         let schema = input.plan.schema();
         let predicate = self.exprs(&schema).lower(&conjunction(conditions))?;
         let operator = |plan: Arc<dyn ExecutionPlan>| -> SqlResult<Arc<dyn ExecutionPlan>> {
@@ -72,13 +62,8 @@ impl Lower<'_> {
         Ok(Lowered { plan, note })
     }
 
-    pub(super) fn project(&self, rel: &Rel, input: &Rel, exprs: &[Expr], scope: &Scope) -> SqlResult<Lowered> {
-        let lowered = self.rel(input, scope)?;
-        self.project_plan(lowered, rel, exprs)
-    }
-
     /// A projection that calls routines.
-    fn compute(&self, lowered: Lowered, rel: &Rel, input: &Rel, exprs: &[Expr]) -> SqlResult<Lowered> {
+    fn compute(&self, lowered: Lowered, over: &[Column], exprs: &[Expr], output: &[Column]) -> SqlResult<Lowered> {
         let schema = lowered.plan.schema();
         let (mut columns, mut called) = (Vec::with_capacity(exprs.len()), Vec::new());
         for expr in exprs {
@@ -96,30 +81,38 @@ impl Lower<'_> {
             one_by_one: called.iter().any(has_effects),
             called: called.into(),
             read,
-            input: Self::types(input),
-            types: Self::types(rel),
+            input: types_of(over),
+            types: types_of(output),
         };
         let plan: Arc<dyn ExecutionPlan> =
-            Arc::new(OperatorExec::new(operator, vec![single(lowered.plan)], schema_of(&rel.columns)));
+            Arc::new(OperatorExec::new(operator, vec![single(lowered.plan)], schema_of(output)));
         let note = self.note(|| lowered.note.metered(&plan));
         Ok(Lowered { plan, note })
     }
 
-    /// Computes columns over a plan.
-    pub(super) fn project_plan(&self, input: Lowered, rel: &Rel, exprs: &[Expr]) -> SqlResult<Lowered> {
-        if exprs.iter().any(calls_routine)
-            && let Node::Project { input: rows, .. } = &rel.node
-        {
-            return self.compute(input, rel, rows, exprs);
+    /// Computes the columns `output` from an input's.
+    pub(crate) fn project(
+        &self,
+        input: Lowered,
+        over: &[Column],
+        exprs: &[Expr],
+        output: &[Column],
+    ) -> SqlResult<Lowered> {
+        let is_in_place = |(at, expr): (usize, &Expr)| matches!(expr, Expr::Column { index, .. } if *index == at);
+        if exprs.len() == over.len() && exprs.iter().enumerate().all(is_in_place) {
+            return Ok(input);
+        }
+        if exprs.iter().any(calls_routine) {
+            return self.compute(input, over, exprs, output);
         }
         let schema = input.plan.schema();
         let lowered = self.exprs(&schema).lower_all(exprs)?;
         if OperatorExec::is_simple(&input.plan) && !exprs.iter().any(is_volatile) {
             let columns = Columns { exprs: Arc::new(lowered) };
-            let plan = Arc::new(OperatorExec::new(columns, vec![input.plan], schema_of(&rel.columns)));
+            let plan = Arc::new(OperatorExec::new(columns, vec![input.plan], schema_of(output)));
             return Ok(Lowered { plan, note: input.note });
         }
-        let names = rel.columns.iter().map(|column| column.name.to_string());
+        let names = output.iter().map(|column| column.name.to_string());
         let columns: Vec<_> = lowered.into_iter().zip(names).collect();
         let operator = |plan: Arc<dyn ExecutionPlan>| -> SqlResult<Arc<dyn ExecutionPlan>> {
             Ok(Arc::new(ProjectionExec::try_new(columns.clone(), plan).map_err(failed)?))
@@ -138,22 +131,20 @@ impl Lower<'_> {
         Ok(Lowered { plan, note: input.note })
     }
 
-    pub(super) fn project_set(
+    pub(crate) fn project_set(
         &self,
-        rel: &Rel,
-        input: &Rel,
-        functions: &[SetCall],
-        ordinality: bool,
-        scope: &Scope,
+        lowered: Lowered,
+        over: &[Column],
+        (functions, ordinality): (&[SetCall], bool),
+        output: &[Column],
     ) -> SqlResult<Lowered> {
-        let lowered = self.single_rel(input, scope)?;
         let schema = lowered.plan.schema();
-        let mut column = input.arity();
+        let mut column = over.len();
         let mut calls = Vec::with_capacity(functions.len());
         for call in functions {
             let arg_types: Vec<Oid> = call.args.iter().map(|arg| sql_type(arg).oid).collect();
             let function = find_set_function(&call.name, &arg_types)?;
-            let result = rel.columns[column..column + call.width].iter().map(|column| column.sql_type.oid).collect();
+            let result = types_of(&output[column..column + call.width]);
             column += call.width;
             calls.push(SetFunctionCall {
                 function,
@@ -162,99 +153,14 @@ impl Lower<'_> {
                 result,
             });
         }
-        let is_spent = |at: &usize| *input.columns[*at].name == *ROUTINE_ROWS;
-        let spent = Arc::new((0..input.arity()).filter(is_spent).collect());
+        let is_spent = |at: &usize| *over[*at].name == *ROUTINE_ROWS;
+        let spent = Arc::new((0..over.len()).filter(is_spent).collect());
         let operator = ProjectSet { statement: Arc::clone(self.statement), calls: Arc::new(calls), ordinality, spent };
         let plan: Arc<dyn ExecutionPlan> =
-            Arc::new(OperatorExec::new(operator, vec![lowered.plan], schema_of(&rel.columns)));
-        let note = self.note(|| match (&input.node, functions) {
-            (Node::Unit, [call]) => Note::titled(format!("Function Scan on {}", call.name)).metered(&plan),
+            Arc::new(OperatorExec::new(operator, vec![single(lowered.plan)], schema_of(output)));
+        let note = self.note(|| match functions {
+            [call] if lowered.note.is_unit() => Note::titled(format!("Function Scan on {}", call.name)).metered(&plan),
             _ => Note::titled("ProjectSet").metered(&plan).with_child(lowered.note),
-        });
-        Ok(Lowered { plan, note })
-    }
-
-    /// Types of a relation's columns.
-    fn types(rel: &Rel) -> Vec<Oid> {
-        rel.columns.iter().map(|column| column.sql_type.oid).collect()
-    }
-
-    fn subplan(&self, rel: &Rel, scope: &Scope, outer: &Rel) -> Subplan {
-        Subplan::new(Arc::clone(self.statement), rel.clone(), scope.clone(), &Self::types(outer))
-    }
-
-    /// The note of a subquery, whose outer columns have no values yet.
-    fn subquery_note(&self, rel: &Rel, scope: &Scope) -> SqlResult<Note> {
-        if !self.explain {
-            return Ok(Note::default());
-        }
-        let rel = optimizer::optimize::optimize(&self.statement.folding(), rel.clone())?;
-        Ok(self.rel(&rel, scope)?.note.labelled("SubPlan"))
-    }
-
-    pub(super) fn apply(&self, rel: &Rel, input: &Rel, calls: &[Call], scope: &Scope) -> SqlResult<Lowered> {
-        let lowered = self.single_rel(input, scope)?;
-        let schema = schema_of(&rel.columns);
-        let exprs = self.exprs(&schema);
-        let mut columns = Vec::with_capacity(calls.len());
-        let mut notes = Vec::new();
-        for call in calls {
-            let ask = match &call.kind {
-                CallKind::Scalar => Ask::Scalar,
-                CallKind::Array => Ask::Array,
-                CallKind::Exists => Ask::Exists,
-                CallKind::Compare { inputs, operators, all } => Ask::Compare {
-                    inputs: exprs.lower_all(inputs)?,
-                    input_types: inputs.iter().map(|input| sql_type(input).oid).collect(),
-                    operators: operators.clone(),
-                    all: *all,
-                },
-            };
-            let guard = call.guard.as_ref().map(|guard| exprs.lower(guard)).transpose()?;
-            notes.push(self.subquery_note(&call.rel, scope)?);
-            columns.push(SubqueryColumn {
-                ask,
-                plan: self.subplan(&call.rel, scope, input),
-                sql_type: call.sql_type,
-                guard,
-            });
-        }
-        let operator = Apply { statement: Arc::clone(self.statement), columns: Arc::new(columns) };
-        let plan: Arc<dyn ExecutionPlan> =
-            Arc::new(OperatorExec::new(operator, vec![lowered.plan], Arc::clone(&schema)));
-        let note = self.note(|| {
-            let mut note = Note::titled("Subqueries").metered(&plan).with_child(lowered.note);
-            note.children.extend(notes);
-            note
-        });
-        Ok(Lowered { plan, note })
-    }
-
-    pub(super) fn lateral(
-        &self,
-        rel: &Rel,
-        left: &Rel,
-        right: &Rel,
-        outer: bool,
-        on: &[Expr],
-        scope: &Scope,
-    ) -> SqlResult<Lowered> {
-        let lowered = self.rel(left, scope)?;
-        let schema = schema_of(&rel.columns);
-        let filter = (!on.is_empty()).then(|| self.exprs(&schema).lower(&conjunction(on.to_vec()))).transpose()?;
-        let operator = Lateral {
-            plan: Arc::new(self.subplan(right, scope, left)),
-            outer,
-            filter,
-            right_types: Self::types(right),
-        };
-        let right_note = self.subquery_note(right, scope)?;
-        let plan: Arc<dyn ExecutionPlan> =
-            Arc::new(OperatorExec::new(operator, vec![single(lowered.plan)], Arc::clone(&schema)));
-        let note = self.note(|| {
-            let mut note = Note::titled(if outer { "Nested Loop Left Join" } else { "Nested Loop" }).metered(&plan);
-            note.details.extend(on.iter().map(|on| format!("Join Filter: {}", deparse(on, &rel.columns))));
-            note.with_child(lowered.note).with_child(right_note)
         });
         Ok(Lowered { plan, note })
     }

@@ -8,17 +8,17 @@ use catalog::SystemColumn;
 use datafusion::physical_plan::{ExecutionPlan, empty::EmptyExec};
 use fragment::{ScanColumn, ScanLeaf, ScanSpec};
 use optimizer::{
-    ir::{Rel, Scan},
+    ir::{Column, Scan},
     virtual_tables::VirtualScan,
 };
 use plan::Expr;
 use proto::{SqlError, SqlResult};
-use types::{Datum, Oid};
+use types::Datum;
 
-use super::{Lower, Lowered, Scope, schema_of};
+use super::{Lower, Lowered, Scope, schema_of, types_of};
 use crate::{
     explain::Note,
-    operators::{OperatorExec, Recursive, Shared, SharedScan, ValuesRows, VirtualRows, batch_of},
+    operators::{OperatorExec, Shared, SharedScan, ValuesRows, VirtualRows, batch_of},
     scan::{ENTRIES, IndexScan, ShardScan, ShardScanExec, bounds, paths_of},
 };
 
@@ -26,36 +26,36 @@ use crate::{
 const FRAGMENT_SPANS_MAX: usize = 4096;
 
 impl Lower<'_> {
-    pub(super) fn unit(&self) -> SqlResult<Lowered> {
+    pub(crate) fn unit(&self) -> SqlResult<Lowered> {
         let schema = Arc::new(Schema::empty());
         let rows = Shared::ready(vec![batch_of(&schema, &[], &[Vec::new()])?]);
         let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(SharedScan(Arc::new(rows)), Vec::new(), schema));
         Ok(Lowered { plan, note: self.note(|| Note::titled("Result")) })
     }
 
-    pub(super) fn empty(&self, rel: &Rel) -> SqlResult<Lowered> {
-        let plan = Arc::new(EmptyExec::new(schema_of(&rel.columns)));
+    pub(crate) fn empty(&self, columns: &[Column]) -> Lowered {
+        let plan = Arc::new(EmptyExec::new(schema_of(columns)));
         let note = self.note(|| Note::titled("Result").detail("One-Time Filter: false"));
-        Ok(Lowered { plan, note })
+        Lowered { plan, note }
     }
 
     /// A scan of the rows that may satisfy some conditions. The conditions are applied by the caller.
-    pub(super) fn scan(&self, rel: &Rel, scan: &Scan, conditions: &[Expr]) -> SqlResult<Lowered> {
+    pub(crate) fn scan(&self, columns: &[Column], scan: &Scan, conditions: &[Expr]) -> SqlResult<Lowered> {
         if let Some(members) = &scan.members {
-            return self.members(rel, scan, members, conditions);
+            return self.members(columns, scan, members, conditions);
         }
         let table = &scan.table;
         // What cannot be computed ahead is left to the rows, and fails if there are any.
         let cheapest = paths_of(scan, conditions, &[]).cheapest(&self.context());
         let path = cheapest.map_or_else(|_| Path::full(table), |(path, _)| path);
         if path.spans.is_empty() {
-            return self.empty(rel);
+            return Ok(self.empty(columns));
         }
         if !path.reads_rows() || path.search.is_some() || path.spans.len() > FRAGMENT_SPANS_MAX {
-            return self.index_scan(rel, scan, path, ENTRIES);
+            return self.index_scan(columns, scan, path, ENTRIES);
         }
         self.note_path(scan, &path);
-        let (columns, counted) = (self.scan_columns(rel, scan)?, path.counted(table));
+        let (columns, counted) = (self.scan_columns(columns, scan)?, path.counted(table));
         let spec =
             ScanSpec { table: table.name.clone(), columns, with_key: scan.with_key, spans: Vec::new(), limit: None };
         let partitions = bounds::partition(&self.statement.queries.client, &path.spans);
@@ -75,8 +75,8 @@ impl Lower<'_> {
     }
 
     /// What is read of each row.
-    fn scan_columns(&self, rel: &Rel, scan: &Scan) -> SqlResult<Vec<(String, ScanColumn)>> {
-        let column = |(at, column): (&usize, &optimizer::ir::Column)| {
+    fn scan_columns(&self, columns: &[Column], scan: &Scan) -> SqlResult<Vec<(String, ScanColumn)>> {
+        let column = |(at, column): (&usize, &Column)| {
             let Some(descriptor) = scan.table.columns.get(*at) else {
                 let system = SystemColumn::ALL.get(at - scan.table.columns.len());
                 let system = system.ok_or_else(|| SqlError::internal("a scan of an unknown column"))?;
@@ -87,11 +87,11 @@ impl Lower<'_> {
             let missing = catalog::row::missing_value(descriptor)?;
             Ok((column.name.to_string(), ScanColumn { id: descriptor.id, oid: descriptor.sql_type.oid, missing }))
         };
-        scan.positions.iter().zip(&rel.columns).map(column).collect()
+        scan.positions.iter().zip(columns).map(column).collect()
     }
 
     /// Rows that the coordinator reads itself, `first` of them in the first batch.
-    pub(super) fn index_scan(&self, rel: &Rel, scan: &Scan, path: Path, first: usize) -> SqlResult<Lowered> {
+    pub(crate) fn index_scan(&self, columns: &[Column], scan: &Scan, path: Path, first: usize) -> SqlResult<Lowered> {
         self.note_path(scan, &path);
         let note = self.note(|| {
             let indexes = path.search.as_ref().map_or(std::slice::from_ref(&path.index), |search| &search.indexes);
@@ -106,10 +106,10 @@ impl Lower<'_> {
             counted: path.counted(&scan.table),
             path,
             first,
-            columns: self.scan_columns(rel, scan)?.into_iter().map(|(_, column)| column).collect(),
+            columns: self.scan_columns(columns, scan)?.into_iter().map(|(_, column)| column).collect(),
             with_key: scan.with_key,
         };
-        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema_of(&rel.columns)));
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema_of(columns)));
         Ok(Lowered { note: self.note(|| note.metered(&plan)), plan })
     }
 
@@ -127,8 +127,8 @@ impl Lower<'_> {
         }
     }
 
-    pub(super) fn values(&self, rel: &Rel, rows: &[Vec<Expr>]) -> SqlResult<Lowered> {
-        let schema = schema_of(&rel.columns);
+    pub(crate) fn values(&self, columns: &[Column], rows: &[Vec<Expr>]) -> SqlResult<Lowered> {
+        let schema = schema_of(columns);
         let constant = |expr: &Expr| match expr {
             Expr::Constant { value, .. } => Some(value.clone()),
             _ => None,
@@ -136,7 +136,7 @@ impl Lower<'_> {
         let constants: Option<Vec<Vec<Datum>>> = rows.iter().map(|row| row.iter().map(constant).collect()).collect();
         let plan = match constants {
             Some(rows) => {
-                let types: Vec<Oid> = rel.columns.iter().map(|column| column.sql_type.oid).collect();
+                let types = types_of(columns);
                 let size = self.statement.task.session_config().batch_size();
                 let batches = rows.chunks(size).map(|rows| batch_of(&schema, &types, rows));
                 let shared = Shared::ready(batches.collect::<SqlResult<_>>()?);
@@ -153,69 +153,23 @@ impl Lower<'_> {
         Ok(Lowered { note: self.note(|| Note::titled("Values Scan").metered(&plan)), plan })
     }
 
-    pub(super) fn shared(&self, rel: &Rel, id: usize, scope: &Scope) -> SqlResult<Lowered> {
+    pub(crate) fn shared(&self, columns: &[Column], id: usize, scope: &Scope) -> SqlResult<Lowered> {
         let shared = scope.get(id)?;
         let plan: Arc<dyn ExecutionPlan> =
-            Arc::new(OperatorExec::new(SharedScan(Arc::clone(shared)), Vec::new(), schema_of(&rel.columns)));
+            Arc::new(OperatorExec::new(SharedScan(Arc::clone(shared)), Vec::new(), schema_of(columns)));
         Ok(Lowered { note: self.note(|| Note::titled("CTE Scan").metered(&plan)), plan })
     }
 
-    pub(super) fn with(&self, shared: &[(usize, Rel)], body: &Rel, scope: &Scope) -> SqlResult<Lowered> {
-        let mut scope = scope.clone();
-        let mut notes = Vec::new();
-        for (id, rel) in shared {
-            let Lowered { plan, note } = self.single_rel(rel, &scope)?;
-            let rows = Shared::planned(plan, Arc::clone(&self.statement.task));
-            scope = scope.with(*id, Arc::new(rows));
-            notes.push(note.labelled("CTE"));
-        }
-        let mut lowered = self.rel(body, &scope)?;
-        lowered.note.children.extend(notes);
-        Ok(lowered)
-    }
-
-    pub(super) fn recursive(
-        &self,
-        rel: &Rel,
-        id: usize,
-        first: &Rel,
-        step: &Rel,
-        distinct: bool,
-        scope: &Scope,
-    ) -> SqlResult<Lowered> {
-        let schema = schema_of(&rel.columns);
-        let input = self.single_rel(first, scope)?;
-        let distinct = distinct.then(|| self.all_keys(rel, &schema)).transpose()?;
-        let step_note = if self.explain {
-            let last = Shared::ready(Vec::new());
-            let step = optimizer::optimize::optimize(&self.statement.folding(), step.clone())?;
-            self.rel(&step, &scope.with(id, Arc::new(last)))?.note
-        } else {
-            Note::default()
-        };
-        let operator = Recursive {
-            statement: Arc::clone(self.statement),
-            scope: scope.clone(),
-            id,
-            step: Arc::new(step.clone()),
-            distinct,
-        };
-        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, vec![input.plan], schema));
-        let note =
-            self.note(|| Note::titled("Recursive Union").metered(&plan).with_child(input.note).with_child(step_note));
-        Ok(Lowered { plan, note })
-    }
-
     /// Rows of the system catalog that may satisfy some conditions. The conditions are applied by the caller.
-    pub(super) fn virtual_table(&self, rel: &Rel, scan: &VirtualScan, conditions: &[Expr]) -> Lowered {
+    pub(crate) fn virtual_table(&self, columns: &[Column], scan: &VirtualScan, conditions: &[Expr]) -> Lowered {
         let operator = VirtualRows {
             statement: Arc::clone(self.statement),
             schema: scan.schema.clone(),
             name: scan.name.clone(),
             wanted: Arc::new(scan.wanted(conditions)),
-            types: rel.columns.iter().map(|column| column.sql_type.oid).collect(),
+            types: types_of(columns),
         };
-        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema_of(&rel.columns)));
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema_of(columns)));
         let note = self.note(|| Note::titled(format!("Catalog Scan on {}.{}", scan.schema, scan.name)).metered(&plan));
         Lowered { plan, note }
     }

@@ -4,41 +4,40 @@ use std::sync::Arc;
 
 use datafusion::physical_plan::ExecutionPlan;
 use functions::EvalContext;
-use optimizer::{
-    expr::sql_type,
-    ir::{Column, Rel},
-};
+use optimizer::{expr::sql_type, ir::Column};
 use plan::{Expr, FrameBound, FrameUnit, SortKey, WindowCall, WindowFrame};
 use proto::{SqlError, SqlResult, SqlState};
 use types::{Datum, Interval, Numeric, compare::compare};
 
-use super::{Exprs, Lower, Lowered, Scope, schema_of, single};
+use super::{Exprs, Lower, Lowered, schema_of, single};
 use crate::{
     explain::{Note, deparse_all},
     operators::{Bound, Frame, OperatorExec, RangeOrder, Window, WindowColumn},
 };
 
 impl Lower<'_> {
-    pub(super) fn window(&self, rel: &Rel, input: &Rel, calls: &[WindowCall], scope: &Scope) -> SqlResult<Lowered> {
-        let mut lowered = self.rel(input, scope)?;
-        let mut columns = input.columns.clone();
+    pub(crate) fn window(
+        &self,
+        input: Lowered,
+        over: &[Column],
+        calls: &[WindowCall],
+        output: &[Column],
+    ) -> SqlResult<Lowered> {
+        let (mut lowered, mut columns) = (input, over.to_vec());
         // Where each call's column comes to be.
         let mut places = vec![0; calls.len()];
         for group in groups(calls) {
             for number in &group {
                 places[*number] = columns.len();
-                columns.push(rel.columns[input.arity() + number].clone());
+                columns.push(output[over.len() + number].clone());
             }
             let calls: Vec<&WindowCall> = group.iter().map(|number| &calls[*number]).collect();
             lowered = self.window_group(lowered, &calls, &columns)?;
         }
-        let order: Vec<usize> = (0..input.arity()).chain(places).collect();
-        if order.iter().enumerate().all(|(at, place)| at == *place) {
-            return Ok(lowered);
-        }
+        let order: Vec<usize> = (0..over.len()).chain(places).collect();
         let exprs: Vec<Expr> =
             order.iter().map(|at| Expr::Column { index: *at, sql_type: columns[*at].sql_type }).collect();
-        self.project_plan(lowered, rel, &exprs)
+        self.project(lowered, &columns, &exprs, output)
     }
 
     /// Calls with the same partitioning and order.
@@ -49,7 +48,7 @@ impl Lower<'_> {
         let sorted = if keys.is_empty() {
             Lowered { plan: single(input.plan), note: input.note }
         } else {
-            self.sort_plan(input, &keys, None, columns)?
+            self.sort(input, &keys, None, columns)?
         };
         let schema = sorted.plan.schema();
         let exprs = self.exprs(&schema);

@@ -34,8 +34,8 @@ use super::{
 };
 use crate::{
     context::{Statement, failed},
-    lower,
     lower::Scope,
+    planner,
 };
 
 /// Answers remembered for one subquery. Beyond it, they are forgotten and begun anew.
@@ -82,7 +82,7 @@ impl Subplan {
         }
         let mut rel = rel.clone();
         bind_outer(&mut rel, &row);
-        lower::start(&self.statement, scope, rel)
+        planner::start(&self.statement, scope, rel)
     }
 
     /// What to run next, and where it finds shared rows.

@@ -1,23 +1,24 @@
 //! A join that first reads its smaller side and then only those rows of the other side that have one of its keys.
 //!
 //! The other side is planned once the keys are known, with a condition `key IN (…)`, which becomes points in its key space.
-//! With too many keys it is planned without.
+//! With too many keys it is planned without. To keep the order of the smaller side, that is done for each of its batches.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use arrow::{datatypes::SchemaRef, record_batch::RecordBatch};
+use arrow::record_batch::RecordBatch;
 use datafusion::{
     execution::{SendableRecordBatchStream, memory_pool::MemoryReservation},
     physical_expr::PhysicalExprRef,
+    physical_plan::execute_stream,
 };
 use fragment::Column;
 use functions::Function;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{Stream, StreamExt, TryStreamExt, stream, stream::BoxStream};
 use optimizer::{
-    ir::{Join, Node, Rel, constant},
+    ir::{self, Join, Node, Rel, constant},
     optimize,
 };
-use plan::Expr;
+use plan::{Expr, SortKey};
 use proto::SqlResult;
 use types::{Datum, Oid, SqlType, ordered::write_value as canonical_key};
 
@@ -27,8 +28,8 @@ use super::{
 };
 use crate::{
     context::{Statement, failed},
-    lower,
     lower::Scope,
+    planner,
 };
 
 /// Keys up to which rows are looked up: beyond, reading the other side in order is cheaper.
@@ -38,7 +39,7 @@ pub(crate) const KEYS_MAX: usize = 1000;
 pub(crate) const KEPT: usize = usize::MAX;
 
 /// A join by looking up keys. Its input is the smaller side.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Lookup {
     pub statement: Arc<Statement>,
     pub(crate) scope: Scope,
@@ -54,18 +55,20 @@ pub(crate) struct LookupSpec {
     /// The smaller side is the left one.
     pub(crate) kept_left: bool,
     /// Columns of the smaller side.
-    pub kept: Rel,
+    pub kept: Vec<ir::Column>,
     /// The side that is looked up.
     pub other: Rel,
     pub on: Vec<Expr>,
     pub keys: Vec<LookupKey>,
+    /// The order of the smaller side, over the join's columns, if the join keeps it.
+    pub order: Option<Vec<SortKey>>,
 }
 
 /// An equality by which rows are looked up.
 #[derive(Debug)]
 pub(crate) struct LookupKey {
-    /// Type of the key over the smaller side.
-    pub oid: Oid,
+    /// The key over the smaller side.
+    pub own: Expr,
     /// The key over the side that is looked up.
     pub other: Expr,
     /// Equality of the other side's type.
@@ -78,39 +81,52 @@ impl Operator for Lookup {
     }
 
     fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
-        let (statement, scope, spec) = (Arc::clone(&self.statement), self.scope.clone(), Arc::clone(&self.spec));
-        let (keys, memory, schema) = (self.keys.clone(), inputs.reservation(), Arc::clone(&inputs.schema));
-        let input = inputs.single();
-        let rows = stream::once(async move { start(statement, scope, spec, keys, input, memory, schema).await });
-        Ok(inputs.answer(rows.try_flatten()))
+        let (lookup, memory, schema) = (self.clone(), inputs.reservation(), Arc::clone(&inputs.schema));
+        let input = inputs.single().map_err(failed);
+        let joins = match self.spec.order {
+            Some(_) => input.map_ok(slices).try_flatten().map(move |batch| lookup.join(vec![batch?])).boxed(),
+            None => stream::once(lookup.join_all(input, memory)).boxed(),
+        };
+        Ok(inputs.answer(joins.try_flatten().map(move |batch| relabel(batch?, &schema))))
     }
 }
 
-async fn start(
-    statement: Arc<Statement>,
-    scope: Scope,
-    spec: Arc<LookupSpec>,
-    keys: Vec<PhysicalExprRef>,
-    mut input: SendableRecordBatchStream,
-    memory: MemoryReservation,
-    schema: SchemaRef,
-) -> SqlResult<impl futures::Stream<Item = SqlResult<RecordBatch>>> {
-    let mut values: Vec<BTreeMap<Vec<u8>, Datum>> = vec![BTreeMap::new(); keys.len()];
-    let mut batches = Vec::new();
-    while let Some(batch) = input.next().await {
-        let batch = batch.map_err(failed)?;
-        memory.try_grow(batch.get_array_memory_size()).map_err(failed)?;
-        collect_keys(&spec.keys, &keys, &batch, &mut values)?;
-        batches.push(batch);
+type Batches = BoxStream<'static, SqlResult<RecordBatch>>;
+
+impl Lookup {
+    async fn join_all(
+        self,
+        input: impl Stream<Item = SqlResult<RecordBatch>>,
+        memory: MemoryReservation,
+    ) -> SqlResult<Batches> {
+        let charged = |batch: SqlResult<RecordBatch>| {
+            let batch = batch?;
+            memory.try_grow(batch.get_array_memory_size()).map_err(failed)?;
+            SqlResult::Ok(batch)
+        };
+        let rows = self.join(input.map(charged).try_collect().await?)?;
+        // The memory is given back when the join has ended.
+        Ok(rows
+            .inspect(move |_| {
+                let _held = &memory;
+            })
+            .boxed())
     }
-    let scope = scope.with(KEPT, Arc::new(Shared::ready(batches)));
-    let rows = lower::start_optimized(&statement, &scope, &spec.joined(&statement, values))?;
-    // The memory is given back when the join has ended.
-    let rows = rows.map(move |batch| {
-        let _held = &memory;
-        relabel(batch.map_err(failed)?, &schema)
-    });
-    Ok(rows)
+
+    /// Plans and starts the join of some rows of the smaller side.
+    fn join(&self, batches: Vec<RecordBatch>) -> SqlResult<Batches> {
+        let mut values = vec![BTreeMap::new(); self.keys.len()];
+        batches.iter().try_for_each(|batch| collect_keys(&self.spec.keys, &self.keys, batch, &mut values))?;
+        let scope = self.scope.with(KEPT, Arc::new(Shared::ready(batches)));
+        let plan = planner::plan(&self.statement, &scope, &self.spec.joined(&self.statement, values), None)?;
+        Ok(execute_stream(plan, Arc::clone(&self.statement.task)).map_err(failed)?.map_err(failed).boxed())
+    }
+}
+
+/// A batch in parts whose keys are few enough to be looked up.
+fn slices(batch: RecordBatch) -> impl Stream<Item = SqlResult<RecordBatch>> {
+    let rows = batch.num_rows();
+    stream::iter((0..rows).step_by(KEYS_MAX).map(move |start| Ok(batch.slice(start, KEYS_MAX.min(rows - start)))))
 }
 
 fn collect_keys(
@@ -121,7 +137,8 @@ fn collect_keys(
 ) -> SqlResult<()> {
     let arrays = evaluate(keys, batch)?;
     for ((spec, array), values) in specs.iter().zip(&arrays).zip(values) {
-        let column = Column::new(spec.oid, array.as_ref())?;
+        let oid = spec.own.sql_type().oid;
+        let column = Column::new(oid, array.as_ref())?;
         for row in 0..batch.num_rows() {
             // One more than the bound tells that there are too many.
             if column.is_null(row) || values.len() > KEYS_MAX {
@@ -129,7 +146,7 @@ fn collect_keys(
             }
             let value = column.datum(row)?;
             let mut key = Vec::with_capacity(16);
-            canonical_key(SqlType::new(spec.oid), &value, &mut key)?;
+            canonical_key(SqlType::new(oid), &value, &mut key)?;
             values.insert(key, value);
         }
     }
@@ -142,9 +159,12 @@ impl LookupSpec {
         let conditions = self.keys.iter().zip(values).filter(|(_, values)| values.len() <= KEYS_MAX);
         let conditions = conditions.map(|(key, values)| one_of(&key.other, values.into_values(), key.equal));
         let other = optimize::push(&statement.folding(), self.other.clone(), conditions.collect());
-        let kept = Rel::new(Node::Shared(KEPT), self.kept.columns.clone());
+        let kept = Rel::new(Node::Shared(KEPT), self.kept.clone());
         let (left, right) = if self.kept_left { (kept, other) } else { (other, kept) };
-        Rel::join(self.kind, left, right, self.on.clone())
+        let joined = Rel::join(self.kind, left, right, self.on.clone());
+        let Some(keys) = self.order.clone() else { return joined };
+        let columns = joined.columns.clone();
+        Rel::new(Node::Sort { input: Box::new(joined), keys }, columns)
     }
 }
 

@@ -20,8 +20,8 @@ use tokio::sync::OnceCell;
 use super::Shared;
 use crate::{
     context::Statement,
-    lower,
-    lower::{Scope, indexed},
+    lower::Scope,
+    planner::{self, indexed},
 };
 
 /// Runs before rows are kept: for fewer it is better to ask shards for those that each run needs.
@@ -70,7 +70,7 @@ impl Kept {
         let mut found = scope.clone();
         let mut bytes = 0;
         for (id, rel) in &self.inputs {
-            let mut rows = lower::start(statement, scope, rel.clone()).ok()?;
+            let mut rows = planner::start(statement, scope, rel.clone()).ok()?;
             let mut batches = Vec::new();
             while let Some(batch) = rows.next().await {
                 let batch = batch.ok()?;

@@ -20,8 +20,8 @@ use super::{
 };
 use crate::{
     context::{Statement, failed},
-    lower,
     lower::Scope,
+    planner,
 };
 
 /// A recursive query. Its input is the non-recursive term.
@@ -102,7 +102,7 @@ impl Run {
         self.memory.free();
         let last = Shared::ready(rows);
         let scope = self.scope.with(self.id, Arc::new(last));
-        self.round = lower::start(&self.statement, &scope, (*self.step).clone())?;
+        self.round = planner::start(&self.statement, &scope, (*self.step).clone())?;
         Ok(())
     }
 }

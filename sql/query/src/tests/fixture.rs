@@ -190,6 +190,13 @@ impl Fixture {
         self.explain_in(&self.context(), sql, showing).await
     }
 
+    pub(super) async fn logical_plan(&self, sql: &str) -> SqlResult<String> {
+        let mut txn = self.begin(Isolation::ReadCommitted);
+        let plan = crate::run::logical_plan(&self.query(sql)?, &mut txn, &self.context()).await;
+        txn.rollback().await;
+        plan
+    }
+
     pub(super) async fn explain_in(&self, context: &RunContext, sql: &str, showing: Showing) -> SqlResult<String> {
         let mut txn = self.begin(Isolation::ReadCommitted);
         let query = self.query(sql)?;

@@ -1,4 +1,5 @@
-//! What plans look like: `scripts/plans.sql` holds queries, `scripts/plans.out` their plans as EXPLAIN shows them.
+//! What plans look like: `scripts/plans.sql` holds queries, `scripts/plans.out` their plans as EXPLAIN shows them, and
+//! `scripts/logical.out` their logical plans.
 //! `scripts/analyzed.sql` and `.out` are the same for what EXPLAIN (ANALYZE, VERBOSE) shows, without times; `at_shards` where
 //! tables are joined at their shards.
 //! `UPDATE_PLANS=1` writes the plans found.
@@ -38,6 +39,16 @@ async fn plans_are_as_expected() {
         fixture.explain(sql, Showing { analyze: true, ..Showing::default() }).await.expect(sql);
     }
     check("plans.out", &found.join("\n"), include_str!("scripts/plans.out"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn logical_plans_are_as_expected() {
+    let fixture = fixture().await;
+    let mut found = Vec::new();
+    for sql in include_str!("scripts/plans.sql").split("\n;\n").map(str::trim) {
+        found.push(format!("{sql}\n{}\n", fixture.logical_plan(sql).await.expect(sql)));
+    }
+    check("logical.out", &found.join("\n"), include_str!("scripts/logical.out"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

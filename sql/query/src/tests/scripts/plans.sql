@@ -31,3 +31,13 @@ SELECT x FROM t UNION SELECT id FROM d
 SELECT k FROM t WHERE false
 ;
 SELECT 1
+;
+SELECT k FROM t WHERE y = 1 UNION ALL SELECT a FROM big LIMIT 5
+;
+SELECT t.k, u.v FROM t LEFT JOIN u ON u.v = t.y LIMIT 5
+;
+SELECT k, random() FROM t LIMIT 5 OFFSET 2
+;
+SELECT k FROM t WHERE x = 1 AND s = current_setting('TimeZone') || y AND random() < 0.5
+;
+SELECT a, row_number() OVER (ORDER BY a, b) FROM big ORDER BY a LIMIT 3

@@ -1,0 +1,146 @@
+//! When a join reads its smaller side first and looks its keys up on the other (see `operators::Lookup`).
+
+use access::eval;
+use optimizer::{
+    ir::{Join, Node, Rel, Scan},
+    optimize::{
+        equality::{divide, equality_of},
+        estimate,
+    },
+    virtual_tables::VirtualScan,
+};
+use plan::Expr;
+
+use crate::{
+    operators::{KEPT, KEYS_MAX, LookupKey, LookupSpec},
+    scan::paths_of,
+};
+
+/// The table looked up must have this many rows for each row of the smaller side, or reading it in order is as good.
+const ADVANTAGE: f64 = 20.0;
+
+/// The join as a lookup, if that promises to be cheaper than reading both sides.
+pub(super) fn lookup_join(
+    kind: Join,
+    sides: (&Rel, &Rel),
+    on: &[Expr],
+    context: &eval::Context<'_>,
+) -> Option<LookupSpec> {
+    let promises = |kept_left: &bool| {
+        let (kept, other) = if *kept_left { sides } else { (sides.1, sides.0) };
+        if matches!(kept.node, Node::Shared(KEPT)) || matches!(other.node, Node::Shared(_)) {
+            return false;
+        }
+        let few = estimate::rows(kept);
+        let pays = |(_, cost): &(LookupKey, f64)| *cost >= few.max(1.0) * ADVANTAGE;
+        few <= (KEYS_MAX / 2) as f64 && keys(sides, on, *kept_left, context).iter().any(pays)
+    };
+    let choices: &[bool] = match kind {
+        Join::Inner | Join::Semi => &[true, false],
+        // Every left row comes out: only the right side can be narrowed.
+        Join::Left | Join::Anti => &[true],
+        Join::Right | Join::Full => &[],
+    };
+    lookup_spec(kind, sides, on, choices.iter().copied().find(promises)?, context)
+}
+
+/// The join as a lookup from one of its sides, if the other has an index for it.
+pub(super) fn lookup_spec(
+    kind: Join,
+    sides: (&Rel, &Rel),
+    on: &[Expr],
+    kept_left: bool,
+    context: &eval::Context<'_>,
+) -> Option<LookupSpec> {
+    let (kept, other) = if kept_left { sides } else { (sides.1, sides.0) };
+    let keys: Vec<LookupKey> = keys(sides, on, kept_left, context).into_iter().map(|(key, _)| key).collect();
+    (!keys.is_empty()).then(|| LookupSpec {
+        kind,
+        kept_left,
+        kept: kept.columns.clone(),
+        other: other.clone(),
+        on: on.to_vec(),
+        keys,
+        order: None,
+    })
+}
+
+/// The equalities that narrow the side that is looked up, each with the cost of reading that side without it.
+fn keys(
+    (left, right): (&Rel, &Rel),
+    on: &[Expr],
+    kept_left: bool,
+    context: &eval::Context<'_>,
+) -> Vec<(LookupKey, f64)> {
+    let equalities = divide(on, left.arity()).0.into_iter().filter(|equality| !equality.nulls);
+    let keys = equalities.filter_map(|equality| {
+        let (own, other, side) =
+            if kept_left { (equality.left, equality.right, right) } else { (equality.right, equality.left, left) };
+        let (equal, cost) = (equality_of(&own, &other)?, indexed(side, &other, context)?);
+        Some((LookupKey { own, other, equal }, cost))
+    });
+    keys.collect()
+}
+
+/// Rows of a table of the system catalog below which making them all is as good as planning for some of them.
+const MADE_AT_ONCE: f64 = 300.0;
+
+/// Cost of reading the table whose keys or index a condition on this expression would narrow, or of grouping all rows where
+/// it leaves few groups.
+pub(crate) fn indexed(rel: &Rel, expr: &Expr, context: &eval::Context<'_>) -> Option<f64> {
+    let Expr::Column { index, .. } = expr else { return None };
+    match &rel.node {
+        Node::Scan(scan) => scan_indexed(scan, *index, &[], context),
+        Node::Virtual(scan) => virtual_indexed(scan, *index, &[]),
+        Node::Filter { input, conditions } if matches!(input.node, Node::Scan(_) | Node::Virtual(_)) => {
+            match &input.node {
+                Node::Scan(scan) => scan_indexed(scan, *index, conditions, context),
+                Node::Virtual(scan) => virtual_indexed(scan, *index, conditions),
+                _ => None,
+            }
+        }
+        Node::Filter { input, .. } | Node::Sort { input, .. } => indexed(input, expr, context),
+        Node::Project { input, exprs } => indexed(input, &exprs[*index], context),
+        Node::Join { kind: Join::Inner, left, right, .. } => match index.checked_sub(left.arity()) {
+            None => indexed(left, expr, context),
+            Some(index) => indexed(right, &right.column(index), context),
+        },
+        Node::Join { kind: Join::Left | Join::Semi | Join::Anti, left, .. } if *index < left.arity() => {
+            indexed(left, expr, context)
+        }
+        // What these add comes behind the columns of their input.
+        Node::ProjectSet { input, .. } | Node::Apply { input, .. } | Node::Lateral { left: input, .. }
+            if *index < input.arity() =>
+        {
+            indexed(input, expr, context)
+        }
+        Node::Aggregate(aggregate) if aggregate.sets.len() == 1 => {
+            let group = aggregate.groups.get(*index)?;
+            indexed(&aggregate.input, group, context).or_else(|| Some(estimate::rows(&aggregate.input)))
+        }
+        Node::Distinct { input, on } => {
+            let is_key = on.iter().any(|key| matches!(key, Expr::Column { index: at, .. } if at == index));
+            is_key.then(|| indexed(input, expr, context).unwrap_or_else(|| estimate::rows(input)))
+        }
+        _ => None,
+    }
+}
+
+fn virtual_indexed(scan: &VirtualScan, index: usize, conditions: &[Expr]) -> Option<f64> {
+    scan.rows_of_value(index).map(|_| scan.cost(conditions)).filter(|cost| *cost > MADE_AT_ONCE)
+}
+
+fn scan_indexed(scan: &Scan, index: usize, conditions: &[Expr], context: &eval::Context<'_>) -> Option<f64> {
+    if let Some(members) = &scan.members {
+        let costs =
+            members.tables.iter().map(|member| scan_indexed(&scan.of_member(member), index, conditions, context));
+        return costs.sum();
+    }
+    let id = scan.table.columns[scan.column(index)?].id;
+    let leads = scan
+        .table
+        .indexes
+        .iter()
+        .any(|index| index.is_whole() && index.columns.first().is_some_and(|column| column.column == id));
+    leads.then(|| paths_of(scan, conditions, &[]).cheapest(context).map_or(0.0, |(_, cost)| cost))
+}

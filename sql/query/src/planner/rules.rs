@@ -1,0 +1,100 @@
+//! The rules that DataFusion's optimizer applies to a logical plan.
+//!
+//! Its own filter pushdown is not among them. That rule copies a condition across an equality, which is wrong where equal values
+//! differ (1.0 and 1.00), and it reorders conditions, some of which may fail. The `optimizer` has already moved each condition as
+//! far as PostgreSQL's semantics allow.
+
+use std::sync::Arc;
+
+use datafusion::{
+    common::{Result, tree_node::Transformed},
+    execution::{SessionState, SessionStateBuilder},
+    logical_expr::{Filter, LogicalPlan, TableProviderFilterPushDown as Support, utils::split_conjunction},
+    optimizer::{
+        ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule, optimize_projections::OptimizeProjections,
+        push_down_limit::PushDownLimit,
+    },
+    prelude::SessionConfig,
+};
+use proto::SqlResult;
+
+use super::expr::conjunction;
+use crate::context::failed;
+
+/// Nodes and columns of the largest plan whose projections are pruned. That rule is quadratic in a node's columns, cannot be
+/// cancelled, and has large stack frames.
+const PRUNED_SIZE_MAX: usize = 2_000;
+
+/// Whether columns are dropped as soon as the last operator has read them, and projections merged.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pruning {
+    Applied,
+    /// For a plan that is made again for each outer row, it costs more than it saves.
+    Skipped,
+}
+
+/// The optimizers, made once for all statements.
+pub(crate) struct Rules {
+    pub(super) session: SessionState,
+    with_pruning: Optimizer,
+    without_pruning: Optimizer,
+}
+
+impl Rules {
+    pub(crate) fn new() -> Self {
+        let mut config = SessionConfig::new();
+        // A second pass would merge each Limit into the Sort below it, which only takes its count as a hint.
+        config.options_mut().optimizer.max_passes = 1;
+        let mut rules: Vec<Arc<dyn OptimizerRule + Send + Sync>> =
+            vec![Arc::new(PushFiltersIntoScans), Arc::new(PushDownLimit::new())];
+        let without_pruning = Optimizer::with_rules(rules.clone());
+        rules.push(Arc::new(OptimizeProjections::new()));
+        let session = SessionStateBuilder::new().with_config(config).build();
+        Self { session, with_pruning: Optimizer::with_rules(rules), without_pruning }
+    }
+
+    pub(super) fn apply(&self, plan: LogicalPlan, pruning: Pruning) -> SqlResult<LogicalPlan> {
+        let prunes = pruning == Pruning::Applied && size(&plan) <= PRUNED_SIZE_MAX;
+        let optimizer = if prunes { &self.with_pruning } else { &self.without_pruning };
+        optimizer.optimize(plan, &self.session, |_, _| {}).map_err(failed)
+    }
+}
+
+fn size(plan: &LogicalPlan) -> usize {
+    1 + plan.schema().fields().len() + plan.inputs().into_iter().map(size).sum::<usize>()
+}
+
+/// Offers the conditions of a filter to the provider of the table directly below it.
+#[derive(Debug)]
+struct PushFiltersIntoScans;
+
+impl OptimizerRule for PushFiltersIntoScans {
+    fn name(&self) -> &str {
+        "push_filters_into_scans"
+    }
+
+    /// Top down, so that a filter above another one does not reach the scan once that one has gone.
+    fn apply_order(&self) -> Option<ApplyOrder> {
+        Some(ApplyOrder::TopDown)
+    }
+
+    fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
+        let LogicalPlan::Filter(filter) = &plan else { return Ok(Transformed::no(plan)) };
+        let LogicalPlan::TableScan(scan) = &*filter.input else { return Ok(Transformed::no(plan)) };
+        let (mut scan, mut left) = (scan.clone(), Vec::new());
+        let conditions = split_conjunction(&filter.predicate);
+        for (support, condition) in scan.source.supports_filters_pushdown(&conditions)?.into_iter().zip(conditions) {
+            if support != Support::Unsupported {
+                scan.filters.push(condition.clone());
+            }
+            if support != Support::Exact {
+                left.push(condition.clone());
+            }
+        }
+        let scan = LogicalPlan::TableScan(scan);
+        Ok(Transformed::yes(match conjunction(left) {
+            Some(predicate) => LogicalPlan::Filter(Filter::try_new(predicate, Arc::new(scan))?),
+            None => scan,
+        }))
+    }
+}
