@@ -9,7 +9,9 @@ use proto::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;
-use crate::{Changes, exclusions::retype_exclusion, rewrite::Change, type_widening::changes_time_zone};
+use crate::{
+    Changes, exclusions::retype_exclusion, indexes::operator_class, rewrite::Change, type_widening::changes_time_zone,
+};
 
 /// ALTER COLUMN TYPE of one column.
 struct NewType<'n> {
@@ -67,6 +69,7 @@ impl Changes<'_> {
         self.draft.check_comparable(table)?;
         self.table_columns_changed(&old, table).await?;
         let mut is_kept = !self.draft.retype_indexes(table)?;
+        self.draft.check_operator_classes(&old, table)?;
         for ((at, expr), new) in exprs.iter().zip(types) {
             if table.columns[*at].identity.is_some() {
                 self.set_identity_type(table, *at, new.sql_type.oid).await?;
@@ -207,6 +210,19 @@ impl Draft {
             retype_exclusion(index, &before)?;
         }
         Ok(is_changed)
+    }
+
+    /// A key that has another type now needs an operator class for it.
+    fn check_operator_classes(&self, old: &TableDescriptor, table: &TableDescriptor) -> SqlResult<()> {
+        let extensions = functions::Extensions::created_in(&self.catalog);
+        for (old_index, index) in old.indexes.iter().zip(&table.indexes) {
+            for (old_key, key) in old_index.columns.iter().zip(&index.columns) {
+                if let Some(sql_type) = key.sql_type(table).filter(|new| old_key.sql_type(old) != Some(*new)) {
+                    operator_class(index.method, sql_type, key.operator_class.as_deref(), extensions)?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// 0A000 as in PostgreSQL for a column that a view shows.
