@@ -1,6 +1,7 @@
 //! Evaluating bound expressions over rows of datums.
 
 use functions::EvalContext;
+use optimizer::expr::rewrite;
 use plan::Expr;
 use proto::SqlResult;
 use types::Datum;
@@ -21,5 +22,20 @@ impl Context<'_> {
     /// Whether a condition is true for a row; NULL is not.
     pub fn condition(&self, expr: &Expr, row: &[Datum]) -> SqlResult<bool> {
         Ok(matches!(self.value(expr, row)?, Datum::Bool(true)))
+    }
+
+    /// Expressions with parameters and other constant parts replaced by their values. A part that fails stays as it is.
+    pub fn folded(&self, exprs: &[Expr]) -> Vec<Expr> {
+        let mut fold = |node: &mut Expr| {
+            if !matches!(node, Expr::Constant { .. })
+                && binder::is_constant(node)
+                && let Ok(value) = self.value(node, &[])
+            {
+                *node = Expr::Constant { value, sql_type: node.sql_type() };
+            }
+        };
+        let mut exprs = exprs.to_vec();
+        exprs.iter_mut().for_each(|expr| rewrite(expr, &mut fold));
+        exprs
     }
 }

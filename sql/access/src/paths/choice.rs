@@ -5,7 +5,7 @@
 
 use catalog::{IndexId, TableDescriptor, key};
 use functions::{EvalContext, RelationUse};
-use optimizer::{expr::rewrite, optimize::estimate::table_rows};
+use optimizer::optimize::estimate::table_rows;
 use plan::Expr;
 use proto::{SqlResult, kv::Span};
 
@@ -202,16 +202,7 @@ impl<'p> Bound<'p> {
 
 /// Whether conditions imply the predicate of a partial index, with the values of their parameters.
 fn is_implied(predicate: &Expr, given: &[Expr], context: &eval::Context<'_>) -> bool {
-    let mut given = given.to_vec();
-    let mut fold = |node: &mut Expr| {
-        if binder::is_constant(node)
-            && let Ok(value) = context.value(node, &[])
-        {
-            *node = Expr::Constant { value, sql_type: node.sql_type() };
-        }
-    };
-    given.iter_mut().for_each(|condition| rewrite(condition, &mut fold));
-    binder::implied_by_all(&given.iter().collect::<Vec<_>>(), predicate)
+    binder::implied_by_all(&context.folded(given).iter().collect::<Vec<_>>(), predicate)
 }
 
 /// A candidate or search with its cost and estimated rows.
@@ -267,12 +258,18 @@ impl Paths {
         self.bound_ordered(context)?.map(|bound| bound.path(true)).transpose()
     }
 
-    /// The cost of the first `wanted` rows by that path, if about `matching` rows satisfy all conditions.
-    pub fn ordered_cost(&self, wanted: usize, matching: f64, context: &eval::Context<'_>) -> SqlResult<Option<f64>> {
-        Ok(self.bound_ordered(context)?.map(|bound| {
-            let read = bound.rows(context.session) * (wanted as f64 / matching.max(1.0)).min(1.0);
-            read * if bound.is_primary() { SENT_COST } else { FETCH_COST } + bound.span_count() as f64 * FETCH_COST
-        }))
+    /// That path with the cost of its first `wanted` rows, if about `matching` rows satisfy all conditions.
+    pub fn ordered_with_cost(
+        &self,
+        wanted: usize,
+        matching: f64,
+        context: &eval::Context<'_>,
+    ) -> SqlResult<Option<(Path, f64)>> {
+        let Some(bound) = self.bound_ordered(context)? else { return Ok(None) };
+        let read = bound.rows(context.session) * (wanted as f64 / matching.max(1.0)).min(1.0);
+        let cost =
+            read * if bound.is_primary() { SENT_COST } else { FETCH_COST } + bound.span_count() as f64 * FETCH_COST;
+        Ok(Some((bound.path(true)?, cost)))
     }
 
     fn bound_ordered(&self, context: &eval::Context<'_>) -> SqlResult<Option<Bound<'_>>> {

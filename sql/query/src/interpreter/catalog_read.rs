@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use access::eval;
 use optimizer::{
-    expr::{columns_of, rewrite},
+    expr::columns_of,
     virtual_tables::{VirtualScan, Wanted},
 };
 use plan::Expr;
@@ -45,16 +45,7 @@ impl CatalogRead {
 
     /// What one frame needs.
     fn wanted(&self, context: &eval::Context<'_>) -> Wanted {
-        let mut conditions = self.filter.conditions.clone();
-        let mut fold = |node: &mut Expr| {
-            if !matches!(node, Expr::Constant { .. })
-                && binder::is_constant(node)
-                && let Ok(value) = context.value(node, &[])
-            {
-                *node = Expr::Constant { value, sql_type: node.sql_type() };
-            }
-        };
-        conditions.iter_mut().for_each(|condition| rewrite(condition, &mut fold));
+        let conditions = context.folded(&self.filter.conditions);
         let (mut wanted, mut seen) = (self.scan.wanted(&conditions), BTreeSet::new());
         // Frames are united by column, so each column keeps only its narrowest condition.
         wanted.found_by.retain(|(position, _)| seen.insert(*position));

@@ -14,7 +14,7 @@ use optimizer::{
     virtual_tables::VirtualTables,
 };
 use plan::{Expr, Query, walk::any};
-use proto::SqlResult;
+use proto::{SqlResult, SqlState};
 use types::Datum;
 
 use super::{
@@ -136,6 +136,9 @@ impl RowPlan {
             }
             Err(Stop::Read(error)) => return Err(error),
             Err(Stop::TooMany) => self.pause.store(PAUSE, Ordering::Relaxed),
+            Err(Stop::Evaluation(error)) if error.state() == SqlState::InternalError => {
+                tracing::warn!(%error, "a row plan has failed; the vectorized path takes over");
+            }
             Err(Stop::Evaluation(error)) => tracing::debug!(%error, "the vectorized path takes over"),
         }
         Ok(None)

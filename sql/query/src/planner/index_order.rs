@@ -129,12 +129,11 @@ fn ordered_path(
         return Ok(None);
     }
     // What cannot be computed ahead is left to the rows.
-    let (Ok((_, unordered)), Ok(Some(ordered))) =
-        (paths.cheapest(context), paths.ordered_cost(wanted, matching, context))
+    let (Ok((_, unordered)), Ok(Some((path, ordered)))) =
+        (paths.cheapest(context), paths.ordered_with_cost(wanted, matching, context))
     else {
         return Ok(None);
     };
-    let Some(path) = paths.ordered(context)? else { return Ok(None) };
     // An index that answers every condition reads no more rows in order than in any order, whatever the estimates say. Without
     // statistics they say nothing, and one that answers some condition was probably made for the query.
     let is_exact = (0..conditions.len()).all(|at| path.answered.has(at));
