@@ -86,6 +86,12 @@ impl RangeMap {
         &self.routes[after - 1]
     }
 
+    /// The route of the last key before the end of a span.
+    pub(crate) fn route_before(&self, end: &[u8]) -> &Route {
+        let after = self.routes.partition_point(|route| end.is_empty() || &route.start[..] < end);
+        &self.routes[after - 1]
+    }
+
     /// Routes that meet the span, in key order, each with its part of the span.
     pub fn routes(&self, span: &Span) -> Vec<(Route, Span)> {
         let first = self.routes.partition_point(|route| route.start <= span.start) - 1;

@@ -1,14 +1,13 @@
 //! Range reads of a transaction, in batches, with the own writes laid over them.
 
-use std::collections::VecDeque;
-
 use bytes::Bytes;
 use proto::kv::{self, request, response};
 
 use crate::{
-    Attempts, Client, OwnWrites, Result, SnapshotPin, Txn,
+    Attempts, Client, OwnWrites, Result, SPANS_AT_ONCE_MAX, SnapshotPin, SpanQueue, Txn,
     as_of::ReadAt,
     client::{Routed, unexpected},
+    scan_spans::fetch_each,
 };
 
 /// How a span is scanned.
@@ -24,7 +23,7 @@ pub struct ScanOptions {
 #[derive(Debug)]
 pub struct Scanner {
     /// What is left.
-    rest: VecDeque<kv::Span>,
+    rest: SpanQueue,
     options: ScanOptions,
     pub(crate) read_ts: u64,
     /// Of a snapshot that is not the transaction's.
@@ -37,18 +36,28 @@ pub type KeyValue = (Bytes, Bytes);
 impl Txn {
     /// Starts a scan of `[start, end)` at the statement's snapshot.
     pub async fn scan(&mut self, start: Bytes, end: Bytes, options: ScanOptions) -> Result<Scanner> {
+        self.scan_spans([kv::Span { start, end }], options).await
+    }
+
+    /// The same for several spans, one after the other.
+    pub async fn scan_spans(
+        &mut self,
+        spans: impl IntoIterator<Item = kv::Span>,
+        options: ScanOptions,
+    ) -> Result<Scanner> {
         let read_ts = self.snapshot().await?.0;
-        let span = kv::Span { start, end };
-        self.note_read(span.clone());
-        Ok(Scanner { rest: [span].into(), options, read_ts, _pin: None })
+        Ok(Scanner { rest: self.noted(spans), options, read_ts, _pin: None })
+    }
+
+    fn noted(&mut self, spans: impl IntoIterator<Item = kv::Span>) -> SpanQueue {
+        SpanQueue::new(spans.into_iter().inspect(|span| self.note_read(span.clone())), SPANS_AT_ONCE_MAX)
     }
 
     /// Starts a scan of what is committed now in spans, one after the other, whatever the transaction's snapshot: for
     /// constraints, which count all rows.
     pub async fn scan_newest(&mut self, spans: impl IntoIterator<Item = kv::Span>) -> Result<Scanner> {
         let pin = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
-        let rest: VecDeque<kv::Span> = spans.into_iter().collect();
-        rest.iter().for_each(|span| self.note_read(span.clone()));
+        let rest = self.noted(spans);
         Ok(Scanner { rest, options: ScanOptions::default(), read_ts: pin.timestamp().0, _pin: Some(pin) })
     }
 
@@ -60,21 +69,22 @@ impl Txn {
 
     /// The next batch of a scan, own writes included; `None` at the end. A batch may be empty.
     pub async fn next_batch(&self, scanner: &mut Scanner) -> Result<Option<Vec<KeyValue>>> {
-        let Some(span) = scanner.rest.front().cloned() else { return Ok(None) };
-        let (at, own) = (self.read_at(scanner.read_ts), self.buffer.writes());
-        let (rows, rest) = fetch_with_own(&self.client, (at, own), &span, scanner.options).await?;
-        scanner.rest.pop_front();
-        if let Some(rest) = rest {
-            scanner.rest.push_front(rest);
+        if scanner.rest.is_empty() {
+            return Ok(None);
         }
-        Ok(Some(rows))
+        let (at, own) = (self.read_at(scanner.read_ts), self.buffer.writes());
+        let scans: Vec<_> = scanner.rest.next_scans(scanner.options).collect();
+        let answers = fetch_each(&self.client, (at, own), &scans).await?;
+        let enough = if scanner.options.batch_rows == 0 { usize::MAX } else { scanner.options.batch_rows as usize };
+        Ok(Some(scanner.rest.take(answers, enough)))
     }
 
     /// The first rows of a span at the statement's snapshot, own writes included, and what is left of the span.
     pub async fn scan_part(&mut self, span: kv::Span, batch_rows: u32) -> Result<Batch> {
-        let mut scanner = self.scan(span.start, span.end, ScanOptions { reverse: false, batch_rows }).await?;
-        let rows = self.next_batch(&mut scanner).await?.unwrap_or_default();
-        Ok((rows, scanner.rest.pop_front()))
+        let read_ts = self.snapshot().await?.0;
+        self.note_read(span.clone());
+        let (at, own) = (self.read_at(read_ts), self.buffer.writes());
+        fetch_with_own(&self.client, (at, own), &span, ScanOptions { reverse: false, batch_rows }).await
     }
 
     /// Every row of a span; for spans known to be small.
@@ -98,15 +108,19 @@ pub(crate) async fn fetch_with_own(
     let reverse = options.reverse;
     let part = first_part(span, own, options);
     let (rows, rest) = fetch_batch(client, at, &part, options).await?;
-    let rest = rest_of(span, &part, rest, reverse);
+    Ok(with_own((rows, rest_of(span, &part, rest, reverse)), own, span, reverse))
+}
+
+/// Lays own writes over the first rows of a span.
+pub(crate) fn with_own((rows, rest): Batch, own: &OwnWrites, span: &kv::Span, reverse: bool) -> Batch {
     let covered = covered(span, rest.as_ref(), reverse);
     let own = own.range(&covered.start, &covered.end);
-    Ok((if reverse { merge(rows, own.rev(), reverse) } else { merge(rows, own, reverse) }, rest))
+    (if reverse { merge(rows, own.rev(), reverse) } else { merge(rows, own, reverse) }, rest)
 }
 
 /// The first part of a span, in the scan's direction, with at most a batch of own rows: a scan that needs few rows must not copy
 /// all that its transaction has written.
-fn first_part(span: &kv::Span, own: &OwnWrites, options: ScanOptions) -> kv::Span {
+pub(crate) fn first_part(span: &kv::Span, own: &OwnWrites, options: ScanOptions) -> kv::Span {
     let mut keys = own.range(&span.start, &span.end).filter(|(_, value)| value.is_some()).map(|(key, _)| key);
     let mut part = span.clone();
     match (options.batch_rows as usize, options.reverse) {
@@ -162,7 +176,8 @@ async fn fetch_batch(client: &Client, at: ReadAt, span: &kv::Span, options: Scan
     }
 }
 
-pub(crate) type Batch = (Vec<KeyValue>, Option<kv::Span>);
+/// The first rows of a span, and what is left of it.
+pub type Batch = (Vec<KeyValue>, Option<kv::Span>);
 
 async fn fetch(client: &Client, at: ReadAt, span: &kv::Span, options: ScanOptions) -> Result<Routed<Batch>> {
     let reverse = options.reverse;
@@ -181,7 +196,7 @@ async fn fetch(client: &Client, at: ReadAt, span: &kv::Span, options: ScanOption
 }
 
 /// What is left of `span` once `part` was scanned up to the shard's own `rest`.
-fn rest_of(span: &kv::Span, part: &kv::Span, rest: Option<kv::Span>, reverse: bool) -> Option<kv::Span> {
+pub(crate) fn rest_of(span: &kv::Span, part: &kv::Span, rest: Option<kv::Span>, reverse: bool) -> Option<kv::Span> {
     if reverse {
         let end = rest.map_or_else(|| part.start.clone(), |rest| rest.end);
         (end > span.start).then(|| kv::Span { start: span.start.clone(), end })

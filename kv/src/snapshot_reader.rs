@@ -10,7 +10,8 @@ use crate::{
     Client, OwnWrites, Result, ScanOptions, Scanner, SnapshotPin, Txn,
     as_of::ReadAt,
     reads::{fetch_missing, point_span},
-    scan::{KeyValue, covered, fetch_with_own},
+    scan::{Batch, covered, fetch_with_own},
+    scan_spans::fetch_each,
 };
 
 /// Reads what was committed at a timestamp, with the buffered writes that it was given laid over it. A transaction's flushed
@@ -89,11 +90,21 @@ impl SnapshotReader {
     }
 
     /// The first rows of a span, and what is left of it.
-    pub async fn scan(&self, span: &kv::Span, options: ScanOptions) -> Result<(Vec<KeyValue>, Option<kv::Span>)> {
+    pub async fn scan(&self, span: &kv::Span, options: ScanOptions) -> Result<Batch> {
         let (rows, rest) = fetch_with_own(&self.client, (self.at, &self.own), span, options).await?;
         if let Some(reads) = &self.reads {
             reads.lock().push(covered(span, rest.as_ref(), options.reverse));
         }
         Ok((rows, rest))
+    }
+
+    /// The same for many spans, with one request to each shard. Some, but never all, may be left whole for another call.
+    pub async fn scan_each(&self, scans: &[(kv::Span, ScanOptions)]) -> Result<Vec<Batch>> {
+        let answers = fetch_each(&self.client, (self.at, &self.own), scans).await?;
+        if let Some(reads) = &self.reads {
+            let read = scans.iter().zip(&answers).filter(|((span, _), (_, rest))| rest.as_ref() != Some(span));
+            reads.lock().extend(read.map(|((span, options), (_, rest))| covered(span, rest.as_ref(), options.reverse)));
+        }
+        Ok(answers)
     }
 }

@@ -25,6 +25,8 @@ impl ClusterVersion {
     pub const JOIN_TOKENS: Self = Self(2);
     /// Rows that store their large values out of line.
     pub const OUT_OF_LINE_VALUES: Self = Self(2);
+    /// The request that scans many spans of a shard.
+    pub const SCAN_SPANS: Self = Self(2);
 
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {

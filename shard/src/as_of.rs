@@ -52,10 +52,10 @@ impl Replica {
         let span = scan.span.clone().unwrap_or_default();
         let view = self.past_view(header, std::slice::from_ref(&span), scan.read_ts).await?;
         let direction = if scan.reverse { Direction::Reverse } else { Direction::Forward };
-        let mut rows = Rows::bounded(&scan);
+        let mut rows = Rows::bounded(scan.max_rows, scan.max_bytes as usize);
         let cursor = view.cursor(Cf::Data, &inner_span(&span));
         let cursor = cursor.and_then(|cursor| VersionCursor::over(cursor, Timestamp(scan.read_ts), direction));
-        let rest = cursor.and_then(|cursor| rows.fill(cursor, &span, direction, Vec::new()));
+        let rest = cursor.and_then(|mut cursor| rows.fill(&mut cursor, &span, direction, Vec::new()));
         Ok(kv::ScanResult { rest: rest.map_err(|error| read_failure(&error))?, rows: rows.rows })
     }
 

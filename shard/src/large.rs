@@ -55,10 +55,12 @@ impl LargeTables {
     /// Looks at the answer to a request for a table.
     pub(crate) fn note_answer(&self, table: Option<u32>, answer: &response::Body) {
         let is_large = |version: &kv::Version| version.value.len() >= LARGE_BYTES;
+        let ends_large = |page: &kv::ScanResult| page.rows.last().is_some_and(|row| row.value.len() >= LARGE_BYTES);
         let has_large = match answer {
             response::Body::Get(got) => got.versions.iter().any(is_large),
             response::Body::Lock(locked) => locked.rows.iter().filter_map(|row| row.newest.as_ref()).any(is_large),
-            response::Body::Scan(page) => page.rows.last().is_some_and(|row| row.value.len() >= LARGE_BYTES),
+            response::Body::Scan(page) => ends_large(page),
+            response::Body::ScanSpans(pages) => pages.results.iter().any(ends_large),
             _ => false,
         };
         if has_large {
@@ -73,6 +75,7 @@ pub(crate) fn table_of(request: &kv::Request) -> Option<u32> {
         request::Body::Get(get) => get.keys.first()?,
         request::Body::Lock(lock) => lock.keys.first()?,
         request::Body::Scan(scan) => &scan.span.as_ref()?.start,
+        request::Body::ScanSpans(scans) => &scans.spans.first()?.start,
         request::Body::Commit(commit) => &commit.writes.first()?.key,
         request::Body::Prepare(prepare) => &prepare.writes.first()?.key,
         request::Body::WriteIntents(intents) => &intents.writes.first()?.key,

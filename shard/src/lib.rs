@@ -41,6 +41,7 @@ mod replica_gc;
 mod replicas;
 mod replicated_locks;
 mod requests;
+mod scan_spans;
 mod serving;
 mod usage;
 mod write;

@@ -12,8 +12,8 @@ use crate::{
 };
 
 /// Rows and bytes of one scan answer when the request sets no lower bound.
-const SCAN_ROWS_MAX: u32 = 4096;
-const SCAN_BYTES_MAX: usize = 4 << 20;
+pub(crate) const SCAN_ROWS_MAX: u32 = 4096;
+pub(crate) const SCAN_BYTES_MAX: usize = 4 << 20;
 
 impl Replica {
     pub(crate) async fn get(&self, header: &kv::Header, get: kv::Get) -> Result<kv::GetResult, Failure> {
@@ -92,9 +92,9 @@ impl Replica {
         let direction = if scan.reverse { Direction::Reverse } else { Direction::Forward };
         self.await_writers(&span, ts).await?;
         let (part, overlay) = self.first_part(&span, ts, TxnId(header.txn), direction).await?;
-        let mut rows = Rows::bounded(&scan);
+        let mut rows = Rows::bounded(scan.max_rows, scan.max_bytes as usize);
         let cursor = self.shared.empty_spans.scan(inner_span(&part), ts, direction);
-        let rest = cursor.and_then(|cursor| rows.fill(cursor, &part, direction, overlay));
+        let rest = cursor.and_then(|mut cursor| rows.fill(&mut cursor, &part, direction, overlay));
         let rest = rest.map_err(|error| read_failure(&error))?;
         self.check_still(at)?;
         Ok(kv::ScanResult { rows: rows.rows, rest: left_of(&span, &part, rest, direction) })
@@ -102,7 +102,7 @@ impl Replica {
 
     /// The part of a span, from where a scan begins, whose intents one look takes up, and what must be seen of them. A
     /// transaction may have written more than fits into memory, or more than anybody wants to pass over for a few rows.
-    async fn first_part(
+    pub(crate) async fn first_part(
         &self,
         span: &kv::Span,
         ts: Timestamp,
@@ -133,7 +133,7 @@ const PIECE_BYTES_MAX: usize = 32 << 10;
 /// Collects the rows of one answer.
 pub(crate) struct Rows {
     pub(crate) rows: Vec<kv::KeyValue>,
-    bytes: usize,
+    pub(crate) bytes: usize,
     /// Room for the next key and the next value.
     room: [BytesMut; 2],
     rows_max: usize,
@@ -141,17 +141,17 @@ pub(crate) struct Rows {
 }
 
 impl Rows {
-    /// None yet, and no more than a request wants.
-    pub(crate) fn bounded(scan: &kv::Scan) -> Self {
-        let rows_max = if scan.max_rows == 0 { SCAN_ROWS_MAX } else { scan.max_rows.min(SCAN_ROWS_MAX) } as usize;
-        let bytes_max = if scan.max_bytes == 0 { SCAN_BYTES_MAX } else { SCAN_BYTES_MAX.min(scan.max_bytes as usize) };
+    /// None yet, and no more than a request wants; 0 is no bound of its own.
+    pub(crate) fn bounded(max_rows: u32, max_bytes: usize) -> Self {
+        let rows_max = if max_rows == 0 { SCAN_ROWS_MAX } else { max_rows.min(SCAN_ROWS_MAX) } as usize;
+        let bytes_max = if max_bytes == 0 { SCAN_BYTES_MAX } else { SCAN_BYTES_MAX.min(max_bytes) };
         Self { rows: Vec::new(), bytes: 0, room: Default::default(), rows_max, bytes_max }
     }
 
     /// Reads until the span or the answer is full; answers what is left of the span.
     pub(crate) fn fill(
         &mut self,
-        mut cursor: VersionCursor,
+        cursor: &mut VersionCursor,
         span: &kv::Span,
         direction: Direction,
         mut overlay: Overlay,
@@ -221,7 +221,12 @@ impl Rows {
 }
 
 /// What is left of a span of which a part was read up to `rest`.
-fn left_of(span: &kv::Span, part: &kv::Span, rest: Option<kv::Span>, direction: Direction) -> Option<kv::Span> {
+pub(crate) fn left_of(
+    span: &kv::Span,
+    part: &kv::Span,
+    rest: Option<kv::Span>,
+    direction: Direction,
+) -> Option<kv::Span> {
     let left = match direction {
         Direction::Forward => {
             kv::Span { start: rest.map_or_else(|| part.end.clone(), |rest| rest.start), end: span.end.clone() }

@@ -64,6 +64,7 @@ impl Node {
             }
             request::Body::Get(get) => replica.get(&header, get).await.map(response::Body::Get),
             request::Body::Scan(scan) => replica.scan(&header, scan).await.map(response::Body::Scan),
+            request::Body::ScanSpans(scans) => replica.scan_spans(&header, scans).await.map(response::Body::ScanSpans),
             request::Body::Lock(lock) => replica.lock(&header, lock).await.map(response::Body::Lock),
             request::Body::LockTable(lock) => replica.lock_table(&header, lock).await.map(|()| done()),
             request::Body::Commit(commit) => replica.commit(&header, commit).await.map(response::Body::Commit),

@@ -78,9 +78,18 @@ impl EmptySpans {
         Self { engine, state: RwLock::new(State { range, ..State::default() }) }
     }
 
+    pub(super) fn engine(&self) -> &dyn Engine {
+        self.engine.as_ref()
+    }
+
+    /// Whether a reader at `ts` can skip a part of the span.
+    pub(super) fn has_within(&self, span: &Span, ts: Timestamp) -> bool {
+        self.state.read().overlapping(span).any(|entry| entry.since <= ts)
+    }
+
     /// Starts a scan of the engine as it is now.
     pub(crate) fn scan(self: &Arc<Self>, span: Span, ts: Timestamp, direction: Direction) -> Result<VersionCursor> {
-        if self.state.read().overlapping(&span).any(|entry| entry.since <= ts) {
+        if self.has_within(&span, ts) {
             return self.view(&span, ts).scan(span, direction);
         }
         let cursor = VersionCursor::open(self.engine.as_ref(), &span, ts, direction)?;
@@ -309,7 +318,7 @@ impl ReadView {
 }
 
 /// Whether a key lies before the end of a span.
-fn is_before(key: &[u8], end: &[u8]) -> bool {
+pub(super) fn is_before(key: &[u8], end: &[u8]) -> bool {
     end.is_empty() || key < end
 }
 

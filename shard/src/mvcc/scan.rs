@@ -6,6 +6,7 @@ use proto::Timestamp;
 use storage::{Cf, Cursor, Engine, Result, Snapshot, Span};
 
 use super::{
+    empty_spans::is_before,
     gaps::GapFinder,
     key::{decode_version, split_version, version_key},
     read::damaged,
@@ -37,6 +38,8 @@ pub struct VersionCursor {
     /// What is read after the inner cursor's span, if the scan skips empty spans.
     parts: Option<Parts>,
     gaps: Option<GapFinder>,
+    /// The part of the inner cursor's span that is being read, if several scans share that cursor.
+    window: Option<Span>,
 }
 
 /// Spans of a snapshot in key order. Each gets a cursor of its own, whose bounds keep the engine from stepping over its
@@ -73,11 +76,20 @@ impl VersionCursor {
     /// The same over a cursor of `Cf::Data`.
     pub(crate) fn over(mut cursor: Box<dyn Cursor>, ts: Timestamp, direction: Direction) -> Result<Self> {
         let more = rewind(cursor.as_mut(), direction)?;
-        let (key, value) = (Vec::new(), Vec::new());
-        Ok(Self { cursor, ts, direction, more, key, value, commit_ts: Timestamp::ZERO, parts: None, gaps: None })
+        Ok(Self::new(cursor, ts, direction, more))
     }
 
-    /// The same over one or more spans in key order.
+    /// One that reads nothing until [`Self::restart`] gives it a part of the span.
+    pub(super) fn unpositioned(engine: &dyn Engine, span: &Span, ts: Timestamp, direction: Direction) -> Result<Self> {
+        Ok(Self::new(engine.cursor(Cf::Data, span)?, ts, direction, false))
+    }
+
+    fn new(cursor: Box<dyn Cursor>, ts: Timestamp, direction: Direction, more: bool) -> Self {
+        let (key, value, commit_ts) = (Vec::new(), Vec::new(), Timestamp::ZERO);
+        Self { cursor, ts, direction, more, key, value, commit_ts, parts: None, gaps: None, window: None }
+    }
+
+    /// A scan of one or more spans in key order.
     pub(super) fn over_parts(
         snapshot: Arc<dyn Snapshot>,
         spans: VecDeque<Span>,
@@ -94,9 +106,35 @@ impl VersionCursor {
         Self { gaps: Some(gaps), ..self }
     }
 
+    /// Starts before the first key of a part of the span.
+    pub(super) fn restart(&mut self, window: Span, gaps: GapFinder) -> Result<()> {
+        let follows = |first: &Span, second: &Span| !is_before(&second.start, &first.end);
+        // The inner cursor has passed nothing beyond the last window. So it need not move if it is in or beyond a later one.
+        let is_in_place = self.window.as_ref().is_some_and(|last| match self.direction {
+            Direction::Forward => follows(last, &window) && (!self.more || self.cursor.key() >= &window.start[..]),
+            Direction::Reverse => follows(&window, last) && (!self.more || self.cursor.key() < &window.end[..]),
+        });
+        if !is_in_place {
+            self.more = match self.direction {
+                Direction::Forward => self.cursor.seek(&window.start)?,
+                Direction::Reverse if window.end.is_empty() => self.cursor.last()?,
+                Direction::Reverse => {
+                    self.cursor.seek_back(&window.end)? && (self.cursor.key() != window.end || self.cursor.prev()?)
+                }
+            };
+        }
+        (self.window, self.gaps) = (Some(window), Some(gaps));
+        Ok(())
+    }
+
+    /// Whether the inner cursor stands on an entry that this scan has to look at.
+    fn has_entry(&self) -> bool {
+        self.more && self.window.as_ref().is_none_or(|window| window.contains(self.cursor.key()))
+    }
+
     /// Moves to the next key with a value. Answers whether there is one.
     pub fn advance(&mut self) -> Result<bool> {
-        while self.more || self.open_next_part()? {
+        while self.has_entry() || self.open_next_part()? {
             let found = match self.direction {
                 Direction::Forward => self.next_key_forward()?,
                 Direction::Reverse => self.next_key_reverse()?,

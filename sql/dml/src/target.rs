@@ -235,15 +235,12 @@ impl Dml<'_> {
         let scanner = match &mut walk.scanner {
             Some(scanner) => scanner,
             none => {
-                let Some((start, end)) = walk.spans.next() else { return Ok(None) };
+                let spans = walk.spans.by_ref().map(|(start, end)| proto::kv::Span { start, end });
                 let options = kv::ScanOptions { reverse: false, batch_rows: BATCH_ROWS as u32 };
-                none.insert(self.txn.scan(start, end, options).await?)
+                none.insert(self.txn.scan_spans(spans, options).await?)
             }
         };
-        let Some(batch) = self.txn.next_batch(scanner).await? else {
-            walk.scanner = None;
-            return Ok(Some(Vec::new()));
-        };
+        let Some(batch) = self.txn.next_batch(scanner).await? else { return Ok(None) };
         walk.counted.add(self.eval, RelationUse::RowsRead, batch.len());
         Ok(Some(batch))
     }

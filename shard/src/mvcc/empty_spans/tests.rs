@@ -7,7 +7,7 @@ use proto::Timestamp;
 use storage::{Batch, Cf, Engine, MemoryEngine, Span};
 
 use super::{ENTRIES_MAX, EmptySpans, verify};
-use crate::mvcc::{Direction, GapFinder, VersionCursor, collect, stored_value, version_key};
+use crate::mvcc::{Direction, GapFinder, SpanScans, VersionCursor, collect, stored_value, version_key};
 
 /// Key and commit timestamp of each row of a scan.
 type Rows = Vec<(u8, u64)>;
@@ -260,5 +260,34 @@ proptest! {
     #[test]
     fn scans_agree_with_plain_ones_whatever_is_written(history in prop::collection::vec(steps(), 1..80)) {
         run(history);
+    }
+
+    #[test]
+    fn scans_that_share_a_cursor_agree_with_plain_ones(
+        writes in prop::collection::vec((0..KEYS, 1..6u8, prop::bool::weighted(0.7)), 1..30),
+        mut scans in prop::collection::vec((0..KEYS, 1..8u8, 1..6usize), 1..16),
+        (is_sorted, is_reverse, is_cached) in any::<(bool, bool, bool)>(),
+    ) {
+        let mut fixture = Fixture::new();
+        writes.into_iter().for_each(|(key, count, is_put)| fixture.write(key..key + count, is_put));
+        if is_cached {
+            fixture.scan_newest();
+        }
+        let direction = if is_reverse { Direction::Reverse } else { Direction::Forward };
+        if is_sorted {
+            scans.sort_by_key(|(key, ..)| if is_reverse { KEYS - key } else { *key });
+        }
+        for ts in [fixture.now, fixture.now / 2] {
+            let mut shared = SpanScans::new(&fixture.cache, Span::default(), Timestamp(ts), direction);
+            for (key, count, wanted) in &scans {
+                let span = span(&(*key..key + count));
+                let (cursor, mut found) = (shared.start(span.clone()).expect("starts"), Rows::new());
+                while found.len() < *wanted && cursor.advance().expect("moves") {
+                    found.push((cursor.key()[0], cursor.commit_ts().0));
+                }
+                let expected: Rows = fixture.plain(&span, ts, direction).into_iter().take(*wanted).collect();
+                prop_assert_eq!(found, expected);
+            }
+        }
     }
 }

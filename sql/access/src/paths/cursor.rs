@@ -1,30 +1,61 @@
 //! Reads a path at a snapshot, a batch at a time: first the entries that lead to rows, then the rows.
+//!
+//! Cursors send nothing themselves. Each adds what it needs to a [`Round`], so that many of them share one request to each shard.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use futures::future::try_join_all;
-use kv::{KeyValue, ScanOptions, SnapshotReader};
+use kv::{KeyValue, SPANS_AT_ONCE_MAX, ScanOptions, SnapshotReader, SpanQueue};
 use proto::{SqlResult, kv::Span};
 
 use super::{choice::Path, postings::Postings};
 
-/// Spans that are read at the same time where their order does not matter.
-const FAN_OUT: usize = 16;
+/// Entries that the first round of a narrowed path may bring in vain, where only its first ones are wanted.
+const SPECULATIVE_ENTRIES: usize = 64;
 
-/// Entries that are asked of each span of a merge at least.
-const MERGED_MIN: usize = 2;
+/// Entries that are asked of each of many spans at least: the second shows that a span of one entry has ended.
+const SPAN_ENTRIES_MIN: usize = 2;
 
 /// The key of a row, and the row itself if it was read already.
 pub type Entry = (Bytes, Option<Bytes>);
 
-/// What one step of a cursor has brought, which may be nothing yet, and what it has cost.
-#[derive(Default)]
+/// What one step of a cursor has brought, which may be nothing yet.
 pub struct Batch {
     pub entries: Vec<Entry>,
-    pub requests: usize,
     /// Keys that shards have sent.
     pub keys_read: usize,
+}
+
+/// The reads of one step of some cursors.
+#[derive(Default)]
+pub struct Round {
+    keys: Vec<Bytes>,
+    scans: Vec<(Span, ScanOptions)>,
+}
+
+/// What a round has brought. The cursors take their parts in the order in which they asked.
+pub struct Answers {
+    values: std::vec::IntoIter<(Bytes, Option<Bytes>)>,
+    scans: std::vec::IntoIter<kv::Batch>,
+}
+
+impl Round {
+    /// Keys and spans that are asked for.
+    pub fn lookups(&self) -> usize {
+        self.keys.len() + self.scans.len()
+    }
+
+    /// The spans among them.
+    pub fn spans(&self) -> usize {
+        self.scans.len()
+    }
+
+    pub async fn send(self, reader: &SnapshotReader) -> SqlResult<Answers> {
+        let values = if self.keys.is_empty() { Vec::new() } else { reader.get(&self.keys).await? };
+        let scans = if self.scans.is_empty() { Vec::new() } else { reader.scan_each(&self.scans).await? };
+        let values: Vec<_> = self.keys.into_iter().zip(values).collect();
+        Ok(Answers { values: values.into_iter(), scans: scans.into_iter() })
+    }
 }
 
 /// A position in a path.
@@ -33,12 +64,22 @@ pub struct Cursor {
     rest: Rest,
     /// The keys are those of rows, not of index entries.
     of_rows: bool,
+    /// The entries that the present step is to bring.
+    count: usize,
+    /// The keys or spans that it has added to the round.
+    asked: usize,
 }
 
 enum Rest {
     Keys(std::vec::IntoIter<Bytes>),
+    /// One after the other.
+    Sequence(SpanQueue),
+    /// In any order.
     Spans(VecDeque<Span>),
-    Merge { runs: Vec<Run>, reverse: bool },
+    Merge {
+        runs: Vec<Run>,
+        reverse: bool,
+    },
 }
 
 /// One span of a merge.
@@ -52,16 +93,21 @@ struct Run {
 }
 
 impl Cursor {
-    pub fn new(path: Path) -> Self {
+    /// If only the `first` entries are wanted, spans come one after the other, so that pages of a result follow each other.
+    pub fn new(path: Path, first: Option<usize>) -> Self {
         let of_rows = path.reads_rows();
         let run = |(span, skipped)| Run { read: VecDeque::new(), rest: Some(span), skipped, asked: 0 };
         let spans = path.spans.into_iter();
-        let rest = match path.merge {
-            Some(merge) => Rest::Merge { runs: spans.zip(merge.skipped).map(run).collect(), reverse: merge.reverse },
-            None if path.names_keys => Rest::Keys(spans.map(|span| span.start).collect::<Vec<_>>().into_iter()),
-            None => Rest::Spans(spans.collect()),
+        let rest = match (path.merge, first) {
+            (Some(merge), _) => {
+                Rest::Merge { runs: spans.zip(merge.skipped).map(run).collect(), reverse: merge.reverse }
+            }
+            _ if path.names_keys => Rest::Keys(spans.map(|span| span.start).collect::<Vec<_>>().into_iter()),
+            (_, Some(_)) if path.narrowed == 0 => Rest::Sequence(SpanQueue::new(spans, 1)),
+            (_, Some(first)) => Rest::Sequence(SpanQueue::new(spans, SPECULATIVE_ENTRIES / first.max(1))),
+            (_, None) => Rest::Spans(spans.collect()),
         };
-        Self { search: path.search.map(|search| search.postings), rest, of_rows }
+        Self { search: path.search.map(|search| search.postings), rest, of_rows, count: 0, asked: 0 }
     }
 
     /// Whether nothing is left.
@@ -69,45 +115,83 @@ impl Cursor {
         self.search.is_none()
             && match &self.rest {
                 Rest::Keys(keys) => keys.as_slice().is_empty(),
+                Rest::Sequence(spans) => spans.is_empty(),
                 Rest::Spans(spans) => spans.is_empty(),
                 Rest::Merge { runs, .. } => runs.is_empty(),
             }
     }
 
-    /// About `count` more entries, with one round of requests. With `any_order`, spans need not come one after the other.
-    pub async fn next(&mut self, reader: &SnapshotReader, count: usize, any_order: bool) -> SqlResult<Batch> {
+    /// About `count` more entries, with a round of its own.
+    pub async fn next(&mut self, reader: &SnapshotReader, count: usize) -> SqlResult<Vec<Entry>> {
+        let mut round = Round::default();
+        self.ask(count, &mut round);
+        Ok(self.take(&mut round.send(reader).await?).entries)
+    }
+
+    /// Begins a step for about `count` more entries. [`Self::take`] ends it.
+    pub fn ask(&mut self, count: usize, round: &mut Round) {
         if let Some(postings) = &mut self.search {
             if let Some((span, batch_rows)) = postings.next_read() {
-                let (entries, rest) = reader.scan(&span, ScanOptions { reverse: false, batch_rows }).await?;
-                let batch = Batch { entries: Vec::new(), requests: 1, keys_read: entries.len() };
-                postings.take(entries, rest);
-                return Ok(batch);
+                self.asked = 1;
+                return round.scans.push((span, ScanOptions { reverse: false, batch_rows }));
             }
             if let Some(keys) = self.search.take().and_then(Postings::finish) {
                 (self.rest, self.of_rows) = (Rest::Keys(keys.into_iter()), true);
             }
         }
-        let (count, mut batch) = (count.max(1), Batch::default());
-        let found = match &mut self.rest {
-            Rest::Keys(keys) if self.of_rows => {
-                return Ok(Batch { entries: keys.take(count).map(|key| (key, None)).collect(), ..batch });
-            }
-            Rest::Keys(keys) => {
-                let entries: Vec<Entry> = keys.take(count).map(|key| (key, None)).collect();
-                (batch.requests, batch.keys_read) = (1, entries.len());
-                fetch(reader, entries).await?
-            }
+        let (count, before) = (count.max(1), round.lookups());
+        match &mut self.rest {
+            Rest::Keys(_) if self.of_rows => {}
+            Rest::Keys(keys) => round.keys.extend(keys.take(count)),
+            Rest::Sequence(spans) => round.scans.extend(spans.next_scans(options(count, false))),
             Rest::Spans(spans) => {
-                let first: Vec<Span> = spans.drain(..spans.len().min(if any_order { FAN_OUT } else { 1 })).collect();
-                read_spans(reader, first, count, spans, &mut batch).await?
+                let width = spans.len().min(SPANS_AT_ONCE_MAX);
+                let each = options(count.div_ceil(width.max(1)).max(SPAN_ENTRIES_MIN.min(count)), false);
+                round.scans.extend(spans.drain(..width).map(|span| (span, each)));
             }
             Rest::Merge { runs, reverse } => {
-                refill(reader, runs, (count, *reverse), &mut batch).await?;
-                merge(runs, count, *reverse)
+                let share = (2 * count).div_ceil(runs.len().max(1)).max(SPAN_ENTRIES_MIN);
+                for run in runs.iter_mut().filter(|run| run.read.is_empty()) {
+                    run.asked = share.max(2 * run.asked).min(count);
+                    round.scans.extend(run.rest.take().map(|span| (span, options(run.asked, *reverse))));
+                }
+            }
+        }
+        (self.count, self.asked) = (count, round.lookups() - before);
+    }
+
+    /// Takes its part of the answers.
+    pub fn take(&mut self, answers: &mut Answers) -> Batch {
+        let asks_keys = self.search.is_none() && matches!(self.rest, Rest::Keys(_));
+        let scans: Vec<kv::Batch> = answers.scans.by_ref().take(if asks_keys { 0 } else { self.asked }).collect();
+        let keys_read = if asks_keys { self.asked } else { scans.iter().map(|(entries, _)| entries.len()).sum() };
+        if let Some(postings) = &mut self.search {
+            scans.into_iter().for_each(|(entries, rest)| postings.take(entries, rest));
+            return Batch { entries: Vec::new(), keys_read };
+        }
+        let found: Vec<KeyValue> = match &mut self.rest {
+            Rest::Keys(keys) if self.of_rows => {
+                return Batch { entries: keys.take(self.count).map(|key| (key, None)).collect(), keys_read };
+            }
+            Rest::Keys(_) => {
+                answers.values.by_ref().take(self.asked).filter_map(|(key, value)| Some((key, value?))).collect()
+            }
+            Rest::Sequence(spans) => spans.take(scans, self.count),
+            Rest::Spans(spans) => {
+                let (found, rests): (Vec<_>, Vec<_>) = scans.into_iter().unzip();
+                rests.into_iter().flatten().rev().for_each(|rest| spans.push_front(rest));
+                found.into_iter().flatten().collect()
+            }
+            Rest::Merge { runs, reverse } => {
+                // Every run without entries has asked: `merge` drops those that have ended.
+                for (run, (entries, rest)) in runs.iter_mut().filter(|run| run.read.is_empty()).zip(scans) {
+                    (run.read, run.rest) = (entries.into(), rest);
+                }
+                merge(runs, self.count, *reverse)
             }
         };
         let entry = |(key, value)| if self.of_rows { (key, Some(value)) } else { (value, None) };
-        Ok(Batch { entries: found.into_iter().map(entry).collect(), ..batch })
+        Batch { entries: found.into_iter().map(entry).collect(), keys_read }
     }
 }
 
@@ -115,50 +199,7 @@ fn options(count: usize, reverse: bool) -> ScanOptions {
     ScanOptions { reverse, batch_rows: u32::try_from(count).unwrap_or(u32::MAX) }
 }
 
-/// Reads the beginnings of some spans, and puts what is left of them in front of `others`.
-async fn read_spans(
-    reader: &SnapshotReader,
-    spans: Vec<Span>,
-    count: usize,
-    others: &mut VecDeque<Span>,
-    batch: &mut Batch,
-) -> SqlResult<Vec<KeyValue>> {
-    let each = options(count.div_ceil(spans.len().max(1)), false);
-    let scans: Vec<_> = spans.iter().map(|span| reader.scan(span, each)).collect();
-    let (found, rests): (Vec<_>, Vec<_>) = try_join_all(scans).await?.into_iter().unzip();
-    rests.into_iter().flatten().rev().for_each(|rest| others.push_front(rest));
-    let found: Vec<KeyValue> = found.into_iter().flatten().collect();
-    (batch.requests, batch.keys_read) = (spans.len(), found.len());
-    Ok(found)
-}
-
-/// Reads on in the spans of which nothing is at hand.
-async fn refill(
-    reader: &SnapshotReader,
-    runs: &mut [Run],
-    (count, reverse): (usize, bool),
-    batch: &mut Batch,
-) -> SqlResult<()> {
-    let share = (2 * count).div_ceil(runs.len().max(1)).max(MERGED_MIN);
-    let mut scans = Vec::new();
-    for run in runs.iter_mut().filter(|run| run.read.is_empty()) {
-        run.asked = share.max(2 * run.asked).min(count);
-        scans.push(run.read_on(reader, reverse));
-    }
-    batch.requests = scans.len();
-    batch.keys_read = try_join_all(scans).await?.into_iter().sum();
-    Ok(())
-}
-
 impl Run {
-    /// Answers how many entries have come.
-    async fn read_on(&mut self, reader: &SnapshotReader, reverse: bool) -> SqlResult<usize> {
-        let Some(span) = self.rest.take() else { return Ok(0) };
-        let (entries, rest) = reader.scan(&span, options(self.asked, reverse)).await?;
-        (self.read, self.rest) = (entries.into(), rest);
-        Ok(self.read.len())
-    }
-
     /// What its next entry is ordered by.
     fn head(&self) -> Option<&[u8]> {
         self.read.front().map(|(key, _)| &key[self.skipped..])

@@ -21,7 +21,7 @@ mod selectivity;
 
 pub use candidates::{Answered, Paths};
 pub use choice::{Path, Search};
-pub use cursor::{Batch, Cursor, Entry, fetch, fill};
+pub use cursor::{Batch, Cursor, Entry, Round, fetch, fill};
 pub use in_place::{computes_in_place, needs_session_over};
 pub use keys::Indexed;
 pub use point::Point;

@@ -8,10 +8,11 @@ use types::Datum;
 /// Some ten milliseconds of work. Shards read more rows faster, and beside each other.
 const UNITS_MAX: usize = 32_000;
 
-/// A key that a shard sends, a row that is decoded, and a request.
+/// A key that a shard sends, a row that is decoded, a step of a cursor that needs the shards, and a span that it seeks.
 pub(super) const KEY_COST: usize = 2;
 pub(super) const ROW_COST: usize = 3;
-pub(super) const REQUEST_COST: usize = 12;
+pub(super) const REQUEST_COST: usize = 8;
+pub(super) const SEEK_COST: usize = 4;
 
 /// Bytes that count as one unit. So the budget bounds memory, too.
 pub(super) const UNIT_BYTES: usize = 1024;

@@ -1,10 +1,11 @@
-//! Tables in a row plan: read through an access path for each frame, with the requests of all frames under way together.
+//! Tables in a row plan: read through an access path for each frame, with one request to each shard for many frames.
 
 use std::sync::{Arc, OnceLock};
 
 use access::{
     eval, partitions,
-    paths::{Answered, Cursor, Entry, Path, Paths, fill},
+    paths::{Answered, Cursor, Entry, Path, Paths, Round, fill},
+    relation_counts::Counted,
     rows::{expand, unread_bytes},
 };
 use bytes::Bytes;
@@ -14,7 +15,6 @@ use catalog::{
     system_column::place,
 };
 use functions::RelationUse;
-use futures::{StreamExt, TryStreamExt, stream};
 use optimizer::{
     expr::remap,
     ir::{Column, Scan},
@@ -24,7 +24,7 @@ use proto::SqlResult;
 use types::Datum;
 
 use super::{
-    budget::{Attempt, KEY_COST, REQUEST_COST, ROW_COST, Stop, UNIT_BYTES},
+    budget::{Attempt, KEY_COST, REQUEST_COST, ROW_COST, SEEK_COST, Stop, UNIT_BYTES},
     compile::{Goal, Planned},
     filter::Filter,
     frames::{Frame, Rows},
@@ -33,7 +33,7 @@ use super::{
 };
 use crate::scan::paths_of;
 
-/// Frames whose requests are under way at once.
+/// Frames that share their requests.
 const CONCURRENT_FRAMES: usize = 32;
 
 /// Entries of the first request where all are needed. Each further one asks for four times as many.
@@ -134,6 +134,45 @@ struct Found {
     ended: bool,
 }
 
+/// A path that is being read.
+struct Reading {
+    cursor: Cursor,
+    entries: Vec<Entry>,
+    /// The entries that suffice, unless all are needed.
+    count: Option<usize>,
+    answered: Answered,
+    counted: Counted,
+}
+
+impl Reading {
+    fn new(read: &TableRead, table: &TableDescriptor, path: Path, asked: Option<usize>) -> Self {
+        let (answered, counted) = (path.answered, path.counted(table));
+        let is_any_rows = read.goal.order.is_empty() && read.goal.is_limited;
+        let least = if is_any_rows && !path.reads_rows() {
+            KEY_ORDER_MAX + 1
+        } else if (0..read.filter.conditions.len()).all(|at| answered.has(at)) {
+            0
+        } else {
+            FILTERED_ENTRIES_MIN
+        };
+        let count = asked.map(|asked| asked.max(least));
+        Self { cursor: Cursor::new(path, count), entries: Vec::new(), count, answered, counted }
+    }
+
+    fn needs_more(&self) -> bool {
+        !self.cursor.has_ended() && self.count.is_none_or(|count| self.entries.len() < count)
+    }
+
+    fn found(self, is_ordered: bool) -> Found {
+        let Self { cursor, mut entries, count, answered, .. } = self;
+        let ended = cursor.has_ended();
+        if !is_ordered && ended && (count.is_none() || entries.len() <= KEY_ORDER_MAX) {
+            entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+        }
+        Found { entries, answered, ended }
+    }
+}
+
 /// The keys and rows that store a wanted value out of line.
 fn lacking_values<'f>(found: &'f mut [Found], wanted: &[ColumnId]) -> Vec<(Bytes, &'f mut Bytes)> {
     let mut lacking = Vec::new();
@@ -182,13 +221,18 @@ impl Run<'_> {
         frames: Vec<&Frame>,
         asked: Option<usize>,
     ) -> Attempt<Vec<Rows>> {
-        let mut reads = Vec::with_capacity(frames.len());
-        for frame in &frames {
-            self.budget.spend(1)?;
-            let path = leaf.path(&read.goal, &self.context(frame))?.ok_or(Stop::TooMany)?;
-            reads.push(self.entries(read, &leaf.table, path, asked));
+        let mut found: Vec<Found> = Vec::with_capacity(frames.len());
+        for frames in frames.chunks(CONCURRENT_FRAMES) {
+            let mut readings = Vec::with_capacity(frames.len());
+            for frame in frames {
+                self.budget.spend(1)?;
+                let path = leaf.path(&read.goal, &self.context(frame))?.ok_or(Stop::TooMany)?;
+                path.count_scan(&leaf.table, self.session);
+                readings.push(Reading::new(read, &leaf.table, path, asked));
+            }
+            self.read_entries(&mut readings).await?;
+            found.extend(readings.into_iter().map(|reading| reading.found(!read.goal.order.is_empty())));
         }
-        let mut found: Vec<Found> = stream::iter(reads).buffered(CONCURRENT_FRAMES).try_collect().await?;
         let entries: Vec<&mut Entry> = found.iter_mut().flat_map(|found| &mut found.entries).collect();
         self.budget.spend(entries.len() * ROW_COST)?;
         fill(self.reader, entries).await.map_err(Stop::Read)?;
@@ -214,39 +258,33 @@ impl Run<'_> {
         Ok(())
     }
 
-    async fn entries(
-        self,
-        read: &TableRead,
-        table: &TableDescriptor,
-        path: Path,
-        asked: Option<usize>,
-    ) -> Attempt<Found> {
-        let (answered, counted, is_ordered) = (path.answered, path.counted(table), !read.goal.order.is_empty());
-        let least =
-            match (is_ordered || !read.goal.is_limited, (0..read.filter.conditions.len()).all(|at| answered.has(at))) {
-                (false, _) if !path.reads_rows() => KEY_ORDER_MAX + 1,
-                (_, false) => FILTERED_ENTRIES_MIN,
-                (_, true) => 0,
-            };
-        let count = asked.map(|asked| asked.max(least));
-        path.count_scan(table, self.session);
-        let (mut cursor, mut entries, mut step) = (Cursor::new(path), Vec::new(), FIRST_ENTRIES);
-        while !cursor.has_ended() && count.is_none_or(|count| entries.len() < count) {
+    /// Steps through some paths together, until each has ended or has enough entries.
+    async fn read_entries(self, readings: &mut [Reading]) -> Attempt<()> {
+        let (mut open, mut step): (Vec<&mut Reading>, _) = (readings.iter_mut().collect(), FIRST_ENTRIES);
+        loop {
+            open.retain(|reading| reading.needs_more());
+            if open.is_empty() {
+                return Ok(());
+            }
             // One more than can be paid for tells that there are too many.
-            let more = count.map_or(step, |count| count - entries.len()).min(self.budget.left() / KEY_COST + 1);
-            let batch = cursor.next(self.reader, more, count.is_none()).await.map_err(Stop::Read)?;
-            counted.add(self.session, RelationUse::RowsRead, batch.entries.len());
-            let bytes: usize = batch.entries.iter().flat_map(|(_, row)| row).map(|row| row.len()).sum();
-            let keys = batch.keys_read.max(batch.entries.len());
-            self.budget.spend(batch.requests * REQUEST_COST + keys * KEY_COST + bytes / UNIT_BYTES)?;
-            entries.extend(batch.entries);
+            let (affordable, mut round) = (self.budget.left() / KEY_COST / open.len() + 1, Round::default());
+            for reading in &mut open {
+                let more = reading.count.map_or(step, |count| count - reading.entries.len());
+                reading.cursor.ask(more.min(affordable), &mut round);
+            }
+            self.budget.spend(open.len().min(round.lookups()) * REQUEST_COST + round.spans() * SEEK_COST)?;
+            let mut answers = round.send(self.reader).await.map_err(Stop::Read)?;
+            let mut cost = 0;
+            for reading in &mut open {
+                let batch = reading.cursor.take(&mut answers);
+                reading.counted.add(self.session, RelationUse::RowsRead, batch.entries.len());
+                let bytes: usize = batch.entries.iter().flat_map(|(_, row)| row).map(|row| row.len()).sum();
+                cost += batch.keys_read.max(batch.entries.len()) * KEY_COST + bytes / UNIT_BYTES;
+                reading.entries.extend(batch.entries);
+            }
+            self.budget.spend(cost)?;
             step = step.saturating_mul(4);
         }
-        let ended = cursor.has_ended();
-        if !is_ordered && ended && (count.is_none() || entries.len() <= KEY_ORDER_MAX) {
-            entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
-        }
-        Ok(Found { entries, answered, ended })
     }
 
     fn decoded(self, read: &TableRead, leaf: &Leaf, frame: &Frame, found: Found) -> Attempt<Rows> {

@@ -58,7 +58,7 @@ impl Operator for IndexScan {
         let run = Run {
             reader: self.statement.reader(),
             statement: Arc::clone(&self.statement),
-            cursor: Cursor::new(self.path.clone()),
+            cursor: Cursor::new(self.path.clone(), None),
             count,
             wanted: self.columns.iter().map(|column| column.id).collect(),
             pending: Vec::new(),
@@ -80,7 +80,7 @@ impl Run {
                 return Ok(None);
             }
             yield_point().await?;
-            let entries = self.cursor.next(&self.reader, self.count, true).await?.entries;
+            let entries = self.cursor.next(&self.reader, self.count).await?;
             self.pending = fetch(&self.reader, entries).await?;
         }
         let mut rows = take_batch(&mut self.pending, &self.wanted);

@@ -38,6 +38,6 @@ SELECT t.k, u.v FROM t LEFT JOIN u ON u.v = t.y LIMIT 5
 ;
 SELECT k, random() FROM t LIMIT 5 OFFSET 2
 ;
-SELECT k FROM t WHERE x = 1 AND s = current_setting('TimeZone') || y AND random() < 0.5
+SELECT k FROM t WHERE x = 1 AND s = now()::text || y AND random() < 0.5
 ;
 SELECT a, row_number() OVER (ORDER BY a, b) FROM big ORDER BY a LIMIT 3

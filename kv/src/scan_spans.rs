@@ -1,0 +1,105 @@
+//! The first rows of many spans, with one request to each shard.
+
+use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
+use proto::{
+    ClusterVersion,
+    kv::{self, request, response},
+};
+
+use crate::{
+    Client, OwnWrites, Result, Route, ScanOptions,
+    as_of::ReadAt,
+    client::{Routed, unexpected},
+    scan::{Batch, fetch_with_own, first_part, rest_of, with_own},
+};
+
+/// Spans of one request, so that it does not hold a thread of the shard for long.
+const REQUEST_SPANS_MAX: usize = 1024;
+/// Requests for one span each that are under way at once.
+const SINGLE_SCANS_MAX: usize = 32;
+
+/// Scans in one direction that begin in one shard.
+struct Group {
+    route: Route,
+    reverse: bool,
+    /// The position of each scan, and the part of its span that the shard is asked for.
+    parts: Vec<(usize, kv::Span)>,
+}
+
+/// For each scan, its first rows with own writes laid over them, and what is left of its span. That may be all of it, where a
+/// shard's answer was full, but every call makes progress.
+pub(crate) async fn fetch_each(
+    client: &Client,
+    (at, own): (ReadAt, &OwnWrites),
+    scans: &[(kv::Span, ScanOptions)],
+) -> Result<Vec<Batch>> {
+    if let [(span, options)] = scans {
+        return Ok(vec![fetch_with_own(client, (at, own), span, *options).await?]);
+    }
+    let mut answers: Vec<Option<Batch>> = vec![None; scans.len()];
+    if !at.past && client.cluster_version() >= ClusterVersion::SCAN_SPANS {
+        client.check_snapshot(at.ts)?;
+        let groups = grouped(client, own, scans);
+        let requests: Vec<_> = groups.iter().map(|group| send(client, at, group, scans)).collect();
+        for (group, results) in groups.iter().zip(try_join_all(requests).await?) {
+            let Some(mut results) = results.map(Vec::into_iter) else { continue };
+            for (position, part) in &group.parts {
+                let span = &scans[*position].0;
+                answers[*position] = Some(match results.next() {
+                    Some(kv::ScanResult { rows, rest }) => {
+                        let rows = rows.into_iter().map(|row| (row.key, row.value)).collect();
+                        with_own((rows, rest_of(span, part, rest, group.reverse)), own, span, group.reverse)
+                    }
+                    None => (Vec::new(), Some(span.clone())),
+                });
+            }
+        }
+    }
+    // A single scan follows a range that has moved, and finds the nearest replica for a read of the past.
+    let missing = scans.iter().zip(&answers).filter(|(_, answer)| answer.is_none());
+    let singles: Vec<_> =
+        missing.map(|((span, options), _)| fetch_with_own(client, (at, own), span, *options)).collect();
+    let singles: Vec<Batch> = stream::iter(singles).buffered(SINGLE_SCANS_MAX).try_collect().await?;
+    let mut singles = singles.into_iter();
+    Ok(answers.into_iter().filter_map(|answer| answer.or_else(|| singles.next())).collect())
+}
+
+/// Each group has its spans in the order in which the shard's cursor comes to them.
+fn grouped(client: &Client, own: &OwnWrites, scans: &[(kv::Span, ScanOptions)]) -> Vec<Group> {
+    let map = client.ranges();
+    let mut parts = Vec::with_capacity(scans.len());
+    for (position, (span, options)) in scans.iter().enumerate() {
+        let part = first_part(span, own, *options);
+        let route = if options.reverse { map.route_before(&part.end) } else { map.route(&part.start) };
+        parts.extend(route.clip(&part).map(|part| (options.reverse, route, position, part)));
+    }
+    parts.sort_unstable_by(|a, b| (a.0, &a.3.start).cmp(&(b.0, &b.3.start)));
+    let mut groups: Vec<Group> = Vec::new();
+    for (reverse, route, position, part) in parts {
+        let fits = |group: &&mut Group| {
+            group.route.shard == route.shard && group.reverse == reverse && group.parts.len() < REQUEST_SPANS_MAX
+        };
+        match groups.last_mut().filter(fits) {
+            Some(group) => group.parts.push((position, part)),
+            None => groups.push(Group { route: route.clone(), reverse, parts: vec![(position, part)] }),
+        }
+    }
+    groups.iter_mut().filter(|group| group.reverse).for_each(|group| group.parts.reverse());
+    groups
+}
+
+/// The results for the group's first spans; `None` if its route is stale.
+async fn send(
+    client: &Client,
+    at: ReadAt,
+    group: &Group,
+    scans: &[(kv::Span, ScanOptions)],
+) -> Result<Option<Vec<kv::ScanResult>>> {
+    let (spans, max_rows) = group.parts.iter().map(|(at, part)| (part.clone(), scans[*at].1.batch_rows)).unzip();
+    let body = request::Body::ScanSpans(kv::ScanSpans { spans, max_rows, read_ts: at.ts, reverse: group.reverse });
+    match client.send(&group.route, at.txn, body).await? {
+        Routed::Done(response::Body::ScanSpans(answer)) if !answer.results.is_empty() => Ok(Some(answer.results)),
+        Routed::Done(_) => Err(unexpected("ScanSpans")),
+        Routed::Stale(_) => Ok(None),
+    }
+}

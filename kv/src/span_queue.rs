@@ -1,0 +1,117 @@
+//! Spans that are read one after the other.
+//!
+//! A lookup in a hash-sharded table without its whole shard key has a span in every slot, and most of them are empty. So several
+//! spans are asked for at once for as long as they turn out short. What comes for those behind an unfinished one is dropped.
+
+use std::collections::VecDeque;
+
+use proto::kv::Span;
+
+use crate::scan::{Batch, KeyValue, ScanOptions};
+
+/// Spans of one queue that are asked for at once.
+pub const SPANS_AT_ONCE_MAX: usize = 256;
+/// Rows that are asked of a span beside others. It bounds what is read in vain.
+const SHORT_SPAN_ROWS: u32 = 32;
+/// By how much the number of spans grows after a round of short ones.
+const WIDENING: usize = 8;
+
+/// What is left of some spans.
+#[derive(Debug)]
+pub struct SpanQueue {
+    spans: VecDeque<Span>,
+    /// Spans of the next round.
+    width: usize,
+}
+
+impl SpanQueue {
+    /// The first round asks for `width` spans.
+    pub fn new(spans: impl IntoIterator<Item = Span>, width: usize) -> Self {
+        Self { spans: spans.into_iter().collect(), width: width.clamp(1, SPANS_AT_ONCE_MAX) }
+    }
+
+    /// Whether everything has been read.
+    pub fn is_empty(&self) -> bool {
+        self.spans.is_empty()
+    }
+
+    /// The scans of the next round.
+    pub fn next_scans(&self, mut options: ScanOptions) -> impl Iterator<Item = (Span, ScanOptions)> {
+        if self.width.min(self.spans.len()) > 1 && !(1..SHORT_SPAN_ROWS).contains(&options.batch_rows) {
+            options.batch_rows = SHORT_SPAN_ROWS;
+        }
+        self.spans.iter().take(self.width).map(move |span| (span.clone(), options))
+    }
+
+    /// Takes the answers to those scans in order, until a span is unfinished or there are `enough` rows.
+    pub fn take(&mut self, answers: impl IntoIterator<Item = Batch>, enough: usize) -> Vec<KeyValue> {
+        let (mut rows, mut are_short) = (Vec::new(), true);
+        for (found, rest) in answers {
+            are_short &= rest.is_none() && found.len() < SHORT_SPAN_ROWS as usize;
+            match rows.is_empty() {
+                true => rows = found,
+                false => rows.extend(found),
+            }
+            self.spans.pop_front();
+            if let Some(rest) = rest {
+                self.spans.push_front(rest);
+                break;
+            }
+            if rows.len() >= enough {
+                break;
+            }
+        }
+        self.width = if are_short { (self.width * WIDENING).min(SPANS_AT_ONCE_MAX) } else { 1 };
+        rows
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+
+    fn key(span: u8, row: u8) -> Bytes {
+        Bytes::from(vec![span, row])
+    }
+
+    /// Reads spans with so many rows each. Answers the keys, the rounds, and the rows that were sent.
+    fn read(sizes: &[u8], width: usize) -> (Vec<Bytes>, usize, usize) {
+        let spans = (0..).zip(sizes).map(|(span, size)| Span { start: key(span, 0), end: key(span, *size) });
+        let mut queue = SpanQueue::new(spans, width);
+        let (mut keys, mut rounds, mut sent) = (Vec::new(), 0, 0);
+        while !queue.is_empty() {
+            let answer = |(span, options): (Span, ScanOptions)| {
+                let to = u32::from(span.end[1]).min(u32::from(span.start[1]) + options.batch_rows) as u8;
+                let rows: Vec<_> = (span.start[1]..to).map(|row| (key(span.start[0], row), Bytes::new())).collect();
+                (rows, (to < span.end[1]).then(|| Span { start: key(span.start[0], to), end: span.end }))
+            };
+            let answers: Vec<_> =
+                queue.next_scans(ScanOptions { reverse: false, batch_rows: 100 }).map(answer).collect();
+            sent += answers.iter().map(|(rows, _)| rows.len()).sum::<usize>();
+            keys.extend(queue.take(answers, 100).into_iter().map(|(key, _)| key));
+            rounds += 1;
+        }
+        (keys, rounds, sent)
+    }
+
+    #[test]
+    fn rows_come_in_order_whatever_the_sizes() {
+        for sizes in [&[0, 3, 0, 250, 1, 0, 40, 40, 0, 0, 32, 31][..], &[20; 30], &[0; 5], &[200]] {
+            let all: Vec<_> =
+                (0..).zip(sizes).flat_map(|(span, size)| (0..*size).map(move |row| key(span, row))).collect();
+            for width in [1, 4, SPANS_AT_ONCE_MAX] {
+                assert_eq!(read(sizes, width).0, all, "{sizes:?} from width {width}");
+            }
+        }
+    }
+
+    #[test]
+    fn short_spans_take_few_rounds_and_long_ones_are_read_once() {
+        assert_eq!(read(&[1; 64], SPANS_AT_ONCE_MAX).1, 1);
+        assert_eq!(read(&[1; 64], 1).1, 3);
+        assert_eq!(read(&[250; 64], 1).2, 250 * 64);
+        assert_eq!(read(&[250; 64], SPANS_AT_ONCE_MAX).2, 250 * 64 + 63 * SHORT_SPAN_ROWS as usize);
+    }
+}

@@ -1,0 +1,59 @@
+//! Serving ScanSpans: the first rows of many spans, through one cursor.
+
+use bytes::Bytes;
+use proto::{Timestamp, TxnId, kv};
+
+use crate::{
+    mvcc::{Direction, SpanScans},
+    read::{Rows, SCAN_BYTES_MAX, SCAN_ROWS_MAX, inner_span, left_of},
+    replica::{Failure, Replica, read_failure},
+};
+
+impl Replica {
+    /// Answers for the first span, and for further ones while the answer is within the bounds of one scan.
+    pub(crate) async fn scan_spans(
+        &self,
+        header: &kv::Header,
+        request: kv::ScanSpans,
+    ) -> Result<kv::ScanSpansResult, Failure> {
+        let Some(hull) = hull(&request.spans) else { return Ok(kv::ScanSpansResult::default()) };
+        let at = self.check_span(header, &hull)?;
+        let ts = if request.read_ts == 0 { self.fresh() } else { Timestamp(request.read_ts) };
+        let direction = if request.reverse { Direction::Reverse } else { Direction::Forward };
+
+        // The cursor must be younger than every look at the intents, or it would miss those resolved in between.
+        let (mut ready, mut intent_bytes) = (Vec::with_capacity(request.spans.len()), 0);
+        for span in &request.spans {
+            self.await_writers(span, ts).await?;
+            let (part, overlay) = self.first_part(span, ts, TxnId(header.txn), direction).await?;
+            intent_bytes +=
+                overlay.iter().map(|(key, _, value)| key.len() + value.as_ref().map_or(0, Bytes::len)).sum::<usize>();
+            ready.push((span, part, overlay));
+            if intent_bytes >= SCAN_BYTES_MAX {
+                break;
+            }
+        }
+
+        let mut scans = SpanScans::new(&self.shared.empty_spans, inner_span(&hull), ts, direction);
+        let (mut results, mut count, mut bytes) = (Vec::with_capacity(ready.len()), 0, 0);
+        for ((span, part, overlay), max_rows) in ready.into_iter().zip(request.max_rows) {
+            let mut rows = Rows::bounded(max_rows, SCAN_BYTES_MAX - bytes);
+            let rest = scans.start(inner_span(&part)).and_then(|cursor| rows.fill(cursor, &part, direction, overlay));
+            let rest = left_of(span, &part, rest.map_err(|error| read_failure(&error))?, direction);
+            (count, bytes) = (count + rows.rows.len(), bytes + rows.bytes);
+            results.push(kv::ScanResult { rows: rows.rows, rest });
+            if count >= SCAN_ROWS_MAX as usize || bytes >= SCAN_BYTES_MAX {
+                break;
+            }
+        }
+        self.check_still(at)?;
+        Ok(kv::ScanSpansResult { results })
+    }
+}
+
+/// The smallest span that contains all of some spans.
+fn hull(spans: &[kv::Span]) -> Option<kv::Span> {
+    let start = spans.iter().map(|span| &span.start).min()?;
+    let end = spans.iter().map(|span| &span.end).max_by_key(|end| (end.is_empty(), *end))?;
+    Some(kv::Span { start: start.clone(), end: end.clone() })
+}
