@@ -101,7 +101,7 @@ pub struct IndexDescriptor {
     /// Rows have entries for their terms. A gin or gist index from before there were such has none until REINDEX.
     #[serde(default)]
     pub inverted: bool,
-    /// INCLUDE: columns that belong to the index and are no part of its key. Entries do not hold them, since the rows are read anyway.
+    /// INCLUDE: columns that belong to the index and are no part of its key. Entries do not hold them.
     #[serde(default)]
     pub include: Vec<ColumnId>,
     /// WITH: storage parameters as they were given.

@@ -3,7 +3,12 @@
 //! Estimates can be missing or stale. So where several indexes narrow by different conditions, the likeliest ones are searched
 //! together, which costs a small multiple of what the best one does.
 
-use catalog::{IndexId, TableDescriptor, key};
+use std::sync::Arc;
+
+use catalog::{
+    IndexId, TableDescriptor,
+    key::{self, Covering},
+};
 use functions::{EvalContext, RelationUse};
 use optimizer::optimize::estimate::table_rows;
 use plan::Expr;
@@ -80,6 +85,12 @@ impl Path {
     /// Whether it reads the whole table in no particular order.
     pub fn is_full(&self) -> bool {
         self.reads_rows() && self.narrowed == 0 && self.merge.is_none() && self.search.is_none()
+    }
+
+    /// How its entries stand in for rows of which only the columns at these positions are read, if they can.
+    pub fn covering(&self, table: &Arc<TableDescriptor>, wanted: &[usize]) -> Option<Covering> {
+        let index = table.index(self.index).filter(|_| !self.reads_rows() && self.search.is_none())?;
+        Covering::new(table, index, wanted)
     }
 
     /// Whether it is read from its end.

@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use catalog::key::Covering;
 use kv::{KeyValue, SPANS_AT_ONCE_MAX, ScanOptions, SnapshotReader, SpanQueue};
 use proto::{SqlResult, kv::Span};
 
@@ -64,6 +65,7 @@ pub struct Cursor {
     rest: Rest,
     /// The keys are those of rows, not of index entries.
     of_rows: bool,
+    covering: Option<Covering>,
     /// The entries that the present step is to bring.
     count: usize,
     /// The keys or spans that it has added to the round.
@@ -94,7 +96,7 @@ struct Run {
 
 impl Cursor {
     /// If only the `first` entries are wanted, spans come one after the other, so that pages of a result follow each other.
-    pub fn new(path: Path, first: Option<usize>) -> Self {
+    pub fn new(path: Path, covering: Option<Covering>, first: Option<usize>) -> Self {
         let of_rows = path.reads_rows();
         let run = |(span, skipped)| Run { read: VecDeque::new(), rest: Some(span), skipped, asked: 0 };
         let spans = path.spans.into_iter();
@@ -107,7 +109,7 @@ impl Cursor {
             (_, Some(first)) => Rest::Sequence(SpanQueue::new(spans, SPECULATIVE_ENTRIES / first.max(1))),
             (_, None) => Rest::Spans(spans.collect()),
         };
-        Self { search: path.search.map(|search| search.postings), rest, of_rows, count: 0, asked: 0 }
+        Self { search: path.search.map(|search| search.postings), rest, of_rows, covering, count: 0, asked: 0 }
     }
 
     /// Whether nothing is left.
@@ -125,7 +127,7 @@ impl Cursor {
     pub async fn next(&mut self, reader: &SnapshotReader, count: usize) -> SqlResult<Vec<Entry>> {
         let mut round = Round::default();
         self.ask(count, &mut round);
-        Ok(self.take(&mut round.send(reader).await?).entries)
+        Ok(self.take(&mut round.send(reader).await?)?.entries)
     }
 
     /// Begins a step for about `count` more entries. [`Self::take`] ends it.
@@ -161,17 +163,17 @@ impl Cursor {
     }
 
     /// Takes its part of the answers.
-    pub fn take(&mut self, answers: &mut Answers) -> Batch {
+    pub fn take(&mut self, answers: &mut Answers) -> SqlResult<Batch> {
         let asks_keys = self.search.is_none() && matches!(self.rest, Rest::Keys(_));
         let scans: Vec<kv::Batch> = answers.scans.by_ref().take(if asks_keys { 0 } else { self.asked }).collect();
         let keys_read = if asks_keys { self.asked } else { scans.iter().map(|(entries, _)| entries.len()).sum() };
         if let Some(postings) = &mut self.search {
             scans.into_iter().for_each(|(entries, rest)| postings.take(entries, rest));
-            return Batch { entries: Vec::new(), keys_read };
+            return Ok(Batch { entries: Vec::new(), keys_read });
         }
         let found: Vec<KeyValue> = match &mut self.rest {
             Rest::Keys(keys) if self.of_rows => {
-                return Batch { entries: keys.take(self.count).map(|key| (key, None)).collect(), keys_read };
+                return Ok(Batch { entries: keys.take(self.count).map(|key| (key, None)).collect(), keys_read });
             }
             Rest::Keys(_) => {
                 answers.values.by_ref().take(self.asked).filter_map(|(key, value)| Some((key, value?))).collect()
@@ -190,8 +192,15 @@ impl Cursor {
                 merge(runs, self.count, *reverse)
             }
         };
-        let entry = |(key, value)| if self.of_rows { (key, Some(value)) } else { (value, None) };
-        Batch { entries: found.into_iter().map(entry).collect(), keys_read }
+        Ok(Batch { entries: found.into_iter().map(|found| self.entry(found)).collect::<SqlResult<_>>()?, keys_read })
+    }
+
+    fn entry(&self, (key, value): KeyValue) -> SqlResult<Entry> {
+        if self.of_rows {
+            return Ok((key, Some(value)));
+        }
+        let row = self.covering.as_ref().map(|covering| covering.row(&key, &value)).transpose()?;
+        Ok((value, row.map(Bytes::from)))
     }
 }
 

@@ -16,16 +16,18 @@
 //! * A key is never a prefix of another key of the same index.
 //! * The layout, the markers and the hash are part of the disk format.
 //!
-//! Does not: decode keys; a row's value holds all its columns and an index entry's value the primary key.
+//! A row's value holds all its columns and an index entry's value the primary key, so only index-only reads decode keys.
 
 mod area;
 mod bounds;
+mod covering;
 pub mod forwarding;
 mod hash;
 mod terms;
 
 pub use area::{area, behind, compare_places};
 pub use bounds::prefix_bounds;
+pub use covering::Covering;
 use proto::{SqlError, SqlResult, SqlState};
 pub use terms::{term_key, term_span, terms_prefix, terms_span};
 use types::{Datum, SqlType, ordered};
@@ -162,7 +164,7 @@ fn append_row(key: &mut Vec<u8>, primary_key: &[u8]) {
     key.extend_from_slice(own_part(primary_key));
 }
 
-/// What tells the key of a row from those of the table's other rows: its columns or its hidden id.
+/// What tells a key from the others of its index: its columns, or a row's hidden id.
 pub(crate) fn own_part(primary_key: &[u8]) -> &[u8] {
     let columns = proto::table_part(primary_key).len() + INDEX_ID;
     primary_key.get(columns..).unwrap_or_default()

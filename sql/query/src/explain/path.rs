@@ -41,6 +41,12 @@ pub(crate) fn index_note(table: &TableDescriptor, indexes: &[IndexId]) -> Note {
 }
 
 impl Note {
+    /// Says so if no row is fetched.
+    #[must_use]
+    pub(crate) fn index_only(self, is_covered: bool) -> Self {
+        if is_covered { self.detail("Index Only: true") } else { self }
+    }
+
     /// Names the indexes of a search, if there are several.
     #[must_use]
     pub(crate) fn with_indexes(self, table: &TableDescriptor, indexes: &[IndexId]) -> Self {

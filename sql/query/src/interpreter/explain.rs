@@ -71,7 +71,8 @@ fn step_note(step: &Step, input: Note, of: &dyn Fn(&Operator) -> Option<Note>) -
 fn table(read: &TableRead, context: &eval::Context<'_>) -> Option<Note> {
     let (table, paths) = (&read.scan.table, &read.own.paths);
     let mut note = match read.own.path(&read.goal, context) {
-        Ok(path) => path_note(table, &path?),
+        Ok(None) => return None,
+        Ok(Some(path)) => path_note(table, &path).index_only(path.covering(table, &read.scan.positions).is_some()),
         // Values come from outer rows.
         Err(_) => index_note(table, &paths.likeliest_indexes(!read.goal.order.is_empty())),
     };

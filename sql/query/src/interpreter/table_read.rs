@@ -65,6 +65,8 @@ pub(super) struct TableRead {
 pub(super) struct Leaf {
     table: Arc<TableDescriptor>,
     pub(super) paths: Paths,
+    /// Of the columns that are read.
+    positions: Vec<usize>,
     decoder: RowDecoder,
     /// They stand behind the table's own columns.
     system: Vec<SystemColumn>,
@@ -79,7 +81,13 @@ impl Leaf {
         let decoder = RowDecoder::new(&table, scan.positions.iter().copied().filter(|at| *at < width)).ok()?;
         let system =
             scan.positions.iter().filter_map(|at| SystemColumn::ALL.get(at.checked_sub(width)?)).copied().collect();
-        (serves && table.is_populated()).then_some(Self { table, paths, decoder, system })
+        (serves && table.is_populated()).then_some(Self {
+            table,
+            paths,
+            positions: scan.positions.clone(),
+            decoder,
+            system,
+        })
     }
 
     fn decode(&self, key: &[u8], value: &[u8]) -> SqlResult<Vec<Datum>> {
@@ -145,8 +153,9 @@ struct Reading {
 }
 
 impl Reading {
-    fn new(read: &TableRead, table: &TableDescriptor, path: Path, asked: Option<usize>) -> Self {
-        let (answered, counted) = (path.answered, path.counted(table));
+    fn new(read: &TableRead, leaf: &Leaf, path: Path, asked: Option<usize>) -> Self {
+        let (answered, counted) = (path.answered, path.counted(&leaf.table));
+        let covering = path.covering(&leaf.table, &leaf.positions);
         let is_any_rows = read.goal.order.is_empty() && read.goal.is_limited;
         let least = if is_any_rows && !path.reads_rows() {
             KEY_ORDER_MAX + 1
@@ -156,7 +165,7 @@ impl Reading {
             FILTERED_ENTRIES_MIN
         };
         let count = asked.map(|asked| asked.max(least));
-        Self { cursor: Cursor::new(path, count), entries: Vec::new(), count, answered, counted }
+        Self { cursor: Cursor::new(path, covering, count), entries: Vec::new(), count, answered, counted }
     }
 
     fn needs_more(&self) -> bool {
@@ -228,7 +237,7 @@ impl Run<'_> {
                 self.budget.spend(1)?;
                 let path = leaf.path(&read.goal, &self.context(frame))?.ok_or(Stop::TooMany)?;
                 path.count_scan(&leaf.table, self.session);
-                readings.push(Reading::new(read, &leaf.table, path, asked));
+                readings.push(Reading::new(read, leaf, path, asked));
             }
             self.read_entries(&mut readings).await?;
             found.extend(readings.into_iter().map(|reading| reading.found(!read.goal.order.is_empty())));
@@ -276,7 +285,7 @@ impl Run<'_> {
             let mut answers = round.send(self.reader).await.map_err(Stop::Read)?;
             let mut cost = 0;
             for reading in &mut open {
-                let batch = reading.cursor.take(&mut answers);
+                let batch = reading.cursor.take(&mut answers).map_err(Stop::Read)?;
                 reading.counted.add(self.session, RelationUse::RowsRead, batch.entries.len());
                 let bytes: usize = batch.entries.iter().flat_map(|(_, row)| row).map(|row| row.len()).sum();
                 cost += batch.keys_read.max(batch.entries.len()) * KEY_COST + bytes / UNIT_BYTES;

@@ -93,18 +93,20 @@ impl Lower<'_> {
     /// Rows that the coordinator reads itself, `first` of them in the first batch.
     pub(crate) fn index_scan(&self, columns: &[Column], scan: &Scan, path: Path, first: usize) -> SqlResult<Lowered> {
         self.note_path(scan, &path);
+        let covering = path.covering(&scan.table, &scan.positions);
         let note = self.note(|| {
             let indexes = path.search.as_ref().map_or(std::slice::from_ref(&path.index), |search| &search.indexes);
             let name = indexes.first().and_then(|index| scan.table.index(*index)).map_or("", |index| &index.name);
             let mut note = Note::titled(format!("Index Scan using {name} on {}", scan_name(scan)));
             note.details.extend(bounds::describe(scan, &path));
             note.details.extend(path.is_backward().then(|| "Direction: backward".to_owned()));
-            note.with_indexes(&scan.table, indexes)
+            note.with_indexes(&scan.table, indexes).index_only(covering.is_some())
         });
         let operator = IndexScan {
             statement: Arc::clone(self.statement),
             counted: path.counted(&scan.table),
             path,
+            covering,
             first,
             columns: self.scan_columns(columns, scan)?.into_iter().map(|(_, column)| column).collect(),
             with_key: scan.with_key,

@@ -9,7 +9,7 @@ use access::{
     rows::{expand, take_batch, yield_point},
 };
 use arrow::record_batch::RecordBatch;
-use catalog::ColumnId;
+use catalog::{ColumnId, key::Covering};
 use datafusion::execution::SendableRecordBatchStream;
 use fragment::{RowsBuilder, ScanColumn};
 use functions::RelationUse;
@@ -28,6 +28,7 @@ pub(crate) const ENTRIES: usize = 1024;
 pub(crate) struct IndexScan {
     pub statement: Arc<Statement>,
     pub path: Path,
+    pub covering: Option<Covering>,
     /// Entries of the first batch. Each further one has four times as many, so a reader that stops early has read few.
     pub first: usize,
     pub columns: Vec<ScanColumn>,
@@ -58,7 +59,7 @@ impl Operator for IndexScan {
         let run = Run {
             reader: self.statement.reader(),
             statement: Arc::clone(&self.statement),
-            cursor: Cursor::new(self.path.clone(), None),
+            cursor: Cursor::new(self.path.clone(), self.covering.clone(), None),
             count,
             wanted: self.columns.iter().map(|column| column.id).collect(),
             pending: Vec::new(),

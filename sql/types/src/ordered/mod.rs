@@ -5,9 +5,11 @@
 //! Canonical bytes are equal exactly for values that PostgreSQL calls equal, and compare as the values do.
 
 mod composite;
+mod read;
 
 pub use composite::write_json;
 use proto::{SqlError, SqlResult};
+pub use read::{is_readable, read_value};
 
 use crate::{Datum, Oid, SqlType};
 
