@@ -190,7 +190,7 @@ impl Session {
                 let row = keyed.run(&mut self.state.transaction().kv, &context).await?;
                 Ok(rows_outcome(plan, row.into_iter().collect()))
             }
-            Work::Few(few) => match Box::pin(self.run_few(few, &eval, params)).await? {
+            Work::Interpreted(row_plan) => match Box::pin(self.interpret(row_plan, &eval, params)).await? {
                 Some(rows) => Ok(rows_outcome(plan, rows)),
                 None => self.run_statement(plan, &eval, params).await,
             },
@@ -226,15 +226,15 @@ impl Session {
     }
 
     /// The rows of a row plan; `None` if it has given up.
-    async fn run_few(
+    async fn interpret(
         &mut self,
-        few: &RowPlan,
+        row_plan: &RowPlan,
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
-        let virtuals = if few.reads_catalog() { Some(self.run_context().await?.virtuals) } else { None };
+        let virtuals = if row_plan.reads_catalog() { Some(self.run_context().await?.virtuals) } else { None };
         let sources = Sources { virtuals: virtuals.as_deref(), frozen: self.frozen.as_deref() };
-        few.run(&mut self.state.transaction().kv, sources, &eval::Context { session: eval, params }).await
+        row_plan.run(&mut self.state.transaction().kv, sources, &eval::Context { session: eval, params }).await
     }
 
     /// What DML works with.

@@ -74,7 +74,7 @@ impl Session {
     ) -> SqlResult<Explained> {
         let planning = Instant::now();
         let work = work_of(statement, &plan.snapshot.catalog, eval)?;
-        if let (Statement::Query(query), Work::Statement | Work::Few(_)) = (statement, &work) {
+        if let (Statement::Query(query), Work::Statement | Work::Interpreted(_)) = (statement, &work) {
             return self
                 .explained_select((query, &work), showing.analyze.then(|| planning.elapsed()), eval, params)
                 .await;
@@ -101,7 +101,7 @@ impl Session {
         Ok(match (statement, work) {
             (_, Work::Keyed(keyed)) => point_note(&keyed.table, &keyed.point).detail("Path: keyed"),
             (_, Work::Computed(_)) => Note::titled("Result"),
-            (Statement::Query(query), Work::Statement | Work::Few(_)) => {
+            (Statement::Query(query), Work::Statement | Work::Interpreted(_)) => {
                 self.explained_select((query, work), None, eval, params).await?.note
             }
             (_, Work::Locked(locked)) => Note::titled("LockRows").with_child(target_note(&locked.target, &context)?),
@@ -171,15 +171,15 @@ impl Session {
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Explained> {
-        if let Work::Few(few) = work
-            && let Some(note) = few.note(&eval::Context { session: eval, params })
+        if let Work::Interpreted(row_plan) = work
+            && let Some(note) = row_plan.note(&eval::Context { session: eval, params })
         {
             let Some(planning) = analyze else { return Ok(Explained { note, figures: Vec::new() }) };
             let context = self.run_context().await?;
             let sources = Sources { virtuals: Some(&*context.virtuals), frozen: context.frozen.as_deref() };
             let values = eval::Context { session: eval, params };
             if let Some(explained) =
-                Box::pin(few.analyze(&mut self.state.transaction().kv, sources, &values, planning)).await?
+                Box::pin(row_plan.analyze(&mut self.state.transaction().kv, sources, &values, planning)).await?
             {
                 return Ok(explained);
             }

@@ -232,7 +232,7 @@ fn with_literals(known: &Prepared, sql: &str, normalized: Normalized) -> Option<
     let plan = known.shared.plan.load();
     // Which unique index serves a statement by key may depend on a quoted value.
     let is_quoted = normalized.types.contains(&Oid::INVALID);
-    if known.computes_parameters || (is_quoted && !matches!(plan.work, Work::Statement | Work::Few(_))) {
+    if known.computes_parameters || (is_quoted && !matches!(plan.work, Work::Statement | Work::Interpreted(_))) {
         return None;
     }
     let literals = auto_parameterize::typed(normalized.values, &normalized.types, &known.parameters)?;
@@ -263,7 +263,8 @@ pub(super) fn work_of(statement: &Statement, catalog: &Catalog, eval: &EvalConte
                 Some(locked) => Work::Locked(Box::new(locked)),
                 None => {
                     let extent = |schema: &str, name: &str| pg_catalog::extent(catalog, schema, name);
-                    RowPlan::of(query, &[], &extent).map_or(Work::Statement, |few| Work::Few(Box::new(few)))
+                    RowPlan::of(query, &[], &extent)
+                        .map_or(Work::Statement, |row_plan| Work::Interpreted(Box::new(row_plan)))
                 }
             },
         },

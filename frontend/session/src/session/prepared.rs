@@ -125,7 +125,7 @@ pub(crate) enum Work {
     /// A SELECT of at most one row by key.
     Keyed(Box<KeyedSelect>),
     /// A SELECT that an index may lead to few rows of one table.
-    Few(Box<RowPlan>),
+    Interpreted(Box<RowPlan>),
     /// A SELECT of at most one row by key, with a row lock.
     Locked(Box<LockedSelect>),
     /// INSERT … VALUES.

@@ -18,7 +18,7 @@ use super::{
     candidates::{Answered, Candidate, Paths},
     postings::Postings,
     ranges::{Limit, Range, Values},
-    search::{RIVALS_MAX, Resolved},
+    search::{INTERSECTED_MAX, Resolved},
     selectivity::Estimate,
 };
 use crate::{eval, relation_counts::Counted, rows::wire_span};
@@ -31,7 +31,7 @@ const SENT_COST: f64 = 5.0;
 const SEEK_COST: f64 = 2.0;
 
 /// Spans that a candidate may have to be searched together with others.
-const RIVAL_SPANS_MAX: usize = 64;
+const INTERSECTED_SPANS_MAX: usize = 64;
 
 /// Spans that are merged into one order. Each takes a request before the first row is known.
 const MERGED_SPANS_MAX: usize = 2048;
@@ -314,31 +314,31 @@ impl Paths {
 
     /// The first of some ways alone, or a search of the first few. `pushes_down` says that shards filter the rows of spans.
     fn best_of(&self, costed: Vec<Costed<'_>>, pushes_down: bool) -> SqlResult<Option<Path>> {
-        let is_rival = |bound: &Bound<'_>| bound.span_count() <= RIVAL_SPANS_MAX;
+        let can_intersect = |bound: &Bound<'_>| bound.span_count() <= INTERSECTED_SPANS_MAX;
         if let Some(Costed { way: Way::Ranges(best), .. }) = costed.first() {
             // A search would read the rows of the primary key twice.
             let is_trusted = best.is_primary() && (pushes_down || best.estimate().is_analyzed());
             let is_sure = best.values.is_empty() || best.candidate.names_keys(&self.table);
-            if costed.len() == 1 || is_trusted || is_sure || !is_rival(best) {
+            if costed.len() == 1 || is_trusted || is_sure || !can_intersect(best) {
                 return best.path(false).map(Some);
             }
         }
-        let (mut rivals, mut fallback) = (Vec::new(), None);
-        for Costed { rows, way, .. } in costed.into_iter().take(RIVALS_MAX) {
+        let (mut intersected, mut fallback) = (Vec::new(), None);
+        for Costed { rows, way, .. } in costed.into_iter().take(INTERSECTED_MAX) {
             match way {
-                Way::Search(search) => rivals.push(search),
-                Way::Ranges(bound) if is_rival(&bound) => {
+                Way::Search(search) => intersected.push(search),
+                Way::Ranges(bound) if can_intersect(&bound) => {
                     let path = bound.path(false)?;
-                    rivals.push(Resolved::of(path.index, path.spans.iter().cloned(), rows));
+                    intersected.push(Resolved::of(path.index, path.spans.iter().cloned(), rows));
                     fallback.get_or_insert(path);
                 }
                 Way::Ranges(_) => {}
             }
         }
-        if rivals.is_empty() {
+        if intersected.is_empty() {
             return Ok(None);
         }
-        let Resolved { lists, indexes, .. } = Resolved::combined(rivals, true);
+        let Resolved { lists, indexes, .. } = Resolved::combined(intersected, true);
         let (search, answered) = (Some(Search { postings: Postings::new(lists), indexes }), Answered::default());
         Ok(Some(Path { search, answered, ..fallback.unwrap_or_else(|| Path::full(&self.table)) }))
     }

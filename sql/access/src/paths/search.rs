@@ -22,7 +22,7 @@ use crate::{eval, rows::wire_span};
 const WITH_TERMS: f64 = 0.005;
 
 /// Indexes that are searched together for rows that satisfy all of some conditions.
-pub(super) const RIVALS_MAX: usize = 4;
+pub(super) const INTERSECTED_MAX: usize = 4;
 
 /// ORs within ORs that are looked into.
 const NESTING_MAX: usize = 4;
@@ -76,7 +76,7 @@ impl Searcher<'_> {
         // The estimates may be wrong, so every condition of the alternative gets an index if it has one.
         let (mut served, mut lookups) = (Vec::new(), Vec::new());
         for (_, at, range, used) in ranges {
-            if lookups.len() < RIVALS_MAX && used.iter().any(|conjunct| !served.contains(conjunct)) {
+            if lookups.len() < INTERSECTED_MAX && used.iter().any(|conjunct| !served.contains(conjunct)) {
                 served.extend(used);
                 lookups.push(Some(Formula::One(Lookup::Range(at, range))));
             }

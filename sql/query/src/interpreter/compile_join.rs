@@ -57,15 +57,15 @@ impl Compiler {
             }
             _ => return None,
         };
-        let may_turn = kind == Join::Semi && goal.order.is_empty();
-        let turned = if may_turn { self.turned(&left, &right, &on, params) } else { None };
+        let may_commute = kind == Join::Semi && goal.order.is_empty();
+        let commuted = if may_commute { self.commuted(&left, &right, &on, params) } else { None };
         let side = Side { rel: right, on, width: left.arity(), is_lateral };
         let plain = goal.of_first(side.width).and_then(|goal| self.rel(left, params, &goal));
         let plain = plain.and_then(|left| Some(left.joined(kind, self.lookup(side, params)?)));
-        if turned.is_none() {
+        if commuted.is_none() {
             return plain;
         }
-        self.likeliest([plain, turned].into_iter().flatten().collect())
+        self.likeliest([plain, commuted].into_iter().flatten().collect())
     }
 
     fn likeliest(&self, mut plans: Vec<Planned>) -> Option<Planned> {
@@ -74,14 +74,14 @@ impl Compiler {
     }
 
     /// A semi join by equalities that begins with its right side: each of its distinct keys is looked up on the left.
-    fn turned(&mut self, left: &Rel, right: &Rel, on: &[Expr], params: usize) -> Option<Planned> {
+    fn commuted(&mut self, left: &Rel, right: &Rel, on: &[Expr], params: usize) -> Option<Planned> {
         let (equalities, rest) = divide(on, left.arity());
         if !rest.is_empty() || equalities.iter().any(|equality| equality.nulls) {
             return None;
         }
         let (count, width) = (equalities.len(), left.arity());
-        let mut turned = on.to_vec();
-        for (index, condition) in turned.iter_mut().enumerate() {
+        let mut commuted = on.to_vec();
+        for (index, condition) in commuted.iter_mut().enumerate() {
             let Expr::Call { args, .. } = condition else { return None };
             for arg in args {
                 match columns_of(arg).first() {
@@ -94,7 +94,7 @@ impl Compiler {
         let columns: Vec<Column> = keys.iter().map(|key| Column::new("key", key.sql_type())).collect();
         let input = Box::new(right.clone().project(keys, columns.clone()));
         let keys = self.rel(Rel::new(Node::Distinct { input, on: Vec::new() }, columns), params, &Goal::default())?;
-        let lookup = self.lookup(Side { rel: left.clone(), on: turned, width: count, is_lateral: false }, params)?;
+        let lookup = self.lookup(Side { rel: left.clone(), on: commuted, width: count, is_lateral: false }, params)?;
         let mut own = left.all_columns();
         own.iter_mut().for_each(|column| remap(column, &|at| at + count));
         Some(keys.joined(Join::Inner, lookup).then(Step::Project(own)))
