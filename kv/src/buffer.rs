@@ -43,6 +43,10 @@ impl OwnWrites {
         self.0.get(key).map(|buffered| &buffered.value)
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Writes with keys in `[start, end)` in key order; an empty end is the end of the key space.
     pub fn range(&self, start: &[u8], end: &[u8]) -> impl DoubleEndedIterator<Item = (&Bytes, &Option<Bytes>)> {
         let end = if end.is_empty() { Bound::Unbounded } else { Bound::Excluded(end) };

@@ -35,6 +35,11 @@ impl Route {
         key >= &self.start[..] && (self.end.is_empty() || key < &self.end[..])
     }
 
+    /// Whether all of the span lies in the range.
+    pub(crate) fn covers(&self, span: &Span) -> bool {
+        span.start >= self.start && (self.end.is_empty() || (!span.end.is_empty() && span.end <= self.end))
+    }
+
     /// The replica to ask when the present one does not lead and knows no leader.
     pub(crate) fn next_replica(&self) -> NodeId {
         let present = self.replicas.iter().position(|node| *node == self.node);

@@ -113,6 +113,9 @@ pub(crate) async fn fetch_with_own(
 
 /// Lays own writes over the first rows of a span.
 pub(crate) fn with_own((rows, rest): Batch, own: &OwnWrites, span: &kv::Span, reverse: bool) -> Batch {
+    if own.is_empty() {
+        return (rows, rest);
+    }
     let covered = covered(span, rest.as_ref(), reverse);
     let own = own.range(&covered.start, &covered.end);
     (if reverse { merge(rows, own.rev(), reverse) } else { merge(rows, own, reverse) }, rest)

@@ -1,5 +1,7 @@
 //! The first rows of many spans, with one request to each shard.
 
+use std::borrow::Cow;
+
 use futures::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use proto::{
     ClusterVersion,
@@ -19,11 +21,11 @@ const REQUEST_SPANS_MAX: usize = 1024;
 const SINGLE_SCANS_MAX: usize = 32;
 
 /// Scans in one direction that begin in one shard.
-struct Group {
+struct Group<'s> {
     route: Route,
     reverse: bool,
     /// The position of each scan, and the part of its span that the shard is asked for.
-    parts: Vec<(usize, kv::Span)>,
+    parts: Vec<(usize, Cow<'s, kv::Span>)>,
 }
 
 /// For each scan, its first rows with own writes laid over them, and what is left of its span. That may be all of it, where a
@@ -45,13 +47,16 @@ pub(crate) async fn fetch_each(
             let Some(mut results) = results.map(Vec::into_iter) else { continue };
             for (position, part) in &group.parts {
                 let span = &scans[*position].0;
-                answers[*position] = Some(match results.next() {
-                    Some(kv::ScanResult { rows, rest }) => {
-                        let rows = rows.into_iter().map(|row| (row.key, row.value)).collect();
-                        with_own((rows, rest_of(span, part, rest, group.reverse)), own, span, group.reverse)
-                    }
-                    None => (Vec::new(), Some(span.clone())),
-                });
+                let Some(kv::ScanResult { rows, rest }) = results.next() else {
+                    answers[*position] = Some((Vec::new(), Some(span.clone())));
+                    continue;
+                };
+                let rest = match part {
+                    Cow::Borrowed(_) if rest.is_none() => None,
+                    part => rest_of(span, part, rest, group.reverse),
+                };
+                let rows = rows.into_iter().map(|row| (row.key, row.value)).collect();
+                answers[*position] = Some(with_own((rows, rest), own, span, group.reverse));
             }
         }
     }
@@ -65,24 +70,30 @@ pub(crate) async fn fetch_each(
 }
 
 /// Each group has its spans in the order in which the shard's cursor comes to them.
-fn grouped(client: &Client, own: &OwnWrites, scans: &[(kv::Span, ScanOptions)]) -> Vec<Group> {
-    let map = client.ranges();
-    let mut parts = Vec::with_capacity(scans.len());
-    for (position, (span, options)) in scans.iter().enumerate() {
-        let part = first_part(span, own, *options);
-        let route = if options.reverse { map.route_before(&part.end) } else { map.route(&part.start) };
-        parts.extend(route.clip(&part).map(|part| (options.reverse, route, position, part)));
-    }
-    parts.sort_unstable_by(|a, b| (a.0, &a.3.start).cmp(&(b.0, &b.3.start)));
-    let mut groups: Vec<Group> = Vec::new();
-    for (reverse, route, position, part) in parts {
-        let fits = |group: &&mut Group| {
-            group.route.shard == route.shard && group.reverse == reverse && group.parts.len() < REQUEST_SPANS_MAX
+fn grouped<'s>(client: &Client, own: &OwnWrites, scans: &'s [(kv::Span, ScanOptions)]) -> Vec<Group<'s>> {
+    let mut order: Vec<usize> = (0..scans.len()).collect();
+    order.sort_by_key(|at| (scans[*at].1.reverse, &scans[*at].0.start[..]));
+    let (map, mut groups) = (client.ranges(), Vec::<Group<'s>>::new());
+    for position in order {
+        let (span, options @ ScanOptions { reverse, .. }) = &scans[position];
+        let mut part = if own.is_empty() { Cow::Borrowed(span) } else { Cow::Owned(first_part(span, own, *options)) };
+        let route = match groups.last().map(|group| &group.route).filter(|route| route.covers(&part)) {
+            Some(route) => route,
+            None => {
+                let route = if *reverse { map.route_before(&part.end) } else { map.route(&part.start) };
+                let Some(clipped) = route.clip(&part) else { continue };
+                part = Cow::Owned(clipped);
+                route
+            }
         };
-        match groups.last_mut().filter(fits) {
-            Some(group) => group.parts.push((position, part)),
-            None => groups.push(Group { route: route.clone(), reverse, parts: vec![(position, part)] }),
+        let fits = |group: &Group<'_>| {
+            group.route.shard == route.shard && group.reverse == *reverse && group.parts.len() < REQUEST_SPANS_MAX
+        };
+        if !groups.last().is_some_and(fits) {
+            let route = route.clone();
+            groups.push(Group { route, reverse: *reverse, parts: Vec::new() });
         }
+        groups.last_mut().expect("there is a group that fits").parts.push((position, part));
     }
     groups.iter_mut().filter(|group| group.reverse).for_each(|group| group.parts.reverse());
     groups
@@ -92,10 +103,11 @@ fn grouped(client: &Client, own: &OwnWrites, scans: &[(kv::Span, ScanOptions)]) 
 async fn send(
     client: &Client,
     at: ReadAt,
-    group: &Group,
+    group: &Group<'_>,
     scans: &[(kv::Span, ScanOptions)],
 ) -> Result<Option<Vec<kv::ScanResult>>> {
-    let (spans, max_rows) = group.parts.iter().map(|(at, part)| (part.clone(), scans[*at].1.batch_rows)).unzip();
+    let (spans, max_rows) =
+        group.parts.iter().map(|(at, part)| (kv::Span::clone(part), scans[*at].1.batch_rows)).unzip();
     let body = request::Body::ScanSpans(kv::ScanSpans { spans, max_rows, read_ts: at.ts, reverse: group.reverse });
     match client.send(&group.route, at.txn, body).await? {
         Routed::Done(response::Body::ScanSpans(answer)) if !answer.results.is_empty() => Ok(Some(answer.results)),

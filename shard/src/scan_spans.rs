@@ -4,6 +4,7 @@ use bytes::Bytes;
 use proto::{Timestamp, TxnId, kv};
 
 use crate::{
+    intent_resolution::Overlay,
     mvcc::{Direction, SpanScans},
     read::{Rows, SCAN_BYTES_MAX, SCAN_ROWS_MAX, inner_span, left_of},
     replica::{Failure, Replica, read_failure},
@@ -22,21 +23,25 @@ impl Replica {
         let direction = if request.reverse { Direction::Reverse } else { Direction::Forward };
 
         // The cursor must be younger than every look at the intents, or it would miss those resolved in between.
-        let (mut ready, mut intent_bytes) = (Vec::with_capacity(request.spans.len()), 0);
-        for span in &request.spans {
-            self.await_writers(span, ts).await?;
-            let (part, overlay) = self.first_part(span, ts, TxnId(header.txn), direction).await?;
-            intent_bytes +=
-                overlay.iter().map(|(key, _, value)| key.len() + value.as_ref().map_or(0, Bytes::len)).sum::<usize>();
-            ready.push((span, part, overlay));
-            if intent_bytes >= SCAN_BYTES_MAX {
-                break;
-            }
-        }
+        self.shared.marks.raise_read_ts(ts);
+        let is_quiet = !self.shared.marks.blocks_span(&hull, ts) && self.shared.intents.is_empty();
+        let mut prepared = match is_quiet {
+            true => None,
+            false => Some(self.first_parts(&request.spans, ts, TxnId(header.txn), direction).await?.into_iter()),
+        };
 
         let mut scans = SpanScans::new(&self.shared.empty_spans, inner_span(&hull), ts, direction);
-        let (mut results, mut count, mut bytes) = (Vec::with_capacity(ready.len()), 0, 0);
-        for ((span, part, overlay), max_rows) in ready.into_iter().zip(request.max_rows) {
+        let (mut results, mut count, mut bytes) = (Vec::with_capacity(request.spans.len()), 0, 0);
+        for (span, max_rows) in request.spans.iter().zip(request.max_rows) {
+            let (part, overlay) = match prepared.as_mut().map(Iterator::next) {
+                None if scans.has_passed(&span.start, &span.end) => {
+                    results.push(kv::ScanResult::default());
+                    continue;
+                }
+                None => (span.clone(), Overlay::new()),
+                Some(Some(prepared)) => prepared,
+                Some(None) => break,
+            };
             let mut rows = Rows::bounded(max_rows, SCAN_BYTES_MAX - bytes);
             let rest = scans.start(inner_span(&part)).and_then(|cursor| rows.fill(cursor, &part, direction, overlay));
             let rest = left_of(span, &part, rest.map_err(|error| read_failure(&error))?, direction);
@@ -48,6 +53,28 @@ impl Replica {
         }
         self.check_still(at)?;
         Ok(kv::ScanSpansResult { results })
+    }
+
+    /// Waits for the writers of each span and looks at its intents, until these are as large as an answer.
+    async fn first_parts(
+        &self,
+        spans: &[kv::Span],
+        ts: Timestamp,
+        txn: TxnId,
+        direction: Direction,
+    ) -> Result<Vec<(kv::Span, Overlay)>, Failure> {
+        let (mut parts, mut bytes) = (Vec::with_capacity(spans.len()), 0);
+        for span in spans {
+            self.await_writers(span, ts).await?;
+            let (part, overlay) = self.first_part(span, ts, txn, direction).await?;
+            bytes +=
+                overlay.iter().map(|(key, _, value)| key.len() + value.as_ref().map_or(0, Bytes::len)).sum::<usize>();
+            parts.push((part, overlay));
+            if bytes >= SCAN_BYTES_MAX {
+                break;
+            }
+        }
+        Ok(parts)
     }
 }
 

@@ -108,13 +108,7 @@ impl VersionCursor {
 
     /// Starts before the first key of a part of the span.
     pub(super) fn restart(&mut self, window: Span, gaps: GapFinder) -> Result<()> {
-        let follows = |first: &Span, second: &Span| !is_before(&second.start, &first.end);
-        // The inner cursor has passed nothing beyond the last window. So it need not move if it is in or beyond a later one.
-        let is_in_place = self.window.as_ref().is_some_and(|last| match self.direction {
-            Direction::Forward => follows(last, &window) && (!self.more || self.cursor.key() >= &window.start[..]),
-            Direction::Reverse => follows(&window, last) && (!self.more || self.cursor.key() < &window.end[..]),
-        });
-        if !is_in_place {
+        if !self.has_reached(&window.start, &window.end) {
             self.more = match self.direction {
                 Direction::Forward => self.cursor.seek(&window.start)?,
                 Direction::Reverse if window.end.is_empty() => self.cursor.last()?,
@@ -125,6 +119,21 @@ impl VersionCursor {
         }
         (self.window, self.gaps) = (Some(window), Some(gaps));
         Ok(())
+    }
+
+    /// Whether the inner cursor is where a seek to the beginning of a span would put it. It has consumed nothing beyond its window,
+    /// so that holds if it is in or beyond a later span.
+    fn has_reached(&self, start: &[u8], end: &[u8]) -> bool {
+        self.window.as_ref().is_some_and(|last| match self.direction {
+            Direction::Forward => !is_before(start, &last.end) && (!self.more || self.cursor.key() >= start),
+            Direction::Reverse => !is_before(&last.start, end) && (!self.more || self.cursor.key() < end),
+        })
+    }
+
+    /// Whether it is beyond a later span, which then has no entries.
+    pub(super) fn has_passed(&self, start: &[u8], end: &[u8]) -> bool {
+        let is_inside = |key: &[u8]| key >= start && is_before(key, end);
+        self.has_reached(start, end) && !(self.more && is_inside(self.cursor.key()))
     }
 
     /// Whether the inner cursor stands on an entry that this scan has to look at.

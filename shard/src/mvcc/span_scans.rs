@@ -24,6 +24,11 @@ impl<'c> SpanScans<'c> {
         Self { cache, hull, ts, direction, cursor: None }
     }
 
+    /// Whether the cursor shows without a move that a span has no versions.
+    pub(crate) fn has_passed(&self, start: &[u8], end: &[u8]) -> bool {
+        self.hull.is_some() && self.cursor.as_ref().is_some_and(|cursor| cursor.has_passed(start, end))
+    }
+
     /// Starts the scan of a span. It is cheapest if that lies behind the one before.
     pub(crate) fn start(&mut self, span: Span) -> Result<&mut VersionCursor> {
         let Some(hull) = &self.hull else {

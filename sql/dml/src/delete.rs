@@ -93,8 +93,14 @@ impl Dml<'_> {
     pub async fn delete_rows(&mut self, plan: &TablePlan, rows: Vec<TargetRow>) -> SqlResult<()> {
         plan.writer.delete(&rows, &mut self.write_env()).await?;
         if !plan.incoming.is_empty() {
-            for (_, row) in &rows {
-                self.follow_delete(&plan.incoming, row).await?;
+            let mut childless = Vec::with_capacity(plan.incoming.len());
+            for foreign in &plan.incoming {
+                childless.push(self.childless(foreign, &rows).await?);
+            }
+            for (at, (_, row)) in rows.iter().enumerate() {
+                for (foreign, _) in plan.incoming.iter().zip(&childless).filter(|(_, childless)| !childless[at]) {
+                    self.follow_delete(std::slice::from_ref(foreign), row).await?;
+                }
             }
         }
         Ok(())

@@ -4,6 +4,7 @@
 //! writer. Foreign keys are checked as rows are written or, as PostgreSQL does, when the statement ends.
 
 mod cascade;
+mod childless;
 mod conflict;
 mod deferral;
 mod delete;

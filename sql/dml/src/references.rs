@@ -430,7 +430,7 @@ fn refers(foreign: &ForeignKey, row: &[Datum], values: &[Datum]) -> bool {
 }
 
 /// Where children with these values are: in an index that begins with the referencing columns, or anywhere.
-fn child_spans(foreign: &ForeignKey, values: &[Datum]) -> SqlResult<(catalog::IndexId, Vec<key::KeySpan>)> {
+pub(crate) fn child_spans(foreign: &ForeignKey, values: &[Datum]) -> SqlResult<(catalog::IndexId, Vec<key::KeySpan>)> {
     let child = &foreign.child;
     let mut best = (key::PRIMARY_INDEX, key::index_spans(child, key::PRIMARY_INDEX));
     let mut narrowed = 0;

@@ -196,12 +196,17 @@ impl Dml<'_> {
 
     /// Keys of the rows that a search leaves; `None` if it leaves too many.
     async fn read_postings(&mut self, mut postings: Postings) -> SqlResult<Option<Vec<Bytes>>> {
-        while let Some((span, count)) = postings.next_read() {
-            self.cancel.check()?;
-            let (entries, rest) = self.txn.scan_part(span, count).await?;
-            postings.take(entries, rest);
+        loop {
+            let reads = postings.next_reads();
+            if reads.is_empty() {
+                return Ok(postings.finish());
+            }
+            for (span, count) in reads {
+                self.cancel.check()?;
+                let (entries, rest) = self.txn.scan_part(span, count).await?;
+                postings.take(entries, rest);
+            }
         }
-        Ok(postings.finish())
     }
 
     /// The next rows that satisfy the condition at the snapshot; `None` at the end. A batch may be empty.

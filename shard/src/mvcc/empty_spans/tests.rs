@@ -281,6 +281,10 @@ proptest! {
             let mut shared = SpanScans::new(&fixture.cache, Span::default(), Timestamp(ts), direction);
             for (key, count, wanted) in &scans {
                 let span = span(&(*key..key + count));
+                if shared.has_passed(&span.start, &span.end) {
+                    prop_assert_eq!(fixture.plain(&span, ts, direction), Rows::new());
+                    continue;
+                }
                 let (cursor, mut found) = (shared.start(span.clone()).expect("starts"), Rows::new());
                 while found.len() < *wanted && cursor.advance().expect("moves") {
                     found.push((cursor.key()[0], cursor.commit_ts().0));

@@ -133,9 +133,12 @@ impl Cursor {
     /// Begins a step for about `count` more entries. [`Self::take`] ends it.
     pub fn ask(&mut self, count: usize, round: &mut Round) {
         if let Some(postings) = &mut self.search {
-            if let Some((span, batch_rows)) = postings.next_read() {
-                self.asked = 1;
-                return round.scans.push((span, ScanOptions { reverse: false, batch_rows }));
+            let reads = postings.next_reads();
+            if !reads.is_empty() {
+                self.asked = reads.len();
+                return round
+                    .scans
+                    .extend(reads.into_iter().map(|(span, count)| (span, options(count as usize, false))));
             }
             if let Some(keys) = self.search.take().and_then(Postings::finish) {
                 (self.rest, self.of_rows) = (Rest::Keys(keys.into_iter()), true);

@@ -4,15 +4,18 @@
 //! All lists are read in turns, more of each every time, until those that have ended bound the answer. So a search for a rare
 //! and a common value costs what the rare one costs, without statistics that say which is which.
 //!
-//! Does not: read. It says which span is next, and takes the answer.
+//! Does not: read. It says which spans are next, and takes the answers.
 
 use bytes::Bytes;
-use kv::KeyValue;
+use kv::{KeyValue, SPANS_AT_ONCE_MAX};
 use proto::kv::Span;
 
 /// Entries of each list in the first turn, and in those that are largest: as many as one answer of a shard has.
 const FIRST_ENTRIES: u32 = 64;
 const TURN_ENTRIES_MAX: u32 = 16_384;
+
+/// Parts into which a turn's entries are divided at most, among the spans of one range or list of values.
+const SHARES_MAX: usize = 32;
 
 /// Entries of all lists together, some tens of megabytes. Beyond it the table is read instead.
 const ENTRIES_MAX: usize = if cfg!(test) { 4096 } else { 1 << 19 };
@@ -72,13 +75,20 @@ pub(super) struct List {
     rest: Option<Span>,
     /// The span is one of rows, not of index entries.
     of_rows: bool,
+    /// How many lists share the entries of a turn with it, itself included.
+    shares: usize,
     /// Keys of rows.
     rows: Vec<Bytes>,
 }
 
 impl List {
     pub(super) fn new(span: Span, of_rows: bool) -> Self {
-        Self { rest: Some(span), of_rows, rows: Vec::new() }
+        Self { rest: Some(span), of_rows, shares: 1, rows: Vec::new() }
+    }
+
+    /// The same as one of so many spans that stand for one condition.
+    pub(super) fn among(self, spans: usize) -> Self {
+        Self { shares: spans.clamp(1, SHARES_MAX), ..self }
     }
 }
 
@@ -92,21 +102,24 @@ impl Postings {
         Self { formula, waiting: (0..lists.len()).rev().collect(), lists, turn_entries: FIRST_ENTRIES, entries: 0 }
     }
 
-    /// The span to read next, and how many entries of it; `None` when the search has ended.
-    pub fn next_read(&mut self) -> Option<(Span, u32)> {
-        if self.entries <= FEW && self.lists.len() <= FEW && self.needed(&self.formula).is_empty() {
-            return None;
+    /// The spans to read next, and how many entries of each; none when the search has ended.
+    pub fn next_reads(&mut self) -> Vec<(Span, u32)> {
+        let has_few = self.entries <= FEW && self.lists.len() <= FEW && self.needed(&self.formula).is_empty();
+        if has_few || self.entries > ENTRIES_MAX {
+            return Vec::new();
         }
         if self.waiting.is_empty() {
             self.waiting = self.needed(&self.formula);
             self.waiting.reverse();
             self.turn_entries = (self.turn_entries * 4).min(TURN_ENTRIES_MAX);
         }
-        let next = self.waiting.last().filter(|_| self.entries <= ENTRIES_MAX)?;
-        Some((self.lists[*next].rest.clone()?, self.turn_entries))
+        let waiting = self.waiting.iter().rev().map(|list| &self.lists[*list]);
+        let together = waiting.clone().take(SPANS_AT_ONCE_MAX).take_while(|list| list.shares > 1).count().max(1);
+        let read = |list: &List| Some((list.rest.clone()?, self.turn_entries / list.shares as u32));
+        waiting.take(together).map_while(read).collect()
     }
 
-    /// Takes the entries that were read, and what is left of their span.
+    /// Takes the entries that were read of the next of those spans, and what is left of their span.
     pub fn take(&mut self, entries: Vec<KeyValue>, rest: Option<Span>) {
         let Some(read) = self.waiting.pop() else { return };
         let list = &mut self.lists[read];
@@ -182,7 +195,7 @@ mod tests {
     fn search(formula: Formula<List>) -> (Option<Vec<Bytes>>, usize) {
         let number = |key: &Bytes| u32::from_be_bytes(key[..].try_into().expect("four bytes"));
         let mut postings = Postings::new(formula);
-        while let Some((rest, entries)) = postings.next_read() {
+        while let Some((rest, entries)) = postings.next_reads().into_iter().next() {
             let (from, step) = (number(&rest.start), number(&rest.end));
             let to = ROWS.min(from + step * entries);
             let entries = (from..to).step_by(step as usize).map(|row| (Bytes::new(), key(row))).collect();
@@ -210,6 +223,13 @@ mod tests {
         let (found, entries) = search(Formula::All(vec![multiples(1), multiples(100)]));
         assert_eq!(found, rows(|row| row % 100 == 0));
         assert!(entries < 2500, "{entries} entries were read");
+    }
+
+    #[test]
+    fn the_spans_of_one_condition_share_a_turn() {
+        let slots = Formula::Any(vec![Formula::One(List::new(span(1, 0), false).among(32)); 32]);
+        let (found, entries) = search(Formula::All(vec![slots, multiples(10_000)]));
+        assert_eq!((found, entries), (rows(|row| row % 10_000 == 0), FIRST_ENTRIES as usize + 10));
     }
 
     #[test]

@@ -96,8 +96,10 @@ pub(super) struct Resolved {
 impl Resolved {
     /// Spans of one index.
     pub(super) fn of(index: IndexId, spans: impl IntoIterator<Item = proto::kv::Span>, rows: f64) -> Self {
-        let list = |span| Formula::One(List::new(span, index == key::PRIMARY_INDEX));
-        Self { lists: Formula::Any(spans.into_iter().map(list).collect()), rows, indexes: vec![index] }
+        let spans = spans.into_iter();
+        let count = spans.size_hint().0;
+        let list = |span| Formula::One(List::new(span, index == key::PRIMARY_INDEX).among(count));
+        Self { lists: Formula::Any(spans.map(list).collect()), rows, indexes: vec![index] }
     }
 
     /// The intersection of some searches, or their union.

@@ -22,6 +22,11 @@ use super::{
     sort::{sorted, with_all_peers},
 };
 
+/// By how much more of its input an operator asks when filters have left too few rows. All runs together read at most three
+/// times what the last one does.
+const GROWTH_MIN: f64 = 1.5;
+const GROWTH_MAX: f64 = 4.0;
+
 /// What each of several plans may spend for a frame in the first rounds. In the last one they share the rest.
 const TRIALS: [usize; 2] = [600, 4000];
 
@@ -69,13 +74,16 @@ impl<'r> Run<'r> {
                 yield_point().await.map_err(Stop::Read)?;
                 self.budget.spend(1)?;
                 let found = self.once(operator, frames, (wanted, asked)).await?;
-                if wanted.is_none_or(|wanted| found.iter().all(|found| found.ended || found.rows.len() >= wanted)) {
+                let fewest = found.iter().filter(|found| !found.ended).map(|found| found.rows.len()).min();
+                let Some((wanted, fewest)) = wanted.zip(fewest).filter(|(wanted, fewest)| fewest < wanted) else {
                     if let Some((profile, began)) = self.profile.zip(began) {
                         profile.add(operator, found.iter().map(|found| found.rows.len()).sum(), began.elapsed());
                     }
                     return Ok(found);
-                }
-                asked = asked.and_then(|asked| asked.checked_mul(4));
+                };
+                // What the yield so far asks for, and a quarter more. The casts saturate.
+                let growth = (1.25 * wanted as f64 / fewest as f64).clamp(GROWTH_MIN, GROWTH_MAX);
+                asked = asked.map(|asked| (asked as f64 * growth).ceil() as usize).filter(|asked| *asked < usize::MAX);
             }
         })
     }

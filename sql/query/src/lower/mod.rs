@@ -58,11 +58,17 @@ pub(crate) struct Lower<'a> {
     pub statement: &'a Arc<Statement>,
     /// Whether notes for EXPLAIN are wanted.
     pub explain: bool,
+    /// The plan is short-lived, so a few rows are fetched by their keys: a fragment for each shard would cost more than they do.
+    pub fetches_keys: bool,
 }
 
 impl<'a> Lower<'a> {
     pub(crate) fn new(statement: &'a Arc<Statement>, explain: bool) -> Self {
-        Self { statement, explain }
+        Self { statement, explain, fetches_keys: false }
+    }
+
+    pub(crate) fn fetching_keys(self, fetches_keys: bool) -> Self {
+        Self { fetches_keys, ..self }
     }
 
     /// What constant expressions are computed with.

@@ -24,6 +24,8 @@ use crate::{
 
 /// Spans that are sent to shards as part of a fragment. The coordinator reads more of them a batch at a time.
 const FRAGMENT_SPANS_MAX: usize = 4096;
+/// Keys up to which a short-lived plan does without a fragment.
+const FETCHED_KEYS_MAX: usize = 128;
 
 impl Lower<'_> {
     pub(crate) fn unit(&self) -> SqlResult<Lowered> {
@@ -51,7 +53,8 @@ impl Lower<'_> {
         if path.spans.is_empty() {
             return Ok(self.empty(columns));
         }
-        if !path.reads_rows() || path.search.is_some() || path.spans.len() > FRAGMENT_SPANS_MAX {
+        let is_fetched = self.fetches_keys && path.names_keys && path.spans.len() <= FETCHED_KEYS_MAX;
+        if is_fetched || !path.reads_rows() || path.search.is_some() || path.spans.len() > FRAGMENT_SPANS_MAX {
             return self.index_scan(columns, scan, path, ENTRIES);
         }
         self.note_path(scan, &path);

@@ -9,7 +9,6 @@ use arrow::record_batch::RecordBatch;
 use datafusion::{
     execution::{SendableRecordBatchStream, memory_pool::MemoryReservation},
     physical_expr::PhysicalExprRef,
-    physical_plan::execute_stream,
 };
 use fragment::Column;
 use functions::Function;
@@ -118,8 +117,8 @@ impl Lookup {
         let mut values = vec![BTreeMap::new(); self.keys.len()];
         batches.iter().try_for_each(|batch| collect_keys(&self.spec.keys, &self.keys, batch, &mut values))?;
         let scope = self.scope.with(KEPT, Arc::new(Shared::ready(batches)));
-        let plan = planner::plan(&self.statement, &scope, &self.spec.joined(&self.statement, values), None)?;
-        Ok(execute_stream(plan, Arc::clone(&self.statement.task)).map_err(failed)?.map_err(failed).boxed())
+        let joined = self.spec.joined(&self.statement, values);
+        Ok(planner::start_lookup(&self.statement, &scope, &joined)?.map_err(failed).boxed())
     }
 }
 

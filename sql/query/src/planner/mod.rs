@@ -36,8 +36,25 @@ use crate::{
 
 /// Rewrites, plans and starts a relation that runs for one outer row or one round of a recursion.
 pub(crate) fn start(statement: &Arc<Statement>, scope: &Scope, rel: Rel) -> SqlResult<SendableRecordBatchStream> {
-    let rel = optimize::optimize(&statement.folding(), rel)?;
-    let plan = lowered(Lower::new(statement, false), scope, (&rel, None), Pruning::Skipped)?.plan;
+    start_rewritten(statement, scope, &optimize::optimize(&statement.folding(), rel)?, Pruning::Skipped)
+}
+
+/// Plans and starts the join of a lookup, whose other side may be large.
+pub(crate) fn start_lookup(
+    statement: &Arc<Statement>,
+    scope: &Scope,
+    rel: &Rel,
+) -> SqlResult<SendableRecordBatchStream> {
+    start_rewritten(statement, scope, rel, Pruning::Applied)
+}
+
+fn start_rewritten(
+    statement: &Arc<Statement>,
+    scope: &Scope,
+    rel: &Rel,
+    pruning: Pruning,
+) -> SqlResult<SendableRecordBatchStream> {
+    let plan = lowered(Lower::new(statement, false).fetching_keys(true), scope, (rel, None), pruning)?.plan;
     execute_stream(plan, Arc::clone(&statement.task)).map_err(failed)
 }
 
@@ -48,7 +65,8 @@ pub(crate) fn plan(
     rel: &Rel,
     first_rows: Option<usize>,
 ) -> SqlResult<Arc<dyn ExecutionPlan>> {
-    Ok(lowered(Lower::new(statement, false), scope, (rel, first_rows), Pruning::Applied)?.plan)
+    let lower = Lower::new(statement, false).fetching_keys(first_rows.is_some());
+    Ok(lowered(lower, scope, (rel, first_rows), Pruning::Applied)?.plan)
 }
 
 /// The same, with notes for EXPLAIN.

@@ -38,6 +38,7 @@ pub(super) struct ShardTableProvider {
     schema: SchemaRef,
     /// A path whose order the plan relies on, and how many rows are wanted first.
     ordered: Option<(Path, usize)>,
+    fetches_keys: bool,
     /// Under EXPLAIN, what the scan has chosen.
     note: Option<Mutex<Note>>,
 }
@@ -50,7 +51,15 @@ impl ShardTableProvider {
         ordered: Option<(Path, usize)>,
     ) -> Self {
         let (statement, note) = (Arc::clone(lower.statement), lower.explain.then(Mutex::default));
-        Self { statement, scan: scan.clone(), columns: columns.to_vec(), schema, ordered, note }
+        Self {
+            statement,
+            scan: scan.clone(),
+            columns: columns.to_vec(),
+            schema,
+            ordered,
+            fetches_keys: lower.fetches_keys,
+            note,
+        }
     }
 
     /// What EXPLAIN shows of the last scan.
@@ -59,7 +68,7 @@ impl ShardTableProvider {
     }
 
     fn read(&self, projection: Option<&[usize]>, filters: &[LogicalExpr], limit: Option<usize>) -> SqlResult<Lowered> {
-        let lower = Lower::new(&self.statement, self.note.is_some());
+        let lower = Lower::new(&self.statement, self.note.is_some()).fetching_keys(self.fetches_keys);
         let mut conditions = Unwrapper::new(self.schema.fields(), self.columns.clone()).values(filters)?;
         let mut rows = match &self.ordered {
             Some((path, first)) => lower.index_scan(&self.columns, &self.scan, path.clone(), *first)?,

@@ -86,6 +86,8 @@ impl Run {
         }
         let mut rows = take_batch(&mut self.pending, &self.wanted);
         expand(&self.reader, &mut rows, &self.wanted).await?;
+        let bytes: usize = rows.iter().map(|(key, value)| key.len() + value.len()).sum();
+        self.statement.traffic().add_batch(rows.len() as u64, bytes as u64);
         for (key, value) in rows {
             self.builder.push(&key, &value)?;
         }
