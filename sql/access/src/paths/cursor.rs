@@ -155,7 +155,8 @@ impl Cursor {
                 round.scans.extend(spans.drain(..width).map(|span| (span, each)));
             }
             Rest::Merge { runs, reverse } => {
-                let share = (2 * count).div_ceil(runs.len().max(1)).max(SPAN_ENTRIES_MIN);
+                // More than an even share, because each run that is used up takes another round.
+                let share = (2 * count).div_ceil(runs.len().max(1)) + SPAN_ENTRIES_MIN;
                 for run in runs.iter_mut().filter(|run| run.read.is_empty()) {
                     run.asked = share.max(2 * run.asked).min(count);
                     round.scans.extend(run.rest.take().map(|span| (span, options(run.asked, *reverse))));

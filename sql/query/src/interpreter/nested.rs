@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use optimizer::ir::{CallKind, Join};
 use plan::Expr;
-use proto::{SqlError, SqlResult};
+use proto::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{
@@ -34,7 +34,9 @@ impl Subquery {
     fn answer(&self, mut rows: Vec<Row>) -> SqlResult<Answer> {
         Ok(Answer::Value(match &self.kind {
             CallKind::Exists => Datum::Bool(!rows.is_empty()),
-            CallKind::Scalar if rows.len() > 1 => return Err(SqlError::internal("a scalar subquery has several rows")),
+            CallKind::Scalar if rows.len() > 1 => {
+                return Err(SqlError::new(SqlState::CardinalityViolation, "a scalar subquery has several rows"));
+            }
             CallKind::Scalar => rows.pop().map_or(Datum::Null, |mut row| row.swap_remove(0)),
             CallKind::Array => collected_array(self.sql_type, &self.types, rows)?,
             CallKind::Compare { operators, all, .. } => {

@@ -1,14 +1,14 @@
 //! Runs the operators of a row plan.
 //!
-//! An operator is asked for the first rows of each frame, or for all. Where filters leave too few, it runs again over a four
-//! times longer beginning of its input. So no operator keeps a state, and all runs together cost a third more than the last one.
+//! An operator is asked for the first rows of each frame, or for all. Where filters leave too few, it runs again over a longer
+//! beginning of its input. So no operator keeps a state.
 
 use std::{collections::HashSet, time::Instant};
 
 use access::{eval, rows::yield_point};
 use functions::EvalContext;
 use futures::future::BoxFuture;
-use optimizer::virtual_tables::VirtualTables;
+use optimizer::{ir::Join, virtual_tables::VirtualTables};
 use plan::Expr;
 use proto::{SqlError, SqlResult};
 use types::Datum;
@@ -194,6 +194,8 @@ impl<'r> Run<'r> {
             Step::Group { presorted, .. } if presorted.is_empty() => None,
             // One more shows whether the last one has peers.
             Step::Sort { .. } | Step::Group { .. } => asked.map(|asked| asked.saturating_add(1)),
+            // These are there to drop rows, and a second run would repeat every lookup.
+            Step::Join { kind: Join::Semi | Join::Anti, .. } => asked.map(|asked| asked.saturating_add(asked / 2)),
             _ => asked,
         };
         let mut inputs = self.rows(input, frames, needed).await?;
