@@ -1,9 +1,10 @@
 //! Large values are stored beside their rows: a statement that does not need them leaves them alone, and they go with their rows.
 
-use ::kv::TxnOptions;
+use ::kv::{RowLock, TxnOptions};
 use bytes::Bytes;
 use catalog::row::OUT_OF_LINE_MIN;
 use frontend::{AuthMode, Options, Server};
+use proto::kv::{LockMode, WaitPolicy};
 use session::{Engine, EngineOptions};
 use storage::Cf;
 use tokio_postgres::{Client, NoTls, error::SqlState};
@@ -102,9 +103,11 @@ fn a_statement_reads_only_the_values_that_it_needs() {
         database.run("CREATE INDEX ON t (md5(body))").await;
         // Whoever looks for one of them fails from now on.
         let mut txn = database.fixture.client().begin(TxnOptions::default());
-        for key in database.large_keys().await {
-            txn.delete_guarded(key);
-        }
+        let keys = database.large_keys().await;
+        // This waits for the table's lock, which CREATE INDEX releases after its answer.
+        let lock = RowLock { mode: LockMode::Update, wait: WaitPolicy::Block, timeout_ms: 0 };
+        txn.lock(&keys, lock).await.expect("the values are locked");
+        keys.into_iter().for_each(|key| txn.delete(key));
         txn.commit().await.expect("the values are gone");
         for sql in SMALL_UPDATES {
             database.run(sql).await;
