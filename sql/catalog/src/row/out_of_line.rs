@@ -14,7 +14,7 @@ use std::sync::{Arc, LazyLock};
 use proto::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
-use super::{FORMAT, Kind, POINTING_FORMAT, RawField, RowReader, WRITER, write::Writer, writer_of};
+use super::{FORMAT, Kind, POINTING_FORMAT, RawField, RowReader, WRITER, read::corrupted, write::Writer, writer_of};
 use crate::{ColumnId, key};
 
 /// Bytes from which a value is stored out of line. Copying it then costs more than the request that fetches it, and ordinary rows
@@ -106,7 +106,9 @@ pub fn with_pointers(value: &[u8], pointers: &[Pointer]) -> SqlResult<Vec<u8>> {
 /// A row with NULL in place of its pointers.
 pub fn without_pointers(value: &[u8]) -> SqlResult<Vec<u8>> {
     let null = |pointer: Pointer| RawField { column: pointer.column, kind: Kind::Null, bytes: &[] };
-    with_fields(value, &pointers(value).map(null).collect::<Vec<_>>())
+    let row = with_fields(value, &pointers(value).map(null).collect::<Vec<_>>())?;
+    // Only a damaged row has pointers that its format byte does not announce.
+    if row.first() == Some(&POINTING_FORMAT) { Err(corrupted()) } else { Ok(row) }
 }
 
 /// A row with these fields in place of those that it has for their columns.

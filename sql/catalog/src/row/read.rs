@@ -12,7 +12,7 @@ use super::{
 use crate::{ColumnDescriptor, ColumnId, TableDescriptor};
 
 #[cold]
-fn corrupted() -> SqlError {
+pub(super) fn corrupted() -> SqlError {
     SqlError::new(SqlState::DataCorrupted, "row value is corrupted")
 }
 
