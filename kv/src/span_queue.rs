@@ -111,7 +111,13 @@ mod tests {
     fn short_spans_take_few_rounds_and_long_ones_are_read_once() {
         assert_eq!(read(&[1; 64], SPANS_AT_ONCE_MAX).1, 1);
         assert_eq!(read(&[1; 64], 1).1, 3);
-        assert_eq!(read(&[250; 64], 1).2, 250 * 64);
-        assert_eq!(read(&[250; 64], SPANS_AT_ONCE_MAX).2, 250 * 64 + 63 * SHORT_SPAN_ROWS as usize);
+        assert_eq!(read(&[180; 64], 1).2, 180 * 64);
+        assert_eq!(read(&[180; 64], SPANS_AT_ONCE_MAX).2, 180 * 64 + 63 * SHORT_SPAN_ROWS as usize);
+    }
+
+    #[test]
+    fn the_short_end_of_a_long_span_costs_one_wider_round() {
+        let in_vain = read(&[210; 64], 1).2 - 210 * 64;
+        assert!(in_vain <= 64 * (WIDENING - 1) * SHORT_SPAN_ROWS as usize, "{in_vain} rows were read in vain");
     }
 }
