@@ -13,6 +13,9 @@
 //!
 //! Does not: parse or plan SQL; know tables, shards or transactions beyond their status.
 
+// A future is copied each time it is made, and these are made for every message.
+#![deny(clippy::large_futures)]
+
 mod auth;
 mod connection;
 mod control;

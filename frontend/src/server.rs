@@ -245,7 +245,7 @@ async fn accept(listener: Listener, shared: Arc<Shared>, connections: TaskTracke
         };
         let shared = Arc::clone(&shared);
         connections.spawn(async move {
-            serve(&shared, stream, peer).await;
+            Box::pin(serve(&shared, stream, peer)).await;
             drop(permit);
         });
     }
@@ -269,7 +269,7 @@ async fn serve(shared: &Arc<Shared>, stream: Stream, peer: Peer) {
     };
     let (mut session, socket) = connection.into_parts();
     // Frees locks before anything else: the client may take its time.
-    if AssertUnwindSafe(session.close()).catch_unwind().await.is_err() {
+    if AssertUnwindSafe(Box::pin(session.close())).catch_unwind().await.is_err() {
         metrics().panics.add(1);
         tracing::error!(?peer, "closing a session panicked");
     }

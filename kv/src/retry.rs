@@ -77,7 +77,8 @@ impl Client {
         attempts.pause(&stale.reason).await?;
         // A shard without a known leader may have moved altogether.
         if stale.map_is_old || attempts.made.is_multiple_of(BACKOFF_DOUBLINGS) {
-            self.refresh_ranges().await?;
+            // Boxed, or it would be a part of the future of every request.
+            Box::pin(self.refresh_ranges()).await?;
         }
         Ok(())
     }

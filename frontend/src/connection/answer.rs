@@ -42,8 +42,8 @@ impl Connection {
                 Ok(Some(rows.stream.tag()))
             }
             Outcome::Command(tag) => Ok(Some(tag)),
-            Outcome::CopyIn(copy) => self.copy_in(copy).await.map(Some),
-            Outcome::CopyOut(copy) => self.copy_out(*copy).await.map(Some),
+            Outcome::CopyIn(copy) => Box::pin(self.copy_in(copy)).await.map(Some),
+            Outcome::CopyOut(copy) => Box::pin(self.copy_out(*copy)).await.map(Some),
             Outcome::Empty => Ok(None),
         }
     }

@@ -78,7 +78,7 @@ impl Connection {
         if data.is_empty() {
             return Ok(());
         }
-        Ok(watch(&mut self.socket, &self.control, pin!(copy.write(&mut self.session, data))).await??)
+        Ok(watch(&mut self.socket, &self.control, Box::pin(copy.write(&mut self.session, data)).as_mut()).await??)
     }
 
     /// Sends the data of COPY TO.

@@ -177,11 +177,11 @@ impl Connection {
             }
             Outcome::Command(tag) => self.complete(tag),
             Outcome::CopyIn(copy) => {
-                let tag = self.copy_in(copy).await?;
+                let tag = Box::pin(self.copy_in(copy)).await?;
                 self.complete(tag);
             }
             Outcome::CopyOut(copy) => {
-                let tag = self.copy_out(*copy).await?;
+                let tag = Box::pin(self.copy_out(*copy)).await?;
                 self.complete(tag);
             }
             Outcome::Empty => wire::put(&mut self.socket.output, &EmptyQueryResponse::new()),

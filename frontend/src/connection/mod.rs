@@ -190,7 +190,7 @@ impl Connection {
         let tag = frame.tag;
         let (message, long_text) = match decode_request(&mut frame, self.session.format().encoding) {
             Ok(Request::Message { message, long_text }) => (message, long_text),
-            Ok(Request::FunctionCall(call)) => return self.function_call(&call).await,
+            Ok(Request::FunctionCall(call)) => return Box::pin(self.function_call(&call)).await,
             Err(DecodeError::Encoding(error)) => return self.refuse(tag, error).await,
             Err(error) => return Err(End::Fatal(error.into())),
         };
@@ -254,7 +254,7 @@ impl Connection {
             tracing::error!(message = error.message(), "internal error");
         }
         self.write_notices();
-        self.session.abort().await;
+        Box::pin(self.session.abort()).await;
         if self.session.status() == TransactionStatus::Idle {
             self.portals.clear();
         }

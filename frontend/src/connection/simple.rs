@@ -100,6 +100,8 @@ impl Connection {
         if !std::mem::take(&mut self.implicit) {
             return Ok(Ok(()));
         }
-        Ok(watch(&mut self.socket, &self.control, pin!(self.session.end_implicit(ok))).await?.map_err(Stop::from))
+        Ok(watch(&mut self.socket, &self.control, Box::pin(self.session.end_implicit(ok)).as_mut())
+            .await?
+            .map_err(Stop::from))
     }
 }

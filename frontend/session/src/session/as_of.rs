@@ -46,10 +46,10 @@ impl Session {
             }
             (Some(expression), Statement::Query(_) | Statement::Explain(_) | Statement::WithChanges(_)) => {
                 self.state.check_may_go_back()?;
-                let (then, now) = self.state.point_in_time(expression).await?;
+                let (then, now) = Box::pin(self.state.point_in_time(expression)).await?;
                 let mode = Mode { read_only: true, ..self.state.default_mode() };
                 self.state.begin_transaction(mode);
-                self.state.read_at(then, now).await?;
+                Box::pin(self.state.read_at(then, now)).await?;
                 Ok(WentBack::ForItself)
             }
             (Some(_), _) => Err(SqlError::unsupported("AS OF SYSTEM TIME in this statement")),
@@ -77,9 +77,9 @@ impl Session {
             (Block::Explicit, Some(txn)) if txn.mode.read_only && !txn.queried && !txn.kv.has_started() => {}
             _ => return Ok(()),
         }
-        let then = self.stale_timestamp(staleness).await?;
+        let then = Box::pin(self.stale_timestamp(staleness)).await?;
         // Such snapshots are never collected.
-        self.state.read_at(then, then).await
+        Box::pin(self.state.read_at(then, then)).await
     }
 
     /// Never before what this session has written or read so, nor before the present catalog was read.

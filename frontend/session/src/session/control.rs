@@ -13,19 +13,18 @@ impl Session {
     pub(super) async fn control(&mut self, statement: &Statement) -> SqlResult<Option<CommandTag>> {
         Ok(Some(match statement {
             Statement::Begin(mode, tag) => self.begin(*mode, tag)?,
-            Statement::Commit { chain } => return self.commit(*chain).await.map(Some),
-            Statement::Rollback { chain } => return self.rollback(*chain).await.map(Some),
+            Statement::Commit { chain } => return Box::pin(self.commit(*chain)).await.map(Some),
+            Statement::Rollback { chain } => return Box::pin(self.rollback(*chain)).await.map(Some),
             Statement::Savepoint(name) => self.state.savepoint(name)?,
-            Statement::RollbackTo(name) => self.rollback_to(name).await?,
+            Statement::RollbackTo(name) => Box::pin(self.rollback_to(name)).await?,
             Statement::Release(name) => self.state.release(name)?,
-            // Rare, and too large to be a part of every statement.
             Statement::PrepareTransaction(gid) => return Box::pin(self.prepare_transaction(gid)).await.map(Some),
             Statement::EndPrepared { gid, commit } => {
                 return Box::pin(self.state.end_prepared(gid, *commit)).await.map(Some);
             }
             Statement::SetTransaction { mode, session } => self.set_transaction(*mode, *session)?,
             Statement::SetConstraints { names, deferred } => {
-                return self.set_constraints(names.as_deref(), *deferred).await.map(Some);
+                return Box::pin(self.set_constraints(names.as_deref(), *deferred)).await.map(Some);
             }
             _ => return Ok(None),
         }))
@@ -167,7 +166,7 @@ impl Session {
     /// Commits what there is. On an error everything was rolled back.
     pub(super) async fn commit_transaction(&mut self) -> SqlResult<()> {
         if let Err(error) = self.make_ready().await {
-            self.roll_back().await?;
+            Box::pin(self.roll_back()).await?;
             return Err(error);
         }
         let Some(mut txn) = self.state.txn.take() else {
@@ -178,7 +177,7 @@ impl Session {
             Ok(speech) => speech,
             Err(error) => {
                 self.state.txn = Some(txn);
-                self.roll_back().await?;
+                Box::pin(self.roll_back()).await?;
                 return Err(error);
             }
         };

@@ -361,7 +361,7 @@ impl SessionState {
     pub(super) async fn snapshot(&mut self) -> SqlResult<Arc<Snapshot>> {
         let snapshot = match self.txn.as_ref().and_then(|txn| txn.own_catalog().cloned()) {
             Some(past) if self.engine.catalog().has_old_privileges(&past) => {
-                let past = self.engine.catalog().merge(&past).await?;
+                let past = Box::pin(self.engine.catalog().merge(&past)).await?;
                 self.transaction().past = Some(Arc::clone(&past));
                 past
             }
@@ -369,9 +369,9 @@ impl SessionState {
             None if self.engine.catalog().is_current(&self.environment.snapshot) => {
                 return Ok(self.environment.snapshot.clone());
             }
-            None => match self.kept_catalog().await? {
+            None => match Box::pin(self.kept_catalog()).await? {
                 Some(kept) => kept,
-                None => self.engine.catalog().get(self.database).await?,
+                None => Box::pin(self.engine.catalog().get(self.database)).await?,
             },
         };
         self.host.snapshot.store(snapshot.clone());

@@ -1,6 +1,10 @@
 //! Running prepared statements.
+//!
+//! A future is as large as the largest one that it awaits, and is copied each time it is made. So the steps that every statement
+//! passes through box what only some statements do.
 
 use std::{
+    pin::pin,
     sync::{Arc, atomic::Ordering},
     time::Instant,
 };
@@ -41,7 +45,7 @@ impl Session {
         self.publish_notices();
         self.activity.begin(&prepared.text, micros_now(), self.state.transaction_began());
         let (began, deadline) = (Instant::now(), self.statement_deadline());
-        let result = cancel.guard(deadline, self.run_prepared(prepared, params)).await;
+        let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params))).await;
         self.leads_pipeline = false;
         match result.map(|outcome| self.state.counted(outcome, prepared, began)) {
             Ok(Outcome::Rows { fields, rows }) => {
@@ -59,7 +63,7 @@ impl Session {
             }
             Err(error) => {
                 cancel.end();
-                self.fail().await;
+                Box::pin(self.fail()).await;
                 self.note_end();
                 Err(error)
             }
@@ -108,8 +112,8 @@ impl Session {
             }
             self.state.drop_mark();
             let outcome = match (outcome, went_back) {
-                (Ok(outcome), WentBack::ForItself) => self.come_back().await.map(|()| outcome),
-                (Ok(outcome), WentBack::ForBlock) => self.state.set_past(prepared).await.map(|()| outcome),
+                (Ok(outcome), WentBack::ForItself) => Box::pin(self.come_back()).await.map(|()| outcome),
+                (Ok(outcome), WentBack::ForBlock) => Box::pin(self.state.set_past(prepared)).await.map(|()| outcome),
                 (outcome, _) => outcome,
             };
             match outcome {
@@ -121,7 +125,7 @@ impl Session {
                         && self.state.can_begin_anew(&error) =>
                 {
                     attempts += 1;
-                    self.roll_back().await?;
+                    Box::pin(self.roll_back()).await?;
                 }
                 other => return other,
             }
@@ -160,11 +164,11 @@ impl Session {
         }
         let outcome = match outcome {
             Outcome::Rows { fields, rows } if plan.of_transaction => {
-                Outcome::Rows { fields, rows: rows.collected().await? }
+                Outcome::Rows { fields, rows: Box::pin(rows.collected()).await? }
             }
             outcome => outcome,
         };
-        self.commit_transaction().await?;
+        Box::pin(self.commit_transaction()).await?;
         Ok(outcome)
     }
 
@@ -181,47 +185,47 @@ impl Session {
                 let over = Over { row: &[], params, eval: &eval };
                 let mut row = Vec::with_capacity(exprs.len());
                 for expr in exprs {
-                    row.push(self.value(expr, over).await?);
+                    row.push(Box::pin(self.value(expr, over)).await?);
                 }
                 Ok(rows_outcome(plan, vec![row]))
             }
             Work::Keyed(keyed) => {
                 let context = eval::Context { session: &eval, params };
-                let row = keyed.run(&mut self.state.transaction().kv, &context).await?;
+                let row = Box::pin(keyed.run(&mut self.state.transaction().kv, &context)).await?;
                 Ok(rows_outcome(plan, row.into_iter().collect()))
             }
             Work::Interpreted(row_plan) => match Box::pin(self.interpret(row_plan, &eval, params)).await? {
                 Some(rows) => Ok(rows_outcome(plan, rows)),
-                None => self.run_statement(plan, &eval, params).await,
+                None => Box::pin(self.run_statement(plan, &eval, params)).await,
             },
             Work::Locked(locked) => {
-                let row = self.dml(plan, &eval, params).select_locked(locked).await?;
+                let row = Box::pin(self.dml(plan, &eval, params).select_locked(locked)).await?;
                 self.state.check_tables(plan).await?;
                 Ok(rows_outcome(plan, row.into_iter().collect()))
             }
             Work::Insert(insert) => {
-                let written = self.dml(plan, &eval, params).insert_values(insert).await?;
+                let written = Box::pin(self.dml(plan, &eval, params).insert_values(insert)).await?;
                 self.state.written(plan, written, CommandTag::Insert).await
             }
             Work::Update(update) => {
-                let written = self.dml(plan, &eval, params).update(update).await?;
+                let written = Box::pin(self.dml(plan, &eval, params).update(update)).await?;
                 self.state.written(plan, written, CommandTag::Update).await
             }
             Work::Delete(delete) => {
-                let written = self.dml(plan, &eval, params).delete(delete).await?;
+                let written = Box::pin(self.dml(plan, &eval, params).delete(delete)).await?;
                 self.state.written(plan, written, CommandTag::Delete).await
             }
             Work::Triggered(attended) => {
                 let at = At { snapshot: &plan.snapshot, eval: &eval, params };
-                let written = self.run_attended(attended, &plan.statement, at).await?;
+                let written = Box::pin(self.run_attended(attended, &plan.statement, at)).await?;
                 self.state.written(plan, written, tag_of(&plan.statement)).await
             }
             Work::Parent(change) => {
-                let written = self.dml(plan, &eval, params).change_parent(change).await?;
+                let written = Box::pin(self.dml(plan, &eval, params).change_parent(change)).await?;
                 self.state.written(plan, written, tag_of(&plan.statement)).await
             }
-            Work::Changing => self.run_changing(plan, &eval, params).await,
-            Work::Statement | Work::Empty => self.run_statement(plan, &eval, params).await,
+            Work::Changing => Box::pin(self.run_changing(plan, &eval, params)).await,
+            Work::Statement | Work::Empty => Box::pin(self.run_statement(plan, &eval, params)).await,
         }
     }
 

@@ -91,7 +91,7 @@ impl Session {
     }
 
     pub(super) async fn prepare_tree(&mut self, tree: parser::Parsed, declared: &[Oid]) -> SqlResult<Arc<Prepared>> {
-        let snapshot = self.state.snapshot_for(&tree).await?;
+        let snapshot = Box::pin(self.state.snapshot_for(&tree)).await?;
         let plan = Arc::new(self.state.plan(&tree, declared, snapshot)?);
         let text: Arc<str> = Arc::from(tree.text());
         let shared = Shared { tree: Some(tree), plan: ArcSwap::new(plan.clone()), shape: OnceLock::new() };

@@ -56,12 +56,12 @@ impl SessionState {
             Statement::Merge(merge) => &merge.target.table,
             Statement::CopyFrom(copy) => &copy.insert.table,
             Statement::Query(query) if !query.locks.is_empty() => {
-                let now = self.engine.catalog().get(self.database).await?;
+                let now = Box::pin(self.engine.catalog().get(self.database)).await?;
                 return check_same(&binder::tables_of(query), &plan.snapshot.catalog, &now.catalog);
             }
             _ => return Ok(()),
         };
-        let (then, now) = (&plan.snapshot.catalog, self.engine.catalog().get(self.database).await?);
+        let (then, now) = (&plan.snapshot.catalog, Box::pin(self.engine.catalog().get(self.database)).await?);
         let related = related_tables(written, then)?;
         check_same(&related, then, &now.catalog)?;
         // A foreign key to a partitioned table reaches its partitions without changing their descriptors.

@@ -16,14 +16,14 @@ impl Session {
     /// SET, SHOW, RESET, DISCARD, DEALLOCATE and CLOSE; `None` for any other statement.
     pub(super) async fn run_setting(&mut self, statement: &Statement) -> SqlResult<Option<Outcome>> {
         let tag = match statement {
-            Statement::Set { name, value, local } => self.set(name, value.as_deref(), *local).await?,
+            Statement::Set { name, value, local } => Box::pin(self.set(name, value.as_deref(), *local)).await?,
             Statement::Show(name) => {
-                let of_cluster = self.state.settings_to_show(name).await?;
+                let of_cluster = Box::pin(self.state.settings_to_show(name)).await?;
                 let catalog = self.state.take_snapshot().await?;
                 let rights = Rights::of(&catalog, &self.state.host.current_user(&catalog));
                 return self.state.show(name, &of_cluster, &rights).map(Some);
             }
-            Statement::AlterSystem(change) => self.state.alter_system(change).await?,
+            Statement::AlterSystem(change) => Box::pin(self.state.alter_system(change)).await?,
             Statement::Reset(None) => {
                 self.state.host.settings.lock().reset_all();
                 self.state.settings_changed();
@@ -44,7 +44,7 @@ impl Session {
                 self.drop_statement(name);
                 "DEALLOCATE"
             }
-            Statement::Discard(what) => self.discard(what).await?,
+            Statement::Discard(what) => Box::pin(self.discard(what)).await?,
             Statement::CloseCursor(name) => {
                 return self.close_cursor(name.as_deref()).map(|tag| Some(Outcome::Command(tag)));
             }
