@@ -91,9 +91,12 @@ impl RangeMap {
         &self.routes[after - 1]
     }
 
-    /// The route of the last key before the end of a span.
-    pub(crate) fn route_before(&self, end: &[u8]) -> &Route {
-        let after = self.routes.partition_point(|route| end.is_empty() || &route.start[..] < end);
+    /// The route of the key at which a scan of the span begins.
+    pub(crate) fn first_route(&self, span: &Span, reverse: bool) -> &Route {
+        if !reverse {
+            return self.route(&span.start);
+        }
+        let after = self.routes.partition_point(|route| span.end.is_empty() || route.start < span.end);
         &self.routes[after - 1]
     }
 

@@ -184,8 +184,8 @@ pub type Batch = (Vec<KeyValue>, Option<kv::Span>);
 
 async fn fetch(client: &Client, at: ReadAt, span: &kv::Span, options: ScanOptions) -> Result<Routed<Batch>> {
     let reverse = options.reverse;
-    let mut routes = client.ranges().routes(span);
-    let (route, part) = if reverse { routes.swap_remove(routes.len() - 1) } else { routes.swap_remove(0) };
+    let route = client.ranges().first_route(span, reverse).clone();
+    let Some(part) = route.clip(span) else { return Ok(Routed::Done((Vec::new(), None))) };
     let scan =
         kv::Scan { span: Some(part.clone()), read_ts: at.ts, reverse, max_rows: options.batch_rows, max_bytes: 0 };
     match client.send_read(&route, at, request::Body::Scan(scan)).await? {

@@ -41,6 +41,8 @@ pub(crate) async fn fetch_each(
     let mut answers: Vec<Option<Batch>> = vec![None; scans.len()];
     if !at.past && client.cluster_version() >= ClusterVersion::SCAN_SPANS {
         client.check_snapshot(at.ts)?;
+        // One look at the buffer spares two for each span.
+        let own = Some(own).filter(|own| has_writes_among(own, scans));
         let groups = grouped(client, own, scans);
         let requests: Vec<_> = groups.iter().map(|group| send(client, at, group, scans)).collect();
         for (group, results) in groups.iter().zip(try_join_all(requests).await?) {
@@ -56,7 +58,10 @@ pub(crate) async fn fetch_each(
                     part => rest_of(span, part, rest, group.reverse),
                 };
                 let rows = rows.into_iter().map(|row| (row.key, row.value)).collect();
-                answers[*position] = Some(with_own((rows, rest), own, span, group.reverse));
+                answers[*position] = Some(match own {
+                    Some(own) => with_own((rows, rest), own, span, group.reverse),
+                    None => (rows, rest),
+                });
             }
         }
     }
@@ -69,31 +74,42 @@ pub(crate) async fn fetch_each(
     Ok(answers.into_iter().filter_map(|answer| answer.or_else(|| singles.next())).collect())
 }
 
+/// Whether an own write lies between the first and the last key of some scans.
+fn has_writes_among(own: &OwnWrites, scans: &[(kv::Span, ScanOptions)]) -> bool {
+    if own.is_empty() {
+        return false;
+    }
+    let spans = || scans.iter().map(|(span, _)| span);
+    let first = spans().map(|span| &span.start).min().and_then(|start| own.range(start, &[]).next());
+    first.is_some_and(|(key, _)| spans().any(|span| span.end.is_empty() || *key < span.end))
+}
+
 /// Each group has its spans in the order in which the shard's cursor comes to them.
-fn grouped<'s>(client: &Client, own: &OwnWrites, scans: &'s [(kv::Span, ScanOptions)]) -> Vec<Group<'s>> {
+fn grouped<'s>(client: &Client, own: Option<&OwnWrites>, scans: &'s [(kv::Span, ScanOptions)]) -> Vec<Group<'s>> {
     let mut order: Vec<usize> = (0..scans.len()).collect();
     order.sort_by_key(|at| (scans[*at].1.reverse, &scans[*at].0.start[..]));
     let (map, mut groups) = (client.ranges(), Vec::<Group<'s>>::new());
+    let mut known: Option<&Route> = None;
     for position in order {
         let (span, options @ ScanOptions { reverse, .. }) = &scans[position];
-        let mut part = if own.is_empty() { Cow::Borrowed(span) } else { Cow::Owned(first_part(span, own, *options)) };
-        let route = match groups.last().map(|group| &group.route).filter(|route| route.covers(&part)) {
+        let mut part = own.map_or(Cow::Borrowed(span), |own| Cow::Owned(first_part(span, own, *options)));
+        let route = match known.filter(|route| route.covers(&part)) {
             Some(route) => route,
             None => {
-                let route = if *reverse { map.route_before(&part.end) } else { map.route(&part.start) };
+                let route = map.first_route(&part, *reverse);
                 let Some(clipped) = route.clip(&part) else { continue };
                 part = Cow::Owned(clipped);
                 route
             }
         };
-        let fits = |group: &Group<'_>| {
+        known = Some(route);
+        let fits = |group: &&mut Group<'_>| {
             group.route.shard == route.shard && group.reverse == *reverse && group.parts.len() < REQUEST_SPANS_MAX
         };
-        if !groups.last().is_some_and(fits) {
-            let route = route.clone();
-            groups.push(Group { route, reverse: *reverse, parts: Vec::new() });
+        match groups.last_mut().filter(fits) {
+            Some(group) => group.parts.push((position, part)),
+            None => groups.push(Group { route: route.clone(), reverse: *reverse, parts: vec![(position, part)] }),
         }
-        groups.last_mut().expect("there is a group that fits").parts.push((position, part));
     }
     groups.iter_mut().filter(|group| group.reverse).for_each(|group| group.parts.reverse());
     groups

@@ -22,12 +22,14 @@ pub struct SpanQueue {
     spans: VecDeque<Span>,
     /// Spans of the next round.
     width: usize,
+    /// Whether the first span is the end of a longer one, which tells nothing of the others.
+    is_resumed: bool,
 }
 
 impl SpanQueue {
     /// The first round asks for `width` spans.
     pub fn new(spans: impl IntoIterator<Item = Span>, width: usize) -> Self {
-        Self { spans: spans.into_iter().collect(), width: width.clamp(1, SPANS_AT_ONCE_MAX) }
+        Self { spans: spans.into_iter().collect(), width: width.clamp(1, SPANS_AT_ONCE_MAX), is_resumed: false }
     }
 
     /// Whether everything has been read.
@@ -45,7 +47,7 @@ impl SpanQueue {
 
     /// Takes the answers to those scans in order, until a span is unfinished or there are `enough` rows.
     pub fn take(&mut self, answers: impl IntoIterator<Item = Batch>, enough: usize) -> Vec<KeyValue> {
-        let (mut rows, mut are_short) = (Vec::new(), true);
+        let (mut rows, mut are_short) = (Vec::new(), !self.is_resumed);
         for (found, rest) in answers {
             are_short &= rest.is_none() && found.len() < SHORT_SPAN_ROWS as usize;
             match rows.is_empty() {
@@ -53,6 +55,7 @@ impl SpanQueue {
                 false => rows.extend(found),
             }
             self.spans.pop_front();
+            self.is_resumed = rest.is_some();
             if let Some(rest) = rest {
                 self.spans.push_front(rest);
                 break;
@@ -116,8 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn the_short_end_of_a_long_span_costs_one_wider_round() {
-        let in_vain = read(&[210; 64], 1).2 - 210 * 64;
-        assert!(in_vain <= 64 * (WIDENING - 1) * SHORT_SPAN_ROWS as usize, "{in_vain} rows were read in vain");
+    fn the_short_end_of_a_long_span_does_not_widen_the_next_round() {
+        assert_eq!(read(&[210; 64], 1).2, 210 * 64);
     }
 }

@@ -17,6 +17,9 @@ impl Replica {
         header: &kv::Header,
         request: kv::ScanSpans,
     ) -> Result<kv::ScanSpansResult, Failure> {
+        if request.max_rows.len() != request.spans.len() {
+            return Err(Failure::Internal("a ScanSpans request needs one row limit for each span".to_owned()));
+        }
         let Some(hull) = hull(&request.spans) else { return Ok(kv::ScanSpansResult::default()) };
         let at = self.check_span(header, &hull)?;
         let ts = if request.read_ts == 0 { self.fresh() } else { Timestamp(request.read_ts) };
