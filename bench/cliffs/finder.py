@@ -7,9 +7,10 @@ import argparse
 import re
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 
 import workload
-from report import Case, Measurement, report
+from report import Case, Growth, Measurement, report
 from servers import Run, Session, loaded
 from workload import Shape, Statement
 
@@ -55,8 +56,54 @@ def fastest(session: Session, shape: Shape, statements: list[Statement], runs_ma
     return min(runs, key=lambda run: run.seconds)
 
 
-def measure(options: argparse.Namespace, shapes: list[Shape], rows: int, shards: int) -> Iterator[Measurement]:
-    """Loads one size and layout, and runs all variations of the shapes before and after ANALYZE."""
+def is_cliff(measurement: Measurement, smallest: Measurement | None) -> bool:
+    grows = smallest is not None and Growth(smallest, measurement).is_cliff
+    return not measurement.fault and (measurement.too_slow or grows)
+
+
+def faster(first: Run, second: Run) -> Run:
+    """An error counts for more than any time."""
+    return min(first, second, key=lambda run: (run.error is None, run.seconds))
+
+
+def measure_variant(
+    options: argparse.Namespace,
+    shapes: list[Shape],
+    servers: tuple[Session, Session],
+    variant: tuple[int, int, bool],
+    smallest: dict[Case, Measurement],
+) -> Iterator[Measurement]:
+    """Runs all variations of the shapes.
+
+    The runs of a case follow each other within milliseconds, so a short disturbance of the machine slows all of them. What
+    looks like a cliff therefore gets a second series on both servers, after the other cases.
+    """
+    (postgresql, sharddb), (rows, shards, analyzed) = servers, variant
+    doubtful = []
+    for seed in range(options.seed, options.seed + options.variations):
+        values = postgresql.values(rows, seed)
+        for shape in shapes:
+            case = Case(shape.name, shards, analyzed, seed, bound=seed % 2 == 0)
+            statements = shape.fill(values, case.bound)
+            expected = fastest(postgresql, shape, statements, options.runs)
+            first = Measurement(case, rows, expected, fastest(sharddb, shape, statements, options.runs))
+            if is_cliff(first, smallest.get(case)):
+                doubtful.append((first, shape, statements))
+            else:
+                yield first
+    for first, shape, statements in doubtful:
+        yield replace(
+            first,
+            postgresql=faster(first.postgresql, fastest(postgresql, shape, statements, options.runs)),
+            sharddb=faster(first.sharddb, fastest(sharddb, shape, statements, options.runs)),
+            first_ratio=first.ratio,
+        )
+
+
+def measure(
+    options: argparse.Namespace, shapes: list[Shape], rows: int, shards: int, smallest: dict[Case, Measurement]
+) -> Iterator[Measurement]:
+    """Loads one size and layout, and measures it before and after ANALYZE."""
     print(f"{len(shapes)} shapes, --rows {rows}, --shards {shards}", file=sys.stderr)
     with (
         loaded(options.postgresql, rows, 1, options.timeout) as postgresql,
@@ -66,13 +113,7 @@ def measure(options: argparse.Namespace, shapes: list[Shape], rows: int, shards:
             if analyzed:
                 postgresql.analyze()
                 sharddb.analyze()
-            for seed in range(options.seed, options.seed + options.variations):
-                values = postgresql.values(rows, seed)
-                for shape in shapes:
-                    case = Case(shape.name, shards, analyzed, seed, bound=seed % 2 == 0)
-                    statements = shape.fill(values, case.bound)
-                    expected = fastest(postgresql, shape, statements, options.runs)
-                    yield Measurement(case, rows, expected, fastest(sharddb, shape, statements, options.runs))
+            yield from measure_variant(options, shapes, (postgresql, sharddb), (rows, shards, analyzed), smallest)
 
 
 def main() -> None:
@@ -81,10 +122,12 @@ def main() -> None:
     if not shapes:
         sys.exit("no shape matches --only")
     measurements = []
+    smallest: dict[Case, Measurement] = {}
     for shards in sorted(set(options.shards)):
         for rows in sorted(set(options.rows)):
-            for measurement in measure(options, shapes, rows, shards):
+            for measurement in measure(options, shapes, rows, shards, smallest):
                 measurements.append(measurement)
+                smallest.setdefault(measurement.case, measurement)
                 if options.verbose:
                     print(measurement, flush=True)
     sys.exit(0 if report(measurements) else 1)

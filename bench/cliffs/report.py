@@ -41,6 +41,8 @@ class Measurement:
     rows: int
     postgresql: Run
     sharddb: Run
+    # The ratio in the first series of runs, if there was a second.
+    first_ratio: float | None = None
 
     @property
     def ratio(self) -> float:
@@ -63,7 +65,8 @@ class Measurement:
 
     def __str__(self) -> str:
         times = f"{duration(self.sharddb)} against {duration(self.postgresql)}"
-        return f"{self.case} at {self.rows:,} rows: {times}, {self.ratio:.1f} times"
+        at_first = "" if self.first_ratio is None else f" ({self.first_ratio:.1f} in the first series)"
+        return f"{self.case} at {self.rows:,} rows: {times}, {self.ratio:.1f} times{at_first}"
 
 
 @dataclass(frozen=True)
@@ -78,8 +81,8 @@ class Growth:
         return grows(self.small.postgresql, self.large.postgresql)
 
     @property
-    def in_sharddb(self) -> bool:
-        return grows(self.small.sharddb, self.large.sharddb)
+    def is_cliff(self) -> bool:
+        return grows(self.small.sharddb, self.large.sharddb) and not self.in_postgresql
 
     def __str__(self) -> str:
         sharddb = f"{duration(self.small.sharddb)} to {duration(self.large.sharddb)}"
@@ -133,13 +136,16 @@ def report(measurements: list[Measurement]) -> bool:
         "Shapes that grow in PostgreSQL, where growth is allowed",
         ((each.large.case, each) for each in grown if each.in_postgresql),
     )
+    print_section(
+        "Shapes that were measured twice", ((each.case, each) for each in slowest if each.first_ratio is not None)
+    )
     failures = print_section(
         "Shapes with errors or different rows",
         ((each.case, f"{each.case} at {each.rows:,} rows: {each.fault}") for each in measurements if each.fault),
     )
     failures += print_section(
         "Shapes that grow with the tables where PostgreSQL's do not",
-        ((each.large.case, each) for each in grown if each.in_sharddb and not each.in_postgresql),
+        ((each.large.case, each) for each in grown if each.is_cliff),
     )
     failures += print_section(
         f"Shapes more than {RATIO_MAX} times slower", ((each.case, each) for each in slowest if each.too_slow)
