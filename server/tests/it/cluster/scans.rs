@@ -162,3 +162,21 @@ async fn a_scan_sees_every_row_once_while_leaders_move_and_a_node_dies() {
     assert!(resumed(&cluster, 0) > 0, "nothing broke off");
     counting.await.expect("every sum is right");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_short_page_over_many_slots_is_read_once() {
+    let cluster = Cluster::start(1);
+    let client = client(&cluster.nodes[0]).await;
+    let tables = "SET sharddb.default_shards = 8;
+        CREATE TABLE t (id int, part int, PRIMARY KEY (id, part)) PARTITION BY LIST (part);
+        CREATE TABLE t0 PARTITION OF t FOR VALUES IN (0);
+        CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1);
+        CREATE TABLE t2 PARTITION OF t FOR VALUES IN (2);
+        INSERT INTO t SELECT i, i % 3 FROM generate_series(1, 3000) i";
+    client.batch_execute(tables).await.expect("tables");
+    let lines = client.query("EXPLAIN ANALYZE SELECT id FROM t WHERE id > 100 ORDER BY id LIMIT 5", &[]).await;
+    let lines: Vec<String> = lines.expect("a plan").iter().map(|line| line.get(0)).collect();
+    // A plan that is given up and tried again reads some partitions twice.
+    assert!(lines.iter().any(|line| line.trim() == "Alternative"), "{lines:#?}");
+    assert!(lines.iter().any(|line| line == "Rows from Shards: 15"), "{lines:#?}");
+}

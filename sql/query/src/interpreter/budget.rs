@@ -35,30 +35,49 @@ impl From<SqlError> for Stop {
     }
 }
 
+/// What all parts of a query have spent.
+#[derive(Default)]
+pub(super) struct Spent {
+    units: AtomicUsize,
+    /// Those of the units that count only against the limit of the whole query.
+    exempt: AtomicUsize,
+}
+
 /// What a part of a query may spend of what all its parts share.
 #[derive(Clone, Copy)]
 pub(super) struct Budget<'b> {
-    spent: &'b AtomicUsize,
+    spent: &'b Spent,
+    /// Without the exempt units.
     limit: usize,
 }
 
 impl<'b> Budget<'b> {
-    pub(super) fn new(spent: &'b AtomicUsize) -> Self {
+    pub(super) fn new(spent: &'b Spent) -> Self {
         Self { spent, limit: UNITS_MAX }
     }
 
+    fn end(self) -> usize {
+        (self.limit + self.spent.exempt.load(Ordering::Relaxed)).min(UNITS_MAX)
+    }
+
     pub(super) fn left(self) -> usize {
-        self.limit.saturating_sub(self.spent.load(Ordering::Relaxed))
+        self.end().saturating_sub(self.spent.units.load(Ordering::Relaxed))
     }
 
     /// At most so many of the units that are left.
     pub(super) fn part(self, units: usize) -> Self {
-        Self { limit: self.limit - self.left().saturating_sub(units), ..self }
+        let end = self.end() - self.left().saturating_sub(units);
+        Self { limit: end.saturating_sub(self.spent.exempt.load(Ordering::Relaxed)), ..self }
+    }
+
+    /// Lets every part spend so many units more, within the limit of the whole query.
+    pub(super) fn exempt(self, units: usize) {
+        self.spent.exempt.fetch_add(units, Ordering::Relaxed);
     }
 
     pub(super) fn spend(self, units: usize) -> Attempt<()> {
-        let spent = self.spent.fetch_add(units, Ordering::Relaxed) + units;
-        if spent > self.limit { Err(Stop::TooMany) } else { Ok(()) }
+        let spent = self.spent.units.fetch_add(units, Ordering::Relaxed) + units;
+        if spent > self.end() { Err(Stop::TooMany) } else { Ok(()) }
     }
 
     /// Pays for a row that was made.

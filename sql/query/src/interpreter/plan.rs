@@ -1,7 +1,7 @@
 //! A query as a row plan: whether it can be one, and the attempt to run it.
 
 use std::{
-    sync::atomic::{AtomicU32, AtomicUsize, Ordering},
+    sync::atomic::{AtomicU32, Ordering},
     time::{Duration, Instant},
 };
 
@@ -18,7 +18,7 @@ use proto::{SqlResult, SqlState};
 use types::Datum;
 
 use super::{
-    budget::{Budget, Stop},
+    budget::{Budget, Spent, Stop},
     compile::{Compiler, Goal},
     explain,
     frames::Frame,
@@ -120,7 +120,7 @@ impl RowPlan {
             self.pause.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
         let Some(params) = context.params.get(..self.parameters).filter(|_| !is_paused) else { return Ok(None) };
         let own = sources.frozen.map_or_else(|| txn.own_writes(), |frozen| frozen.writes.clone());
-        let (reader, spent) = (txn.reader(own).await?, AtomicUsize::new(0));
+        let (reader, spent) = (txn.reader(own).await?, Spent::default());
         let run = Run {
             reader: &reader,
             session: context.session,

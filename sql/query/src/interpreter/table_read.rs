@@ -10,7 +10,7 @@ use access::{
 };
 use bytes::Bytes;
 use catalog::{
-    ColumnId, SystemColumn, TableDescriptor,
+    ColumnId, Sharding, SystemColumn, TableDescriptor,
     row::{RowDecoder, writer_of},
     system_column::place,
 };
@@ -38,6 +38,13 @@ const CONCURRENT_FRAMES: usize = 64;
 
 /// Entries of the first request where all are needed. Each further one asks for four times as many.
 const FIRST_ENTRIES: usize = 128;
+
+/// Slots of a table and its partitions for which the trial of a plan pays. Starting a span in further ones is exempt, or the
+/// best plan would use up its trial before it has a row.
+const TRIAL_SLOTS: usize = 32;
+
+/// What it costs to start a span: the seek and the first few keys.
+const SPAN_START_COST: usize = SEEK_COST + 3 * KEY_COST;
 
 /// Entries that are read at least where a condition may leave some out.
 const FILTERED_ENTRIES_MIN: usize = 8;
@@ -100,6 +107,16 @@ impl Leaf {
             });
         }
         Ok(row)
+    }
+
+    /// The slots in which a path may have spans. A table that is not sharded by hash counts as one.
+    fn slots(&self, path: &Path) -> usize {
+        match &self.table.sharding {
+            Sharding::Hash { group, .. } if path.reads_rows() && !path.names_keys => {
+                path.spans.len().min(group.slots.into())
+            }
+            _ => 1,
+        }
     }
 
     /// `None` if no index serves these values.
@@ -198,8 +215,10 @@ fn lacking_values<'f>(found: &'f mut [Found], wanted: &[ColumnId]) -> Vec<(Bytes
 impl Run<'_> {
     /// For each frame, the rows that satisfy the conditions among the first `asked` entries or more.
     pub(super) async fn table(self, read: &TableRead, frames: &[Frame], asked: Option<usize>) -> Attempt<Vec<Rows>> {
+        // The lookups of a loop are what a trial is to find out about.
+        let mut trial_slots = if frames.len() == 1 { TRIAL_SLOTS } else { usize::MAX };
         let Some(members) = &read.scan.members else {
-            return self.leaf(read, &read.own, frames.iter().collect(), asked).await;
+            return self.leaf(read, &read.own, frames.iter().collect(), asked, &mut trial_slots).await;
         };
         let conditions: Vec<&Expr> = read.pruning.iter().collect();
         let mut readers: Vec<(usize, usize)> = Vec::new();
@@ -217,7 +236,7 @@ impl Run<'_> {
         for group in groups {
             let leaf = read.member(members, group[0].0).ok_or(Stop::TooMany)?;
             let own: Vec<&Frame> = group.iter().map(|(_, number)| &frames[*number]).collect();
-            let found = self.leaf(read, leaf, own, asked).await?;
+            let found = self.leaf(read, leaf, own, asked, &mut trial_slots).await?;
             group.iter().zip(found).for_each(|((_, number), rows)| parts[*number].push(rows));
         }
         frames.iter().zip(parts).map(|(frame, parts)| self.merged(parts, &read.goal.order, frame)).collect()
@@ -229,6 +248,7 @@ impl Run<'_> {
         leaf: &Leaf,
         frames: Vec<&Frame>,
         asked: Option<usize>,
+        trial_slots: &mut usize,
     ) -> Attempt<Vec<Rows>> {
         let mut found: Vec<Found> = Vec::with_capacity(frames.len());
         for frames in frames.chunks(CONCURRENT_FRAMES) {
@@ -237,6 +257,9 @@ impl Run<'_> {
                 self.budget.spend(1)?;
                 let path = leaf.path(&read.goal, &self.context(frame))?.ok_or(Stop::TooMany)?;
                 path.count_scan(&leaf.table, self.session);
+                let slots = leaf.slots(&path);
+                self.budget.exempt(slots.saturating_sub(*trial_slots) * SPAN_START_COST);
+                *trial_slots = trial_slots.saturating_sub(slots);
                 readings.push(Reading::new(read, leaf, path, asked));
             }
             self.read_entries(&mut readings).await?;
