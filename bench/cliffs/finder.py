@@ -18,6 +18,8 @@ from workload import Shape, Statement
 ROWS_STEP = 1000
 # A case that has taken this long in every run so far is not repeated after the second: noise no longer matters.
 REPEAT_SECONDS_MAX = 0.1
+# A second series of runs is so many times as long as the first.
+SECOND_SERIES_FACTOR = 4
 
 
 def parse_options() -> argparse.Namespace:
@@ -91,11 +93,12 @@ def measure_variant(
                 doubtful.append((first, shape, statements))
             else:
                 yield first
+    runs = options.runs * SECOND_SERIES_FACTOR
     for first, shape, statements in doubtful:
         yield replace(
             first,
-            postgresql=faster(first.postgresql, fastest(postgresql, shape, statements, options.runs)),
-            sharddb=faster(first.sharddb, fastest(sharddb, shape, statements, options.runs)),
+            postgresql=faster(first.postgresql, fastest(postgresql, shape, statements, runs)),
+            sharddb=faster(first.sharddb, fastest(sharddb, shape, statements, runs)),
             first_ratio=first.ratio,
         )
 
