@@ -250,7 +250,11 @@ impl Compiler {
             matches!((call.function.name, &call.args[..]), ("min" | "max", [arg]) if arg.sql_type().oid.has_order())
                 && call.filter.is_none()
         };
-        if keys.is_empty() && goal.order.is_empty() && is_table(&input) && calls.iter().all(is_extreme) {
+        // Without keys there is a row even for a part of the input, so no order may pass through, not even by a constant.
+        if keys.is_empty() && !goal.order.is_empty() {
+            return None;
+        }
+        if keys.is_empty() && is_table(&input) && calls.iter().all(is_extreme) {
             let firsts = calls.iter().map(|call| first_value(&input, call)).collect();
             return self.rel(Rel::unit().apply(firsts), params, goal);
         }
