@@ -71,6 +71,17 @@ fn run(session: &mut Raw, sql: &str) -> Result<(), String> {
     session.query(sql).iter().find(|answer| answer.tag == b'E').map_or(Ok(()), |answer| Err(answer.error().1))
 }
 
+/// The same, again while the node is unavailable. If the filler takes the room of a flush under way, the engine stalls until
+/// RocksDB recovers, which may outlast a statement's retries.
+fn run_once_available(session: &mut Raw, sql: &str) -> Result<(), String> {
+    let mut outcome = Ok(());
+    eventually("the node is available", || {
+        outcome = run(session, sql);
+        outcome != Err("08006".to_owned())
+    });
+    outcome
+}
+
 /// An INSERT of 100 kB that do not compress.
 fn insert(table: &str) -> String {
     let hex: String = (0..6_250).map(|_| format!("{:032x}", rand::random::<u128>())).collect();
@@ -139,8 +150,8 @@ fn drop_and_truncate_free_a_disk_that_tables_have_filled() {
         metric(&node, "sharddb_disk_room_bytes") == 0
     });
 
-    assert_eq!(run(&mut session, "DROP TABLE dropped"), Ok(()));
-    assert_eq!(run(&mut session, "TRUNCATE emptied"), Ok(()));
+    assert_eq!(run_once_available(&mut session, "DROP TABLE dropped"), Ok(()));
+    assert_eq!(run_once_available(&mut session, "TRUNCATE emptied"), Ok(()));
     // Their rows stay for half a minute, for snapshots.
     eventually("the room of both is free", || metric(&node, "sharddb_disk_room_bytes") > 20_000_000);
     assert_eq!(run(&mut session, &insert("emptied")), Ok(()));
