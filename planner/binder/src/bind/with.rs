@@ -63,7 +63,7 @@ impl Binder<'_> {
                 }
                 let fields = self.apart_from_collations(|binder| binder.change(tree, &ctes, parent))?;
                 let fields = self.resolver.named_fields(&fields, &tree.alias, &name)?;
-                let silent = fields.is_empty();
+                let silent = fields.is_empty() && tree.query.locks.is_empty();
                 let visible = VisibleCte { silent, ..VisibleCte::plain(&name, fields.clone(), ctes.len()) };
                 ctes.push(changes::placeholder(&name, fields));
                 self.watch_change(&visible);
