@@ -1,64 +1,25 @@
-//! Cutting shards and reporting the oldest snapshot: what DDL and housekeeping ask of the cluster.
+//! Describing shards, reporting the oldest snapshot and removing data: what DDL and housekeeping ask of the cluster.
 
-use std::collections::BTreeMap;
-
-use bytes::Bytes;
-use futures::{StreamExt, TryStreamExt, stream};
 use proto::{
-    NodeId, ShardId, Timestamp, TxnId,
+    ClusterVersion, NodeId, ShardId, SqlState, Timestamp, TxnId,
     kv::{self, request, response},
     meta::RangeDescriptor,
 };
 
-use crate::{Attempts, Client, Error, Result, Route, client::Routed, retry::Stale};
+use crate::{Attempts, Client, Error, Result, client::Routed};
 
 /// How far behind the present the safe point stays: a snapshot being taken is never below it, nor is a decision that is
 /// still being asked for (`retry`), whose record must not be swept.
 const SAFE_POINT_LAG_MS: u64 = 30_000;
 
-/// Shards that a node is asked about at once.
-const DESCRIBED_MAX: usize = 64;
-
 impl Client {
-    /// Cuts shards so that each of these keys starts a shard. Keys that already do are left alone.
-    pub async fn split_at(&self, keys: &[Bytes]) -> Result<()> {
-        let mut attempts = Attempts::default();
-        loop {
-            let mut cuts: BTreeMap<ShardId, (Route, Vec<Bytes>)> = BTreeMap::new();
-            for key in keys {
-                let route = self.ranges().route(key).clone();
-                if route.start != *key {
-                    cuts.entry(route.shard).or_insert_with(|| (route, Vec::new())).1.push(key.clone());
-                }
-            }
-            if cuts.is_empty() {
-                return Ok(());
-            }
-            for (route, mut at) in cuts.into_values() {
-                at.sort_unstable();
-                at.dedup();
-                if let Some(reason) = self.split_shard(&route, at).await? {
-                    self.reroute(&mut attempts, reason).await?;
-                }
-            }
-            self.refresh_ranges().await?;
+    /// 55000 while a node of the cluster may not know what `what` needs.
+    pub fn require_version(&self, version: ClusterVersion, what: &str) -> Result<()> {
+        if self.cluster_version() >= version {
+            return Ok(());
         }
-    }
-
-    /// Cuts one shard and tells meta. Answers why not when the route was old.
-    async fn split_shard(&self, route: &Route, at: Vec<Bytes>) -> Result<Option<Stale>> {
-        let count = at.len() as u64;
-        let first = self.meta().allocate_shards(count).await?;
-        let new_shards: Vec<u64> = (first..first + count).collect();
-        let split = kv::Split { at, new_shards: new_shards.clone() };
-        if let Routed::Stale(reason) = self.send(route, TxnId::default(), request::Body::Split(split)).await? {
-            return Ok(Some(reason));
-        }
-        let parts = std::iter::once(route.shard.0).chain(new_shards);
-        let described = parts.map(|shard| self.describe(route.node, ShardId(shard)));
-        let ranges = stream::iter(described).buffered(DESCRIBED_MAX).try_collect().await?;
-        self.meta().put_ranges(ranges).await?;
-        Ok(None)
+        let message = format!("{what} is not possible until every node of the cluster is upgraded");
+        Err(Error::Refused { state: SqlState::ObjectNotInPrerequisiteState, message })
     }
 
     /// What a node says of one of its shards.
@@ -71,7 +32,7 @@ impl Client {
         }
     }
 
-    async fn describe(&self, node: NodeId, shard: ShardId) -> Result<RangeDescriptor> {
+    pub(crate) async fn describe(&self, node: NodeId, shard: ShardId) -> Result<RangeDescriptor> {
         let description = self.describe_shard(node, shard).await?;
         descriptor(description).ok_or_else(|| crate::client::unexpected("Describe"))
     }
@@ -89,7 +50,8 @@ impl Client {
 
     /// Drops versions below `safe_ts` that no snapshot at or above it sees, on every shard.
     pub async fn collect_garbage(&self, safe_ts: Timestamp) -> Result<()> {
-        for route in self.ranges().all() {
+        let routes: Vec<_> = self.ranges().all().cloned().collect();
+        for route in &routes {
             let body = request::Body::CollectGarbage(kv::CollectGarbage { safe_ts: safe_ts.0 });
             // A shard that moved meanwhile is visited the next time.
             self.send(route, TxnId::default(), body).await?;
@@ -129,7 +91,9 @@ pub(crate) fn descriptor(description: kv::ShardDescription) -> Option<RangeDescr
         end: span.end,
         epoch: range.epoch,
         replicas: range.replicas,
-        state: description.state,
+        state: "active".to_owned(),
+        automatic: range.automatic,
+        read_only: range.read_only,
         learners: description.learners,
         leader: description.leader_node,
         ..RangeDescriptor::default()

@@ -236,7 +236,7 @@ impl Client {
         self.routed(route, answer.ok_or_else(|| Error::Internal("an empty answer".to_owned()))?)
     }
 
-    fn routed(&self, route: &Route, answer: response::Body) -> Result<Routed<response::Body>> {
+    pub(crate) fn routed(&self, route: &Route, answer: response::Body) -> Result<Routed<response::Body>> {
         let Some(kind) = failure_of(&answer) else { return Ok(Routed::Done(answer)) };
         match Stale::of(route, &kind) {
             Some(stale) => {

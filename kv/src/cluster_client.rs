@@ -1,6 +1,6 @@
 //! Looking after the cluster: nodes, placement, cluster settings.
 
-use proto::meta::{Job, Nodes, PutReplication, RangeDescriptor, SetNodeState, Setting};
+use proto::meta::{Event, Job, Nodes, Order, PinBorders, PutReplication, RangeDescriptor, SetNodeState, Setting};
 
 use crate::{BoxFuture, Result};
 
@@ -9,7 +9,7 @@ pub trait ClusterClient: Send + Sync {
     /// Every node, with what is known of it.
     fn nodes(&self) -> BoxFuture<'_, Result<Nodes>>;
 
-    /// The range map sorted by start key, with the leaders last heard of.
+    /// The range map sorted by start key, with the leaders and loads last heard of.
     fn range_reports(&self) -> BoxFuture<'_, Result<Vec<RangeDescriptor>>>;
 
     /// Changes of placement under way or ended not long ago.
@@ -24,6 +24,18 @@ pub trait ClusterClient: Send + Sync {
     /// Drains or decommissions a node, or takes it back.
     fn set_node_state(&self, set: SetNodeState) -> BoxFuture<'_, Result<()>>;
 
-    /// Sets the replication factor of the ranges in a span.
+    /// Sets the replication factor and placement rule of the ranges in a span.
     fn put_replication(&self, put: PutReplication) -> BoxFuture<'_, Result<()>>;
+
+    /// Pins borders between shards, or lets them be merged away.
+    fn pin_borders(&self, pin: PinBorders) -> BoxFuture<'_, Result<()>>;
+
+    /// Gives placement an order; answers the number of the job that it has started, if any.
+    fn order(&self, order: Order) -> BoxFuture<'_, Result<u64>>;
+
+    /// What placement would do from now on, if nothing changed.
+    fn plan(&self) -> BoxFuture<'_, Result<Vec<Job>>>;
+
+    /// The latest changes of placement, the oldest first.
+    fn events(&self) -> BoxFuture<'_, Result<Vec<Event>>>;
 }

@@ -126,6 +126,7 @@ async fn send(client: &Client, txn: TxnId, part: Part) -> Result<Sent> {
             Ok(Routed::Done(response::Body::Commit(done))) => {
                 sent.loaded_at = sent.loaded_at.max(Timestamp(done.commit_ts));
                 sent.loaded.push(part.entries);
+                attempts = Attempts::default();
             }
             Ok(Routed::Done(_)) => return Err(unexpected("Load")),
             Ok(Routed::Stale(stale)) => {

@@ -1,6 +1,9 @@
 //! What the client needs of the meta group.
 
-use proto::{CatalogVersion, ClusterVersion, Timestamp, meta::RangeDescriptor};
+use proto::{
+    CatalogVersion, ClusterVersion, Timestamp,
+    meta::{RangeDescriptor, Ranges},
+};
 
 use crate::{BoxFuture, ClusterClient, Result};
 
@@ -29,8 +32,8 @@ pub trait MetaClient: Send + Sync {
     /// Raises the catalog version before a DDL commit and answers the new one.
     fn bump_catalog(&self) -> BoxFuture<'_, Result<CatalogVersion>>;
 
-    /// The whole range map, sorted by start key, without gaps.
-    fn ranges(&self) -> BoxFuture<'_, Result<Vec<RangeDescriptor>>>;
+    /// The ranges that have changed after a version of the map, sorted by start key. After version 0 that is all of them.
+    fn ranges_since(&self, version: u64) -> BoxFuture<'_, Result<Ranges>>;
 
     /// Replaces the ranges that these cover.
     fn put_ranges(&self, ranges: Vec<RangeDescriptor>) -> BoxFuture<'_, Result<()>>;

@@ -3,9 +3,11 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use futures::future::join_all;
 use proto::{
-    NodeId, ShardId, TxnId,
+    NodeId, ShardId, SqlState, TxnId,
     kv::{self, request, response},
+    meta::RangeDescriptor,
 };
 use tokio::time::Instant;
 
@@ -22,10 +24,19 @@ const CATCH_UP_CHECK: Duration = Duration::from_millis(20);
 /// Longest time without any progress of a learner.
 const CATCH_UP_STALL_MAX: Duration = Duration::from_secs(60);
 
+/// Hears how many bytes of a move are copied, and of how many.
+pub type CopyProgress<'a> = dyn Fn(u64, u64) + Sync + 'a;
+
 impl Client {
     /// Makes these nodes the voters of a shard: brings up replicas where there are none, and removes those on other nodes
-    /// that can be reached. Fails with the first step before that does; what was done stays.
-    pub async fn place_replicas(&self, shard: ShardId, voters: &BTreeSet<u64>) -> Result<()> {
+    /// that can be reached. Fails with the first step before that does; what was done stays. `progress` hears how many bytes
+    /// are copied, and of how many.
+    pub async fn place_replicas(
+        &self,
+        shard: ShardId,
+        voters: &BTreeSet<u64>,
+        progress: &CopyProgress<'_>,
+    ) -> Result<()> {
         let before = self.shard_at_leader(shard).await?;
         let range = before.range.clone().unwrap_or_default();
         let present: BTreeSet<u64> = range.replicas.iter().copied().collect();
@@ -34,8 +45,11 @@ impl Client {
             self.create_replica(NodeId(*node), range.clone()).await?;
         }
         if !fresh.is_empty() {
-            self.change_members(shard, kv::ChangeMembers { learners: fresh.clone(), ..Default::default() }).await?;
-            self.catch_up(shard, &fresh).await?;
+            let add = kv::ChangeMembers { learners: fresh.clone(), learners_epoch: range.epoch, ..Default::default() };
+            self.change_members(shard, add).await?;
+            // So that the next meta leader can resume the move.
+            self.publish(shard).await?;
+            self.catch_up(shard, &fresh, progress).await?;
         }
         self.lead_within(shard, voters).await?;
         let all = voters.iter().copied().collect();
@@ -96,8 +110,8 @@ impl Client {
         }
     }
 
-    async fn route_of(&self, shard: ShardId) -> Result<Route> {
-        let find = || self.ranges().all().iter().find(|route| route.shard == shard).cloned();
+    pub(crate) async fn route_of(&self, shard: ShardId) -> Result<Route> {
+        let find = || self.ranges().all().find(|route| route.shard == shard).cloned();
         if let Some(route) = find() {
             return Ok(route);
         }
@@ -105,7 +119,7 @@ impl Client {
         find().ok_or_else(|| Error::Unavailable { reason: format!("there is no {shard}") })
     }
 
-    async fn to_leader(&self, shard: ShardId, body: request::Body) -> Result<response::Body> {
+    pub(crate) async fn to_leader(&self, shard: ShardId, body: request::Body) -> Result<response::Body> {
         let mut attempts = Attempts::default();
         loop {
             let route = self.route_of(shard).await?;
@@ -130,15 +144,15 @@ impl Client {
         self.to_node(node, shard, request::Body::DeleteReplica(kv::DeleteReplica {})).await
     }
 
-    async fn to_node(&self, node: NodeId, shard: ShardId, body: request::Body) -> Result<()> {
+    pub(crate) async fn to_node(&self, node: NodeId, shard: ShardId, body: request::Body) -> Result<()> {
         let header = kv::Header { shard: shard.0, ..kv::Header::default() };
         let answer = self.exchange(node, header, body).await.ok_or_else(|| unexpected("a placement"))?;
         failure_of(&answer).map_or(Ok(()), |kind| Err(Error::from_failure(kind)))
     }
 
     /// Waits until learners have nearly all of the log.
-    async fn catch_up(&self, shard: ShardId, learners: &[u64]) -> Result<()> {
-        let (mut best, mut since) = (0, Instant::now());
+    async fn catch_up(&self, shard: ShardId, learners: &[u64], progress: &CopyProgress<'_>) -> Result<()> {
+        let (mut seen, mut since) = ((0, 0), Instant::now());
         loop {
             let leader = self.shard_at_leader(shard).await?;
             let of = |node: &u64| leader.progress.iter().find(|progress| progress.node == *node);
@@ -147,14 +161,27 @@ impl Client {
             if least > 0 && least + CATCH_UP_ENTRIES >= leader.committed_index {
                 return Ok(());
             }
-            if least > best {
-                (best, since) = (least, Instant::now());
+            let (fetched, bytes) = self.snapshot_progress(shard, learners).await;
+            if bytes > 0 {
+                progress(fetched, bytes);
+            }
+            if (least, fetched) != seen {
+                (seen, since) = ((least, fetched), Instant::now());
             } else if since.elapsed() > CATCH_UP_STALL_MAX {
                 let reason = format!("a new replica of {shard} does not catch up");
                 return Err(Error::Unavailable { reason });
             }
             tokio::time::sleep(CATCH_UP_CHECK).await;
         }
+    }
+
+    /// The bytes that nodes have fetched of the snapshots that they are receiving, and the size of these.
+    async fn snapshot_progress(&self, shard: ShardId, nodes: &[u64]) -> (u64, u64) {
+        let described = join_all(nodes.iter().map(|node| self.describe_shard(NodeId(*node), shard))).await;
+        let sum = |(fetched, bytes), replica: kv::ShardDescription| {
+            (fetched + replica.snapshot_fetched_bytes, bytes + replica.snapshot_bytes)
+        };
+        described.into_iter().flatten().fold((0, 0), sum)
     }
 
     /// Sees to it that one of these nodes leads: a leader cannot leave its group.
@@ -164,7 +191,9 @@ impl Client {
             return Ok(());
         }
         let present: BTreeSet<u64> = leader.range.unwrap_or_default().replicas.into_iter().collect();
-        let stays = present.intersection(voters).next().copied();
+        // A voter that lags or is down cannot take over.
+        let matched = |node: &u64| leader.progress.iter().find(|of| of.node == *node).map(|of| of.matched);
+        let stays = present.intersection(voters).copied().max_by_key(matched);
         let to = match stays.or_else(|| voters.first().copied()) {
             Some(to) => to,
             None => return Err(Error::Internal("a shard without voters".to_owned())),
@@ -176,16 +205,18 @@ impl Client {
         self.place_leader(shard, NodeId(to)).await
     }
 
-    /// Tells meta where the replicas are.
-    async fn publish(&self, shard: ShardId) -> Result<()> {
-        let route = self.route_of(shard).await?;
+    /// Tells meta a shard's range and replicas.
+    pub(crate) async fn publish(&self, shard: ShardId) -> Result<()> {
         let description = self.shard_at_leader(shard).await?;
-        let range = crate::admin::descriptor(description).ok_or_else(|| unexpected("Describe"))?;
-        if (&range.start, &range.end) != (&route.start, &route.end) {
-            // Cut meanwhile; whoever cut it tells meta, with the replicas as they are then.
-            return self.refresh_ranges().await;
-        }
-        self.meta().put_ranges(vec![range]).await?;
+        self.put_ranges(vec![crate::admin::descriptor(description).ok_or_else(|| unexpected("Describe"))?]).await?;
         self.refresh_ranges().await
+    }
+
+    /// Meta refuses ranges that leave a gap, because one of them was split meanwhile. Heartbeats then bring all parts.
+    pub(crate) async fn put_ranges(&self, ranges: Vec<RangeDescriptor>) -> Result<()> {
+        match self.meta().put_ranges(ranges).await {
+            Err(Error::Refused { state: SqlState::ObjectNotInPrerequisiteState, .. }) => Ok(()),
+            put => put,
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proto::{NodeId, ShardId, kv::failure::Kind};
+use proto::{NodeId, kv::failure::Kind};
 use tokio::time::Instant;
 
 use crate::{Client, Error, Result, Route};
@@ -100,12 +100,8 @@ impl Client {
             }
             _ => return,
         };
-        self.note_leader(route.shard, route.node, leader);
-    }
-
-    fn note_leader(&self, shard: ShardId, before: NodeId, leader: NodeId) {
-        if before != leader {
-            self.inner.router.note_leader(shard, before, leader);
+        if route.node != leader {
+            self.inner.router.note_leader(route, leader);
         }
     }
 }

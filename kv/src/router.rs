@@ -1,16 +1,20 @@
 //! The cached range map: which shard and node a key belongs to.
 //!
-//! The cache may be old. A shard that no longer holds a key answers with a stale epoch, whereupon the map is read
-//! again and the request grouped anew. A replica that does not lead says who does, and only that is noted. Loading the map is one atomic read, so routing costs a binary search.
+//! The cache may be old. A shard that no longer holds a key answers with a stale epoch, whereupon the changes of the map are
+//! read and the request is grouped anew. A replica that does not lead says who does, and only that is noted. Loading the map is
+//! one atomic read, so routing costs a binary search.
 
 use std::sync::Arc;
 
-use ahash::AHashMap;
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use proto::{Epoch, NodeId, ShardId, kv::Span, meta::RangeDescriptor};
+use proto::{
+    Epoch, NodeId, ShardId,
+    kv::Span,
+    meta::{RangeDescriptor, Ranges},
+};
 
-use crate::{Error, MetaClient, Result};
+use crate::{Error, MetaClient, Result, Tile, Tiling};
 
 /// Where one contiguous key range lives.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +31,22 @@ pub struct Route {
     pub node: NodeId,
     /// The nodes that have a replica.
     pub replicas: Arc<[NodeId]>,
+    /// The nodes with a replica that does not vote.
+    pub learners: Option<Arc<[NodeId]>>,
+    /// Whether the border at its start may be merged away.
+    pub automatic: bool,
+    /// Whether it has a replication factor or a placement rule of its own.
+    pub is_placed: bool,
+}
+
+impl Tile for Route {
+    fn start(&self) -> &Bytes {
+        &self.start
+    }
+
+    fn end(&self) -> &Bytes {
+        &self.end
+    }
 }
 
 impl Route {
@@ -62,85 +82,73 @@ impl Route {
 /// The range map: sorted by start, without gaps, from the empty key to the end of the key space.
 #[derive(Clone, Debug, Default)]
 pub struct RangeMap {
-    routes: Vec<Route>,
+    routes: Tiling<Route>,
+    version: u64,
 }
 
 impl RangeMap {
     /// Checks and takes over meta's range map.
     pub fn new(ranges: Vec<RangeDescriptor>) -> Result<Self> {
-        let mut expected = Bytes::new();
-        let mut routes = Vec::with_capacity(ranges.len());
-        let count = ranges.len();
-        for (i, range) in ranges.into_iter().enumerate() {
-            let last = i + 1 == count;
-            if range.start != expected || range.end.is_empty() != last {
-                return Err(Error::Internal("the range map has a gap or an overlap".to_owned()));
-            }
-            expected = range.end.clone();
-            routes.push(route_of(range));
+        Self::default().with_changes(&Ranges { version: 0, ranges })
+    }
+
+    /// The map with what has changed since its version. What it knows of leaders stays.
+    fn with_changes(&self, changes: &Ranges) -> Result<Self> {
+        let mut routes = self.routes.clone();
+        for range in &changes.ranges {
+            let known = self.routes.at(&range.start).filter(|known| known.shard.0 == range.shard);
+            routes.lay(route_of(range, known.map(|known| known.node)));
         }
-        if routes.is_empty() {
-            return Err(Error::Internal("the range map is empty".to_owned()));
+        let is_ordered = changes.ranges.is_sorted_by(|one, next| !one.end.is_empty() && one.end <= next.start);
+        if routes.is_empty() || !is_ordered || !changes.ranges.iter().all(|range| routes.is_seamless_at(&range.start)) {
+            return Err(Error::Internal("the range map has a gap or an overlap".to_owned()));
         }
-        Ok(Self { routes })
+        Ok(Self { routes, version: changes.version })
     }
 
     /// The route of a key.
     pub fn route(&self, key: &[u8]) -> &Route {
-        let after = self.routes.partition_point(|route| &route.start[..] <= key);
-        &self.routes[after - 1]
+        self.routes.at(key).expect("the map begins with the empty key")
     }
 
     /// The route of the key at which a scan of the span begins.
     pub(crate) fn first_route(&self, span: &Span, reverse: bool) -> &Route {
-        if !reverse {
-            return self.route(&span.start);
+        match reverse {
+            true => self.routes.before(&span.end).expect("the map begins with the empty key"),
+            false => self.route(&span.start),
         }
-        let after = self.routes.partition_point(|route| span.end.is_empty() || route.start < span.end);
-        &self.routes[after - 1]
     }
 
     /// Routes that meet the span, in key order, each with its part of the span.
     pub fn routes(&self, span: &Span) -> Vec<(Route, Span)> {
-        let first = self.routes.partition_point(|route| route.start <= span.start) - 1;
-        self.routes[first..]
-            .iter()
-            .take_while(|route| span.end.is_empty() || route.start < span.end)
-            .filter_map(|route| Some((route.clone(), route.clip(span)?)))
-            .collect()
+        self.within(&span.start, &span.end).filter_map(|route| Some((route.clone(), route.clip(span)?))).collect()
     }
 
-    /// The same map with what another one knows of leaders.
-    fn with_leaders_of(mut self, known: &Self) -> Self {
-        let leaders: AHashMap<ShardId, NodeId> = known.routes.iter().map(|route| (route.shard, route.node)).collect();
-        for route in &mut self.routes {
-            if let Some(leader) = leaders.get(&route.shard).filter(|leader| route.replicas.contains(leader)) {
-                route.node = *leader;
-            }
-        }
-        self
+    /// The routes that have keys from `start` up to `end`.
+    pub fn within<'a>(&'a self, start: &'a [u8], end: &'a [u8]) -> impl Iterator<Item = &'a Route> {
+        self.routes.overlapping(start, end)
     }
 
     /// Every route in key order.
-    pub fn all(&self) -> &[Route] {
-        &self.routes
+    pub fn all(&self) -> impl Iterator<Item = &Route> {
+        self.routes.iter()
     }
 }
 
-fn route_of(range: RangeDescriptor) -> Route {
-    let replicas: Arc<[NodeId]> = range.replicas.iter().copied().map(NodeId).collect();
+fn route_of(range: &RangeDescriptor, leader: Option<NodeId>) -> Route {
+    let nodes = |ids: &[u64]| -> Arc<[NodeId]> { ids.iter().copied().map(NodeId).collect() };
+    let replicas = nodes(&range.replicas);
+    let node = leader.into_iter().chain([NodeId(range.leader)]).find(|node| replicas.contains(node));
     Route {
-        start: range.start,
-        end: range.end,
+        start: range.start.clone(),
+        end: range.end.clone(),
         shard: ShardId(range.shard),
         epoch: Epoch(range.epoch),
-        node: replicas
-            .iter()
-            .copied()
-            .find(|node| node.0 == range.leader)
-            .or(replicas.first().copied())
-            .unwrap_or_default(),
+        node: node.or(replicas.first().copied()).unwrap_or_default(),
         replicas,
+        learners: (!range.learners.is_empty()).then(|| nodes(&range.learners)),
+        automatic: range.automatic,
+        is_placed: range.replication_factor != 0 || range.rule.is_some(),
     }
 }
 
@@ -152,7 +160,7 @@ pub(crate) struct Router {
 impl Router {
     /// Reads the range map for the first time.
     pub(crate) async fn open(meta: &dyn MetaClient) -> Result<Self> {
-        let map = RangeMap::new(meta.ranges().await?)?;
+        let map = RangeMap::default().with_changes(&meta.ranges_since(0).await?)?;
         Ok(Self { map: ArcSwap::from_pointee(map) })
     }
 
@@ -161,18 +169,29 @@ impl Router {
     }
 
     pub(crate) async fn refresh(&self, meta: &dyn MetaClient) -> Result<()> {
-        let map = RangeMap::new(meta.ranges().await?)?;
-        self.map.rcu(|known| map.clone().with_leaders_of(known));
-        Ok(())
+        let version = self.map().version;
+        let changes = meta.ranges_since(version).await?;
+        let mut outcome = Ok(());
+        self.map.rcu(|known| match (changes.version > known.version).then(|| known.with_changes(&changes)) {
+            Some(Ok(map)) => Arc::new(map),
+            Some(Err(error)) => {
+                outcome = Err(error);
+                Arc::clone(known)
+            }
+            None => Arc::clone(known),
+        });
+        outcome
     }
 
-    /// Notes a shard's leader, unless somebody found another one since `before` was asked.
-    pub(crate) fn note_leader(&self, shard: ShardId, before: NodeId, leader: NodeId) {
+    /// Notes a shard's leader, unless somebody found another one since the route was taken.
+    pub(crate) fn note_leader(&self, asked: &Route, leader: NodeId) {
         self.map.rcu(|known| {
-            let outdated = |route: &Route| route.shard == shard && route.node == before;
-            let Some(position) = known.routes.iter().position(outdated) else { return Arc::clone(known) };
+            let route = known.route(&asked.start);
+            if (route.shard, route.node) != (asked.shard, asked.node) {
+                return Arc::clone(known);
+            }
             let mut map = RangeMap::clone(known);
-            map.routes[position].node = leader;
+            map.routes.lay(Route { node: leader, ..route.clone() });
             Arc::new(map)
         });
     }

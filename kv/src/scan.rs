@@ -30,6 +30,13 @@ pub struct Scanner {
     _pin: Option<SnapshotPin>,
 }
 
+impl Scanner {
+    /// The snapshot that it reads.
+    pub fn timestamp(&self) -> proto::Timestamp {
+        proto::Timestamp(self.read_ts)
+    }
+}
+
 /// A row of a scan.
 pub type KeyValue = (Bytes, Bytes);
 

@@ -1,11 +1,11 @@
 //! What nodes ask of the meta group, answered by one of its members.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use proto::{
     Timestamp,
     meta::{
-        Answer, Call, Empty, HeartbeatAnswer, Jobs, Joined, Node, NodeHeartbeat, NodeReport, NodeState, Nodes,
+        Answer, Call, Empty, Events, HeartbeatAnswer, Jobs, Joined, Node, NodeHeartbeat, NodeReport, NodeState, Nodes,
         NotLeader, Ranges, ReadRanges, Refused, ReportSafePoint, Setting, Settings, TakeTimestamps, Timestamps,
         answer::Body, call, command,
     },
@@ -15,6 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{
     Error, Meta,
     oracle::COUNT_MAX,
+    placement::{max_bytes, move_rate},
     state::{Counter, State},
 };
 
@@ -68,6 +69,10 @@ impl Meta {
                 let now_ms = self.inner.clock.uptime_ms();
                 Ok(Body::Waits(self.inner.registry.lock().detector.report(now_ms, report)))
             }
+            call::Body::PinBorders(pin) => self.propose(command::Body::PinBorders(pin)).await.map(done),
+            call::Body::Events(_) => Ok(Body::Events(Events { events: self.inner.shared.read(State::events) })),
+            call::Body::Order(order) => self.inner.orders.submit(order).await.map(Body::First),
+            call::Body::Plan(_) => Ok(Body::Jobs(Jobs { jobs: self.forecast() })),
             call::Body::Jobs(_) => Ok(Body::Jobs(Jobs { jobs: self.inner.jobs.lock().list() })),
         }
     }
@@ -87,10 +92,11 @@ impl Meta {
             let waits = read.wait_ms > 0 && table.version() <= read.known_version;
             // Waiting ends with the time or the member.
             if !waits || !matches!(timeout_at(deadline, changes.changed()).await, Ok(Ok(()))) {
-                return Ok(Ranges {
-                    version: table.version(),
-                    ranges: self.with_leaders(table.since(read.known_version)),
-                });
+                let mut ranges = self.with_leaders(table.since(read.known_version));
+                if read.report {
+                    self.add_loads_and_states(&mut ranges);
+                }
+                return Ok(Ranges { version: table.version(), ranges });
             }
             if !read.any_member {
                 self.check_leads()?;
@@ -146,6 +152,8 @@ impl Meta {
             safe_point: state[Counter::SafePoint],
             cluster_version: state.cluster_version().0,
             join_token,
+            shard_max_bytes: max_bytes(state).unwrap_or(0),
+            shard_move_rate: move_rate(state),
         }))
     }
 
@@ -167,13 +175,26 @@ impl Meta {
         let now_ms = self.inner.clock.uptime_ms();
         let state = self.inner.shared.read(State::clone);
         let registry = self.inner.registry.lock();
+        let mut reports: BTreeMap<u64, NodeReport> = BTreeMap::new();
+        for range in state.ranges.iter() {
+            let bytes = registry.loads.of(range.shard).map_or(0, |load| load.bytes);
+            for node in &range.replicas {
+                let report = reports.entry(*node).or_default();
+                report.voters += 1;
+                report.bytes += bytes;
+            }
+            registry
+                .leader_of(range.shard)
+                .into_iter()
+                .for_each(|leader| reports.entry(leader).or_default().leads += 1);
+        }
         let report = |node: &Node| NodeReport {
             silent_ms: registry.silent_ms(node.id, now_ms),
             live: registry.is_live(node.id, now_ms),
             statistics: registry.statistics(node.id),
-            voters: state.ranges.iter().filter(|range| range.replicas.contains(&node.id)).count() as u64,
-            leads: state.ranges.iter().filter(|range| registry.leader_of(range.shard) == Some(node.id)).count() as u64,
+            failure: registry.failure(node.id).unwrap_or_default().to_owned(),
             node: Some(node.clone()),
+            ..reports.remove(&node.id).unwrap_or_default()
         };
         Nodes {
             version: state[Counter::NodesVersion],

@@ -2,10 +2,16 @@
 
 use std::sync::Arc;
 
-use proto::meta::{Bootstrap, Command, Node, NodeState, PutReplication, SetNodeState, Setting, command};
+use proto::meta::{
+    Bootstrap, Command, Event, Node, NodeState, PutReplication, RangeDescriptor, SetNodeState, Setting, command,
+};
 
 use crate::{
-    placement::factor::{REPLICATION_FACTOR, cluster_factor, counts, parse},
+    placement::{
+        Rule,
+        factor::{REPLICATION_FACTOR, cluster_factor, parse, voters},
+        parse_locality,
+    },
     ranges::RangeTable,
     state::{Counter, State},
     upgrade,
@@ -15,6 +21,9 @@ use crate::{
 const SETTING_NAME_BYTES_MAX: usize = 256;
 /// Longest value of a setting. The state is in memory everywhere.
 const SETTING_VALUE_BYTES_MAX: usize = 64 << 10;
+
+/// Events that are kept.
+const EVENTS_MAX: usize = 2000;
 
 /// Carries out the command at `index` of the log and answers its number; a refused one says why and changes nothing.
 pub(crate) fn change(state: &mut State, index: u64, command: Command) -> Result<u64, String> {
@@ -31,6 +40,12 @@ pub(crate) fn change(state: &mut State, index: u64, command: Command) -> Result<
             Ok(0)
         }
         command::Body::PutReplication(put) => put_replication(state, index, &put),
+        command::Body::PinBorders(pin) => {
+            state.ranges.pin(&pin, index);
+            state[Counter::RangesVersion] = state.ranges.version();
+            Ok(0)
+        }
+        command::Body::PutEvents(put) => Ok(put_events(state, put.events)),
         command::Body::PutSetting(setting) => put_setting(state, index, setting),
         command::Body::PutNode(node) => put_node(state, index, node),
         command::Body::Join(node) => join(state, index, node),
@@ -60,7 +75,7 @@ fn begin(state: &mut State, index: u64, bootstrap: Bootstrap) -> Result<u64, Str
     }
     state[Counter::NextShard] = bootstrap.ranges.iter().map(|range| range.shard).max().unwrap_or(0) + 1;
     state[Counter::RangesVersion] = index;
-    let brought = bootstrap.ranges.into_iter().map(|range| proto::meta::RangeDescriptor { version: index, ..range });
+    let brought = bootstrap.ranges.into_iter().map(|range| RangeDescriptor { version: index, ..range });
     state.ranges = RangeTable::restore(brought, index);
     Ok(0)
 }
@@ -92,9 +107,29 @@ fn put_replication(state: &mut State, index: u64, put: &PutReplication) -> Resul
     if put.replication_factor != 0 {
         enough(parse(&put.replication_factor.to_string())?, state.members())?;
     }
-    state.ranges.put_replication(&put.start, &put.end, put.replication_factor, index);
+    if let Some(rule) = &put.rule {
+        let setting = state.settings.get(REPLICATION_FACTOR).map(String::as_str);
+        let factor = Some(put.replication_factor).filter(|factor| *factor != 0);
+        let wanted = voters(factor.unwrap_or(cluster_factor(setting, state.members())), state.members());
+        let localities: Vec<Vec<String>> = state.member_localities().into_values().map(parse_locality).collect();
+        Rule::from(rule).check(&localities, wanted)?;
+    }
+    state.ranges.put_replication(put, index);
     state[Counter::RangesVersion] = state.ranges.version();
     Ok(0)
+}
+
+fn put_events(state: &mut State, new: Vec<Event>) -> u64 {
+    let events = Arc::make_mut(&mut state.events);
+    let mut id = events.last_key_value().map_or(0, |(id, _)| *id);
+    for event in new {
+        id += 1;
+        events.insert(id, Arc::new(Event { id, ..event }));
+    }
+    while events.len() > EVENTS_MAX {
+        events.pop_first();
+    }
+    id
 }
 
 fn enough(factor: u32, members: usize) -> Result<(), String> {
@@ -141,37 +176,48 @@ fn join(state: &mut State, index: u64, mut node: Node) -> Result<u64, String> {
         node.id = known.id;
         return put_node(state, index, node.clone()).map(|_| node.id);
     }
+    let of_node = if node.volume_of == 0 { Some(NodeState::Active) } else { state.node_state(node.volume_of) };
+    let of_node = of_node.filter(|state| *state != NodeState::Gone);
+    node.set_state(of_node.ok_or_else(|| format!("node {} is not a member, and gets no volume", node.volume_of))?);
     node.id = state[Counter::NextNode];
-    node.set_state(NodeState::Active);
     let id = node.id;
     insert_node(state, index, node);
     Ok(id)
 }
 
+/// Changes the state of a volume, or of a node: of those of its volumes that were not changed on their own.
 fn set_node_state(state: &mut State, index: u64, set: SetNodeState) -> Result<u64, String> {
-    let id = set.node;
-    let known = state.nodes.get(&id).ok_or_else(|| format!("there is no node {id}"))?;
+    let (id, what) = (set.node, if set.is_volume { "volume" } else { "node" });
+    let present = if set.is_volume { state.nodes.get(&id).map(Node::state) } else { state.node_state(id) };
+    let present = present.ok_or_else(|| format!("there is no {what} {id}"))?;
     let wanted = NodeState::try_from(set.state).map_err(|_| "an unknown node state")?;
-    if known.state() == wanted {
+    if present == wanted {
         return Ok(0);
     }
-    if known.state() == NodeState::Gone {
-        return Err(format!("node {id} was decommissioned"));
+    if present == NodeState::Gone {
+        return Err(format!("{what} {id} was decommissioned"));
     }
-    if counts(known.state()) && !counts(wanted) {
+    let is_meant = |volume: &&Node| match set.is_volume {
+        true => volume.id == id,
+        false => volume.owner() == id && (volume.state() == present || volume.state() < wanted),
+    };
+    let mut changed = state.clone();
+    for volume in state.nodes.values().filter(is_meant) {
+        let hosts =
+            |range: &RangeDescriptor| range.replicas.contains(&volume.id) || range.learners.contains(&volume.id);
+        if wanted == NodeState::Gone && state.ranges.iter().any(|range| hosts(range)) {
+            return Err(format!("{what} {id} still has replicas"));
+        }
+        insert_node(&mut changed, index, Node { state: wanted.into(), ..volume.clone() });
+    }
+    if changed.members() < state.members() {
         let factors = state.ranges.iter().map(|range| range.replication_factor);
         let setting = state.settings.get(REPLICATION_FACTOR).map(String::as_str);
         let factor = factors.max().unwrap_or(0).max(cluster_factor(setting, state.members()));
-        enough(factor, state.members() - 1)
-            .map_err(|_| format!("without node {id} there are too few nodes for a replication factor of {factor}"))?;
+        enough(factor, changed.members())
+            .map_err(|_| format!("without {what} {id} there are too few nodes for a replication factor of {factor}"))?;
     }
-    let hosts = |range: &proto::meta::RangeDescriptor| range.replicas.contains(&id) || range.learners.contains(&id);
-    if wanted == NodeState::Gone && state.ranges.iter().any(|range| hosts(range)) {
-        return Err(format!("node {id} still has replicas"));
-    }
-    let mut node = known.clone();
-    node.set_state(wanted);
-    insert_node(state, index, node);
+    *state = changed;
     Ok(0)
 }
 

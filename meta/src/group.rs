@@ -15,7 +15,7 @@ use crate::{
     machine::{Machine, Shared, decode_outcome},
     oracle::Oracle,
     pace::Pace,
-    placement::Jobs,
+    placement::{Jobs, Orders},
     ranges::RangeTable,
     records::erase,
     registry::Registry,
@@ -54,6 +54,9 @@ pub enum Error {
     /// What was asked makes no sense in the present state; nothing changed.
     #[error("{0}")]
     Refused(String),
+    /// The same, with a more specific SQLSTATE.
+    #[error("{1}")]
+    Invalid(SqlState, String),
 }
 
 impl Error {
@@ -63,6 +66,7 @@ impl Error {
             Self::NotLeader { .. } => SqlState::CannotConnectNow,
             Self::Raft(error) => SqlState::from_code(error.sqlstate()).unwrap_or(SqlState::SystemError),
             Self::Fatal(_) => SqlState::SystemError,
+            Self::Invalid(state, _) => *state,
             Self::Refused(_) => SqlState::ObjectNotInPrerequisiteState,
         }
     }
@@ -93,6 +97,7 @@ pub(crate) struct Inner {
     pub(crate) signals: Arc<WindowSignals>,
     pub(crate) registry: Mutex<Registry>,
     pub(crate) jobs: Mutex<Jobs>,
+    pub(crate) orders: Orders,
 }
 
 impl Inner {
@@ -163,8 +168,8 @@ impl Meta {
     fn over(group: Arc<dyn Replicated>, shared: Arc<Shared>, clock: Arc<dyn Clock>) -> Self {
         let oracle = Oracle::new(Timestamp(shared.read(|state| state[Counter::Window])));
         let pace = Pace::new(Arc::clone(&clock), oracle.last());
-        let (serving, signals, registry, jobs) = Default::default();
-        let inner = Arc::new(Inner { group, shared, clock, oracle, pace, serving, signals, registry, jobs });
+        let (serving, signals, registry, jobs, orders) = Default::default();
+        let inner = Arc::new(Inner { group, shared, clock, oracle, pace, serving, signals, registry, jobs, orders });
         tokio::spawn(keep_window(Arc::downgrade(&inner)));
         Self { inner }
     }

@@ -10,6 +10,7 @@ mod call;
 mod commands;
 pub mod deadlock;
 mod group;
+mod loads;
 mod machine;
 pub mod oracle;
 mod pace;

@@ -1,7 +1,7 @@
 //! The range map: sorted, without gap or overlap.
 //!
 //! Held by the meta group's members and, merged from what changed, by everybody who asks them ([`RangeTable::merge`]).
-//! A clone shares the map until one of the two changes.
+//! A clone shares all of the map that neither of the two has changed.
 //!
 //! # Invariants
 //! * After a successful [`RangeTable::put`] the ranges cover the key space.
@@ -9,29 +9,47 @@
 //! * Each record carries the version that brought it, and replaces what it overlaps. So the records above a version,
 //!   laid over the map of that version, make the present map.
 
-use std::{
-    collections::BTreeMap,
-    ops::Bound::{Excluded, Unbounded},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use proto::meta::{RangeDescriptor, Ranges};
+use kv::{Tile, Tiling};
+use proto::meta::{PinBorders, PlacementRule, PutReplication, RangeDescriptor, Ranges};
 
-type Map = BTreeMap<Bytes, Arc<RangeDescriptor>>;
+/// A range as the map holds it.
+#[derive(Clone, Debug, PartialEq)]
+struct Entry(Arc<RangeDescriptor>);
+
+impl Tile for Entry {
+    fn start(&self) -> &Bytes {
+        &self.0.start
+    }
+
+    fn end(&self) -> &Bytes {
+        &self.0.end
+    }
+
+    fn version(&self) -> u64 {
+        self.0.version
+    }
+}
 
 /// A range map and its version.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RangeTable {
-    map: Arc<Map>,
+    map: Tiling<Entry>,
     version: u64,
 }
 
 impl RangeTable {
     /// A map as it was stored.
     pub(crate) fn restore(ranges: impl IntoIterator<Item = RangeDescriptor>, version: u64) -> Self {
-        let map = ranges.into_iter().map(|range| (range.start.clone(), Arc::new(range))).collect();
-        Self { map: Arc::new(map), version }
+        let mut table = Self { map: Tiling::default(), version };
+        ranges.into_iter().for_each(|range| table.lay(range));
+        table
+    }
+
+    fn lay(&mut self, range: RangeDescriptor) {
+        self.map.lay(Entry(Arc::new(range)));
     }
 
     /// Grows with every change.
@@ -51,7 +69,12 @@ impl RangeTable {
 
     /// The ranges in key order.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<RangeDescriptor>> {
-        self.map.values()
+        self.map.iter().map(|entry| &entry.0)
+    }
+
+    /// The range that holds a key.
+    pub(crate) fn at(&self, key: &[u8]) -> Option<&RangeDescriptor> {
+        self.map.at(key).map(|entry| &*entry.0)
     }
 
     /// A copy of the ranges in key order.
@@ -59,118 +82,86 @@ impl RangeTable {
         self.iter().map(|range| RangeDescriptor::clone(range)).collect()
     }
 
-    /// Whether both are the same map in memory, so that nothing can differ.
-    pub(crate) fn same(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.map, &other.map)
-    }
-
-    pub(crate) fn by_start(&self) -> &BTreeMap<Bytes, Arc<RangeDescriptor>> {
-        &self.map
+    /// The ranges that another map does not have in the same form.
+    pub(crate) fn without<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a RangeDescriptor> {
+        let unshared = self.map.unshared(&other.map).map(|entry| &*entry.0);
+        unshared.filter(|range| other.at(&range.start) != Some(*range))
     }
 
     /// The ranges that changed after a version.
     pub fn since(&self, version: u64) -> Vec<RangeDescriptor> {
-        let changed = self.iter().filter(|range| version == 0 || range.version > version);
-        changed.map(|range| RangeDescriptor::clone(range)).collect()
+        match version {
+            0 => self.to_vec(),
+            _ => self.map.since(version).map(|entry| RangeDescriptor::clone(&entry.0)).collect(),
+        }
     }
 
     /// Takes over what a member answered to `since` of the own version.
     pub fn merge(&mut self, answer: Ranges) {
-        if answer.version <= self.version {
-            return;
-        }
-        self.version = answer.version;
-        if answer.ranges.is_empty() {
-            return;
-        }
-        let map = Arc::make_mut(&mut self.map);
-        for range in answer.ranges {
-            lay(map, Arc::new(range));
+        if answer.version > self.version {
+            self.version = answer.version;
+            answer.ranges.into_iter().for_each(|range| self.lay(range));
         }
     }
 
     /// Puts ranges over those they overlap. Records older than what is known are skipped. Refused, without a change, if
     /// the map would get a gap; a map that stays the same keeps its version.
     pub(crate) fn put(&mut self, ranges: Vec<RangeDescriptor>, version: u64) -> Result<(), String> {
-        let news: Vec<RangeDescriptor> = ranges.into_iter().filter_map(|range| self.news(range, version)).collect();
-        if news.is_empty() {
-            return Ok(());
-        }
+        let news: Vec<RangeDescriptor> = ranges.into_iter().filter_map(|range| self.news(range)).collect();
         let borders: Vec<Bytes> = news.iter().map(|range| range.start.clone()).collect();
-        let mut map = Map::clone(&self.map);
-        for range in news {
-            lay(&mut map, Arc::new(range));
-        }
-        if !borders.iter().all(|start| joins(&map, start)) {
+        let mut table = self.clone();
+        table.replace(news, version);
+        if !borders.iter().all(|start| table.map.is_seamless_at(start)) {
             return Err("the range map would get a gap".to_owned());
         }
-        *self = Self { map: Arc::new(map), version };
+        *self = table;
         Ok(())
     }
 
-    /// Sets the replication factor of the ranges inside a span.
-    pub(crate) fn put_replication(&mut self, start: &Bytes, end: &Bytes, factor: u32, version: u64) {
-        let inside = |range: &RangeDescriptor| {
-            range.start >= start && (end.is_empty() || (!range.end.is_empty() && range.end <= end))
-        };
-        let other = |range: &&Arc<RangeDescriptor>| inside(range) && range.replication_factor != factor;
-        let changed: Vec<Arc<RangeDescriptor>> = self.iter().filter(other).cloned().collect();
-        if changed.is_empty() {
-            return;
+    fn replace(&mut self, ranges: Vec<RangeDescriptor>, version: u64) {
+        for range in ranges {
+            self.lay(RangeDescriptor { version, ..range });
+            self.version = version;
         }
-        let map = Arc::make_mut(&mut self.map);
-        for range in changed {
-            let range = RangeDescriptor { replication_factor: factor, version, ..RangeDescriptor::clone(&range) };
-            map.insert(range.start.clone(), Arc::new(range));
-        }
-        self.version = version;
     }
 
-    /// The record as it is to be put; `None` if it is old or says nothing new.
-    fn news(&self, mut range: RangeDescriptor, version: u64) -> Option<RangeDescriptor> {
-        if overlapped(&self.map, &range).any(|known| known.epoch > range.epoch) {
+    /// Sets the replication factor and the rule of the ranges inside a span.
+    pub(crate) fn put_replication(&mut self, put: &PutReplication, version: u64) {
+        let inside = |range: &&RangeDescriptor| {
+            range.start >= put.start && (put.end.is_empty() || (!range.end.is_empty() && range.end <= put.end))
+        };
+        let (replication_factor, rule) = (put.replication_factor, put.rule.clone());
+        let rule = rule.filter(|rule| *rule != PlacementRule::default());
+        let ranges = self.map.overlapping(&put.start, &put.end).map(|entry| &*entry.0).filter(inside);
+        let other = ranges.filter(|range| range.replication_factor != replication_factor || range.rule != rule);
+        let changed = other.map(|range| RangeDescriptor { replication_factor, rule: rule.clone(), ..range.clone() });
+        self.replace(changed.collect(), version);
+    }
+
+    /// Pins borders, or lets them be merged away.
+    pub(crate) fn pin(&mut self, pin: &PinBorders, version: u64) {
+        let starting = pin.keys.iter().filter_map(|key| self.at(key).filter(|range| range.start == *key));
+        let other = starting.filter(|range| range.automatic == pin.pinned);
+        let changed = other.map(|range| RangeDescriptor { automatic: !pin.pinned, ..range.clone() });
+        self.replace(changed.collect(), version);
+    }
+
+    /// The record as it is to be put; `None` if it is old or says nothing new. What only the map knows is inherited.
+    fn news(&self, mut range: RangeDescriptor) -> Option<RangeDescriptor> {
+        if self.map.overlapping(&range.start, &range.end).any(|known| known.0.epoch > range.epoch) {
             return None;
         }
-        let before = self.map.range(..=range.start.clone()).next_back().map(|(_, known)| known);
-        if let Some(known) = before {
-            range.version = known.version;
-            if range.replication_factor == 0 {
-                range.replication_factor = known.replication_factor;
-            }
-            if **known == range {
-                return None;
-            }
+        let Some(known) = self.at(&range.start) else { return Some(range) };
+        range.version = known.version;
+        range.rule.clone_from(&known.rule);
+        if range.replication_factor == 0 {
+            range.replication_factor = known.replication_factor;
         }
-        range.version = version;
-        Some(range)
+        if range.shard == known.shard {
+            range.automatic = known.automatic;
+        }
+        (*known != range).then_some(range)
     }
-}
-
-/// Ranges that meet `range`.
-fn overlapped<'a>(map: &'a Map, range: &'a RangeDescriptor) -> impl Iterator<Item = &'a Arc<RangeDescriptor>> {
-    let before = map.range(..range.start.clone()).next_back();
-    let before = before.filter(|(_, known)| known.end.is_empty() || known.end > range.start);
-    let inside = map.range(range.start.clone()..);
-    let inside = inside.take_while(|(start, _)| range.end.is_empty() || **start < range.end);
-    before.into_iter().chain(inside).map(|(_, known)| known)
-}
-
-fn lay(map: &mut Map, range: Arc<RangeDescriptor>) {
-    let old: Vec<Bytes> = overlapped(map, &range).map(|known| known.start.clone()).collect();
-    for start in old {
-        map.remove(&start);
-    }
-    map.insert(range.start.clone(), range);
-}
-
-/// Whether the range at `start`, if there is one, meets its neighbours without a gap.
-fn joins(map: &Map, start: &Bytes) -> bool {
-    let Some(range) = map.get(start) else { return true };
-    let before = map.range(..start.clone()).next_back().map(|(_, known)| known.end.clone());
-    let after = map.range::<Bytes, _>((Excluded(start), Unbounded)).next().map(|(next, _)| next.clone());
-    let begins = before.map_or(start.is_empty(), |end| !end.is_empty() && end == *start);
-    let ends = after.map_or(range.end.is_empty(), |next| !range.end.is_empty() && next == range.end);
-    begins && ends
 }
 
 #[cfg(test)]
@@ -221,11 +212,22 @@ mod tests {
     #[test]
     fn parts_inherit_the_replication_factor() {
         let mut table = one();
-        table.put_replication(&Bytes::new(), &Bytes::new(), 5, 2);
+        table.put_replication(&PutReplication { replication_factor: 5, ..PutReplication::default() }, 2);
         table.put(vec![range(1, "", "m", 2), range(2, "m", "", 2)], 3).expect("a split");
         assert!(table.iter().all(|range| range.replication_factor == 5));
-        table.put_replication(&"m".into(), &Bytes::new(), 0, 4);
+        table.put_replication(&PutReplication { start: "m".into(), ..PutReplication::default() }, 4);
         assert_eq!(table.iter().map(|range| range.replication_factor).collect::<Vec<_>>(), [5, 0]);
+    }
+
+    #[test]
+    fn a_border_stays_pinned_whatever_its_shard_reports() {
+        let mut table = one();
+        let right = RangeDescriptor { automatic: true, ..range(2, "m", "", 2) };
+        table.put(vec![range(1, "", "m", 2), right.clone()], 2).expect("a split");
+        assert!(table.at(b"m").is_some_and(|range| range.automatic));
+        table.pin(&PinBorders { keys: vec!["m".into()], pinned: true }, 3);
+        table.put(vec![RangeDescriptor { epoch: 3, ..right }], 4).expect("a new epoch");
+        assert!(table.at(b"m").is_some_and(|range| !range.automatic && range.epoch == 3));
     }
 
     #[test]

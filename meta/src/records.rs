@@ -7,6 +7,7 @@
 //! m/node/ID           a node (u64 BE; `meta::Node`)
 //! m/setting/NAME      a cluster setting's value
 //! m/range/START       a range (`meta::RangeDescriptor`)
+//! m/event/ID          an event (u64 BE; `meta::Event`)
 //! m/state             the whole state in one value, as it was stored once; read, never written
 //! ```
 //! Keys of `Cf::Local`; part of the format.
@@ -14,7 +15,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use prost::Message;
-use proto::meta::{Node, RangeDescriptor, Snapshot};
+use proto::meta::{Event, Node, RangeDescriptor, Snapshot};
 use raft::Fatal;
 use storage::{Batch, Cf, Engine, Span};
 
@@ -30,6 +31,7 @@ const CLUSTER: &[u8] = b"m/cluster";
 const COUNTER: &[u8] = b"m/counter/";
 const NODE: &[u8] = b"m/node/";
 const SETTING: &[u8] = b"m/setting/";
+const EVENT: &[u8] = b"m/event/";
 const RANGE: &[u8] = b"m/range/";
 
 fn key(prefix: &[u8], rest: &[u8]) -> Vec<u8> {
@@ -64,6 +66,9 @@ pub(crate) fn load(engine: &dyn Engine) -> Result<State, Fatal> {
     let decode = |(_, value): Record| RangeDescriptor::decode(&value[..]).map_err(damaged);
     let ranges = scan(engine, RANGE)?.into_iter().map(decode).collect::<Result<Vec<_>, _>>()?;
     state.ranges = RangeTable::restore(ranges, state[Counter::RangesVersion]);
+    let decode =
+        |(_, value): Record| Event::decode(&value[..]).map(|event| (event.id, Arc::new(event))).map_err(damaged);
+    state.events = Arc::new(scan(engine, EVENT)?.into_iter().map(decode).collect::<Result<_, _>>()?);
     Ok(state)
 }
 
@@ -113,10 +118,13 @@ pub(crate) fn write_difference(old: &State, new: &State, batch: &mut Batch) {
         let value = |value: &String| value.clone().into_bytes();
         compare(&old.settings, &new.settings, batch, |name| key(SETTING, name.as_bytes()), value);
     }
-    if !old.ranges.same(&new.ranges) {
-        let (old, new) = (old.ranges.by_start(), new.ranges.by_start());
-        compare(old, new, batch, |start| key(RANGE, start), |range| range.encode_to_vec());
+    if !Arc::ptr_eq(&old.events, &new.events) {
+        compare(&old.events, &new.events, batch, |id| key(EVENT, &id.to_be_bytes()), |event| event.encode_to_vec());
     }
+    old.ranges.without(&new.ranges).for_each(|gone| batch.delete(Cf::Local, key(RANGE, &gone.start)));
+    new.ranges
+        .without(&old.ranges)
+        .for_each(|range| batch.put(Cf::Local, key(RANGE, &range.start), range.encode_to_vec()));
 }
 
 /// Writes the entries in which two maps differ. Walks both once: a map has thousands of entries, of which a few changed.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proto::meta::{NodeHeartbeat, NodeState, NodeStatistics};
 
-use crate::{deadlock::Detector, state::State, upgrade::Binaries};
+use crate::{deadlock::Detector, loads::Loads, state::State, upgrade::Binaries};
 
 /// How often nodes send heartbeats.
 pub const HEARTBEAT_MS: u64 = 1000;
@@ -22,6 +22,8 @@ struct Heard {
     /// Last sign of life.
     at_ms: u64,
     statistics: Option<NodeStatistics>,
+    /// Why its storage has failed; empty while it works.
+    failure: String,
     leads: Option<BTreeSet<u64>>,
     /// Shards it leads that another node uses, with that node.
     uses: BTreeMap<u64, u64>,
@@ -39,6 +41,7 @@ pub(crate) struct Registry {
     leaders_version: u64,
     pub(crate) detector: Detector,
     pub(crate) binaries: Binaries,
+    pub(crate) loads: Loads,
 }
 
 impl Registry {
@@ -61,9 +64,10 @@ impl Registry {
     /// Takes a heartbeat; answers whether the next one is to say which shards the node leads.
     pub(crate) fn heartbeat(&mut self, node: u64, heartbeat: NodeHeartbeat, now_ms: u64) -> bool {
         self.binaries.note(node, &heartbeat, now_ms);
+        heartbeat.loads.iter().for_each(|load| self.loads.note(*load, now_ms));
         self.note_uses(node, heartbeat.uses.iter().map(|used| (used.shard, used.node)).collect());
         let heard = self.heard(node, now_ms);
-        heard.statistics = heartbeat.statistics;
+        (heard.statistics, heard.failure) = (heartbeat.statistics, heartbeat.failure);
         let Some(leads) = heartbeat.leads else { return heard.leads.is_none() };
         let leads: BTreeSet<u64> = leads.shards.into_iter().collect();
         let before = heard.leads.replace(leads.clone()).unwrap_or_default();
@@ -105,6 +109,14 @@ impl Registry {
         }
     }
 
+    /// Notes that a shard was split. Until their leader reports them, its parts count as led by its node and as equal.
+    pub(crate) fn note_split(&mut self, shard: u64, parts: &[u64], now_ms: u64) {
+        self.loads.divide(shard, parts, now_ms);
+        if let Some(leader) = self.leader_of(shard) {
+            parts.iter().for_each(|part| _ = self.leaders.entry(*part).or_insert(leader));
+        }
+    }
+
     /// How long the leader has led.
     pub(crate) fn age_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.since_ms)
@@ -123,6 +135,16 @@ impl Registry {
     /// Whether a node has been heard of and is not silent.
     pub(crate) fn is_live(&self, node: u64, now_ms: u64) -> bool {
         self.nodes.contains_key(&node) && self.silent_ms(node, now_ms) < LIVE_MS
+    }
+
+    /// Whether a node has missed its heartbeats. Unlike one that is not live, it cannot just be unheard of by a new leader.
+    pub(crate) fn is_silent(&self, node: u64, now_ms: u64) -> bool {
+        self.silent_ms(node, now_ms) >= LIVE_MS
+    }
+
+    /// Why a volume's storage has failed, if its last heartbeat said so.
+    pub(crate) fn failure(&self, node: u64) -> Option<&str> {
+        Some(self.nodes.get(&node)?.failure.as_str()).filter(|failure| !failure.is_empty())
     }
 
     pub(crate) fn statistics(&self, node: u64) -> Option<NodeStatistics> {

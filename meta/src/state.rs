@@ -9,9 +9,9 @@ use std::{
     sync::Arc,
 };
 
-use proto::meta::{Node, NodeState, Setting, Snapshot};
+use proto::meta::{Event, Node, NodeState, Setting, Snapshot};
 
-use crate::ranges::RangeTable;
+use crate::{placement::factor::counts, ranges::RangeTable};
 
 /// Object ids below this belong to built-in objects.
 pub(crate) const FIRST_OBJECT_ID: u64 = 16_384;
@@ -68,6 +68,8 @@ pub(crate) struct State {
     pub(crate) nodes: Arc<BTreeMap<u64, Node>>,
     pub(crate) settings: Arc<BTreeMap<String, String>>,
     pub(crate) ranges: RangeTable,
+    /// The latest changes of placement, by id.
+    pub(crate) events: Arc<BTreeMap<u64, Arc<Event>>>,
 }
 
 impl Default for State {
@@ -78,6 +80,7 @@ impl Default for State {
             nodes: Arc::default(),
             settings: Arc::default(),
             ranges: RangeTable::default(),
+            events: Arc::default(),
         };
         state[Counter::NextObjectId] = FIRST_OBJECT_ID;
         state[Counter::NextNode] = 1;
@@ -102,13 +105,33 @@ impl IndexMut<Counter> for State {
 impl State {
     /// Nodes that replicas may be spread over, now or once they are back.
     pub(crate) fn members(&self) -> usize {
-        let counts = |node: &&Node| matches!(node.state(), NodeState::Active | NodeState::Draining);
-        self.nodes.values().filter(counts).count()
+        self.member_localities().len()
+    }
+
+    /// The locality of each of these nodes. A node counts once, however many volumes it has.
+    pub(crate) fn member_localities(&self) -> BTreeMap<u64, &str> {
+        let volumes = self.nodes.values().filter(|volume| counts(volume.state()));
+        volumes.map(|volume| (volume.owner(), volume.locality.as_str())).collect()
+    }
+
+    /// The volumes of a node.
+    pub(crate) fn volumes_of(&self, node: u64) -> impl Iterator<Item = &Node> {
+        self.nodes.values().filter(move |volume| volume.owner() == node)
+    }
+
+    /// A node's state is that of its most active volume. `None` if there is no such node.
+    pub(crate) fn node_state(&self, node: u64) -> Option<NodeState> {
+        self.volumes_of(node).map(Node::state).min()
     }
 
     /// Versions of the nodes and of the settings.
     pub(crate) fn versions(&self) -> (u64, u64) {
         (self[Counter::NodesVersion], self[Counter::SettingsVersion])
+    }
+
+    /// The events, the oldest first.
+    pub(crate) fn events(&self) -> Vec<Event> {
+        self.events.values().map(|event| Event::clone(event)).collect()
     }
 
     /// The node that keeps its data in a store.
@@ -125,6 +148,7 @@ impl From<&State> for Snapshot {
             nodes: state.nodes.values().cloned().collect(),
             ranges: state.ranges.to_vec(),
             settings: state.settings.iter().map(setting).collect(),
+            events: state.events(),
             window: state[Counter::Window],
             next_shard: state[Counter::NextShard],
             catalog_version: state[Counter::CatalogVersion],
@@ -149,6 +173,7 @@ impl From<Snapshot> for State {
             nodes: Arc::new(snapshot.nodes.into_iter().map(|node| (node.id, node)).collect()),
             settings: Arc::new(settings.filter_map(|setting| Some((setting.name, setting.value?))).collect()),
             ranges: RangeTable::restore(snapshot.ranges, ranges_version),
+            events: Arc::new(snapshot.events.into_iter().map(|event| (event.id, Arc::new(event))).collect()),
             ..Self::default()
         };
         state[Counter::Window] = snapshot.window;

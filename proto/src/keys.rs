@@ -10,6 +10,12 @@ pub const LOCKED_ELSEWHERE: u64 = u64::MAX;
 /// DROP and TRUNCATE can free room.
 pub const SYSTEM_STORAGE: u32 = 10;
 
+/// The index whose keys say what became of rows. Those of one row are read together, from one shard.
+pub const FORWARDING_INDEX: u32 = 0;
+
+/// The index that holds a table's rows.
+pub const ROWS_INDEX: u32 = 1;
+
 /// Bytes of a table's id.
 const TABLE_ID: usize = 4;
 /// Where the id stands in the keys of a colocation group: behind the group's (u32) and the slot (u16).
@@ -60,6 +66,16 @@ pub fn group_at(border: &[u8]) -> Option<u32> {
 /// Whether a border of a shard lies within a slot of a colocation group, and parts rows that belong together.
 pub fn cuts_slot(border: &[u8]) -> bool {
     border.len() > IN_GROUP && border[0] & GROUP_BIT != 0
+}
+
+/// The group and slot that a key begins with, if it lies in a slot.
+pub fn slot_part(key: &[u8]) -> Option<&[u8]> {
+    cuts_slot(key).then(|| &key[..IN_GROUP])
+}
+
+/// The id of a key's index, which follows its table's.
+pub fn index_id(key: &[u8]) -> Option<u32> {
+    key[table_part(key).len()..].first_chunk().map(|id| u32::from_be_bytes(*id))
 }
 
 /// The smallest key after every key that starts with `prefix`; empty (the end of the key space) if there is none.

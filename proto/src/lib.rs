@@ -19,8 +19,8 @@ pub use entries::{NewEntries, NewEntry, ends_of_entries};
 pub use error::{ErrorFields, SqlError, SqlResult};
 pub use ids::{CatalogVersion, Coordinator, Epoch, NodeId, ShardId, TxnId};
 pub use keys::{
-    LOCKED_ELSEWHERE, SYSTEM_STORAGE, after_prefix, cuts_slot, group_at, group_prefix, is_in_table, table_id,
-    table_part, table_prefix,
+    FORWARDING_INDEX, LOCKED_ELSEWHERE, ROWS_INDEX, SYSTEM_STORAGE, after_prefix, cuts_slot, group_at, group_prefix,
+    index_id, is_in_table, slot_part, table_id, table_part, table_prefix,
 };
 pub use notice::{Notice, Severity};
 pub use sqlstate::SqlState;
@@ -37,6 +37,20 @@ pub mod kv {
 pub mod meta {
     #![allow(missing_docs)]
     include!(concat!(env!("OUT_DIR"), "/sharddb.meta.rs"));
+
+    impl Node {
+        /// The node to which this volume belongs.
+        pub fn owner(&self) -> u64 {
+            if self.volume_of == 0 { self.id } else { self.volume_of }
+        }
+    }
+
+    impl RequestRates {
+        /// The work that they cause. A write counts for three reads: it is logged and applied on every replica.
+        pub fn load(self) -> u64 {
+            self.reads + 3 * self.writes
+        }
+    }
 }
 
 /// What Raft itself stores.

@@ -6,7 +6,10 @@ use std::{num::NonZeroUsize, path::PathBuf, time::Duration};
 
 use clap::Args;
 use frontend::AuthMode;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
+
+/// Data directories of one node. Each has connections to every volume of the cluster.
+const VOLUMES_MAX: usize = 32;
 
 /// Settings as given on the command line and in the environment.
 #[derive(Args, Clone, Debug, Default)]
@@ -25,9 +28,10 @@ pub struct Flags {
 #[derive(Args, Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 struct Settings {
-    /// Data directory; made if it does not exist [default: ./sharddb-data]
+    /// Data directory; made if it does not exist. Repeat it for further volumes, each on a disk of its own [default: ./sharddb-data]
     #[arg(long, env = "SHARDDB_DATA", value_name = "DIR")]
-    data: Option<PathBuf>,
+    #[serde(deserialize_with = "one_or_several")]
+    data: Option<Vec<PathBuf>>,
     /// Where clients connect with the PostgreSQL protocol; port 0 takes a free one [default: 127.0.0.1:5433]
     #[arg(long, env = "SHARDDB_SQL_ADDR", value_name = "ADDR")]
     sql_addr: Option<String>,
@@ -91,6 +95,19 @@ struct Settings {
     log: Option<String>,
 }
 
+fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<PathBuf>>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged, expecting = "expected a directory or a list of directories")]
+    enum Paths {
+        One(PathBuf),
+        Several(Vec<PathBuf>),
+    }
+    Ok(Some(match Paths::deserialize(deserializer)? {
+        Paths::One(path) => vec![path],
+        Paths::Several(paths) => paths,
+    }))
+}
+
 /// How clients prove who they are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -116,8 +133,10 @@ impl From<Auth> for AuthMode {
 /// Settings of a server, all decided.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Data directory.
+    /// The first data directory.
     pub data: PathBuf,
+    /// Those of further volumes.
+    pub further_data: Vec<PathBuf>,
     /// Where clients connect.
     pub sql_addr: String,
     /// Where the Unix-domain socket is, if not where it is by default.
@@ -224,8 +243,16 @@ impl Settings {
         if max_connections == 0 {
             return Err(ConfigError::Invalid("max-connections must be at least 1"));
         }
+        let mut data = self.data.unwrap_or_else(|| vec!["sharddb-data".into()]);
+        if !(1..=VOLUMES_MAX).contains(&data.len()) {
+            return Err(ConfigError::Invalid("data must name from 1 to 32 directories"));
+        }
+        if (1..data.len()).any(|at| data[..at].contains(&data[at])) {
+            return Err(ConfigError::Invalid("data names a directory twice"));
+        }
         Ok(Config {
-            data: self.data.unwrap_or_else(|| "sharddb-data".into()),
+            data: data.remove(0),
+            further_data: data,
             sql_addr: self.sql_addr.unwrap_or_else(|| "127.0.0.1:5433".to_owned()),
             socket_dir: self.socket_dir,
             rpc_addr: self.rpc_addr.unwrap_or_else(|| "127.0.0.1:7433".to_owned()),
@@ -267,7 +294,7 @@ impl Config {
     pub fn for_test(data: PathBuf) -> Self {
         let free = || Some("127.0.0.1:0".to_owned());
         let settings = Settings {
-            data: Some(data),
+            data: Some(vec![data]),
             sql_addr: free(),
             rpc_addr: free(),
             http_addr: free(),
@@ -293,6 +320,17 @@ mod tests {
         let config = higher.over(lower).decide().expect("good settings");
         assert_eq!((config.sql_addr.as_str(), config.http_addr.as_str()), ("c:3", "b:2"));
         assert_eq!((config.auth, config.max_connections), (AuthMode::Trust, 10_000));
+    }
+
+    #[test]
+    fn data_is_one_directory_or_several() {
+        let directories = |text| {
+            let config = file(text).expect("good settings").decide().ok()?;
+            Some((config.data, config.further_data))
+        };
+        assert_eq!(directories("data = 'a'"), Some(("a".into(), vec![])));
+        assert_eq!(directories("data = ['a', 'b']"), Some(("a".into(), vec!["b".into()])));
+        assert_eq!([directories("data = []"), directories("data = ['a', 'b', 'a']")], [None, None]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use session::Engine;
 
-use crate::Volume;
+use crate::{Volume, volumes::Volumes};
 
 /// What the text says of a number.
 #[derive(Clone, Copy, Debug)]
@@ -15,6 +15,30 @@ enum Kind {
     Counter,
 }
 
+/// Name, help and kind of a number that is summed over the node's volumes.
+type Sum = (&'static str, &'static str, Kind, fn(&Volume) -> u64);
+
+const SUMS: [Sum; 11] = [
+    ("raft_log_records", "Records appended to the Raft log", Kind::Counter, |it| it.log_statistics().records),
+    ("raft_log_bytes", "Bytes written to the Raft log", Kind::Counter, |it| it.log_statistics().bytes),
+    ("raft_log_syncs", "Syncs of the Raft log", Kind::Counter, |it| it.log_statistics().syncs),
+    (
+        "raft_messages",
+        "Messages that shards and the meta group have sent to other nodes for consensus",
+        Kind::Counter,
+        Volume::raft_messages,
+    ),
+    ("shards", "Shards of this node", Kind::Gauge, |it| it.node().shards().len() as u64),
+    ("leaders", "Shards that this node leads", Kind::Gauge, |it| it.node().served().len() as u64),
+    ("meta_leader", "1 where the meta group's leader is", Kind::Gauge, |it| it.leads_meta().into()),
+    ("locked_keys", "Keys with a row lock", Kind::Gauge, |it| it.node().statistics().locked_keys as u64),
+    ("lock_waiters", "Lock requests waiting", Kind::Gauge, |it| it.node().statistics().lock_waiters as u64),
+    ("intents", "Provisional writes that are not resolved", Kind::Gauge, |it| it.node().statistics().intents),
+    ("follower_reads", "Reads that replicas answered without leading", Kind::Counter, |it| {
+        it.node().statistics().follower_reads
+    }),
+];
+
 /// Text that is being put together.
 #[derive(Debug, Default)]
 pub(crate) struct Exposition {
@@ -23,7 +47,7 @@ pub(crate) struct Exposition {
 
 impl Exposition {
     /// Everything this process knows of itself.
-    pub(crate) fn collect(&mut self, volume: &Volume, engine: Option<&Engine>) {
+    pub(crate) fn collect(&mut self, volumes: &Volumes, engine: Option<&Engine>) {
         for (name, help, value) in frontend::metrics().read() {
             let kind = if matches!(name, "connections" | "portals") { Kind::Gauge } else { Kind::Counter };
             self.number(name, help, kind, value);
@@ -31,36 +55,18 @@ impl Exposition {
         if let Some(engine) = engine {
             self.engine(engine);
         }
-        let log = volume.log_statistics();
-        self.number("raft_log_records", "Records appended to the Raft log", Kind::Counter, log.records);
-        self.number("raft_log_bytes", "Bytes written to the Raft log", Kind::Counter, log.bytes);
-        self.number("raft_log_syncs", "Syncs of the Raft log", Kind::Counter, log.syncs);
-        let (name, help) =
-            ("raft_messages", "Messages that shards and the meta group have sent to other nodes for consensus");
-        self.number(name, help, Kind::Counter, volume.raft_messages());
-        let node = volume.node().statistics();
-        self.number("shards", "Shards of this node", Kind::Gauge, node.shards as u64);
-        self.number("leaders", "Shards that this node leads", Kind::Gauge, node.served as u64);
-        let leads_meta = u64::from(volume.leads_meta());
-        self.number("meta_leader", "1 where the meta group's leader is", Kind::Gauge, leads_meta);
-        self.number("locked_keys", "Keys with a row lock", Kind::Gauge, node.locked_keys as u64);
-        self.number("lock_waiters", "Lock requests waiting", Kind::Gauge, node.lock_waiters as u64);
-        self.number("intents", "Provisional writes that are not resolved", Kind::Gauge, node.intents);
-        let (name, help) = ("follower_reads", "Reads that replicas answered without leading");
-        self.number(name, help, Kind::Counter, node.follower_reads);
-        let version = volume.client().cluster_version().0;
+        for (name, help, kind, of) in SUMS {
+            self.number(name, help, kind, volumes.iter().map(of).sum());
+        }
+        let version = volumes.first().client().cluster_version().0;
         self.number("cluster_version", "The cluster version that this node has adopted", Kind::Gauge, version.into());
         let (help, newest) = ("The newest cluster version that this binary knows", proto::ClusterVersion::NEWEST.0);
         self.number("binary_version", help, Kind::Gauge, newest.into());
-        if let Some(space) = volume.space() {
-            self.number(
-                "disk_room_bytes",
-                "Disk space that writes may still use; at 0 they are refused",
-                Kind::Gauge,
-                space.room(),
-            );
-        }
-        let failed = u64::from(volume.failure().is_some());
+        let working = volumes.iter().filter(|volume| volume.failure().is_none());
+        let room = working.filter_map(|volume| Some(volume.space()?.room())).min().unwrap_or(0);
+        let help = "Disk space that writes may still use on the fullest volume; at 0 they are refused";
+        self.number("disk_room_bytes", help, Kind::Gauge, room);
+        let failed = u64::from(volumes.iter().any(|volume| volume.failure().is_some()));
         self.number("storage_failed", "1 after a write or sync has failed", Kind::Gauge, failed);
         if let Some(bytes) = resident_bytes() {
             self.number("resident_bytes", "Memory of the process", Kind::Gauge, bytes);

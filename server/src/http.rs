@@ -19,11 +19,11 @@ use axum::{
 use session::Engine;
 use tokio::net::TcpListener;
 
-use crate::{Volume, exposition::Exposition};
+use crate::{exposition::Exposition, volumes::Volumes};
 
 /// What the HTTP address answers from.
 pub(crate) struct Status {
-    pub(crate) volume: Arc<Volume>,
+    pub(crate) volumes: Arc<Volumes>,
     /// Set once the catalog is open.
     pub(crate) engine: OnceLock<Engine>,
     /// Clients are served.
@@ -33,7 +33,7 @@ pub(crate) struct Status {
 impl Status {
     /// Why the server does not serve, if it does not.
     fn trouble(&self) -> Option<String> {
-        if let Some(failure) = self.volume.failure() {
+        if let Some(failure) = self.volumes.failure() {
             return Some(format!("storage has failed: {failure}"));
         }
         (!self.ready.load(Ordering::Acquire)).then(|| "starting or stopping".to_owned())
@@ -54,9 +54,9 @@ pub(crate) async fn serve(
     axum::serve(listener, routes).with_graceful_shutdown(stop).await
 }
 
-/// The process lives and its storage works.
+/// The process lives and one of its volumes works.
 async fn healthz(State(status): State<Arc<Status>>) -> impl IntoResponse {
-    match status.volume.failure() {
+    match status.volumes.failure() {
         None => (StatusCode::OK, "ok\n".to_owned()),
         Some(failure) => (StatusCode::SERVICE_UNAVAILABLE, format!("storage has failed: {failure}\n")),
     }
@@ -73,6 +73,6 @@ async fn readyz(State(status): State<Arc<Status>>) -> impl IntoResponse {
 /// Prometheus' text format.
 async fn metrics(State(status): State<Arc<Status>>) -> impl IntoResponse {
     let mut exposition = Exposition::default();
-    exposition.collect(&status.volume, status.engine.get());
+    exposition.collect(&status.volumes, status.engine.get());
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], exposition.into_text())
 }

@@ -22,6 +22,9 @@ pub(crate) struct NodeIdentity {
     pub(crate) cluster_id: String,
     /// 0 until then.
     pub(crate) node: u64,
+    /// The node of which this directory is a further volume, or 0. `node` is then the volume's id.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(crate) volume_of: u64,
     /// Random; made with the data directory.
     pub(crate) store: String,
     /// Starts so far.
@@ -32,6 +35,11 @@ pub(crate) struct NodeIdentity {
     pub(crate) meta_members: Vec<u64>,
     /// The other nodes.
     pub(crate) nodes: Vec<KnownNode>,
+}
+
+/// A binary that knows no volumes refuses their key.
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// Another node.
@@ -78,6 +86,11 @@ impl NodeIdentity {
         identity.incarnation += 1;
         identity.save(directory)?;
         Ok(identity)
+    }
+
+    /// The node to which the directory belongs; 0 until it has joined.
+    pub(crate) fn owner(&self) -> u64 {
+        if self.volume_of == 0 { self.node } else { self.volume_of }
     }
 
     /// Writes the file.

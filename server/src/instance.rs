@@ -12,9 +12,8 @@ use std::{
 use frontend::AuthMode;
 use proto::{SqlError, SqlState};
 use query::QueryOptions;
-use raft::log::{LogError, LogOptions};
+use raft::log::LogError;
 use session::{Engine, EngineOptions};
-use storage::{DiskSpace, RocksOptions};
 use tokio::{
     net::{TcpListener, TcpSocket},
     task::JoinHandle,
@@ -22,10 +21,11 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Config, DataDirectory, DirectoryError, IdentityError, StartError, TokenError, Volume, VolumeOptions,
-    cluster::{Addresses, Membership},
+    Config, DataDirectory, DirectoryError, IdentityError, StartError, TokenError, VolumesError,
+    cluster::Addresses,
     http::{self, Status},
     system,
+    volumes::{Claimed, Volumes},
 };
 
 /// Files of dictionaries for text search, in the data directory.
@@ -49,6 +49,9 @@ pub enum InstanceError {
     /// The layers below SQL.
     #[error(transparent)]
     Volume(#[from] StartError),
+    /// The data directories together.
+    #[error(transparent)]
+    Volumes(#[from] VolumesError),
     /// Who this node is.
     #[error(transparent)]
     Identity(#[from] IdentityError),
@@ -95,12 +98,9 @@ const RULES_FILE: &str = "pg_hba.conf";
 
 /// A running server.
 pub struct Instance {
-    /// Held until everything else has stopped.
-    _directory: DataDirectory,
     status: Arc<Status>,
     engine: Engine,
     sql: frontend::Server,
-    nodes: rpc::Nodes,
     rpc_addr: SocketAddr,
     http_addr: SocketAddr,
     http: JoinHandle<io::Result<()>>,
@@ -117,22 +117,21 @@ impl Instance {
             frontend::load_tls(certificate, key, config.tls_client_ca.as_deref())
         };
         let tls = config.tls.as_ref().map(load).transpose()?;
-        let directory = DataDirectory::open(&config.data)?;
+        let claimed = Claimed::all(&config)?;
         let sql = listen("sql-addr", &config.sql_addr).await?;
         let rpc = listen("rpc-addr", &config.rpc_addr).await?;
         let http = listen("http-addr", &config.http_addr).await?;
         let [sql_addr, rpc_addr, http_addr] = [local_addr(&sql)?, local_addr(&rpc)?, local_addr(&http)?];
 
         let addresses = Addresses { sql: sql_addr, rpc: rpc_addr, http: http_addr };
-        let membership = Membership::establish(&directory, &config, rpc, &addresses).await?;
-        let nodes = membership.nodes.clone();
-        let volume = Arc::new(open_volume(&directory, &config, membership).await?);
+        let volumes = Arc::new(Volumes::start(claimed, &config, rpc, &addresses).await?);
+        let directory = volumes.first_directory();
         let (engine, ready) = Default::default();
-        let status = Arc::new(Status { volume: Arc::clone(&volume), engine, ready });
+        let status = Arc::new(Status { volumes: Arc::clone(&volumes), engine, ready });
         let stop_http = CancellationToken::new();
         let http = tokio::spawn(http::serve(http, Arc::clone(&status), stop_http.clone().cancelled_owned()));
-        let engine = open_engine(&volume, &directory, &config).await?;
-        volume.admit_by_roles(&engine);
+        let engine = open_engine(&volumes, &config).await?;
+        volumes.admit_by_roles(&engine);
         let rules = Arc::new(frontend::RuleFile::open(&directory.path().join(RULES_FILE))?);
         let has_rules = rules.is_used() || engine.cluster_rules().await.is_some();
         let guarded = config.auth != AuthMode::Auto || has_rules || tls.is_some() || engine.has_passwords().await?;
@@ -140,8 +139,8 @@ impl Instance {
             return Err(InstanceError::Open(sql_addr));
         }
         let (max_connections, auth, rules) = (config.max_connections, config.auth, Some(rules));
-        let socket = local_socket(&directory, &config, sql_addr.port())?;
-        let settings = shown_settings(&directory, &config);
+        let socket = local_socket(directory, &config, sql_addr.port())?;
+        let settings = shown_settings(directory, &config);
         let options = frontend::Options { max_connections, auth, rules, tls, socket, settings };
         let sql = frontend::Server::start(engine.clone(), sql, options).map_err(|source| InstanceError::Listen {
             setting: "sql-addr",
@@ -151,16 +150,13 @@ impl Instance {
         // Set once, here.
         let _ = status.engine.set(engine.clone());
         status.ready.store(true, Ordering::Release);
-        let reclaim = tokio::spawn(reclaim(engine.clone(), Arc::clone(directory.space())));
-        let space = Arc::clone(directory.space());
+        let reclaim = tokio::spawn(reclaim(engine.clone(), Arc::clone(&volumes)));
         // Statistics would take room that is needed for more urgent writes.
-        let auto_analyze = tokio::spawn(engine.clone().auto_analyze(move || space.is_short()));
+        let auto_analyze = tokio::spawn(engine.clone().auto_analyze(move || volumes.is_short()));
         Ok(Self {
-            _directory: directory,
             status,
             engine,
             sql,
-            nodes,
             rpc_addr,
             http_addr,
             http,
@@ -199,19 +195,14 @@ impl Instance {
     /// Reads the access rules and all certificates again.
     pub fn reload(&self) {
         self.engine.reload();
-        if let Err(error) = self.nodes.reload_certificates() {
+        if let Err(error) = self.status.volumes.reload_certificates() {
             tracing::warn!(%error, "the certificates for other nodes stay as they were");
         }
     }
 
-    /// The layers below SQL.
-    pub fn volume(&self) -> &Volume {
-        &self.status.volume
-    }
-
-    /// Waits until the storage fails; says how. The server then acknowledges no write any more.
+    /// Takes volumes offline as they fail, and says how once all have. The server then acknowledges no write any more.
     pub async fn failed(&self) -> LogError {
-        self.status.volume.failed().await
+        self.status.volumes.failed().await
     }
 
     /// Stops in order: clients first, storage last.
@@ -222,24 +213,19 @@ impl Instance {
         self.sql.shutdown(self.stop_grace).await;
         self.stop_http.cancel();
         self.http.abort();
-        self.status.volume.shutdown().await;
+        self.status.volumes.shutdown().await;
     }
 }
 
-async fn open_volume(directory: &DataDirectory, config: &Config, membership: Membership) -> Result<Volume, StartError> {
-    let newest_bytes = config.cache_bytes / 4;
-    let block_cache_bytes = config.cache_bytes - newest_bytes;
-    let engine = RocksOptions { block_cache_bytes, newest_bytes, ..RocksOptions::default() };
-    let options = VolumeOptions { directory: directory.path().to_owned(), engine, log: LogOptions::default() };
-    Volume::open(options, Arc::clone(directory.space()), membership).await
-}
-
 /// Opens the SQL engine, however long that takes: after a failure of all nodes the first one to start waits for the others.
-async fn open_engine(volume: &Volume, directory: &DataDirectory, config: &Config) -> Result<Engine, InstanceError> {
+async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, InstanceError> {
+    let (volume, directory) = (volumes.first(), volumes.first_directory());
     let (usual, spill_directory) = (QueryOptions::default(), directory.temporary()?);
     // Apart from that of statements, so that these cannot starve the fragments that they wait for, here or at other nodes.
-    let for_fragments = fragment::QueryMemory::new(config.query_bytes / 2, Some(&spill_directory));
-    volume.node().set_fragment_memory(for_fragments?);
+    let share = config.query_bytes / 2 / volumes.iter().len();
+    for volume in volumes.iter() {
+        volume.node().set_fragment_memory(fragment::QueryMemory::new(share, Some(&spill_directory))?);
+    }
     let queries = QueryOptions {
         active_queries: config.max_active_queries.map_or(usual.active_queries, usize::from),
         memory_bytes: config.query_bytes,
@@ -262,7 +248,7 @@ async fn open_engine(volume: &Volume, directory: &DataDirectory, config: &Config
         }
         tokio::select! {
             () = tokio::time::sleep(CATALOG_INTERVAL) => {}
-            _ = volume.failed() => return Err(error.into()),
+            _ = volumes.failed() => return Err(error.into()),
         }
     }
 }
@@ -273,15 +259,15 @@ fn comes_back(state: SqlState) -> bool {
     matches!(state, ConnectionFailure | SerializationFailure | StatementCompletionUnknown)
 }
 
-/// Removes indexes that were left half built, old plans and the rows of dropped tables, now and then.
-async fn reclaim(engine: Engine, space: Arc<DiskSpace>) {
+/// Removes indexes that were left half built, old plans, and the rows and shards of dropped tables, now and then.
+async fn reclaim(engine: Engine, volumes: Arc<Volumes>) {
     loop {
         if let Err(error) = engine.drop_abandoned_indexes().await {
             tracing::warn!(%error, "could not drop indexes that nobody builds any more");
         }
         for _ in 0..RECLAIM_INTERVAL.as_secs() / URGENT_RECLAIM_INTERVAL.as_secs() {
             tokio::time::sleep(URGENT_RECLAIM_INTERVAL).await;
-            if space.is_short() {
+            if volumes.is_short() {
                 break;
             }
         }
@@ -289,6 +275,9 @@ async fn reclaim(engine: Engine, space: Arc<DiskSpace>) {
         let Ok(safe) = engine.client().report_safe_point().await else { continue };
         if let Err(error) = engine.reclaim(safe).await {
             tracing::warn!(%error, "could not remove dropped tables");
+        }
+        if let Err(error) = engine.release_unused_shards().await {
+            tracing::warn!(%error, "could not release the shards of dropped tables");
         }
     }
 }

@@ -1,13 +1,13 @@
 //! The server as a library: what the `sharddb` binary runs, and what tests run in their own process.
 //!
 //! [`Volume`] puts the layers below SQL together: engine, Raft log, meta group, shards and the transactional client.
-//! [`Instance`] adds the data directory, the SQL engine and the listeners.
+//! [`Instance`] runs one for each data directory, and adds the SQL engine and the listeners.
 //!
 //! # Life of a process
 //! 1. [`Config::read`] decides the settings; [`DataDirectory::open`] locks the directory and checks its format.
 //! 2. The file NODE says which node of which cluster this is; a new one founds a cluster or joins one.
-//! 3. `Volume::open` replays the Raft log; then the catalog is opened and clients are served.
-//! 4. A signal stops it in order: clients, then HTTP, then storage. A storage that has failed ends the process.
+//! 3. Each volume replays its Raft log; then the catalog is opened and clients are served.
+//! 4. A signal stops it in order: clients, then HTTP, then storage. The process ends when all its volumes have failed.
 
 mod cert;
 mod clock;
@@ -25,10 +25,11 @@ mod space;
 mod system;
 mod time_zones;
 mod volume;
+mod volumes;
 
 pub use cert::Cert;
 pub use cluster::{DoubleError, JoinError, TokenError};
-pub use command::{ClusterCommand, CommandError, NodeCommand};
+pub use command::{ClusterCommand, CommandError, NodeCommand, Rebalance, ShardCommand};
 pub use config::{Config, ConfigError, Flags};
 pub use demo::{Demo, DemoError};
 pub use directory::{DataDirectory, DirectoryError};
@@ -37,3 +38,4 @@ pub use instance::{Instance, InstanceError};
 pub use system::{end_with, raise_file_limit};
 pub use time_zones::load_time_zones;
 pub use volume::{StartError, Volume, VolumeOptions};
+pub use volumes::VolumesError;

@@ -8,7 +8,7 @@ use std::{
 
 use clap::{Parser, Subcommand};
 use plan::limits::THREAD_STACK_BYTES;
-use sharddb_server::{Cert, ClusterCommand, Config, Demo, Flags, Instance, NodeCommand};
+use sharddb_server::{Cert, ClusterCommand, Config, Demo, Flags, Instance, NodeCommand, Rebalance, ShardCommand};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     task::JoinHandle,
@@ -50,6 +50,11 @@ enum Command {
     /// Shows how the cluster is
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Shows, splits, merges, moves and verifies shards
+    #[command(subcommand)]
+    Shard(ShardCommand),
+    /// Spreads shards evenly now, and waits until they are
+    Rebalance(Rebalance),
     /// Runs a cluster with sample data on this machine until Ctrl-C
     Demo(Demo),
     /// Asks a database from the terminal
@@ -64,6 +69,8 @@ fn main() -> ExitCode {
         Command::Cert(cert) => make(&cert),
         Command::Node(node) => ask(async move { Ok(node.run().await?) }),
         Command::Cluster(cluster) => ask(async move { Ok(cluster.run().await?) }),
+        Command::Shard(shard) => ask(async move { Ok(shard.run().await?) }),
+        Command::Rebalance(rebalance) => ask(async move { Ok(rebalance.run().await?) }),
         Command::Demo(demo) => ask(async move {
             let mut signals = Signals::new()?;
             Ok(demo.run(signals.next()).await?)
@@ -165,7 +172,7 @@ fn start_logging(rules: &str) -> Result<(), Failure> {
 
 /// Serves until it is told to stop or the storage fails.
 async fn serve(config: Config, stop: CancellationToken) -> Result<(), Failure> {
-    let data = config.data.clone();
+    let data = [std::slice::from_ref(&config.data), &config.further_data].concat();
     let instance = tokio::select! {
         started = Instance::start(config) => started?,
         // Nothing was served yet that would have to end in order. A node may wait long for the others of its cluster.
@@ -196,10 +203,10 @@ async fn serve(config: Config, stop: CancellationToken) -> Result<(), Failure> {
 }
 
 /// Tells the user, and scripts that wait for the last line.
-fn say_ready(instance: &Instance, data: &std::path::Path) -> io::Result<()> {
+fn say_ready(instance: &Instance, data: &[std::path::PathBuf]) -> io::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "ShardDB {}", env!("CARGO_PKG_VERSION"))?;
-    writeln!(out, "  data  {}", data.display())?;
+    data.iter().try_for_each(|data| writeln!(out, "  data  {}", data.display()))?;
     writeln!(out, "  sql   postgresql://postgres@{}/postgres", instance.sql_addr())?;
     writeln!(out, "  rpc   {}", instance.rpc_addr())?;
     writeln!(out, "  http  http://{}", instance.http_addr())?;

@@ -3,7 +3,7 @@
 use std::{
     fs::File,
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock, Weak},
+    sync::Arc,
 };
 
 use fragment::FragmentTransport;
@@ -88,21 +88,18 @@ fn make_parts(directory: &Path) -> std::io::Result<[PathBuf; 3]> {
     Ok(parts)
 }
 
-/// A running volume.
-pub struct Volume {
-    layers: Layers,
-    fragments: Arc<dyn FragmentTransport>,
-    rpc: parking_lot::Mutex<Option<rpc::Server>>,
-    _search: Option<Search>,
-    /// The space on its disk, and the task that watches it.
-    space: Option<(Arc<DiskSpace>, AbortOnDropHandle<()>)>,
-    /// Where the calls of other nodes find the SQL engine, for as long as they are served.
-    engine_slot: Weak<OnceLock<session::Engine>>,
+/// A volume whose files are open, and whose groups do not run yet.
+pub(crate) struct Opened {
+    pub(crate) served: Arc<Served>,
+    place: Place,
+    engine: Arc<RocksEngine>,
+    space: Arc<DiskSpace>,
+    join: Vec<String>,
 }
 
-impl Volume {
-    /// Opens the volume of a node.
-    pub(crate) async fn open(
+impl Opened {
+    /// Opens engine and log.
+    pub(crate) fn new(
         mut options: VolumeOptions,
         space: Arc<DiskSpace>,
         membership: Membership,
@@ -116,68 +113,63 @@ impl Volume {
         let engine = Arc::new(RocksEngine::open(&data, &options.engine)?);
         let files = RealFiles::open(&raft).map_err(|source| io("open the Raft log", source))?;
         let files = Arc::new(Reserved { inner: files, space: Arc::clone(&space) });
-        let mut volume =
-            Self::start(Arc::clone(&engine) as Arc<dyn Engine>, files, options.log, Some(membership)).await?;
+        let hub = hub(membership.identity.node, files, options.log, surroundings(&membership))?;
+        let Membership { identity, nodes, record, directory, join, token, version } = membership;
+        let peers = Arc::new(Peers::new(nodes, directory, identity, token));
+        let place = place(record, version, Arc::clone(&engine) as Arc<dyn Engine>, Some(&peers));
+        Ok(Self { served: Arc::new(Served { hub, peers, engine: Arc::default() }), place, engine, space, join })
+    }
+
+    /// Replays the log and starts the layers. In a cluster that waits for a majority, so other nodes must reach the volume by now.
+    pub(crate) async fn start(self) -> Result<Volume, StartError> {
+        let Self { served, place, engine, space, join } = self;
+        let search = Search::start(Arc::clone(&served.peers), join);
+        let volume = Volume::start(&served.hub, place, Some(&served.peers)).await?;
         storage::blocking(|| space.measure(engine.unflushed_bytes()));
         let raft = Arc::clone(volume.layers.raft());
         raft.watch_space(Arc::clone(&space));
-        let watching = tokio::spawn(space::watch(Arc::clone(&space), engine, raft));
-        volume.space = Some((space, AbortOnDropHandle::new(watching)));
-        Ok(volume)
+        let watching = AbortOnDropHandle::new(tokio::spawn(space::watch(Arc::clone(&space), engine, raft)));
+        Ok(Volume { _search: Some(search), space: Some((space, watching)), ..volume })
     }
+}
 
+fn hub(id: u64, files: Arc<dyn Files>, log: LogOptions, surroundings: Env) -> Result<Hub, LogError> {
+    let log = Arc::new(SharedLog::open(files, log)?);
+    Ok(Hub::new(Arc::new(RaftHost::connected(id, log, surroundings).with_one_engine())))
+}
+
+/// A running volume.
+pub struct Volume {
+    layers: Layers,
+    fragments: Arc<dyn FragmentTransport>,
+    _search: Option<Search>,
+    /// The space on its disk, and the task that watches it.
+    space: Option<(Arc<DiskSpace>, AbortOnDropHandle<()>)>,
+}
+
+impl Volume {
     /// Puts the layers of a node that stands alone together over an engine and a log's files.
     pub async fn assemble(engine: Arc<dyn Engine>, files: Arc<dyn Files>, log: LogOptions) -> Result<Self, StartError> {
-        Self::start(engine, files, log, None).await
+        let record = NodeRecord { id: FIRST_NODE, ..NodeRecord::default() };
+        let hub = hub(FIRST_NODE, files, log, Env::alone())?;
+        Self::start(&hub, place(record, ClusterVersion::NEWEST, engine, None), None).await
     }
 
-    async fn start(
-        engine: Arc<dyn Engine>,
-        files: Arc<dyn Files>,
-        log: LogOptions,
-        membership: Option<Membership>,
-    ) -> Result<Self, StartError> {
-        let log = Arc::new(SharedLog::open(files, log)?);
-        let id = membership.as_ref().map_or(FIRST_NODE, |membership| membership.identity.node);
-        let surroundings = membership.as_ref().map_or_else(Env::alone, surroundings);
-        let raft = Arc::new(RaftHost::connected(id, log, surroundings).with_one_engine());
-        let hub = Hub::new(raft);
-        let version = membership.as_ref().map_or(ClusterVersion::NEWEST, |membership| membership.version);
-        let slot = Arc::new(OnceLock::new());
-        let (record, peers, rpc, search) = match membership {
-            None => (NodeRecord { id, ..NodeRecord::default() }, None, None, None),
-            Some(Membership { identity, nodes, listener, record, directory, join, token, .. }) => {
-                let peers = Arc::new(Peers::new(nodes.clone(), directory, identity, token));
-                let served = Served { hub: hub.clone(), peers: Arc::clone(&peers), engine: Arc::clone(&slot) };
-                let server = rpc::Server::start(listener, nodes, Arc::new(served))?;
-                let search = Search::start(Arc::clone(&peers), join);
-                (record, Some(peers), Some(server), Some(search))
-            }
-        };
-        let place = place(record, version, engine, peers.as_ref());
+    async fn start(hub: &Hub, place: Place, peers: Option<&Peers>) -> Result<Self, StartError> {
         let mut fragments: Option<Arc<dyn FragmentTransport>> = None;
-        let layers = Layers::start(&hub, place, |node| {
-            let ways = ways(node, peers.as_deref());
+        let layers = Layers::start(hub, place, |node| {
+            let ways = ways(node, peers);
             fragments = Some(ways.fragments);
             ways.requests
         });
         let layers = layers.await?;
         let fragments = fragments.expect("a node that has started was given its ways");
-        Ok(Self {
-            layers,
-            fragments,
-            rpc: parking_lot::Mutex::new(rpc),
-            _search: search,
-            space: None,
-            engine_slot: Arc::downgrade(&slot),
-        })
+        Ok(Self { layers, fragments, _search: None, space: None })
     }
 
-    /// Begins to decide, by the catalog's roles, about nodes that ask to join without a certificate or token.
-    pub(crate) fn admit_by_roles(&self, engine: &session::Engine) {
-        if let Some(slot) = self.engine_slot.upgrade() {
-            slot.get_or_init(|| engine.clone());
-        }
+    /// Its number in the cluster.
+    pub(crate) fn id(&self) -> u64 {
+        self.layers.raft().node()
     }
 
     /// The transactional client of this process.
@@ -230,25 +222,27 @@ impl Volume {
         self.layers.failed().await
     }
 
+    /// Gives up its replicas after it has failed.
+    pub(crate) async fn go_offline(&self) {
+        self.space.iter().for_each(|(_, watching)| watching.abort());
+        self.layers.go_offline().await;
+    }
+
     /// Stops in order: log entries are applied and flushed, so that the next start replays nothing.
     pub async fn shutdown(&self) {
-        self.stop_serving().await;
+        self.end_tasks();
         self.layers.shutdown().await;
     }
 
     /// Stops without flushing anything, as a crash would.
     pub async fn halt(self) {
-        self.stop_serving().await;
+        self.end_tasks();
         self.layers.halt().await;
     }
 
-    async fn stop_serving(&self) {
+    pub(crate) fn end_tasks(&self) {
         self.layers.end_tasks();
         self.space.iter().for_each(|(_, watching)| watching.abort());
-        let server = self.rpc.lock().take();
-        if let Some(server) = server {
-            server.stop().await;
-        }
     }
 }
 

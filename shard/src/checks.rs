@@ -25,6 +25,13 @@ pub(crate) struct Checked<'a> {
     mode: Mode,
 }
 
+impl Checked<'_> {
+    /// The weakest lock that protects it.
+    fn least(&self) -> Mode {
+        if self.mode == Mode::Update { Mode::NoKeyUpdate } else { Mode::KeyShare }
+    }
+}
+
 impl<'a> From<&'a kv::Write> for Checked<'a> {
     fn from(write: &'a kv::Write) -> Self {
         Self { key: &write.key, version: write.locked_version, tenure: write.tenure, mode: Mode::Update }
@@ -53,8 +60,7 @@ impl Replica {
         // The table of the last key, which nobody keeps others from.
         let mut open = None;
         for checked in keys {
-            let least = if checked.mode == Mode::Update { Mode::NoKeyUpdate } else { Mode::KeyShare };
-            let is_locked = checked.tenure == tenure && self.shared.locks.holds(txn, checked.key, least);
+            let is_locked = checked.tenure == tenure && self.shared.locks.holds(txn, checked.key, checked.least());
             // Another writer's intent may stand beside a shared lock. Where this transaction writes, it must be gone.
             if is_locked && checked.mode == Mode::Share {
                 continue;
@@ -97,7 +103,9 @@ impl Replica {
         // Of another attempt that is under way, or of this tenure: not this commit's to release.
         let was_held = self.shared.locks.holds(txn, key, Mode::KeyShare);
         let at_once = Wait::new(WaitPolicy::Nowait, 0);
-        if self.shared.locks.lock(txn, key, lost.mode, at_once).await.is_err() {
+        // One that has survived a split, merge or handover is not made stronger: others may share the row.
+        let has_survived = self.shared.locks.holds(txn, key, lost.least());
+        if !has_survived && self.shared.locks.lock(txn, key, lost.mode, at_once).await.is_err() {
             return Err(conflict(key, "write"));
         }
         if !was_held {

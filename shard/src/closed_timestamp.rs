@@ -73,7 +73,7 @@ impl Replica {
         if epoch.0 == range.epoch && spans.iter().all(inside) {
             Ok(())
         } else {
-            Err(Failure::StaleEpoch(range.clone()))
+            Err(Failure::StaleEpoch(Box::new(range.clone())))
         }
     }
 }

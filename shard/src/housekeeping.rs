@@ -22,6 +22,7 @@ use tokio::time::Instant;
 
 use crate::{
     apply::is_swept,
+    histogram::{BUCKET_BYTES, Purpose, Run},
     local, mvcc,
     node::Inner,
     replica::{Failure, Replica, read_failure},
@@ -31,6 +32,9 @@ use crate::{
 const SWEEP_AGE_MS: u64 = 10_000;
 /// Time between sweeps.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
+/// Time between looks for shards whose size is to be counted.
+const COUNT_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Records of one kind that one round of garbage collection takes; the next takes the next. A command stays small.
 const RECORDS_MAX: usize = 4096;
 
@@ -103,23 +107,49 @@ pub(crate) async fn collect_garbage(replica: &Arc<Replica>, safe: Timestamp) -> 
     if replica.shared.clean_at.load(Ordering::SeqCst) == changes {
         return Ok(response::Body::Done(kv::Done {}));
     }
-    let garbage = Arc::clone(replica);
-    let collect = move || {
-        let span = garbage.shared.span();
-        let gaps =
-            mvcc::GapFinder::new(Arc::clone(&garbage.shared.empty_spans), span.clone(), mvcc::Direction::Forward);
-        mvcc::collect(garbage.engine(), &span, safe, Some(gaps))
-    };
-    let collected = replica.environment.raft.blocking().run(collect).await;
-    let collected = collected.ok_or_else(|| Failure::Internal("collecting garbage panicked".to_owned()))?;
-    let collected = collected.map_err(|error| read_failure(&error))?;
+    let is_dirty = scan_buckets(replica, Purpose::Collect, safe).await?;
     if replica.serving_term().is_ok() {
         sweep_records(replica, safe.millis()).await?;
     }
-    if !collected.unripe && !has_records(replica)? {
+    if !is_dirty && !has_records(replica)? {
         replica.shared.clean_at.store(changes, Ordering::SeqCst);
     }
     Ok(response::Body::Done(kv::Done {}))
+}
+
+/// Keeps the sizes of served shards current, one shard at a time.
+pub(crate) async fn count(node: Weak<Inner>) {
+    loop {
+        tokio::time::sleep(COUNT_INTERVAL).await;
+        let Some(replicas) = node.upgrade().map(|inner| inner.replicas()) else { return };
+        for replica in
+            replicas.into_iter().filter(|replica| replica.has_begun() && replica.shared.histogram.wants_count())
+        {
+            if let Err(failure) = scan_buckets(&replica, Purpose::Count, Timestamp::ZERO).await {
+                tracing::debug!(shard = %replica.shared.shard, ?failure, "could not count a shard's size");
+            }
+        }
+    }
+}
+
+/// Counts buckets of a replica's histogram anew, and drops their garbage below `safe`. Answers whether any is left for later.
+pub(crate) async fn scan_buckets(replica: &Replica, purpose: Purpose, safe: Timestamp) -> Result<bool, Failure> {
+    let (turn, shared) = (Arc::clone(&replica.scanning).lock_owned().await, Arc::clone(&replica.shared));
+    let work = move || {
+        let _turn = turn;
+        let scan = shared.histogram.plan(purpose);
+        let tally = |run: &Run| {
+            let gaps = (purpose == Purpose::Collect).then(|| {
+                mvcc::GapFinder::new(Arc::clone(&shared.empty_spans), run.span.clone(), mvcc::Direction::Forward)
+            });
+            mvcc::collect(shared.engine.as_ref(), &run.span, safe, BUCKET_BYTES, gaps).map(|found| found.tallies)
+        };
+        let found = scan.runs.iter().map(tally).collect::<storage::Result<_>>()?;
+        Ok(shared.histogram.finish(&scan, found))
+    };
+    let scanned = replica.environment.raft.blocking().run(work).await;
+    let scanned = scanned.ok_or_else(|| Failure::Internal("scanning a shard panicked".to_owned()))?;
+    scanned.map_err(|error| read_failure(&error))
 }
 
 /// Records of transactions that ended.

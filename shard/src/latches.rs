@@ -121,6 +121,10 @@ impl Latches {
         self.applied.fetch_max(ts, Ordering::SeqCst);
     }
 
+    pub(crate) fn applied(&self) -> u64 {
+        self.applied.load(Ordering::SeqCst)
+    }
+
     /// Enters a transaction's keys and fixes its timestamp: above every read so far and above `floor`.
     pub(crate) fn enter(&self, txn: TxnId, keys: &Arc<[Bytes]>, floor: Timestamp) -> Timestamp {
         let is_run = keys.len() >= RUN_KEYS_MIN && keys.is_sorted();

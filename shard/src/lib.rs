@@ -14,11 +14,13 @@
 
 mod apply;
 mod as_of;
+mod changes;
 mod checks;
 mod checksum;
 mod closed_timestamp;
 mod deletions;
 mod fragment;
+mod histogram;
 mod housekeeping;
 mod intent_keys;
 mod intent_resolution;
@@ -27,11 +29,14 @@ mod large;
 mod latches;
 mod liveness;
 mod load;
+mod load_report;
 mod local;
 mod locking;
 mod locks;
+mod merge;
 mod min_commit;
 mod mvcc;
+mod neighbours;
 mod node;
 mod parallel_commit;
 mod read;
@@ -43,6 +48,9 @@ mod replicated_locks;
 mod requests;
 mod scan_spans;
 mod serving;
+mod split;
+mod split_keys;
+mod traffic;
 mod usage;
 mod write;
 

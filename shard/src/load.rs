@@ -40,6 +40,8 @@ impl Replica {
         if begun.millis() + AGE_MAX_MS < self.fresh().millis() {
             return Err(Failure::Internal("a load has been under way for too long".to_owned()));
         }
+        self.check_writable([&first, &last].into_iter())?;
+        self.await_split(at).await?;
         self.admit(load.entries.len(), false)?;
         self.environment.oracle.note(begun);
         self.check_free(&load.entries, (&first, &last), begun)?;

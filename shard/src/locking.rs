@@ -41,6 +41,9 @@ impl Replica {
             let row = |key: &Bytes| kv::LockedRow { locked: self.shared.locks.holds(txn, key, mode), newest: None };
             return Ok(kv::LockResult { rows: lock.keys.iter().map(row).collect(), tenure });
         }
+        if mode >= Mode::NoKeyUpdate {
+            self.check_writable(lock.keys.iter())?;
+        }
         let mut rows = Vec::with_capacity(lock.keys.len());
         let mut left = &lock.keys[..];
         let mut still = None;

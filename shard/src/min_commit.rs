@@ -39,6 +39,12 @@ impl MinCommitTimestamps {
         *self.state.lock() = State { floor, txns: AHashMap::default() };
     }
 
+    /// Promises that no transaction begins a decision at or below `floor`.
+    pub(crate) fn raise_all(&self, floor: Timestamp) {
+        let mut state = self.state.lock();
+        state.floor = state.floor.max(floor);
+    }
+
     /// Begins a decision to commit at `commit_ts`; refused with the floor if that is too low.
     pub(crate) fn begin_decision(&self, txn: TxnId, commit_ts: Timestamp) -> Result<(), Timestamp> {
         let mut state = self.state.lock();

@@ -1,4 +1,4 @@
-//! The shards of a node: opening them, finding the one a request is for, cutting them.
+//! The shards of a node: opening them, and finding the one a request is for.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -28,6 +28,7 @@ use crate::{
     liveness::{CoordinatorLiveness, Known},
     local,
     locks::{LockTable, LongWait},
+    neighbours::Neighbours,
     replica::{Failure, Replica, Start},
     serving::LateTakeovers,
 };
@@ -70,8 +71,11 @@ pub trait Oracle: Send + Sync {
     fn cluster_version(&self) -> ClusterVersion;
 }
 
-/// Asks how a transaction ended, and ends it where its coordinator did not.
+/// Asks other shards' leaders: how a transaction ended, which it ends where its coordinator did not, and who their members are.
 pub trait TxnResolver: Send + Sync {
+    /// Whether this node is a member of a shard's group, or may be one again without being asked, as its leader says.
+    fn may_be_member(&self, shard: ShardId) -> Pin<Box<dyn Future<Output = Result<bool, String>> + Send + '_>>;
+
     /// The transaction's status, as its primary's shard answers it.
     fn query(&self, query: kv::QueryTxn) -> Pin<Box<dyn Future<Output = Result<kv::TxnStatus, String>> + Send + '_>>;
 
@@ -98,8 +102,11 @@ pub struct Environment {
     pub(crate) follower_reads: AtomicU64,
     /// Set by the server, or else with the first fragment.
     pub(crate) fragment_memory: parking_lot::Mutex<Option<Arc<crate::fragment::FragmentMemory>>>,
-    /// Told when a shard was cut and its parts are to be started.
+    /// Told when a split has left replicas to start, or a merge one to end.
     pub(crate) births: Arc<Notify>,
+    pub(crate) neighbours: Arc<Neighbours>,
+    /// The size above which shards are split; 0 while they are not.
+    pub(crate) max_bytes: AtomicU64,
     /// Whose transactions may still go on.
     pub(crate) living: Known,
     /// Grows whenever the node has another replica, one less, or one with another range.
@@ -185,6 +192,8 @@ impl Environment {
             follower_reads: AtomicU64::default(),
             fragment_memory: parking_lot::Mutex::default(),
             births: Arc::default(),
+            neighbours: Arc::default(),
+            max_bytes: AtomicU64::default(),
             living: Known::default(),
             ranges_version: Arc::default(),
             late_takeovers: LateTakeovers::default(),
@@ -258,6 +267,7 @@ impl Node {
         node.bury_dead().await?;
         node.start_known().await?;
         tokio::spawn(start_births(Arc::downgrade(&node.inner)));
+        tokio::spawn(housekeeping::count(Arc::downgrade(&node.inner)));
         Ok(node)
     }
 
@@ -268,7 +278,11 @@ impl Node {
         loop {
             let known = read_descriptors(self.inner.environment.engine.as_ref())?;
             let missing = known.into_iter().filter(|range| self.replica(range.shard).is_none());
-            let missing: Vec<kv::Range> = missing.collect();
+            let mut missing: Vec<kv::Range> = missing.collect();
+            // Frozen replicas first: replaying the log of a neighbour may take them over.
+            if missing.iter().any(|range| range.frozen) {
+                missing.retain(|range| range.frozen);
+            }
             if missing.is_empty() {
                 return Ok(());
             }
@@ -361,12 +375,6 @@ impl Node {
         self.inner.replicas().iter().map(|replica| replica.descriptor()).collect()
     }
 
-    /// The voters of every shard that this node serves, as their groups have agreed.
-    pub fn voters(&self) -> BTreeMap<ShardId, BTreeSet<u64>> {
-        let served = self.inner.replicas().into_iter().filter(|replica| replica.serving_term().is_ok());
-        served.map(|replica| (replica.shared.shard, replica.group.members().voters)).collect()
-    }
-
     /// Drops versions that no snapshot at or above `safe` sees from every replica here, and ended records from the shards
     /// that this node serves.
     pub async fn collect_garbage(&self, safe: Timestamp) {
@@ -445,7 +453,7 @@ fn is_busy(replicas: &[Arc<Replica>], txn: TxnId) -> bool {
     replicas.iter().any(|replica| replica.is_committing(txn) || replica.shared.kept.has(txn))
 }
 
-/// Starts shards as they are cut off others.
+/// Starts shards as they are split off others, and ends those that were merged away.
 async fn start_births(node: Weak<Inner>) {
     let Some(inner) = node.upgrade() else { return };
     let births = Arc::clone(&inner.environment.births);
@@ -457,8 +465,12 @@ async fn start_births(node: Weak<Inner>) {
         if !told {
             continue;
         }
-        if let Err(error) = (Node { inner }).start_known().await {
-            tracing::error!(%error, "could not start a shard that was cut off another one");
+        let node = Node { inner };
+        if let Err(error) = node.start_known().await {
+            tracing::error!(%error, "could not start a shard that was split off another one");
+        }
+        if let Err(error) = node.bury_dead().await {
+            tracing::error!(%error, "could not end a shard that was merged into another one");
         }
     }
 }

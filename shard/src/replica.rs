@@ -8,12 +8,12 @@ use std::sync::{
 use bytes::Bytes;
 use prost::Message;
 use proto::{
-    ClusterVersion, Epoch, Timestamp,
+    ClusterVersion, Epoch, SYSTEM_STORAGE, ShardId, Timestamp,
     kv::{self, command, failure, response},
 };
 use raft::{Group, Written, log::GroupId};
 use storage::Engine;
-use tokio::sync::Notify;
+use tokio::sync::{Mutex, Notify};
 
 use crate::{
     apply::{Machine, Shared},
@@ -22,6 +22,7 @@ use crate::{
     node::{Environment, OpenError},
     serving,
     serving::At,
+    traffic::Traffic,
     usage::Usage,
 };
 
@@ -48,6 +49,15 @@ pub(crate) struct Replica {
     /// Its range was cut off a shard that serves here: what is locked there stays locked. Until its first takeover.
     pub(crate) inherits: AtomicBool,
     pub(crate) usage: Usage,
+    pub(crate) traffic: Traffic,
+    /// Held while its members change, and while a step of a merge counts on them.
+    pub(crate) changing_members: Arc<Mutex<()>>,
+    /// Held while buckets of its histogram are scanned.
+    pub(crate) scanning: Arc<Mutex<()>>,
+    /// Its size when no key was found to split it at; 0 if that has not happened.
+    pub(crate) indivisible_at: AtomicU64,
+    /// The epoch in which a load has waited for a split in vain.
+    pub(crate) unsplit_epoch: AtomicU64,
 }
 
 /// How a replica comes to run.
@@ -71,8 +81,9 @@ impl Replica {
         locks: Arc<LockTable>,
         start: Start,
     ) -> Result<Arc<Self>, OpenError> {
-        let group = GroupId(range.shard);
+        let (group, first_leader) = (GroupId(range.shard), range.first_leader);
         let shared = Arc::new(Shared::load(range, &environment, locks)?);
+        environment.neighbours.enter(&shared);
         let machine = Arc::new(Machine::new(Arc::clone(&shared)));
         let raft = &environment.raft;
         let group = match start {
@@ -81,6 +92,9 @@ impl Replica {
             Start::Birth(written) => raft.spawn_group(group, machine, written).await?,
             Start::Join => raft.join_group(group, machine).await?,
         };
+        if matches!(start, Start::Birth(_)) && first_leader != 0 && !group.is_leader() {
+            group.prefer_first_leader(first_leader);
+        }
         let replica = Arc::new(Self {
             shared,
             group,
@@ -92,6 +106,11 @@ impl Replica {
             wanted: AtomicU64::new(0),
             inherits: AtomicBool::new(matches!(start, Start::Birth(_))),
             usage: Usage::default(),
+            traffic: Traffic::default(),
+            changing_members: Arc::default(),
+            scanning: Arc::default(),
+            indivisible_at: AtomicU64::new(0),
+            unsplit_epoch: AtomicU64::new(0),
         });
         tokio::spawn(serving::follow(Arc::downgrade(&replica)));
         Ok(replica)
@@ -114,13 +133,13 @@ impl Replica {
     pub(crate) fn check<'k>(&self, header: &kv::Header, keys: impl Iterator<Item = &'k Bytes>) -> Result<At, Failure> {
         let term = self.serving_term()?;
         let range = self.shared.range.read();
-        if header.epoch != range.epoch {
-            return Err(Failure::StaleEpoch(range.clone()));
+        if header.epoch != range.epoch || range.frozen {
+            return Err(stale(&range));
         }
         let span = range.span.as_ref().expect("a range has a span");
         for key in keys {
             if key < &span.start || (!span.end.is_empty() && key >= &span.end) {
-                return Err(Failure::StaleEpoch(range.clone()));
+                return Err(stale(&range));
             }
         }
         drop(range);
@@ -133,8 +152,8 @@ impl Replica {
         let range = self.shared.range.read();
         let own = range.span.as_ref().expect("a range has a span");
         let inside = span.start >= own.start && (own.end.is_empty() || (!span.end.is_empty() && span.end <= own.end));
-        if header.epoch != range.epoch || !inside {
-            return Err(Failure::StaleEpoch(range.clone()));
+        if header.epoch != range.epoch || range.frozen || !inside {
+            return Err(stale(&range));
         }
         drop(range);
         self.check_guards(&header.guards)?;
@@ -147,12 +166,21 @@ impl Replica {
             return Err(self.not_leader());
         }
         let range = self.shared.range.read();
-        if at.epoch.0 == range.epoch { Ok(()) } else { Err(Failure::StaleEpoch(range.clone())) }
+        if at.epoch.0 == range.epoch && !range.frozen { Ok(()) } else { Err(stale(&range)) }
     }
 
     /// As the replica serves now, for what it does by itself.
     pub(crate) fn here(&self) -> Result<At, Failure> {
         Ok(At { term: self.serving_term()?, epoch: Epoch(self.shared.range.read().epoch) })
+    }
+
+    /// 25006 for keys of a read-only shard. The catalog may share the shard, and stays writable.
+    pub(crate) fn check_writable<'k>(&self, mut keys: impl Iterator<Item = &'k Bytes>) -> Result<(), Failure> {
+        if !self.shared.range.read().read_only || keys.all(|key| proto::table_id(key) == Some(SYSTEM_STORAGE)) {
+            return Ok(());
+        }
+        let message = format!("cannot write to shard {} because it is read-only", self.shared.shard.0);
+        Err(Failure::Refused(kv::Refused { sqlstate: "25006".to_owned(), message }))
     }
 
     fn check_guards(&self, guards: &[kv::Guard]) -> Result<(), Failure> {
@@ -192,6 +220,16 @@ impl Replica {
             None => Err(Failure::Internal("an empty outcome".to_owned())),
         }
     }
+}
+
+/// The failure for a request that was made for another range, or finds this one frozen.
+pub(crate) fn stale(range: &kv::Range) -> Failure {
+    Failure::StaleEpoch(Box::new(range.clone()))
+}
+
+/// 55006: a shard cannot be changed now.
+pub(crate) fn in_use(shard: ShardId, why: &str) -> Failure {
+    Failure::Refused(kv::Refused { sqlstate: "55006".to_owned(), message: format!("shard {} {why}", shard.0) })
 }
 
 /// Whether a proposal that failed like this may still be carried out.

@@ -11,7 +11,7 @@ use std::sync::{Arc, atomic::Ordering};
 use proto::ShardId;
 use raft::{LogEnd, log::GroupId};
 
-use crate::node::{Node, OpenError};
+use crate::node::{Node, OpenError, read_descriptors};
 
 /// A replica that may have been left behind, as it was when this was noted.
 #[derive(Debug)]
@@ -32,6 +32,20 @@ impl Node {
     /// The shards that have a replica here.
     pub fn shards(&self) -> Vec<ShardId> {
         self.inner.replicas().iter().map(|replica| replica.shared.shard).collect()
+    }
+
+    /// Removes the replica of a shard that was merged away, as the caller has learned from the range map. One that its left
+    /// neighbour here is still to take over stays. Answers whether it is gone.
+    pub async fn remove_merged(&self, shard: ShardId) -> Result<bool, OpenError> {
+        let _one_at_a_time = self.inner.starting.lock().await;
+        let stored = read_descriptors(self.inner.environment.engine.as_ref())?;
+        if stored.iter().any(|range| range.merge.is_some_and(|merge| merge.right == shard.0)) {
+            return Ok(false);
+        }
+        let Some(replica) = self.replica(shard.0) else { return Ok(false) };
+        self.inner.leave(shard);
+        self.remove(&replica).await?;
+        Ok(true)
     }
 
     /// Notes a replica as it is now; `None` if there is none or it leads.

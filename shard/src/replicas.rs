@@ -25,7 +25,7 @@ use storage::{Batch, Cf};
 use crate::{
     local,
     node::{Node, OpenError, read_descriptors},
-    replica::{Failure, Replica, Start},
+    replica::{Failure, Replica, Start, in_use},
     requests::done,
 };
 
@@ -34,7 +34,13 @@ impl Node {
     pub(crate) async fn create_replica(&self, create: kv::CreateReplica) -> Result<response::Body, Failure> {
         let range = create.range.ok_or_else(|| Failure::Internal("a replica without a range".to_owned()))?;
         let _one_at_a_time = self.inner.starting.lock().await;
+        // Without data, it must not confirm a merge.
+        let range = kv::Range { frozen: false, merge: None, ..range };
         if let Some(replica) = self.replica(range.shard) {
+            // It may lack the shard that was merged, and so cannot follow the log. It is removed as one that was left behind.
+            if replica.range().epoch < range.merged_epoch {
+                return Err(in_use(replica.shared.shard, "still has an outdated replica on this node"));
+            }
             replica.wanted.fetch_add(1, Ordering::SeqCst);
             return Ok(done());
         }
@@ -56,25 +62,38 @@ impl Node {
         Ok(others.into_iter().find(|other| overlap(other, range)).map(|other| other.shard))
     }
 
-    /// Removes a replica that no longer belongs to its group, with everything it has. Nothing happens if there is none.
+    /// Removes a replica that no longer belongs to its group, with everything it has. Nothing happens if there is none. Whoever
+    /// asks is not believed: another move may have made it a voter meanwhile.
     pub(crate) async fn delete_replica(&self, shard: u64) -> Result<response::Body, Failure> {
-        let _one_at_a_time = self.inner.starting.lock().await;
-        let Some(replica) = self.replica(shard) else { return Ok(done()) };
-        let members = replica.group.members();
-        let node = self.inner.environment.raft.node();
-        if replica.group.has_lease() && members.voters.contains(&node) {
-            let message = format!("shard {shard} is led by the replica that is to be removed");
-            return Err(Failure::Refused(kv::Refused { sqlstate: "55006".to_owned(), message }));
+        let (id, Some(replica)) = (ShardId(shard), self.replica(shard)) else { return Ok(done()) };
+        if replica.range().frozen {
+            return Err(in_use(id, "is being merged"));
         }
-        self.inner.leave(ShardId(shard));
-        self.remove(&replica).await.map_err(internal)?;
+        let suspect = self.suspect(id).await.map_err(internal)?;
+        let suspect = suspect.ok_or_else(|| in_use(id, "is led by the replica that is to be removed"))?;
+        let resolver = self.inner.environment.resolver();
+        let resolver = resolver.ok_or_else(|| Failure::Unreachable("the node is starting".to_owned()))?;
+        let is_member = resolver.may_be_member(id).await.map_err(Failure::Unreachable)?;
+        if is_member || !self.remove_stray(&suspect).await.map_err(internal)? {
+            return Err(in_use(id, "may still count on the replica that is to be removed"));
+        }
         Ok(done())
+    }
+
+    /// Lets go of every replica after the volume has failed, and leaves what is stored as it is. Requests find no shard here
+    /// any more, so they look for it elsewhere.
+    pub fn abandon(&self) {
+        for replica in self.inner.replicas() {
+            self.inner.leave(replica.shared.shard);
+            replica.end();
+        }
+        self.inner.locks.release_where(|_| true);
     }
 
     pub(crate) async fn remove(&self, replica: &Arc<Replica>) -> Result<(), OpenError> {
         let shared = &replica.shared;
         // Waits for an apply under way, which a write stall may hold up.
-        let span = storage::blocking(|| shared.retire());
+        let Some(span) = storage::blocking(|| shared.retire()) else { return Ok(()) };
         let mut batch = Batch::default();
         for (cf, span) in [
             (Cf::Data, span.clone()),
@@ -93,14 +112,17 @@ impl Node {
 
     /// Forgets the log of a removed replica, then that there was one.
     async fn bury(&self, shard: ShardId) -> Result<(), OpenError> {
+        self.inner.leave(shard);
+        self.inner.environment.neighbours.leave(shard);
         self.inner.environment.raft.remove_group(GroupId(shard.0)).await?;
         let mut batch = Batch::default();
         batch.delete(Cf::Local, local::tombstone(shard));
         self.write(&batch)
     }
 
-    /// Finishes removals that a crash cut short.
+    /// Finishes removals that a merge has begun, or a crash cut short.
     pub(crate) async fn bury_dead(&self) -> Result<(), OpenError> {
+        let _one_at_a_time = self.inner.starting.lock().await;
         let mut dead = Vec::new();
         {
             let mut cursor = self.inner.environment.engine.cursor(Cf::Local, &local::shards())?;
@@ -109,6 +131,10 @@ impl Node {
                 dead.extend(local::parse_tombstone(cursor.key()));
                 more = cursor.next()?;
             }
+        }
+        if !dead.is_empty() {
+            // A state that came back after a crash would have lost its log.
+            self.inner.environment.engine.flush()?;
         }
         for shard in dead {
             self.bury(shard).await?;
@@ -125,9 +151,16 @@ impl Node {
 impl Replica {
     /// Adds learners, or makes these nodes the voters. Returns once the group has agreed.
     pub(crate) async fn change_members(&self, change: kv::ChangeMembers) -> Result<response::Body, Failure> {
+        let _changing = self.changing_members.lock().await;
         self.serving_term()?;
-        let members = self.group.members();
+        let (members, range) = (self.group.members(), self.range());
+        if range.frozen || range.merge.is_some() {
+            return Err(in_use(self.shared.shard, "is being merged"));
+        }
         if !change.learners.is_empty() {
+            if change.learners_epoch < range.merged_epoch {
+                return Err(in_use(self.shared.shard, "was merged meanwhile"));
+            }
             self.drop_beginning().await?;
         }
         for node in change.learners {
@@ -174,6 +207,7 @@ impl Replica {
         let (span, members) = (self.shared.span(), self.group.members());
         let serves = self.serving_term().is_ok();
         let progress = self.group.progress().into_iter();
+        let (snapshot_fetched_bytes, snapshot_bytes) = self.group.snapshot_progress();
         kv::ShardDescription {
             range: Some(kv::Range { replicas: members.voters.iter().copied().collect(), ..self.range() }),
             state: if serves { "active" } else { "standby" }.to_owned(),
@@ -185,6 +219,8 @@ impl Replica {
             term: self.group.term(),
             leader_node: self.group.leader_node().unwrap_or_default(),
             serves,
+            snapshot_fetched_bytes,
+            snapshot_bytes,
             learners: members.learners.into_iter().collect(),
             joint: members.joint,
             members_committed: self.group.members_are_committed(),
@@ -205,6 +241,8 @@ impl Replica {
             epoch: range.epoch,
             replicas: members.voters.into_iter().collect(),
             state: "active".to_owned(),
+            automatic: range.automatic,
+            read_only: range.read_only,
             learners: members.learners.into_iter().collect(),
             leader: self.group.leader_node().unwrap_or_default(),
             ..RangeDescriptor::default()

@@ -103,7 +103,7 @@ impl Replica {
     }
 
     /// Sends away whoever waits here for a lock or a commit.
-    fn end(&self) {
+    pub(crate) fn end(&self) {
         if self.serving.swap(0, Ordering::AcqRel) == 0 {
             return;
         }

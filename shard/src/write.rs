@@ -31,7 +31,7 @@ impl Replica {
         let span = range.span.clone().unwrap_or_default();
         keys.retain(|key| *key >= span.start && (span.end.is_empty() || *key < span.end));
         if keys.is_empty() {
-            return Err(Failure::StaleEpoch(range));
+            return Err(Failure::StaleEpoch(Box::new(range)));
         }
         let resolve = kv::ResolveCommand {
             txn: txn.0,
@@ -50,6 +50,7 @@ impl Replica {
 
     /// Changes of the catalog alone are essential: DROP and TRUNCATE are such.
     fn admit_writes(&self, writes: &[kv::Write]) -> Result<(), Failure> {
+        self.check_writable(writes.iter().map(|write| &write.key))?;
         let bytes = writes.iter().map(|write| write.key.len() + write.value.as_ref().map_or(0, Bytes::len)).sum();
         self.admit(bytes, writes.iter().all(|write| proto::table_id(&write.key) == Some(SYSTEM_STORAGE)))
     }

@@ -293,6 +293,11 @@ impl Engine {
     pub async fn drop_abandoned_indexes(&self) -> SqlResult<()> {
         ddl::online_index::drop_abandoned(self).await
     }
+
+    /// Lets the shards of dropped tables be merged away.
+    pub async fn release_unused_shards(&self) -> SqlResult<()> {
+        ddl::borders::release_unused(self).await
+    }
 }
 
 impl ddl::Env for Engine {

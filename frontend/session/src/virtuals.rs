@@ -83,7 +83,7 @@ impl VirtualTables for Virtuals {
                 "pg_catalog" if name == "pg_prepared_xacts" => {
                     Some(pg_catalog::prepared::prepared_transactions(self.engine.client(), source.catalog).await?)
                 }
-                "sharddb" => cluster_tables::rows(name, self.engine.client(), source.catalog).await?,
+                "sharddb" => cluster_tables::rows(name, ddl::Env::store(&self.engine), &source).await?,
                 _ => None,
             };
             match cluster {

@@ -1,7 +1,5 @@
 //! What commands change, and what they refuse.
 
-use proto::meta::RangeDescriptor;
-
 use super::*;
 use crate::state::FIRST_OBJECT_ID;
 
@@ -29,7 +27,7 @@ fn join(state: &mut State, store: &str) -> Result<u64, String> {
 }
 
 fn set(state: &mut State, node: u64, wanted: NodeState) -> Result<u64, String> {
-    run(state, command::Body::SetNodeState(SetNodeState { node, state: wanted.into() }))
+    run(state, command::Body::SetNodeState(SetNodeState { node, state: wanted.into(), is_volume: false }))
 }
 
 fn factor(state: &mut State, value: &str) -> Result<u64, String> {
@@ -97,4 +95,25 @@ fn a_node_leaves_only_while_enough_are_left_and_never_comes_back() {
     assert!(set(&mut state, 1, NodeState::Active).is_err());
     assert!(join(&mut state, "a").is_err());
     assert_eq!(join(&mut state, "e"), Ok(5), "ids are not used again");
+}
+
+#[test]
+fn a_node_counts_once_and_changes_with_its_volumes() {
+    let mut state = cluster();
+    let volume =
+        |store: &str, volume_of| command::Body::Join(Node { store: store.to_owned(), volume_of, ..Node::default() });
+    let of_volume = |node, wanted: NodeState| {
+        command::Body::SetNodeState(SetNodeState { node, state: wanted.into(), is_volume: true })
+    };
+    assert_eq!([run(&mut state, volume("b", 1)), run(&mut state, volume("c", 1))], [Ok(2), Ok(3)]);
+    assert!(run(&mut state, volume("d", 2)).is_err(), "a volume is no node");
+    assert_eq!(state.members(), 1);
+    assert_eq!(run(&mut state, of_volume(3, NodeState::Decommissioning)), Ok(0));
+    let states = |state: &State| state.nodes.values().map(Node::state).collect::<Vec<_>>();
+    for wanted in [NodeState::Draining, NodeState::Active] {
+        assert_eq!(set(&mut state, 1, wanted), Ok(0));
+        assert_eq!(states(&state), [wanted, wanted, NodeState::Decommissioning]);
+    }
+    assert_eq!(run(&mut state, of_volume(2, NodeState::Decommissioning)), Ok(0));
+    assert!(run(&mut state, of_volume(1, NodeState::Decommissioning)).is_err(), "it is the last one");
 }

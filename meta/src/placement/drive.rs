@@ -1,4 +1,4 @@
-//! The loop that keeps replicas where they are to be, on the leader of the meta group.
+//! The loop that carries placement out, on the leader of the meta group.
 //!
 //! Looks around every second; where nothing has changed it does nothing more. Each step runs as a task of its own. A group
 //! whose step failed is left alone for a while, longer each time. A leader that is new waits until nodes had time to say
@@ -10,49 +10,53 @@ use std::{
     time::Duration,
 };
 
-use proto::meta::{NodeState, SetNodeState, command};
-use tokio::task::{Id, JoinSet};
+use proto::{
+    ClusterVersion, SqlState,
+    meta::{Event, Events, Job, NodeState, Order, SetNodeState, command, order::Kind},
+};
+use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 
 use super::{
-    Action, Group, Limits, Liveness, META, Mover, Node, View, emptied,
-    factor::{REPLICATION_FACTOR, cluster_factor, levels, meta_voters, voters},
-    parse_locality, plan,
+    Action, Limits, Mover, Progress, Reason, Step, View, emptied,
+    mover::{Outcome, planned},
+    observe::Signature,
+    orders::{self, ORDERED},
+    plan::{UNEVEN_LEADERS, UNEVEN_REPLICAS, plan},
 };
-use crate::{
-    Meta,
-    group::Inner,
-    registry::{HEARTBEAT_MS, Registry},
-    state::State,
-};
+use crate::{Error, Meta, group::Inner, state::State};
 
 /// Time between looks.
 const INTERVAL: Duration = Duration::from_secs(1);
+
 /// A new leader has heard from every node that lives by then.
 const SETTLING_MS: u64 = 5000;
-/// The cluster setting that says after how many seconds of silence a node is replaced.
-pub const DEAD_NODE_AFTER: &str = "dead_node_after";
-/// Its default. Longer than a restart takes: copying everything a node has costs more than waiting for it.
-const DEAD_NODE_AFTER_S: u64 = 300;
-/// A disk with less than this part free gets no new replicas.
-const FREE_PART_MIN: u64 = 20;
-/// Unless it has this many bytes free: that part of a large disk is room for many shards, which must not stay without replicas.
-const FREE_BYTES_ENOUGH: u64 = 1 << 30;
-/// A node that has started again is not given leaders for the sake of evenness for so long: its replicas catch up.
-const YOUNG_MS: u64 = 10_000;
-/// Nor is one that has missed a sign of life: it may be on its way down or up.
-const SILENCE_MS: u64 = HEARTBEAT_MS + HEARTBEAT_MS / 2;
+
 /// Pause after a step failed; doubles with each failure of the same group.
 const RETRY_MIN_MS: u64 = 2000;
+
 /// Longest pause.
 const RETRY_MAX_MS: u64 = 60_000;
+
 /// While more steps than this are under way, the end of one is no reason to look for another: in a cluster of thousands of
 /// shards that are to be spread, a look takes longer than a step.
 const GATHERED: usize = 16;
+
 /// A step that takes longer hangs.
 const STEP_DEADLINE: Duration = Duration::from_secs(3600);
 
-/// What a plan depends on, as far as it is cheap to compare.
-type Signature = (u64, u64, u64, Vec<(u64, Liveness, bool, bool)>, Vec<u64>);
+/// How long a shard that an order has touched is neither balanced nor merged.
+const ORDER_REST_MS: u64 = 600_000;
+
+/// The same for the parts of a split, until their loads are known.
+const SPLIT_REST_MS: u64 = 3000;
+
+/// The same after a move for balance, and for a leader. A move disturbs the loads that caused it, and must not cause the next.
+const MOVE_REST_MS: u64 = 60_000;
+const LEADER_REST_MS: u64 = 15_000;
+
+/// Steps of a forecast, and groups that its rounds look at together.
+const FORECAST_STEPS_MAX: usize = 1000;
+const FORECAST_GROUPS_MAX: usize = 200_000;
 
 impl Meta {
     /// Keeps replicas where they are to be whenever this member leads, until the member is gone.
@@ -60,104 +64,67 @@ impl Meta {
         tokio::spawn(drive(Arc::downgrade(&self.inner), mover))
     }
 
-    /// The cluster as the leader sees it.
-    fn view(&self) -> View {
-        let inner = &self.inner;
-        let state = inner.shared.read(State::clone);
-        let mut view = {
-            let registry = inner.registry.lock();
-            View {
-                nodes: nodes(&state, &registry, inner.clock.uptime_ms()),
-                groups: ranges(&state, &registry),
-                levels: true,
+    /// The steps that would follow those under way if nothing else changed and no shard rested. Each shard is split or merged
+    /// once at most, since what comes of that is not known.
+    pub(crate) fn forecast(&self) -> Vec<Job> {
+        let (mut view, mut held, mut jobs) = (self.view(), BTreeSet::new(), Vec::new());
+        view.groups.iter_mut().for_each(|group| (group.rests, group.leader_rests) = (false, false));
+        let positions: BTreeMap<u64, usize> =
+            view.groups.iter().enumerate().map(|(at, group)| (group.shard, at)).collect();
+        let mut actions = self.inner.jobs.lock().actions();
+        for _ in 0..FORECAST_GROUPS_MAX.div_ceil(view.groups.len()) {
+            for action in &actions {
+                positions.get(&action.shard()).into_iter().for_each(|at| action.apply(&mut view.groups[*at]));
+                held.extend(action.shards().filter(|_| matches!(action, Action::Split { .. } | Action::Merge { .. })));
             }
-        };
-        let setting = state.settings.get(REPLICATION_FACTOR).map(String::as_str);
-        let members = state.members();
-        view.levels = levels(setting, members);
-        view.groups.push(Group {
-            shard: META,
-            voters: inner.group.voters().into_iter().collect(),
-            learners: inner.group.learners().into_iter().collect(),
-            leader: self.leader(),
-            user: None,
-            wanted: meta_voters(cluster_factor(setting, members), members),
-        });
-        view
+            let steps = plan(&view, &[], &held, Limits::of(view.nodes.len()));
+            if steps.is_empty() || jobs.len() >= FORECAST_STEPS_MAX {
+                break;
+            }
+            let bytes = |step: &Step| view.groups[positions[&step.0.shard()]].bytes;
+            jobs.extend(steps.iter().map(|step| Job { total_bytes: bytes(step), ..planned(step) }));
+            actions = steps.into_iter().map(|(action, _)| action).collect();
+        }
+        jobs
     }
 
-    fn signature(&self) -> Signature {
-        let inner = &self.inner;
-        let state = inner.shared.read(State::clone);
-        let registry = inner.registry.lock();
-        let nodes = nodes(&state, &registry, inner.clock.uptime_ms());
-        let nodes = nodes.into_iter().map(|(id, node)| (id, node.liveness, node.full, node.young)).collect();
-        let (nodes_version, settings_version) = state.versions();
-        let versions = (state.ranges.version(), nodes_version, settings_version);
-        let members = [inner.group.voters(), vec![registry.leaders_version()], inner.group.learners()].concat();
-        (versions.0, versions.1, versions.2, nodes, members)
+    fn is_self_sharding(&self) -> bool {
+        self.inner.shared.read(State::cluster_version) >= ClusterVersion::SELF_SHARDING
     }
-}
-
-fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap<u64, Node> {
-    let patience = state.settings.get(DEAD_NODE_AFTER).and_then(|seconds| seconds.trim().parse().ok());
-    let dead_after_ms = patience.unwrap_or(DEAD_NODE_AFTER_S).saturating_mul(1000);
-    let present = state.nodes.values().filter(|node| node.state() != NodeState::Gone);
-    let seen = present.map(|node| {
-        let liveness = match (registry.is_live(node.id, now_ms), registry.silent_ms(node.id, now_ms)) {
-            (true, _) => Liveness::Live,
-            (false, silent_ms) if silent_ms >= dead_after_ms => Liveness::Dead,
-            (false, _) => Liveness::Silent,
-        };
-        let said = registry.statistics(node.id).unwrap_or_default();
-        let full = is_full(said.disk_free, said.disk_total);
-        let is_silent = registry.silent_ms(node.id, now_ms) > SILENCE_MS;
-        let young = is_silent || (said.starts > 1 && said.uptime_ms < YOUNG_MS);
-        (node.id, Node { state: node.state(), liveness, locality: parse_locality(&node.locality), full, young })
-    });
-    seen.collect()
-}
-
-/// Whether a disk gets no new replicas, by its free and all of its bytes. One of unknown size does.
-fn is_full(free: u64, total: u64) -> bool {
-    free < (total / FREE_PART_MIN).min(FREE_BYTES_ENOUGH)
-}
-
-fn ranges(state: &State, registry: &Registry) -> Vec<Group> {
-    let members = state.members();
-    let default = cluster_factor(state.settings.get(REPLICATION_FACTOR).map(String::as_str), members);
-    let group = |range: &Arc<proto::meta::RangeDescriptor>| Group {
-        shard: range.shard,
-        voters: range.replicas.iter().copied().collect(),
-        learners: range.learners.iter().copied().collect(),
-        leader: registry.leader_of(range.shard),
-        user: registry.user_of(range.shard),
-        wanted: voters(if range.replication_factor == 0 { default } else { range.replication_factor }, members),
-    };
-    state.ranges.iter().map(group).collect()
 }
 
 /// Steps under way in this process, and groups that are left alone.
-#[derive(Default)]
 struct Steps {
-    tasks: JoinSet<Result<(), String>>,
-    /// Job and step of each task.
-    running: BTreeMap<Id, (u64, Action)>,
+    mover: Arc<dyn Mover>,
+    /// Each answers the shards that it has made.
+    tasks: JoinSet<Result<Vec<u64>, String>>,
+    running: BTreeMap<Id, Running>,
     /// Failures in a row of a group, and when it is tried again.
     failures: BTreeMap<u64, (u32, u64)>,
     /// What was seen when there was nothing to do.
     quiet: Option<Signature>,
     /// Nodes that are known to be full.
     full: BTreeSet<u64>,
+    /// Steps that have ended since the last look.
+    events: Vec<Event>,
+}
+
+struct Running {
+    job: u64,
+    step: Step,
+    task: AbortHandle,
 }
 
 async fn drive(inner: Weak<Inner>, mover: Arc<dyn Mover>) {
-    let mut steps = Steps::default();
-    let Some(mut leadership) = inner.upgrade().map(|inner| inner.group.leadership()) else { return };
+    let (tasks, running, failures, quiet, full, events) = Default::default();
+    let mut steps = Steps { mover, tasks, running, failures, quiet, full, events };
+    let signals = inner.upgrade().map(|inner| (inner.group.leadership(), Arc::clone(&inner.orders.told)));
+    let Some((mut leadership, ordered)) = signals else { return };
     loop {
         let leads = leadership.borrow_and_update().ready;
         tokio::select! {
             () = tokio::time::sleep(INTERVAL), if leads => {}
+            () = ordered.notified() => {}
             Some(ended) = steps.tasks.join_next_with_id() => {
                 let Some(inner) = inner.upgrade() else { return };
                 steps.end(&Meta { inner }, ended);
@@ -168,46 +135,107 @@ async fn drive(inner: Weak<Inner>, mover: Arc<dyn Mover>) {
             changed = leadership.changed() => if changed.is_err() { return },
         }
         let Some(inner) = inner.upgrade() else { return };
-        steps.look(&Meta { inner }, &mover).await;
+        let meta = Meta { inner };
+        while let Some((order, answer)) = meta.inner.orders.next() {
+            // Whoever has given up asks again with the same token.
+            let _gone = answer.send(steps.obey(&meta, &order));
+        }
+        steps.look(&meta).await;
     }
 }
 
 impl Steps {
     /// Looks around and starts what is to be done.
-    async fn look(&mut self, meta: &Meta, mover: &Arc<dyn Mover>) {
+    async fn look(&mut self, meta: &Meta) {
         let now_ms = meta.inner.clock.uptime_ms();
         if meta.inner.leading().is_none() {
             return self.give_up(meta);
         }
         self.failures.retain(|_, (_, until_ms)| *until_ms + RETRY_MAX_MS > now_ms);
+        meta.inner.jobs.lock().end_rests(now_ms);
         // A lease that has lapsed for a moment is waited for.
-        if !meta.leads() || meta.inner.registry.lock().age_ms(now_ms) < SETTLING_MS {
+        if !meta.leads() {
             return;
         }
+        self.record_events(meta).await;
         let signature = meta.signature();
-        if self.running.is_empty() && self.failures.is_empty() && self.quiet.as_ref() == Some(&signature) {
+        let is_quiet = self.running.is_empty() && self.failures.is_empty() && self.quiet.as_ref() == Some(&signature);
+        if is_quiet || meta.inner.registry.lock().age_ms(now_ms) < SETTLING_MS {
             return;
         }
         let view = meta.view();
         self.tell_of_full(&view);
         let held: BTreeSet<u64> =
             self.failures.iter().filter(|(_, (_, until_ms))| *until_ms > now_ms).map(|(shard, _)| *shard).collect();
-        let running: Vec<Action> = self.running.values().map(|(_, action)| action.clone()).collect();
-        let actions = plan(&view, &running, &held, Limits::default());
-        self.quiet = Some(signature).filter(|_| actions.is_empty());
-        let moves = actions.iter().filter(|action| matches!(action, Action::MoveLeader { .. })).count();
+        let running = meta.inner.jobs.lock().actions();
+        let steps = plan(&view, &running, &held, Limits::of(view.nodes.len()));
+        self.quiet = Some(signature).filter(|_| steps.is_empty());
+        let moves = steps.iter().filter(|(action, _)| matches!(action, Action::MoveLeader { .. })).count();
         if moves > 0 {
             tracing::info!(moves, "placement hands leads over");
         }
-        for action in actions {
-            self.start(meta, mover, action);
+        for step in steps {
+            self.start(meta, step, 0);
         }
         for node in emptied(&view) {
-            tracing::info!(node, "a node has no replicas left and is gone");
-            let gone = SetNodeState { node, state: NodeState::Gone.into() };
+            tracing::info!(node, "a node or volume has no replicas left and is gone");
+            let gone = SetNodeState { node, state: NodeState::Gone.into(), is_volume: true };
             if let Err(error) = meta.propose(command::Body::SetNodeState(gone)).await {
                 tracing::warn!(node, %error, "could not note that a node is gone");
             }
+        }
+    }
+
+    /// Starts what an operator asks for; answers the number of its job.
+    fn obey(&mut self, meta: &Meta, order: &Order) -> Result<u64, Error> {
+        meta.check_leads()?;
+        if let Some(job) = meta.inner.jobs.lock().of_order(order.token) {
+            return Ok(job);
+        }
+        self.quiet = None;
+        let (action, job) = match order.kind() {
+            Kind::Rebalance => {
+                meta.inner.jobs.lock().end_rests(u64::MAX);
+                return Ok(0);
+            }
+            Kind::Cancel => (self.cancel(order.id)?, order.id),
+            Kind::Split | Kind::Merge | Kind::Move => {
+                let action = orders::action(order, &meta.view(), &meta.range_table())?;
+                self.check_idle(&action)?;
+                (action.clone(), self.start(meta, (action, ORDERED), order.token))
+            }
+        };
+        let until_ms = meta.inner.clock.uptime_ms() + ORDER_REST_MS;
+        action.shards().for_each(|shard| meta.inner.jobs.lock().rest(shard, until_ms));
+        Ok(job)
+    }
+
+    fn check_idle(&self, action: &Action) -> Result<(), Error> {
+        for running in self.running.values() {
+            if let Some(shard) = action.shards().find(|shard| running.step.0.shards().any(|busy| busy == *shard)) {
+                let message = format!("shard {shard} is busy with job {} ({})", running.job, running.step.0.what());
+                return Err(Error::Invalid(SqlState::ObjectInUse, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Stops a job where it is, as a crash would. What it leaves is tidied up like that.
+    fn cancel(&self, job: u64) -> Result<Action, Error> {
+        let running = self.running.values().find(|running| running.job == job);
+        let running =
+            running.ok_or_else(|| Error::Invalid(SqlState::UndefinedObject, format!("job {job} is not running")))?;
+        running.task.abort();
+        Ok(running.step.0.clone())
+    }
+
+    async fn record_events(&mut self, meta: &Meta) {
+        let events = std::mem::take(&mut self.events);
+        if !events.is_empty()
+            && meta.is_self_sharding()
+            && let Err(error) = meta.propose(command::Body::PutEvents(Events { events })).await
+        {
+            tracing::warn!(%error, "could not record what placement has done");
         }
     }
 
@@ -220,49 +248,45 @@ impl Steps {
         self.full = full;
     }
 
-    fn start(&mut self, meta: &Meta, mover: &Arc<dyn Mover>, action: Action) {
+    fn start(&mut self, meta: &Meta, (action, reason): Step, token: u64) -> u64 {
         match &action {
-            Action::Change { .. } => tracing::info!(%action, "placement"),
             // There may be thousands of them.
-            Action::MoveLeader { .. } => tracing::debug!(%action, "placement"),
+            Action::MoveLeader { .. } => tracing::debug!(%action, reason, "placement"),
+            _ => tracing::info!(%action, reason, "placement"),
         }
-        let (job, progress) = meta.inner.jobs.lock().begin(action.clone(), meta.inner.clock.now_ms());
-        let (mover, step) = (Arc::clone(mover), action.clone());
+        let (job, progress) = meta.inner.jobs.lock().begin((action.clone(), reason), token, meta.inner.clock.now_ms());
+        let (mover, step) = (Arc::clone(&self.mover), action.clone());
         let task = self.tasks.spawn(async move {
-            let run = async {
-                match step {
-                    Action::Change { shard, add, remove } => mover.change_replicas(shard, add, remove, progress).await,
-                    Action::MoveLeader { shard, from, to } => mover.transfer_leader(shard, from, to).await,
-                }
-            };
             let hung = |_| Err("it took too long".to_owned());
-            tokio::time::timeout(STEP_DEADLINE, run).await.unwrap_or_else(hung)
+            tokio::time::timeout(STEP_DEADLINE, carry_out(&*mover, step, progress)).await.unwrap_or_else(hung)
         });
-        self.running.insert(task.id(), (job, action));
+        self.running.insert(task.id(), Running { job, step: (action, reason), task });
+        job
     }
 
-    fn end(&mut self, meta: &Meta, ended: Result<(Id, Result<(), String>), tokio::task::JoinError>) {
+    fn end(&mut self, meta: &Meta, ended: Result<(Id, Result<Vec<u64>, String>), JoinError>) {
         let (id, outcome) = match ended {
-            Ok(ended) => ended,
-            Err(error) => (error.id(), Err(format!("the step ended in the middle: {error}"))),
+            Ok((id, outcome)) => (id, outcome.map_or_else(Outcome::Failed, Outcome::Done)),
+            Err(error) if error.is_cancelled() => (error.id(), Outcome::Cancelled),
+            Err(error) => (error.id(), Outcome::Failed(format!("the step ended in the middle: {error}"))),
         };
-        let Some((job, action)) = self.running.remove(&id) else { return };
+        let Some(Running { job, step: (action, reason), .. }) = self.running.remove(&id) else { return };
+        let now_ms = meta.inner.clock.uptime_ms();
         match &outcome {
-            Ok(()) => {
+            Outcome::Done(made) => {
                 self.failures.remove(&action.shard());
-                if let Action::MoveLeader { shard, to, .. } = action {
-                    // The node will say so itself, with its next heartbeat.
-                    meta.inner.registry.lock().note_leader(shard, to);
-                }
+                note_done(meta, (&action, reason), made, now_ms);
             }
-            Err(error) => {
+            Outcome::Failed(error) => {
                 tracing::warn!(%action, %error, "placement failed");
                 let failures = self.failures.entry(action.shard()).or_default();
                 let pause = RETRY_MIN_MS.saturating_mul(1 << failures.0.min(10)).min(RETRY_MAX_MS);
-                *failures = (failures.0 + 1, meta.inner.clock.uptime_ms() + pause);
+                *failures = (failures.0 + 1, now_ms + pause);
             }
+            Outcome::Cancelled => {}
         }
-        meta.inner.jobs.lock().end(job, outcome);
+        let job = meta.inner.jobs.lock().end(job, outcome);
+        self.events.push(Event { id: 0, at_ms: meta.inner.clock.now_ms(), job });
     }
 
     /// Another member leads and decides what becomes of steps under way.
@@ -270,20 +294,40 @@ impl Steps {
         self.tasks.abort_all();
         self.running.clear();
         self.failures.clear();
+        self.events.clear();
         self.quiet = None;
         meta.inner.jobs.lock().give_up("this node no longer leads the meta group");
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_large_disk_with_gigabytes_left_is_not_full() {
-        let (mib, gib) = (1 << 20, 1 << 30);
-        assert!(!is_full(5 * gib, 250 * gib) && is_full(500 * mib, 250 * gib));
-        assert!(!is_full(20 * mib, 256 * mib) && is_full(10 * mib, 256 * mib));
-        assert!(!is_full(0, 0));
+/// Notes what nodes will say themselves only with their next heartbeats, and lets the shards rest.
+fn note_done(meta: &Meta, (action, reason): (&Action, Reason), made: &[u64], now_ms: u64) {
+    match action {
+        Action::MoveLeader { shard, to, .. } => {
+            meta.inner.registry.lock().note_leader(*shard, *to);
+            // Also where it only makes way for a move of its replica, or it would be moved back first.
+            if [UNEVEN_LEADERS, UNEVEN_REPLICAS].contains(&reason) {
+                meta.inner.jobs.lock().rest_leader(*shard, now_ms + LEADER_REST_MS);
+            }
+        }
+        Action::Merge { right, .. } => meta.inner.registry.lock().loads.forget(*right),
+        Action::Split { shard, .. } => {
+            meta.inner.registry.lock().note_split(*shard, made, now_ms);
+            made.iter().chain([shard]).for_each(|part| meta.inner.jobs.lock().rest(*part, now_ms + SPLIT_REST_MS));
+        }
+        Action::Change { shard, .. } if reason == UNEVEN_REPLICAS => {
+            meta.inner.jobs.lock().rest(*shard, now_ms + MOVE_REST_MS);
+        }
+        Action::Change { .. } => {}
     }
+}
+
+async fn carry_out(mover: &dyn Mover, action: Action, progress: Arc<Progress>) -> Result<Vec<u64>, String> {
+    match action {
+        Action::Change { shard, add, remove } => mover.change_replicas(shard, add, remove, progress).await?,
+        Action::MoveLeader { shard, from, to } => mover.transfer_leader(shard, from, to).await?,
+        Action::Split { shard, by } => return mover.split(shard, by).await,
+        Action::Merge { shard, right, voters } => mover.merge(shard, right, voters, progress).await?,
+    }
+    Ok(Vec::new())
 }

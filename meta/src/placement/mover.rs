@@ -1,17 +1,17 @@
 //! Carrying steps out, and what is known of those under way.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
-use kv::BoxFuture;
+use kv::{BoxFuture, SplitBy};
 use proto::meta::Job;
 
-use super::Action;
+use super::{Action, Step};
 
 /// Ended steps that are remembered, for whoever looks.
 const ENDED_KEPT: usize = 200;
@@ -19,7 +19,7 @@ const ENDED_KEPT: usize = 200;
 /// Carries steps out at the groups concerned. Group 0 is the meta group.
 pub trait Mover: Send + Sync + 'static {
     /// Makes voters of the nodes in `add`, which have no voter yet, and nothing of those in `remove`, which are voters or
-    /// learners and never the leader: replicas are created and brought up as learners, then the voters change all at once, and
+    /// learners: replicas are created and brought up as learners, then the voters change all at once, and
     /// replicas that are out are deleted. Returns once the range map has the new replicas. After an error the group is as it
     /// was, but for learners.
     fn change_replicas(
@@ -32,6 +32,18 @@ pub trait Mover: Send + Sync + 'static {
 
     /// Hands the lead from a node to a voter.
     fn transfer_leader(&self, shard: u64, from: u64, to: u64) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Splits a shard; answers the new ones once the range map has them.
+    fn split(&self, shard: u64, by: SplitBy) -> BoxFuture<'_, Result<Vec<u64>, String>>;
+
+    /// Brings two adjacent shards onto these nodes, and merges them.
+    fn merge(
+        &self,
+        left: u64,
+        right: u64,
+        voters: BTreeSet<u64>,
+        progress: Arc<Progress>,
+    ) -> BoxFuture<'_, Result<(), String>>;
 }
 
 /// How far a step is.
@@ -49,93 +61,150 @@ impl Progress {
     }
 }
 
+/// How a step has ended.
 #[derive(Debug)]
-enum Phase {
-    Running,
-    Done,
+pub(super) enum Outcome {
+    /// With the shards that it has made.
+    Done(Vec<u64>),
     Failed(String),
+    Cancelled,
 }
 
 #[derive(Debug)]
 struct Entry {
-    id: u64,
-    action: Action,
-    phase: Phase,
+    step: Step,
+    /// Of the order that started it; 0 if none did.
+    token: u64,
     progress: Arc<Progress>,
     since_ms: u64,
+    outcome: Option<Outcome>,
 }
 
-/// Steps under way and ended ones.
+/// Steps under way and ended ones, by number.
 #[derive(Debug, Default)]
 pub(crate) struct Jobs {
     last_id: u64,
-    entries: VecDeque<Entry>,
+    running: BTreeMap<u64, Entry>,
+    ended: BTreeMap<u64, Entry>,
+    /// Until when each shard is neither balanced nor merged.
+    rests: BTreeMap<u64, u64>,
+    /// Until when its lead is not balanced.
+    leader_rests: BTreeMap<u64, u64>,
 }
 
 impl Jobs {
     /// Notes that a step begins.
-    pub(crate) fn begin(&mut self, action: Action, now_ms: u64) -> (u64, Arc<Progress>) {
+    pub(super) fn begin(&mut self, step: Step, token: u64, now_ms: u64) -> (u64, Arc<Progress>) {
         self.last_id += 1;
         let progress = Arc::<Progress>::default();
-        let entry = Entry {
-            id: self.last_id,
-            action,
-            phase: Phase::Running,
-            progress: Arc::clone(&progress),
-            since_ms: now_ms,
-        };
-        self.entries.push_back(entry);
+        let entry = Entry { step, token, progress: Arc::clone(&progress), since_ms: now_ms, outcome: None };
+        self.running.insert(self.last_id, entry);
         (self.last_id, progress)
     }
 
-    /// Notes how a step ended.
-    pub(crate) fn end(&mut self, id: u64, outcome: Result<(), String>) {
-        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.id == id) {
-            entry.phase = outcome.map_or_else(Phase::Failed, |()| Phase::Done);
+    /// Notes how a step ended, and describes it.
+    pub(super) fn end(&mut self, id: u64, outcome: Outcome) -> Option<Job> {
+        let entry = Entry { outcome: Some(outcome), ..self.running.remove(&id)? };
+        if self.ended.len() == ENDED_KEPT {
+            self.ended.pop_first();
         }
-        let ended = |entry: &Entry| !matches!(entry.phase, Phase::Running);
-        let surplus = self.entries.iter().filter(|entry| ended(entry)).count().saturating_sub(ENDED_KEPT);
-        for _ in 0..surplus {
-            let oldest = self.entries.iter().position(ended).expect("there are more than enough");
-            self.entries.remove(oldest);
-        }
+        Some(describe(id, self.ended.entry(id).or_insert(entry)))
     }
 
     /// Notes that nothing is under way any more.
-    pub(crate) fn give_up(&mut self, reason: &str) {
-        for entry in &mut self.entries {
-            if matches!(entry.phase, Phase::Running) {
-                entry.phase = Phase::Failed(reason.to_owned());
-            }
+    pub(super) fn give_up(&mut self, reason: &str) {
+        while let Some(id) = self.running.keys().next().copied() {
+            self.end(id, Outcome::Failed(reason.to_owned()));
         }
+    }
+
+    /// The job that an order has started.
+    pub(super) fn of_order(&self, token: u64) -> Option<u64> {
+        self.running.iter().chain(&self.ended).find(|(_, entry)| entry.token == token && token != 0).map(|(id, _)| *id)
+    }
+
+    /// The actions under way.
+    pub(super) fn actions(&self) -> Vec<Action> {
+        self.running.values().map(|entry| entry.step.0.clone()).collect()
+    }
+
+    /// The shards of which a replica is on its way from one node to another, or that are being merged.
+    pub(super) fn migrating(&self) -> BTreeSet<u64> {
+        let moves = |action: &Action| match action {
+            Action::Change { add, remove, .. } => !add.is_empty() && !remove.is_empty(),
+            Action::Merge { .. } => true,
+            Action::MoveLeader { .. } | Action::Split { .. } => false,
+        };
+        self.actions().into_iter().filter(moves).flat_map(|action| action.shards()).collect()
+    }
+
+    pub(super) fn rest(&mut self, shard: u64, until_ms: u64) {
+        let known = self.rests.entry(shard).or_default();
+        *known = until_ms.max(*known);
+    }
+
+    pub(super) fn rests(&self, shard: u64, now_ms: u64) -> bool {
+        self.rests.get(&shard).is_some_and(|until_ms| *until_ms > now_ms)
+    }
+
+    pub(super) fn rest_leader(&mut self, shard: u64, until_ms: u64) {
+        self.leader_rests.insert(shard, until_ms);
+    }
+
+    pub(super) fn leader_rests(&self, shard: u64, now_ms: u64) -> bool {
+        self.leader_rests.get(&shard).is_some_and(|until_ms| *until_ms > now_ms)
+    }
+
+    /// Ends the rests that last until a time at most.
+    pub(super) fn end_rests(&mut self, now_ms: u64) {
+        self.rests.retain(|_, until_ms| *until_ms > now_ms);
+        self.leader_rests.retain(|_, until_ms| *until_ms > now_ms);
     }
 
     /// All of them for display, the oldest first.
     pub(crate) fn list(&self) -> Vec<Job> {
-        self.entries.iter().map(describe).collect()
+        let mut jobs: Vec<Job> =
+            self.ended.iter().chain(&self.running).map(|(id, entry)| describe(*id, entry)).collect();
+        jobs.sort_unstable_by_key(|job| job.id);
+        jobs
     }
 }
 
-fn describe(entry: &Entry) -> Job {
-    let (from, to) = match &entry.action {
+/// A step as a job that has not begun.
+pub(super) fn planned((action, reason): &Step) -> Job {
+    let (from, to) = match action {
         Action::Change { add, remove, .. } => (remove.clone(), add.clone()),
         Action::MoveLeader { from, to, .. } => (vec![*from], vec![*to]),
-    };
-    let (state, error) = match &entry.phase {
-        Phase::Running => ("running", ""),
-        Phase::Done => ("done", ""),
-        Phase::Failed(reason) => ("failed", &reason[..]),
+        Action::Split { .. } | Action::Merge { .. } => Default::default(),
     };
     Job {
-        id: entry.id,
-        what: entry.action.what().to_owned(),
-        shard: entry.action.shard(),
+        what: action.what().to_owned(),
+        shard: action.shard(),
+        other_shards: action.shards().skip(1).collect(),
         from,
         to,
-        state: state.to_owned(),
-        bytes: entry.progress.bytes.load(Ordering::Relaxed),
-        total_bytes: entry.progress.total_bytes.load(Ordering::Relaxed),
-        since_ms: entry.since_ms,
-        error: error.to_owned(),
+        state: "planned".to_owned(),
+        reason: (*reason).to_owned(),
+        ..Job::default()
     }
+}
+
+fn describe(id: u64, entry: &Entry) -> Job {
+    let mut job = planned(&entry.step);
+    let total_bytes = entry.progress.total_bytes.load(Ordering::Relaxed);
+    let mut bytes = entry.progress.bytes.load(Ordering::Relaxed);
+    let state = match &entry.outcome {
+        None => "running",
+        Some(Outcome::Done(made)) => {
+            job.other_shards.extend(made);
+            bytes = total_bytes;
+            "done"
+        }
+        Some(Outcome::Failed(reason)) => {
+            job.error.clone_from(reason);
+            "failed"
+        }
+        Some(Outcome::Cancelled) => "cancelled",
+    };
+    Job { id, state: state.to_owned(), bytes, total_bytes, since_ms: entry.since_ms, ..job }
 }

@@ -3,9 +3,13 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    sync::Arc,
 };
 
+use kv::SplitBy;
 use proto::meta::NodeState;
+
+use super::Rule;
 
 /// The meta group, among shards.
 pub const META: u64 = 0;
@@ -21,9 +25,11 @@ pub enum Liveness {
     Dead,
 }
 
-/// A node as the planner sees it.
+/// A node as the planner sees it. Each further volume of a node is one, too.
 #[derive(Clone, Debug)]
 pub struct Node {
+    /// The node of which it is a further volume. A group has one voter at most among the volumes of a node.
+    pub volume_of: Option<u64>,
     /// What an operator wants of it.
     pub state: NodeState,
     /// Whether it can be counted on.
@@ -32,8 +38,18 @@ pub struct Node {
     pub locality: Vec<String>,
     /// Whether its disk has no room for more replicas.
     pub full: bool,
+    /// The bytes that its disk can take and still be far from full.
+    pub spare: u64,
     /// Whether it has started again a moment ago: its replicas have to catch up.
     pub young: bool,
+}
+
+impl Default for Node {
+    /// A live node with an empty disk.
+    fn default() -> Self {
+        let (state, liveness) = (NodeState::Active, Liveness::Live);
+        Self { volume_of: None, state, liveness, locality: Vec::new(), full: false, spare: u64::MAX, young: false }
+    }
 }
 
 impl Node {
@@ -58,7 +74,7 @@ impl Node {
 }
 
 /// A replicated group: a shard, or the meta group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Group {
     /// The shard, or [`META`].
     pub shard: u64,
@@ -72,6 +88,24 @@ pub struct Group {
     pub user: Option<u64>,
     /// How many voters there are to be: an odd number, no more than there are nodes.
     pub wanted: usize,
+    /// Where it belongs, if not anywhere.
+    pub rule: Option<Arc<Rule>>,
+    /// Its size.
+    pub bytes: u64,
+    /// Its requests per second, weighted by their cost.
+    pub load: u64,
+    /// Whether it has a key to split at, and its size is that of its present range.
+    pub is_divisible: bool,
+    /// Whether it has been busy for a while, in a way that a split would divide.
+    pub is_hot: bool,
+    /// Whether it has been nearly idle for a while, and its size is that of its present range.
+    pub is_cold: bool,
+    /// Whether it may be merged into the group before it.
+    pub joins_previous: bool,
+    /// Whether it is left as it is unless something is wrong with it: an operator has placed it, or it has just moved.
+    pub rests: bool,
+    /// Whether its lead has just moved for the sake of balance, and is not moved for that again.
+    pub leader_rests: bool,
 }
 
 /// A cluster at one moment.
@@ -79,13 +113,28 @@ pub struct Group {
 pub struct View {
     /// Nodes that are not gone.
     pub nodes: BTreeMap<u64, Node>,
-    /// Every group.
+    /// Every group, shards in the order of their keys.
     pub groups: Vec<Group>,
     /// Whether replicas are to be even over nodes.
     pub levels: bool,
+    /// The size above which a shard is split; `None` while shards are neither split nor merged.
+    pub max_bytes: Option<u64>,
 }
 
-/// A step.
+impl View {
+    /// The node to which a volume belongs.
+    pub(super) fn owner(&self, volume: u64) -> u64 {
+        self.nodes.get(&volume).and_then(|node| node.volume_of).unwrap_or(volume)
+    }
+}
+
+/// Why something is done, for people.
+pub type Reason = &'static str;
+
+/// An action with its reason.
+pub type Step = (Action, Reason);
+
+/// What is done to a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Brings replicas up on `add`, then makes voters of them and of nobody on `remove`, in one change.
@@ -106,14 +155,39 @@ pub enum Action {
         /// The node that is to.
         to: u64,
     },
+    /// Splits a shard at keys that its leader chooses.
+    Split {
+        /// The shard.
+        shard: u64,
+        /// What is to be divided.
+        by: SplitBy,
+    },
+    /// Brings two adjacent shards onto the same nodes, and merges them.
+    Merge {
+        /// The left one, which stays.
+        shard: u64,
+        /// The right one.
+        right: u64,
+        /// Those nodes.
+        voters: BTreeSet<u64>,
+    },
 }
 
 impl Action {
     /// The group that it changes.
     pub fn shard(&self) -> u64 {
         match self {
-            Self::Change { shard, .. } | Self::MoveLeader { shard, .. } => *shard,
+            Self::Change { shard, .. }
+            | Self::MoveLeader { shard, .. }
+            | Self::Split { shard, .. }
+            | Self::Merge { shard, .. } => *shard,
         }
+    }
+
+    /// Every group that it needs to itself.
+    pub fn shards(&self) -> impl Iterator<Item = u64> + use<> {
+        let right = if let Self::Merge { right, .. } = self { Some(*right) } else { None };
+        std::iter::once(self.shard()).chain(right)
     }
 
     /// What it is, in two words.
@@ -125,10 +199,12 @@ impl Action {
                 (false, false) => "replace replica",
             },
             Self::MoveLeader { .. } => "move leader",
+            Self::Split { .. } => "split",
+            Self::Merge { .. } => "merge",
         }
     }
 
-    /// Carries it out in a view.
+    /// Moves a group's replicas and leader in a view. What a split or merge makes of its keys is not known here.
     pub fn apply(&self, group: &mut Group) {
         match self {
             Self::Change { add, remove, .. } => {
@@ -143,6 +219,7 @@ impl Action {
                 group.leader = Some(*to);
                 group.user = group.user.filter(|user| user != to);
             }
+            Self::Split { .. } | Self::Merge { .. } => group.rests = true,
         }
     }
 }
@@ -156,6 +233,10 @@ impl fmt::Display for Action {
                 remove.iter().try_for_each(|node| write!(f, " -n{node}"))
             }
             Self::MoveLeader { shard, from, to } => write!(f, "s{shard}: leader n{from} → n{to}"),
+            Self::Split { shard, by: SplitBy::Size(_) } => write!(f, "s{shard}: split by size"),
+            Self::Split { shard, by: SplitBy::Load } => write!(f, "s{shard}: split by load"),
+            Self::Split { shard, by: SplitBy::Order } => write!(f, "s{shard}: split"),
+            Self::Merge { shard, right, voters } => write!(f, "s{shard}: merge s{right} on {voters:?}"),
         }
     }
 }

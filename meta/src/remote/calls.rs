@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
     meta::{
-        Empty, HeartbeatAnswer, Job, Joined, Node, NodeHeartbeat, NodeState, Nodes, PutRanges, PutReplication,
-        RangeDescriptor, ReadRanges, ReportSafePoint, SetNodeState, Setting, Settings, WaitAnswer, WaitReport, answer,
-        call,
+        Empty, Event, Events, HeartbeatAnswer, Job, Joined, Node, NodeHeartbeat, Nodes, Order, PinBorders, PutRanges,
+        PutReplication, RangeDescriptor, ReadRanges, ReportSafePoint, SetNodeState, Setting, Settings, WaitAnswer,
+        WaitReport, answer, call,
     },
 };
 use tokio::time::Instant;
@@ -71,10 +71,9 @@ impl RemoteMeta {
         ask!(self, call::Body::PutSetting(Setting { name, value }), Done).map(|Empty {}| ())
     }
 
-    /// Drains or decommissions a node, or takes it back.
-    pub async fn set_node_state(&self, node: u64, state: NodeState) -> kv::Result<()> {
-        let state = state.into();
-        ask!(self, call::Body::SetNodeState(SetNodeState { node, state }), Done).map(|Empty {}| ())
+    /// Drains or decommissions a node or a volume, or takes it back.
+    pub async fn set_node_state(&self, set: SetNodeState) -> kv::Result<()> {
+        ask!(self, call::Body::SetNodeState(set), Done).map(|Empty {}| ())
     }
 
     /// Sets the replication factor of the ranges in a span.
@@ -93,9 +92,37 @@ impl RemoteMeta {
         Ok(jobs?.jobs)
     }
 
-    /// The whole range map of the leader, with the leaders of shards that it heard of last.
+    /// What placement would do from now on, if nothing changed.
+    pub async fn plan(&self) -> kv::Result<Vec<Job>> {
+        let jobs: kv::Result<proto::meta::Jobs> = ask!(self, call::Body::Plan(Empty {}), Jobs);
+        Ok(jobs?.jobs)
+    }
+
+    /// The latest changes of placement.
+    pub async fn events(&self) -> kv::Result<Vec<Event>> {
+        let events: kv::Result<Events> = ask!(self, call::Body::Events(Empty {}), Events);
+        Ok(events?.events)
+    }
+
+    /// Gives placement an order; answers the number of its job.
+    pub async fn order(&self, order: Order) -> kv::Result<u64> {
+        ask!(self, call::Body::Order(order), First)
+    }
+
+    /// Pins borders between shards, or lets them be merged away.
+    pub async fn pin_borders(&self, pin: PinBorders) -> kv::Result<()> {
+        ask!(self, call::Body::PinBorders(pin), Done).map(|Empty {}| ())
+    }
+
+    /// A copy of the whole range map.
+    pub async fn ranges(&self) -> kv::Result<Vec<RangeDescriptor>> {
+        Ok(self.range_table().await?.to_vec())
+    }
+
+    /// The whole range map of the leader, with the leaders, loads and states of shards that it heard of last.
     pub async fn range_reports(&self) -> kv::Result<Vec<RangeDescriptor>> {
-        let ranges: kv::Result<proto::meta::Ranges> = ask!(self, call::Body::Ranges(ReadRanges::default()), Ranges);
+        let ranges: kv::Result<proto::meta::Ranges> =
+            ask!(self, call::Body::Ranges(ReadRanges { report: true, ..ReadRanges::default() }), Ranges);
         Ok(ranges?.ranges)
     }
 

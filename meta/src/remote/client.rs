@@ -3,7 +3,9 @@
 use kv::{BoxFuture, ClusterClient, MetaClient};
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
-    meta::{Job, Nodes, PutReplication, RangeDescriptor, SetNodeState, Setting, call},
+    meta::{
+        Event, Job, Nodes, Order, PinBorders, PutReplication, RangeDescriptor, Ranges, SetNodeState, Setting, call,
+    },
 };
 
 use super::RemoteMeta;
@@ -29,8 +31,11 @@ impl MetaClient for RemoteMeta {
         Box::pin(self.bump())
     }
 
-    fn ranges(&self) -> BoxFuture<'_, kv::Result<Vec<RangeDescriptor>>> {
-        Box::pin(async { Ok(self.range_table().await?.to_vec()) })
+    fn ranges_since(&self, version: u64) -> BoxFuture<'_, kv::Result<Ranges>> {
+        Box::pin(async move {
+            let table = self.range_table().await?;
+            Ok(Ranges { version: table.version(), ranges: table.since(version) })
+        })
     }
 
     fn put_ranges(&self, ranges: Vec<RangeDescriptor>) -> BoxFuture<'_, kv::Result<()>> {
@@ -80,11 +85,26 @@ impl ClusterClient for RemoteMeta {
     }
 
     fn set_node_state(&self, set: SetNodeState) -> BoxFuture<'_, kv::Result<()>> {
-        let state = set.state();
-        Box::pin(self.set_node_state(set.node, state))
+        Box::pin(self.set_node_state(set))
     }
 
     fn put_replication(&self, put: PutReplication) -> BoxFuture<'_, kv::Result<()>> {
         Box::pin(self.put_replication(put))
+    }
+
+    fn pin_borders(&self, pin: PinBorders) -> BoxFuture<'_, kv::Result<()>> {
+        Box::pin(self.pin_borders(pin))
+    }
+
+    fn order(&self, order: Order) -> BoxFuture<'_, kv::Result<u64>> {
+        Box::pin(self.order(order))
+    }
+
+    fn plan(&self) -> BoxFuture<'_, kv::Result<Vec<Job>>> {
+        Box::pin(self.plan())
+    }
+
+    fn events(&self) -> BoxFuture<'_, kv::Result<Vec<Event>>> {
+        Box::pin(self.events())
     }
 }

@@ -97,9 +97,10 @@ impl RemoteMeta {
         Self { inner: Arc::new(inner) }
     }
 
-    /// Begins or ceases to have a member in this process.
+    /// Begins or ceases to have a member in this process. What that one knew of other members is kept: no heartbeat may have told it.
     pub fn set_local(&self, local: Option<Meta>) {
-        self.inner.local.store(local.map(Arc::new));
+        let former = self.inner.local.swap(local.map(Arc::new));
+        self.set_members(self.members(former.as_deref()));
     }
 
     /// The member in this process.

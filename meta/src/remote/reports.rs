@@ -10,8 +10,8 @@ use std::{
 use proto::{
     ClusterVersion,
     meta::{
-        HeartbeatAnswer, Node, NodeHeartbeat, NodeStatistics, RangeDescriptor, ShardUse, Shards, Victim, Wait,
-        WaitReport,
+        HeartbeatAnswer, Node, NodeHeartbeat, NodeStatistics, RangeDescriptor, ShardLoad, ShardUse, Shards, Victim,
+        Wait, WaitReport,
     },
 };
 use tokio::{task::JoinHandle, time::sleep};
@@ -20,12 +20,16 @@ use super::RemoteMeta;
 use crate::{
     HEARTBEAT_MS,
     deadlock::{REPORT_AFTER, report_pause},
+    loads::is_news,
 };
 
 /// Signs of life in a row for which a node must have used a shard most before that is told: leaders follow who stays.
 const USE_BEATS: u32 = 3;
 /// Uses told at a time. The others come once the leaders of these have moved.
 const USES_MAX: usize = 64;
+
+/// Loads told at a time.
+const LOADS_MAX: usize = 4096;
 
 /// What a node says of itself.
 pub trait HeartbeatSource: Send + Sync + 'static {
@@ -41,11 +45,21 @@ pub trait HeartbeatSource: Send + Sync + 'static {
     /// Shards that it leads and another node has used more than everybody else together since the last call, with that node.
     fn used_elsewhere(&self) -> BTreeMap<u64, u64>;
 
+    /// The size and load of each shard that it leads.
+    fn loads(&self) -> Vec<ShardLoad> {
+        Vec::new()
+    }
+
     /// Grows whenever it has another replica, one less, or one with another range.
     fn ranges_version(&self) -> u64;
 
     /// The ranges of all its replicas, as they know them.
     fn ranges(&self) -> Vec<RangeDescriptor>;
+
+    /// Why its storage has failed, if it has.
+    fn failure(&self) -> Option<String> {
+        None
+    }
 
     /// Its join token; empty where nodes need none.
     fn join_token(&self) -> String {
@@ -71,11 +85,26 @@ struct Said {
     /// Which node used a shard more than all others, and for how many signs of life in a row.
     used: BTreeMap<u64, (u64, u32)>,
     leads: Option<BTreeSet<u64>>,
+    loads: BTreeMap<u64, ShardLoad>,
     /// The version of the ranges when the map was found to know them.
     ranges: Option<u64>,
 }
 
 impl Said {
+    /// The loads that are to be told, which count as told from now on.
+    fn changed_loads(&mut self, loads: Vec<ShardLoad>) -> Vec<ShardLoad> {
+        let (before, mut news) = (std::mem::take(&mut self.loads), Vec::new());
+        for load in loads {
+            let mut told = before.get(&load.shard).copied();
+            if news.len() < LOADS_MAX && told.is_none_or(|told| is_news(&told, &load)) {
+                news.push(load);
+                told = Some(load);
+            }
+            self.loads.extend(told.map(|told| (load.shard, told)));
+        }
+        news
+    }
+
     /// The uses that have lasted for a while. The others may be a moment's.
     fn lasting_uses(&mut self, used: BTreeMap<u64, u64>) -> Vec<ShardUse> {
         let before = std::mem::take(&mut self.used);
@@ -118,9 +147,15 @@ impl RemoteMeta {
         let binary_version = ClusterVersion::NEWEST.0;
         let agreed = self.cluster_version() >= ClusterVersion::JOIN_TOKENS;
         let join_token = if agreed { String::new() } else { vitals.join_token() };
-        let heartbeat = NodeHeartbeat { node, statistics, leads: shards, uses, binary_version, join_token };
+        let loads = said.changed_loads(vitals.loads());
+        let failure = vitals.failure().unwrap_or_default();
+        let heartbeat =
+            NodeHeartbeat { node, statistics, leads: shards, uses, binary_version, join_token, loads, failure };
         let answer = self.heartbeat(heartbeat).await?;
         said.leads = (!answer.want_leads).then_some(leads);
+        if answer.want_leads {
+            said.loads.clear();
+        }
         let version = Some(vitals.ranges_version());
         if said.ranges != version && self.put_news(vitals.ranges()).await? {
             said.ranges = version;
@@ -132,16 +167,12 @@ impl RemoteMeta {
     /// replicas that do not lead count as well: parts of a split may be led by different nodes, and make no map one by one.
     async fn put_news(&self, ranges: Vec<RangeDescriptor>) -> kv::Result<bool> {
         let table = self.range_table().await?;
-        let mut news: BTreeMap<u64, RangeDescriptor> = ranges.into_iter().map(|range| (range.shard, range)).collect();
-        for known in table.iter() {
-            if news.get(&known.shard).is_some_and(|range| range.epoch <= known.epoch) {
-                news.remove(&known.shard);
-            }
-        }
+        let is_news = |range: &RangeDescriptor| table.at(&range.start).is_none_or(|known| known.epoch < range.epoch);
+        let news: Vec<RangeDescriptor> = ranges.into_iter().filter(is_news).collect();
         if news.is_empty() {
             return Ok(true);
         }
-        match self.put(news.into_values().collect()).await {
+        match self.put(news).await {
             Ok(()) => Ok(true),
             Err(kv::Error::Refused { message, .. }) => {
                 tracing::debug!(message, "the range map does not take this node's ranges yet");

@@ -1,7 +1,7 @@
 //! The loop that carries placement out, over members with a log of the tests' own and a mover that only writes the map.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -9,9 +9,9 @@ use std::{
     time::Duration,
 };
 
-use kv::{BoxFuture, MetaClient};
+use kv::{BoxFuture, MetaClient, SplitBy};
 use parking_lot::Mutex;
-use proto::meta::{Job, Node, NodeHeartbeat, NodeState, RangeDescriptor, Shards};
+use proto::meta::{Job, Node, NodeHeartbeat, NodeState, RangeDescriptor, SetNodeState, Shards};
 use sharddb_meta::{
     RemoteMeta,
     placement::{META, Mover, Progress},
@@ -74,6 +74,20 @@ impl Mover for Paper {
             assert_eq!(self.leaders.lock().insert(shard, to), Some(from));
         }
         Box::pin(async { Ok(()) })
+    }
+
+    fn split(&self, shard: u64, _by: SplitBy) -> BoxFuture<'_, Result<Vec<u64>, String>> {
+        panic!("shard {shard} has reported no size");
+    }
+
+    fn merge(
+        &self,
+        left: u64,
+        _right: u64,
+        _voters: BTreeSet<u64>,
+        _progress: Arc<Progress>,
+    ) -> BoxFuture<'_, Result<(), String>> {
+        panic!("shard {left} has reported no size");
     }
 }
 
@@ -178,13 +192,14 @@ async fn a_dead_node_is_replaced_after_a_while_and_a_decommissioned_one_is_gone(
     assert_eq!(world.replicas().await, [[1, 2, 4], [1, 2, 4]]);
 
     world.pass(20, &[1, 2, 3, 4]).await;
-    world.remote.set_node_state(1, NodeState::Decommissioning).await.expect("enough are left");
+    let decommission = |node| SetNodeState { node, state: NodeState::Decommissioning.into(), is_volume: false };
+    world.remote.set_node_state(decommission(1)).await.expect("enough are left");
     world.pass(60, &[1, 2, 3, 4]).await;
     assert_eq!(world.replicas().await, [[2, 3, 4], [2, 3, 4]]);
     assert_eq!(world.cluster.log.voters.lock().clone(), Some([2, 3, 4].into()));
     let nodes = world.remote.nodes().await.expect("the nodes").nodes;
     assert_eq!(nodes[0].node.as_ref().expect("a record").state(), NodeState::Gone);
-    world.remote.set_node_state(4, NodeState::Decommissioning).await.expect_err("three are needed");
+    world.remote.set_node_state(decommission(4)).await.expect_err("three are needed");
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,6 +3,7 @@
 mod deadlocks;
 mod driving;
 mod failover;
+mod large;
 mod log;
 mod member;
 mod placement;

@@ -1,15 +1,16 @@
 //! Goldenscripts of placement, see `scripts/placement`, and a property test of the planner.
 //!
-//! `node ID [at=REGION/ZONE] [state=…] [live=…] [full=true]` adds or changes a node, `meta` and `groups FROM-TO` set groups
-//! (`voters=1/2/3 leader=1 learners=4 user=2`), `factor N` the replication factor. `plan` shows the next steps; `run` carries
-//! steps out until there are none and shows each round, `settle` only the end.
+//! `node ID [at=REGION/ZONE] [state=…] [live=…] [full=true] [spare_mb=9] [of=NODE]` adds or changes a node or a further volume.
+//! `meta` and `groups FROM-TO` set groups (`voters=1/2/3 leader=1 learners=4 user=2 mb=5 load=100 hot=true cold=true pinned=true
+//! rests=true leader_rests=true replicas_in=eu/us leader_in=eu`), `factor N` the replication factor, `max_mb N` the size of shards.
+//! `plan` shows the next steps; `run` carries steps out until there are none and shows each round, `settle` only the end.
 
-use std::{collections::BTreeSet, error::Error, fmt::Write as _};
+use std::{collections::BTreeSet, error::Error, fmt::Write as _, sync::Arc};
 
 use proptest::{collection::vec, prelude::*};
-use proto::meta::NodeState;
+use proto::meta::{NodeState, PlacementRule};
 use sharddb_meta::placement::{
-    Action, Group, Limits, Liveness, META, Node, View, emptied,
+    Action, Group, Limits, Liveness, META, Node, Rule, View, emptied,
     factor::{cluster_factor, levels, meta_voters, voters},
     plan,
 };
@@ -23,10 +24,15 @@ struct Cluster {
     factor: Option<String>,
 }
 
+/// The nodes to which volumes belong.
+fn owners<'a>(view: &View, volumes: impl Iterator<Item = &'a u64>) -> BTreeSet<u64> {
+    volumes.map(|id| view.nodes.get(id).and_then(|node| node.volume_of).unwrap_or(*id)).collect()
+}
+
 impl Cluster {
     fn refresh(&mut self) {
-        let counts = |node: &&Node| matches!(node.state, NodeState::Active | NodeState::Draining);
-        let members = self.view.nodes.values().filter(counts).count();
+        let counts = |(_, node): &(&u64, &Node)| matches!(node.state, NodeState::Active | NodeState::Draining);
+        let members = owners(&self.view, self.view.nodes.iter().filter(counts).map(|(id, _)| id)).len();
         let factor = cluster_factor(self.factor.as_deref(), members);
         self.view.levels = levels(self.factor.as_deref(), members);
         for group in &mut self.view.groups {
@@ -37,7 +43,8 @@ impl Cluster {
 
     fn plan(&mut self) -> Vec<Action> {
         self.refresh();
-        plan(&self.view, &[], &BTreeSet::new(), Limits::default())
+        let steps = plan(&self.view, &[], &BTreeSet::new(), Limits::of(self.view.nodes.len()));
+        steps.into_iter().map(|(action, _)| action).collect()
     }
 
     /// Carries a step out as raft would, which refuses what is not safe.
@@ -60,6 +67,9 @@ impl Cluster {
         assert!(quorum(&group.voters), "{action}: nobody could go on");
         let grown = group.voters.len() > before.len();
         assert!(!grown || group.voters.len() % 2 == 1 || before.len() == 1, "{action}: an even number");
+        let after = group.voters.clone();
+        let are_apart = |voters: &BTreeSet<u64>| owners(&self.view, voters.iter()).len() == voters.len();
+        assert!(are_apart(&after) || !are_apart(&before) || before.len() == 1, "{action}: two voters on one node");
     }
 
     /// Carries steps out until there are none.
@@ -89,7 +99,11 @@ impl Cluster {
             let leaders = shards().filter(|group| group.leader == Some(*id)).count();
             let meta = self.view.groups.iter().find(|group| group.shard == META);
             let meta = meta.filter(|group| group.voters.contains(id)).map_or("", |_| ", meta");
-            writeln!(out, "n{id}: {replicas} replicas, {leaders} leaders{meta}").expect("a string takes everything");
+            let mb: u64 = shards().filter(|group| group.voters.contains(id)).map(|group| group.bytes >> 20).sum();
+            let load: u64 = shards().filter(|group| group.leader == Some(*id)).map(|group| group.load).sum();
+            let weight = if mb + load > 0 { format!(", {mb} MB, load {load}") } else { String::new() };
+            writeln!(out, "n{id}: {replicas} replicas, {leaders} leaders{weight}{meta}")
+                .expect("a string takes everything");
         }
         for node in emptied(&self.view) {
             writeln!(out, "n{node} has nothing left").expect("a string takes everything");
@@ -99,14 +113,9 @@ impl Cluster {
 
     fn node(&mut self, args: &mut goldenscript::ArgumentConsumer<'_>) -> Result<(), Box<dyn Error>> {
         let id: u64 = args.next_pos().ok_or("a node is missing")?.parse()?;
-        let new = Node {
-            state: NodeState::Active,
-            liveness: Liveness::Live,
-            locality: Vec::new(),
-            full: false,
-            young: false,
-        };
-        let node = self.view.nodes.entry(id).or_insert(new);
+        let node = self.view.nodes.entry(id).or_default();
+        node.volume_of = args.lookup_parse("of")?.or(node.volume_of);
+        node.spare = args.lookup_parse::<u64>("spare_mb")?.map_or(node.spare, |mb| mb << 20);
         if let Some(at) = args.lookup("at") {
             node.locality = at.value.split('/').map(str::to_owned).collect();
         }
@@ -139,12 +148,27 @@ impl Cluster {
         let (voters, learners) = (nodes("voters")?, nodes("learners")?);
         let leader = args.lookup_parse("leader")?.or(voters.first().copied());
         let user = args.lookup_parse("user")?;
+        let mut rule = |key: &str| args.lookup(key).map(|at| at.value.replace('/', "|")).unwrap_or_default();
+        let rule = PlacementRule { replicas_in: rule("replicas_in"), leader_in: rule("leader_in") };
+        let like = Group {
+            rule: (rule != PlacementRule::default()).then(|| Arc::new(Rule::from(&rule))),
+            bytes: args.lookup_parse::<u64>("mb")?.unwrap_or(0) << 20,
+            load: args.lookup_parse("load")?.unwrap_or(0),
+            is_divisible: true,
+            is_hot: args.lookup_parse("hot")?.unwrap_or(false),
+            is_cold: args.lookup_parse("cold")?.unwrap_or(false),
+            joins_previous: !args.lookup_parse("pinned")?.unwrap_or(false),
+            rests: args.lookup_parse("rests")?.unwrap_or(false),
+            leader_rests: args.lookup_parse("leader_rests")?.unwrap_or(false),
+            ..Group::default()
+        };
         self.view.groups.retain(|group| !(from..=to).contains(&group.shard));
         for shard in from..=to {
             let (voters, learners) = (voters.clone(), learners.clone());
-            let group = Group { shard, voters, learners, leader: leader.filter(|id| *id != 0), user, wanted: 1 };
+            let group = Group { shard, voters, learners, leader: leader.filter(|id| *id != 0), user, ..like.clone() };
             self.view.groups.push(group);
         }
+        self.view.groups.sort_by_key(|group| group.shard);
         Ok(())
     }
 }
@@ -166,6 +190,7 @@ impl goldenscript::Runner for Cluster {
                 self.groups(from.parse()?, to.parse()?, &mut args)?;
             }
             "factor" => self.factor = args.next_pos().map(|factor| factor.value.clone()),
+            "max_mb" => self.view.max_bytes = Some(args.next_pos().ok_or("a size is missing")?.parse::<u64>()? << 20),
             "plan" => self.plan().iter().try_for_each(|action| writeln!(out, "{action}"))?,
             "run" => {
                 Cluster::run(self, |round, action| writeln!(out, "{round}  {action}").expect("a string"))?;
@@ -235,12 +260,15 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(300) })]
 
     #[test]
-    fn every_step_is_safe_and_there_is_an_end(zones in vec(0..3u8, 8), events in vec(event(), 1..40)) {
+    fn every_step_is_safe_and_there_is_an_end(zones in vec(0..3u8, 8), events in vec(event(), 1..40), volumes in 0..4u64) {
         let mut cluster = Cluster::default();
         let locality = |id: u64| vec![format!("z{}", zones[id as usize])];
-        let node = |id, state, liveness| Node { state, liveness, locality: locality(id), full: false, young: false };
+        let node = |id: u64, state, liveness| {
+            let volume_of = (id + volumes >= 8).then(|| 8 - id);
+            Node { volume_of, state, liveness, locality: locality(volume_of.unwrap_or(id)), ..Node::default() }
+        };
         cluster.view.nodes.insert(1, node(1, NodeState::Active, Liveness::Live));
-        let group = |shard, voters| Group { shard, voters, learners: BTreeSet::new(), leader: None, user: None, wanted: 1 };
+        let group = |shard, voters| Group { shard, voters, ..Group::default() };
         cluster.view.groups = vec![group(META, [1].into()), group(1, [1].into())];
         for event in events {
             match event {

@@ -207,7 +207,7 @@ async fn whoever_waits_for_a_newer_range_map_gets_it_when_there_is_one() {
     let (cluster, network) = cluster().await;
     let far = network.node(9);
     let known_version = far.range_table().await.expect("the map").version();
-    let read = ReadRanges { known_version, wait_ms: 20_000, any_member: false };
+    let read = ReadRanges { known_version, wait_ms: 20_000, any_member: false, report: false };
     let waiting = tokio::spawn({
         let far = far.clone();
         async move { far.call(call::Body::Ranges(read)).await }

@@ -366,14 +366,10 @@ pub struct CreateTable {
     pub indexes: Vec<CreateIndex>,
     /// Extended statistics, copied by LIKE.
     pub statistics: Vec<StatisticsChange>,
-    /// WITH (shards = …).
-    pub shards: Option<u16>,
-    /// WITH (shard_by = 'hash'): true; 'range': false.
-    pub shard_by_hash: Option<bool>,
-    /// WITH (shard_key = 'a, b').
-    pub shard_key: Vec<String>,
-    /// WITH (colocate_with = 'table').
-    pub colocate_with: Option<QualifiedName>,
+    /// WITH (shards = …) and the like.
+    pub sharding: ShardingOptions,
+    /// WITH (replicas_in = …, leader_in = …).
+    pub placement: catalog::Placement,
     /// WITH (replication_factor = …); 0 is the cluster's.
     pub replication_factor: u32,
     /// What a commit does to a temporary table.
@@ -382,6 +378,19 @@ pub struct CreateTable {
     pub family: FamilyDefinition,
     /// UNLOGGED and storage parameters.
     pub tuning: TableTuning,
+}
+
+/// The options that say how a table's rows are spread.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ShardingOptions {
+    /// `shards = …`.
+    pub shards: Option<u16>,
+    /// `shard_by = 'hash'`: true; `'range'`: false.
+    pub by_hash: Option<bool>,
+    /// `shard_key = 'a, b'`.
+    pub key: Vec<String>,
+    /// `colocate_with = 'table'`.
+    pub colocate_with: Option<QualifiedName>,
 }
 
 impl ColumnDefinition {
@@ -402,10 +411,8 @@ impl CreateTable {
             constraints: Vec::new(),
             indexes: Vec::new(),
             statistics: Vec::new(),
-            shards: None,
-            shard_by_hash: None,
-            shard_key: Vec::new(),
-            colocate_with: None,
+            sharding: ShardingOptions::default(),
+            placement: catalog::Placement::default(),
             replication_factor: 0,
             on_commit: OnCommit::PreserveRows,
             family: FamilyDefinition::default(),
@@ -527,6 +534,12 @@ pub enum AlterTable {
     ClusterOn(Option<String>),
     /// SET (replication_factor = …); 0 is the cluster's, as after RESET.
     ReplicationFactor(u32),
+    /// SET (replicas_in = …, leader_in = …); `None` stays as it is, and an empty one is anywhere.
+    Placement { replicas_in: Option<String>, leader_in: Option<String> },
+    /// SET (shards = …) and the like.
+    Reshard(ShardingOptions),
+    /// SPLIT AT VALUES, with the text of each value.
+    SplitAt(Vec<Vec<String>>),
     /// The sharding that a dump has in a comment among a column's options.
     RestoreSharding(catalog::sharding_hint::ShardingHint),
     /// ADD GENERATED, SET GENERATED, RESTART, DROP IDENTITY.

@@ -202,12 +202,23 @@ pub enum AlterSystem {
     },
     /// RESET ALL.
     ResetAll,
-    /// DRAIN NODE, DECOMMISSION NODE, ACTIVATE NODE.
+    /// DRAIN, DECOMMISSION or ACTIVATE, of a NODE or a VOLUME.
     Node {
         /// Which.
         node: u64,
+        /// Whether it is a volume.
+        is_volume: bool,
         /// What becomes of it.
         action: NodeAction,
+    },
+    /// SPLIT SHARD, MERGE SHARD, MOVE SHARD, CANCEL JOB, REBALANCE.
+    Place(proto::meta::Order),
+    /// SET SHARD … READ ONLY or READ WRITE.
+    ShardMode {
+        /// Which.
+        shard: u64,
+        /// Whether it is to refuse writes.
+        read_only: bool,
     },
 }
 

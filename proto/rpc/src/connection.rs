@@ -37,7 +37,7 @@ use crate::{
     link::within,
     link_server,
     link_server::LinkServer,
-    server::{Shared, Stranger},
+    server::{Shared, Stranger, Volumes},
     token::{Challenge, Claim, nonce},
 };
 
@@ -46,14 +46,15 @@ const GREETINGS: [&str; 3] = ["/sharddb.rpc.Node/Hello", "/sharddb.rpc.Node/Iden
 
 /// Serves a connection until it ends.
 pub(crate) async fn serve(
-    shared: Arc<Shared>,
+    volumes: Arc<Volumes>,
     tcp: TcpStream,
     closing: CancellationToken,
     stranger: Stranger,
 ) -> Result<(), String> {
-    let timing = shared.nodes.process.timing;
+    let timing = volumes.first.nodes.process.timing;
     let session = Arc::new(Session {
-        shared,
+        volumes,
+        meant: OnceLock::new(),
         closing,
         peer: OnceLock::new(),
         lane: OnceLock::new(),
@@ -71,7 +72,7 @@ pub(crate) async fn serve(
 }
 
 async fn talk(session: &Arc<Session>, mut tcp: TcpStream) -> Result<(), String> {
-    let process = &session.shared.nodes.process;
+    let process = &session.shared().nodes.process;
     tcp.set_nodelay(true).map_err(|error| error.to_string())?;
     let lane = Lane::detect(&mut tcp).await.map_err(|error| error.to_string())?;
     let lane = *session.lane.get_or_init(|| lane);
@@ -96,7 +97,9 @@ async fn talk(session: &Arc<Session>, mut tcp: TcpStream) -> Result<(), String> 
 
 /// One connection.
 struct Session {
-    shared: Arc<Shared>,
+    volumes: Arc<Volumes>,
+    /// The volume that the first greeting has meant.
+    meant: OnceLock<Arc<Shared>>,
     closing: CancellationToken,
     /// Set by the greeting.
     peer: OnceLock<NodeId>,
@@ -111,6 +114,10 @@ struct Session {
 }
 
 impl Session {
+    fn shared(&self) -> &Shared {
+        self.meant.get().unwrap_or(&self.volumes.first)
+    }
+
     /// Ends when the other side has had its time to say who it is.
     async fn overdue(&self, greeting: Duration, join: Duration) {
         tokio::time::sleep(greeting).await;
@@ -125,19 +132,19 @@ impl Session {
     /// Ends when the cluster has moved beyond the version that the other side speaks.
     async fn outdated(&self) -> String {
         let spoken = *self.spoken.wait().await;
-        self.shared.nodes.process.terms.outdates(spoken).await
+        self.shared().nodes.process.terms.outdates(spoken).await
     }
 
     /// Whether the caller has shown a certificate, or this proof shows that it holds the join token.
     fn authenticates(&self, claim: Claim<'_>, proof: &[u8]) -> bool {
-        let terms = &self.shared.nodes.process.terms;
+        let terms = &self.shared().nodes.process.terms;
         let handshake = terms.token().zip(self.challenge.get());
         terms.is_certified() || handshake.is_some_and(|(token, challenge)| token.accepts(challenge, claim, proof))
     }
 
     /// Whether the caller is believed to be a member.
     fn trusts(&self, claim: Claim<'_>, proof: &[u8]) -> bool {
-        !self.shared.nodes.process.terms.requires_token() || self.authenticates(claim, proof)
+        !self.shared().nodes.process.terms.requires_token() || self.authenticates(claim, proof)
     }
 
     /// The protocol version that the answers on this connection keep to.
@@ -149,7 +156,7 @@ impl Session {
     fn hear(&self, hello: Hello) {
         let Hello { node, incarnation, rpc_addr, .. } = hello;
         if !rpc_addr.is_empty() {
-            let _known_here = self.shared.service.exchange(vec![Place { node, incarnation, rpc_addr }]);
+            let _known_here = self.shared().service.exchange(vec![Place { node, incarnation, rpc_addr }]);
         }
     }
 
@@ -199,13 +206,13 @@ impl Node for Calls {
 
     async fn hello(&self, request: Request<Hello>) -> Result<Response<HelloAnswer>, Status> {
         let (session, hello) = (&self.0, request.into_inner());
-        let process = &session.shared.nodes.process;
+        let process = &session.meant.get_or_init(|| session.volumes.find(hello.to)).nodes.process;
         let node = NodeId(hello.node);
         if session.peer.get().is_some() {
             return Err(Status::failed_precondition("the connection was greeted already"));
         }
         let caller = Caller {
-            known: session.shared.nodes.knows(node),
+            known: session.shared().nodes.knows(node),
             trusted: session.trusts(Claim::Hello(&hello), &hello.proof),
             cluster: process.terms.version(),
             lane: session.lane.get().copied().unwrap_or(Lane::Main),
@@ -229,11 +236,12 @@ impl Node for Calls {
 
     async fn identify(&self, request: Request<Identify>) -> Result<Response<Identified>, Status> {
         let (session, question) = (&self.0, request.into_inner());
-        let process = &session.shared.nodes.process;
+        let meant = session.volumes.find(question.to);
+        let process = &meant.nodes.process;
         let own = &process.identity;
         let mut answer = Identified { cluster_id: own.cluster_id.clone(), node: own.node.0, ..Identified::default() };
         if question.cluster_id == own.cluster_id && session.trusts(Claim::Places(&question.places), &question.proof) {
-            answer.places = session.shared.service.exchange(question.places);
+            answer.places = meant.service.exchange(question.places);
         }
         if let Some(token) = process.terms.token().filter(|_| !question.nonce.is_empty()) {
             let challenge = session.challenge.get_or_init(|| Challenge { caller: question.nonce, listener: nonce() });
@@ -245,13 +253,13 @@ impl Node for Calls {
 
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinAnswer>, Status> {
         let (session, request) = (&self.0, request.into_inner());
-        let process = &session.shared.nodes.process;
+        let process = &session.shared().nodes.process;
         if let Err(reason) = process.identity.judge_wish(&request, process.terms.version()) {
             return Ok(Response::new(JoinAnswer { outcome: Some(join_answer::Outcome::Refused(reason)) }));
         }
         session.joining.store(true, Ordering::Relaxed);
         let authenticated = session.authenticates(Claim::Join(&request), &request.proof);
-        Ok(Response::new(session.shared.service.join(request, authenticated).await))
+        Ok(Response::new(session.shared().service.join(request, authenticated).await))
     }
 
     async fn link(&self, request: Request<Streaming<Batch>>) -> Result<Response<LinkServer>, Status> {
@@ -259,7 +267,7 @@ impl Node for Calls {
         if self.0.linked.swap(true, Ordering::Relaxed) {
             return Err(Status::failed_precondition("the connection has a link already"));
         }
-        let service = Arc::clone(&self.0.shared.service);
+        let service = Arc::clone(&self.0.shared().service);
         Ok(Response::new(LinkServer::new(request.into_inner(), from, service, self.0.version())))
     }
 
@@ -269,7 +277,7 @@ impl Node for Calls {
         let Some(envelope::Body::Request(request)) = envelope.body else {
             return Err(Status::invalid_argument("an envelope that does not belong here"));
         };
-        let work = AssertUnwindSafe(async { self.0.shared.service.request(from, request).await }).catch_unwind();
+        let work = AssertUnwindSafe(async { self.0.shared().service.request(from, request).await }).catch_unwind();
         let answer = within(Duration::from_millis(envelope.deadline_ms.into()), work).await;
         let answer = answer.ok_or_else(|| Status::deadline_exceeded("no answer in time"))?;
         Ok(Response::new(link_server::answer(envelope.id, link_server::done(answer.ok()), self.0.version()).0))
@@ -277,12 +285,12 @@ impl Node for Calls {
 
     async fn fragment(&self, request: Request<kv::Fragment>) -> Result<Response<Self::FragmentStream>, Status> {
         let from = self.0.peer()?;
-        Ok(Response::new(fragments::encode(self.0.shared.service.fragment(from, request.into_inner()))))
+        Ok(Response::new(fragments::encode(self.0.shared().service.fragment(from, request.into_inner()))))
     }
 
     async fn fetch_snapshot(&self, request: Request<FetchSnapshot>) -> Result<Response<SnapshotAnswer>, Status> {
         let from = self.0.peer()?;
-        let outcome = match self.0.shared.service.fetch_snapshot(from, request.into_inner()).await {
+        let outcome = match self.0.shared().service.fetch_snapshot(from, request.into_inner()).await {
             Ok(chunk) => snapshot_answer::Outcome::Chunk(chunk),
             Err(TransportError::Gone) => snapshot_answer::Outcome::Gone(Cancel {}),
             Err(error @ (TransportError::Failed(_) | TransportError::Unreachable(_))) => {

@@ -206,15 +206,18 @@ impl Proven {
     }
 }
 
-/// Has the listener prove that it holds a token; `None` if it does not, or if there is no token to prove.
+/// Has the listener prove that it holds a token; `None` if it does not, or if there is no token to prove. `to` names one of its
+/// volumes.
 pub(crate) async fn challenge(
     channel: &Channel,
     driver: &mut Driver,
     token: Option<JoinToken>,
+    to: Option<NodeId>,
 ) -> Result<Option<Proven>, String> {
     let Some(token) = token else { return Ok(None) };
     let caller = nonce();
-    let answer = ask_identity(channel, driver, Identify { nonce: caller.clone(), ..Identify::default() }).await?;
+    let question = Identify { nonce: caller.clone(), to: to.map_or(0, |to| to.0), ..Identify::default() };
+    let answer = ask_identity(channel, driver, question).await?;
     let (node, challenge) = (NodeId(answer.node), Challenge { caller, listener: answer.nonce });
     Ok(token.accepts(&challenge, Claim::Listener(node), &answer.proof).then_some(Proven { node, token, challenge }))
 }
@@ -227,7 +230,7 @@ pub(crate) async fn greet(
     terms: &Terms,
 ) -> Result<u32, String> {
     let to = NodeId(hello.to);
-    let proven = challenge(channel, driver, terms.token()).await?.filter(|proven| proven.node == to);
+    let proven = challenge(channel, driver, terms.token(), Some(to)).await?.filter(|proven| proven.node == to);
     // Greeted without a proof, too: its refusal says best what is wrong.
     hello.proof = proven.as_ref().map(|proven| proven.prove(Claim::Hello(&hello))).unwrap_or_default();
     let mut client = channel.stranger();

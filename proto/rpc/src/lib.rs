@@ -1,7 +1,7 @@
 //! Calls between nodes: the only crate that knows gRPC and TLS between them.
 //!
-//! A process has one [`Server`], which hands what others ask to a [`Service`], and one [`Nodes`], which carries requests to
-//! others. `Nodes` keeps one connection to each node it was asked to reach. On it runs one *link*, a stream of envelopes in
+//! A process has one [`Server`]. Each of its volumes is a node here, with a [`Service`] for what others ask and a [`Nodes`], which
+//! carries requests to others. `Nodes` keeps one connection to each node it was asked to reach. On it runs one *link*, a stream of envelopes in
 //! both directions that carries requests of `kv` with their answers and messages of `raft`; whatever waits leaves in one
 //! message. Fragments and snapshots have streams of their own beside it; large entries, requests and answers take a second
 //! connection (`lane`).

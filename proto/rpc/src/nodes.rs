@@ -166,7 +166,7 @@ impl Nodes {
     pub async fn exchange(&self, address: &str, places: Vec<Place>) -> Result<Identified, CallError> {
         let Process { identity, security, timing, terms, .. } = &*self.process;
         ask(address, security, timing, async |channel, driver| {
-            let proven = dial::challenge(channel, driver, terms.token()).await?;
+            let proven = dial::challenge(channel, driver, terms.token(), None).await?;
             if proven.is_none() && terms.requires_token() {
                 return Err(format!("{address}: who listens there does not hold the cluster's join token"));
             }
@@ -382,7 +382,7 @@ pub async fn join(
     let opening = opening.unwrap_or_else(|_| Err(format!("{address}: no connection within {:?}", timing.connect)));
     let (channel, mut driver) = opening.map_err(CallError::Unreachable)?;
     let asking = async {
-        match dial::challenge(&channel, &mut driver, token.cloned()).await? {
+        match dial::challenge(&channel, &mut driver, token.cloned(), None).await? {
             Some(proven) => request.proof = proven.prove(Claim::Join(&request)),
             None if token.is_some() => {
                 let reason = "the join token is not that of the node there".to_owned();

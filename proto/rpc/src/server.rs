@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    fmt,
     net::SocketAddr,
     sync::{
         Arc,
@@ -10,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use tokio::{
     net::{TcpListener, TcpStream},
     task::JoinHandle,
@@ -23,9 +24,9 @@ use crate::{Nodes, ServerError, Service, connection, limits::STRANGERS_MAX};
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Listens for other nodes until it is dropped or stopped.
-#[derive(Debug)]
 pub struct Server {
     address: SocketAddr,
+    volumes: Arc<Volumes>,
     stop: CancellationToken,
     accepting: JoinHandle<()>,
 }
@@ -38,8 +39,14 @@ impl Server {
             return Err(ServerError::Open(address.ip()));
         }
         let stop = CancellationToken::new();
-        let accepting = tokio::spawn(accept(listener, Arc::new(Shared { nodes, service }), stop.clone()));
-        Ok(Self { address, stop, accepting })
+        let volumes = Arc::new(Volumes { first: Arc::new(Shared { nodes, service }), further: RwLock::default() });
+        let accepting = tokio::spawn(accept(listener, Arc::clone(&volumes), stop.clone()));
+        Ok(Self { address, volumes, stop, accepting })
+    }
+
+    /// Serves a further volume of this process at the same address. Greetings say which volume they mean.
+    pub fn add(&self, nodes: Nodes, service: Arc<dyn Service>) {
+        self.volumes.further.write().insert(nodes.own().0, Arc::new(Shared { nodes, service }));
     }
 
     /// Where it listens.
@@ -55,6 +62,12 @@ impl Server {
     }
 }
 
+impl fmt::Debug for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Server").field("address", &self.address).finish_non_exhaustive()
+    }
+}
+
 impl Drop for Server {
     fn drop(&mut self) {
         self.stop.cancel();
@@ -67,14 +80,27 @@ pub(crate) struct Shared {
     pub(crate) service: Arc<dyn Service>,
 }
 
-async fn accept(listener: TcpListener, shared: Arc<Shared>, stop: CancellationToken) {
+/// The volumes behind one address.
+pub(crate) struct Volumes {
+    /// It answers whoever means no other.
+    pub(crate) first: Arc<Shared>,
+    further: RwLock<BTreeMap<u64, Arc<Shared>>>,
+}
+
+impl Volumes {
+    pub(crate) fn find(&self, id: u64) -> Arc<Shared> {
+        Arc::clone(self.further.read().get(&id).unwrap_or(&self.first))
+    }
+}
+
+async fn accept(listener: TcpListener, volumes: Arc<Volumes>, stop: CancellationToken) {
     let (strangers, connections) = (Arc::new(Strangers::default()), TaskTracker::new());
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         match accepted {
             Ok((tcp, address)) => {
                 let closing = stop.child_token();
                 let stranger = strangers.enter(&closing);
-                connections.spawn(serve(Arc::clone(&shared), tcp, address, closing, stranger));
+                connections.spawn(serve(Arc::clone(&volumes), tcp, address, closing, stranger));
             }
             Err(error) => {
                 tracing::warn!("could not accept a connection of another node: {error}");
@@ -88,14 +114,14 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>, stop: CancellationTo
 }
 
 async fn serve(
-    shared: Arc<Shared>,
+    volumes: Arc<Volumes>,
     tcp: TcpStream,
     address: SocketAddr,
     closing: CancellationToken,
     stranger: Stranger,
 ) {
     let _ended = closing.clone().drop_guard();
-    let served = connection::serve(shared, tcp, closing.clone(), stranger);
+    let served = connection::serve(volumes, tcp, closing.clone(), stranger);
     match closing.run_until_cancelled(served).await {
         Some(Ok(())) => tracing::debug!(%address, "a connection ended"),
         Some(Err(reason)) => tracing::debug!(%address, "a connection was closed: {reason}"),

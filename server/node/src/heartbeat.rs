@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    num::NonZeroU64,
     sync::Arc,
 };
 
@@ -10,8 +11,9 @@ use meta::{HeartbeatSource, RemoteMeta};
 use parking_lot::Mutex;
 use proto::{
     ClusterVersion, NodeId,
-    meta::{HeartbeatAnswer, Node as NodeRecord, NodeState, NodeStatistics, Nodes, RangeDescriptor},
+    meta::{HeartbeatAnswer, Node as NodeRecord, NodeState, NodeStatistics, Nodes, RangeDescriptor, ShardLoad},
 };
+use raft::RaftHost;
 use shard::Node;
 use tokio::time::Instant;
 
@@ -24,6 +26,7 @@ pub(crate) struct NodeVitals {
     pub(crate) meta: RemoteMeta,
     pub(crate) node: Node,
     pub(crate) client: Client,
+    pub(crate) raft: Arc<RaftHost>,
     /// None for a node that stands alone.
     pub(crate) peers: Option<Arc<dyn Peers>>,
     pub(crate) heard: Arc<Mutex<Heard>>,
@@ -72,12 +75,20 @@ impl HeartbeatSource for NodeVitals {
         self.node.used_elsewhere()
     }
 
+    fn loads(&self) -> Vec<ShardLoad> {
+        self.node.measure_loads()
+    }
+
     fn ranges_version(&self) -> u64 {
         self.node.ranges_version()
     }
 
     fn ranges(&self) -> Vec<RangeDescriptor> {
         self.node.descriptors()
+    }
+
+    fn failure(&self) -> Option<String> {
+        self.raft.failure().map(|failure| failure.to_string())
     }
 
     fn join_token(&self) -> String {
@@ -88,6 +99,8 @@ impl HeartbeatSource for NodeVitals {
         if let Err(error) = self.follow_upgrade(answer) {
             tracing::warn!(%error, "could not store the cluster version or join token; the next heartbeat tries again");
         }
+        self.node.set_shard_max_bytes(answer.shard_max_bytes);
+        NonZeroU64::new(answer.shard_move_rate).into_iter().for_each(|rate| self.raft.throttle_snapshots(rate));
         let mut heard = self.heard.lock();
         if heard.ranges != answer.ranges_version {
             heard.ranges = answer.ranges_version;

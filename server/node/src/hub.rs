@@ -112,9 +112,11 @@ impl Hub {
         }
     }
 
-    /// Takes a message of consensus. Never blocks.
+    /// Takes a message of consensus. Never blocks. A failed volume is silent, so that others count on it for nothing.
     pub fn raft(&self, from: NodeId, message: Message) {
-        self.raft.receive(from.0, message);
+        if self.raft.failure().is_none() {
+            self.raft.receive(from.0, message);
+        }
     }
 
     /// Reads a part of a snapshot that this node offered.

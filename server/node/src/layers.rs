@@ -17,6 +17,7 @@ use crate::{
     Hub, Peers,
     heartbeat::NodeVitals,
     local::{ClientResolver, MetaOracle},
+    merge_recovery::recover_merges,
     meta_member::MetaMember,
     missing::Missing,
     mover::ClusterMover,
@@ -80,6 +81,8 @@ pub struct Layers {
     node: Node,
     client: Client,
     tasks: Vec<AbortHandle>,
+    /// Tasks that make, publish and remove replicas.
+    replica_tasks: Vec<AbortHandle>,
 }
 
 impl Layers {
@@ -106,7 +109,7 @@ impl Layers {
         let client = open_client(&requests, &meta, Coordinator::new(NodeId(id), incarnation), peers.is_some()).await?;
         hub.serve_client(client.clone());
         mover.set_client(client.clone());
-        node.set_resolver(Arc::new(ClientResolver(client.clone())));
+        node.set_resolver(Arc::new(ClientResolver(client.clone(), NodeId(id))));
         let (own, for_others) = (NodeId(id), peers.clone());
         let bereaved =
             OrphanedLocks { node: node.clone(), client: client.clone(), own, incarnation, peers: for_others };
@@ -123,21 +126,23 @@ impl Layers {
             meta: meta.clone(),
             node: node.clone(),
             client: client.clone(),
+            raft: Arc::clone(&raft),
             peers,
             heard: Default::default(),
             since: Instant::now(),
             life: incarnation,
         };
-        let mut tasks = vec![
+        let tasks = vec![
             tokio::spawn(keep_house(Arc::clone(&raft), node.clone(), client.clone())).abort_handle(),
             tokio::spawn(bereaved.release()).abort_handle(),
             meta.keep_heartbeat(Arc::new(vitals)).abort_handle(),
             meta.keep_reporting_waits(Arc::new(NodeWaits(node.clone()))).abort_handle(),
         ];
-        tasks.extend(missing.map(|missing| tokio::spawn(missing.make()).abort_handle()));
-        tasks.extend(unpublished.map(|unpublished| tokio::spawn(unpublished.publish()).abort_handle()));
-        tasks.extend(strays.map(|strays| tokio::spawn(strays.remove()).abort_handle()));
-        Ok(Self { raft, meta, node, client, tasks })
+        let mut replica_tasks = vec![tokio::spawn(recover_merges(node.clone(), client.clone())).abort_handle()];
+        replica_tasks.extend(missing.map(|missing| tokio::spawn(missing.make()).abort_handle()));
+        replica_tasks.extend(unpublished.map(|unpublished| tokio::spawn(unpublished.publish()).abort_handle()));
+        replica_tasks.extend(strays.map(|strays| tokio::spawn(strays.remove()).abort_handle()));
+        Ok(Self { raft, meta, node, client, tasks, replica_tasks })
     }
 
     /// The transactional client of this process.
@@ -180,9 +185,18 @@ impl Layers {
         self.raft.failed().await
     }
 
+    /// Gives up the replicas of a volume that has [failed](Self::failed). Its client goes on working through other volumes, and its
+    /// heartbeats tell the meta group of the failure.
+    pub async fn go_offline(&self) {
+        self.replica_tasks.iter().for_each(AbortHandle::abort);
+        self.meta.set_local(None);
+        self.node.abandon();
+        self.raft.shutdown().await;
+    }
+
     /// Ends what the node does by itself.
     pub fn end_tasks(&self) {
-        self.tasks.iter().for_each(AbortHandle::abort);
+        self.tasks.iter().chain(&self.replica_tasks).for_each(AbortHandle::abort);
     }
 
     /// Stops in order: log entries are applied and flushed, so that the next start replays nothing.
@@ -235,7 +249,7 @@ async fn found(
 
 fn first_range() -> wire::Range {
     let span = Some(wire::Span::default());
-    wire::Range { shard: FIRST_SHARD, span, epoch: 1, replicas: vec![FIRST_NODE] }
+    wire::Range { shard: FIRST_SHARD, span, epoch: 1, replicas: vec![FIRST_NODE], ..wire::Range::default() }
 }
 
 /// Reads the range map; a node among others waits until enough of them are there.

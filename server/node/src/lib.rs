@@ -11,6 +11,7 @@ mod heartbeat;
 mod hub;
 mod layers;
 mod local;
+mod merge_recovery;
 mod meta_member;
 mod missing;
 mod mover;

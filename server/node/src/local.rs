@@ -5,7 +5,7 @@ use std::{future::Future, pin::Pin, time::Duration};
 use bytes::Bytes;
 use kv::BoxFuture;
 use meta::{MetaTransport, RemoteMeta};
-use proto::{ClusterVersion, NodeId, Timestamp, TxnId, kv as wire, meta as wire_meta};
+use proto::{ClusterVersion, NodeId, ShardId, Timestamp, TxnId, kv as wire, meta as wire_meta};
 use shard::Node;
 
 /// Calls the shards of this process, whatever node is asked for: there is only one.
@@ -60,10 +60,17 @@ impl MetaTransport for NobodyElse {
     }
 }
 
-/// Lets shards ask about transactions through the client.
-pub(crate) struct ClientResolver(pub(crate) kv::Client);
+/// Lets the shards of a node ask other shards through the client.
+pub(crate) struct ClientResolver(pub(crate) kv::Client, pub(crate) NodeId);
 
 impl shard::TxnResolver for ClientResolver {
+    fn may_be_member(&self, shard: ShardId) -> Pin<Box<dyn Future<Output = Result<bool, String>> + Send + '_>> {
+        Box::pin(async move {
+            let leader = self.0.shard_at_leader(shard).await.map_err(|error| error.to_string())?;
+            Ok(crate::replica_gc::may_be_member(&leader, self.1))
+        })
+    }
+
     fn query(
         &self,
         query: wire::QueryTxn,

@@ -51,14 +51,14 @@ impl Missing {
     fn missed(&self) -> BTreeSet<ShardId> {
         let (map, present) = (self.client.ranges(), self.node.shards());
         let present: HashSet<ShardId> = present.into_iter().collect();
-        let here = map.all().iter().filter(|route| route.replicas.contains(&self.own)).map(|route| route.shard);
+        let here = map.all().filter(|route| route.replicas.contains(&self.own)).map(|route| route.shard);
         here.filter(|shard| !present.contains(shard)).collect()
     }
 
     async fn make_if_voter(&self, shard: ShardId) -> Result<bool, String> {
         let leader = self.client.shard_at_leader(shard).await.map_err(|error| error.to_string())?;
         let range = leader.range.unwrap_or_default();
-        if !range.replicas.contains(&self.own.0) || leader.joint || !leader.members_committed {
+        if !range.replicas.contains(&self.own.0) || range.frozen || leader.joint || !leader.members_committed {
             return Ok(false);
         }
         if self.raft.known_groups().contains(&GroupId(shard.0)) {

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use kv::BoxFuture;
+use kv::{BoxFuture, SplitBy};
 use meta::{
     GROUP,
     placement::{META, Mover, Progress},
@@ -48,14 +48,39 @@ impl ClusterMover {
         self.raft.group(GROUP).ok_or_else(|| "this node has no member of the meta group".to_owned())
     }
 
-    async fn change_shard(&self, shard: u64, add: Vec<u64>, remove: Vec<u64>) -> Result<(), String> {
+    async fn change_shard(
+        &self,
+        shard: u64,
+        add: Vec<u64>,
+        remove: Vec<u64>,
+        progress: &Progress,
+    ) -> Result<(), String> {
         let client = self.client()?;
         let shard = ShardId(shard);
         let leader = client.shard_at_leader(shard).await.map_err(|error| error.to_string())?;
         let mut voters: BTreeSet<u64> = leader.range.unwrap_or_default().replicas.into_iter().collect();
         voters.extend(add);
         voters.retain(|node| !remove.contains(node));
-        client.place_replicas(shard, &voters).await.map_err(|error| error.to_string())
+        place(client, shard, &voters, progress).await.map_err(|error| error.to_string())
+    }
+
+    async fn merge_shards(
+        &self,
+        left: ShardId,
+        right: ShardId,
+        voters: &BTreeSet<u64>,
+        progress: &Progress,
+    ) -> Result<(), String> {
+        let client = self.client()?;
+        let merge = async {
+            for shard in [left, right] {
+                if !client.shard_at_leader(shard).await?.range.unwrap_or_default().replicas.iter().eq(voters) {
+                    place(client, shard, voters, progress).await?;
+                }
+            }
+            client.merge_shards(left, right).await
+        };
+        merge.await.map_err(|error| error.to_string())
     }
 
     /// The meta group's members lie beside its leader's own log: this node leads it.
@@ -95,6 +120,10 @@ impl ClusterMover {
     }
 }
 
+async fn place(client: &kv::Client, shard: ShardId, voters: &BTreeSet<u64>, progress: &Progress) -> kv::Result<()> {
+    client.place_replicas(shard, voters, &|bytes, total_bytes| progress.note(bytes, total_bytes)).await
+}
+
 async fn catch_up(group: &Group, learners: &[u64]) -> Result<(), String> {
     let deadline = Instant::now() + CATCH_UP_MAX;
     loop {
@@ -117,13 +146,13 @@ impl Mover for ClusterMover {
         shard: u64,
         add: Vec<u64>,
         remove: Vec<u64>,
-        _progress: Arc<Progress>,
+        progress: Arc<Progress>,
     ) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             if shard == META {
                 self.change_meta(add, remove).await
             } else {
-                self.change_shard(shard, add, remove).await
+                self.change_shard(shard, add, remove, &progress).await
             }
         })
     }
@@ -135,5 +164,22 @@ impl Mover for ClusterMover {
             }
             self.client()?.place_leader(ShardId(shard), NodeId(to)).await.map_err(|error| error.to_string())
         })
+    }
+
+    fn split(&self, shard: u64, by: SplitBy) -> BoxFuture<'_, Result<Vec<u64>, String>> {
+        Box::pin(async move {
+            let parts = self.client()?.split_shard(ShardId(shard), by).await.map_err(|error| error.to_string())?;
+            Ok(parts.into_iter().map(|part| part.0).collect())
+        })
+    }
+
+    fn merge(
+        &self,
+        left: u64,
+        right: u64,
+        voters: BTreeSet<u64>,
+        progress: Arc<Progress>,
+    ) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move { self.merge_shards(ShardId(left), ShardId(right), &voters, &progress).await })
     }
 }

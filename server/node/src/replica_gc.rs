@@ -1,12 +1,9 @@
-//! Replicas that were left behind on this node: taken off their groups while it could not be reached.
+//! Replicas that were left behind on this node: taken off their groups, or merged away, while it could not be reached.
 //!
 //! The range map tells which replicas may be; it may be old, and a change may be under way, so that a replica is looked at for
 //! some time and its leader asked before it goes (see the shard's `replica_gc`).
 
-use std::{
-    collections::{BTreeSet, HashSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use kv::Client;
 use proto::{NodeId, ShardId, kv::ShardDescription};
@@ -14,7 +11,7 @@ use shard::Node;
 
 use crate::debounce::Debounce;
 
-/// Time between looks. Each is a walk over the range map in memory.
+/// Time between looks. Each is a walk over this node's replicas.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// Removes such replicas.
 pub(crate) struct ReplicaGc {
@@ -29,8 +26,13 @@ impl ReplicaGc {
         let mut looks = Debounce::default();
         loop {
             tokio::time::sleep(INTERVAL).await;
-            for shard in looks.ripe(&self.out_of_their_groups()) {
-                match self.remove_if_stray(shard).await {
+            let (merged, strays) = self.left_behind();
+            for shard in looks.ripe(&merged.union(&strays).copied().collect()) {
+                let removed = match merged.contains(&shard) {
+                    true => self.node.remove_merged(shard).await.map_err(|error| error.to_string()),
+                    false => self.remove_if_stray(shard).await,
+                };
+                match removed {
                     Ok(true) => tracing::info!(%shard, "removed a replica that was left behind"),
                     Ok(false) => {}
                     Err(reason) => tracing::debug!(%shard, reason, "a replica may have been left behind"),
@@ -39,12 +41,20 @@ impl ReplicaGc {
         }
     }
 
-    /// Replicas of this node that the range map knows nothing of. Shards that it does not know at all are left alone.
-    fn out_of_their_groups(&self) -> BTreeSet<ShardId> {
-        let map = self.client.ranges();
-        let others = map.all().iter().filter(|route| !route.replicas.contains(&self.own));
-        let others: HashSet<ShardId> = others.map(|route| route.shard).collect();
-        self.node.shards().into_iter().filter(|shard| others.contains(shard)).collect()
+    /// The replicas of this node whose shards were merged away, and those that the range map does not place here. A shard keeps
+    /// its first key for life, so it is gone once another one has that key in a later epoch. One that the map does not know yet is
+    /// left alone.
+    fn left_behind(&self) -> (BTreeSet<ShardId>, BTreeSet<ShardId>) {
+        let (map, mut merged, mut strays) = (self.client.ranges(), BTreeSet::new(), BTreeSet::new());
+        for range in self.node.ranges() {
+            let (shard, route) = (ShardId(range.shard), map.route(&range.span.unwrap_or_default().start));
+            if route.shard != shard && route.epoch.0 > range.epoch {
+                merged.insert(shard);
+            } else if route.shard == shard && !route.replicas.contains(&self.own) {
+                strays.insert(shard);
+            }
+        }
+        (merged, strays)
     }
 
     async fn remove_if_stray(&self, shard: ShardId) -> Result<bool, String> {
@@ -59,7 +69,7 @@ impl ReplicaGc {
 }
 
 /// Whether a node is a member of a group or may be one again without being asked, as the group's leader says.
-fn may_be_member(leader: &ShardDescription, node: NodeId) -> bool {
+pub(crate) fn may_be_member(leader: &ShardDescription, node: NodeId) -> bool {
     let voters = leader.range.iter().flat_map(|range| &range.replicas);
     let named = voters.chain(&leader.learners).any(|member| *member == node.0);
     named || leader.joint || !leader.members_committed

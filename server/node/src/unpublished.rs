@@ -5,12 +5,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use kv::Client;
-use proto::{NodeId, ShardId};
+use proto::{NodeId, ShardId, meta::RangeDescriptor};
 use shard::Node;
 
 use crate::debounce::Debounce;
 
-/// Time between looks. Each is a walk over the range map in memory; a change under way takes less than some of them.
+/// Time between looks. A change under way takes less than some of them.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Tells the meta group of such shards that this node leads.
@@ -35,11 +35,17 @@ impl Unpublished {
     }
 
     fn differing(&self) -> BTreeSet<ShardId> {
-        let (map, voters) = (self.client.ranges(), self.node.voters());
-        let differs = |route: &&kv::Route| {
-            let known = || route.replicas.iter().map(|NodeId(node)| *node).collect();
-            voters.get(&route.shard).is_some_and(|voters| *voters != known())
+        let map = self.client.ranges();
+        let differs = |range: &RangeDescriptor| {
+            let route = map.route(&range.start);
+            let same = |known: &[NodeId], nodes: &[u64]| {
+                known.iter().map(|node| node.0).collect::<BTreeSet<_>>().iter().eq(nodes)
+            };
+            let learners = route.learners.as_deref().unwrap_or_default();
+            route.shard.0 == range.shard && !(same(&route.replicas, &range.replicas) && same(learners, &range.learners))
         };
-        map.all().iter().filter(differs).map(|route| route.shard).collect()
+        let served = self.node.served();
+        let led = self.node.descriptors().into_iter().filter(|range| served.contains(&range.shard));
+        led.filter(differs).map(|range| ShardId(range.shard)).collect()
     }
 }

@@ -9,9 +9,8 @@ use std::{
 use node::FIRST_NODE;
 use proto::{ClusterVersion, NodeId, meta::Node as NodeRecord, rpc::Joined};
 use rpc::{JoinToken, Nodes, Security, Timing};
-use tokio::net::TcpListener;
 
-use super::{doubles::refuse_doubles, join::join, token};
+use super::{Peers, doubles::refuse_doubles, join::join, token};
 use crate::{
     Config, DataDirectory, InstanceError, StartError,
     directory::record_version,
@@ -29,7 +28,6 @@ pub(crate) struct Addresses {
 pub(crate) struct Membership {
     pub(crate) identity: NodeIdentity,
     pub(crate) nodes: Nodes,
-    pub(crate) listener: TcpListener,
     pub(crate) record: NodeRecord,
     pub(crate) directory: PathBuf,
     /// Where others may know where the nodes are.
@@ -42,14 +40,16 @@ impl Membership {
     /// Founds or joins a cluster, unless the directory belongs to one already.
     pub(crate) async fn establish(
         directory: &DataDirectory,
+        mut identity: NodeIdentity,
         config: &Config,
-        listener: TcpListener,
         addresses: &Addresses,
     ) -> Result<Self, InstanceError> {
-        let path = directory.path().to_owned();
-        let mut identity = NodeIdentity::begin(&path, random_id)?;
         let (security, timing) = (security(config)?, Timing::default());
-        let mut record = record(&identity, config, addresses);
+        let record = NodeRecord {
+            sql_addr: addresses.sql.to_string(),
+            http_addr: addresses.http.to_string(),
+            ..record(directory, &identity, config, addresses)
+        };
         let mut given = config.join_token_file.as_deref().map(token::read).transpose()?;
         let mut version = directory.version();
         if identity.node != 0 {
@@ -65,28 +65,64 @@ impl Membership {
             version = ClusterVersion::from_wire(joined.cluster_version);
             enter(&mut identity, joined);
         }
+        Self::store(directory, identity, record, given, version, config)
+    }
+
+    /// The place of a further volume. A new one joins through `first`, which must be running then.
+    pub(crate) async fn of_further(
+        directory: &DataDirectory,
+        mut identity: NodeIdentity,
+        first: &Peers,
+        config: &Config,
+        addresses: &Addresses,
+    ) -> Result<Self, InstanceError> {
+        let (is_new, token, mut version) = (identity.node == 0, first.token(), directory.version());
+        if is_new {
+            identity.volume_of = first.identity.lock().owner();
+        }
+        let record = record(directory, &identity, config, addresses);
+        if is_new {
+            let (through, security) = ([record.rpc_addr.clone()], security(config)?);
+            let joined = join(&through, &record, Some(&token), &security, &Timing::default()).await;
+            let joined = joined.map_err(StartError::from)?;
+            version = ClusterVersion::from_wire(joined.cluster_version);
+            enter(&mut identity, joined);
+        }
+        Self::store(directory, identity, record, Some(token), version, config)
+    }
+
+    fn store(
+        directory: &DataDirectory,
+        mut identity: NodeIdentity,
+        record: NodeRecord,
+        token: Option<JoinToken>,
+        version: ClusterVersion,
+        config: &Config,
+    ) -> Result<Self, InstanceError> {
+        let path = directory.path().to_owned();
         // Both before NODE names the node: a start that is cut short joins again and is told them again.
-        let token = token::settle(&path, given)?;
+        let token = token::settle(&path, token)?;
         keep_version(&path, directory.version(), version)?;
         identity.rpc_addr.clone_from(&record.rpc_addr);
         identity.save(&path)?;
-        record.id = identity.node;
-        let nodes = address_book(&identity, security, timing);
+        let nodes = address_book(&identity, security(config)?, Timing::default());
         nodes.raise_version(version);
-        Ok(Self { identity, nodes, listener, record, directory: path, join: config.join.clone(), version, token })
+        let (record, join) = (NodeRecord { id: identity.node, ..record }, config.join.clone());
+        Ok(Self { identity, nodes, record, directory: path, join, version, token })
     }
 }
 
-fn random_id() -> String {
+pub(crate) fn random_id() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
 
-fn record(identity: &NodeIdentity, config: &Config, addresses: &Addresses) -> NodeRecord {
+fn record(directory: &DataDirectory, identity: &NodeIdentity, config: &Config, addresses: &Addresses) -> NodeRecord {
+    let path = std::path::absolute(directory.path()).unwrap_or_else(|_| directory.path().to_owned());
     NodeRecord {
         id: identity.node,
+        volume_of: identity.volume_of,
+        directory: path.display().to_string(),
         rpc_addr: config.advertise_rpc.clone().unwrap_or_else(|| addresses.rpc.to_string()),
-        sql_addr: addresses.sql.to_string(),
-        http_addr: addresses.http.to_string(),
         locality: config.locality.clone(),
         store: identity.store.clone(),
         ..NodeRecord::default()

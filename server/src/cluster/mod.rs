@@ -11,7 +11,7 @@ mod token;
 pub use doubles::DoubleError;
 
 pub use join::JoinError;
-pub(crate) use membership::{Addresses, Membership};
+pub(crate) use membership::{Addresses, Membership, random_id};
 pub(crate) use peers::Peers;
 pub(crate) use search::Search;
 pub(crate) use service::Served;

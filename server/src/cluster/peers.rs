@@ -38,6 +38,21 @@ impl Peers {
         Self { nodes, directory, identity: Mutex::new(identity), said: Mutex::default(), token: Mutex::new(token) }
     }
 
+    pub(crate) fn token(&self) -> JoinToken {
+        self.token.lock().clone()
+    }
+
+    /// Takes note of another volume of this process, which is at the same address wherever it was before.
+    pub(crate) fn add_sibling(&self, id: u64) {
+        let mut identity = self.identity.lock();
+        if id != identity.node {
+            let rpc_addr = identity.rpc_addr.clone();
+            identity.nodes.retain(|known| known.id != id);
+            identity.nodes.push(KnownNode { id, rpc_addr });
+            self.take_over(&identity);
+        }
+    }
+
     /// Where this node is, and where others have said that they are.
     pub(crate) fn places(&self) -> Vec<Place> {
         let identity = self.identity.lock();
@@ -135,7 +150,9 @@ impl node::Peers for Peers {
         let mut identity = self.identity.lock();
         let mut said = self.said.lock();
         for record in &mut records {
-            if let Some(said) = said.get_mut(&record.id) {
+            if record.owner() == identity.owner() {
+                record.rpc_addr.clone_from(&identity.rpc_addr);
+            } else if let Some(said) = said.get_mut(&record.id) {
                 record.rpc_addr = said.or(std::mem::take(&mut record.rpc_addr));
             }
         }

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use clap::Subcommand;
 use meta::placement::factor;
 use serde::Serialize;
-use tokio_postgres::Client;
+use tokio_postgres::{Client, error::SqlState};
 
 use super::{
     connection::{CommandError, Target},
@@ -42,6 +42,8 @@ pub(crate) struct ClusterStatus {
     /// Shards of which a majority of the replicas is on nodes that do not live.
     pub(crate) unavailable_shards: usize,
     pub(crate) running_jobs: i64,
+    /// Of nodes that live; `None` if the role may not know, or the node has no volumes yet.
+    pub(crate) offline_volumes: Option<i64>,
 }
 
 impl ClusterCommand {
@@ -64,6 +66,7 @@ struct Shard {
     leader: Option<i64>,
     replicas: Vec<i64>,
     factor: Option<i32>,
+    is_offline: bool,
 }
 
 impl ClusterStatus {
@@ -81,7 +84,7 @@ impl ClusterStatus {
         };
         let dead = |shard: &&Shard| {
             let living = shard.replicas.iter().filter(|id| lives(id)).count();
-            living * 2 <= shard.replicas.len()
+            shard.is_offline || living * 2 <= shard.replicas.len()
         };
         let jobs = client.query_one("SELECT count(*) FROM sharddb.jobs WHERE state = 'running'", &[]).await?;
         let meta = |role: &str| nodes.iter().find(|node| node.meta.as_deref() == Some(role)).map(|node| node.node_id);
@@ -96,6 +99,7 @@ impl ClusterStatus {
             unavailable_shards: shards.iter().filter(dead).count(),
             shards: shards.len(),
             running_jobs: jobs.try_get(0)?,
+            offline_volumes: offline_volumes(client).await?,
         })
     }
 
@@ -111,6 +115,7 @@ impl ClusterStatus {
                 format!("{} shards have lost most of their replicas", self.unavailable_shards)
             }
             _ if missing > 0 => format!("{missing} of {} nodes do not answer", self.nodes),
+            Self { offline_volumes: Some(offline @ 1..), .. } => format!("{offline} volumes are offline"),
             _ if self.is_healthy() => "healthy".to_owned(),
             _ => format!("{} shards are being brought to their number of replicas", self.under_replicated_shards),
         }
@@ -132,10 +137,28 @@ impl ClusterStatus {
     }
 }
 
+async fn offline_volumes(client: &Client) -> Result<Option<i64>, CommandError> {
+    const QUERY: &str = "SELECT count(*) FROM sharddb.volumes \
+                         WHERE state = 'offline' AND node_id IN (SELECT node_id FROM sharddb.nodes WHERE live)";
+    match client.query_one(QUERY, &[]).await {
+        Ok(row) => Ok(Some(row.try_get(0)?)),
+        Err(error) if matches!(error.code(), Some(&SqlState::INSUFFICIENT_PRIVILEGE | &SqlState::UNDEFINED_TABLE)) => {
+            Ok(None)
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
 async fn shards(client: &Client) -> Result<Vec<Shard>, CommandError> {
-    let rows = client.query("SELECT leader, replicas, replication_factor FROM sharddb.shards", &[]).await?;
+    let rows =
+        client.query("SELECT leader, replicas, replication_factor, state = 'offline' FROM sharddb.shards", &[]).await?;
     let shard = |row: &tokio_postgres::Row| {
-        Ok(Shard { leader: row.try_get(0)?, replicas: row.try_get(1)?, factor: row.try_get(2)? })
+        Ok(Shard {
+            leader: row.try_get(0)?,
+            replicas: row.try_get(1)?,
+            factor: row.try_get(2)?,
+            is_offline: row.try_get(3)?,
+        })
     };
     rows.iter().map(shard).collect()
 }

@@ -1,7 +1,10 @@
 //! The meta group as another client of the same process reaches it.
 
 use kv::{BoxFuture, Client, ClusterClient, MetaClient, Result};
-use proto::{CatalogVersion, ClusterVersion, Timestamp, meta::RangeDescriptor};
+use proto::{
+    CatalogVersion, ClusterVersion, Timestamp,
+    meta::{RangeDescriptor, Ranges},
+};
 
 /// Asks what a client asks.
 pub(crate) struct Through(pub(crate) Client);
@@ -27,8 +30,8 @@ impl MetaClient for Through {
         self.0.meta().bump_catalog()
     }
 
-    fn ranges(&self) -> BoxFuture<'_, Result<Vec<RangeDescriptor>>> {
-        self.0.meta().ranges()
+    fn ranges_since(&self, version: u64) -> BoxFuture<'_, Result<Ranges>> {
+        self.0.meta().ranges_since(version)
     }
 
     fn put_ranges(&self, ranges: Vec<RangeDescriptor>) -> BoxFuture<'_, Result<()>> {

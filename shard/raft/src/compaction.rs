@@ -1,11 +1,12 @@
 //! Shortening a group's log: what the state machine holds durably may go, except what a follower is about to need.
 
-use std::{io, sync::atomic::Ordering, time::Duration};
+use std::{collections::BTreeMap, io, sync::atomic::Ordering, time::Duration};
 
 use openraft::{
     async_runtime::watch::WatchReceiver,
     metrics::{RaftMetrics, WaitError},
 };
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::{
@@ -21,6 +22,32 @@ const COMPACTION_RETRY: Duration = Duration::from_millis(100);
 const LAG_ENTRIES: u64 = 100_000;
 /// Bytes that it keeps, at most.
 const LAG_BYTES: u64 = 64 << 20;
+
+/// Bytes that it keeps for a follower that is being sent a snapshot, or catches up after one.
+const HELD_BYTES_MAX: u64 = 2 << 30;
+
+/// The position of the snapshot that each follower was last sent. Were the log cut behind it, a large shard under steady writes
+/// would need one snapshot after the other.
+#[derive(Default)]
+pub(crate) struct Holds(Mutex<BTreeMap<u64, u64>>);
+
+impl Holds {
+    pub(crate) fn hold(&self, node: u64, index: u64) {
+        self.0.lock().insert(node, index);
+    }
+
+    pub(crate) fn release(&self, node: u64) {
+        self.0.lock().remove(&node);
+    }
+
+    /// The newest entry that no held follower needs, given how far the living followers are. The hold of one that has come up
+    /// to `usual` ends, as does that of one that is gone.
+    fn limit(&self, matched: &BTreeMap<u64, u64>, usual: u64) -> Option<u64> {
+        let mut holds = self.0.lock();
+        holds.retain(|node, index| matched.get(node).is_some_and(|matched| *matched < usual.max(*index)));
+        holds.iter().map(|(node, index)| matched[node].max(*index)).min()
+    }
+}
 
 /// Makes what was applied durable and drops what is not needed then.
 pub(crate) async fn compact(replica: &Replica) -> io::Result<()> {
@@ -45,16 +72,20 @@ pub(crate) async fn compact(replica: &Replica) -> io::Result<()> {
 fn needless(replica: &Replica, applied: Option<EntryId>) -> Option<u64> {
     let applied = applied?.index;
     let metrics = replica.raft.data_metrics();
-    let slowest = metrics.borrow_watched().replication.as_ref().and_then(|progress| {
-        let others = progress.iter().filter(|(node, _)| **node != replica.node());
-        let support = &replica.host().support;
-        let alive = others.filter(|(node, _)| support.peer(**node).support().1 > support.now_ns());
-        alive.map(|(_, matched)| matched.map_or(0, |id| id.index)).min()
-    });
-    let Some(slowest) = slowest.filter(|slowest| *slowest < applied) else { return Some(applied) };
-    let kept = (applied - slowest).min(LAG_ENTRIES);
-    let within = replica.host().log.tail_within(replica.id(), LAG_BYTES).unwrap_or(0);
-    Some((applied - kept).max(within.min(applied)))
+    let support = &replica.host().support;
+    let is_alive = |node: u64| node != replica.node() && support.peer(node).support().1 > support.now_ns();
+    let matched: BTreeMap<u64, u64> = {
+        let metrics = metrics.borrow_watched();
+        let alive = metrics.replication.iter().flatten().filter(|(node, _)| is_alive(**node));
+        alive.map(|(node, matched)| (*node, matched.map_or(0, |id| id.index))).collect()
+    };
+    let Some(slowest) = matched.values().copied().min().filter(|slowest| *slowest < applied) else {
+        return Some(applied);
+    };
+    let within = |bytes| replica.host().log.tail_within(replica.id(), bytes).unwrap_or(0).min(applied);
+    let usual = applied.saturating_sub(LAG_ENTRIES).max(within(LAG_BYTES));
+    let held = replica.channel.holds.limit(&matched, usual).filter(|_| !replica.host().room.is_short());
+    Some(held.map_or(usual, |held| held.max(within(HELD_BYTES_MAX)).min(usual)).max(slowest))
 }
 
 async fn purge(replica: &Replica, upto: u64) -> io::Result<()> {
@@ -70,5 +101,25 @@ async fn purge(replica: &Replica, upto: u64) -> io::Result<()> {
     match raft.wait(Some(patience)).metrics(purged, "purge").await {
         Ok(_) | Err(WaitError::Timeout(..)) => Ok(()),
         Err(error) => Err(io::Error::other(error)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_log_is_held_from_a_snapshot_until_its_receiver_has_caught_up() {
+        let holds = Holds::default();
+        holds.hold(4, 100);
+        let limit = |matched: u64, usual| holds.limit(&[(2, 900_000), (4, matched)].into(), usual);
+        assert_eq!(limit(0, 0), Some(100), "the snapshot is under way");
+        assert_eq!(limit(0, 800_000), Some(100));
+        assert_eq!(limit(5000, 800_000), Some(5000), "it catches up");
+        assert_eq!(limit(800_000, 800_000), None);
+        assert_eq!(limit(800_000, 2_000_000), None, "falling behind later holds nothing");
+
+        holds.hold(4, 100);
+        assert_eq!(holds.limit(&[(2, 900_000)].into(), 800_000), None, "the receiver is gone");
     }
 }

@@ -149,11 +149,13 @@ pub(crate) async fn campaign(replica: &Arc<Replica>) -> io::Result<()> {
         replica.enqueue(Job::Elect);
         return Ok(());
     }
-    tokio::spawn(pre_vote(Arc::clone(replica), view, term));
+    let replica = Arc::clone(replica);
+    tokio::spawn(async move { pre_vote(&replica, view, term).await });
     Ok(())
 }
 
-async fn pre_vote(replica: Arc<Replica>, view: View, term: u64) {
+/// Answers whether a majority would vote for this replica, whose inbox is then told to begin.
+pub(crate) async fn pre_vote(replica: &Replica, view: View, term: u64) -> bool {
     let node = replica.node();
     let vote = RaftVote::new(term, node);
     let request =
@@ -175,9 +177,10 @@ async fn pre_vote(replica: Arc<Replica>, view: View, term: u64) {
         if has_quorum(&view.configs, &granted) {
             // With a full inbox the next attempt finds more room.
             let _enqueued = replica.enqueue(Job::Elect);
-            return;
+            return true;
         }
     }
+    false
 }
 
 fn has_quorum(configs: &[BTreeSet<u64>], granted: &BTreeSet<u64>) -> bool {

@@ -332,6 +332,7 @@ impl RaftHost {
     /// Stops every group and closes the log: nothing is written to it once this returns. Proposals in progress are answered
     /// or fail.
     pub async fn shutdown(&self) {
+        self.pulse.lock().iter().for_each(AbortHandle::abort);
         let groups: Vec<Group> = std::mem::take(&mut *self.groups.write()).into_values().collect();
         join_all(groups.iter().map(Group::stop)).await;
         let log = Arc::clone(&self.host.log);

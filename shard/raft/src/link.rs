@@ -25,6 +25,7 @@ use prost::Message;
 use proto::raft::{Transfer, message::Body};
 
 use crate::{
+    compaction::Holds,
     exchange::{Exchange, Lane, Lost},
     host::Host,
     lease::Lease,
@@ -70,13 +71,15 @@ pub(crate) struct Channel {
     pub(crate) has_past: bool,
     /// The leave to be elected that a leader gave, and the term of that election.
     pub(crate) leave: Mutex<Option<(Transfer, u64)>>,
+    pub(crate) holds: Holds,
 }
 
 impl Channel {
     pub(crate) fn new(group: GroupId, host: Arc<Host>) -> Arc<Self> {
         let exchange = Exchange::new(group, Arc::clone(&host), host.random() >> 1);
         let (lease, leave, has_past) = (Lease::default(), Mutex::default(), host.log.vote(group).is_some());
-        Arc::new(Self { group, host, exchange, lease, troubled: AtomicBool::new(false), has_past, leave })
+        let (troubled, holds) = Default::default();
+        Arc::new(Self { group, host, exchange, lease, troubled, has_past, leave, holds })
     }
 
     /// Whether this replica knows of a later leader or candidate. The log has its vote before anything is committed under it.

@@ -94,7 +94,7 @@ impl Group {
         let lease = &self.replica().channel.lease;
         lease.await_voters(voters.clone());
         self.replica().stir();
-        self.assert();
+        self.heartbeat();
         let changed = self.change(ChangeMembers::ReplaceAllVoters(voters.clone())).await;
         let members = self.members();
         if self.term() != term || (!members.joint && (members.voters == voters || is_without_effect(&changed))) {
@@ -103,8 +103,8 @@ impl Group {
         changed
     }
 
-    /// Collects acceptance from members that were not asked so far.
-    fn assert(&self) {
+    /// Sends every member a heartbeat now. It tells how far the log is committed, and collects acceptance for the lease.
+    pub fn heartbeat(&self) {
         // With a full inbox the pulse asks again soon.
         let _enqueued = self.replica().enqueue(Job::Assert);
     }

@@ -41,6 +41,11 @@ impl Room {
         self.own.get().map(|space| space.room()).filter(|room| *room < PLENTY_BYTES)
     }
 
+    /// Whether freeing room on this node's disk is urgent.
+    pub(crate) fn is_short(&self) -> bool {
+        self.own.get().is_some_and(|space| space.is_short())
+    }
+
     /// Notes what another node has told.
     pub(crate) fn note(&self, node: u64, room: Option<u64>) {
         let mut scarce = self.scarce.lock();

@@ -5,18 +5,49 @@
 //!   crash with the state that it was built on: the other group might not bring that again, for its replica here may be
 //!   replaced by a snapshot or removed first.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use prost::Message;
+use tokio::time::{Instant, sleep};
 
 use crate::{
     RaftHost,
+    election::{pre_vote, view},
     error::{Error, stopped},
     group::Group,
     log::GroupId,
     state_machine::{StateMachine, flush},
     types::{birth, decode_applied, encode_id},
 };
+
+/// How long the chosen first leader has the election to itself. The other replicas need a flush before they can vote.
+const HEAD_START: Duration = Duration::from_secs(2);
+
+/// Between its attempts.
+const CAMPAIGN_PAUSE: Duration = Duration::from_millis(5);
+
+impl Group {
+    /// Has one node win the first election of a group that was just born, without waiting for its turn. Every replica calls
+    /// this. If that node fails to, elections go on as usual.
+    pub fn prefer_first_leader(&self, node: u64) {
+        let replica = Arc::clone(self.replica());
+        let task = tokio::spawn(async move {
+            let deadline = Instant::now() + HEAD_START;
+            while Instant::now() < deadline {
+                let Some(view) = view(&replica).await.ok().filter(|view| view.vote.leader_id.term == 0) else { return };
+                replica.postpone_campaign();
+                if node != replica.node() {
+                    sleep(HEAD_START / 8).await;
+                } else if view.votes && pre_vote(&replica, view, 1).await {
+                    return;
+                } else {
+                    sleep(CAMPAIGN_PAUSE).await;
+                }
+            }
+        });
+        self.replica().tasks.lock().push(task.abort_handle());
+    }
+}
 
 /// Everything that the machines of a host had written at some moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -89,6 +89,11 @@ pub trait StateMachine: Send + Sync + 'static {
     /// meanwhile, so it has to be quick; writing the files comes later. No file may be named `position`.
     fn snapshot(&self) -> Result<Capture, Fatal>;
 
+    /// Whether the files of a capture may replace the state. If not, the leader sends a later one.
+    fn accepts(&self, _directory: &Path) -> Result<bool, Fatal> {
+        Ok(true)
+    }
+
     /// Replaces the state by the files that a capture wrote elsewhere, and sets the position. A crash may leave it half done:
     /// then it is called again, with the same files, before anything else.
     fn restore(&self, directory: &Path, position: Bytes) -> Result<(), Fatal>;
@@ -247,6 +252,12 @@ impl Driver {
         let applied = self.lock_applied();
         let capture = self.machine.snapshot().map_err(io::Error::other)?;
         Ok((applied.meta(), capture))
+    }
+
+    /// Fails unless the machine can take the snapshot in a directory.
+    pub(crate) fn check_snapshot(&self, directory: &Path) -> io::Result<()> {
+        let accepts = self.machine.accepts(directory).map_err(io::Error::other)?;
+        if accepts { Ok(()) } else { Err(invalid("the snapshot does not fit this replica")) }
     }
 
     /// Installs a snapshot again whose installation a crash interrupted.

@@ -48,6 +48,11 @@ impl Run<'_> {
             let load = || self.shared.engine.load(Cf::Data, &mut versions);
             // Entries ascend, and the last one is not known before all are read.
             self.shared.empty_spans.write_within(&Span::new(key.to_vec(), ""), load).map_err(fatal)?;
+            let sizes = NewEntries::new(&command.entries).flatten();
+            let overhead = Cf::VERSION_SUFFIX + 1;
+            self.shared
+                .histogram
+                .note(sizes.map(|entry| (entry.key, ts, entry.key.len() + entry.value.len() + overhead)));
         }
         // The mark of a load is that of its first key.
         self.after(Effect::Prepared((txn, ts), vec![kv::Write { key, ..kv::Write::default() }]));

@@ -17,17 +17,20 @@ use proto::{
     kv::{self, command, failure, response},
 };
 use raft::{Capture, Committed, Fatal, StateMachine};
-use storage::{Batch, Cf, Engine, Span};
+use storage::{Batch, Cf, Engine, Operation, Span};
 use tokio::sync::Notify;
 
 use crate::{
+    histogram::{Buckets, Histogram},
     intent_keys::IntentKeys,
     latches::{Latches, Mark},
     local,
     locks::LockTable,
-    mvcc::{EmptySpans, encode_signed, stored_value, version_key, version_suffix},
+    mvcc::{EmptySpans, encode_signed, split_version, stored_value, version_key, version_suffix},
+    neighbours::Neighbours,
     node::Environment,
     read::inner_span,
+    replica::stale,
     replicated_locks::Kept,
 };
 
@@ -37,6 +40,8 @@ const VERSION_BYTES: usize = 16;
 /// What the applying side and the serving side of a replica share.
 pub(crate) struct Shared {
     pub(crate) shard: ShardId,
+    /// The node that it is on.
+    pub(super) node: u64,
     pub(crate) engine: Arc<dyn Engine>,
     /// Present range and epoch.
     pub(crate) range: RwLock<kv::Range>,
@@ -46,6 +51,8 @@ pub(crate) struct Shared {
     pub(crate) intents: IntentKeys,
     /// Spans in which every key is deleted. Whatever adds versions to the range goes through it.
     pub(crate) empty_spans: Arc<EmptySpans>,
+    /// The distribution of its versions. Whatever adds some to the range tells it.
+    pub(crate) histogram: Histogram,
     /// Locks that outlive their leader.
     pub(crate) kept: Kept,
     /// Oldest accepted layout version of tables that were altered.
@@ -55,7 +62,7 @@ pub(crate) struct Shared {
     /// Whether the range may hold records of aborted transactions. Without any, commits need not look for theirs.
     pub(crate) has_aborts: AtomicBool,
     /// Set once the replica is being removed; nothing is written for it any more. Held while the machine writes.
-    retired: RwLock<bool>,
+    pub(super) retired: RwLock<bool>,
     /// Below this, versions were dropped that readers there would see.
     pub(crate) collected: AtomicU64,
     /// Counts beginnings and ends of replacing the whole state: odd while that is under way.
@@ -64,7 +71,8 @@ pub(crate) struct Shared {
     changes: AtomicU64,
     /// What `changes` was when no garbage was left, nor anything that time makes garbage of; 0 before.
     pub(crate) clean_at: AtomicU64,
-    /// Told when a shard was cut off this one.
+    pub(super) neighbours: Arc<Neighbours>,
+    /// Told when a shard was split off this one, or merged into it.
     pub(crate) births: Arc<Notify>,
     /// Of the node: grows with every change of the range.
     ranges_version: Arc<AtomicU64>,
@@ -111,6 +119,9 @@ impl Shared {
         let engine = Arc::clone(&environment.engine);
         let shared = Self {
             shard,
+            node: environment.raft.node(),
+            histogram: Histogram::default(),
+            neighbours: Arc::clone(&environment.neighbours),
             fences: RwLock::new(range::read_fences(engine.as_ref(), shard)?),
             swept_ms: AtomicU64::new(range::read_swept(engine.as_ref(), shard)?),
             has_aborts: AtomicBool::new(true),
@@ -130,16 +141,21 @@ impl Shared {
             ranges_version: Arc::clone(&environment.ranges_version),
             large: Arc::clone(&environment.large),
         };
-        range::load_intents(&shared)?;
-        replicated_locks::load_kept(&shared)?;
-        range::load_aborts(&shared)?;
+        range::reload(&shared, &shared.span())?;
+        shared.histogram.reset(shared.neighbours.take_histogram(shard).unwrap_or_else(|| shared.guess_histogram()));
         Ok(shared)
     }
 
-    /// Stops the machine for good. Answers the range whose data is to be removed.
-    pub(crate) fn retire(&self) -> Span {
-        *self.retired.write() = true;
-        self.span()
+    /// What the engine knows of the range's size without reading it.
+    pub(super) fn guess_histogram(&self) -> Buckets {
+        let span = self.span();
+        Buckets::guess(&span, self.engine.approximate_size(Cf::Data, &span))
+    }
+
+    /// Stops the machine for good. Answers the range whose data is to be removed, unless a merge has given it away.
+    pub(crate) fn retire(&self) -> Option<Span> {
+        let was_retired = std::mem::replace(&mut *self.retired.write(), true);
+        (!was_retired).then(|| self.span())
     }
 
     /// Names the state that is built upon command by command; `None` while it is being replaced or removed.
@@ -194,7 +210,14 @@ impl<'a> Run<'a> {
             self.shared.intents.add(std::mem::take(&mut self.intents_added));
         }
         if !self.batch.is_empty() {
-            self.shared.empty_spans.write(&std::mem::take(&mut self.batch)).map_err(fatal)?;
+            let batch = std::mem::take(&mut self.batch);
+            self.shared.empty_spans.write(&batch).map_err(fatal)?;
+            self.shared.histogram.note(batch.operations().filter_map(|operation| match operation {
+                Operation::Put(Cf::Data, key, value) => {
+                    split_version(key).map(|(_, ts)| (key, ts, key.len() + value.len()))
+                }
+                _ => None,
+            }));
         }
         if adds_intents {
             self.shared.intents.written();
@@ -242,10 +265,16 @@ impl<'a> Run<'a> {
     fn apply(&mut self, bytes: &Bytes) -> Result<response::Body, Fatal> {
         let command = kv::Command::decode(bytes.clone())
             .map_err(|error| Fatal::damaged(format!("a command is damaged: {error}")))?;
-        let range = self.shared.range.read().clone();
-        if command.epoch != range.epoch {
-            return Ok(failed(failure::Kind::StaleEpoch(range)));
+        let range = self.shared.range.read();
+        let is_barred = match &command.body {
+            Some(command::Body::ChangeRange(_)) => false,
+            Some(command::Body::Split(_)) => range.frozen || range.merge.is_some(),
+            _ => range.frozen,
+        };
+        if command.epoch != range.epoch || is_barred {
+            return Ok(failed(stale(&range)));
         }
+        drop(range);
         match command.body {
             Some(command::Body::Commit(commit)) => self.commit(commit),
             Some(command::Body::Intent(intent)) => self.intent(intent),
@@ -256,7 +285,8 @@ impl<'a> Run<'a> {
             }),
             Some(command::Body::Resolve(resolve)) => self.resolve(resolve),
             Some(command::Body::Heartbeat(heartbeat)) => self.heartbeat(heartbeat),
-            Some(command::Body::Split(split)) => self.split(split, range),
+            Some(command::Body::Split(split)) => self.split(split),
+            Some(command::Body::ChangeRange(change)) => self.change_range(&change),
             Some(command::Body::DeleteRange(delete)) => self.delete_range(delete),
             Some(command::Body::SweepRecords(sweep)) => self.sweep_records(sweep),
             Some(command::Body::Bar(bar)) => self.bar(bar),
@@ -346,6 +376,10 @@ impl StateMachine for Machine {
         Ok(snapshot::capture(&self.shared))
     }
 
+    fn accepts(&self, directory: &Path) -> Result<bool, Fatal> {
+        snapshot::fits(&self.shared, directory)
+    }
+
     fn restore(&self, directory: &Path, position: Bytes) -> Result<(), Fatal> {
         let retired = self.shared.retired.read();
         if *retired {
@@ -360,7 +394,7 @@ impl StateMachine for Machine {
     }
 }
 
-use super::{range, replicated_locks, snapshot};
+use super::{range, snapshot};
 
 /// A failure of the volume: the replica cannot go on.
 pub(super) fn fatal(error: storage::Error) -> Fatal {

@@ -12,6 +12,7 @@
 mod intents;
 mod load;
 mod machine;
+mod merge;
 mod range;
 mod records;
 mod replicated_locks;

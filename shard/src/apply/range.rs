@@ -19,10 +19,11 @@ use super::{
 use crate::{intent_keys::Known, local};
 
 impl Run<'_> {
-    /// Cuts the range. The shards of a volume share one key space, so no data moves: the descriptors change, and the node
+    /// Splits the range. The shards of a volume share one key space, so no data moves: the descriptors change, and the node
     /// starts the new shards once this is applied.
-    pub(super) fn split(&mut self, split: kv::Split, range: kv::Range) -> Result<response::Body, Fatal> {
+    pub(super) fn split(&mut self, split: kv::Split) -> Result<response::Body, Fatal> {
         self.settle()?;
+        let range = self.shared.range.read().clone();
         let span = range.span.clone().unwrap_or_default();
         if let Some(reason) = bad_split(&split, &span) {
             let refused = kv::Refused { sqlstate: "XX000".to_owned(), message: reason.to_owned() };
@@ -33,7 +34,9 @@ impl Run<'_> {
         let epoch = range.epoch + 1;
         for ((start, end), shard) in split.at.iter().cloned().zip(ends).zip(&split.new_shards) {
             let span = Some(kv::Span { start, end });
-            let part = kv::Range { shard: *shard, span, epoch, replicas: range.replicas.clone() };
+            let (automatic, first_leader) = (split.automatic, split.first_leader);
+            let part =
+                kv::Range { shard: *shard, span, epoch, automatic, first_leader, merged_epoch: 0, ..range.clone() };
             self.batch().put(Cf::Local, local::descriptor(ShardId(*shard)), part.encode_to_vec());
             self.batch().put(Cf::Local, local::position(ShardId(*shard)), birth.clone());
             self.copy_fences(ShardId(*shard));
@@ -45,11 +48,12 @@ impl Run<'_> {
         let descriptor = local::descriptor(self.shared.shard);
         self.batch().put(Cf::Local, descriptor, own.encode_to_vec());
         self.shared.set_range(own);
+        for (start, shard) in split.at.iter().zip(&split.new_shards).rev() {
+            self.shared.neighbours.hand_histogram(ShardId(*shard), self.shared.histogram.split_off(start));
+        }
         self.after(Effect::Cut);
         self.settle()?;
-        load_intents(self.shared)?;
-        load_kept(self.shared)?;
-        load_aborts(self.shared)?;
+        reload(self.shared, &self.shared.span())?;
         Ok(done())
     }
 
@@ -67,9 +71,10 @@ impl Run<'_> {
         let span = Span::new(span.start.to_vec(), span.end.to_vec());
         self.shared.empty_spans.write_within(&span, || self.shared.engine.discard(Cf::Data, &span)).map_err(fatal)?;
         self.batch().delete_range(Cf::Data, span.clone());
-        self.batch().delete_range(Cf::Intents, span);
+        self.batch().delete_range(Cf::Intents, span.clone());
         self.settle()?;
-        load_intents(self.shared)?;
+        self.shared.histogram.clear(&span);
+        load_intents(self.shared, &self.shared.span())?;
         Ok(done())
     }
 }
@@ -79,15 +84,22 @@ fn bad_split(split: &kv::Split, span: &kv::Span) -> Option<&'static str> {
     if split.at.is_empty() || split.at.len() != split.new_shards.len() {
         return Some("a split needs one new shard for each key");
     }
-    if !split.at.iter().all(inside) || !split.at.is_sorted() {
+    if !split.at.iter().all(inside) || !split.at.is_sorted_by(|one, next| one < next) {
         return Some("a split needs ascending keys inside the range");
     }
     None
 }
 
+/// Reads what a replica keeps in memory about the intents, locks and records in its range, which is or is about to be `span`.
+pub(super) fn reload(shared: &Shared, span: &Span) -> Result<(), Fatal> {
+    load_intents(shared, span)?;
+    load_kept(shared, span)?;
+    load_aborts(shared, span)
+}
+
 /// Reads which keys of a shard's range have intents.
-pub(crate) fn load_intents(shared: &Shared) -> Result<(), Fatal> {
-    let mut cursor = shared.engine.cursor(Cf::Intents, &shared.span()).map_err(fatal)?;
+fn load_intents(shared: &Shared, span: &Span) -> Result<(), Fatal> {
+    let mut cursor = shared.engine.cursor(Cf::Intents, span).map_err(fatal)?;
     let (mut count, mut known) = (0, Known::default());
     let mut more = cursor.first().map_err(fatal)?;
     while more {
@@ -100,8 +112,8 @@ pub(crate) fn load_intents(shared: &Shared) -> Result<(), Fatal> {
 }
 
 /// Finds out whether the range holds records of aborted transactions.
-pub(crate) fn load_aborts(shared: &Shared) -> Result<(), Fatal> {
-    let mut cursor = shared.engine.cursor(Cf::Local, &local::records(&shared.span())).map_err(fatal)?;
+pub(crate) fn load_aborts(shared: &Shared, span: &Span) -> Result<(), Fatal> {
+    let mut cursor = shared.engine.cursor(Cf::Local, &local::records(span)).map_err(fatal)?;
     let mut more = cursor.first().map_err(fatal)?;
     let mut found = false;
     while more && !found {

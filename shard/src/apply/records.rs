@@ -109,7 +109,7 @@ impl Run<'_> {
             }
         }
         self.settle()?;
-        load_aborts(self.shared)?;
+        load_aborts(self.shared, &self.shared.span())?;
         Ok(done())
     }
 

@@ -9,7 +9,7 @@ use proto::{
     kv::{self, response},
 };
 use raft::Fatal;
-use storage::Cf;
+use storage::{Cf, Span};
 
 use super::machine::{Run, Shared, done, fatal};
 use crate::local;
@@ -36,9 +36,8 @@ impl Run<'_> {
 }
 
 /// Reads the locks that are stored in a shard's range.
-pub(crate) fn load_kept(shared: &Shared) -> Result<(), Fatal> {
-    let range = shared.span();
-    let mut cursor = shared.engine.cursor(Cf::Local, &local::kept_in(&range)).map_err(fatal)?;
+pub(crate) fn load_kept(shared: &Shared, range: &Span) -> Result<(), Fatal> {
+    let mut cursor = shared.engine.cursor(Cf::Local, &local::kept_in(range)).map_err(fatal)?;
     let mut locks = BTreeMap::new();
     let mut more = cursor.first().map_err(fatal)?;
     while more {

@@ -7,14 +7,14 @@ use std::{fs, path::Path, sync::atomic::Ordering};
 
 use bytes::Bytes;
 use prost::Message;
-use proto::kv;
+use proto::{ShardId, kv};
 use raft::{Capture, Fatal};
 use storage::{Batch, Cf, Span, export};
 
 use super::{
     machine::{Shared, fatal},
-    range::{load_aborts, load_intents, read_fences, read_swept},
-    replicated_locks::load_kept,
+    merge::absorb,
+    range::{read_fences, read_swept, reload},
 };
 use crate::local;
 
@@ -49,10 +49,26 @@ pub(super) fn capture(shared: &Shared) -> Capture {
     })
 }
 
+fn read_range(directory: &Path) -> Result<kv::Range, Fatal> {
+    let range = fs::read(directory.join(RANGE)).map_err(|error| Fatal::files(&error))?;
+    kv::Range::decode(&range[..]).map_err(|_| Fatal::damaged("a snapshot's descriptor is damaged"))
+}
+
+/// Whether a capture has only keys that no other replica of this node can have. A leader that has just restarted may capture an
+/// older range than a new replica was made for.
+pub(super) fn fits(shared: &Shared, directory: &Path) -> Result<bool, Fatal> {
+    let (captured, own) = (read_range(directory)?, shared.range.read().clone());
+    Ok(captured.epoch >= own.epoch && (captured.merged_epoch <= own.epoch || own.merge.is_some()))
+}
+
 /// Replaces the state by that of a capture. May be repeated at any point.
 pub(super) fn restore(shared: &Shared, directory: &Path, position: Bytes) -> Result<(), Fatal> {
-    let range = fs::read(directory.join(RANGE)).map_err(|error| Fatal::files(&error))?;
-    let range = kv::Range::decode(&range[..]).map_err(|_| Fatal::damaged("a snapshot's descriptor is damaged"))?;
+    let (range, own) = (read_range(directory)?, shared.range.read().clone());
+    // No merge commits without this replica's confirmation, so it has missed at most the one that it knows as pending.
+    let missed = own.merge.filter(|_| range.merged_epoch > own.epoch);
+    if let Some(right) = missed.and_then(|merge| shared.neighbours.state(ShardId(merge.right))) {
+        absorb(shared, &right, own)?;
+    }
     clear(shared)?;
     shared.set_range(range.clone());
     clear(shared)?;
@@ -64,9 +80,8 @@ pub(super) fn restore(shared: &Shared, directory: &Path, position: Bytes) -> Res
     batch.put(Cf::Local, local::descriptor(shared.shard), range.encode_to_vec());
     batch.put(Cf::Local, local::position(shared.shard), position);
     shared.engine.write(&batch).map_err(fatal)?;
-    load_intents(shared)?;
-    load_kept(shared)?;
-    load_aborts(shared)?;
+    reload(shared, &shared.span())?;
+    shared.histogram.reset(shared.guess_histogram());
     *shared.fences.write() = read_fences(shared.engine.as_ref(), shared.shard)?;
     shared.swept_ms.store(read_swept(shared.engine.as_ref(), shared.shard)?, Ordering::SeqCst);
     Ok(())

@@ -69,6 +69,7 @@ impl Node {
             let refused = FragmentError::Refused(Failure::UnknownShard(kv::Done {}));
             return stream::once(async { Err(refused) }).boxed();
         };
+        replica.traffic.note_fragment();
         let context = self.fragment_task(request.batch_rows as usize);
         let start = async move {
             match start(replica, header, request, context).await {

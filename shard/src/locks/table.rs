@@ -250,6 +250,12 @@ impl LockTable {
         over.len()
     }
 
+    /// Has every lock that was granted so far checked at its commit, as if it might have been taken away.
+    pub(crate) fn end_tenure(&self) {
+        let _state = self.state.lock();
+        self.seizures.fetch_add(1, Ordering::SeqCst);
+    }
+
     /// How often locks were taken away from transactions, which may not know and come back. Read before a lock is asked
     /// for, the same number later says that it was held since, if it is held then.
     pub(crate) fn seizures(&self) -> u64 {

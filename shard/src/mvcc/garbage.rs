@@ -1,6 +1,7 @@
 //! Garbage collection: dropping versions that no snapshot can see any more.
 
-use proto::Timestamp;
+use bytes::Bytes;
+use proto::{ROWS_INDEX, Timestamp, index_id};
 use storage::{Batch, Cf, Engine, Result, Span};
 
 use super::{
@@ -13,12 +14,24 @@ use super::{
 const BATCH_VERSIONS: usize = 4096;
 
 /// What collecting came to.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Collected {
     /// Versions that were dropped.
     pub(crate) dropped: u64,
-    /// Whether versions above the safe point are left: a later one may make garbage of them, or of those below them.
-    pub(crate) unripe: bool,
+    /// What is left, in parts that cover the span.
+    pub(crate) tallies: Vec<Tally>,
+}
+
+/// The versions from a key up to the next tally's.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Tally {
+    pub(crate) start: Bytes,
+    pub(crate) bytes: u64,
+    /// Rows of tables whose newest version is no deletion.
+    pub(crate) rows: u64,
+    pub(crate) newest: Timestamp,
+    /// Whether a later safe point will make garbage of some.
+    pub(crate) is_dirty: bool,
 }
 
 /// Drops versions in `span` that no snapshot at or above `safe` sees: all but the newest at or below `safe`, and that one
@@ -26,16 +39,20 @@ pub(crate) struct Collected {
 ///
 /// Needs no order with concurrent commits: those add versions above `safe` only.
 ///
+/// Tallies what is left in parts of about `tally_bytes`.
+///
 /// Tells `gaps` of every key. A dropped version leaves a tombstone in the engine, which slows scans that cannot count it.
 pub(crate) fn collect(
     engine: &dyn Engine,
     span: &Span,
     safe: Timestamp,
+    tally_bytes: u64,
     mut gaps: Option<GapFinder>,
 ) -> Result<Collected> {
     let mut cursor = engine.cursor(Cf::Data, span)?;
     let mut batch = Batch::default();
     let mut collected = Collected::default();
+    let mut tally = Tally { start: span.start.clone().into(), ..Tally::default() };
     let mut key: Vec<u8> = Vec::new();
     // Whether the version that a snapshot at `safe` sees of this key has been passed.
     let mut passed = false;
@@ -45,9 +62,15 @@ pub(crate) fn collect(
     while more {
         let (here, ts) = split_version(cursor.key()).ok_or_else(damaged)?;
         let tombstone = decode_version(cursor.value()).ok_or_else(damaged)?.is_none();
-        if here != key {
+        let is_newest = here != key;
+        if is_newest {
+            if tally.bytes >= tally_bytes {
+                let next = Tally { start: Bytes::copy_from_slice(here), ..Tally::default() };
+                collected.tallies.push(std::mem::replace(&mut tally, next));
+            }
+            tally.rows += u64::from(!tombstone && index_id(here) == Some(ROWS_INDEX));
             gaps.as_mut().map_or(Ok(()), |gaps| gaps.note_key(here, !tombstone))?;
-            key = here.to_vec();
+            here.clone_into(&mut key);
             passed = false;
             deletion.take().into_iter().for_each(|version| batch.delete(Cf::Data, version));
         }
@@ -58,8 +81,11 @@ pub(crate) fn collect(
         } else if ts <= safe && passed {
             batch.delete(Cf::Data, cursor.key());
             collected.dropped += 1;
+        } else {
+            tally.bytes += (cursor.key().len() + cursor.value().len()) as u64;
+            tally.newest = tally.newest.max(ts);
+            tally.is_dirty |= tombstone || !is_newest;
         }
-        collected.unripe |= ts > safe;
         passed |= visible;
         if batch.len() >= BATCH_VERSIONS {
             engine.write(&std::mem::take(&mut batch))?;
@@ -71,6 +97,7 @@ pub(crate) fn collect(
         engine.write(&batch)?;
     }
     gaps.as_mut().map_or(Ok(()), GapFinder::note_end)?;
+    collected.tallies.push(tally);
     Ok(collected)
 }
 
@@ -138,7 +165,7 @@ mod tests {
             memory.write(&versions).expect("memory takes every write");
             let engine = FaultyEngine::new(Arc::clone(&memory));
             engine.fail_writes([Fault::None, Fault::Io]);
-            collect(&engine, &Span::default(), Timestamp(9), None).expect_err("the second batch fails");
+            collect(&engine, &Span::default(), Timestamp(9), 20, None).expect_err("the second batch fails");
             assert_eq!(scan(memory.as_ref(), 9, Direction::Forward), []);
         }
     }
@@ -163,13 +190,17 @@ mod tests {
         fn collecting_garbage_changes_no_snapshot_at_or_above_the_safe_point(history in histories(), safe in 0_u64..45) {
             let engine = engine(&history);
             let before: Vec<_> = (safe..46).map(|ts| scan(engine.as_ref(), ts, Direction::Forward)).collect();
-            let collected = collect(engine.as_ref(), &Span::default(), Timestamp(safe), None).expect("collects");
+            let collected = collect(engine.as_ref(), &Span::default(), Timestamp(safe), 20, None).expect("collects");
             let after: Vec<_> = (safe..46).map(|ts| scan(engine.as_ref(), ts, Direction::Forward)).collect();
             prop_assert_eq!(before, after);
-            let again = collect(engine.as_ref(), &Span::default(), Timestamp(safe), None).expect("collects");
-            prop_assert_eq!(again, Collected { dropped: 0, unripe: collected.unripe });
-            let late = collect(engine.as_ref(), &Span::default(), Timestamp::MAX, None).expect("collects");
-            prop_assert!(collected.unripe || late.dropped == 0);
+            let again = collect(engine.as_ref(), &Span::default(), Timestamp(safe), 20, None).expect("collects");
+            // A tally may have begun at a key of which nothing was kept.
+            let kept = |found: &Collected| found.tallies.iter().filter(|tally| tally.bytes > 0).map(|tally| (tally.bytes, tally.rows)).collect::<Vec<_>>();
+            prop_assert_eq!((again.dropped, kept(&again)), (0, kept(&collected)));
+            let bytes: u64 = again.tallies.iter().map(|tally| tally.bytes).sum();
+            prop_assert_eq!(bytes, engine.approximate_size(Cf::Data, &Span::default()));
+            let late = collect(engine.as_ref(), &Span::default(), Timestamp::MAX, 20, None).expect("collects");
+            prop_assert!(again.tallies.iter().any(|tally| tally.is_dirty) || late.dropped == 0);
         }
     }
 }

@@ -387,6 +387,9 @@ pub struct TableDescriptor {
     /// Replicas that its shards are to have; 0 is the cluster's number.
     #[serde(default)]
     pub replication_factor: u32,
+    /// Where they are to be.
+    #[serde(default, skip_serializing_if = "crate::Placement::is_anywhere")]
+    pub placement: crate::Placement,
     /// Set on a table whose dump has said more about its sharding than could be settled at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending_sharding: Option<PendingSharding>,
@@ -517,6 +520,7 @@ impl TableDescriptor {
             materialized: None,
             sharding: Sharding::Range { shards: 1 },
             replication_factor: 0,
+            placement: crate::Placement::default(),
             pending_sharding: None,
             statistics: None,
             comment: None,

@@ -122,6 +122,9 @@ pub struct IndexDescriptor {
     /// SET STATISTICS of its expressions, by their numbers from 1.
     #[serde(default)]
     pub statistics: Vec<(u16, i16)>,
+    /// Its entries lie with their rows whenever it begins with its table's shard key. Binaries of cluster version 1 know no such.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub colocated: bool,
 }
 
 impl IndexColumn {
@@ -163,6 +166,7 @@ impl IndexDescriptor {
             exclusion: Vec::new(),
             rebuilt: None,
             statistics: Vec::new(),
+            colocated: false,
         }
     }
 

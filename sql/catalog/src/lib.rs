@@ -13,6 +13,7 @@ pub mod key;
 pub mod large_object;
 mod operator_descriptor;
 pub mod partition;
+mod placement;
 pub mod rights;
 mod routine;
 pub mod row;
@@ -40,6 +41,7 @@ pub use operator_descriptor::{
     CastDescriptor, CastMethod, CollationDescriptor, ExtensionDescriptor, OperatorClassDescriptor, OperatorDescriptor,
     OperatorFamilyDescriptor,
 };
+pub use placement::Placement;
 pub use routine::{
     AggregateParts, ArgumentMode, Language, MovingParts, Parallel, RoutineArgument, RoutineDescriptor, RoutineKind,
     TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming, Volatility,

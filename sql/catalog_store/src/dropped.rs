@@ -8,7 +8,7 @@
 use bytes::Bytes;
 use catalog::{
     IndexId, Sharding, TableDescriptor,
-    key::{KeySpan, entry_span, table_spans},
+    key::{KeySpan, entry_spans, table_spans},
 };
 use proto::{SqlError, SqlResult, SqlState};
 
@@ -44,9 +44,6 @@ pub fn dropped_index(table: &TableDescriptor, index: IndexId) -> SqlResult<(Byte
 pub fn dropped_spans(key: &[u8], note: &[u8]) -> SqlResult<Vec<KeySpan>> {
     let damaged = || SqlError::new(SqlState::DataCorrupted, "a note of dropped storage cannot be read");
     let (storage, index) = keys::parse_dropped_key(key).ok_or_else(damaged)?;
-    if let Some(index) = index {
-        return Ok(vec![entry_span(storage, index)]);
-    }
     let sharding: Sharding = serde_json::from_slice(note).map_err(|_| damaged())?;
-    Ok(table_spans(storage, &sharding))
+    Ok(index.map_or_else(|| table_spans(storage, &sharding), |index| entry_spans(storage, &sharding, index)))
 }

@@ -34,7 +34,11 @@ impl Changes<'_> {
             None => return Err(self.draft.undefined_relation(name)),
         };
         self.check_not_waiting(&table, "ALTER TABLE")?;
-        self.lock_table(&table).await?;
+        match actions {
+            [AlterTable::SplitAt(rows)] => return self.split_at(&table, rows).await,
+            [AlterTable::Reshard(options)] => return Box::pin(self.reshard(&table, options, only)).await,
+            _ => self.lock_table(&table).await?,
+        }
         let mut actions: Vec<&AlterTable> = actions.iter().collect();
         actions.sort_by_key(|action| turn(action));
         let is_type = |action: &AlterTable| matches!(action, AlterTable::SetType { .. });
@@ -51,7 +55,12 @@ impl Changes<'_> {
             for action in actions {
                 // Each writes the whole descriptor, and may wait for nothing.
                 types::interrupt::check_now()?;
-                self.alter_family(table.oid, action, only).await?;
+                match action {
+                    AlterTable::Reshard(options) => {
+                        Box::pin(self.reshard(&*self.draft.table(table.oid)?, options, only)).await?
+                    }
+                    _ => self.alter_family(table.oid, action, only).await?,
+                }
             }
         }
         Ok(())
@@ -113,7 +122,13 @@ impl Changes<'_> {
             AlterTable::ReplicationFactor(factor) => {
                 self.draft.refuse_colocated(table, "replication_factor")?;
                 table.replication_factor = *factor;
-                self.replicate(table).await
+                self.place(table).await
+            }
+            AlterTable::Placement { replicas_in, leader_in } => {
+                self.draft.refuse_colocated(table, "a placement rule")?;
+                replicas_in.iter().for_each(|localities| table.placement.replicas_in.clone_from(localities));
+                leader_in.iter().for_each(|localities| table.placement.leader_in.clone_from(localities));
+                self.place(table).await
             }
             AlterTable::RestoreSharding(hint) => self.restore_sharding(table, hint).await,
             AlterTable::SetUnlogged(unlogged) => self.set_unlogged(table, *unlogged),
@@ -127,6 +142,8 @@ impl Changes<'_> {
             AlterTable::AttachPartition { .. }
             | AlterTable::DetachPartition { .. }
             | AlterTable::Inherit { .. }
+            | AlterTable::Reshard(_)
+            | AlterTable::SplitAt(_)
             | AlterTable::OfType(_) => Err(SqlError::internal("a change of several tables")),
         }
     }
@@ -362,6 +379,11 @@ fn check_action(kind: RelationKind, name: &str, action: &AlterTable) -> SqlResul
         AlterTable::RenameColumn { .. } if plain_view || kind == RelationKind::MaterializedView => return Ok(()),
         AlterTable::OwnerTo(_) | AlterTable::ReplicationFactor(_) | AlterTable::RestoreSharding(_) => return Ok(()),
         AlterTable::SetDefault { .. } if plain_view => return Ok(()),
+        AlterTable::Placement { .. } | AlterTable::Reshard(_) if kind == RelationKind::MaterializedView => {
+            return Ok(());
+        }
+        AlterTable::Placement { .. } | AlterTable::Reshard(_) => "SET",
+        AlterTable::SplitAt(_) => "SPLIT AT",
         AlterTable::ClusterOn(_) | AlterTable::SetOption { .. } | AlterTable::TuneColumn { .. }
             if kind == RelationKind::MaterializedView =>
         {

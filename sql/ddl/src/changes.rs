@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use access::{eval, rows::wire_span};
 use bytes::Bytes;
-use catalog::{Catalog, Descriptor, IndexId, SchemaDescriptor, SequenceDescriptor, Sharding, TableDescriptor, key};
+use catalog::{Catalog, Descriptor, IndexId, SchemaDescriptor, SequenceDescriptor, TableDescriptor, key};
 use catalog_store::{home_of, is_system_schema, prepared_catalog::CatalogChange, prepared_transactions};
 use functions::EvalContext;
 use proto::{Notice, SqlError, SqlResult, SqlState};
@@ -32,6 +32,8 @@ pub struct Actor {
     pub temp_schema: String,
     /// Shards of a new table that does not say.
     pub default_shards: u16,
+    /// Likewise its placement rule.
+    pub default_placement: catalog::Placement,
 }
 
 /// A DDL statement under way.
@@ -210,38 +212,6 @@ impl<'a> Changes<'a> {
         let spans: Vec<proto::kv::Span> =
             key::table_spans(table.storage_id, &table.sharding).into_iter().map(wire_span).collect();
         self.txn.kv.shut_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?;
-        Ok(())
-    }
-
-    /// Cuts the shards a table asks for.
-    pub async fn split(&self, table: &TableDescriptor) -> SqlResult<()> {
-        let points = key::split_points(table);
-        if !points.is_empty() {
-            let points: Vec<Bytes> = points.into_iter().map(Bytes::from).collect();
-            self.check_shard_quota(table, &points).await?;
-            self.store.client().split_at(&points).await?;
-        }
-        if table.replication_factor != 0 { self.replicate(table).await } else { Ok(()) }
-    }
-
-    /// Gives the table's storage as many replicas as it asks for. Its first and last shard hold nothing else then.
-    pub(crate) async fn replicate(&self, table: &TableDescriptor) -> SqlResult<()> {
-        let client = self.store.client();
-        let in_group = match &table.sharding {
-            Sharding::Hash { group, .. } => Some(key::group_span(*group)),
-            Sharding::Range { .. } => None,
-        };
-        for span in std::iter::once(key::own_span(table.storage_id)).chain(in_group) {
-            let proto::kv::Span { start, end } = wire_span(span);
-            if table.replication_factor != 0 {
-                let borders = [&start, &end].into_iter().filter(|key| !key.is_empty()).cloned();
-                let borders: Vec<Bytes> = borders.collect();
-                self.check_shard_quota(table, &borders).await?;
-                client.split_at(&borders).await?;
-            }
-            let put = proto::meta::PutReplication { start, end, replication_factor: table.replication_factor };
-            client.meta().cluster().put_replication(put).await?;
-        }
         Ok(())
     }
 

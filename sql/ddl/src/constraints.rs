@@ -152,7 +152,9 @@ impl Changes<'_> {
         let constraint = self.new_oid().await?;
         let id = IndexId(table.next_index);
         table.next_index += 1;
+        let colocated = !primary && self.colocates_indexes(table);
         table.indexes.push(IndexDescriptor {
+            colocated,
             unique: true,
             nulls_not_distinct,
             include,

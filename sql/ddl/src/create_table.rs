@@ -43,7 +43,8 @@ impl Changes<'_> {
         if let Some(parent) = partitioned {
             self.mirror_primary_key(&mut table, parent, true).await?;
         }
-        self.set_sharding(definition, &mut table).await?;
+        self.set_sharding(&definition.sharding, &mut table).await?;
+        self.set_default_placement(&mut table);
         self.add_parents_checks(&mut table, &parents).await?;
         for constraint in definition.constraints.iter().filter(|constraint| !is_primary_key(constraint)) {
             self.add_constraint_to(&mut table, constraint, true).await?;
@@ -94,6 +95,7 @@ impl Changes<'_> {
         let name = definition.name.name.clone();
         Ok(TableDescriptor {
             replication_factor: definition.replication_factor,
+            placement: definition.placement.clone(),
             tuning: definition.tuning.clone(),
             access: RelationAccess {
                 acl: self.draft.new_acl(DefaultScope::Tables, self.draft.actor.role, Some(schema))?,

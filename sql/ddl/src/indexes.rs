@@ -86,6 +86,7 @@ impl Changes<'_> {
         };
         index.oid = self.new_oid().await?;
         index.inverted = self.is_inverted(&table, &index);
+        index.colocated = self.colocates_indexes(&table);
         self.warn_if_unusable(&table, &index);
         let id = index.id;
         table.next_index += 1;

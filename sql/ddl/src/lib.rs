@@ -8,6 +8,7 @@
 mod alter_table;
 mod alter_type;
 mod authorize;
+pub mod borders;
 mod changes;
 mod class_options;
 mod collations;
@@ -48,6 +49,7 @@ mod owned_parts;
 mod owners;
 mod policies;
 mod rename;
+mod reshard;
 mod restored_sharding;
 mod rewrite;
 mod role_uses;

@@ -64,6 +64,7 @@ fn mode_of(action: &AlterTable) -> usize {
     match action {
         AlterTable::TuneColumn { change: ColumnChange::Statistics(_) | ColumnChange::Option { .. }, .. }
         | AlterTable::ClusterOn(_)
+        | AlterTable::SplitAt(_)
         | AlterTable::SetOption { .. }
         | AlterTable::ValidateConstraint { .. }
         | AlterTable::AttachPartition { .. }

@@ -4,7 +4,7 @@ use catalog::{
     ColocationGroup, Sharding, TableDescriptor,
     sharding_hint::{PendingSharding, ShardingHint, label},
 };
-use plan::{CreateTable, QualifiedName};
+use plan::ShardingOptions;
 use proto::SqlResult;
 
 use super::Draft;
@@ -18,10 +18,12 @@ impl Changes<'_> {
         if let Some(group) = self.draft.group_named_by(hint) {
             table.sharding = Sharding::Hash { shards: hint.shards, columns: Vec::new(), group };
         } else {
-            let schema = self.draft.catalog.schema_name(table.schema).unwrap_or_default().to_owned();
-            let plain = CreateTable::of_columns(QualifiedName { schema, name: table.name.clone() }, Vec::new());
-            let definition = CreateTable { shards: Some(hint.shards), shard_by_hash: Some(hint.by_hash), ..plain };
-            self.set_sharding(&definition, table).await?;
+            let options = ShardingOptions {
+                shards: Some(hint.shards),
+                by_hash: Some(hint.by_hash),
+                ..ShardingOptions::default()
+            };
+            self.set_sharding(&options, table).await?;
         }
         table.pending_sharding = Some(hint.pending.clone()).filter(|pending| *pending != PendingSharding::default());
         if let Sharding::Hash { columns, .. } = &mut table.sharding {

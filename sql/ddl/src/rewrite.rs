@@ -42,7 +42,17 @@ impl Changes<'_> {
         table: &mut TableDescriptor,
         change: &Change,
     ) -> SqlResult<()> {
-        let count = self.copy_rows(old, table, change).await?;
+        let (count, _) = self.copy_rows(old, table, change).await?;
+        self.replace_storage(old, table, &count)
+    }
+
+    /// Gives up the storage of `old` for that of `table`, into which so many rows were copied.
+    pub(crate) fn replace_storage(
+        &mut self,
+        old: &TableDescriptor,
+        table: &mut TableDescriptor,
+        count: &RowCount,
+    ) -> SqlResult<()> {
         count.store_unless_new(table, &self.draft.eval);
         if let Some(host) = &self.draft.eval.host {
             // The counted changes stay behind with the old storage, so any row may be newer than the statistics of the columns.
@@ -51,13 +61,13 @@ impl Changes<'_> {
         self.drop_storage(old)
     }
 
-    /// The same, with `old` left as it is. Returns the rows that it has read.
+    /// The same, with `old` left as it is. Returns the rows that it has read, and the scanner, which keeps their snapshot.
     pub(crate) async fn copy_rows(
         &mut self,
         old: &TableDescriptor,
         table: &mut TableDescriptor,
         change: &Change,
-    ) -> SqlResult<RowCount> {
+    ) -> SqlResult<(RowCount, TableScanner)> {
         table.storage_id = self.own_storage().await?;
         self.split(table).await?;
         let mut filling = Filling::new(catalog_store::dropped(table)?);
@@ -110,7 +120,7 @@ impl Changes<'_> {
                 return Err(self.repeated((old, &*table), change, (plan, &mut decoder), shares).await?);
             }
         }
-        Ok(count)
+        Ok((count, scanner))
     }
 
     /// 23505 with the first key of an index that comes again in one of the shares.
@@ -145,7 +155,7 @@ impl Changes<'_> {
         Ok(duplicated(&self.draft.catalog, (table, plan), None, &self.draft.eval))
     }
 
-    async fn rewritten_key(
+    pub(crate) async fn rewritten_key(
         &self,
         old: &TableDescriptor,
         table: &TableDescriptor,
@@ -196,7 +206,7 @@ impl Draft {
         Ok(row)
     }
 
-    fn rewrite_plans(&self, table: &TableDescriptor) -> SqlResult<Vec<IndexPlan>> {
+    pub(crate) fn rewrite_plans(&self, table: &TableDescriptor) -> SqlResult<Vec<IndexPlan>> {
         access::rows::index_plans(table, |text| bind::row_expression(&self.catalog, &self.eval, table, text))
     }
 }

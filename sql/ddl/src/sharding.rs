@@ -1,14 +1,16 @@
-//! How the rows of a new table are spread over shards: by range, by hash, or together with those of another table.
+//! How the rows of a table are spread over shards: by range, by hash, or together with those of another table.
+
+use std::sync::Arc;
 
 use catalog::{ColocationGroup, ColumnId, Sharding, TableDescriptor};
-use plan::{CreateTable, QualifiedName};
+use plan::{QualifiedName, ShardingOptions};
 use proto::{SqlError, SqlResult, SqlState};
 use types::ordered::hashes_alike;
 
 use super::Draft;
 use crate::Changes;
 
-/// The range map is read as a whole; more shards than this for one table help nobody.
+/// More shards than this for one table help nobody.
 const SHARDS_MAX: u16 = 4096;
 /// A shard can be cut that often between slots, with all tables of its group. Each slot costs a seek in every scan.
 const SLOTS_PER_SHARD: u16 = 4;
@@ -16,36 +18,50 @@ const SLOTS_PER_SHARD: u16 = 4;
 impl Changes<'_> {
     /// Sets how a table that has its primary key is spread: by hash of it when it asks for several shards and does not say
     /// otherwise. A table spread by range begins as one shard.
-    pub(crate) async fn set_sharding(&self, definition: &CreateTable, table: &mut TableDescriptor) -> SqlResult<()> {
-        if let Some(other) = &definition.colocate_with {
-            return self.draft.colocate(definition, table, other);
+    pub(crate) async fn set_sharding(&self, options: &ShardingOptions, table: &mut TableDescriptor) -> SqlResult<()> {
+        if let Some(other) = &options.colocate_with {
+            return self.draft.colocate(options, table, other);
         }
-        let says_nothing =
-            definition.shards.is_none() && definition.shard_by_hash.is_none() && definition.shard_key.is_empty();
+        let says_nothing = options.shards.is_none() && options.by_hash.is_none() && options.key.is_empty();
         let whole = table.family.parents.first().filter(|_| says_nothing && table.family.is_partition());
         if let Some(whole) = whole.and_then(|whole| self.draft.catalog.table(*whole))
             && share_shards(whole, table)
         {
             return Ok(());
         }
-        let by_range = definition.shard_by_hash == Some(false);
-        let shards = definition.shards.unwrap_or(if by_range { 1 } else { self.draft.actor.default_shards });
+        let by_range = options.by_hash == Some(false);
+        let shards = options.shards.unwrap_or(if by_range { 1 } else { self.draft.actor.default_shards });
         if shards == 0 || shards > SHARDS_MAX {
             let message = format!("value {shards} out of bounds for option \"shards\"");
             return Err(SqlError::new(SqlState::InvalidParameterValue, message)
                 .with_detail(format!("Valid values are between \"1\" and \"{SHARDS_MAX}\".")));
         }
-        let by_hash = definition.shard_by_hash.unwrap_or(shards > 1 || !definition.shard_key.is_empty());
+        let by_hash = options.by_hash.unwrap_or(shards > 1 || !options.key.is_empty());
         table.sharding = if by_hash {
-            let columns = shard_key(definition, table)?.unwrap_or_else(|| primary_key(table));
+            let columns = shard_key(options, table)?.unwrap_or_else(|| primary_key(table));
             Sharding::Hash { shards, columns, group: self.group_for(shards).await? }
-        } else if definition.shard_key.is_empty() {
+        } else if options.key.is_empty() {
             Sharding::Range { shards }
         } else {
             let message = "shard_key can only be used with shard_by = 'hash'";
             return Err(SqlError::new(SqlState::InvalidParameterValue, message));
         };
         Ok(())
+    }
+
+    /// Whether new indexes of a table lie with its rows if they begin with its shard key.
+    pub(crate) fn colocates_indexes(&self, table: &TableDescriptor) -> bool {
+        matches!(table.sharding, Sharding::Hash { .. })
+            && self.store.client().cluster_version() >= proto::ClusterVersion::SELF_SHARDING
+    }
+
+    /// Gives a new table the session's default rule, unless it has one, is temporary, or lies in another table's shards.
+    pub(crate) fn set_default_placement(&self, table: &mut TableDescriptor) {
+        let (actor, schema) = (&self.draft.actor, self.draft.catalog.schema_name(table.schema));
+        let takes_it = !actor.default_placement.is_anywhere() && table.placement.is_anywhere();
+        if takes_it && schema != Some(&actor.temp_schema) && self.draft.colocated_with(table).is_none() {
+            table.placement = actor.default_placement.clone();
+        }
     }
 
     /// A group for a table that is to have so many shards to itself.
@@ -60,9 +76,9 @@ impl Changes<'_> {
 
 impl Draft {
     /// Puts the rows into the slots of another table's, by as many columns.
-    fn colocate(&self, definition: &CreateTable, table: &mut TableDescriptor, with: &QualifiedName) -> SqlResult<()> {
+    fn colocate(&self, options: &ShardingOptions, table: &mut TableDescriptor, with: &QualifiedName) -> SqlResult<()> {
         let refused = |message: String| SqlError::new(SqlState::InvalidParameterValue, message);
-        if definition.shards.is_some() || definition.shard_by_hash.is_some() {
+        if options.shards.is_some() || options.by_hash.is_some() {
             let message = "shards and shard_by cannot be used with colocate_with".to_owned();
             return Err(refused(message).with_detail(format!("The table gets the shards of \"{}\".", with.name)));
         }
@@ -74,7 +90,7 @@ impl Draft {
                     .with_hint("Only tables made with WITH (shards = …) and a primary key have others beside them."));
             }
         };
-        let columns = match shard_key(definition, table)? {
+        let columns = match shard_key(options, table)? {
             Some(columns) => columns,
             None => primary_key(table).into_iter().take(hashed.len()).collect(),
         };
@@ -91,18 +107,26 @@ impl Draft {
         if ![0, other.replication_factor].contains(&table.replication_factor) {
             return Err(refused(format!("replication_factor must be that of table \"{}\"", other.name)));
         }
-        table.replication_factor = other.replication_factor;
+        if !table.placement.is_anywhere() && table.placement != other.placement {
+            return Err(refused(format!("replicas_in and leader_in must be those of table \"{}\"", other.name)));
+        }
+        (table.replication_factor, table.placement) = (other.replication_factor, other.placement.clone());
         table.sharding = Sharding::Hash { shards, columns, group };
         Ok(())
     }
 
-    /// 0A000 if other tables have rows in the shards of this one.
-    pub(crate) fn refuse_colocated(&self, table: &TableDescriptor, what: &str) -> SqlResult<()> {
-        let Sharding::Hash { group, .. } = &table.sharding else { return Ok(()) };
+    /// Another table that has rows in the shards of this one.
+    fn colocated_with(&self, table: &TableDescriptor) -> Option<&Arc<TableDescriptor>> {
+        let Sharding::Hash { group, .. } = &table.sharding else { return None };
         let is_beside = |other: &TableDescriptor| {
             other.oid != table.oid && matches!(&other.sharding, Sharding::Hash { group: its, .. } if its == group)
         };
-        match self.tables().find(|other| is_beside(other)) {
+        self.tables().find(|other| is_beside(other))
+    }
+
+    /// 0A000 if there is one.
+    pub(crate) fn refuse_colocated(&self, table: &TableDescriptor, what: &str) -> SqlResult<()> {
+        match self.colocated_with(table) {
             None => Ok(()),
             Some(other) => Err(SqlError::unsupported(format!("{what} of a colocated table"))
                 .with_detail(format!("\"{}\" shares its shards with \"{}\".", table.name, other.name))),
@@ -112,16 +136,17 @@ impl Draft {
 
 /// Puts the rows of a partition into the slots that its table has, so that a table has as many shards however many partitions
 /// there are. Answers false where the table has none.
-fn share_shards(whole: &TableDescriptor, table: &mut TableDescriptor) -> bool {
+pub(crate) fn share_shards(whole: &TableDescriptor, table: &mut TableDescriptor) -> bool {
     let Sharding::Hash { shards, columns, group } = &whole.sharding else { return false };
-    if ![0, whole.replication_factor].contains(&table.replication_factor) {
+    let is_elsewhere = !table.placement.is_anywhere() && table.placement != whole.placement;
+    if is_elsewhere || ![0, whole.replication_factor].contains(&table.replication_factor) {
         return false;
     }
     let same = |id: &ColumnId| table.position_by_name(&whole.column(*id)?.name).map(|at| table.columns[at].id);
     let hashed = columns.iter().map(same).collect::<Option<Vec<_>>>().unwrap_or_default();
     let key = primary_key(table);
     let columns = if !hashed.is_empty() && key.starts_with(&hashed) { hashed } else { key };
-    table.replication_factor = whole.replication_factor;
+    (table.replication_factor, table.placement) = (whole.replication_factor, whole.placement.clone());
     table.sharding = Sharding::Hash { shards: *shards, columns, group: *group };
     true
 }
@@ -130,9 +155,9 @@ fn primary_key(table: &TableDescriptor) -> Vec<ColumnId> {
     table.primary().columns.iter().map(|column| column.column).collect()
 }
 
-/// The columns that the definition names as shard key.
-fn shard_key(definition: &CreateTable, table: &TableDescriptor) -> SqlResult<Option<Vec<ColumnId>>> {
-    if definition.shard_key.is_empty() {
+/// The columns that the options name as shard key.
+fn shard_key(options: &ShardingOptions, table: &TableDescriptor) -> SqlResult<Option<Vec<ColumnId>>> {
+    if options.key.is_empty() {
         return Ok(None);
     }
     let column = |name: &String| {
@@ -140,7 +165,7 @@ fn shard_key(definition: &CreateTable, table: &TableDescriptor) -> SqlResult<Opt
             || SqlError::new(SqlState::UndefinedColumn, format!("column \"{name}\" named in key does not exist"));
         table.position_by_name(name).map(|at| table.columns[at].id).ok_or_else(missing)
     };
-    let columns = definition.shard_key.iter().map(column).collect::<SqlResult<Vec<_>>>()?;
+    let columns = options.key.iter().map(column).collect::<SqlResult<Vec<_>>>()?;
     if !primary_key(table).starts_with(&columns) {
         let message = "shard_key must be the primary key or its first columns";
         return Err(SqlError::new(SqlState::InvalidTableDefinition, message));

@@ -1,8 +1,8 @@
 //! Shards that dropped tables have left, for new tables.
 //!
-//! A shard is a Raft group, with memory and timers on several nodes, and shards are not merged. Whoever makes and drops tables with
-//! shards of their own, as test suites do, would have more of them for ever. So a new table takes a colocation group that has
-//! the shards it asks for and no table.
+//! Those shards are merged away only after a minute or two. Whoever makes and drops tables with shards of their own faster, as
+//! test suites do, would pile up thousands. So a new table takes a colocation group that has the shards it asks for, still
+//! pinned, and no table.
 //!
 //! Keys in a group name their table's storage, so rows of the table before are nobody else's, and go when they would anyway.
 //! One transaction at a time changes the catalog, so no two take the same group.
@@ -10,7 +10,8 @@
 use std::collections::BTreeSet;
 
 use catalog::{Catalog, ColocationGroup, Descriptor, Sharding, key};
-use proto::{SqlResult, meta::RangeDescriptor};
+use kv::Route;
+use proto::SqlResult;
 use types::Oid;
 
 use crate::Changes;
@@ -18,8 +19,12 @@ use crate::Changes;
 impl Changes<'_> {
     /// A group without tables that has so many slots in so many shards.
     pub(crate) async fn spare_group(&self, slots: u16, shards: u16) -> SqlResult<Option<ColocationGroup>> {
-        let ranges = self.store.client().meta().ranges().await?;
-        let fitting: Vec<_> = ranges.windows(shards.into()).filter_map(|ranges| group_of(ranges, slots)).collect();
+        self.store.client().refresh_ranges().await?;
+        let fitting: Vec<_> = {
+            let (map, first) = (self.store.client().ranges(), proto::group_prefix(0));
+            let ranges: Vec<&Route> = map.within(&first, &[]).collect();
+            ranges.windows(shards.into()).filter_map(|ranges| group_of(ranges, slots)).collect()
+        };
         if fitting.is_empty() {
             return Ok(None);
         }
@@ -33,10 +38,10 @@ impl Changes<'_> {
 }
 
 /// The group that consists of exactly these shards, if they are as those of a new one would be.
-fn group_of(ranges: &[RangeDescriptor], slots: u16) -> Option<ColocationGroup> {
+fn group_of(ranges: &[&Route], slots: u16) -> Option<ColocationGroup> {
     let group = ColocationGroup { id: proto::group_at(&ranges.first()?.start)?, slots };
     let (_, end) = key::group_span(group);
-    if ranges.last()?.end != end || ranges.iter().any(|range| range.replication_factor != 0) {
+    if ranges.last()?.end != end || ranges.iter().any(|range| range.is_placed || range.automatic) {
         return None;
     }
     let borders = key::group_borders(group, u16::try_from(ranges.len()).ok()?);

@@ -107,6 +107,7 @@ static TABLES: &[&[Function]] = &[
     system::SEQUENCE,
     system::DESCRIBE,
     system::FILES,
+    system::SHARDS,
     system::DESCRIPTIONS,
     system::PARTITION,
     system::SATISFIES,

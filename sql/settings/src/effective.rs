@@ -27,6 +27,8 @@ pub struct Effective {
     pub min_notice: Option<Severity>,
     /// Shards of a new table that does not say.
     pub default_shards: u16,
+    /// Likewise its placement rule.
+    pub default_placement: catalog::Placement,
     /// Policies filter rows; off: a statement that they would filter for fails.
     pub row_security: bool,
     /// `max_stack_depth`, which says how many calls may be inside each other.
@@ -98,6 +100,10 @@ impl Effective {
             warns_of_escapes: value("escape_string_warning") == "on",
             max_staleness: millis("sharddb.max_staleness"),
             default_shards: value("sharddb.default_shards").parse().unwrap_or(1),
+            default_placement: catalog::Placement {
+                replicas_in: value("sharddb.default_replicas_in").to_owned(),
+                leader_in: value("sharddb.default_leader_in").to_owned(),
+            },
         }
     }
 }

@@ -76,6 +76,11 @@ impl Disk {
         token
     }
 
+    /// Takes that back, if it has not happened.
+    pub fn disarm(&self) {
+        self.state.lock().armed = None;
+    }
+
     /// Bounds how much may still be written.
     pub fn set_room(&self, room: Option<usize>) {
         self.state.lock().room = room;

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kv::MetaClient;
 use proto::{kv::Span, meta::RangeDescriptor};
 use storage::Cf;
 use tokio::time::{Instant, sleep};
@@ -31,7 +30,8 @@ pub(crate) async fn quiet(cluster: &Cluster) {
     let begun = Instant::now();
     loop {
         let ranges = ranges(cluster).await;
-        let found: Vec<String> = ranges.iter().flat_map(|range| differences(cluster, range)).collect();
+        let differing = ranges.iter().flat_map(|range| differences(cluster, range));
+        let found: Vec<String> = differing.chain(unfinished(cluster, &ranges)).collect();
         if found.is_empty() {
             return;
         }
@@ -40,6 +40,21 @@ pub(crate) async fn quiet(cluster: &Cluster) {
         }
         sleep(LOOK).await;
     }
+}
+
+/// Replicas that are in the middle of a merge, and those of shards that were merged away.
+fn unfinished(cluster: &Cluster, ranges: &[RangeDescriptor]) -> Vec<String> {
+    let mut found = Vec::new();
+    for (id, layers) in cluster.ids().into_iter().filter_map(|id| Some((id, cluster.machine(id).layers()?))) {
+        let is_known = |shard: u64| ranges.iter().any(|range| range.shard == shard);
+        let left = layers
+            .node()
+            .ranges()
+            .into_iter()
+            .filter(|range| range.frozen || range.merge.is_some() || !is_known(range.shard));
+        found.extend(left.map(|range| format!("node {id} still has {range:?}")));
+    }
+    found
 }
 
 fn left_over(cluster: &Cluster) -> BTreeMap<u64, String> {
@@ -58,7 +73,7 @@ fn left_over(cluster: &Cluster) -> BTreeMap<u64, String> {
 async fn ranges(cluster: &Cluster) -> Vec<RangeDescriptor> {
     for id in cluster.ids() {
         if let Some(layers) = cluster.machine(id).layers()
-            && let Ok(ranges) = MetaClient::ranges(layers.meta()).await
+            && let Ok(ranges) = layers.meta().ranges().await
         {
             return ranges;
         }
@@ -69,6 +84,9 @@ async fn ranges(cluster: &Cluster) -> Vec<RangeDescriptor> {
 
 /// In what the replicas of a shard differ from its first one.
 fn differences(cluster: &Cluster, range: &RangeDescriptor) -> Vec<String> {
+    if let Some(id) = range.replicas.iter().find(|id| cluster.machine(**id).is_offline()) {
+        return vec![format!("shard {} still has a replica on volume {id}, which has failed", range.shard)];
+    }
     let span = Span { start: range.start.clone(), end: range.end.clone() };
     let mut replicas = range.replicas.iter().map(|id| (*id, contents(cluster, *id, &span)));
     let Some((first, wanted)) = replicas.next() else {

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     clock::Clocks,
-    machine::{Ended, Machine, Session, record},
+    machine::{Ended, Machine, Session},
     network::Network,
     trace::Trace,
 };
@@ -32,7 +32,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Machines 1 to `count` that never ran.
+    /// Machines 1 to `count` that never ran. With an even seed, those beyond three are further volumes of the others.
     pub(crate) fn new(count: u64, seed: u64) -> Arc<Self> {
         let begun = Instant::now();
         let mut random = StdRng::seed_from_u64(seed);
@@ -43,7 +43,8 @@ impl Cluster {
             // Rates may differ by less than a tenth.
             let clocks = Clocks::new(begun, random.random_range(975..1025), random.random_range(-2000..2000));
             let directory = directory.path().join(id.to_string());
-            (id, Machine::new(id, clocks, network.clone(), directory))
+            let volume_of = if seed.is_multiple_of(2) { id.saturating_sub(3) } else { 0 };
+            (id, Machine::new(id, volume_of, clocks, network.clone(), directory))
         };
         let machines = (1..=count).map(&mut machine).collect();
         let (random, violations) = (Mutex::new(random), Mutex::default());
@@ -84,7 +85,7 @@ impl Cluster {
         self.machine(id).start(seed, round, move |ended| {
             let Some(cluster) = cluster.upgrade() else { return };
             match ended {
-                // A torn sync; the crash follows.
+                // A torn sync, which was asked for.
                 Ended::Failed(error) if error.to_string().contains("crashed") => {}
                 Ended::Log(error) | Ended::Failed(error) => cluster.violation(format!("node {id} ended: {error}")),
                 Ended::Start(error) => cluster.violation(format!("node {id} did not start: {error}")),
@@ -116,7 +117,7 @@ impl Cluster {
     }
 
     async fn join(&self, id: u64) -> Joined {
-        let node = Some(proto::meta::Node { id: 0, ..record(id) });
+        let node = Some(proto::meta::Node { id: 0, ..self.machine(id).record() });
         let request = JoinRequest { node, version_max: proto::ClusterVersion::NEWEST.0, ..JoinRequest::default() };
         let answer = self.network.call((id, 0), FIRST_NODE, "join", move |hub| hub.join(request)).await;
         match answer.ok().and_then(|answer| answer.outcome) {

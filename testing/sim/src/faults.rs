@@ -1,8 +1,9 @@
-//! What goes wrong: two troublemakers, one for processes and one for the network, and changes that have to work meanwhile.
+//! What goes wrong with processes, the network and volumes, and changes that have to work meanwhile.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use proto::{NodeId, ShardId};
+use kv::SplitBy;
+use proto::NodeId;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::SliceRandom};
 use tokio::{
     task::JoinHandle,
@@ -16,6 +17,9 @@ const TORN_MAX: Duration = Duration::from_secs(3);
 /// Longest time that a change may take before the next one.
 const CHANGE_MAX: Duration = Duration::from_secs(20);
 
+/// Changes of placement that go with one crash and one partition.
+const CHANGES_PER_ROUND: u32 = 5;
+
 /// Starts those who make trouble, for about as long as told.
 pub(crate) fn start(cluster: &Arc<Cluster>, rounds: u32) -> Vec<JoinHandle<()>> {
     let trouble =
@@ -24,6 +28,7 @@ pub(crate) fn start(cluster: &Arc<Cluster>, rounds: u32) -> Vec<JoinHandle<()>> 
         tokio::spawn(trouble().with_processes(rounds)),
         tokio::spawn(trouble().with_the_network(rounds)),
         tokio::spawn(trouble().with_placement(rounds)),
+        tokio::spawn(trouble().with_a_volume(rounds)),
     ]
 }
 
@@ -72,6 +77,22 @@ impl Trouble {
         }
     }
 
+    /// Where there is a volume to spare, one fails while its process goes on.
+    async fn with_a_volume(mut self, rounds: u32) {
+        self.pause(200, 3500 * u64::from(rounds)).await;
+        let ids = self.shuffled();
+        let can_fail = |id: &&u64| {
+            let others = ids.iter().filter(|other| other != id);
+            let nodes: BTreeSet<u64> = others.map(|other| self.cluster.machine(*other).record().owner()).collect();
+            nodes.len() >= 3 && self.cluster.machine(**id).layers().is_some()
+        };
+        if let Some(&id) = ids.iter().find(can_fail) {
+            self.cluster.trace.note(format_args!("volume {id} fails"));
+            let failed = self.cluster.machine(id).arm(self.random.random());
+            let _idle = timeout(TORN_MAX, failed.cancelled()).await;
+        }
+    }
+
     fn start_all(&self) {
         for id in self.cluster.ids() {
             if !self.cluster.machine(id).runs() {
@@ -115,36 +136,51 @@ impl Trouble {
         }
     }
 
-    /// Shards are cut, leaders and replicas move, logs are shortened. Any of it may fail.
+    /// Shards split and merge, leaders and replicas move, logs are shortened. Any of it may fail.
     async fn with_placement(mut self, rounds: u32) {
-        let cuts = workload::extra_cuts();
-        for round in 0..rounds * 2 {
-            self.pause(200, 1500).await;
-            let cut = cuts.get(round as usize).cloned();
-            let change = timeout(CHANGE_MAX, self.change(cut)).await;
+        for _ in 0..rounds * CHANGES_PER_ROUND {
+            self.pause(100, 900).await;
+            let (node, session) = self.cluster.session(&mut self.random).await;
+            // One in ten is given up half way, as when its job is cancelled.
+            let patience = Duration::from_millis(self.random.random_range(1..200));
+            let patience = if self.random.random_ratio(1, 10) { patience } else { CHANGE_MAX };
+            let change = tokio::select! {
+                biased;
+                () = session.over.cancelled() => None,
+                change = timeout(patience, self.change(node, &session.client)) => change.ok(),
+            };
             self.cluster.trace.note(format_args!("a change of placement: {change:?}"));
         }
     }
 
-    async fn change(&mut self, cut: Option<bytes::Bytes>) -> Result<(), String> {
-        let (node, session) = self.cluster.session(&mut self.random).await;
-        let client = session.client;
-        let shard = {
-            let ranges = client.ranges();
-            ranges.all()[self.random.random_range(0..ranges.all().len())].shard
-        };
-        let ids = self.shuffled();
+    async fn change(&mut self, node: u64, client: &kv::Client) -> Result<&'static str, String> {
+        let routes: Vec<kv::Route> = client.ranges().all().cloned().collect();
+        let at = self.random.random_range(0..routes.len());
+        let (shard, ids) = (routes[at].shard, self.shuffled());
         self.cluster.trace.note(format_args!("node {node} changes the placement of {shard}"));
-        let work = match (self.random.random_range(0..5), cut) {
-            (0, Some(cut)) => client.split_at(&[cut]).await,
-            (0 | 1, _) => client.place_leader(ShardId(shard.0), NodeId(ids[0])).await,
-            (2, _) if ids.len() > 3 => {
-                let voters: BTreeSet<u64> = ids[..3].iter().copied().collect();
-                client.place_replicas(shard, &voters).await
+        let work = match (self.random.random_range(0..10), routes.get(at + 1)) {
+            (0, _) => {
+                let cuts = workload::extra_cuts();
+                let cut = self.random.random_range(0..cuts.len());
+                client.split_at(&cuts[cut..=cut]).await.map(|()| "split at a key")
             }
+            (1 | 2, _) => client.split_shard(shard, SplitBy::Order).await.map(|_| "split"),
+            (3..6, Some(right)) => {
+                let voters = routes[at].replicas.iter().map(|node| node.0).collect();
+                let merge = async {
+                    client.place_replicas(right.shard, &voters, &|_, _| {}).await?;
+                    client.merge_shards(shard, right.shard).await
+                };
+                merge.await.map(|()| "merged")
+            }
+            (6 | 7, _) if ids.len() > 3 => {
+                let voters: BTreeSet<u64> = ids[..3].iter().copied().collect();
+                client.place_replicas(shard, &voters, &|_, _| {}).await.map(|()| "moved")
+            }
+            (..=6 | 8, _) => client.place_leader(shard, NodeId(ids[0])).await.map(|()| "led elsewhere"),
             _ => {
-                let Some(layers) = self.cluster.machine(ids[0]).layers() else { return Ok(()) };
-                return layers.raft().compact().await.map_err(|error| error.to_string());
+                let Some(layers) = self.cluster.machine(ids[0]).layers() else { return Ok("nothing") };
+                return layers.raft().compact().await.map(|()| "compacted").map_err(|error| error.to_string());
             }
         };
         work.map_err(|error| error.to_string())

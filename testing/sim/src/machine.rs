@@ -32,6 +32,8 @@ const LOG: LogOptions = LogOptions { segment_bytes: 100_000, segments_max: 4 };
 /// A node of the simulated cluster.
 pub(crate) struct Machine {
     pub(crate) id: u64,
+    /// The node of which it is a further volume, or 0. It still crashes and is cut off alone, which is harsher than life.
+    volume_of: u64,
     pub(crate) clocks: Arc<Clocks>,
     pub(crate) identity: Arc<Mutex<Identity>>,
     network: Network,
@@ -80,9 +82,9 @@ pub(crate) enum Ended {
 }
 
 impl Machine {
-    pub(crate) fn new(id: u64, clocks: Arc<Clocks>, network: Network, directory: PathBuf) -> Self {
+    pub(crate) fn new(id: u64, volume_of: u64, clocks: Arc<Clocks>, network: Network, directory: PathBuf) -> Self {
         let state = State { disk: Disk::default(), engine: Arc::default(), life: None };
-        Self { id, clocks, identity: Arc::default(), network, directory, state: Mutex::new(state) }
+        Self { id, volume_of, clocks, identity: Arc::default(), network, directory, state: Mutex::new(state) }
     }
 
     /// Starts the node's process. `round` is how long its disk takes for a sync; `ended` hears if it ends by itself.
@@ -119,10 +121,22 @@ impl Machine {
         Endpoint { node: self.id, incarnation, life, network, identity }
     }
 
+    /// Its record in the meta group.
+    pub(crate) fn record(&self) -> NodeRecord {
+        let Self { id, volume_of, .. } = *self;
+        NodeRecord {
+            id,
+            volume_of,
+            rpc_addr: format!("node{id}"),
+            store: format!("store{id}"),
+            ..NodeRecord::default()
+        }
+    }
+
     fn place(&self, endpoint: &Endpoint, engine: Arc<DiskEngine>) -> Place {
         let identity = self.identity.lock().clone();
         Place {
-            record: record(self.id),
+            record: self.record(),
             incarnation: endpoint.incarnation,
             founds: self.id == FIRST_NODE && identity.known.is_empty(),
             cluster_id: identity.cluster_id,
@@ -164,14 +178,24 @@ impl Machine {
         self.crash(|unflushed| unflushed);
     }
 
-    /// Has the next sync of the log torn by a crash that is to follow.
+    /// Has the next sync of the log torn, and the disk fail from then on. The volume goes offline unless a crash follows.
     pub(crate) fn arm(&self, seed: u64) -> CancellationToken {
         self.state.lock().disk.arm(seed)
+    }
+
+    /// Takes that back, if the sync has not come.
+    pub(crate) fn disarm(&self) {
+        self.state.lock().disk.disarm();
     }
 
     /// The layers, once the process has started.
     pub(crate) fn layers(&self) -> Option<Arc<Layers>> {
         self.state.lock().life.as_ref()?.layers.borrow().clone()
+    }
+
+    /// Whether its process goes on without its storage.
+    pub(crate) fn is_offline(&self) -> bool {
+        self.layers().is_some_and(|layers| layers.failure().is_some())
     }
 
     pub(crate) fn runs(&self) -> bool {
@@ -207,11 +231,6 @@ fn copy_snapshots(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// A node's record in the meta group.
-pub(crate) fn record(id: u64) -> NodeRecord {
-    NodeRecord { id, rpc_addr: format!("node{id}"), store: format!("store{id}"), ..NodeRecord::default() }
-}
-
 impl Start {
     /// Runs the process; answers why it ended by itself.
     async fn run(self) -> Option<Ended> {
@@ -235,7 +254,10 @@ impl Start {
         tokio::select! {
             biased;
             () = life.cancelled() => None,
-            failure = layers.failed() => Some(Ended::Failed(failure)),
+            failure = layers.failed() => {
+                layers.go_offline().await;
+                Some(Ended::Failed(failure))
+            }
         }
     }
 }

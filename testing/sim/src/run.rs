@@ -11,6 +11,8 @@ use chaos::{
     workload::Isolation,
 };
 use futures::future::join_all;
+use meta::placement::SHARD_MAX_BYTES;
+use proto::meta::Setting;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use tokio::{
     runtime::Runtime,
@@ -18,7 +20,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use crate::{check, cluster::Cluster, faults, random, workload};
+use crate::{check, cluster::Cluster, faults, machine::Machine, random, workload};
 use workload::{Run, insist};
 
 /// Seeds below this have three nodes, which take less time. With more of them replicas move.
@@ -78,15 +80,23 @@ impl Simulation {
         cluster.form().await;
         let cut = |client: kv::Client| async move { client.split_at(&workload::cuts()).await };
         insist(&cluster, "cut shards", 1, cut).await;
+        if self.random.random_ratio(1, 3) {
+            let small = |client: kv::Client| async move {
+                let setting = Setting { name: SHARD_MAX_BYTES.to_owned(), value: Some("1".to_owned()) };
+                client.meta().cluster().put_setting(setting).await
+            };
+            insist(&cluster, "have shards split by themselves", 1, small).await;
+        }
         let workloads = self.workloads(&cluster);
         workload::bank::prepare(&workloads.bank).await;
-        if self.random.random_ratio(3, 4) {
+        let is_redundant = self.random.random_ratio(3, 4);
+        if is_redundant {
             cluster.until("every shard has its replicas", || is_replicated(&cluster)).await;
         }
         let clients = workloads.start();
         let rounds = self.random.random_range(1..=3);
         join_all(faults::start(&cluster, rounds)).await;
-        heal(&cluster).await;
+        heal(&cluster, is_redundant).await;
         // Whoever waits for something that was lost has time to find out.
         sleep(Duration::from_secs(2)).await;
         workloads.bank.stop.store(true, Ordering::Relaxed);
@@ -117,12 +127,16 @@ fn acknowledged<T>(history: &[Operation<T>]) -> usize {
     history.iter().filter(|operation| operation.outcome == Outcome::Ok).count()
 }
 
-/// Lets nothing go wrong any more.
-async fn heal(cluster: &Arc<Cluster>) {
+/// Lets nothing go wrong any more. A volume that has failed stays offline, unless it may hold the only replica of a shard.
+async fn heal(cluster: &Arc<Cluster>, is_redundant: bool) {
     cluster.trace.note(format_args!("everything is mended"));
     cluster.network.mend();
     cluster.network.behave();
     for id in cluster.ids() {
+        cluster.machine(id).disarm();
+        if !is_redundant && cluster.machine(id).is_offline() {
+            cluster.crash(id);
+        }
         if !cluster.machine(id).runs() {
             cluster.start(id);
         }
@@ -132,13 +146,15 @@ async fn heal(cluster: &Arc<Cluster>) {
         .await;
 }
 
-/// Whether every shard has three replicas, as its leader knows them.
+/// Whether the meta group and every shard have three replicas, as its leader knows them.
 fn is_replicated(cluster: &Cluster) -> bool {
     let Some(layers) = cluster.machine(1).layers() else { return false };
     let running = cluster.machines.values().filter_map(|machine| machine.layers());
     let ranges: Vec<_> = running.flat_map(|layers| layers.node().descriptors()).collect();
     let has_all = |shard: u64| ranges.iter().any(|range| range.shard == shard && range.replicas.len() >= 3);
-    layers.client().ranges().all().iter().all(|route| has_all(route.shard.0))
+    let has_meta = |machine: &Machine| machine.layers()?.meta().local().filter(|meta| meta.members().len() >= 3);
+    cluster.machines.values().filter_map(has_meta).count() >= 3
+        && layers.client().ranges().all().all(|route| has_all(route.shard.0))
 }
 
 impl Workloads {

@@ -1,10 +1,12 @@
 //! ALTER SYSTEM, and the parameters that belong to the cluster and not to a session.
 
+use std::hash::{BuildHasher, RandomState};
+
 use catalog::rights::Rights;
 use plan::{AlterSystem, NodeAction};
 use proto::{
-    SqlError, SqlResult, SqlState,
-    meta::{NodeState, SetNodeState, Setting},
+    ClusterVersion, Notice, ShardId, SqlError, SqlResult, SqlState,
+    meta::{Node, NodeReport, NodeState, Order, SetNodeState, Setting, order::Kind},
 };
 use settings::{normalize, parameter, parameters, unrecognized};
 
@@ -15,8 +17,12 @@ use crate::access_file::CLUSTER_RULES;
 const FOLLOWING: &str = "auto";
 
 impl SessionState {
-    /// Changes a setting of the cluster, or the state of a node. Nothing of it can be rolled back.
-    pub(super) async fn alter_system(&mut self, change: &AlterSystem) -> SqlResult<&'static str> {
+    /// Changes a setting of the cluster, a node or a shard. Nothing of it can be rolled back.
+    pub(super) async fn alter_system(
+        &mut self,
+        change: &AlterSystem,
+        notices: &mut Vec<Notice>,
+    ) -> SqlResult<&'static str> {
         if self.block != Block::None {
             let message = "ALTER SYSTEM cannot run inside a transaction block";
             return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
@@ -39,19 +45,34 @@ impl SessionState {
                     cluster.put_setting(Setting { name: parameter.name.to_owned(), value: None }).await?;
                 }
             }
-            AlterSystem::Node { node, action } => {
-                permit(allowed, || format!("permission denied to change the state of node {node}"))?;
-                let nodes = cluster.nodes().await?.nodes;
-                if !nodes.iter().any(|report| report.node.as_ref().is_some_and(|known| known.id == *node)) {
-                    let message = format!("node {node} does not exist");
-                    return Err(SqlError::new(SqlState::UndefinedObject, message));
-                }
+            AlterSystem::Node { node, is_volume, action } => {
+                permit(allowed, || format!("permission denied to change the state of {} {node}", noun(*is_volume)))?;
                 let state = match action {
                     NodeAction::Drain => NodeState::Draining,
                     NodeAction::Decommission => NodeState::Decommissioning,
                     NodeAction::Activate => NodeState::Active,
                 };
-                cluster.set_node_state(SetNodeState { node: *node, state: state.into() }).await?;
+                let set = SetNodeState { node: *node, state: state.into(), is_volume: *is_volume };
+                check_change(set, &cluster.nodes().await?.nodes)?;
+                cluster.set_node_state(set).await?;
+            }
+            AlterSystem::Place(order) => {
+                permit(allowed, || "permission denied to place shards".to_owned())?;
+                self.engine.client().require_version(ClusterVersion::SELF_SHARDING, "placing shards")?;
+                // Each `RandomState` has other keys, so the token is a random number.
+                let job = cluster.order(Order { token: RandomState::new().hash_one(order.id), ..*order }).await?;
+                if matches!(order.kind(), Kind::Split | Kind::Merge | Kind::Move) {
+                    notices.push(Notice::plain(format!("job {job} has begun; sharddb.jobs shows how it ends")));
+                }
+            }
+            AlterSystem::ShardMode { shard, read_only } => {
+                permit(allowed, || format!("permission denied to change the mode of shard {shard}"))?;
+                let client = self.engine.client();
+                client.refresh_ranges().await?;
+                if !client.ranges().all().any(|route| route.shard.0 == *shard) {
+                    return Err(SqlError::new(SqlState::UndefinedObject, format!("shard {shard} does not exist")));
+                }
+                client.set_read_only(ShardId(*shard), *read_only).await?;
             }
         }
         Ok("ALTER SYSTEM")
@@ -64,6 +85,26 @@ impl SessionState {
         }
         Ok(Vec::new())
     }
+}
+
+fn noun(is_volume: bool) -> &'static str {
+    if is_volume { "volume" } else { "node" }
+}
+
+/// Refuses a change of an unknown node or volume, and one that would cut a running node's sessions off from the cluster.
+fn check_change(set: SetNodeState, reports: &[NodeReport]) -> SqlResult<()> {
+    let is_meant = |volume: &&Node| set.node == if set.is_volume { volume.id } else { volume.owner() };
+    let found = reports.iter().find_map(|report| Some((report.node.as_ref().filter(is_meant)?, report.live)));
+    let Some((volume, live)) = found else {
+        let message = format!("{} {} does not exist", noun(set.is_volume), set.node);
+        return Err(SqlError::new(SqlState::UndefinedObject, message));
+    };
+    if set.is_volume && set.state() == NodeState::Decommissioning && live && !volume.sql_addr.is_empty() {
+        let message = format!("node {} serves its clients through volume {}", volume.owner(), volume.id);
+        let error = SqlError::new(SqlState::ObjectInUse, message);
+        return Err(error.with_hint("Restart the node with another of its data directories first."));
+    }
+    Ok(())
 }
 
 fn permit(allowed: bool, message: impl FnOnce() -> String) -> SqlResult<()> {

@@ -441,6 +441,7 @@ impl SessionState {
             search_path: eval.search_path.clone(),
             lock_timeout_ms: settings.effective().lock_timeout_ms,
             default_shards: settings.effective().default_shards,
+            default_placement: settings.effective().default_placement.clone(),
             temp_schema: eval.temp_schema(),
         }
     }

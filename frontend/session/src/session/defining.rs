@@ -107,7 +107,7 @@ pub(super) fn check_runs_in_block(ddl: &Ddl) -> SqlResult<()> {
     let what = match ddl::runs_alone(ddl) {
         Some(what) => what,
         None if detaches_concurrently(ddl) => "ALTER TABLE ... DETACH CONCURRENTLY",
-        None if places(ddl) => "changing the replication factor of a table",
+        None if places(ddl) => "changing the replication factor or placement of a table",
         None => return Ok(()),
     };
     let message = format!("{what} cannot run inside a transaction block");
@@ -116,7 +116,9 @@ pub(super) fn check_runs_in_block(ddl: &Ddl) -> SqlResult<()> {
 
 /// Whether a statement changes where replicas are, which no rollback takes back.
 fn places(ddl: &Ddl) -> bool {
-    let moves = |action: &plan::AlterTable| matches!(action, plan::AlterTable::ReplicationFactor(_));
+    let moves = |action: &plan::AlterTable| {
+        matches!(action, plan::AlterTable::ReplicationFactor(_) | plan::AlterTable::Placement { .. })
+    };
     matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().any(moves))
 }
 

@@ -540,6 +540,10 @@ impl Transactions for SessionHost {
 }
 
 impl Process for SessionHost {
+    fn shard_of(&self, key: &[u8]) -> Option<u64> {
+        Some(self.engine.client().ranges().route(key).shard.0)
+    }
+
     fn signal(&self, backend_pid: i32, terminate: bool) -> bool {
         wait(self.engine.signal(backend_pid, if terminate { Signal::Terminate } else { Signal::Cancel }))
     }

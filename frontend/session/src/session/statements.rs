@@ -23,7 +23,7 @@ impl Session {
                 let rights = Rights::of(&catalog, &self.state.host.current_user(&catalog));
                 return self.state.show(name, &of_cluster, &rights).map(Some);
             }
-            Statement::AlterSystem(change) => Box::pin(self.state.alter_system(change)).await?,
+            Statement::AlterSystem(change) => Box::pin(self.state.alter_system(change, &mut self.notices)).await?,
             Statement::Reset(None) => {
                 self.state.host.settings.lock().reset_all();
                 self.state.settings_changed();

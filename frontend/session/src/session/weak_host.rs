@@ -202,6 +202,10 @@ impl Transactions for WeakHost {
 }
 
 impl Process for WeakHost {
+    fn shard_of(&self, key: &[u8]) -> Option<u64> {
+        self.0.upgrade()?.shard_of(key)
+    }
+
     fn signal(&self, backend_pid: i32, terminate: bool) -> bool {
         self.0.upgrade().is_some_and(|host| host.signal(backend_pid, terminate))
     }

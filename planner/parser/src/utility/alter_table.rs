@@ -18,7 +18,11 @@ use super::{
     tuning,
     tuning::ParameterChange,
 };
-use crate::{Positions, cursor::Cursor, with_parser};
+use crate::{
+    Positions,
+    cursor::{Cursor, text_of},
+    with_parser,
+};
 
 /// One action.
 #[derive(Clone, Debug)]
@@ -33,6 +37,8 @@ pub enum AlterTableAction {
     AddExclusion(Box<RawExclusion>),
     /// SET ( … ) and RESET ( … ).
     Parameters(Vec<ParameterChange>),
+    /// SPLIT AT VALUES, with the text of each value.
+    SplitAt(Vec<Vec<String>>),
     SetUnlogged(bool),
     ReplicaIdentity(IdentityChoice),
     TuneColumn {
@@ -95,15 +101,30 @@ pub(super) fn head<'a>(cursor: &Cursor<'a>) -> SqlResult<Option<Head<'a>>> {
 
 /// The statement, if it is this one.
 pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
-    let Some(Head { ahead, name, if_exists, only }) = head(cursor)? else { return Ok(None) };
+    let Some(Head { mut ahead, name, if_exists, only }) = head(cursor)? else { return Ok(None) };
     if ahead.at_end() {
         return ahead.error();
+    }
+    if ahead.take_all(&["split", "at"]) {
+        ahead.expect("values")?;
+        let actions = vec![AlterTableAction::SplitAt(ahead.list(row_of_values)?)];
+        *cursor = ahead;
+        return Ok(Some(Command::AlterTable { name, if_exists, only, actions }));
     }
     let items = split_commas(ahead.rest());
     plan::limits::check_items(items.len(), "actions")?;
     let actions = items.into_iter().map(|item| action(item, ahead.positions)).collect::<SqlResult<_>>()?;
     while cursor.next().is_some() {}
     Ok(Some(Command::AlterTable { name, if_exists, only, actions }))
+}
+
+fn row_of_values(cursor: &mut Cursor<'_>) -> SqlResult<Vec<String>> {
+    cursor.expect_token(&Token::LParen)?;
+    let values = split_commas(cursor.inside_brackets()?);
+    if values.is_empty() || values.iter().any(|value| value.is_empty()) {
+        return Err(SqlError::new(SqlState::SyntaxError, "syntax error: a value is missing in SPLIT AT"));
+    }
+    Ok(values.into_iter().map(|value| text_of(value, cursor.positions).to_owned()).collect())
 }
 
 fn action(item: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<AlterTableAction> {

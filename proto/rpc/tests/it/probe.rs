@@ -130,7 +130,10 @@ impl Service for Probed {
             Some(("fail", count)) => (Some(sql_error().into()), count.parse().expect("a number")),
             Some(("refuse", count)) => {
                 let range = kv::Range { shard: 3, epoch: 8, ..kv::Range::default() };
-                (Some(FragmentError::Refused(failure::Kind::StaleEpoch(range))), count.parse().expect("a number"))
+                (
+                    Some(FragmentError::Refused(failure::Kind::StaleEpoch(Box::new(range)))),
+                    count.parse().expect("a number"),
+                )
             }
             _ => panic!("{plan}"),
         };

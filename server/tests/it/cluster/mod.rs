@@ -7,18 +7,22 @@ mod joining;
 mod large_values;
 mod leaving;
 mod messages;
+mod placing;
 mod prepared;
 mod refusals;
 mod replica_gc;
+mod resharding;
 mod scans;
 mod settings;
+mod splitting;
 mod statistics;
 mod tokens;
+mod volumes;
 
 use std::{path::Path, process::Output, time::Duration};
 
 use serde_json::Value;
-use tokio_postgres::{Client, NoTls};
+use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 use crate::process::{Process, command, directory};
 
@@ -112,6 +116,36 @@ pub(crate) async fn client(process: &Process) -> Client {
     let (client, connection) = tokio_postgres::connect(&url, NoTls).await.expect("a connection");
     tokio::spawn(async move { drop(connection.await) });
     client
+}
+
+/// The first value that a query gives, as text. NULL and no row give an empty one.
+pub(crate) async fn value(client: &Client, query: &str) -> String {
+    let messages = client.simple_query(query).await.unwrap_or_else(|error| panic!("{query}: {error:?}"));
+    let first = messages.iter().find_map(|message| match message {
+        SimpleQueryMessage::Row(row) => Some(row.try_get(0).ok().flatten().unwrap_or_default().to_owned()),
+        _ => None,
+    });
+    first.unwrap_or_default()
+}
+
+/// The code and message with which a statement fails.
+pub(crate) async fn error(client: &Client, statement: &str) -> String {
+    let error = client.batch_execute(statement).await.expect_err(statement);
+    let error = error.as_db_error().expect("the server's error");
+    format!("{}: {}", error.code().code(), error.message())
+}
+
+/// Asks again and again until a query gives true.
+pub(crate) async fn until(client: &Client, query: &str) {
+    for _ in 0..3 * LOOKS {
+        if value(client, query).await == "t" {
+            return;
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    let state = "SELECT concat((SELECT string_agg(s::text, E'\\n') FROM sharddb.shards s), E'\\n',
+        (SELECT string_agg(e::text, E'\\n') FROM sharddb.events e))";
+    panic!("this did not come: {query}\n{}", value(client, state).await);
 }
 
 /// A number that a node tells of itself.

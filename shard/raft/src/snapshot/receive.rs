@@ -3,6 +3,7 @@
 use std::{
     fs::File,
     io::{self, Write},
+    num::NonZeroU64,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -20,6 +21,7 @@ use tokio::{
 
 use super::install::MARK;
 use crate::{
+    Group, RaftHost,
     replica::Replica,
     state_machine::SnapshotSource,
     transport::{SNAPSHOT_CHUNK_BYTES, TransportError},
@@ -29,8 +31,8 @@ use crate::{
 
 /// Snapshots that are fetched and installed at the same time.
 pub(super) const RECEIVING_MAX: usize = 2;
-/// Bytes a second that one snapshot is fetched at: clients of both nodes need their disks and network too.
-const BYTES_PER_SECOND: u64 = 64 << 20;
+/// Bytes a second that one snapshot is fetched at, until the host is given another rate.
+pub(super) const BYTES_PER_SECOND: u64 = 64 << 20;
 /// How long one part may take.
 const FETCH_WAIT: Duration = Duration::from_secs(5);
 /// Until a part is asked for again.
@@ -53,6 +55,22 @@ pub(crate) struct Incoming {
     /// The newest request to answer: the sender repeats its offer.
     id: Arc<AtomicU64>,
     task: AbortHandle,
+    fetched_bytes: u64,
+    bytes: u64,
+}
+
+impl RaftHost {
+    /// Limits the bytes a second at which each snapshot is fetched: clients of both nodes need their disks and network too.
+    pub fn throttle_snapshots(&self, bytes_per_second: NonZeroU64) {
+        self.host.offers.bytes_per_second.store(bytes_per_second.get(), Ordering::Relaxed);
+    }
+}
+
+impl Group {
+    /// The bytes fetched and the size of the snapshot that this replica is receiving; zeros without one.
+    pub fn snapshot_progress(&self) -> (u64, u64) {
+        self.replica().incoming.lock().as_ref().map_or((0, 0), |incoming| (incoming.fetched_bytes, incoming.bytes))
+    }
 }
 
 /// Begins to fetch what is offered, unless that is under way.
@@ -67,8 +85,9 @@ pub(crate) fn accept(replica: &Arc<Replica>, from: u64, id: u64, offer: Snapshot
         older.task.abort();
     }
     let (snapshot, id) = (offer.snapshot, Arc::new(AtomicU64::new(id)));
+    let bytes = offer.files.iter().fold(0, |sum: u64, file| sum.saturating_add(file.bytes));
     let task = tokio::spawn(run(Arc::clone(replica), from, offer, meta, vote, Arc::clone(&id))).abort_handle();
-    *incoming = Some(Incoming { from, snapshot, id, task });
+    *incoming = Some(Incoming { from, snapshot, id, task, fetched_bytes: 0, bytes });
     Ok(())
 }
 
@@ -128,6 +147,7 @@ async fn receive(
             fetch.file(&directory.path, file).await?;
         }
         File::open(&directory.path)?.sync_all()?;
+        replica.machine.check_snapshot(&directory.path)?;
     }
     // From here on the directory belongs to the installation.
     directory.keep = true;
@@ -190,6 +210,9 @@ impl Fetch<'_> {
         while offset < file.bytes {
             let data = self.part(file, offset).await?;
             offset += data.len() as u64;
+            if let Some(incoming) = self.replica.incoming.lock().as_mut() {
+                incoming.fetched_bytes += data.len() as u64;
+            }
             crc = crc32c::crc32c_append(crc, &data);
             let written = move || out.write_all(&data).map(|()| out);
             let written = self.replica.host().surroundings.blocking.run(written).await;
@@ -214,7 +237,8 @@ impl Fetch<'_> {
                     return Err(invalid("a part of a snapshot of the wrong size"));
                 }
                 Ok(Ok(chunk)) => {
-                    let pause = Duration::from_nanos(chunk.data.len() as u64 * 1_000_000_000 / BYTES_PER_SECOND);
+                    let rate = self.replica.host().offers.bytes_per_second.load(Ordering::Relaxed);
+                    let pause = Duration::from_nanos(chunk.data.len() as u64 * 1_000_000_000 / rate);
                     self.not_before = Instant::now() + pause;
                     return Ok(chunk.data);
                 }

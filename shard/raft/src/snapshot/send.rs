@@ -5,7 +5,7 @@ use std::{
     io,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicU64},
     time::Duration,
 };
 
@@ -42,6 +42,8 @@ pub(crate) struct Offers {
     offered: Mutex<HashMap<u64, Offer>>,
     sending: Semaphore,
     pub(super) receiving: Semaphore,
+    /// At which each snapshot is fetched; never 0.
+    pub(super) bytes_per_second: AtomicU64,
 }
 
 struct Offer {
@@ -54,7 +56,8 @@ struct Offer {
 impl Default for Offers {
     fn default() -> Self {
         let (sending, receiving) = (Semaphore::new(SENDING_MAX), Semaphore::new(super::receive::RECEIVING_MAX));
-        Self { offered: Mutex::default(), sending, receiving }
+        let bytes_per_second = AtomicU64::new(super::receive::BYTES_PER_SECOND);
+        Self { offered: Mutex::default(), sending, receiving, bytes_per_second }
     }
 }
 
@@ -124,7 +127,17 @@ pub(crate) async fn send(link: &Link, vote: RaftVote, machine: &Driver) -> io::R
     let snapshot = host.random();
     let directory = host.surroundings.snapshots.join(format!("out-{}-{snapshot:016x}", group.0));
     let standing = Standing { host: Arc::clone(host), snapshot, directory };
-    let (meta, files) = capture(machine, &standing).await?;
+    link.channel.holds.hold(link.target, machine.applied_id().map_or(0, |id| id.index));
+    let sent = capture_and_offer(link, vote, machine, &standing).await;
+    if sent.is_err() {
+        link.channel.holds.release(link.target);
+    }
+    sent
+}
+
+async fn capture_and_offer(link: &Link, vote: RaftVote, machine: &Driver, standing: &Standing) -> io::Result<RaftVote> {
+    let (host, group, snapshot) = (&link.channel.host, link.channel.group, standing.snapshot);
+    let (meta, files) = capture(machine, standing).await?;
     let bytes: u64 = files.iter().map(|file| file.bytes).sum();
     tracing::info!(group = group.0, node = link.target, bytes, "sending a snapshot");
     let (directory, asked) = (Arc::from(standing.directory.as_path()), Instant::now());

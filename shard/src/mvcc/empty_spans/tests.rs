@@ -73,7 +73,7 @@ impl Fixture {
 
     fn collect(&self, safe: u64) {
         let gaps = GapFinder::new(Arc::clone(&self.cache), Span::default(), Direction::Forward);
-        collect(self.engine.as_ref(), &Span::default(), Timestamp(safe), Some(gaps)).expect("collects");
+        collect(self.engine.as_ref(), &Span::default(), Timestamp(safe), u64::MAX, Some(gaps)).expect("collects");
     }
 }
 

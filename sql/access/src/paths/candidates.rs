@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
-use catalog::{IndexDescriptor, Sharding, TableDescriptor, key};
+use catalog::{IndexDescriptor, TableDescriptor, key};
 use plan::{Expr, SortKey, walk::any};
 
 use super::{
@@ -117,13 +117,9 @@ impl Candidate {
     pub(super) fn slots(&self, table: &TableDescriptor) -> usize {
         let index = &table.indexes[self.index];
         let known = &index.columns[..self.ranges.iter().map(|range| range.equal.len()).min().unwrap_or(0)];
-        match &table.sharding {
-            Sharding::Hash { columns, group, .. } if index.id == key::PRIMARY_INDEX => {
-                let is_known = columns.iter().all(|column| known.iter().any(|key| key.column == *column));
-                if is_known { 1 } else { usize::from(group.slots) }
-            }
-            _ => 1,
-        }
+        let Some((group, columns)) = key::slots_of(table, index) else { return 1 };
+        let is_known = columns.iter().all(|column| known.iter().any(|key| key.column == *column));
+        if is_known { 1 } else { usize::from(group.slots) }
     }
 
     /// Rows themselves are better than entries of them, unless they have to be looked for in every slot.

@@ -177,7 +177,7 @@ impl<'p> Bound<'p> {
                 // A scan of the whole table begins in every slot, too.
                 rows + ((combinations - 1) * self.candidate.slots(self.table)) as f64 * SEEK_COST
             }
-            combinations => (rows + combinations as f64) * FETCH_COST,
+            _ => (rows + self.span_count() as f64) * FETCH_COST,
         }
     }
 

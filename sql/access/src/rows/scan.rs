@@ -28,6 +28,11 @@ impl TableScanner {
         Ok(Self { scanner: txn.scan_newest(spans).await?, wanted: wanted.to_vec(), pending: Vec::new() })
     }
 
+    /// The snapshot that it reads, which stays pinned while it lives.
+    pub fn timestamp(&self) -> proto::Timestamp {
+        self.scanner.timestamp()
+    }
+
     /// The next keys and values; `None` at the end.
     pub async fn next(&mut self, txn: &kv::Txn) -> SqlResult<Option<Vec<(Bytes, Bytes)>>> {
         // Shards of this process answer at once: without a pause nobody could cancel what is done with the rows.

@@ -27,7 +27,7 @@ use super::{
     entries::{is_unchanged, lacking},
     forward, messages,
     out_of_line::{Pointers, delete_values, replace_values},
-    wire_span, yield_point,
+    yield_point,
 };
 use crate::{eval, relation_counts::Counted};
 
@@ -176,7 +176,7 @@ impl TableWriter {
         let mut ids = Vec::new();
         if self.table.has_hidden_row_id() {
             let timestamps = env.client.timestamps(rows.len()).await?;
-            ids = timestamps.into_iter().map(row_id).collect::<SqlResult<_>>()?;
+            ids = timestamps.into_iter().map(|timestamp| row_id(env.client, timestamp)).collect::<SqlResult<_>>()?;
         }
         let ids = ids.into_iter().map(Some).chain(std::iter::repeat(None));
         let mut prepared = Vec::with_capacity(rows.len());
@@ -460,15 +460,17 @@ impl TableWriter {
     async fn lock_new(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<Vec<kv::LockedRow>> {
         let keys: Vec<Bytes> = rows.iter().flat_map(|new| self.unique_keys(new)).map(|(_, key)| key.clone()).collect();
         if keys.is_empty() {
-            self.lock_shared(env).await?;
+            self.lock_shared(rows.first(), env).await?;
             return Ok(Vec::new());
         }
         env.lock(&keys, proto::kv::LockMode::Update).await
     }
 
-    /// Keeps the table's layout as it is, where no row lock does: whoever changes it locks all of its spans.
-    pub(crate) async fn lock_shared(&self, env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        let span = wire_span(key::own_span(self.table.storage_id));
+    /// Keeps the table's layout as it is, where no row lock does: whoever changes it locks all of its spans, so one shard will
+    /// do. That of a new row has to be visited anyway.
+    async fn lock_shared(&self, at: Option<&NewRow>, env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let start = at.map_or_else(|| key::own_span(self.table.storage_id).0.into(), |new| new.key.clone());
+        let span = proto::kv::Span { end: proto::after_prefix(&start), start };
         let wait = proto::kv::WaitPolicy::Block;
         env.txn.share_table(span, wait, env.lock_timeout_ms).await?;
         Ok(())
@@ -513,11 +515,17 @@ impl TableWriter {
     }
 }
 
-/// A row id for a table without a primary key: a timestamp of the cluster, unique and ascending.
+/// A row id for a table without a primary key.
 pub async fn new_row_id(client: &kv::Client) -> SqlResult<i64> {
-    row_id(client.timestamp().await?)
+    row_id(client, client.timestamp().await?)
 }
 
-fn row_id(timestamp: Timestamp) -> SqlResult<i64> {
-    i64::try_from(timestamp.0).map_err(|_| SqlError::internal("timestamps no longer fit a row id"))
+/// A timestamp of the cluster, which is unique, behind three bits of the node. So each node appends at a place of its own, and a
+/// split can divide the inserts of a busy table.
+fn row_id(client: &kv::Client, timestamp: Timestamp) -> SqlResult<i64> {
+    const TIMESTAMP_BITS: u32 = 60;
+    if timestamp.0 >> TIMESTAMP_BITS != 0 {
+        return Err(SqlError::internal("timestamps no longer fit a row id"));
+    }
+    Ok(((client.node().wrapping_sub(1) % 8) << TIMESTAMP_BITS | timestamp.0).cast_signed())
 }

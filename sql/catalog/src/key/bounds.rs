@@ -8,8 +8,8 @@ use types::{
     ordered::{Fit, VALUE},
 };
 
-use super::{KeySpan, PRIMARY_INDEX, index_prefixes, prefix_end, rows_in_slot, slot, span_of};
-use crate::{IndexColumn, IndexDescriptor, Sharding, TableDescriptor};
+use super::{KeySpan, in_slot, index_prefixes, prefix_end, slot, slots_of, span_of};
+use crate::{IndexColumn, IndexDescriptor, TableDescriptor};
 
 /// Ascending and disjoint spans of the rows or entries whose first index columns equal `equal` (a NULL stands for IS NULL) and
 /// whose next column lies within the bounds (those with NULL there are outside as soon as one side is bounded). None if
@@ -59,17 +59,16 @@ fn typed_columns<'a>(
 
 /// What keys begin with in the one slot that rows can be in, if every hash column is among those with a known value.
 fn known_slot(table: &TableDescriptor, index: &IndexDescriptor, equal: &[Datum]) -> SqlResult<Option<Vec<u8>>> {
-    let Sharding::Hash { columns, group, .. } = &table.sharding else { return Ok(None) };
-    if columns.is_empty() || index.id != PRIMARY_INDEX {
+    let Some((group, columns)) = slots_of(table, index).filter(|(_, columns)| !columns.is_empty()) else {
         return Ok(None);
-    }
+    };
     let mut bytes = Vec::with_capacity(32);
     for id in columns {
         let at = index.columns.iter().position(|column| column.column == *id);
         let (Some(value), Some(column)) = (at.and_then(|at| equal.get(at)), table.column(*id)) else { return Ok(None) };
         ordered::write_hashed(column.sql_type, value, &mut bytes)?;
     }
-    Ok(Some(rows_in_slot(table.storage_id, *group, slot(&bytes, *group))))
+    Ok(Some(in_slot(table.storage_id, index.id, group, slot(&bytes, group))))
 }
 
 /// One end of a range in key order, with what an integer outside the column's type means there.

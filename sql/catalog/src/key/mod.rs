@@ -3,6 +3,7 @@
 //! * A row, an entry of an index: storage id (u32) · index id (u32) · columns. Index 1 holds the rows, index 0 [`forwarding`] keys.
 //! * An entry of an inverted index: storage id (u32) · index id (u32) · number of the key (u8) · term · columns of the row's key.
 //! * A row of a table spread by hash: colocation group (u32) · slot (u16) · storage id (u32) · index id (u32) · columns.
+//!   So is an entry of an index that [lies with the rows](slots_of).
 //! * A value that is stored out of line: its row's key with the highest index id in place of 1 · id of the value (u64).
 //!
 //! Numbers are big endian. The group's highest bit is set, that of storage ids is not. A column is a marker byte and its ordered
@@ -19,6 +20,7 @@
 //! A row's value holds all its columns and an index entry's value the primary key, so only index-only reads decode keys.
 
 mod area;
+mod border;
 mod bounds;
 mod covering;
 pub mod forwarding;
@@ -26,19 +28,20 @@ mod hash;
 mod terms;
 
 pub use area::{area, behind, compare_places};
+pub use border::{border_values, without_values};
 pub use bounds::prefix_bounds;
 pub use covering::Covering;
 use proto::{SqlError, SqlResult, SqlState};
 pub use terms::{term_key, term_span, terms_prefix, terms_span};
 use types::{Datum, SqlType, ordered};
 
-use crate::{ColocationGroup, Deferrable, IndexColumn, IndexDescriptor, IndexId, Sharding, TableDescriptor};
+use crate::{ColocationGroup, ColumnId, Deferrable, IndexColumn, IndexDescriptor, IndexId, Sharding, TableDescriptor};
 
 /// A half-open range of keys.
 pub type KeySpan = (Vec<u8>, Vec<u8>);
 
 /// The index that holds the rows.
-pub const PRIMARY_INDEX: IndexId = IndexId(1);
+pub const PRIMARY_INDEX: IndexId = IndexId(proto::ROWS_INDEX);
 
 /// The index that holds the values which are stored out of line.
 const VALUES_INDEX: IndexId = IndexId(u32::MAX);
@@ -66,9 +69,23 @@ pub fn index_spans(table: &TableDescriptor, index: IndexId) -> Vec<KeySpan> {
     index_prefixes(table, index).into_iter().map(span_of).collect()
 }
 
-/// Every entry of one index, which is not the one that holds the rows.
-pub fn entry_span(storage_id: u32, index: IndexId) -> KeySpan {
-    span_of(own_prefix(storage_id, index))
+/// Wherever an index of a table with this storage id may have entries, ascending.
+pub fn entry_spans(storage_id: u32, sharding: &Sharding, index: IndexId) -> Vec<KeySpan> {
+    let places = std::iter::once(storage_id.to_be_bytes().to_vec()).chain(slot_prefixes(storage_id, sharding));
+    places.map(|place| span_of([&place[..], &index.0.to_be_bytes()].concat())).collect()
+}
+
+/// The group and the hashed columns, if an index lies in slots: the rows of a table spread by hash, and the entries of a
+/// colocated index that begins with those columns. The answer changes only with the table's storage.
+pub fn slots_of<'t>(table: &'t TableDescriptor, index: &IndexDescriptor) -> Option<(ColocationGroup, &'t [ColumnId])> {
+    let Sharding::Hash { group, columns, .. } = &table.sharding else { return None };
+    let begins_with_key = || {
+        let first = index.columns.get(..columns.len()).unwrap_or_default();
+        let is_first = |id: &ColumnId| first.iter().any(|key| key.column == *id && key.expression.is_none());
+        !columns.is_empty() && columns.iter().all(is_first)
+    };
+    let is_beside = index.colocated && !index.inverted && !index.excludes() && begins_with_key();
+    (index.id == PRIMARY_INDEX || is_beside).then_some((*group, columns))
 }
 
 /// The smallest key above every key that starts with `prefix`; empty (the end of the key space) if there is none.
@@ -86,13 +103,7 @@ pub fn prefix_end(prefix: &[u8]) -> Vec<u8> {
 /// Key of a row. `hidden_row_id` is needed exactly for tables without a primary key.
 pub fn primary_key(table: &TableDescriptor, row: &[Datum], hidden_row_id: Option<i64>) -> SqlResult<Vec<u8>> {
     let index = table.primary();
-    let mut key = match &table.sharding {
-        Sharding::Range { .. } => own_prefix(table.storage_id, index.id),
-        Sharding::Hash { group, columns, .. } => {
-            let slot = slot_of_row(table, columns, *group, row, hidden_row_id)?;
-            rows_in_slot(table.storage_id, *group, slot)
-        }
-    };
+    let mut key = prefix_for_row(table, index, row, hidden_row_id)?;
     if index.columns.is_empty() {
         key.extend_from_slice(&row_id_bytes(hidden_row_id)?);
     } else {
@@ -124,8 +135,7 @@ pub fn index_key(
     computed: &[Datum],
     primary_key: &[u8],
 ) -> SqlResult<Vec<u8>> {
-    let mut key = own_prefix(table.storage_id, index.id);
-    write_columns(table, &index.columns, (row, computed), &mut key)?;
+    let mut key = entry_prefix(table, index, row, computed)?;
     if !is_unique_entry(table, index, row, computed) {
         append_row(&mut key, primary_key);
     } else if index.deferrable != Deferrable::No {
@@ -141,7 +151,7 @@ pub fn entry_prefix(
     row: &[Datum],
     computed: &[Datum],
 ) -> SqlResult<Vec<u8>> {
-    let mut key = own_prefix(table.storage_id, index.id);
+    let mut key = prefix_for_row(table, index, row, None)?;
     write_columns(table, &index.columns, (row, computed), &mut key)?;
     Ok(key)
 }
@@ -214,7 +224,7 @@ fn first_slot(group: ColocationGroup, shards: u16, shard: u16) -> u16 {
 /// with two multiply-xorshift rounds; the upper 16 bits, scaled to the number of slots.
 fn slot_of_row(
     table: &TableDescriptor,
-    columns: &[crate::ColumnId],
+    columns: &[ColumnId],
     group: ColocationGroup,
     row: &[Datum],
     hidden_row_id: Option<i64>,
@@ -235,14 +245,23 @@ fn slot(hashed: &[u8], group: ColocationGroup) -> u16 {
     ((u32::from(hash::upper_bits(hashed)) * u32::from(group.slots)) >> 16) as u16
 }
 
-/// What keys of an index begin with: one prefix, or for rows spread by hash one for each slot.
+/// What keys of an index begin with: one prefix, or one for each slot.
 fn index_prefixes(table: &TableDescriptor, index: IndexId) -> Vec<Vec<u8>> {
-    match &table.sharding {
-        Sharding::Hash { group, .. } if index == PRIMARY_INDEX => {
-            (0..group.slots).map(|slot| rows_in_slot(table.storage_id, *group, slot)).collect()
-        }
-        _ => vec![own_prefix(table.storage_id, index)],
+    match table.index(index).and_then(|index| slots_of(table, index)) {
+        Some((group, _)) => (0..group.slots).map(|slot| in_slot(table.storage_id, index, group, slot)).collect(),
+        None => vec![own_prefix(table.storage_id, index)],
     }
+}
+
+/// Of those, the one for a row.
+fn prefix_for_row(
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    row: &[Datum],
+    hidden_row_id: Option<i64>,
+) -> SqlResult<Vec<u8>> {
+    let Some((group, columns)) = slots_of(table, index) else { return Ok(own_prefix(table.storage_id, index.id)) };
+    Ok(in_slot(table.storage_id, index.id, group, slot_of_row(table, columns, group, row, hidden_row_id)?))
 }
 
 fn own_prefix(storage_id: u32, index: IndexId) -> Vec<u8> {
@@ -252,11 +271,11 @@ fn own_prefix(storage_id: u32, index: IndexId) -> Vec<u8> {
     key
 }
 
-fn rows_in_slot(storage_id: u32, group: ColocationGroup, slot: u16) -> Vec<u8> {
+fn in_slot(storage_id: u32, index: IndexId, group: ColocationGroup, slot: u16) -> Vec<u8> {
     let mut key = Vec::with_capacity(40);
     key.extend_from_slice(&slot_prefix(group, slot));
     key.extend_from_slice(&storage_id.to_be_bytes());
-    key.extend_from_slice(&PRIMARY_INDEX.0.to_be_bytes());
+    key.extend_from_slice(&index.0.to_be_bytes());
     key
 }
 

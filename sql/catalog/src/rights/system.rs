@@ -18,8 +18,9 @@ const SECRET: [(&str, &str); 12] = [
     ("pg_user_mapping", "table"),
 ];
 
-/// Those that whoever reads statistics may read, too.
-const OF_STATISTICS: [&str; 2] = ["pg_backend_memory_contexts", "pg_shmem_allocations"];
+/// Those that whoever reads statistics may read, too. `sharddb.planned_jobs` is work for the meta group's leader, and
+/// `sharddb.volumes` names directories.
+const OF_STATISTICS: [&str; 4] = ["pg_backend_memory_contexts", "pg_shmem_allocations", "planned_jobs", "volumes"];
 
 /// `sharddb.replica_checksums`, which reads every replica of every shard: for those who may scan tables to monitor them.
 const CHECKSUMS: &str = "replica_checksums";

@@ -79,7 +79,7 @@ impl Changes<'_> {
 
 impl Draft {
     /// Partitions of a table, in the order in which they came.
-    pub(super) fn partitions(&self, parent: &TableDescriptor) -> Vec<Arc<TableDescriptor>> {
+    pub(crate) fn partitions(&self, parent: &TableDescriptor) -> Vec<Arc<TableDescriptor>> {
         parent.family.children.iter().filter_map(|child| self.catalog.table(*child)).cloned().collect()
     }
 

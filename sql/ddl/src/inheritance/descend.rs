@@ -301,7 +301,9 @@ fn steps(before: &Arc<TableDescriptor>, after: &TableDescriptor, action: &AlterT
         | AlterTable::SetDefault { .. }
         | AlterTable::SetNotNull { .. }
         | AlterTable::SetType { .. } => vec![Step::Same(Box::new(action.clone()))],
-        AlterTable::ReplicationFactor(_) if after.family.is_partitioned() => vec![Step::Same(Box::new(action.clone()))],
+        AlterTable::ReplicationFactor(_) | AlterTable::Placement { .. } if after.family.is_partitioned() => {
+            vec![Step::Same(Box::new(action.clone()))]
+        }
         AlterTable::RenameConstraint { new_name, .. } | AlterTable::ValidateConstraint { name: new_name } => {
             let inherited = after.constraints.iter().any(|known| known.name == *new_name && is_inherited(known));
             if inherited { vec![Step::Same(Box::new(action.clone()))] } else { Vec::new() }

@@ -13,6 +13,11 @@ pub trait Process {
     fn forget_statements(&self, role: Oid, database: Oid, statement: i64) {
         let _ = (role, database, statement);
     }
+    /// The shard that holds a key, as far as this node knows (`sharddb_shard_of`).
+    fn shard_of(&self, key: &[u8]) -> Option<u64> {
+        let _ = key;
+        None
+    }
     /// Counts how a table or an index is used.
     fn count_use(&self, relation: Oid, what: RelationUse, count: u64) {
         let _ = (relation, what, count);

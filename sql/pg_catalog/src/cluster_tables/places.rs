@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use catalog::{
-    Catalog, Descriptor, Sharding, TableDescriptor,
-    key::{KeySpan, table_spans},
+    Catalog, Descriptor, TableDescriptor,
+    key::{KeySpan, slots_of, table_spans},
 };
 
 /// Spans of all tables, ascending and disjoint.
@@ -17,8 +17,7 @@ impl<'a> Places<'a> {
             _ => None,
         });
         let spans = |table: &'a TableDescriptor| {
-            // Beside rows in slots there are only the entries of indexes.
-            let is_empty = matches!(table.sharding, Sharding::Hash { .. }) && table.indexes.len() == 1;
+            let is_empty = table.indexes.iter().all(|index| slots_of(table, index).is_some());
             let spans = table_spans(table.storage_id, &table.sharding).into_iter().skip(usize::from(is_empty));
             spans.map(move |span| (span, table))
         };
@@ -36,6 +35,16 @@ impl<'a> Places<'a> {
             let to = if is_open { end } else { to };
             ((from.as_slice().max(start).to_vec(), to.to_vec()), *table)
         })
+    }
+
+    /// The table with a storage id.
+    pub(super) fn of_storage(&self, storage_id: u32) -> Option<&'a TableDescriptor> {
+        self.0.iter().map(|(_, table)| *table).find(|table| table.storage_id == storage_id)
+    }
+
+    /// Whether any table has keys in a range.
+    pub(super) fn has_any(&self, start: &[u8], end: &[u8]) -> bool {
+        self.inside(start, end).next().is_some()
     }
 
     /// The table that a range begins with.

@@ -306,9 +306,9 @@ impl Fixture {
             .filter_map(|name| columns.iter().find(|column| column.name == *name).map(|column| column.id))
             .collect();
         let index_columns = key.iter().map(|column| IndexColumn::new(*column, false, false)).collect();
-        let shards = create.shards.unwrap_or(1);
-        let beside = create.colocate_with.as_ref().map(|other| self.table(&other.name).sharding.clone());
-        let sharding = match (beside, create.shard_by_hash) {
+        let shards = create.sharding.shards.unwrap_or(1);
+        let beside = create.sharding.colocate_with.as_ref().map(|other| self.table(&other.name).sharding.clone());
+        let sharding = match (beside, create.sharding.by_hash) {
             (Some(Sharding::Hash { shards, columns, group }), _) => {
                 Sharding::Hash { shards, columns: key[..columns.len()].to_vec(), group }
             }

@@ -2,7 +2,7 @@
 
 use catalog::sharding_hint::{CARRIER, ShardingHint};
 use parser::{AlterTableAction, RawViewChange, fold};
-use plan::{AlterTable, ColumnChange, Ddl, QualifiedName, RelationKind, RoleName, Using};
+use plan::{AlterTable, ColumnChange, Ddl, QualifiedName, RelationKind, RoleName, ShardingOptions, Using};
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, AlterColumnOperation, AlterTableOperation as Op},
@@ -14,7 +14,7 @@ use super::{
         Binder,
         names::{Name, Relation, Wanted},
     },
-    options::{REPLICATION_FACTOR, replication_factor},
+    options::{LEADER_IN, REPLICAS_IN, REPLICATION_FACTOR, SHARDING_OPTIONS, replication_factor},
     storage::{column_parameter, storage_parameter},
 };
 use crate::bind::Resolver;
@@ -59,6 +59,7 @@ impl Binder<'_> {
                 AlterTableAction::Parameters(changes) => {
                     bound.extend(self.resolver.table_parameters(&name, changes)?);
                 }
+                AlterTableAction::SplitAt(rows) => bound.push(AlterTable::SplitAt(rows.clone())),
                 AlterTableAction::SetUnlogged(unlogged) => bound.push(AlterTable::SetUnlogged(*unlogged)),
                 AlterTableAction::ReplicaIdentity(choice) => bound.push(AlterTable::ReplicaIdentity(choice.clone())),
                 AlterTableAction::TuneColumn { column, changes, sharding } => {
@@ -169,10 +170,37 @@ impl Binder<'_> {
 impl Resolver<'_> {
     /// SET or RESET of parameters. If one is wrong, what is wrong with the relation is said first.
     fn table_parameters(&self, table: &Name, changes: &[(String, Option<String>)]) -> SqlResult<Vec<AlterTable>> {
-        let actions = changes.iter().map(|(name, value)| parameter(name, value.as_deref()));
-        actions.collect::<SqlResult<_>>().map_err(|error| {
+        self.parameter_actions(changes).map_err(|error| {
             self.table(table, Wanted::Definition).err().filter(|_| !self.is_index(table)).unwrap_or(error)
         })
+    }
+
+    /// The options of sharding make one action together, as do those of placement.
+    fn parameter_actions(&self, changes: &[(String, Option<String>)]) -> SqlResult<Vec<AlterTable>> {
+        let (mut actions, mut sharding) = (Vec::new(), ShardingOptions::default());
+        let (mut replicas_in, mut leader_in) = (None, None);
+        for (name, value) in changes {
+            let anywhere_or = || {
+                value.as_ref().map_or(Ok(String::new()), |text| catalog::Placement::localities(name, text)).map(Some)
+            };
+            match (name.as_str(), value) {
+                (name, Some(text)) if SHARDING_OPTIONS.contains(&name) => {
+                    self.sharding_option(&mut sharding, name, text)?
+                }
+                (name, None) if SHARDING_OPTIONS.contains(&name) => {
+                    let hint = "SET (shard_by = 'range') makes a table like one without options.";
+                    return Err(SqlError::unsupported(format!("RESET ({name})")).with_hint(hint));
+                }
+                (REPLICAS_IN, _) => replicas_in = anywhere_or()?,
+                (LEADER_IN, _) => leader_in = anywhere_or()?,
+                _ => actions.push(parameter(name, value.as_deref())?),
+            }
+        }
+        if replicas_in.is_some() || leader_in.is_some() {
+            actions.push(AlterTable::Placement { replicas_in, leader_in });
+        }
+        actions.extend((sharding != ShardingOptions::default()).then_some(AlterTable::Reshard(sharding)));
+        Ok(actions)
     }
 
     /// Gives the type that was bound last a collation.

@@ -17,7 +17,6 @@ use super::{
         names::{Name, Relation, Wanted, split_name},
         nested_locks,
     },
-    options::table_options,
     storage::unrecognized,
 };
 use crate::bind::Resolver;
@@ -45,7 +44,7 @@ impl Binder<'_> {
             self.resolver.check_name(first)?;
         }
         let name = self.resolver.object_name(&create.name)?;
-        let options = table_options(&create.table_options)?;
+        let options = self.resolver.table_options(&create.table_options)?;
         if let (Some(_), Some((name, _))) =
             (&clauses.partition_by, options.storage.first().and_then(|option| option.split_once('=')))
         {
@@ -60,10 +59,8 @@ impl Binder<'_> {
             constraints: Vec::new(),
             indexes: Vec::new(),
             statistics: Vec::new(),
-            shards: options.shards,
-            shard_by_hash: options.shard_by_hash,
-            shard_key: options.shard_key,
-            colocate_with: options.colocate_with.map(|name| self.resolver.named_in_text(&name)).transpose()?,
+            sharding: options.sharding,
+            placement: options.placement,
             replication_factor: options.replication_factor,
             on_commit: self.resolver.on_commit(create.on_commit.as_ref(), &name, create.temporary)?,
             family: FamilyDefinition {
@@ -184,7 +181,7 @@ impl Resolver<'_> {
     }
 
     /// The existing relation that an option names.
-    fn named_in_text(&self, text: &str) -> SqlResult<QualifiedName> {
+    pub(super) fn named_in_text(&self, text: &str) -> SqlResult<QualifiedName> {
         self.existing_name(&self.name_of_parts(split_name(text)?, Span::empty())?)
     }
 

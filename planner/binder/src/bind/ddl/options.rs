@@ -1,7 +1,8 @@
 //! Options: WITH (…) of tables and indexes, and options of sequences.
 
+use catalog::Placement;
 use parser::{RawSequenceOptions, check_given_once, fold};
-use plan::SequenceOptions;
+use plan::{SequenceOptions, ShardingOptions};
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, CreateTableOptions, SqlOption},
@@ -17,61 +18,74 @@ const MAX_SHARDS: u16 = 1024;
 
 /// Number of replicas of a table's shards.
 pub(super) const REPLICATION_FACTOR: &str = "replication_factor";
+/// The options that say how rows are spread.
+pub(super) const SHARDING_OPTIONS: [&str; 4] = ["shards", "shard_by", "shard_key", "colocate_with"];
+
+/// The options of a placement rule.
+pub(super) const REPLICAS_IN: &str = "replicas_in";
+pub(super) const LEADER_IN: &str = "leader_in";
+
 const REPLICATION_FACTORS: [u32; 4] = [1, 3, 5, 7];
 
 /// How a table is spread, as its WITH clause says.
 #[derive(Default)]
 pub(super) struct TableOptions {
-    pub(super) shards: Option<u16>,
-    pub(super) shard_by_hash: Option<bool>,
-    pub(super) shard_key: Vec<String>,
-    /// The name of a table, as it was written.
-    pub(super) colocate_with: Option<String>,
+    pub(super) sharding: ShardingOptions,
+    pub(super) placement: Placement,
     /// 0 is the cluster's.
     pub(super) replication_factor: u32,
     /// PostgreSQL's parameters, as `name=value`.
     pub(super) storage: Vec<String>,
 }
 
-/// Reads WITH (…) of CREATE TABLE.
-pub(super) fn table_options(options: &CreateTableOptions) -> SqlResult<TableOptions> {
-    let mut result = TableOptions::default();
-    let options = match options {
-        CreateTableOptions::None => return Ok(result),
-        CreateTableOptions::With(options) => options,
-        _ => return Err(SqlError::new(SqlState::SyntaxError, "syntax error: table options of another SQL dialect")),
-    };
-    let options = options.iter().map(name_and_value).collect::<SqlResult<Vec<_>>>()?;
-    check_given_once(&options)?;
-    for (name, text) in options {
-        match name.as_str() {
-            "shards" => result.shards = Some(shard_count(&text)?),
-            "shard_by" => {
-                result.shard_by_hash = Some(match text.as_str() {
-                    "hash" => true,
-                    "range" => false,
-                    _ => {
-                        let message = format!("invalid value for parameter \"shard_by\": \"{text}\"");
-                        return Err(SqlError::new(SqlState::InvalidParameterValue, message)
-                            .with_hint("Available values: hash, range."));
-                    }
-                });
-            }
-            "shard_key" => result.shard_key = text.split(',').map(|name| name.trim().to_owned()).collect(),
-            "colocate_with" => result.colocate_with = Some(text),
-            REPLICATION_FACTOR => result.replication_factor = replication_factor(&text)?,
-            "oids" if is_false(&text) => {}
-            "oids" => {
-                let message = "tables declared WITH OIDS are not supported";
-                return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-            }
+impl Resolver<'_> {
+    /// Reads WITH (…) of CREATE TABLE.
+    pub(super) fn table_options(&self, options: &CreateTableOptions) -> SqlResult<TableOptions> {
+        let mut result = TableOptions::default();
+        let options = match options {
+            CreateTableOptions::None => return Ok(result),
+            CreateTableOptions::With(options) => options,
             _ => {
-                storage_parameter(&name, Some(&text))?;
-                result.storage.push(format!("{name}={text}"));
+                return Err(SqlError::new(SqlState::SyntaxError, "syntax error: table options of another SQL dialect"));
+            }
+        };
+        let options = options.iter().map(name_and_value).collect::<SqlResult<Vec<_>>>()?;
+        check_given_once(&options)?;
+        for (name, text) in options {
+            match name.as_str() {
+                name if SHARDING_OPTIONS.contains(&name) => self.sharding_option(&mut result.sharding, name, &text)?,
+                REPLICATION_FACTOR => result.replication_factor = replication_factor(&text)?,
+                REPLICAS_IN => result.placement.replicas_in = Placement::localities(&name, &text)?,
+                LEADER_IN => result.placement.leader_in = Placement::localities(&name, &text)?,
+                "oids" if is_false(&text) => {}
+                "oids" => {
+                    let message = "tables declared WITH OIDS are not supported";
+                    return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+                }
+                _ => {
+                    storage_parameter(&name, Some(&text))?;
+                    result.storage.push(format!("{name}={text}"));
+                }
             }
         }
+        Ok(result)
     }
-    Ok(result)
+
+    /// Reads one of [`SHARDING_OPTIONS`].
+    pub(super) fn sharding_option(&self, options: &mut ShardingOptions, name: &str, text: &str) -> SqlResult<()> {
+        match (name, text) {
+            ("shards", _) => options.shards = Some(shard_count(text)?),
+            ("shard_by", "hash" | "range") => options.by_hash = Some(text == "hash"),
+            ("shard_key", _) => options.key = text.split(',').map(|name| name.trim().to_owned()).collect(),
+            ("colocate_with", _) => options.colocate_with = Some(self.named_in_text(text)?),
+            _ => return Err(invalid_value(name, text).with_hint("Available values: hash, range.")),
+        }
+        Ok(())
+    }
+}
+
+fn invalid_value(name: &str, text: &str) -> SqlError {
+    SqlError::new(SqlState::InvalidParameterValue, format!("invalid value for parameter \"{name}\": \"{text}\""))
 }
 
 /// An option; one without a value is switched on.

@@ -1,0 +1,48 @@
+//! Which shards split and which merge. The thresholds lie far apart, so that neither undoes the other.
+
+use kv::SplitBy;
+
+use super::{
+    choose::Board,
+    view::{Action, Group},
+};
+
+/// A busy shard is split until each node could lead so many like it. Fewer cannot be spread evenly.
+const HOT_SHARDS_PER_NODE: u64 = 3;
+
+fn can_split(board: &Board<'_>, group: &Group) -> bool {
+    group.is_divisible && group.learners.is_empty() && group.leader.is_some_and(|leader| board.is_live(leader))
+}
+
+pub(super) fn split_by_size(board: &Board<'_>, group: &Group) -> Option<Action> {
+    let max_bytes = board.view.max_bytes.filter(|max_bytes| group.bytes > *max_bytes && can_split(board, group))?;
+    Some(Action::Split { shard: group.shard, by: SplitBy::Size(max_bytes) })
+}
+
+/// Only where another node can take a half: otherwise a split brings nothing but commits on two shards.
+pub(super) fn split_by_load(board: &Board<'_>, group: &Group) -> Option<Action> {
+    board.view.max_bytes.filter(|_| group.is_hot && board.view.levels && board.leading_nodes > 1)?;
+    let is_large_share = group.load * HOT_SHARDS_PER_NODE * board.leading_nodes as u64 > board.load;
+    (is_large_share && can_split(board, group)).then_some(Action::Split { shard: group.shard, by: SplitBy::Load })
+}
+
+/// Cold neighbours merge if they make half a shard at most. An empty one goes in any case: only the right side pauses for a merge.
+pub(super) fn merge(board: &Board<'_>, left: &Group, right: &Group) -> Option<Action> {
+    let max_bytes =
+        board.view.max_bytes.filter(|_| right.joins_previous && right.is_cold && !left.rests && !right.rests)?;
+    let is_small = left.is_cold && left.bytes + right.bytes <= max_bytes / 2;
+    let has_empty = right.bytes == 0 || (left.bytes == 0 && left.is_cold && right.bytes <= max_bytes);
+    if !(is_small || has_empty) || !board.is_settled(left) || !board.is_settled(right) {
+        return None;
+    }
+    let action = merging(left, right);
+    let Action::Merge { voters, .. } = &action else { return None };
+    let has_room = |node: &u64| (left.voters.contains(node) && right.voters.contains(node)) || board.is_target(*node);
+    voters.iter().all(has_room).then_some(action)
+}
+
+/// The merge of two neighbours, on the nodes of the larger one.
+pub(super) fn merging(left: &Group, right: &Group) -> Action {
+    let larger = if right.bytes > left.bytes { right } else { left };
+    Action::Merge { shard: left.shard, right: right.shard, voters: larger.voters.clone() }
+}

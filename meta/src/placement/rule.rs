@@ -1,0 +1,45 @@
+//! Placement rules: the localities in which a shard's replicas lie, and in which its leader is preferred.
+
+use proto::meta::PlacementRule;
+
+use super::parse_locality;
+
+/// A rule. Each part lists alternatives, and a node meets one if its locality has all of that one's tiers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Rule {
+    replicas_in: Vec<Vec<String>>,
+    leader_in: Vec<Vec<String>>,
+}
+
+impl From<&PlacementRule> for Rule {
+    fn from(rule: &PlacementRule) -> Self {
+        let parse = |text: &str| text.split('|').map(parse_locality).filter(|tiers| !tiers.is_empty()).collect();
+        Self { replicas_in: parse(&rule.replicas_in), leader_in: parse(&rule.leader_in) }
+    }
+}
+
+fn meets(alternatives: &[Vec<String>], locality: &[String]) -> bool {
+    alternatives.is_empty() || alternatives.iter().any(|tiers| tiers.iter().all(|tier| locality.contains(tier)))
+}
+
+impl Rule {
+    pub(super) fn allows(&self, locality: &[String]) -> bool {
+        meets(&self.replicas_in, locality)
+    }
+
+    pub(super) fn prefers(&self, locality: &[String]) -> bool {
+        self.allows(locality) && meets(&self.leader_in, locality)
+    }
+
+    /// Says why nodes in these localities cannot meet the rule with so many replicas.
+    pub(crate) fn check(&self, localities: &[Vec<String>], replicas: usize) -> Result<(), String> {
+        let allowed = localities.iter().filter(|locality| self.allows(locality)).count();
+        if allowed < replicas {
+            return Err(format!(
+                "replicas_in matches {allowed} of the nodes, and there are {replicas} replicas to place"
+            ));
+        }
+        let is_met = localities.iter().any(|locality| self.prefers(locality));
+        is_met.then_some(()).ok_or_else(|| "leader_in matches no node that may have a replica".to_owned())
+    }
+}

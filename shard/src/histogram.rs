@@ -1,0 +1,367 @@
+//! How a replica's versions are distributed over its keys: buckets of about [`BUCKET_BYTES`], kept in memory.
+//!
+//! Writes add to their buckets, and a scan counts a bucket anew. That gives a shard's size and its split keys without reading it,
+//! and lets garbage collection, and a search for changes, visit only the buckets that were written.
+//!
+//! # Invariants
+//! * A write is noted after the engine has it, and a scan is planned before its cursor opens. So a write is either seen by the
+//!   scan or leaves its bucket dirty.
+//! * One scan at a time is under way.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use proto::Timestamp;
+use storage::Span;
+
+use crate::mvcc::Tally;
+
+/// A written key costs garbage collection at most one bucket, and a bucket costs about a thousandth of its size in memory.
+pub(crate) const BUCKET_BYTES: u64 = 128 << 10;
+
+/// Adjacent buckets that are scanned together. A write during the scan leaves all of them dirty.
+const RUN_BUCKETS_MAX: usize = 8;
+
+/// Bytes that are counted anew whenever writes pause. More are only if an eighth of them is new.
+const CHEAP_BYTES: u64 = 1 << 20;
+
+/// The histogram of one replica.
+#[derive(Debug, Default)]
+pub(crate) struct Histogram(Mutex<Buckets>);
+
+/// Buckets that cover a span.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Buckets {
+    /// In key order; the first starts with the span.
+    list: Vec<Bucket>,
+    end: Bytes,
+    /// Sums over the list.
+    size: Size,
+    guesses: usize,
+    /// Changes with the span, which voids a scan under way.
+    generation: u64,
+    /// The bytes at the last call of `wants_count`, and whether they were considered since they last changed.
+    seen: (u64, bool),
+}
+
+#[derive(Clone, Debug, Default)]
+struct Bucket {
+    start: Bytes,
+    bytes: u64,
+    /// As of the last scan.
+    rows: u64,
+    /// Those of the bytes that were written since.
+    uncounted: u64,
+    /// No version is newer, unless it is a guess.
+    newest: Timestamp,
+    /// Its numbers are an estimate.
+    is_guess: bool,
+    /// It may hold garbage, now or at a later safe point.
+    is_dirty: bool,
+}
+
+/// The size of a shard.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Size {
+    pub(crate) bytes: u64,
+    pub(crate) rows: u64,
+}
+
+/// Which buckets a scan is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// Those that may hold garbage.
+    Collect,
+    /// Those whose rows are not known.
+    Count,
+    /// Those too coarse to choose a split key by.
+    Refine,
+}
+
+/// The spans that a scan reads.
+pub(crate) struct Scan {
+    generation: u64,
+    pub(crate) runs: Vec<Run>,
+}
+
+/// Adjacent buckets of a scan.
+pub(crate) struct Run {
+    pub(crate) span: Span,
+    buckets: Range<usize>,
+    /// When the scan was planned.
+    bytes: u64,
+}
+
+impl Buckets {
+    /// One bucket, of which only a rough size is known.
+    pub(crate) fn guess(span: &Span, bytes: u64) -> Self {
+        let bucket =
+            Bucket { start: span.start.clone().into(), bytes, is_guess: true, is_dirty: true, ..Bucket::default() };
+        Self { list: vec![bucket], end: span.end.clone().into(), ..Self::default() }.summed()
+    }
+
+    fn summed(mut self) -> Self {
+        let sum = |of: fn(&Bucket) -> u64| self.list.iter().map(of).sum();
+        self.size = Size { bytes: sum(|bucket| bucket.bytes), rows: sum(|bucket| bucket.rows) };
+        self.guesses = self.list.iter().filter(|bucket| bucket.is_guess).count();
+        self
+    }
+
+    fn position(&self, key: &[u8]) -> usize {
+        self.list.partition_point(|bucket| bucket.start[..] <= *key).saturating_sub(1)
+    }
+
+    fn end_of(&self, position: usize) -> &Bytes {
+        self.list.get(position + 1).map_or(&self.end, |next| &next.start)
+    }
+
+    /// Makes a bucket start at a key inside the span; answers its position.
+    fn cut(&mut self, key: &[u8]) -> usize {
+        let position = self.position(key);
+        let bucket = &mut self.list[position];
+        if bucket.start[..] >= *key {
+            return position;
+        }
+        let (bytes, rows) = (bucket.bytes / 2, bucket.rows / 2);
+        *bucket = Bucket { bytes, rows, uncounted: 0, is_guess: true, is_dirty: true, ..bucket.clone() };
+        let second = Bucket { start: Bytes::copy_from_slice(key), ..bucket.clone() };
+        self.list.insert(position + 1, second);
+        position + 1
+    }
+}
+
+impl Histogram {
+    /// Replaces everything.
+    pub(crate) fn reset(&self, buckets: Buckets) {
+        self.rearrange(|known| *known = buckets);
+    }
+
+    fn rearrange<T>(&self, change: impl FnOnce(&mut Buckets) -> T) -> T {
+        let mut buckets = self.0.lock();
+        let generation = buckets.generation + 1;
+        let outcome = change(&mut buckets);
+        *buckets = Buckets { generation, ..std::mem::take(&mut *buckets).summed() };
+        outcome
+    }
+
+    /// Takes out the buckets from a key on, for a shard that is split off.
+    pub(crate) fn split_off(&self, key: &Bytes) -> Buckets {
+        self.rearrange(|buckets| {
+            let position = buckets.cut(key);
+            let (list, end) = (buckets.list.split_off(position), std::mem::replace(&mut buckets.end, key.clone()));
+            Buckets { list, end, ..Buckets::default() }.summed()
+        })
+    }
+
+    /// Appends the buckets of the right neighbour.
+    pub(crate) fn append(&self, right: &Self) {
+        let right = right.0.lock().clone();
+        self.rearrange(|buckets| {
+            buckets.list.extend(right.list);
+            buckets.end = right.end;
+        });
+    }
+
+    /// Notes that every version in a part of the span is gone.
+    pub(crate) fn clear(&self, span: &Span) {
+        self.rearrange(|buckets| {
+            let first = buckets.cut(&span.start);
+            let is_to_end = span.end.is_empty() || (!buckets.end.is_empty() && span.end[..] >= buckets.end[..]);
+            let behind = if is_to_end { buckets.list.len() } else { buckets.cut(&span.end) };
+            if first < behind {
+                let empty = Bucket { start: buckets.list[first].start.clone(), ..Bucket::default() };
+                buckets.list.splice(first..behind, [empty]);
+            }
+        });
+    }
+
+    /// Notes versions that were written: the key, timestamp and bytes of each.
+    pub(crate) fn note<'k>(&self, versions: impl Iterator<Item = (&'k [u8], Timestamp, usize)>) {
+        let mut buckets = self.0.lock();
+        let mut position = 0;
+        for (key, ts, bytes) in versions {
+            let end = buckets.end_of(position);
+            if *key < buckets.list[position].start[..] || (!end.is_empty() && *key >= end[..]) {
+                position = buckets.position(key);
+            }
+            let bucket = &mut buckets.list[position];
+            bucket.bytes += bytes as u64;
+            bucket.uncounted += bytes as u64;
+            bucket.is_dirty = true;
+            bucket.newest = bucket.newest.max(ts);
+            buckets.size.bytes += bytes as u64;
+        }
+    }
+
+    pub(crate) fn size(&self) -> Size {
+        self.0.lock().size
+    }
+
+    /// Whether a scan to count is due: the size is a guess, or writes have paused since the last call and it is worth it.
+    pub(crate) fn wants_count(&self) -> bool {
+        let mut buckets = self.0.lock();
+        let is_quiet = buckets.seen.0 == buckets.size.bytes;
+        let was_considered = buckets.seen.1;
+        buckets.seen = (buckets.size.bytes, is_quiet);
+        if buckets.guesses > 0 || !is_quiet || was_considered {
+            return buckets.guesses > 0;
+        }
+        let written = || buckets.list.iter().filter(|bucket| bucket.uncounted > 0);
+        let (bytes, new): (u64, u64) = (written().map(|of| of.bytes).sum(), written().map(|of| of.uncounted).sum());
+        new > 0 && (bytes <= CHEAP_BYTES || new * 8 >= bytes)
+    }
+
+    /// The first key and the bytes of each bucket.
+    pub(crate) fn sizes(&self) -> Vec<(Bytes, u64)> {
+        self.0.lock().list.iter().map(|bucket| (bucket.start.clone(), bucket.bytes)).collect()
+    }
+
+    /// The parts of a span that may have versions after a timestamp.
+    pub(crate) fn written_after(&self, span: &Span, since: Timestamp) -> Vec<Span> {
+        let buckets = self.0.lock();
+        let onward = buckets.list.iter().enumerate().skip(buckets.position(&span.start));
+        let inside = onward.take_while(|(_, bucket)| span.end.is_empty() || bucket.start[..] < span.end[..]);
+        let mut parts: Vec<Span> = Vec::new();
+        for (position, bucket) in inside.filter(|(_, bucket)| bucket.is_guess || bucket.newest > since) {
+            let end = &buckets.end_of(position)[..];
+            let end = if !end.is_empty() && span.contains(end) { end } else { &span.end };
+            match parts.last_mut().filter(|part| part.end == bucket.start) {
+                Some(part) => part.end = end.to_vec(),
+                None => parts.push(Span::new(bucket.start.as_ref().max(&span.start[..]), end)),
+            }
+        }
+        parts
+    }
+
+    /// Plans a scan.
+    pub(crate) fn plan(&self, purpose: Purpose) -> Scan {
+        let buckets = self.0.lock();
+        let is_wanted = |bucket: &Bucket| match purpose {
+            Purpose::Collect => bucket.is_dirty,
+            Purpose::Count => bucket.is_guess || bucket.uncounted > 0,
+            Purpose::Refine => bucket.is_guess || bucket.uncounted > 2 * BUCKET_BYTES,
+        };
+        let mut runs: Vec<Run> = Vec::new();
+        for (position, bucket) in buckets.list.iter().enumerate().filter(|(_, bucket)| is_wanted(bucket)) {
+            let end = buckets.end_of(position).to_vec();
+            match runs.last_mut().filter(|run| run.buckets.end == position && run.buckets.len() < RUN_BUCKETS_MAX) {
+                Some(run) => (run.span.end, run.buckets.end, run.bytes) = (end, position + 1, run.bytes + bucket.bytes),
+                None => {
+                    let span = Span::new(bucket.start.to_vec(), end);
+                    runs.push(Run { span, buckets: position..position + 1, bytes: bucket.bytes });
+                }
+            }
+        }
+        Scan { generation: buckets.generation, runs }
+    }
+
+    /// Takes over what a scan has found in each of its runs. Answers whether any bucket is dirty.
+    pub(crate) fn finish(&self, scan: &Scan, found: Vec<Vec<Tally>>) -> bool {
+        let mut buckets = self.0.lock();
+        if buckets.generation != scan.generation {
+            return true;
+        }
+        let (mut list, mut next) = (Vec::with_capacity(buckets.list.len()), 0);
+        for (run, tallies) in scan.runs.iter().zip(found) {
+            list.extend_from_slice(&buckets.list[next..run.buckets.start]);
+            next = run.buckets.end;
+            let old = &buckets.list[run.buckets.clone()];
+            let meanwhile = old.iter().map(|bucket| bucket.bytes).sum::<u64>() - run.bytes;
+            let missed = old.iter().map(|bucket| bucket.newest).max().filter(|_| meanwhile > 0).unwrap_or_default();
+            // Where those went is not known, and the scan may have seen some of them.
+            let share = meanwhile.div_ceil(tallies.len() as u64);
+            list.extend(tallies.into_iter().map(|Tally { start, bytes, rows, newest, is_dirty }| Bucket {
+                newest: newest.max(missed),
+                start,
+                bytes: bytes + share,
+                rows,
+                uncounted: share,
+                is_guess: false,
+                is_dirty: is_dirty || share > 0,
+            }));
+        }
+        list.extend_from_slice(&buckets.list[next..]);
+        list.dedup_by(|bucket, _| bucket.bytes == 0 && !bucket.is_dirty);
+        *buckets = Buckets { list, ..std::mem::take(&mut *buckets) }.summed();
+        buckets.list.iter().any(|bucket| bucket.is_dirty)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tally(start: &'static str, bytes: u64) -> Tally {
+        Tally { start: start.into(), bytes, rows: 1, newest: Timestamp(5), is_dirty: false }
+    }
+
+    /// Clean buckets of 100 bytes at a, g, m and t.
+    fn counted() -> Histogram {
+        let histogram = Histogram::default();
+        histogram.reset(Buckets::guess(&Span::new("a", "z"), 7));
+        assert!(histogram.wants_count());
+        let scan = histogram.plan(Purpose::Count);
+        assert!(!histogram.finish(&scan, vec![["a", "g", "m", "t"].map(|start| tally(start, 100)).into()]));
+        histogram
+    }
+
+    fn dirty(histogram: &Histogram) -> Vec<Span> {
+        histogram.plan(Purpose::Collect).runs.into_iter().map(|run| run.span).collect()
+    }
+
+    fn write(histogram: &Histogram, key: &str) {
+        histogram.note([(key.as_bytes(), Timestamp(9), 10)].into_iter());
+    }
+
+    #[test]
+    fn garbage_is_looked_for_only_where_something_was_written() {
+        let histogram = counted();
+        assert_eq!(dirty(&histogram), []);
+        ["u", "b", "m"].into_iter().for_each(|key| write(&histogram, key));
+        assert_eq!(dirty(&histogram), [Span::new("a", "g"), Span::new("m", "z")]);
+        assert_eq!(histogram.size(), Size { bytes: 430, rows: 4 });
+        let written_after = |ts| histogram.written_after(&Span::new("c", "v"), Timestamp(ts));
+        assert_eq!(written_after(4), [Span::new("c", "v")]);
+        assert_eq!(written_after(5), [Span::new("c", "g"), Span::new("m", "v")]);
+        assert_eq!(written_after(9), []);
+    }
+
+    #[test]
+    fn a_write_during_a_scan_leaves_its_bucket_dirty() {
+        let histogram = counted();
+        ["b", "u"].into_iter().for_each(|key| write(&histogram, key));
+        let scan = histogram.plan(Purpose::Collect);
+        write(&histogram, "v");
+        assert!(histogram.finish(&scan, vec![vec![tally("a", 50)], vec![tally("t", 50)]]));
+        assert_eq!(dirty(&histogram), [Span::new("t", "z")]);
+        assert_eq!(histogram.size().bytes, 310);
+    }
+
+    #[test]
+    fn a_split_voids_a_scan_and_a_merge_restores_the_whole() {
+        let (histogram, right) = (counted(), Histogram::default());
+        write(&histogram, "u");
+        let scan = histogram.plan(Purpose::Collect);
+        right.reset(histogram.split_off(&"m".into()));
+        histogram.finish(&scan, vec![vec![tally("t", 0)]]);
+        assert_eq!((histogram.size().bytes, right.size().bytes), (200, 210));
+        histogram.append(&right);
+        assert_eq!((histogram.size().bytes, dirty(&histogram)), (410, vec![Span::new("t", "z")]));
+    }
+
+    #[test]
+    fn clearing_a_span_leaves_its_edges_to_be_counted() {
+        let histogram = counted();
+        histogram.clear(&Span::new("c", "t"));
+        assert_eq!((histogram.size().bytes, dirty(&histogram)), (150, vec![Span::new("a", "c")]));
+        assert!(histogram.wants_count());
+    }
+
+    #[test]
+    fn rows_are_counted_once_when_writes_pause() {
+        let histogram = counted();
+        write(&histogram, "b");
+        assert_eq!([(); 3].map(|()| histogram.wants_count()), [false, true, false]);
+    }
+}

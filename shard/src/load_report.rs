@@ -1,0 +1,48 @@
+//! What a node tells the meta group about the size and load of the shards that it leads.
+
+use std::sync::atomic::Ordering;
+
+use proto::meta::{Hotspot, ShardLoad};
+
+use crate::{histogram::Size, node::Node, replica::Replica};
+
+impl Node {
+    /// Measures every served shard. To be called about once a second, by one caller.
+    pub fn measure_loads(&self) -> Vec<ShardLoad> {
+        self.inner.replicas().iter().filter_map(|replica| replica.measure_load()).collect()
+    }
+
+    /// Notes the size above which shards are split.
+    pub fn set_shard_max_bytes(&self, bytes: u64) {
+        self.inner.environment.max_bytes.store(bytes, Ordering::Relaxed);
+    }
+}
+
+impl Replica {
+    fn measure_load(&self) -> Option<ShardLoad> {
+        let at = self.here().ok()?;
+        let Size { bytes, rows } = self.shared.histogram.size();
+        let (rates, is_busy) = self.traffic.measure(at.term, at.epoch.0);
+        let verdict = if is_busy { self.traffic.judge() } else { None };
+        // Another size may bring a key at which it can be split.
+        let failed_at = self.indivisible_at.load(Ordering::Relaxed);
+        let is_indivisible = failed_at > 0 && bytes.abs_diff(failed_at) <= failed_at / 8;
+        let hotspot = match &verdict {
+            _ if is_indivisible => Hotspot::Indivisible,
+            Some(verdict) => verdict.hotspot,
+            None => Hotspot::None,
+        };
+        let key = verdict.map(|verdict| verdict.key).unwrap_or_default();
+        let (table, index) = (proto::table_id(&key).unwrap_or(0), proto::index_id(&key).unwrap_or(0));
+        Some(ShardLoad {
+            shard: self.shared.shard.0,
+            epoch: at.epoch.0,
+            bytes,
+            rows,
+            rates,
+            hotspot: hotspot.into(),
+            table,
+            index,
+        })
+    }
+}
