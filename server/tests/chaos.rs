@@ -25,6 +25,8 @@ async fn money_survives(faults: Vec<Fault>) {
         clients: 6,
         isolation: Isolation::ReadCommitted,
         faults,
+        rest: Duration::ZERO,
+        churn: false,
         duration: Duration::from_secs(20),
         seed,
         keep: false,

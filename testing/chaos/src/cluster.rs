@@ -273,13 +273,17 @@ impl Cluster {
         line.rsplit(' ').next()?.trim().parse().ok()
     }
 
-    /// Waits until every node has as many replicas as every other one; answers whether they have within the time.
+    /// Waits until every node has as many replicas as every other one, or nearly so where not every node has every shard. Answers
+    /// whether they have within the time.
     pub async fn spread(&self, within: Duration) -> bool {
         let begun = Instant::now();
         while begun.elapsed() < within {
             let counts =
                 futures::future::join_all((0..self.nodes()).map(|node| self.metric(node, "sharddb_shards"))).await;
-            if counts[0].is_some() && counts.iter().all(|count| *count == counts[0]) {
+            let slack = if self.nodes() > 3 { 2 } else { 0 };
+            if let (Some(Some(least)), Some(Some(most))) = (counts.iter().min(), counts.iter().max())
+                && most - least <= slack
+            {
                 return true;
             }
             tokio::time::sleep(LOOK * 4).await;

@@ -5,6 +5,7 @@
 
 mod aftermath;
 pub mod check;
+mod churn;
 pub mod cluster;
 pub mod coordinator;
 pub mod ddl;

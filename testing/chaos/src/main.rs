@@ -40,6 +40,12 @@ struct Cli {
     /// What goes wrong
     #[arg(long, value_enum, value_delimiter = ',', default_values = ["kill", "pause", "partition"])]
     faults: Vec<Fault>,
+    /// Seconds to add to the few between faults
+    #[arg(long, default_value_t = 0)]
+    rest: u64,
+    /// Split, merge or move a shard every second
+    #[arg(long)]
+    churn: bool,
     /// For how long
     #[arg(long, default_value_t = 2.0)]
     minutes: f64,
@@ -164,6 +170,8 @@ async fn work(cli: Cli) -> Result<bool, String> {
         clients: cli.clients,
         isolation: cli.isolation,
         faults: cli.faults,
+        rest: Duration::from_secs(cli.rest),
+        churn: cli.churn,
         duration: Duration::from_secs_f64(cli.minutes * 60.0),
         seed,
         keep: cli.keep,

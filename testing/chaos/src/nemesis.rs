@@ -104,13 +104,14 @@ impl fmt::Display for Step {
     }
 }
 
-/// Faults until a time is over; the same for the same arguments.
-pub fn schedule(seed: u64, faults: &[Fault], nodes: usize, total: Duration) -> Vec<Step> {
+/// Faults until a time is over; the same for the same arguments. Each comes after a few seconds, and `rest` more.
+pub fn schedule(seed: u64, faults: &[Fault], nodes: usize, total: Duration, rest: Duration) -> Vec<Step> {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut steps = Vec::new();
     let mut spent = Duration::ZERO;
     while let Some(fault) = faults.choose(&mut rng) {
-        let step = step(*fault, nodes, &mut rng);
+        let mut step = step(*fault, nodes, &mut rng);
+        step.after += rest;
         spent += step.after + step.hold;
         if spent > total {
             break;
@@ -331,7 +332,7 @@ mod tests {
     const ALL: [Fault; 5] = [Fault::Kill, Fault::Pause, Fault::Partition, Fault::OneWay, Fault::Wipe];
 
     fn text(seed: u64) -> Vec<String> {
-        schedule(seed, &ALL, 5, Duration::from_secs(300)).iter().map(ToString::to_string).collect()
+        schedule(seed, &ALL, 5, Duration::from_secs(300), Duration::ZERO).iter().map(ToString::to_string).collect()
     }
 
     #[test]
@@ -343,7 +344,7 @@ mod tests {
     #[test]
     fn links_are_impaired_by_the_faults_that_say_so() {
         let faults = [Fault::Delay, Fault::Loss, Fault::Reorder, Fault::Kill];
-        for Step { fault, impairment, .. } in schedule(5, &faults, 3, Duration::from_secs(3000)) {
+        for Step { fault, impairment, .. } in schedule(5, &faults, 3, Duration::from_secs(3000), Duration::ZERO) {
             let Impairment { delay, loss, held, back, .. } = impairment;
             let does =
                 [!delay.is_zero(), (0.01..=0.3).contains(&loss), (0.01..=0.3).contains(&held) && !back.is_zero()];
@@ -353,7 +354,7 @@ mod tests {
 
     #[test]
     fn a_majority_is_always_left() {
-        for step in schedule(3, &ALL, 5, Duration::from_secs(3000)) {
+        for step in schedule(3, &ALL, 5, Duration::from_secs(3000), Duration::ZERO) {
             assert!((1..=2).contains(&step.victims.len()), "{step}");
         }
     }

@@ -1,7 +1,10 @@
 //! One run: a cluster, a workload, faults, and a look at everything afterwards.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -13,6 +16,7 @@ use tokio::{
 use crate::{
     aftermath,
     check::{self, Violation, append::Txn, register::Call},
+    churn,
     cluster::{Cluster, ClusterError, ClusterOptions},
     history::{History, Operation, Outcome},
     nemesis::{Fault, Nemesis, Step, schedule},
@@ -55,6 +59,10 @@ pub struct RunOptions {
     pub isolation: Isolation,
     /// What may go wrong.
     pub faults: Vec<Fault>,
+    /// Added to the few seconds between faults.
+    pub rest: Duration,
+    /// Whether a shard is split, merged or moved every second.
+    pub churn: bool,
     /// For how long.
     pub duration: Duration,
     /// What the schedule is made from.
@@ -161,7 +169,7 @@ fn fill<T>(report: &mut Report, history: &[Operation<T>], run: &Run<T>) {
 
 /// The faults that a run will meet.
 pub fn plan(options: &RunOptions) -> Vec<Step> {
-    schedule(options.seed, &options.faults, options.cluster.nodes, options.duration)
+    schedule(options.seed, &options.faults, options.cluster.nodes, options.duration, options.rest)
 }
 
 /// Makes a run. An error means that it could not begin; whatever goes wrong later is in the report.
@@ -202,12 +210,18 @@ async fn attempt(options: &RunOptions, cluster: &Arc<Cluster>, report: &mut Repo
     }
     let tasks = work.start(options.clients);
     let nemesis = Nemesis::new(Arc::clone(cluster));
+    let stop = Arc::new(AtomicBool::new(!options.churn));
+    let operator = tokio::spawn(churn::run(cluster.all_sql(), options.seed, Arc::clone(&stop)));
     let faults = nemesis.run(&plan(options), || work.now()).await;
     report.faults = nemesis.happened.lock().clone();
     let mut outcome = match faults {
         Ok(()) => recover(cluster, &nemesis).await.map_err(|error| error.to_string()),
         Err(error) => Err(error.to_string()),
     };
+    stop.store(true, Ordering::Relaxed);
+    if options.churn {
+        outcome = outcome.and(end_churn(operator, report).await);
+    }
     let calm_from = work.now();
     tokio::time::sleep(CALM).await;
     work.stop();
@@ -231,6 +245,19 @@ async fn attempt(options: &RunOptions, cluster: &Arc<Cluster>, report: &mut Repo
     }
     aftermath::clean(cluster).await?;
     aftermath::agree(cluster).await
+}
+
+/// Waits for the operator, and notes what it has got done.
+async fn end_churn(operator: JoinHandle<churn::Done>, report: &mut Report) -> Result<(), String> {
+    let abort = operator.abort_handle();
+    let ended = tokio::time::timeout(CLIENT_MAX, operator).await;
+    abort.abort();
+    let done = ended.map_err(|_| "the operator does not end".to_owned())?.map_err(|error| error.to_string())?;
+    report.notes.push(format!("orders carried out: {done:?}"));
+    report
+        .violations
+        .extend(churn::missing(&done).map(|kind| Violation::new("no churn", format!("no {kind} was done"))));
+    Ok(())
 }
 
 /// Waits for the clients. One that finds no node to connect to would try for ever.
