@@ -7,7 +7,10 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use proto::{ClusterVersion, meta::NodeState};
+use proto::{
+    ClusterVersion,
+    meta::{Node, NodeState},
+};
 use raft::log::{LogError, LogOptions};
 use storage::RocksOptions;
 use tokio::net::TcpListener;
@@ -162,15 +165,17 @@ impl Starting {
         }
     }
 
-    /// Waits for the volume. One that was decommissioned would wait for ever, since no node lets it in.
+    /// Waits for the volume. One that was decommissioned would wait for ever, since no node lets it in. The looks for that
+    /// end with the start, which like a node's waits for as long as the meta group has no majority.
     async fn finish(self, first: &Volume) -> Result<Option<(Volume, DataDirectory)>, InstanceError> {
         let (id, path) = (self.served.peers.nodes.own().0, self.directory.path());
+        let has_left = |node: &Node| node.id == id && node.state() == NodeState::Gone;
         let is_gone = async {
             loop {
-                let reports = first.meta().nodes().await.unwrap_or_default().nodes;
-                if reports.iter().flat_map(|report| &report.node).any(|it| it.id == id && it.state() == NodeState::Gone)
-                {
-                    return;
+                match first.meta().nodes().await {
+                    Ok(nodes) if nodes.nodes.iter().flat_map(|report| &report.node).any(has_left) => return,
+                    Ok(_) => {}
+                    Err(error) => tracing::warn!(path = %path.display(), %error, "a volume is still waiting to start"),
                 }
                 tokio::time::sleep(PAUSE).await;
             }

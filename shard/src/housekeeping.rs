@@ -162,9 +162,9 @@ struct Ended {
 async fn sweep_records(replica: &Arc<Replica>, before_ms: u64) -> Result<(), Failure> {
     let at = replica.here()?;
     let ended = ended_before(replica, before_ms)?;
-    if let Some(resolver) = replica.environment.resolver() {
+    if let Some(other_shards) = replica.environment.other_shards() {
         for (name, status) in ended.committed {
-            resolver.finish(TxnId(name.txn), name.primary, status).await;
+            other_shards.finish(TxnId(name.txn), name.primary, status).await;
         }
     }
     if ended.aborted.is_empty() {

@@ -57,5 +57,5 @@ mod write;
 pub use liveness::CoordinatorLiveness;
 pub use locks::LongWait;
 pub use mvcc::{Direction, VersionCursor};
-pub use node::{Environment, Node, NodeStatistics, OpenError, Oracle, TxnResolver};
+pub use node::{Environment, Node, NodeStatistics, OpenError, Oracle, OtherShards};
 pub use replica_gc::Suspect;

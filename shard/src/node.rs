@@ -72,7 +72,7 @@ pub trait Oracle: Send + Sync {
 }
 
 /// Asks other shards' leaders: how a transaction ended, which it ends where its coordinator did not, and who their members are.
-pub trait TxnResolver: Send + Sync {
+pub trait OtherShards: Send + Sync {
     /// Whether this node is a member of a shard's group, or may be one again without being asked, as its leader says.
     fn may_be_member(&self, shard: ShardId) -> Pin<Box<dyn Future<Output = Result<bool, String>> + Send + '_>>;
 
@@ -97,7 +97,7 @@ pub struct Environment {
     /// Source of timestamps.
     pub oracle: Arc<dyn Oracle>,
     /// Set once the transactional client exists.
-    resolver: OnceLock<Arc<dyn TxnResolver>>,
+    other_shards: OnceLock<Arc<dyn OtherShards>>,
     /// Reads that replicas answered without leading.
     pub(crate) follower_reads: AtomicU64,
     /// Set by the server, or else with the first fragment.
@@ -182,13 +182,13 @@ impl Inner {
 }
 
 impl Environment {
-    /// Collects the surroundings; the resolver comes later.
+    /// Collects the surroundings; the way to other shards comes later.
     pub fn new(engine: Arc<dyn Engine>, raft: Arc<RaftHost>, oracle: Arc<dyn Oracle>) -> Self {
         Self {
             engine,
             raft,
             oracle,
-            resolver: OnceLock::new(),
+            other_shards: OnceLock::new(),
             follower_reads: AtomicU64::default(),
             fragment_memory: parking_lot::Mutex::default(),
             births: Arc::default(),
@@ -211,7 +211,7 @@ impl Environment {
         met: Instant,
         above: Timestamp,
     ) -> Result<kv::TxnStatus, Failure> {
-        let Some(resolver) = self.resolver.get() else {
+        let Some(other_shards) = self.other_shards.get() else {
             return Err(Failure::Unreachable("the node is starting".to_owned()));
         };
         let push = self.living.is_gone(TxnId(intent.txn)) || self.age_ms(intent) > RECORDLESS_GRACE_MS;
@@ -220,7 +220,7 @@ impl Environment {
         let above_ts = if find_out { above.0 } else { 0 };
         let query = kv::QueryTxn { txn, primary, push, above_ts, one_phase: false, find_out };
         // Nothing was done for whoever met the intent: they may come again.
-        resolver.query(query).await.map_err(Failure::Unreachable)
+        other_shards.query(query).await.map_err(Failure::Unreachable)
     }
 
     /// The same for somebody who cannot leave it open whether a staged transaction is committed.
@@ -249,8 +249,8 @@ impl Environment {
     }
 
     /// Whom to ask, once the node has started.
-    pub(crate) fn resolver(&self) -> Option<&Arc<dyn TxnResolver>> {
-        self.resolver.get()
+    pub(crate) fn other_shards(&self) -> Option<&Arc<dyn OtherShards>> {
+        self.other_shards.get()
     }
 }
 
@@ -312,8 +312,8 @@ impl Node {
     }
 
     /// Sets whom to ask about transactions, and starts looking after old intents.
-    pub fn set_resolver(&self, resolver: Arc<dyn TxnResolver>) {
-        if self.inner.environment.resolver.set(resolver).is_ok() {
+    pub fn set_other_shards(&self, other_shards: Arc<dyn OtherShards>) {
+        if self.inner.environment.other_shards.set(other_shards).is_ok() {
             tokio::spawn(housekeeping::sweep(Arc::downgrade(&self.inner)));
         }
     }

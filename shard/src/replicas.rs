@@ -71,9 +71,9 @@ impl Node {
         }
         let suspect = self.suspect(id).await.map_err(internal)?;
         let suspect = suspect.ok_or_else(|| in_use(id, "is led by the replica that is to be removed"))?;
-        let resolver = self.inner.environment.resolver();
-        let resolver = resolver.ok_or_else(|| Failure::Unreachable("the node is starting".to_owned()))?;
-        let is_member = resolver.may_be_member(id).await.map_err(Failure::Unreachable)?;
+        let other_shards = self.inner.environment.other_shards();
+        let other_shards = other_shards.ok_or_else(|| Failure::Unreachable("the node is starting".to_owned()))?;
+        let is_member = other_shards.may_be_member(id).await.map_err(Failure::Unreachable)?;
         if is_member || !self.remove_stray(&suspect).await.map_err(internal)? {
             return Err(in_use(id, "may still count on the replica that is to be removed"));
         }

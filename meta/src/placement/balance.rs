@@ -23,6 +23,9 @@ const LEADER_MARGINS: [f64; 3] = [0.05, 0.05, 0.1];
 /// How far a node's number of leaders may be from the mean for the sake of their load: by this part of it, or by one.
 const LEADERS_TOLERANCE: f64 = 0.14;
 
+/// How far a node's bytes may be from the mean for the sake of load and numbers: by this part of it, or by the largest shard.
+const BYTES_TOLERANCE: f64 = 0.1;
+
 /// Means below which differences do not matter: a replica, 16 MiB, a hundred requests per second.
 const MEAN_MIN: Weight = Weight([1.0, (16 << 20) as f64, 100.0]);
 
@@ -92,7 +95,7 @@ fn keeps_preferred(board: &Board<'_>, group: &Group, from: u64, to: u64) -> bool
 
 /// A replica moves where it is farther from the others.
 pub(super) fn spread_out(board: &Board<'_>, group: &Group) -> Option<Action> {
-    if !board.has_localities || group.rests || !board.is_settled(group) {
+    if !board.has_localities || group.in_cooldown || !board.is_settled(group) {
         return None;
     }
     let localities: Vec<&[String]> =
@@ -122,6 +125,22 @@ pub(super) fn prefer_leader(board: &Board<'_>, group: &Group) -> Option<Action> 
     change(board, group, goals.max_by_key(|(goal, keeps_leader)| (board.spread(goal), *keeps_leader))?.0)
 }
 
+/// What moving a replica between two nodes gains: first for bytes beyond the tolerance, then for the imbalance.
+fn replica_gain(board: &Board<'_>, group: &Group, from: Weight, to: Weight) -> (i64, i64) {
+    let (mean, moved) = (board.mean_replicas.0[1], group.bytes as f64);
+    let tolerance = (BYTES_TOLERANCE * mean).max(board.largest_bytes as f64);
+    let lowered =
+        excess_lowered((from.0[1], to.0[1]), moved, mean, tolerance) / (board.largest_bytes as f64).max(1.0).powi(2);
+    // Rounded down: a tiny shard does not move for bytes, and no step towards more excess passes as none.
+    ((lowered * 1e2).floor() as i64, Weight::of_replica(group).gain(from, to, board.mean_replicas, REPLICA_MARGINS))
+}
+
+/// By how much a move between two nodes lowers the sum of their squared distances from the tolerance around the mean.
+fn excess_lowered((from, to): (f64, f64), moved: f64, mean: f64, tolerance: f64) -> f64 {
+    let excess = |value: f64| ((value - mean).abs() - tolerance).max(0.0).powi(2);
+    (excess(from) - excess(from - moved)) + (excess(to) - excess(to + moved))
+}
+
 /// The best exchange of a voter for one of these nodes, if any is worth it.
 fn best_exchange(board: &Board<'_>, group: &Group, targets: impl Iterator<Item = u64>) -> Option<BTreeSet<u64>> {
     let weight = Weight::of_replica(group);
@@ -131,14 +150,15 @@ fn best_exchange(board: &Board<'_>, group: &Group, targets: impl Iterator<Item =
         if group.learners.contains(&to) {
             target += -weight;
         }
-        for &from in &group.voters {
-            let gain = weight.gain(board.replicas(from), target, board.mean_replicas, REPLICA_MARGINS);
+        // A lead that has just made way for a move does not make way for another one.
+        for &from in group.voters.iter().filter(|from| !group.leader_in_cooldown || group.leader != Some(**from)) {
+            let gain = replica_gain(board, group, board.replicas(from), target);
             let rank = Some((gain, Reverse(to), group.leader != Some(from), from));
             let stays_apart = || {
                 let goal = exchanged(&group.voters, from, to);
                 board.are_apart(&goal) && (!board.has_localities || board.spread(&goal) >= board.spread(&group.voters))
             };
-            if gain > 0 && rank > best && stays_apart() && keeps_preferred(board, group, from, to) {
+            if gain > (0, 0) && rank > best && stays_apart() && keeps_preferred(board, group, from, to) {
                 best = rank;
             }
         }
@@ -148,7 +168,7 @@ fn best_exchange(board: &Board<'_>, group: &Group, targets: impl Iterator<Item =
 
 /// A replica moves from a node with much to one with little.
 pub(super) fn level_replicas(board: &Board<'_>, group: &Group) -> Option<Action> {
-    if group.shard == META || !board.view.levels || group.rests || !board.is_settled(group) {
+    if group.shard == META || !board.view.levels || group.in_cooldown || !board.is_settled(group) {
         return None;
     }
     let targets = board.candidates(group).filter(|id| board.has_space(group, *id)).take(TARGETS_TRIED);
@@ -157,7 +177,7 @@ pub(super) fn level_replicas(board: &Board<'_>, group: &Group) -> Option<Action>
 
 /// A move that a crash has interrupted goes on with the learner that it has left, if it is still worth it.
 pub(super) fn resume(board: &Board<'_>, group: &Group) -> Option<Action> {
-    if group.learners.is_empty() || group.rests || group.shard == META || group.voters.len() != group.wanted {
+    if group.learners.is_empty() || group.in_cooldown || group.shard == META || group.voters.len() != group.wanted {
         return None;
     }
     let learners = board.candidates(group).filter(|id| group.learners.contains(id));
@@ -185,8 +205,7 @@ fn is_grown(board: &Board<'_>, id: u64) -> bool {
 /// What moving a leader between two nodes gains: first for numbers of leaders beyond the tolerance, then for the imbalance.
 fn leader_gain(board: &Board<'_>, group: &Group, from: Weight, to: Weight) -> (i64, i64) {
     let mean = board.mean_leaders.0[0];
-    let excess = |count: f64| ((count - mean).abs() - (LEADERS_TOLERANCE * mean).max(1.0)).max(0.0).powi(2);
-    let lowered = excess(from.0[0]) + excess(to.0[0]) - excess(from.0[0] - 1.0) - excess(to.0[0] + 1.0);
+    let lowered = excess_lowered((from.0[0], to.0[0]), 1.0, mean, (LEADERS_TOLERANCE * mean).max(1.0));
     ((lowered * 1e3) as i64, Weight::of_leader(group).gain(from, to, board.mean_leaders, LEADER_MARGINS))
 }
 
@@ -203,7 +222,7 @@ pub(super) fn follow_use(board: &Board<'_>, group: &Group) -> Option<Action> {
 
 /// The lead moves from a node that leads much to one that leads little.
 pub(super) fn level_leaders(board: &Board<'_>, group: &Group) -> Option<Action> {
-    let from = group.leader.filter(|_| group.shard != META && !group.leader_rests)?;
+    let from = group.leader.filter(|_| group.shard != META && !group.leader_in_cooldown)?;
     let fit = others(&group.voters, from).filter(|id| is_grown(board, *id) && board.is_preferred(group, *id));
     let gain = |to: u64| leader_gain(board, group, board.leaders(from), board.leaders(to));
     let (gain, Reverse(to)) = fit.map(|to| (gain(to), Reverse(to))).max()?;

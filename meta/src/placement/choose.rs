@@ -33,6 +33,8 @@ pub(super) struct Board<'a> {
     pub(super) leading_nodes: usize,
     /// The load of all shards.
     pub(super) load: u64,
+    /// The size of the largest one.
+    pub(super) largest_bytes: u64,
 }
 
 impl<'a> Board<'a> {
@@ -60,6 +62,7 @@ impl<'a> Board<'a> {
             has_volumes: view.nodes.values().any(|node| node.volume_of.is_some()),
             leading_nodes,
             load: view.groups.iter().map(|group| group.load).sum(),
+            largest_bytes: view.groups.iter().map(|group| group.bytes).max().unwrap_or(0),
         };
         let growing = view.nodes.iter().filter(|(_, node)| node.may_grow());
         board.targets = growing.map(|(id, _)| (board.burden(*id), *id)).collect();

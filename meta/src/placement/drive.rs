@@ -45,14 +45,14 @@ const GATHERED: usize = 16;
 const STEP_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// How long a shard that an order has touched is neither balanced nor merged.
-const ORDER_REST_MS: u64 = 600_000;
+const ORDER_COOLDOWN_MS: u64 = 600_000;
 
 /// The same for the parts of a split, until their loads are known.
-const SPLIT_REST_MS: u64 = 3000;
+const SPLIT_COOLDOWN_MS: u64 = 3000;
 
 /// The same after a move for balance, and for a leader. A move disturbs the loads that caused it, and must not cause the next.
-const MOVE_REST_MS: u64 = 60_000;
-const LEADER_REST_MS: u64 = 15_000;
+const MOVE_COOLDOWN_MS: u64 = 60_000;
+const LEADER_COOLDOWN_MS: u64 = 15_000;
 
 /// Steps of a forecast, and groups that its rounds look at together.
 const FORECAST_STEPS_MAX: usize = 1000;
@@ -64,11 +64,11 @@ impl Meta {
         tokio::spawn(drive(Arc::downgrade(&self.inner), mover))
     }
 
-    /// The steps that would follow those under way if nothing else changed and no shard rested. Each shard is split or merged
+    /// The steps that would follow those under way if nothing else changed and no shard had a cooldown. Each shard is split or merged
     /// once at most, since what comes of that is not known.
     pub(crate) fn forecast(&self) -> Vec<Job> {
         let (mut view, mut held, mut jobs) = (self.view(), BTreeSet::new(), Vec::new());
-        view.groups.iter_mut().for_each(|group| (group.rests, group.leader_rests) = (false, false));
+        view.groups.iter_mut().for_each(|group| (group.in_cooldown, group.leader_in_cooldown) = (false, false));
         let positions: BTreeMap<u64, usize> =
             view.groups.iter().enumerate().map(|(at, group)| (group.shard, at)).collect();
         let mut actions = self.inner.jobs.lock().actions();
@@ -152,7 +152,7 @@ impl Steps {
             return self.give_up(meta);
         }
         self.failures.retain(|_, (_, until_ms)| *until_ms + RETRY_MAX_MS > now_ms);
-        meta.inner.jobs.lock().end_rests(now_ms);
+        meta.inner.jobs.lock().end_cooldowns(now_ms);
         // A lease that has lapsed for a moment is waited for.
         if !meta.leads() {
             return;
@@ -195,7 +195,7 @@ impl Steps {
         self.quiet = None;
         let (action, job) = match order.kind() {
             Kind::Rebalance => {
-                meta.inner.jobs.lock().end_rests(u64::MAX);
+                meta.inner.jobs.lock().end_cooldowns(u64::MAX);
                 return Ok(0);
             }
             Kind::Cancel => (self.cancel(order.id)?, order.id),
@@ -205,8 +205,8 @@ impl Steps {
                 (action.clone(), self.start(meta, (action, ORDERED), order.token))
             }
         };
-        let until_ms = meta.inner.clock.uptime_ms() + ORDER_REST_MS;
-        action.shards().for_each(|shard| meta.inner.jobs.lock().rest(shard, until_ms));
+        let until_ms = meta.inner.clock.uptime_ms() + ORDER_COOLDOWN_MS;
+        action.shards().for_each(|shard| meta.inner.jobs.lock().start_cooldown(shard, until_ms));
         Ok(job)
     }
 
@@ -300,23 +300,25 @@ impl Steps {
     }
 }
 
-/// Notes what nodes will say themselves only with their next heartbeats, and lets the shards rest.
+/// Notes what nodes will say themselves only with their next heartbeats, and starts cooldowns.
 fn note_done(meta: &Meta, (action, reason): (&Action, Reason), made: &[u64], now_ms: u64) {
     match action {
         Action::MoveLeader { shard, to, .. } => {
             meta.inner.registry.lock().note_leader(*shard, *to);
             // Also where it only makes way for a move of its replica, or it would be moved back first.
             if [UNEVEN_LEADERS, UNEVEN_REPLICAS].contains(&reason) {
-                meta.inner.jobs.lock().rest_leader(*shard, now_ms + LEADER_REST_MS);
+                meta.inner.jobs.lock().start_leader_cooldown(*shard, now_ms + LEADER_COOLDOWN_MS);
             }
         }
         Action::Merge { right, .. } => meta.inner.registry.lock().loads.forget(*right),
         Action::Split { shard, .. } => {
             meta.inner.registry.lock().note_split(*shard, made, now_ms);
-            made.iter().chain([shard]).for_each(|part| meta.inner.jobs.lock().rest(*part, now_ms + SPLIT_REST_MS));
+            made.iter()
+                .chain([shard])
+                .for_each(|part| meta.inner.jobs.lock().start_cooldown(*part, now_ms + SPLIT_COOLDOWN_MS));
         }
         Action::Change { shard, .. } if reason == UNEVEN_REPLICAS => {
-            meta.inner.jobs.lock().rest(*shard, now_ms + MOVE_REST_MS);
+            meta.inner.jobs.lock().start_cooldown(*shard, now_ms + MOVE_COOLDOWN_MS);
         }
         Action::Change { .. } => {}
     }

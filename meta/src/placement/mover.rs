@@ -87,9 +87,9 @@ pub(crate) struct Jobs {
     running: BTreeMap<u64, Entry>,
     ended: BTreeMap<u64, Entry>,
     /// Until when each shard is neither balanced nor merged.
-    rests: BTreeMap<u64, u64>,
+    cooldowns: BTreeMap<u64, u64>,
     /// Until when its lead is not balanced.
-    leader_rests: BTreeMap<u64, u64>,
+    leader_cooldowns: BTreeMap<u64, u64>,
 }
 
 impl Jobs {
@@ -138,27 +138,27 @@ impl Jobs {
         self.actions().into_iter().filter(moves).flat_map(|action| action.shards()).collect()
     }
 
-    pub(super) fn rest(&mut self, shard: u64, until_ms: u64) {
-        let known = self.rests.entry(shard).or_default();
+    pub(super) fn start_cooldown(&mut self, shard: u64, until_ms: u64) {
+        let known = self.cooldowns.entry(shard).or_default();
         *known = until_ms.max(*known);
     }
 
-    pub(super) fn rests(&self, shard: u64, now_ms: u64) -> bool {
-        self.rests.get(&shard).is_some_and(|until_ms| *until_ms > now_ms)
+    pub(super) fn in_cooldown(&self, shard: u64, now_ms: u64) -> bool {
+        self.cooldowns.get(&shard).is_some_and(|until_ms| *until_ms > now_ms)
     }
 
-    pub(super) fn rest_leader(&mut self, shard: u64, until_ms: u64) {
-        self.leader_rests.insert(shard, until_ms);
+    pub(super) fn start_leader_cooldown(&mut self, shard: u64, until_ms: u64) {
+        self.leader_cooldowns.insert(shard, until_ms);
     }
 
-    pub(super) fn leader_rests(&self, shard: u64, now_ms: u64) -> bool {
-        self.leader_rests.get(&shard).is_some_and(|until_ms| *until_ms > now_ms)
+    pub(super) fn leader_in_cooldown(&self, shard: u64, now_ms: u64) -> bool {
+        self.leader_cooldowns.get(&shard).is_some_and(|until_ms| *until_ms > now_ms)
     }
 
-    /// Ends the rests that last until a time at most.
-    pub(super) fn end_rests(&mut self, now_ms: u64) {
-        self.rests.retain(|_, until_ms| *until_ms > now_ms);
-        self.leader_rests.retain(|_, until_ms| *until_ms > now_ms);
+    /// Ends the cooldowns that last until a time at most.
+    pub(super) fn end_cooldowns(&mut self, now_ms: u64) {
+        self.cooldowns.retain(|_, until_ms| *until_ms > now_ms);
+        self.leader_cooldowns.retain(|_, until_ms| *until_ms > now_ms);
     }
 
     /// All of them for display, the oldest first.

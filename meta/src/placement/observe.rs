@@ -38,7 +38,7 @@ const FREE_BYTES_ENOUGH: u64 = 1 << 30;
 const YOUNG_MS: u64 = 10_000;
 /// Nor is one that has missed a sign of life: it may be on its way down or up.
 const SILENCE_MS: u64 = HEARTBEAT_MS + HEARTBEAT_MS / 2;
-/// Time after which placement looks although nothing was reported: shards grow cold, and rests end.
+/// Time after which placement looks although nothing was reported: shards grow cold, and cooldowns end.
 const AGEING_MS: u64 = 5000;
 
 /// What a plan depends on, as far as it is cheap to compare.
@@ -71,8 +71,8 @@ impl Meta {
         };
         let jobs = inner.jobs.lock();
         for group in &mut groups {
-            (group.rests, group.leader_rests) =
-                (jobs.rests(group.shard, now_ms), jobs.leader_rests(group.shard, now_ms));
+            (group.in_cooldown, group.leader_in_cooldown) =
+                (jobs.in_cooldown(group.shard, now_ms), jobs.leader_in_cooldown(group.shard, now_ms));
         }
         let (setting, members) = (state.settings.get(REPLICATION_FACTOR).map(String::as_str), state.members());
         groups.push(Group {
@@ -186,8 +186,8 @@ fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
             is_hot: current.is_some_and(|load| load.hotspot() == Hotspot::Divisible),
             is_cold: current.is_some() && registry.loads.is_cold(range.shard, now_ms),
             joins_previous: range.automatic && previous.is_some_and(|previous| are_alike(previous, range)),
-            rests: false,
-            leader_rests: false,
+            in_cooldown: false,
+            leader_in_cooldown: false,
         }
     };
     state.ranges.iter().map(|range| group(range, previous.replace(&**range))).collect()

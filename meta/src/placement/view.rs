@@ -103,9 +103,9 @@ pub struct Group {
     /// Whether it may be merged into the group before it.
     pub joins_previous: bool,
     /// Whether it is left as it is unless something is wrong with it: an operator has placed it, or it has just moved.
-    pub rests: bool,
+    pub in_cooldown: bool,
     /// Whether its lead has just moved for the sake of balance, and is not moved for that again.
-    pub leader_rests: bool,
+    pub leader_in_cooldown: bool,
 }
 
 /// A cluster at one moment.
@@ -219,7 +219,7 @@ impl Action {
                 group.leader = Some(*to);
                 group.user = group.user.filter(|user| user != to);
             }
-            Self::Split { .. } | Self::Merge { .. } => group.rests = true,
+            Self::Split { .. } | Self::Merge { .. } => group.in_cooldown = true,
         }
     }
 }

@@ -265,3 +265,12 @@ async fn a_node_joins_and_is_heard_of() {
     let node = nodes[1].node.clone().expect("a record");
     assert_eq!((nodes.len(), &node.rpc_addr[..], nodes[1].live), (2, "b:2", true));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_whose_member_ends_still_knows_the_other_members() {
+    let (cluster, network) = cluster().await;
+    network.unreachable.lock().insert(2);
+    let remote = RemoteMeta::new(2, Some(cluster.member(2).clone()), vec![2], network);
+    remote.set_local(None);
+    remote.timestamp().await.expect("another member answers");
+}

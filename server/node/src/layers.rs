@@ -16,7 +16,7 @@ use tokio::{task::AbortHandle, time::Instant};
 use crate::{
     Hub, Peers,
     heartbeat::NodeVitals,
-    local::{ClientResolver, MetaOracle},
+    local::{MetaOracle, ShardsByClient},
     merge_recovery::recover_merges,
     meta_member::MetaMember,
     missing::Missing,
@@ -109,7 +109,7 @@ impl Layers {
         let client = open_client(&requests, &meta, Coordinator::new(NodeId(id), incarnation), peers.is_some()).await?;
         hub.serve_client(client.clone());
         mover.set_client(client.clone());
-        node.set_resolver(Arc::new(ClientResolver(client.clone(), NodeId(id))));
+        node.set_other_shards(Arc::new(ShardsByClient(client.clone(), NodeId(id))));
         let (own, for_others) = (NodeId(id), peers.clone());
         let bereaved =
             OrphanedLocks { node: node.clone(), client: client.clone(), own, incarnation, peers: for_others };

@@ -61,9 +61,9 @@ impl MetaTransport for NobodyElse {
 }
 
 /// Lets the shards of a node ask other shards through the client.
-pub(crate) struct ClientResolver(pub(crate) kv::Client, pub(crate) NodeId);
+pub(crate) struct ShardsByClient(pub(crate) kv::Client, pub(crate) NodeId);
 
-impl shard::TxnResolver for ClientResolver {
+impl shard::OtherShards for ShardsByClient {
     fn may_be_member(&self, shard: ShardId) -> Pin<Box<dyn Future<Output = Result<bool, String>> + Send + '_>> {
         Box::pin(async move {
             let leader = self.0.shard_at_leader(shard).await.map_err(|error| error.to_string())?;

@@ -1,8 +1,15 @@
 //! What must hold once nothing goes wrong any more: every shard has its replicas, they are equal, nothing is left over.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use proto::{kv::Span, meta::RangeDescriptor};
+use meta::placement::META;
+use proto::{
+    kv::{self, Span, request, response},
+    meta::RangeDescriptor,
+};
 use storage::Cf;
 use tokio::time::{Instant, sleep};
 
@@ -15,6 +22,8 @@ const LEFT_MAX: Duration = Duration::from_secs(40);
 const EQUAL_MAX: Duration = Duration::from_secs(60);
 /// Time between looks.
 const LOOK: Duration = Duration::from_millis(500);
+/// Time in which a change of members is in the range map.
+const PUBLISHED: Duration = Duration::from_secs(2);
 /// Tags of versions that are deletions.
 const TOMBSTONES: [u8; 2] = [2, 4];
 
@@ -40,6 +49,39 @@ pub(crate) async fn quiet(cluster: &Cluster) {
         }
         sleep(LOOK).await;
     }
+}
+
+/// A request to delete a replica may come late, from a move that was overtaken. No voter obeys it.
+pub(crate) async fn voters_stay(cluster: &Cluster) {
+    let before = voters(cluster).await;
+    let mut obeyed = BTreeSet::new();
+    for &(shard, id) in before.iter().filter(|(_, id)| !cluster.machine(*id).is_offline()) {
+        let header = Some(kv::Header { shard, ..kv::Header::default() });
+        let delete = kv::Request { header, body: Some(request::Body::DeleteReplica(kv::DeleteReplica {})) };
+        let answer = cluster.network.call((id, 0), id, "delete", move |hub| hub.request(delete)).await;
+        if answer.is_ok_and(|answer| matches!(answer.body, Some(response::Body::Done(_)))) {
+            obeyed.insert((shard, id));
+        }
+    }
+    // A move that was under way has reached the range map by then.
+    sleep(PUBLISHED).await;
+    for (shard, id) in obeyed.intersection(&voters(cluster).await) {
+        cluster.violation(format!("node {id} has deleted its voter of group {shard}"));
+    }
+}
+
+/// The voters of the meta group and of the first shard, as pairs of group and node.
+async fn voters(cluster: &Cluster) -> BTreeSet<(u64, u64)> {
+    let ranges = ranges(cluster).await;
+    let mut voters: BTreeSet<(u64, u64)> =
+        ranges.iter().take(1).flat_map(|range| range.replicas.iter().map(|id| (range.shard, *id))).collect();
+    for layers in cluster.ids().into_iter().filter_map(|id| cluster.machine(id).layers()) {
+        if let Ok(nodes) = layers.meta().nodes().await {
+            voters.extend(nodes.meta_members.into_iter().map(|id| (META, id)));
+            break;
+        }
+    }
+    voters
 }
 
 /// Replicas that are in the middle of a merge, and those of shards that were merged away.

@@ -103,6 +103,7 @@ impl Simulation {
         join_all(clients).await;
         let operations = workloads.check(&cluster).await;
         check::quiet(&cluster).await;
+        check::voters_stay(&cluster).await;
         Report { violations: cluster.violations(), operations, trace: cluster.trace.take() }
     }
 

@@ -110,3 +110,16 @@ async fn a_read_only_shard_refuses_writes_also_after_a_restart() {
     value(&sql, "INSERT INTO t VALUES (13)").await;
     assert_eq!(value(&sql, "SELECT string_agg(id::text, ',' ORDER BY id) FROM t").await, "1,13,15,21,25");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_node_appends_to_a_table_without_a_key_at_a_place_of_its_own() {
+    let cluster = Cluster::start(3);
+    let first = client(&cluster.nodes[0]).await;
+    value(&first, "CREATE TABLE log (line text)").await;
+    for round in ["a", "b"] {
+        for (at, node) in cluster.nodes.iter().enumerate() {
+            value(&client(node).await, &format!("INSERT INTO log VALUES ('{at}{round}')")).await;
+        }
+    }
+    assert_eq!(value(&first, "SELECT string_agg(line, ' ') FROM log").await, "0a 0b 1a 1b 2a 2b");
+}
