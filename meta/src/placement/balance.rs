@@ -46,6 +46,10 @@ impl Weight {
         Self([1.0, 0.0, group.load as f64])
     }
 
+    fn without_load(self) -> Self {
+        Self([self.0[0], self.0[1], 0.0])
+    }
+
     pub(super) fn mean<'w>(weights: impl Iterator<Item = &'w Self>, nodes: usize) -> Self {
         let mut sum = Self::default();
         weights.for_each(|weight| sum += *weight);
@@ -158,7 +162,13 @@ fn best_exchange(board: &Board<'_>, group: &Group, targets: impl Iterator<Item =
                 let goal = exchanged(&group.voters, from, to);
                 board.are_apart(&goal) && (!board.has_localities || board.spread(&goal) >= board.spread(&group.voters))
             };
-            if gain > (0, 0) && rank > best && stays_apart() && keeps_preferred(board, group, from, to) {
+            // Numbers and bytes do not waver, so a move that evens them out need not wait for loads to settle.
+            let is_due = || {
+                !group.replicas_in_cooldown
+                    || weight.without_load().gain(board.replicas(from), target, board.mean_replicas, REPLICA_MARGINS)
+                        > 0
+            };
+            if gain > (0, 0) && rank > best && is_due() && stays_apart() && keeps_preferred(board, group, from, to) {
                 best = rank;
             }
         }

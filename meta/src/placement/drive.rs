@@ -18,7 +18,7 @@ use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 
 use super::{
     Action, Limits, Mover, Progress, Reason, Step, View, emptied,
-    mover::{Outcome, planned},
+    mover::{Cooldown, Outcome, planned},
     observe::Signature,
     orders::{self, ORDERED},
     plan::{UNEVEN_LEADERS, UNEVEN_REPLICAS, plan},
@@ -68,7 +68,9 @@ impl Meta {
     /// once at most, since what comes of that is not known.
     pub(crate) fn forecast(&self) -> Vec<Job> {
         let (mut view, mut held, mut jobs) = (self.view(), BTreeSet::new(), Vec::new());
-        view.groups.iter_mut().for_each(|group| (group.in_cooldown, group.leader_in_cooldown) = (false, false));
+        for group in &mut view.groups {
+            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown] = [false; 3];
+        }
         let positions: BTreeMap<u64, usize> =
             view.groups.iter().enumerate().map(|(at, group)| (group.shard, at)).collect();
         let mut actions = self.inner.jobs.lock().actions();
@@ -206,7 +208,7 @@ impl Steps {
             }
         };
         let until_ms = meta.inner.clock.uptime_ms() + ORDER_COOLDOWN_MS;
-        action.shards().for_each(|shard| meta.inner.jobs.lock().start_cooldown(shard, until_ms));
+        action.shards().for_each(|shard| meta.inner.jobs.lock().start_cooldown(shard, Cooldown::Shard, until_ms));
         Ok(job)
     }
 
@@ -307,18 +309,18 @@ fn note_done(meta: &Meta, (action, reason): (&Action, Reason), made: &[u64], now
             meta.inner.registry.lock().note_leader(*shard, *to);
             // Also where it only makes way for a move of its replica, or it would be moved back first.
             if [UNEVEN_LEADERS, UNEVEN_REPLICAS].contains(&reason) {
-                meta.inner.jobs.lock().start_leader_cooldown(*shard, now_ms + LEADER_COOLDOWN_MS);
+                meta.inner.jobs.lock().start_cooldown(*shard, Cooldown::Leader, now_ms + LEADER_COOLDOWN_MS);
             }
         }
         Action::Merge { right, .. } => meta.inner.registry.lock().loads.forget(*right),
         Action::Split { shard, .. } => {
             meta.inner.registry.lock().note_split(*shard, made, now_ms);
-            made.iter()
-                .chain([shard])
-                .for_each(|part| meta.inner.jobs.lock().start_cooldown(*part, now_ms + SPLIT_COOLDOWN_MS));
+            made.iter().chain([shard]).for_each(|part| {
+                meta.inner.jobs.lock().start_cooldown(*part, Cooldown::Shard, now_ms + SPLIT_COOLDOWN_MS)
+            });
         }
         Action::Change { shard, .. } if reason == UNEVEN_REPLICAS => {
-            meta.inner.jobs.lock().start_cooldown(*shard, now_ms + MOVE_COOLDOWN_MS);
+            meta.inner.jobs.lock().start_cooldown(*shard, Cooldown::Replicas, now_ms + MOVE_COOLDOWN_MS);
         }
         Action::Change { .. } => {}
     }

@@ -80,16 +80,22 @@ struct Entry {
     outcome: Option<Outcome>,
 }
 
+/// What a shard is spared for a while; see the fields of [`super::Group`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Cooldown {
+    Shard,
+    Replicas,
+    Leader,
+}
+
 /// Steps under way and ended ones, by number.
 #[derive(Debug, Default)]
 pub(crate) struct Jobs {
     last_id: u64,
     running: BTreeMap<u64, Entry>,
     ended: BTreeMap<u64, Entry>,
-    /// Until when each shard is neither balanced nor merged.
-    cooldowns: BTreeMap<u64, u64>,
-    /// Until when its lead is not balanced.
-    leader_cooldowns: BTreeMap<u64, u64>,
+    /// Until when each cooldown of a shard lasts.
+    cooldowns: BTreeMap<(u64, Cooldown), u64>,
 }
 
 impl Jobs {
@@ -138,27 +144,18 @@ impl Jobs {
         self.actions().into_iter().filter(moves).flat_map(|action| action.shards()).collect()
     }
 
-    pub(super) fn start_cooldown(&mut self, shard: u64, until_ms: u64) {
-        let known = self.cooldowns.entry(shard).or_default();
+    pub(super) fn start_cooldown(&mut self, shard: u64, kind: Cooldown, until_ms: u64) {
+        let known = self.cooldowns.entry((shard, kind)).or_default();
         *known = until_ms.max(*known);
     }
 
-    pub(super) fn in_cooldown(&self, shard: u64, now_ms: u64) -> bool {
-        self.cooldowns.get(&shard).is_some_and(|until_ms| *until_ms > now_ms)
-    }
-
-    pub(super) fn start_leader_cooldown(&mut self, shard: u64, until_ms: u64) {
-        self.leader_cooldowns.insert(shard, until_ms);
-    }
-
-    pub(super) fn leader_in_cooldown(&self, shard: u64, now_ms: u64) -> bool {
-        self.leader_cooldowns.get(&shard).is_some_and(|until_ms| *until_ms > now_ms)
+    pub(super) fn in_cooldown(&self, shard: u64, kind: Cooldown, now_ms: u64) -> bool {
+        self.cooldowns.get(&(shard, kind)).is_some_and(|until_ms| *until_ms > now_ms)
     }
 
     /// Ends the cooldowns that last until a time at most.
     pub(super) fn end_cooldowns(&mut self, now_ms: u64) {
         self.cooldowns.retain(|_, until_ms| *until_ms > now_ms);
-        self.leader_cooldowns.retain(|_, until_ms| *until_ms > now_ms);
     }
 
     /// All of them for display, the oldest first.

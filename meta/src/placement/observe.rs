@@ -10,6 +10,7 @@ use proto::{
 use super::{
     Group, Liveness, META, Node, Rule, View,
     factor::{REPLICATION_FACTOR, cluster_factor, levels, meta_voters, voters},
+    mover::Cooldown,
     parse_locality,
 };
 use crate::{
@@ -71,8 +72,9 @@ impl Meta {
         };
         let jobs = inner.jobs.lock();
         for group in &mut groups {
-            (group.in_cooldown, group.leader_in_cooldown) =
-                (jobs.in_cooldown(group.shard, now_ms), jobs.leader_in_cooldown(group.shard, now_ms));
+            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown] =
+                [Cooldown::Shard, Cooldown::Replicas, Cooldown::Leader]
+                    .map(|kind| jobs.in_cooldown(group.shard, kind, now_ms));
         }
         let (setting, members) = (state.settings.get(REPLICATION_FACTOR).map(String::as_str), state.members());
         groups.push(Group {
@@ -186,8 +188,7 @@ fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
             is_hot: current.is_some_and(|load| load.hotspot() == Hotspot::Divisible),
             is_cold: current.is_some() && registry.loads.is_cold(range.shard, now_ms),
             joins_previous: range.automatic && previous.is_some_and(|previous| are_alike(previous, range)),
-            in_cooldown: false,
-            leader_in_cooldown: false,
+            ..Group::default()
         }
     };
     state.ranges.iter().map(|range| group(range, previous.replace(&**range))).collect()

@@ -28,10 +28,11 @@ pub(super) fn split_by_load(board: &Board<'_>, group: &Group) -> Option<Action> 
 
 /// Cold neighbours merge if they make half a shard at most. An empty one goes in any case: only the right side pauses for a merge.
 pub(super) fn merge(board: &Board<'_>, left: &Group, right: &Group) -> Option<Action> {
+    let may_merge = |group: &Group| !group.in_cooldown && !group.replicas_in_cooldown;
     let max_bytes = board
         .view
         .max_bytes
-        .filter(|_| right.joins_previous && right.is_cold && !left.in_cooldown && !right.in_cooldown)?;
+        .filter(|_| right.joins_previous && right.is_cold && may_merge(left) && may_merge(right))?;
     let is_small = left.is_cold && left.bytes + right.bytes <= max_bytes / 2;
     let has_empty = right.bytes == 0 || (left.bytes == 0 && left.is_cold && right.bytes <= max_bytes);
     if !(is_small || has_empty) || !board.is_settled(left) || !board.is_settled(right) {

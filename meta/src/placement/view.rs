@@ -102,8 +102,10 @@ pub struct Group {
     pub is_cold: bool,
     /// Whether it may be merged into the group before it.
     pub joins_previous: bool,
-    /// Whether it is left as it is unless something is wrong with it: an operator has placed it, or it has just moved.
+    /// Whether it is left as it is unless something is wrong with it: an operator has placed it, or it has just split.
     pub in_cooldown: bool,
+    /// Whether a replica has just moved for the sake of balance. None moves for load alone, and it is not merged.
+    pub replicas_in_cooldown: bool,
     /// Whether its lead has just moved for the sake of balance, and is not moved for that again.
     pub leader_in_cooldown: bool,
 }

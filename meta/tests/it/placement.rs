@@ -2,7 +2,8 @@
 //!
 //! `node ID [at=REGION/ZONE] [state=…] [live=…] [full=true] [spare_mb=9] [of=NODE]` adds or changes a node or a further volume.
 //! `meta` and `groups FROM-TO` set groups (`voters=1/2/3 leader=1 learners=4 user=2 mb=5 load=100 hot=true cold=true pinned=true
-//! in_cooldown=true leader_in_cooldown=true replicas_in=eu/us leader_in=eu`), `factor N` the replication factor, `max_mb N` the size of shards.
+//! in_cooldown=true replicas_in_cooldown=true leader_in_cooldown=true replicas_in=eu/us leader_in=eu`),
+//! `factor N` the replication factor, `max_mb N` the size of shards.
 //! `plan` shows the next steps; `run` carries steps out until there are none and shows each round, `settle` only the end.
 
 use std::{collections::BTreeSet, error::Error, fmt::Write as _, sync::Arc};
@@ -158,6 +159,7 @@ impl Cluster {
             is_hot: args.lookup_parse("hot")?.unwrap_or(false),
             is_cold: args.lookup_parse("cold")?.unwrap_or(false),
             joins_previous: !args.lookup_parse("pinned")?.unwrap_or(false),
+            replicas_in_cooldown: args.lookup_parse("replicas_in_cooldown")?.unwrap_or(false),
             in_cooldown: args.lookup_parse("in_cooldown")?.unwrap_or(false),
             leader_in_cooldown: args.lookup_parse("leader_in_cooldown")?.unwrap_or(false),
             ..Group::default()
