@@ -8,6 +8,8 @@
 //! 'f' shard u64 BE table u32 BE   schema fence: the oldest layout version still accepted (u64 BE)
 //! 't' primary txn u64 BE          transaction record (`kv::TxnStatus`), in the range of its primary
 //! 'u' key txn u64 BE              lock of a prepared transaction (`kv::KeptLock`), in the range of what is locked
+//! 'v' shard u64 BE                this volume has had a replica of the shard
+//! 'w'                             the shard id above which those marks are complete (u64 BE)
 //! ```
 //! Part of the format: never reuse a letter. Letters below 's' belong to other users of the volume.
 
@@ -44,6 +46,14 @@ pub(crate) fn parse_tombstone(key: &[u8]) -> Option<ShardId> {
     let shard = key.strip_prefix(b"s")?.strip_suffix(b"x")?;
     Some(ShardId(u64::from_be_bytes(*shard.first_chunk::<8>().filter(|_| shard.len() == 8)?)))
 }
+
+/// What stays of a replica for good.
+pub(crate) fn former(shard: ShardId) -> Vec<u8> {
+    shard_key(b'v', shard, &[])
+}
+
+/// The shard id above which every removed replica has left that.
+pub(crate) const FORMER_FLOOR: &[u8] = b"w";
 
 /// Every key of a shard under 's'.
 pub(crate) fn of_shard(shard: ShardId) -> Span {

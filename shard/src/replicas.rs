@@ -110,13 +110,16 @@ impl Node {
         self.bury(shared.shard).await
     }
 
-    /// Forgets the log of a removed replica, then that there was one.
+    /// Forgets the log of a removed replica, then all but that there was one.
     async fn bury(&self, shard: ShardId) -> Result<(), OpenError> {
         self.inner.leave(shard);
         self.inner.environment.neighbours.leave(shard);
         self.inner.environment.raft.remove_group(GroupId(shard.0)).await?;
         let mut batch = Batch::default();
         batch.delete(Cf::Local, local::tombstone(shard));
+        if self.marks_former_replicas()? {
+            batch.put(Cf::Local, local::former(shard), Vec::new());
+        }
         self.write(&batch)
     }
 
@@ -142,7 +145,7 @@ impl Node {
         Ok(())
     }
 
-    fn write(&self, batch: &Batch) -> Result<(), OpenError> {
+    pub(crate) fn write(&self, batch: &Batch) -> Result<(), OpenError> {
         self.inner.environment.engine.write(batch)?;
         Ok(self.inner.environment.engine.flush()?)
     }

@@ -176,8 +176,10 @@ impl Steps {
         if moves > 0 {
             tracing::info!(moves, "placement hands leads over");
         }
+        let mut voters = view.voters_of(&steps.iter().map(|(action, _)| action.shard()).collect());
         for step in steps {
-            self.start(meta, step, 0);
+            let planned_on = voters.remove(&step.0.shard()).unwrap_or_default();
+            self.start(meta, step, planned_on, 0);
         }
         for node in emptied(&view) {
             tracing::info!(node, "a node or volume has no replicas left and is gone");
@@ -202,9 +204,11 @@ impl Steps {
             }
             Kind::Cancel => (self.cancel(order.id)?, order.id),
             Kind::Split | Kind::Merge | Kind::Move => {
-                let action = orders::action(order, &meta.view(), &meta.range_table())?;
+                let view = meta.view();
+                let action = orders::action(order, &view, &meta.range_table())?;
+                let planned_on = view.voters_of(&[action.shard()].into()).into_values().flatten().collect();
                 self.check_idle(&action)?;
-                (action.clone(), self.start(meta, (action, ORDERED), order.token))
+                (action.clone(), self.start(meta, (action, ORDERED), planned_on, order.token))
             }
         };
         let until_ms = meta.inner.clock.uptime_ms() + ORDER_COOLDOWN_MS;
@@ -250,7 +254,7 @@ impl Steps {
         self.full = full;
     }
 
-    fn start(&mut self, meta: &Meta, (action, reason): Step, token: u64) -> u64 {
+    fn start(&mut self, meta: &Meta, (action, reason): Step, planned_on: BTreeSet<u64>, token: u64) -> u64 {
         match &action {
             // There may be thousands of them.
             Action::MoveLeader { .. } => tracing::debug!(%action, reason, "placement"),
@@ -260,7 +264,9 @@ impl Steps {
         let (mover, step) = (Arc::clone(&self.mover), action.clone());
         let task = self.tasks.spawn(async move {
             let hung = |_| Err("it took too long".to_owned());
-            tokio::time::timeout(STEP_DEADLINE, carry_out(&*mover, step, progress)).await.unwrap_or_else(hung)
+            tokio::time::timeout(STEP_DEADLINE, carry_out(&*mover, step, planned_on, progress))
+                .await
+                .unwrap_or_else(hung)
         });
         self.running.insert(task.id(), Running { job, step: (action, reason), task });
         job
@@ -326,9 +332,16 @@ fn note_done(meta: &Meta, (action, reason): (&Action, Reason), made: &[u64], now
     }
 }
 
-async fn carry_out(mover: &dyn Mover, action: Action, progress: Arc<Progress>) -> Result<Vec<u64>, String> {
+async fn carry_out(
+    mover: &dyn Mover,
+    action: Action,
+    planned_on: BTreeSet<u64>,
+    progress: Arc<Progress>,
+) -> Result<Vec<u64>, String> {
     match action {
-        Action::Change { shard, add, remove } => mover.change_replicas(shard, add, remove, progress).await?,
+        Action::Change { shard, add, remove } => {
+            mover.change_replicas(shard, planned_on, add, remove, progress).await?
+        }
         Action::MoveLeader { shard, from, to } => mover.transfer_leader(shard, from, to).await?,
         Action::Split { shard, by } => return mover.split(shard, by).await,
         Action::Merge { shard, right, voters } => mover.merge(shard, right, voters, progress).await?,

@@ -21,10 +21,11 @@ pub trait Mover: Send + Sync + 'static {
     /// Makes voters of the nodes in `add`, which have no voter yet, and nothing of those in `remove`, which are voters or
     /// learners: replicas are created and brought up as learners, then the voters change all at once, and
     /// replicas that are out are deleted. Returns once the range map has the new replicas. After an error the group is as it
-    /// was, but for learners.
+    /// was, but for learners. Fails unless the voters are still `planned_on`: the range map may lag behind the group.
     fn change_replicas(
         &self,
         shard: u64,
+        planned_on: BTreeSet<u64>,
         add: Vec<u64>,
         remove: Vec<u64>,
         progress: Arc<Progress>,

@@ -124,6 +124,12 @@ pub struct View {
 }
 
 impl View {
+    /// The voters of some groups.
+    pub(super) fn voters_of(&self, shards: &BTreeSet<u64>) -> BTreeMap<u64, BTreeSet<u64>> {
+        let groups = self.groups.iter().filter(|group| shards.contains(&group.shard));
+        groups.map(|group| (group.shard, group.voters.clone())).collect()
+    }
+
     /// The node to which a volume belongs.
     pub(super) fn owner(&self, volume: u64) -> u64 {
         self.nodes.get(&volume).and_then(|node| node.volume_of).unwrap_or(volume)

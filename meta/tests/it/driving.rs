@@ -58,10 +58,12 @@ impl Mover for Paper {
     fn change_replicas(
         &self,
         shard: u64,
+        planned_on: BTreeSet<u64>,
         add: Vec<u64>,
         remove: Vec<u64>,
         progress: Arc<Progress>,
     ) -> BoxFuture<'_, Result<(), String>> {
+        assert!(!planned_on.is_empty() && add.iter().all(|node| !planned_on.contains(node)));
         progress.note(1, 2);
         Box::pin(self.change(shard, add, remove))
     }

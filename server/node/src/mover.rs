@@ -51,6 +51,7 @@ impl ClusterMover {
     async fn change_shard(
         &self,
         shard: u64,
+        planned_on: &BTreeSet<u64>,
         add: Vec<u64>,
         remove: Vec<u64>,
         progress: &Progress,
@@ -58,10 +59,12 @@ impl ClusterMover {
         let client = self.client()?;
         let shard = ShardId(shard);
         let leader = client.shard_at_leader(shard).await.map_err(|error| error.to_string())?;
-        let mut voters: BTreeSet<u64> = leader.range.unwrap_or_default().replicas.into_iter().collect();
-        voters.extend(add);
-        voters.retain(|node| !remove.contains(node));
-        place(client, shard, &voters, progress).await.map_err(|error| error.to_string())
+        let voters = goal(leader.range.unwrap_or_default().replicas.into_iter().collect(), planned_on, &add, &remove);
+        if voters.is_err() {
+            // So that the next plan is made on what is true.
+            client.settle_replicas(shard).await.map_err(|error| error.to_string())?;
+        }
+        place(client, shard, &voters?, progress).await.map_err(|error| error.to_string())
     }
 
     async fn merge_shards(
@@ -84,8 +87,9 @@ impl ClusterMover {
     }
 
     /// The meta group's members lie beside its leader's own log: this node leads it.
-    async fn change_meta(&self, add: Vec<u64>, remove: Vec<u64>) -> Result<(), String> {
+    async fn change_meta(&self, planned_on: &BTreeSet<u64>, add: Vec<u64>, remove: Vec<u64>) -> Result<(), String> {
         let group = self.meta_group()?;
+        let voters = goal(group.members().voters, planned_on, &add, &remove)?;
         for node in &add {
             self.ask(*node, request::Body::CreateReplica(wire::CreateReplica { range: None })).await?;
             let members = group.members();
@@ -94,9 +98,6 @@ impl ClusterMover {
             }
         }
         catch_up(&group, &add).await?;
-        let mut voters = group.members().voters;
-        voters.extend(add);
-        voters.retain(|node| !remove.contains(node));
         group.change_voters(voters).await.map_err(|error| error.to_string())?;
         for node in remove {
             if group.members().learners.contains(&node) {
@@ -118,6 +119,19 @@ impl ClusterMover {
             other => Err(format!("node {node} answered {other:?}")),
         }
     }
+}
+
+/// The voters after a change. One that was planned on others is refused: the learner that it removes may vote by now.
+fn goal(
+    voters: BTreeSet<u64>,
+    planned_on: &BTreeSet<u64>,
+    add: &[u64],
+    remove: &[u64],
+) -> Result<BTreeSet<u64>, String> {
+    if voters != *planned_on {
+        return Err("its replicas have changed meanwhile".to_owned());
+    }
+    Ok(voters.into_iter().chain(add.iter().copied()).filter(|node| !remove.contains(node)).collect())
 }
 
 async fn place(client: &kv::Client, shard: ShardId, voters: &BTreeSet<u64>, progress: &Progress) -> kv::Result<()> {
@@ -144,15 +158,16 @@ impl Mover for ClusterMover {
     fn change_replicas(
         &self,
         shard: u64,
+        planned_on: BTreeSet<u64>,
         add: Vec<u64>,
         remove: Vec<u64>,
         progress: Arc<Progress>,
     ) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             if shard == META {
-                self.change_meta(add, remove).await
+                self.change_meta(&planned_on, add, remove).await
             } else {
-                self.change_shard(shard, add, remove, &progress).await
+                self.change_shard(shard, &planned_on, add, remove, &progress).await
             }
         })
     }
@@ -181,5 +196,18 @@ impl Mover for ClusterMover {
         progress: Arc<Progress>,
     ) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move { self.merge_shards(ShardId(left), ShardId(right), &voters, &progress).await })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_learner_that_has_become_a_voter_is_not_removed() {
+        let planned_on = BTreeSet::from([1, 2, 5]);
+        assert_eq!(goal(planned_on.clone(), &planned_on, &[], &[3]), Ok(planned_on.clone()));
+        assert_eq!(goal(planned_on.clone(), &planned_on, &[3], &[1]), Ok([2, 3, 5].into()));
+        assert!(goal([2, 3, 5].into(), &planned_on, &[], &[3]).is_err());
     }
 }

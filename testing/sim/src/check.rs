@@ -7,6 +7,7 @@ use std::{
 
 use meta::placement::META;
 use proto::{
+    ShardId,
     kv::{self, Span, request, response},
     meta::RangeDescriptor,
 };
@@ -48,6 +49,23 @@ pub(crate) async fn quiet(cluster: &Cluster) {
             return found.into_iter().for_each(|difference| cluster.violation(difference));
         }
         sleep(LOOK).await;
+    }
+}
+
+/// The shards that have a replica with a log now, each with its node.
+pub(crate) fn replicas(cluster: &Cluster) -> Vec<(u64, ShardId)> {
+    let running = cluster.ids().into_iter().filter_map(|id| Some((id, cluster.machine(id).layers()?)));
+    let groups =
+        running.flat_map(|(id, layers)| layers.raft().known_groups().into_iter().map(move |group| (id, group.0)));
+    groups.filter(|(_, group)| *group != META).map(|(id, group)| (id, ShardId(group))).collect()
+}
+
+/// No node forgets that it had a replica, whether that has moved away, was merged or is still there.
+pub(crate) fn remembered(cluster: &Cluster, replicas: &[(u64, ShardId)]) {
+    for &(id, shard) in replicas {
+        if cluster.machine(id).layers().is_some_and(|layers| matches!(layers.node().never_had(shard), Ok(true))) {
+            cluster.violation(format!("node {id} has forgotten that it had a replica of {shard}"));
+        }
     }
 }
 

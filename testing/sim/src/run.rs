@@ -93,7 +93,7 @@ impl Simulation {
         if is_redundant {
             cluster.until("every shard has its replicas", || is_replicated(&cluster)).await;
         }
-        let clients = workloads.start();
+        let (replicas, clients) = (check::replicas(&cluster), workloads.start());
         let rounds = self.random.random_range(1..=3);
         join_all(faults::start(&cluster, rounds)).await;
         heal(&cluster, is_redundant).await;
@@ -103,6 +103,7 @@ impl Simulation {
         join_all(clients).await;
         let operations = workloads.check(&cluster).await;
         check::quiet(&cluster).await;
+        check::remembered(&cluster, &replicas);
         check::voters_stay(&cluster).await;
         Report { violations: cluster.violations(), operations, trace: cluster.trace.take() }
     }
