@@ -33,10 +33,10 @@ pub(super) struct Table {
 
 pub(super) const TABLES: [Table; 5] = [
     Table { name: "p", rows: 12, key: "id", indexes: &["a"], sharding: "shards = 8" },
-    Table { name: "q", rows: 20, key: "id", indexes: &["b, a", "s"], sharding: "colocate_with = 'p'" },
+    Table { name: "q", rows: 20, key: "id", indexes: &["b, a", "s", "id DESC, a"], sharding: "colocate_with = 'p'" },
     Table { name: "r", rows: 8, key: "n, id", indexes: &["d DESC"], sharding: "shards = 8" },
     Table { name: "tiny", rows: 2, key: "id", indexes: &[], sharding: "" },
-    Table { name: "big", rows: 150, key: "id", indexes: &["a", "n, s"], sharding: "colocate_with = 'p'" },
+    Table { name: "big", rows: 150, key: "id", indexes: &["a", "n, s", "id, b"], sharding: "colocate_with = 'p'" },
 ];
 
 pub(super) fn literal(dice: &Dice, of: Type) -> String {
