@@ -25,7 +25,7 @@ pub(crate) struct Buffered {
 
 /// A mark to roll back to. Marks are ordered; rolling back to one forgets later ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Savepoint {
+pub(crate) struct Savepoint {
     /// Open savepoints including this one.
     depth: usize,
     /// Length of the undo list when it was opened.

@@ -18,6 +18,7 @@ use crate::{
     as_of::Past,
     lock_spans::Running,
     meta_client::TIMESTAMPS_MAX,
+    releasing::Releasing,
     retry::{Attempts, Stale},
     router::Router,
     sessions::SessionsHost,
@@ -40,6 +41,7 @@ pub(crate) struct Inner {
     pub(crate) snapshots: Snapshots,
     pub(crate) coordinator: Coordinator,
     pub(crate) running: Running,
+    pub(crate) releasing: Releasing,
     pub(crate) past: Past,
     /// Commits being resolved in the background: a bound on how far resolving may fall behind.
     pub(crate) resolving: Arc<tokio::sync::Semaphore>,
@@ -79,6 +81,7 @@ impl Client {
                 snapshots: Snapshots::default(),
                 coordinator,
                 running: Running::default(),
+                releasing: Releasing::default(),
                 past: Past::default(),
                 resolving,
                 notified: Default::default(),

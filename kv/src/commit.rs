@@ -6,7 +6,7 @@
 use ahash::AHashMap;
 use bytes::Bytes;
 use proto::{Timestamp, TxnId, kv};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use crate::{
     Client, Error, Isolation, Result, Route, Txn,
@@ -150,12 +150,16 @@ impl Txn {
     async fn two_phase(&mut self, changes: Changes) -> Result<Timestamp> {
         let permit = self.client.inner.resolving.clone().acquire_owned().await.map_err(|_| Error::Expired)?;
         let task = self.hand_over(changes)?;
-        let (answer, answered) = oneshot::channel();
+        let keys = task.writes.iter().map(|write| &write.key).chain(task.locked.iter().map(|locked| &locked.key));
+        let keys = keys.cloned().collect();
+        let ((answer, answered), (holding, released)) = (oneshot::channel(), watch::channel(()));
         tokio::spawn(async move {
             task.run(answer).await;
-            drop(permit);
+            drop((permit, holding));
         });
-        answered.await.unwrap_or_else(|_| Err(Error::CommitUnknown { reason: "the commit task ended".to_owned() }))
+        let outcome = answered.await;
+        self.client.inner.releasing.add(keys, released);
+        outcome.unwrap_or_else(|_| Err(Error::CommitUnknown { reason: "the commit task ended".to_owned() }))
     }
 
     /// Hands everything that the transaction has done to a task of its own.

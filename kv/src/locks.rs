@@ -2,6 +2,7 @@
 
 use std::{collections::hash_map::Entry, sync::atomic::Ordering};
 
+use ahash::AHashSet;
 use bytes::Bytes;
 use proto::{
     LOCKED_ELSEWHERE, Timestamp,
@@ -51,11 +52,18 @@ pub(crate) struct Grant {
     pub(crate) tenure: u64,
     /// First byte of the newest value when it was granted last; 0 if there was none.
     format: u8,
+    /// The strongest that it was granted in.
+    pub(crate) mode: LockMode,
 }
 
 impl Grant {
     /// Of a key that another key's lock protects.
-    pub(crate) const ELSEWHERE: Self = Self { version: LOCKED_ELSEWHERE, tenure: 0, format: 0 };
+    pub(crate) const ELSEWHERE: Self = Self { version: LOCKED_ELSEWHERE, tenure: 0, format: 0, mode: LockMode::Update };
+
+    /// Of a key without a value that another transaction has passed on.
+    pub(crate) fn inherited(mode: LockMode) -> Self {
+        Self { mode, ..Self::default() }
+    }
 
     /// Whether the key has changed since, if this is its newest version now. None is left of one that was deleted once that
     /// is long ago.
@@ -65,12 +73,51 @@ impl Grant {
 }
 
 impl Txn {
-    /// Locks rows, in order within each shard, and answers their newest values. One answer for each key, in order.
+    /// Locks rows and answers their newest values, one for each key. It never waits for a key while it holds a later one, so
+    /// transactions that lock in the same order do not deadlock.
     pub async fn lock(&mut self, keys: &[Bytes], lock: RowLock) -> Result<Vec<LockedRow>> {
+        self.log_rows(keys, lock.mode);
+        if lock.wait != WaitPolicy::Block {
+            Box::pin(self.client.inner.releasing.wait(Some(keys))).await;
+        }
         let beginning = self.beginning();
-        let (rows, beginning) = tokio::join!(self.lock_rows(keys, lock), beginning);
+        let (rows, beginning) = tokio::join!(self.lock_in_order(keys, lock), beginning);
         self.begin_at(beginning?);
         rows
+    }
+
+    /// One request for each shard would lock out of order. That is harmless as long as none of them waits.
+    async fn lock_in_order(&mut self, keys: &[Bytes], lock: RowLock) -> Result<Vec<LockedRow>> {
+        if lock.wait != WaitPolicy::Block || keys.len() < 3 || self.is_grouped(keys) {
+            return self.lock_rows(keys, lock).await;
+        }
+        let (mut rows, mut left) = (Vec::with_capacity(keys.len()), keys);
+        // A try is undone from the first key that is held, so tries begin small again after each wait.
+        let mut count = keys.len();
+        while !left.is_empty() {
+            let tried = &left[..count.min(left.len())];
+            let prior = self.prior_locks(tried, lock.mode);
+            let found = self.lock_rows(tried, RowLock { wait: WaitPolicy::Skip, ..lock }).await?;
+            let free = found.iter().take_while(|row| row.locked).count();
+            rows.extend(found.into_iter().take(free));
+            (left, count) = (&left[free..], count.saturating_mul(2));
+            if free < tried.len() {
+                let kept: AHashSet<&Bytes> = tried[..free].iter().collect();
+                Box::pin(self.restore_locks(prior.without(|key| kept.contains(key)))).await;
+                rows.extend(self.lock_rows(&left[..1], lock).await?);
+                (left, count) = (&left[1..], 1);
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Whether the keys of each shard follow each other.
+    fn is_grouped(&self, keys: &[Bytes]) -> bool {
+        let map = self.client.ranges();
+        let (mut last, mut passed) = (None, AHashSet::new());
+        keys.iter()
+            .map(|key| map.route(key).shard)
+            .all(|shard| last.replace(shard) == Some(shard) || passed.insert(shard))
     }
 
     async fn lock_rows(&mut self, keys: &[Bytes], lock: RowLock) -> Result<Vec<LockedRow>> {
@@ -87,7 +134,7 @@ impl Txn {
                     match self.client.send(&route, self.id, body).await? {
                         Routed::Done(response::Body::Lock(answer)) if answer.rows.len() == chunk.len() => {
                             for (i, row) in chunk.iter().zip(answer.rows) {
-                                rows[*i] = Some(self.granted(&keys[*i], row, answer.tenure)?);
+                                rows[*i] = Some(self.granted(&keys[*i], row, lock.mode, answer.tenure)?);
                             }
                         }
                         Routed::Done(_) => return Err(unexpected("Lock")),
@@ -141,6 +188,7 @@ impl Txn {
             }
         }
         if !is_shut {
+            spans.iter().for_each(|span| self.log_table(&span.start, true));
             self.shut_tables.extend_from_slice(spans);
         }
         self.lock_spans(spans, TableStep::Shut, wait, timeout_ms).await
@@ -172,6 +220,10 @@ impl Txn {
         timeout_ms: u32,
     ) -> Result<()> {
         let (exclusive, step) = (step.is_some(), step.unwrap_or_default().into());
+        self.log_table(&span.start, exclusive);
+        if wait != WaitPolicy::Block {
+            self.client.inner.releasing.wait(None).await;
+        }
         let mut rest = Some(span);
         let mut attempts = Attempts::default();
         while let Some(span) = rest.take() {
@@ -197,7 +249,7 @@ impl Txn {
 
     /// Records a grant. The version seen at the first grant is the one the commit checks against. Granted again in another
     /// tenure, the lock was lost meanwhile: nobody may have written the key.
-    fn granted(&mut self, key: &Bytes, row: kv::LockedRow, tenure: u64) -> Result<LockedRow> {
+    fn granted(&mut self, key: &Bytes, row: kv::LockedRow, mode: LockMode, tenure: u64) -> Result<LockedRow> {
         if !row.locked {
             return Ok(LockedRow::default());
         }
@@ -206,7 +258,7 @@ impl Txn {
         let format = format_of(&newest.value);
         let was_held = match self.locks.entry(key.clone()) {
             Entry::Vacant(free) => {
-                free.insert(Grant { version: newest.commit_ts, tenure, format });
+                free.insert(Grant { version: newest.commit_ts, tenure, format, mode });
                 false
             }
             Entry::Occupied(held) => {
@@ -214,7 +266,7 @@ impl Txn {
                 if grant.tenure != tenure && grant.is_outdated(newest.commit_ts) {
                     return Err(Error::Conflict { key: key.clone() });
                 }
-                (grant.tenure, grant.format) = (tenure, format);
+                (grant.tenure, grant.format, grant.mode) = (tenure, format, grant.mode.max(mode));
                 true
             }
         };

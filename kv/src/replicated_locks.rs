@@ -35,7 +35,7 @@ impl Txn {
         nodes.dedup();
         for node in nodes {
             let header = kv::Header { txn: self.id.0, ..kv::Header::default() };
-            let release = kv::ReleaseLocks { keys: keys.to_vec(), keep_share, heir: 0 };
+            let release = kv::ReleaseLocks { keys: keys.to_vec(), keep_share, ..kv::ReleaseLocks::default() };
             self.client.exchange(node, header, request::Body::ReleaseLocks(release)).await;
         }
     }
@@ -49,14 +49,14 @@ impl Txn {
             self.holdings.note(&self.client, self.id, route.node);
             let header = kv::Header { txn: from.0, ..kv::Header::default() };
             let keys = positions.into_iter().map(|at| keys[at].clone()).collect();
-            let release = kv::ReleaseLocks { keys, keep_share: false, heir: self.id.0 };
+            let release = kv::ReleaseLocks { keys, heir: self.id.0, ..kv::ReleaseLocks::default() };
             self.client.exchange(route.node, header, request::Body::ReleaseLocks(release)).await;
         }
         if !self.client.holds(self.id, keys, mode).await? {
             return Err(Error::Conflict { key: keys.first().cloned().unwrap_or_default() });
         }
         for key in keys {
-            self.locks.insert(key.clone(), Grant::default());
+            self.locks.insert(key.clone(), Grant::inherited(mode));
             self.guard(key);
         }
         Ok(())

@@ -35,6 +35,13 @@ impl Client {
         self.ask_others(Wish::List(kv::Done {})).await.into_iter().flat_map(|answer| answer.sessions).collect()
     }
 
+    /// The requests that wait for locks at every node that answers, this one included.
+    pub async fn lock_waits(&self) -> Vec<kv::LockWait> {
+        let wish = Wish::Waits(kv::Done {});
+        let (own, others) = tokio::join!(self.ask_sessions(NodeId(self.node()), wish), self.ask_others(wish));
+        own.into_iter().chain(others).flat_map(|answer| answer.waits).collect()
+    }
+
     /// Numbers of other nodes' transactions that run, or did at a time (microseconds since 1970).
     pub async fn other_transactions(&self, time: i64) -> Vec<u64> {
         self.ask_others(Wish::RunningSince(time)).await.into_iter().flat_map(|answer| answer.transactions).collect()

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use proto::{CatalogVersion, Timestamp, TxnId, kv, table_id};
 
 use crate::{
-    Client, Error, Result, Savepoint, SnapshotPin,
+    Client, Error, PriorLocks, Result, SnapshotPin,
     as_of::ReadAt,
     buffer::WriteBuffer,
     intents::{FLUSH_BYTES, Flushed},
@@ -66,6 +66,8 @@ pub struct Txn {
     /// The last answer of [`Self::next_step`].
     steps: u64,
     pub(crate) locks: AHashMap<Bytes, Grant>,
+    /// What was locked how before each request since the oldest open savepoint.
+    pub(crate) lock_log: PriorLocks,
     pub(crate) holdings: LockSpans,
     /// Spans read, for SERIALIZABLE.
     pub(crate) read_spans: Vec<kv::Span>,
@@ -79,6 +81,8 @@ pub struct Txn {
     pub(crate) fences: Vec<kv::Fence>,
     /// Catalog versions known when tables were first locked.
     pub(crate) guards: Vec<kv::Guard>,
+    /// How many of them are older than the newest savepoint, at least.
+    pub(crate) guards_at_savepoint: usize,
     /// Spans of tables that others are kept from.
     pub(crate) shut_tables: Vec<kv::Span>,
     /// The id of another transaction of the session, which stands still while this one waits.
@@ -100,6 +104,7 @@ impl Txn {
             buffer: WriteBuffer::default(),
             steps: 0,
             locks: AHashMap::new(),
+            lock_log: PriorLocks::default(),
             holdings: LockSpans::default(),
             read_spans: Vec::new(),
             flushed: None,
@@ -108,6 +113,7 @@ impl Txn {
             claim: None,
             fences: Vec::new(),
             guards: Vec::new(),
+            guards_at_savepoint: 0,
             shut_tables: Vec::new(),
             beside: Arc::default(),
             finished: false,
@@ -315,22 +321,6 @@ impl Txn {
     /// Storage ids of the tables of which it has locked or written something.
     pub fn locked_tables(&self) -> impl Iterator<Item = u32> + '_ {
         self.guards.iter().map(|guard| guard.table)
-    }
-
-    /// Opens a savepoint.
-    pub fn savepoint(&mut self) -> Savepoint {
-        self.buffer.savepoint()
-    }
-
-    /// Undoes the writes since a savepoint, which stays open. Locks stay until the end of the transaction.
-    pub fn rollback_to(&mut self, savepoint: Savepoint) {
-        self.largest_write = 0;
-        self.buffer.rollback_to(savepoint);
-    }
-
-    /// Closes a savepoint and keeps its writes.
-    pub fn release(&mut self, savepoint: Savepoint) {
-        self.buffer.release(savepoint);
     }
 
     /// A statement begins that may have to be [undone](Self::undo_statement). Unlike a savepoint this keeps nothing in memory

@@ -31,6 +31,9 @@ impl ClusterVersion {
     /// Merges, automatic splits, online resharding, read-only shards, placement rules and events.
     pub const SELF_SHARDING: Self = Self(2);
 
+    /// The extensions fuzzystrmatch, intarray and moddatetime.
+    pub const MORE_EXTENSIONS: Self = Self(2);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

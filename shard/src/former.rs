@@ -30,7 +30,7 @@ impl Node {
     /// removed without a mark.
     pub fn set_former_floor(&self, highest: ShardId) -> Result<(), OpenError> {
         let mut batch = Batch::default();
-        batch.put(Cf::Local, local::FORMER_FLOOR.to_vec(), highest.0.to_be_bytes());
+        batch.put(Cf::Local, local::FORMER_FLOOR, highest.0.to_be_bytes());
         self.write(&batch)
     }
 

@@ -4,11 +4,13 @@ use std::future::Future;
 
 use proto::{
     Timestamp, TxnId,
+    kv::ask_sessions::Wish,
     kv::{self, command, request::Body, response},
 };
 
 use crate::{
     checksum, housekeeping, large,
+    locks::Mode,
     node::Node,
     replica::{Failure, Replica},
 };
@@ -46,6 +48,7 @@ impl Node {
             Body::ChangeRange(change) => return Box::pin(self.change_range(&header, change)).await,
             Body::Flush(flush) => return Box::pin(self.flush(header.shard, flush)).await,
             Body::Hear(_) => return Ok(done()),
+            Body::AskSessions(kv::AskSessions { wish: Some(Wish::Waits(_)) }) => return Ok(self.shown_waits()),
             _ => {}
         }
         let replica = self.replica(header.shard).ok_or(Failure::UnknownShard(kv::Done {}))?;
@@ -95,6 +98,10 @@ impl Node {
         }
     }
 
+    fn shown_waits(&self) -> response::Body {
+        response::Body::Sessions(kv::Sessions { waits: self.inner.locks.shown_waits(), ..kv::Sessions::default() })
+    }
+
     fn release(&self, txn: TxnId, release: &kv::ReleaseLocks) {
         if release.heir != 0 {
             return self.inner.locks.bequeath(txn, TxnId(release.heir), &release.keys);
@@ -102,7 +109,10 @@ impl Node {
         match (&release.keys[..], release.keep_share) {
             ([], _) => self.inner.locks.release_all(txn),
             (keys, false) => self.inner.locks.release(txn, keys),
-            (keys, true) => self.inner.locks.weaken(txn, keys),
+            (keys, true) => {
+                let mode = release.keep_mode.and_then(Mode::from_code).unwrap_or(Mode::Share);
+                self.inner.locks.weaken(txn, keys, mode);
+            }
         }
     }
 }

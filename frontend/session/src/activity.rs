@@ -55,8 +55,8 @@ pub(crate) struct Present {
     pub(crate) transaction_began: Option<i64>,
     /// In a block that failed.
     pub(crate) failed: bool,
-    /// What the open transaction has locked as a whole, and how `pg_locks` names that.
-    relations: Vec<(Oid, &'static str)>,
+    /// What the open transaction has locked as a whole, how `pg_locks` names that, and how many savepoints there had been.
+    relations: Vec<(Oid, &'static str, u64)>,
 }
 
 impl Sessions {
@@ -102,18 +102,23 @@ impl Entered {
         if !failed {
             present.transaction_began = transaction_began;
         }
-        if failed || transaction_began.is_none() {
+        if transaction_began.is_none() {
             present.relations.clear();
         }
         present.failed = failed;
     }
 
     /// The open transaction has locked a relation.
-    pub(crate) fn lock(&self, relation: Oid, mode: &'static str) {
+    pub(crate) fn lock(&self, relation: Oid, mode: &'static str, savepoints_seen: u64) {
         let relations = &mut self.activity.present.lock().relations;
-        if !relations.contains(&(relation, mode)) {
-            relations.push((relation, mode));
+        if !relations.iter().rev().any(|(known, how, _)| (*known, *how) == (relation, mode)) {
+            relations.push((relation, mode, savepoints_seen));
         }
+    }
+
+    /// It has gone back to the savepoint with this number.
+    pub(crate) fn unlock_since(&self, savepoint: u64) {
+        self.activity.present.lock().relations.retain(|(.., seen)| *seen < savepoint);
     }
 }
 
@@ -192,9 +197,12 @@ impl Activity {
             let AdvisoryLock { key, pair, shared } = lock;
             proto::kv::AdvisoryLock { key, pair, shared, granted }
         };
-        let relation = |(relation, mode): &(Oid, &str)| RelationLock { relation: relation.0, mode: (*mode).to_owned() };
+        let relation =
+            |(relation, mode, _): &(Oid, &str, u64)| RelationLock { relation: relation.0, mode: (*mode).to_owned() };
         let shown = host.as_ref().map_or_else(Vec::new, |host| host.advisory.shown());
         SessionReport {
+            txns: host.as_ref().map_or_else(Vec::new, |host| host.advisory.txns(self.state(&present) != "idle")),
+            wait: None,
             pid: self.pid,
             database: self.database.0,
             role: self.role.0,

@@ -1,10 +1,12 @@
 //! Sessions of all nodes: `pg_stat_activity` and `pg_locks` show them, and a process id reaches them from any node. Likewise
 //! what statements have cost anywhere, and how relations were used.
 
+use std::collections::HashMap;
+
 use catalog::temporary::SESSION_BITS;
 use proto::kv::{
-    AskSessions, ForgetStatements, RelationReport, SessionReport, Sessions, SignalSession, StatementReports,
-    ask_sessions::Wish,
+    AskSessions, ForgetStatements, LockWait, RelationReport, SessionReport, SessionWait, Sessions, SignalSession,
+    StatementReports, ask_sessions::Wish,
 };
 use types::Oid;
 
@@ -43,7 +45,8 @@ impl Engine {
                 };
                 Sessions { found: self.signal_own(pid, signal), ..Sessions::default() }
             }
-            None => Sessions::default(),
+            // The shards answer for their waits.
+            Some(Wish::Waits(_)) | None => Sessions::default(),
         }
     }
 
@@ -64,6 +67,22 @@ impl Engine {
         let mut sessions = self.own_sessions();
         sessions.extend(self.client().other_sessions().await);
         sessions.sort_by_key(|session| session.pid);
+        sessions
+    }
+
+    /// The same with what they wait for.
+    pub(crate) async fn sessions_with_waits(&self) -> Vec<SessionReport> {
+        // Waits first: a session that was found waiting has entered its transaction before.
+        let waits = self.client().lock_waits().await;
+        let mut sessions = self.all_sessions().await;
+        let places: HashMap<u64, usize> =
+            (0..).zip(&sessions).flat_map(|(at, session)| session.txns.iter().map(move |txn| (*txn, at))).collect();
+        for LockWait { waiter, blockers, for_table } in waits {
+            let Some(at) = places.get(&waiter) else { continue };
+            let pid_of = |txn: &u64| places.get(txn).map_or(0, |at| sessions[*at].pid);
+            let blockers = blockers.iter().map(pid_of).collect();
+            sessions[*at].wait = Some(SessionWait { for_table, blockers });
+        }
         sessions
     }
 

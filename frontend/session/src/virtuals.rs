@@ -57,7 +57,7 @@ impl VirtualTables for Virtuals {
             let settings = if name == "pg_settings" { self.all_settings().await? } else { Vec::new() };
             let positions = if name == "pg_sequences" { self.positions().await? } else { HashMap::new() };
             let is_about_sessions = schema == "pg_catalog" && pg_catalog::OF_SESSIONS.contains(&name);
-            let sessions = if is_about_sessions { self.engine.all_sessions().await } else { Vec::new() };
+            let sessions = if is_about_sessions { self.engine.sessions_with_waits().await } else { Vec::new() };
             let is_about_statements = schema == "pg_catalog" && name.starts_with(pg_catalog::OF_STATEMENTS);
             let statements = if is_about_statements { self.engine.all_statements().await } else { Vec::new() };
             let is_about_use = schema == "pg_catalog" && pg_catalog::OF_RELATIONS.contains(&name);

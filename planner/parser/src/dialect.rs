@@ -11,6 +11,7 @@
 use std::{
     any::TypeId,
     cell::Cell,
+    collections::HashSet,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
 };
 
@@ -19,7 +20,7 @@ use sqlparser::{
     dialect::{Dialect, PostgreSqlDialect, Precedence},
     keywords::Keyword,
     parser::{Parser, ParserError},
-    tokenizer::Token,
+    tokenizer::{Location, Token, TokenWithSpan},
 };
 
 /// Expressions and queries that the parser may begin besides [`BEGINNINGS_PER_TOKEN`].
@@ -31,15 +32,18 @@ const BEGINNINGS_PER_TOKEN: usize = 12;
 #[derive(Debug)]
 pub(crate) struct Bounded {
     left: Cell<usize>,
+    /// Where COLLATE is an operator, and no option of a column.
+    collates: HashSet<Location>,
 }
 
 /// The budget is used up.
 struct Exhausted;
 
 impl Bounded {
-    /// The dialect for a statement of so many tokens.
-    pub(crate) fn new(tokens: usize) -> Self {
-        Self { left: Cell::new(BEGINNINGS + tokens.saturating_mul(BEGINNINGS_PER_TOKEN)) }
+    /// The dialect for these tokens.
+    pub(crate) fn new(tokens: &[TokenWithSpan]) -> Self {
+        let left = Cell::new(BEGINNINGS + tokens.len().saturating_mul(BEGINNINGS_PER_TOKEN));
+        Self { left, collates: collate_operators(tokens) }
     }
 
     /// Counts a beginning; false when there were too many.
@@ -48,6 +52,25 @@ impl Bounded {
         self.left.set(left.unwrap_or(0));
         left.is_some()
     }
+}
+
+/// The places of COLLATE in deeper brackets than those that columns are defined in.
+fn collate_operators(tokens: &[TokenWithSpan]) -> HashSet<Location> {
+    let mut depth: isize = match tokens.first() {
+        Some(first) if is_word(&first.token, "create") => -1,
+        // ALTER COLUMN defines none.
+        Some(first) if is_word(&first.token, "alter") => 1,
+        _ => 0,
+    };
+    let nested = tokens.iter().filter(|token| {
+        match token.token {
+            Token::LParen | Token::LBracket => depth += 1,
+            Token::RParen | Token::RBracket => depth -= 1,
+            _ => {}
+        }
+        depth > 0 && is_word(&token.token, "collate")
+    });
+    nested.map(|token| token.span.start).collect()
 }
 
 /// Runs a parser with this dialect.
@@ -188,6 +211,9 @@ impl Dialect for Bounded {
         if is_word(&parser.peek_token_ref().token, "isnull") {
             return Some(Ok(self.prec_value(Precedence::Is)));
         }
+        if self.collates.contains(&parser.peek_token_ref().span.start) {
+            return Some(Ok(self.prec_value(Precedence::AtTz) + 1));
+        }
         POSTGRESQL.get_next_precedence(parser)
     }
 
@@ -197,6 +223,11 @@ impl Dialect for Bounded {
         if is_word(&token.token, "isnull") {
             parser.advance_token();
             return Some(Ok(Expr::IsNull(Box::new(left.clone()))));
+        }
+        if self.collates.contains(&token.span.start) {
+            parser.advance_token();
+            let collation = parser.parse_object_name(false);
+            return Some(collation.map(|collation| Expr::Collate { expr: Box::new(left.clone()), collation }));
         }
         if is_comparison(&token.token) && matches!(left, Expr::BinaryOp { op, .. } if compares(op)) {
             return Some(parser.expected_ref("an operand that is no comparison", token));

@@ -192,10 +192,10 @@ fn with_parser<T>(
     if written.iter().filter(|token| chains(&token.token)).count() > CHAIN_MAX {
         return Err(too_deep());
     }
-    let tokens = forms::rewrite(spelling::rewrite(written));
+    let tokens = forms::rewrite(spelling::rewrite(&utility::identity::with_options_noted(written, positions)?));
     recursive::set_minimum_stack_size(STACK_AHEAD);
     recursive::set_stack_allocation_size(STACK_MORE);
-    let dialect = Bounded::new(tokens.len());
+    let dialect = Bounded::new(&tokens);
     let mut parser = Parser::new(&dialect).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(tokens);
     let tree = bounded(|| read(&mut parser)).map_err(|error| error::of_parser(&error, written, positions))?;
     let next = parser.peek_token();

@@ -4,7 +4,10 @@
 //! traits and does not know where it lies.
 
 use plan::FrameExclusion;
+use proto::SqlResult;
 use sqlparser::ast::{Expr, Ident, Subscript, TableAlias};
+
+use crate::RawSequenceOptions;
 
 /// SEARCH of a recursive WITH query.
 pub struct Search<'t> {
@@ -89,4 +92,10 @@ pub trait PgNamePart {
 pub trait PgUsing {
     /// Columns of USING and the alias of the joined columns.
     fn using_columns(&self) -> (Vec<&Ident>, Option<&Ident>);
+}
+
+/// PostgreSQL's syntax in the brackets behind AS IDENTITY.
+pub trait PgIdentity {
+    /// The options of the column's sequence.
+    fn identity_options(&self) -> SqlResult<RawSequenceOptions>;
 }

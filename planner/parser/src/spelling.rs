@@ -2,15 +2,13 @@
 //!
 //! Works on a statement's tokens, which keep their places, so that errors point at what was written.
 
+use functions::KeywordClass;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
-
-use crate::grammar::TYPES;
 
 /// The tokens in spellings that `sqlparser` reads.
 pub(crate) fn rewrite(tokens: &[TokenWithSpan]) -> Vec<TokenWithSpan> {
     let kept = tokens.iter().enumerate().filter(|(at, _)| !in_trim(tokens, *at));
     let mut out: Vec<TokenWithSpan> = kept.map(|(_, token)| token.clone()).collect();
-    order_identity_options(&mut out);
     bracket_arrays(&mut out);
     out
 }
@@ -18,7 +16,7 @@ pub(crate) fn rewrite(tokens: &[TokenWithSpan]) -> Vec<TokenWithSpan> {
 /// `integer ARRAY[4]` and `integer ARRAY` as `integer[4]` and `integer[]`.
 fn bracket_arrays(tokens: &mut Vec<TokenWithSpan>) {
     for at in (1..tokens.len()).rev() {
-        if !follows_any(Some(&tokens[at]), &["array"]) || !follows_any(Some(&tokens[at - 1]), &TYPES) {
+        if !follows_any(Some(&tokens[at]), &["array"]) || !ends_with_type(&tokens[..at]) {
             continue;
         }
         let is_sized = tokens.get(at + 1).is_some_and(|next| next.token == Token::LBracket);
@@ -28,35 +26,19 @@ fn bracket_arrays(tokens: &mut Vec<TokenWithSpan>) {
     }
 }
 
-/// Options of an identity column in the one order that `sqlparser` takes.
-fn order_identity_options(tokens: &mut [TokenWithSpan]) {
-    for at in 2..tokens.len() {
-        let opens = tokens[at].token == Token::LParen
-            && follows_any(Some(&tokens[at - 1]), &["identity"])
-            && follows_any(Some(&tokens[at - 2]), &["as"]);
-        let Some(length) = tokens[at..].iter().position(|token| token.token == Token::RParen) else { continue };
-        if opens {
-            let inside = &mut tokens[at + 1..at + length];
-            let mut options: Vec<Vec<TokenWithSpan>> = Vec::new();
-            for token in inside.iter() {
-                let negated = options.last().is_some_and(|option| option.len() == 1 && rank(&option[0]) == Some(0));
-                match options.last_mut() {
-                    Some(option) if rank(token).is_none() || negated => option.push(token.clone()),
-                    _ => options.push(vec![token.clone()]),
-                }
-            }
-            // NO takes the place of what it negates.
-            options.sort_by_key(|option| option.iter().filter_map(rank).max());
-            inside.clone_from_slice(&options.concat());
+/// Whether the last token can end a type. Before the constructor ARRAY stands an operator or a keyword that begins an operand.
+fn ends_with_type(tokens: &[TokenWithSpan]) -> bool {
+    let is_reserved = |word: &Word| {
+        let class = functions::keywords().find(|known| is(word, known.word)).map(|known| known.class);
+        matches!(class, Some(KeywordClass::Reserved | KeywordClass::FunctionName))
+    };
+    match tokens {
+        [.., modifier, last] if last.token == Token::RParen => matches!(modifier.token, Token::Number(..)),
+        [.., TokenWithSpan { token: Token::Word(word), .. }] => {
+            word.quote_style.is_some() || !(is_reserved(word) || is(word, "between") || is(word, "symmetric"))
         }
+        _ => false,
     }
-}
-
-/// Place of the identity option that a word begins; 0 is NO.
-fn rank(token: &TokenWithSpan) -> Option<usize> {
-    const ORDER: [&str; 7] = ["no", "increment", "minvalue", "maxvalue", "start", "cache", "cycle"];
-    let word = word(token)?;
-    ORDER.iter().position(|name| is(word, name))
 }
 
 /// FROM right behind LEADING, TRAILING or BOTH, which begin TRIM.

@@ -91,7 +91,9 @@ impl Hub {
                 Some(request::Body::FindEnded(find)) => {
                     layers.client.get().map_or_else(|| failed(starting()), |client| ended(client, find))
                 }
-                Some(request::Body::AskSessions(ask)) => {
+                Some(request::Body::AskSessions(ask))
+                    if !matches!(ask.wish, Some(kv::ask_sessions::Wish::Waits(_))) =>
+                {
                     layers.client.get().map_or_else(|| failed(starting()), |client| sessions(client, ask))
                 }
                 _ => node.execute(request).await,

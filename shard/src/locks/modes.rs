@@ -57,7 +57,7 @@ impl Mode {
         self as u32
     }
 
-    pub(super) fn from_code(code: u32) -> Option<Self> {
+    pub(crate) fn from_code(code: u32) -> Option<Self> {
         Self::CODES.get(code as usize).copied()
     }
 }
@@ -81,6 +81,7 @@ mod tests {
     fn a_mode_survives_its_code() {
         assert!(Mode::CODES.into_iter().all(|mode| Mode::from_code(mode.code()) == Some(mode)));
         assert_eq!(Mode::from_code(7), None);
+        assert_eq!(Mode::from_code(proto::TABLE_SHARED), Some(Mode::TableShared));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::{
 use ahash::AHashSet;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use proto::{TxnId, is_in_table, table_part};
+use proto::{TxnId, is_in_table, kv::LockWait, table_part};
 use storage::Span;
 use tokio::{sync::oneshot, time::Instant};
 
@@ -148,6 +148,18 @@ impl LockTable {
         waits
     }
 
+    /// The requests that wait now, for `pg_locks` and `pg_blocking_pids`.
+    pub(crate) fn shown_waits(&self) -> Vec<LockWait> {
+        let state = self.state.lock();
+        let queued = state.waiting.iter().map(|(txn, place)| (*txn, !is_in_table(&place.key)));
+        let behind = state.behind_intents.keys().map(|txn| (*txn, false));
+        let shown = |(txn, for_table): (TxnId, bool)| {
+            let blockers = state.blockers(txn).into_iter().map(|blocker| blocker.0).collect();
+            LockWait { waiter: txn.0, blockers, for_table }
+        };
+        queued.chain(behind).map(shown).collect()
+    }
+
     /// Ends a wait that closes a cycle of waits over several nodes, if it lasts still.
     pub(crate) fn end_wait(&self, id: u64, txn: TxnId, cycle: Vec<TxnId>) {
         let mut state = self.state.lock();
@@ -183,11 +195,11 @@ impl LockTable {
         }
     }
 
-    /// Leaves a transaction a share of keys that it has locked more strongly.
-    pub(crate) fn weaken(&self, txn: TxnId, keys: &[Bytes]) {
+    /// Leaves a transaction no more than `mode` on keys that it has locked.
+    pub(crate) fn weaken(&self, txn: TxnId, keys: &[Bytes], mode: Mode) {
         let mut state = self.state.lock();
         for key in keys {
-            state.weaken(txn, key, Mode::Share);
+            state.weaken(txn, key, mode);
         }
     }
 

@@ -206,7 +206,7 @@ mod tests {
     async fn a_weakened_lock_lets_sharers_in_and_writers_wait() {
         let table = LockTable::default();
         table.lock(TxnId(1), &key("a"), Mode::Update, BLOCK).await.expect("free");
-        table.weaken(TxnId(1), &[key("a"), key("b")]);
+        table.weaken(TxnId(1), &[key("a"), key("b")], Mode::Share);
         assert!(!table.holds(TxnId(1), b"a", Mode::Update) && table.holds(TxnId(1), b"a", Mode::Share));
         table.lock(TxnId(2), &key("a"), Mode::Share, NOWAIT).await.expect("shared");
         assert_eq!(table.lock(TxnId(3), &key("a"), Mode::Update, NOWAIT).await, Err(Refusal::Busy));

@@ -248,6 +248,13 @@ pub enum TriggerEnabled {
     Always,
 }
 
+impl TriggerEnabled {
+    /// Whether the trigger or rule fires in a session whose `session_replication_role` is replica, or is not.
+    pub fn fires(self, is_replica: bool) -> bool {
+        self == Self::Always || self == if is_replica { Self::Replica } else { Self::Origin }
+    }
+}
+
 /// A trigger.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TriggerDescriptor {

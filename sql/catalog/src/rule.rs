@@ -32,11 +32,6 @@ pub struct RuleDescriptor {
 }
 
 impl RuleDescriptor {
-    /// Whether it applies at all.
-    pub fn is_active(&self) -> bool {
-        matches!(self.enabled, TriggerEnabled::Origin | TriggerEnabled::Always)
-    }
-
     /// Whether nothing is left of the change itself.
     pub fn replaces(&self) -> bool {
         self.instead && self.condition.is_none()

@@ -105,10 +105,12 @@ impl Draft {
     /// Whether a part goes with the whole that is dropped anyway.
     fn within(&self, target: Target, all: &[Target]) -> bool {
         match target {
-            Target::Index(table, _)
-            | Target::Constraint(table, _)
-            | Target::Default(table, _)
-            | Target::Policy(table, _) => all.contains(&Target::Table(table)),
+            Target::Default(table, column) => {
+                all.contains(&Target::Table(table)) || all.contains(&Target::Column(table, column))
+            }
+            Target::Index(table, _) | Target::Constraint(table, _) | Target::Policy(table, _) => {
+                all.contains(&Target::Table(table))
+            }
             Target::Column(table, _) => all.contains(&Target::Table(table)),
             Target::Attribute(of, _) | Target::DomainCheck(of, _) => all.contains(&Target::Type(of)),
             Target::Trigger(relation, _) | Target::Rule(relation, _) => {

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use catalog::{
-    Descriptor, ExtensionDescriptor, IndexColumn, IndexDescriptor, TableDescriptor, TypeDescriptor, TypeKind,
+    Descriptor, ExtensionDescriptor, IndexColumn, IndexDescriptor, RoutineDescriptor, TableDescriptor, TypeDescriptor,
+    TypeKind,
     rights::{DefaultScope, Privileges},
 };
-use functions::{Extension, builtin, extension_named};
+use functions::{Extension, MODDATETIME, builtin, extension_named};
 use plan::ExtensionChange;
-use proto::{SqlError, SqlResult, SqlState};
+use proto::{ClusterVersion, SqlError, SqlResult, SqlState};
 use types::{
     Oid,
     textsearch::{DictionaryDescriptor, Template},
@@ -19,6 +20,7 @@ use crate::{
     Changes,
     depend::{Dependent, Target, normal, owned},
     names,
+    trigger_functions::moddatetime,
     who::refused,
 };
 
@@ -27,6 +29,9 @@ pub(crate) const EXTENSIONS: Oid = Oid(3079);
 
 /// The one that brings a dictionary.
 const UNACCENT: &str = "unaccent";
+
+/// Those that a node of the first release does not know.
+const SINCE_VERSION_2: [&str; 3] = ["fuzzystrmatch", "intarray", MODDATETIME];
 
 /// The one that is there from the start.
 const PLPGSQL: &str = "plpgsql";
@@ -59,6 +64,9 @@ impl Changes<'_> {
                 .with_hint("Functions of common extensions may be built in: see the documentation."));
         };
         check_version(found, version)?;
+        if SINCE_VERSION_2.contains(&name) {
+            self.store.client().require_version(ClusterVersion::MORE_EXTENSIONS, &format!("the extension {name}"))?;
+        }
         let schema = match schema.or(self.draft.actor.search_path.first().map(String::as_str)) {
             Some(schema) => self.draft.permanent_schema(schema, name)?.oid,
             None => {
@@ -81,7 +89,20 @@ impl Changes<'_> {
             (dictionary.oid, dictionary.owner) = (self.new_oid().await?, self.draft.actor.role);
             self.change_schema(schema, |schema| schema.text_search.dictionaries.push(dictionary))?;
         }
+        if name == MODDATETIME {
+            let function = moddatetime(self.new_oid().await?, schema, self.draft.actor.role);
+            self.put_new_member(function)?;
+        }
         self.put_comment(EXTENSIONS, oid, 0, Some(found.comment)).await
+    }
+
+    /// Adds an extension's function to a schema that must not have one like it.
+    fn put_new_member(&mut self, function: RoutineDescriptor) -> SqlResult<()> {
+        if self.draft.function_of(function.schema, &function.name).is_some() {
+            let message = format!("function \"{}\" already exists with same argument types", function.name);
+            return Err(SqlError::new(SqlState::DuplicateFunction, message));
+        }
+        self.put(Descriptor::Routine(Arc::new(function)))
     }
 
     /// There is one version of each.
@@ -107,6 +128,9 @@ impl Changes<'_> {
                 let moved = TypeDescriptor { schema: to, ..TypeDescriptor::clone(known) };
                 self.put(Descriptor::Type(Arc::new(moved)))?;
             }
+        }
+        if let Some(function) = self.draft.function_of(from, name) {
+            self.put_new_member(RoutineDescriptor { schema: to, ..RoutineDescriptor::clone(&function) })?;
         }
         let dictionary = self.draft.dictionary_of(from, name);
         if let Some(dictionary) = dictionary.cloned() {
@@ -156,6 +180,12 @@ impl Draft {
         Ok((schema, found.clone()))
     }
 
+    /// The trigger function that an extension has brought.
+    fn function_of(&self, schema: Oid, extension: &str) -> Option<Arc<RoutineDescriptor>> {
+        let mut named = self.catalog.routines_named(extension).filter(|_| extension == MODDATETIME);
+        named.find(|routine| routine.schema == schema && routine.has_inputs(&[])).cloned()
+    }
+
     /// The dictionary that an extension has brought.
     fn dictionary_of(&self, schema: Oid, extension: &str) -> Option<&DictionaryDescriptor> {
         let Some(Descriptor::Schema(schema)) = self.catalog.get(schema).filter(|_| extension == UNACCENT) else {
@@ -191,6 +221,7 @@ impl Draft {
         let mut found: Vec<Dependent> = types.map(|(_, oid)| owned(Target::Type(*oid))).collect();
         let dictionary = self.dictionary_of(schema, known.name);
         found.extend(dictionary.map(|dictionary| owned(Target::SearchObject(schema, dictionary.oid))));
+        found.extend(self.function_of(schema, known.name).map(|function| owned(Target::Routine(function.oid))));
         let views = self.stored_queries().filter(|view| known.is_called_in(&view.query));
         found.extend(views.map(|view| normal(self.target_of_view(view.oid))));
         for table in self.tables() {

@@ -19,11 +19,30 @@ const FUNCTIONS: [(u32, &str, &str); 3] = [
 pub(crate) fn system_trigger_function(name: &str) -> Option<RoutineDescriptor> {
     let (oid, name, text) = FUNCTIONS.into_iter().find(|(_, known, _)| *known == name)?;
     let body = if text.starts_with("BEGIN") { text.to_owned() } else { search_body(text) };
-    Some(RoutineDescriptor {
-        oid: Oid(oid),
-        schema: PG_CATALOG,
+    Some(trigger_function((Oid(oid), PG_CATALOG, name), BOOTSTRAP_ROLE, body))
+}
+
+/// The function of the extension moddatetime: sets the column that its argument names to the transaction's time.
+pub(crate) fn moddatetime(oid: Oid, schema: Oid, owner: Oid) -> RoutineDescriptor {
+    let body = "BEGIN
+  IF (TG_WHEN, TG_OP, TG_LEVEL, TG_NARGS) <> ('BEFORE', 'UPDATE', 'ROW', 1) THEN
+    RAISE 'moddatetime must be fired before UPDATE of a row, with one argument' USING ERRCODE = 'XX000';
+  END IF;
+  IF NOT EXISTS (SELECT FROM pg_catalog.pg_attribute
+                 WHERE attrelid = TG_RELID AND attname = TG_ARGV[0] AND atttypid IN (1114, 1184)) THEN
+    RAISE '\"%\" has no timestamp column \"%\"', TG_TABLE_NAME, TG_ARGV[0] USING ERRCODE = '09000';
+  END IF;
+  RETURN pg_catalog.jsonb_populate_record(NEW, pg_catalog.jsonb_build_object(TG_ARGV[0], pg_catalog.now()));
+END";
+    trigger_function((oid, schema, functions::MODDATETIME), owner, body.to_owned())
+}
+
+fn trigger_function((oid, schema, name): (Oid, Oid, &str), owner: Oid, body: String) -> RoutineDescriptor {
+    RoutineDescriptor {
+        oid,
+        schema,
         name: name.to_owned(),
-        owner: BOOTSTRAP_ROLE,
+        owner,
         kind: RoutineKind::Function,
         arguments: Vec::new(),
         result: SqlType::new(Oid::TRIGGER),
@@ -42,7 +61,7 @@ pub(crate) fn system_trigger_function(name: &str) -> Option<RoutineDescriptor> {
         depends_on: Vec::new(),
         aggregate: None,
         acl: None,
-    })
+    }
 }
 
 /// Puts what the columns behind the first two arguments say into the column of the first one.

@@ -3,9 +3,12 @@
 use access::rows::{NewRow, expand_locked};
 use ahash::AHashSet;
 use bytes::Bytes;
-use catalog::{ColumnId, IndexDescriptor, IndexId, key::PRIMARY_INDEX, row::pointers};
+use catalog::{ColumnId, IndexId, row::pointers};
 use plan::{ConflictAction, Expr};
-use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
+use proto::{
+    SqlError, SqlResult, SqlState,
+    kv::{LockMode, Span},
+};
 use types::Datum;
 
 use crate::{
@@ -14,9 +17,6 @@ use crate::{
     wanted::{assigned_columns, column_ids, returned_columns},
 };
 
-/// How often a row that keeps vanishing is inserted anew. Each round waits for the transaction in the way.
-pub(crate) const ROUNDS_MAX: usize = 100;
-
 /// Keys of rows that this statement has inserted or updated: it may not touch them twice.
 #[derive(Debug, Default)]
 pub struct Proposed {
@@ -24,8 +24,8 @@ pub struct Proposed {
 }
 
 impl InsertPlan {
-    /// The columns that DO UPDATE reads of a row which is in the way in an index.
-    fn read_on_conflict(&self, plan: &TablePlan, index: IndexId) -> Vec<ColumnId> {
+    /// The columns that DO UPDATE reads of the row in the way.
+    fn read_on_conflict(&self, plan: &TablePlan) -> Vec<ColumnId> {
         let (None, Some((_, ConflictAction::Update { assignments, condition, .. }))) = (&self.tree, &self.on_conflict)
         else {
             return plan.decoder.columns().to_vec();
@@ -36,10 +36,6 @@ impl InsertPlan {
         let [_, existing, resolved] = &self.policies;
         let width = plan.table().columns.len();
         columns.extend([existing.columns(width), resolved.columns(width)].concat());
-        if index != PRIMARY_INDEX {
-            // Its entries tell whether it is still in the way.
-            columns.extend(plan.writer.indexed_columns(&|_| true));
-        }
         // The columns of the proposed row stand behind the table's, and are left out.
         column_ids(plan.table(), columns)
     }
@@ -58,81 +54,72 @@ impl Dml<'_> {
         let plan = &*place.table;
         let arbiters = place.arbiters(target, &insert.table, self)?;
         let arbiters = arbiters.as_deref();
-        self.fix_snapshot().await?;
-        let new = plan.writer.prepare(vec![row], &self.write_env()).await?.swap_remove(0);
-        plan.check_place(&new.row, &self.context())?;
-        for _ in 0..ROUNDS_MAX {
-            let Some(conflict) = plan.writer.find_conflict(&new, arbiters, &mut self.write_env()).await? else {
-                self.insert_free(plan, &new, arbiters).await?;
-                seen.keys.insert(new.key.clone());
-                written.count += 1;
-                written.returned.extend(insert.answer(
-                    place,
-                    Stored { key: &new.key, row: &new.row, was_there: false },
-                    self,
-                )?);
-                return Ok(());
-            };
-            let ConflictAction::Update { assignments, condition, .. } = action else {
-                return self.check_seen(&conflict.row_key).await;
-            };
-            if !self.can_resolve(&conflict.row_key, seen, action)? {
-                return Ok(());
-            }
-            let Some(old) = self.row_in_the_way(insert, plan, (&conflict.row_key, conflict.index)).await? else {
-                continue;
-            };
-            // It may have got other values while this transaction waited for it.
-            if !plan.writer.is_in_the_way(&conflict, &old, &self.context())? {
-                continue;
-            }
-            let table = &insert.table.table().name;
-            let [_, existing, resolved] = &insert.policies;
-            let named = place.named_row(&old);
-            let both = [named.clone(), place.named_row(&new.row)].concat();
-            let fails = |condition: &Expr| self.context().condition(condition, &both).map(|holds| !holds);
-            let early = condition.as_ref().filter(|condition| existing.is_empty() || precedes_policies(condition));
-            if early.map_or(Ok(false), fails)? {
-                return Ok(());
-            }
-            self.check_policies(existing, (Checked::Existing, table), &named, written)?;
-            if condition.as_ref().filter(|_| early.is_none()).map_or(Ok(false), fails)? {
-                return Ok(());
-            }
-            let mut row = self.resolve(insert, place, (named, &both), assignments)?;
-            self.check_policies(resolved, (Checked::Resolved, table), &place.named_row(&row), written)?;
-            if self.fails_unread(plan, &row) {
-                Box::pin(self.fill_unread(plan, &conflict.row_key, &mut row)).await?;
-            }
-            seen.keys.extend([plan.writer.key_after(&conflict.row_key, &row)?, conflict.row_key.clone()]);
-            self.update_rows(plan, vec![(conflict.row_key.clone(), old, row.clone())]).await?;
+        let updates = matches!(action, ConflictAction::Update { .. });
+        let (new, conflict) = self.insert_unless_in_conflict(plan, row, arbiters, updates).await?;
+        let Some((key, value)) = conflict else {
+            seen.keys.insert(new.key.clone());
             written.count += 1;
-            let stored = Stored { key: &conflict.row_key, row: &row, was_there: true };
+            let stored = Stored { key: &new.key, row: &new.row, was_there: false };
             written.returned.extend(insert.answer(place, stored, self)?);
             return Ok(());
+        };
+        let ConflictAction::Update { assignments, condition, .. } = action else { return Ok(()) };
+        if !self.can_resolve(&key, seen, action)? {
+            return Ok(());
         }
-        Err(SqlError::new(SqlState::SerializationFailure, "could not insert a row because of concurrent changes"))
-    }
-
-    /// Takes the snapshot of a transaction that keeps one, if this is its first statement: the row in the way is judged by it.
-    pub(crate) async fn fix_snapshot(&mut self) -> SqlResult<()> {
-        if self.txn.isolation() != kv::Isolation::ReadCommitted {
-            self.txn.snapshot().await?;
+        let old = self.row_in_the_way(insert, plan, &key, value).await?;
+        let table = &insert.table.table().name;
+        let [_, existing, resolved] = &insert.policies;
+        let named = place.named_row(&old);
+        let both = [named.clone(), place.named_row(&new.row)].concat();
+        let fails = |condition: &Expr| self.context().condition(condition, &both).map(|holds| !holds);
+        let early = condition.as_ref().filter(|condition| existing.is_empty() || precedes_policies(condition));
+        if early.map_or(Ok(false), fails)? {
+            return Ok(());
         }
+        self.check_policies(existing, (Checked::Existing, table), &named, written)?;
+        if condition.as_ref().filter(|_| early.is_none()).map_or(Ok(false), fails)? {
+            return Ok(());
+        }
+        let mut row = self.resolve(insert, place, (named, &both), assignments)?;
+        self.check_policies(resolved, (Checked::Resolved, table), &place.named_row(&row), written)?;
+        if self.fails_unread(plan, &row) {
+            Box::pin(self.fill_unread(plan, &key, &mut row)).await?;
+        }
+        seen.keys.extend([plan.writer.key_after(&key, &row)?, key.clone()]);
+        self.update_rows(plan, vec![(key.clone(), old, row.clone())]).await?;
+        written.count += 1;
+        written.returned.extend(insert.answer(place, Stored { key: &key, row: &row, was_there: true }, self)?);
         Ok(())
     }
 
-    /// 40001 if DO NOTHING gives way to a row version that the transaction's snapshot does not show: a query would find neither
-    /// that row nor the proposed one.
-    async fn check_seen(&mut self, key: &Bytes) -> SqlResult<()> {
-        if self.txn.isolation() == kv::Isolation::ReadCommitted {
-            return Ok(());
+    /// Inserts a row unless another one is in the way in some indexes, or in any. Answers it with that row's key and stored
+    /// version, which stays locked only for one who `updates` it.
+    pub(crate) async fn insert_unless_in_conflict(
+        &mut self,
+        plan: &TablePlan,
+        row: Vec<Datum>,
+        arbiters: Option<&[IndexId]>,
+        updates: bool,
+    ) -> SqlResult<(NewRow, Option<kv::KeyValue>)> {
+        // If this is the transaction's first statement, the row in the way is judged by the snapshot that it takes here.
+        if self.txn.isolation() != kv::Isolation::ReadCommitted {
+            self.txn.snapshot().await?;
         }
-        let found = self.write_env().lock(std::slice::from_ref(key), LockMode::KeyShare).await?.swap_remove(0);
-        if !found.was_held {
-            self.txn.unlock(key).await?;
+        let new = plan.writer.prepare(vec![row], &self.write_env()).await?.swap_remove(0);
+        plan.check_place(&new.row, &self.context())?;
+        let Some(conflict) = plan.writer.find_conflict(&new, arbiters, &mut self.write_env()).await? else {
+            self.insert_free(plan, &new, arbiters).await?;
+            return Ok((new, None));
+        };
+        // Also for DO NOTHING: a query would find neither that row nor the proposed one.
+        self.check_serializable(conflict.newer_than_snapshot, false)?;
+        if !updates {
+            let row = Span { start: conflict.row_key.clone(), end: proto::after_prefix(&conflict.row_key) };
+            self.txn.note_read(row);
+            self.txn.restore_locks(conflict.prior).await;
         }
-        self.check_serializable(found.newer_than_snapshot, false)
+        Ok((new, Some((conflict.row_key, conflict.value))))
     }
 
     /// Whether DO UPDATE can change a row: not a second time in one statement. A change in WITH that only its expressions read runs
@@ -154,32 +141,25 @@ impl Dml<'_> {
 
     /// The newest version of a row, locked.
     pub async fn locked_row(&mut self, plan: &TablePlan, key: &Bytes) -> SqlResult<Option<Vec<Datum>>> {
-        let Some(value) = self.locked_version(key).await? else { return Ok(None) };
+        let locked = self.write_env().lock(std::slice::from_ref(key), LockMode::Update).await?.swap_remove(0);
+        self.check_serializable(locked.newer_than_snapshot, false)?;
+        let Some(value) = locked.value else { return Ok(None) };
         self.decode_locked(&plan.decoder, key, value).await.map(Some)
     }
 
-    /// The same without the values that are stored out of line and that DO UPDATE does not read.
+    /// A locked row without the values that are stored out of line and that DO UPDATE does not read.
     async fn row_in_the_way(
         &mut self,
         insert: &InsertPlan,
         plan: &TablePlan,
-        (key, index): (&Bytes, IndexId),
-    ) -> SqlResult<Option<Vec<Datum>>> {
-        let Some(mut value) = self.locked_version(key).await? else { return Ok(None) };
+        key: &Bytes,
+        mut value: Bytes,
+    ) -> SqlResult<Vec<Datum>> {
         let has_pointers = pointers(&value).next().is_some();
         if has_pointers {
-            let wanted = insert.read_on_conflict(plan, index);
-            value = expand_locked(self.txn, key, value, &wanted).await?;
+            value = expand_locked(self.txn, key, value, &insert.read_on_conflict(plan)).await?;
         }
-        plan.decoder.decode_unread(&value).map(Some)
-    }
-
-    async fn locked_version(&mut self, key: &Bytes) -> SqlResult<Option<Bytes>> {
-        let locked = self.write_env().lock(std::slice::from_ref(key), LockMode::Update).await?.swap_remove(0);
-        if self.txn.isolation() != kv::Isolation::ReadCommitted && locked.newer_than_snapshot {
-            self.check_serializable(true, false)?;
-        }
-        Ok(locked.value)
+        plan.decoder.decode_unread(&value)
     }
 
     /// The row that DO UPDATE makes of the existing one; `both` is that row followed by the proposed one.
@@ -210,25 +190,12 @@ impl Dml<'_> {
     }
 
     /// Inserts a row that is free of conflicts in the arbiters; other unique indexes still count.
-    pub(crate) async fn insert_free(
-        &mut self,
-        plan: &TablePlan,
-        new: &NewRow,
-        arbiters: Option<&[IndexId]>,
-    ) -> SqlResult<()> {
-        if arbiters.is_some()
-            && let Some(conflict) = plan.writer.find_conflict(new, None, &mut self.write_env()).await?
-        {
-            if plan.table().index(conflict.index).is_some_and(IndexDescriptor::excludes) {
-                plan.writer.check_exclusions((&new.key, &new.row), None, &mut self.write_env()).await?;
-            }
-            return Err(plan.writer.duplicate(conflict.index, &new.row, &self.context()));
-        }
-        if plan.writer.compares_rows() {
-            plan.writer.insert(std::slice::from_ref(new), &mut self.write_env()).await?;
-        } else {
+    async fn insert_free(&mut self, plan: &TablePlan, new: &NewRow, arbiters: Option<&[IndexId]>) -> SqlResult<()> {
+        if plan.writer.is_claimed(new, arbiters) {
             plan.writer.put_new(new, &[], &mut self.write_env())?;
             plan.writer.check_shown(&new.row, &self.context())?;
+        } else {
+            plan.writer.insert(std::slice::from_ref(new), &mut self.write_env()).await?;
         }
         plan.writer.count_inserted(1, &self.context());
         self.check_parents(plan, &[&new.row], None).await

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::{partitions, rows::yield_point};
 use bytes::Bytes;
-use catalog::{Catalog, SystemColumns, TableDescriptor, row::RowDecoder};
+use catalog::{Catalog, SystemColumns, row::RowDecoder};
 use functions::EvalContext;
 use plan::{Returning, TableScan, ViewCheck};
 use proto::{SqlError, SqlResult, kv::LockMode};
@@ -31,16 +31,12 @@ pub enum JoinedChange<'p> {
 }
 
 impl JoinedChange<'_> {
-    fn lock(&self, touches_key: &dyn Fn(&[usize]) -> bool) -> LockMode {
+    /// How the rows are locked at first. The writer strengthens the locks of those whose keys change.
+    pub fn lock(&self) -> LockMode {
         match self {
-            Self::Update { columns, .. } if !touches_key(columns) => LockMode::NoKeyUpdate,
-            _ => LockMode::Update,
+            Self::Update { .. } => LockMode::NoKeyUpdate,
+            Self::Delete { .. } => LockMode::Update,
         }
-    }
-
-    /// How rows of one table are locked.
-    pub fn lock_in(&self, table: &TableDescriptor) -> LockMode {
-        self.lock(&|columns| touches_unique_key(table, columns))
     }
 }
 
@@ -141,21 +137,6 @@ impl JoinedTarget {
         shown.extend(holder.system_values(self.system, stored, eval)?);
         shown.extend_from_slice(&found[self.width()..]);
         Ok(shown)
-    }
-
-    /// How the rows are locked.
-    pub fn lock(&self, change: &JoinedChange<'_>) -> LockMode {
-        change.lock(&|columns| self.touches_key(columns))
-    }
-
-    /// Whether a change of these columns changes what a foreign key could refer to, or the table that holds the row.
-    fn touches_key(&self, columns: &[usize]) -> bool {
-        let Some(tree) = &self.tree else { return touches_unique_key(self.table.table(), columns) };
-        let in_member = |member: &plan::Member| {
-            let places: Vec<usize> = columns.iter().map(|column| member.places[*column]).collect();
-            touches_unique_key(&member.table, &places)
-        };
-        tree.may_move(columns) || tree.members.tables.iter().any(in_member)
     }
 }
 
@@ -323,11 +304,4 @@ impl Dml<'_> {
         }
         Ok(found)
     }
-}
-
-fn touches_unique_key(table: &TableDescriptor, columns: &[usize]) -> bool {
-    let touched = |column: &catalog::IndexColumn| {
-        table.position(column.column).is_some_and(|position| columns.contains(&position))
-    };
-    table.indexes.iter().any(|index| index.unique && index.columns.iter().any(touched))
 }

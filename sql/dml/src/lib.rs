@@ -128,12 +128,16 @@ impl TablePlan {
         }
         let schema: Arc<str> = Arc::from(catalog.schema_name(table.schema).unwrap_or_default());
         let (asked, checks) = checks.into_iter().partition(|(_, condition)| needs_session(condition));
+        let (outgoing, incoming) = match eval.is_replica() {
+            true => Default::default(),
+            false => (ForeignKey::outgoing(table, catalog)?, ForeignKey::incoming(table, catalog)?),
+        };
         Ok(Self {
             asked,
             writer: TableWriter::new(table.clone(), schema, indexes, checks),
             decoder: RowDecoder::all(table)?,
-            outgoing: ForeignKey::outgoing(table, catalog)?,
-            incoming: ForeignKey::incoming(table, catalog)?,
+            outgoing,
+            incoming,
             generated,
             defaults,
             guards: binder::guards_of(table, &binder::BindContext { catalog, eval })?,

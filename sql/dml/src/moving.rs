@@ -60,6 +60,9 @@ impl Dml<'_> {
     }
 
     async fn move_rows(&mut self, tree: &Arc<Tree>, changes: Vec<Changed>) -> SqlResult<()> {
+        // To its partition a row that leaves is deleted.
+        let keys: Vec<Bytes> = changes.iter().map(|change| change.key.clone()).collect();
+        self.write_env().lock(&keys, proto::kv::LockMode::Update).await?;
         let mut arriving: BTreeMap<usize, Vec<Vec<Datum>>> = BTreeMap::new();
         for change in &changes {
             let plan = tree.plan(change.from, self.catalog, self.eval)?;

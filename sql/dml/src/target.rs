@@ -151,9 +151,15 @@ impl Dml<'_> {
         let newest_counts = self.txn.isolation() == kv::Isolation::ReadCommitted;
         if newest_counts && point.reads_rows() {
             // The condition names the key, so a row that has left it would not qualify.
-            let request = self.row_lock(lock);
-            let found = self.txn.lock(std::slice::from_ref(&entry), request).await?.swap_remove(0);
-            let locked = [((entry, Bytes::new()), found)];
+            let (request, keys) = (self.row_lock(lock), std::slice::from_ref(&entry));
+            let at_once = kv::RowLock { wait: WaitPolicy::Skip, ..request };
+            let (mut found, mut seen) = (self.txn.lock(keys, at_once).await?.swap_remove(0), Bytes::new());
+            if !found.locked && lock.wait != WaitPolicy::Skip {
+                // Only a row that qualifies as it is committed is worth a wait.
+                let Some(value) = Box::pin(self.committed_match(plan, wanted, &entry)).await? else { return Ok(None) };
+                (found, seen) = (Box::pin(self.txn.lock(keys, request)).await?.swap_remove(0), value);
+            }
+            let locked = [((entry, seen), found)];
             return Ok(self.qualifying(plan, wanted, locked, plan.residual.as_ref()).await?.pop());
         }
         let Some(value) = self.txn.get(std::slice::from_ref(&entry)).await?.swap_remove(0) else { return Ok(None) };
@@ -174,6 +180,19 @@ impl Dml<'_> {
         let request = self.row_lock(lock);
         let (key, found) = lock_latest(self.txn, &[row_key], request).await?.swap_remove(0);
         Ok(self.qualifying(plan, wanted, [((key, value), found)], plan.condition.as_ref()).await?.pop())
+    }
+
+    /// The version of a row that the statement sees, if it satisfies what the key leaves of the condition.
+    async fn committed_match(
+        &mut self,
+        plan: &TargetPlan,
+        wanted: &[ColumnId],
+        key: &Bytes,
+    ) -> SqlResult<Option<Bytes>> {
+        let Some(residual) = &plan.residual else { return Ok(self.txn.get_latest(key).await?) };
+        let Some(value) = self.txn.get(std::slice::from_ref(key)).await?.swap_remove(0) else { return Ok(None) };
+        let expanded = expand_seen(self.txn, key, value.clone(), wanted).await?;
+        Ok(self.context().condition(residual, &plan.decoder.decode_unread(&expanded)?)?.then_some(value))
     }
 
     /// Starts a walk over the rows that the snapshot shows.

@@ -3,15 +3,16 @@
 use access::rows::yield_point;
 use bytes::Bytes;
 use catalog::IndexId;
+use plan::ConflictAction;
 use proto::{
-    SqlError, SqlResult, SqlState,
+    SqlResult,
     kv::{LockMode, Span},
 };
 use types::Datum;
 
 use crate::{
     BATCH_ROWS, Cascade, Dml, TablePlan,
-    conflict::{Proposed, ROUNDS_MAX},
+    conflict::Proposed,
     references::same,
     target::{LockRequest, TargetPlan, TargetRow},
     update::UpdatePlan,
@@ -21,6 +22,8 @@ use crate::{
 pub enum Proposal {
     /// It is in the table.
     Inserted(Vec<Datum>),
+    /// Another row is in the way, and DO NOTHING leaves both alone.
+    LeftOut,
     /// This row is in the way, locked: its key and values, and the proposed ones.
     InTheWay(Bytes, Vec<Datum>, Vec<Datum>),
 }
@@ -52,23 +55,20 @@ impl Dml<'_> {
         plan: &TablePlan,
         row: Vec<Datum>,
         arbiters: Option<&[IndexId]>,
-        seen: &mut Proposed,
+        (action, seen): (&ConflictAction, &mut Proposed),
     ) -> SqlResult<Proposal> {
-        self.fix_snapshot().await?;
-        let new = plan.writer.prepare(vec![row], &self.write_env()).await?.swap_remove(0);
-        plan.check_place(&new.row, &self.context())?;
-        for _ in 0..ROUNDS_MAX {
-            let Some(conflict) = plan.writer.find_conflict(&new, arbiters, &mut self.write_env()).await? else {
-                self.insert_free(plan, &new, arbiters).await?;
-                seen.keys.insert(new.key.clone());
-                return Ok(Proposal::Inserted(new.row));
-            };
-            let Some(old) = self.locked_row(plan, &conflict.row_key).await? else { continue };
-            if plan.writer.is_in_the_way(&conflict, &old, &self.context())? {
-                return Ok(Proposal::InTheWay(conflict.row_key, old, new.row));
+        let updates = matches!(action, ConflictAction::Update { .. });
+        match self.insert_unless_in_conflict(plan, row, arbiters, updates).await? {
+            (new, None) => {
+                seen.keys.insert(new.key);
+                Ok(Proposal::Inserted(new.row))
+            }
+            (_, Some(_)) if !updates => Ok(Proposal::LeftOut),
+            (new, Some((key, value))) => {
+                let old = self.decode_locked(&plan.decoder, &key, value).await?;
+                Ok(Proposal::InTheWay(key, old, new.row))
             }
         }
-        Err(SqlError::new(SqlState::SerializationFailure, "could not insert a row because of concurrent changes"))
     }
 
     /// Notes that ON CONFLICT DO UPDATE changes a row, which it may do once.

@@ -6,6 +6,7 @@ use access::rows::{RowChange, yield_point};
 use bytes::Bytes;
 use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
+use optimizer::expr::is_volatile;
 use plan::{Expr, Returning, TableScan, Update};
 use proto::{SqlResult, kv::LockMode};
 use types::Datum;
@@ -24,7 +25,10 @@ pub struct UpdatePlan {
     pub assignments: Vec<(usize, Expr)>,
     returning: Option<Returning>,
     policies: RowPolicies,
-    pub lock: LockMode,
+    /// How rows are locked at first. The writer strengthens the locks of those whose keys change.
+    pub(crate) lock: LockMode,
+    /// The assignments to columns that a foreign key could refer to, if they may leave the values as they are.
+    key_assignments: Vec<(usize, Expr)>,
     /// Rows may move to where the walk has yet to come, so all are found before the first is written.
     moves: bool,
     /// A row may get the key that another candidate had at the snapshot, so all are locked before the first is written.
@@ -62,8 +66,12 @@ impl UpdatePlan {
         let touches = |index: &catalog::IndexDescriptor| {
             index.columns.iter().any(|column| assigned(descriptor.position(column.column)))
         };
-        // As in PostgreSQL, only changes of what a foreign key could refer to keep out its checks.
-        let keys = descriptor.indexes.iter().any(|index| index.unique && index.predicate.is_none() && touches(index));
+        let is_key = |(column, _): &&(usize, Expr)| table.writer.key_columns().contains(column);
+        let mut key_assignments: Vec<(usize, Expr)> = assignments.iter().filter(is_key).cloned().collect();
+        let mut lock = LockMode::NoKeyUpdate;
+        if key_assignments.iter().any(|(_, value)| matches!(value, Expr::Default) || is_volatile(value)) {
+            (lock, key_assignments) = (LockMode::Update, Vec::new());
+        }
         let target = TargetPlan::new(scan, condition)?;
         let walked = |index: &catalog::IndexDescriptor| index.has_expressions() || touches(index);
         let changes_key = touches(descriptor.primary());
@@ -76,7 +84,8 @@ impl UpdatePlan {
             assignments,
             returning,
             policies: RowPolicies::default(),
-            lock: if keys { LockMode::Update } else { LockMode::NoKeyUpdate },
+            lock,
+            key_assignments,
             moves,
             changes_key,
             wanted,
@@ -97,7 +106,10 @@ impl Dml<'_> {
     pub(crate) async fn update_all(&mut self, plan: &UpdatePlan, written: &mut Written) -> SqlResult<()> {
         let lock = LockRequest::waiting(plan.lock);
         if plan.target.is_point() {
-            let row = self.point(&plan.target, &plan.wanted, lock).await?;
+            let row = match plan.key_assignments.is_empty() {
+                true => self.point(&plan.target, &plan.wanted, lock).await?,
+                false => Box::pin(self.point_with_keys(plan)).await?,
+            };
             return self.update_batch(plan, row.into_iter().collect(), written).await;
         }
         let mut walk = self.candidates(&plan.target).await?;
@@ -118,6 +130,21 @@ impl Dml<'_> {
             self.txn.relieve().await?;
         }
         Ok(())
+    }
+
+    /// The one row of an UPDATE that may change its keys. If it does, it waits for the stronger lock without holding the weaker
+    /// one: whoever has just checked a child against the row may want to update it too.
+    async fn point_with_keys(&mut self, plan: &UpdatePlan) -> SqlResult<Option<TargetRow>> {
+        let before = self.txn.savepoint();
+        let mut row = self.point(&plan.target, &plan.wanted, LockRequest::waiting(plan.lock)).await?;
+        if let Some((_, old)) = &row
+            && plan.table.writer.changes_key(old, &self.with_assignments(&plan.table, &plan.key_assignments, old, old)?)
+        {
+            self.txn.release_locks_since(before, |_| false).await;
+            row = self.point(&plan.target, &plan.wanted, LockRequest::waiting(LockMode::Update)).await?;
+        }
+        self.txn.release(before);
+        Ok(row)
     }
 
     /// Locks candidates and changes them, but for those that it puts to `later`.

@@ -49,6 +49,12 @@ impl EvalContext {
         }
     }
 
+    /// Whether `session_replication_role` is replica, which switches off foreign keys and ordinary triggers and rules.
+    pub fn is_replica(&self) -> bool {
+        let role = self.host.as_deref().and_then(|host| host.setting("session_replication_role"));
+        role.is_some_and(|role| role == "replica")
+    }
+
     /// The number that rows of the running transaction have for `xmin`.
     pub fn writer(&self) -> SqlResult<u32> {
         let Some(host) = self.host.as_deref() else { return Ok(FROZEN) };

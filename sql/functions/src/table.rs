@@ -97,6 +97,8 @@ static TABLES: &[&[Function]] = &[
     system::SESSION,
     system::CONTROL,
     system::SIGNALS,
+    system::LOCK_WAITS,
+    system::INDEX_PROPERTIES,
     system::TYPE_OF,
     system::FORMAT,
     system::NAMES,

@@ -8,7 +8,7 @@ use catalog::{
     rights::{Acl, SystemObject},
 };
 use catalog_store::is_system_schema;
-use functions::{EXTENSIONS, Extension, extension_named};
+use functions::{EXTENSIONS, Extension, MODDATETIME, extension_named};
 use plan::system_catalog::virtual_tables;
 use types::{Datum, Oid};
 
@@ -55,6 +55,12 @@ fn created<'s>(source: &Source<'s>) -> impl Iterator<Item = (Oid, &'s ExtensionD
 
 /// `pg_available_extensions`
 pub(crate) fn available(source: &Source<'_>, rows: &mut Rows) {
+    rows.add([
+        ("name", name("plpgsql")),
+        ("default_version", Datum::text("1.0")),
+        ("installed_version", Datum::text("1.0")),
+        ("comment", Datum::text("PL/pgSQL procedural language")),
+    ]);
     for known in &EXTENSIONS {
         let installed = source.catalog.extension(known.name).map(|_| Datum::text(known.version));
         rows.add([
@@ -66,13 +72,43 @@ pub(crate) fn available(source: &Source<'_>, rows: &mut Rows) {
     }
 }
 
+/// `pg_available_extension_versions`
+pub(crate) fn available_versions(source: &Source<'_>, rows: &mut Rows) {
+    rows.add([
+        ("name", name("plpgsql")),
+        ("version", Datum::text("1.0")),
+        ("installed", Datum::Bool(true)),
+        ("superuser", Datum::Bool(true)),
+        ("trusted", Datum::Bool(true)),
+        ("relocatable", Datum::Bool(false)),
+        ("schema", name("pg_catalog")),
+        ("comment", Datum::text("PL/pgSQL procedural language")),
+    ]);
+    for known in &EXTENSIONS {
+        rows.add([
+            ("name", name(known.name)),
+            ("version", Datum::text(known.version)),
+            ("installed", Datum::Bool(source.catalog.extension(known.name).is_some())),
+            ("superuser", Datum::Bool(true)),
+            // CREATE on the database is enough for each of them.
+            ("trusted", Datum::Bool(true)),
+            ("relocatable", Datum::Bool(true)),
+            ("schema", Datum::Null),
+            ("comment", Datum::text(known.comment)),
+        ]);
+    }
+}
+
 /// Its members, in `pg_depend`.
 pub(crate) fn members(source: &Source<'_>, rows: &mut Rows) {
-    for (_, extension, known) in created(source) {
-        for (_, member) in known.types {
+    for (schema, extension, known) in created(source) {
+        let functions = source.catalog.routines_named(MODDATETIME).filter(|_| known.name == MODDATETIME);
+        let functions = functions.filter(|routine| routine.schema == schema && routine.has_inputs(&[]));
+        let types = known.types.iter().map(|(_, member)| (TYPES, *member));
+        for (class, member) in types.chain(functions.map(|function| (FUNCTIONS, function.oid))) {
             rows.add([
-                ("classid", Datum::Oid(TYPES)),
-                ("objid", oid(*member)),
+                ("classid", Datum::Oid(class)),
+                ("objid", oid(member)),
                 ("refclassid", Datum::Oid(EXTENSION_CLASS)),
                 ("refobjid", oid(extension.oid)),
                 ("deptype", code('e')),

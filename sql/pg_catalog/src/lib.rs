@@ -172,6 +172,7 @@ pub fn rows(schema: &str, name: &str, source: &Source<'_>, wanted: &Wanted) -> S
         }
         ("pg_catalog", "pg_extension") => extensions::fill(source, &mut rows),
         ("pg_catalog", "pg_available_extensions") => extensions::available(source, &mut rows),
+        ("pg_catalog", "pg_available_extension_versions") => extensions::available_versions(source, &mut rows),
         ("pg_catalog", "pg_init_privs") => extensions::initial_privileges(source, &mut rows),
         ("pg_catalog", "pg_rewrite") => {
             rules::rewrites(source, &mut rows);

@@ -1,9 +1,12 @@
-//! `pg_locks`: advisory locks of the sessions of all nodes, the relations that DDL and LOCK TABLE have locked, and the lock that
-//! each running transaction has on itself. Locks on rows are at the leaders of shards.
+//! `pg_locks`: advisory locks of the sessions of all nodes, the relations that they have locked or write, the lock that each running
+//! transaction has on itself, and what they wait for. Granted row locks are not shown.
 
 use types::{Datum, Oid};
 
-use crate::{Rows, Source, oid, statistics::transaction_began};
+use crate::{
+    Rows, Source, oid,
+    statistics::{awaited_lock, transaction_began},
+};
 
 pub(crate) fn locks(source: &Source<'_>, rows: &mut Rows) {
     for session in &source.sessions {
@@ -30,6 +33,17 @@ pub(crate) fn locks(source: &Source<'_>, rows: &mut Rows) {
                 ("mode", Datum::text(lock.mode.as_str())),
                 ("granted", Datum::Bool(true)),
                 ("fastpath", Datum::Bool(false)),
+            ]);
+        }
+        if let Some(kind) = awaited_lock(session).filter(|kind| *kind != "advisory") {
+            let began = transaction_began(session).unwrap_or_default();
+            rows.add([
+                ("locktype", Datum::text(kind)),
+                ("virtualtransaction", Datum::text(format!("{}/{began}", session.pid))),
+                ("pid", Datum::Int4(session.pid)),
+                ("granted", Datum::Bool(false)),
+                ("fastpath", Datum::Bool(false)),
+                ("mode", if kind == "transactionid" { Datum::text("ShareLock") } else { Datum::Null }),
             ]);
         }
         for lock in &session.locks {

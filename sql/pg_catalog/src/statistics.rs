@@ -59,9 +59,23 @@ pub(crate) fn transaction_began(session: &SessionReport) -> Option<i64> {
     session.transaction_began.or(session.query_began.filter(|_| session.state == "active"))
 }
 
+/// The `locktype` of what a session waits for. As in PostgreSQL, a wait for a row is one for the transaction that holds it.
+pub(crate) fn awaited_lock(session: &SessionReport) -> Option<&'static str> {
+    let wait = session.wait.as_ref()?;
+    Some(match wait.for_table {
+        _ if session.locks.iter().any(|lock| !lock.granted) => "advisory",
+        true => "relation",
+        false => "transactionid",
+    })
+}
+
 /// What a session does.
 fn add_work(session: &SessionReport, rows: &mut Rows) {
-    let waits = session.state != "active";
+    let (wait_type, wait) = match awaited_lock(session) {
+        _ if session.state != "active" => (Datum::text("Client"), Datum::text("ClientRead")),
+        Some(kind) => (Datum::text("Lock"), Datum::text(kind)),
+        None => (Datum::Null, Datum::Null),
+    };
     let (address, port) = client(session);
     rows.set([
         ("client_addr", address),
@@ -70,8 +84,8 @@ fn add_work(session: &SessionReport, rows: &mut Rows) {
         ("xact_start", moment(transaction_began(session))),
         ("query_start", moment(session.query_began)),
         ("state_change", Datum::TimestampTz(session.changed)),
-        ("wait_event_type", if waits { Datum::text("Client") } else { Datum::Null }),
-        ("wait_event", if waits { Datum::text("ClientRead") } else { Datum::Null }),
+        ("wait_event_type", wait_type),
+        ("wait_event", wait),
         ("state", Datum::text(session.state.as_str())),
         ("query", Datum::text(session.query.as_str())),
         ("backend_type", Datum::text("client backend")),

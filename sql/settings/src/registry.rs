@@ -127,7 +127,7 @@ fn parse_line(line: &'static str) -> Option<Parameter> {
         _ => Kind::String,
     };
     let context = Context::parse(context);
-    let (fixed, hidden, cluster) = (flag == "fixed", flag == "hidden", flag == "cluster");
+    let [fixed, hidden, cluster] = ["fixed", "hidden", "cluster"].map(|name| flag.split(',').any(|flag| flag == name));
     Some(Parameter { name, kind, unit, context, default, fixed, hidden, cluster })
 }
 

@@ -22,6 +22,15 @@ impl Session {
             self.notices.push(Notice::warning(SqlState::NoActiveSqlTransaction, message));
             return Ok(CommandTag::Named("SET CONSTRAINTS"));
         }
+        self.set_constraint_modes(names, deferred).await
+    }
+
+    /// The same wherever a transaction is open, as it is in a routine.
+    pub(super) async fn set_constraint_modes(
+        &mut self,
+        names: Option<&[Vec<String>]>,
+        deferred: bool,
+    ) -> SqlResult<CommandTag> {
         let constraints = match names {
             None => None,
             Some(names) => {

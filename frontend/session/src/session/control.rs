@@ -121,10 +121,12 @@ impl Session {
         self.state.host.rollback_to(&host).await;
         self.state.host.settings.lock().rollback_to(mark);
         self.cursors_rolled_back(Some(number));
+        self.activity.unlock_since(number);
+        Box::pin(self.state.transaction().release_locks()).await;
         Ok(())
     }
 
-    fn set_transaction(&mut self, mode: TransactionMode, session: bool) -> SqlResult<CommandTag> {
+    pub(super) fn set_transaction(&mut self, mode: TransactionMode, session: bool) -> SqlResult<CommandTag> {
         if session {
             let on = |value: bool| if value { "on" } else { "off" };
             if let Some(level) = mode.isolation {
@@ -231,6 +233,7 @@ impl Session {
     /// A statement failed.
     pub(super) async fn fail(&mut self) {
         self.forget_statement();
+        self.close_pinned_cursors();
         match self.state.block {
             Block::None | Block::Implicit => {
                 // An implicit block stays open for the frontend to end; what comes until then starts anew.
@@ -253,11 +256,14 @@ impl Session {
         self.trigger_state.changing.clear();
     }
 
-    /// A failed block keeps its transaction only while there is a savepoint to go back to.
+    /// A failed block keeps its transaction only while there is a savepoint to go back to. Nothing since the newest one can
+    /// commit any more, so others need not wait for it.
     async fn give_up(&mut self) {
-        if self.state.txn.as_ref().is_some_and(|txn| !txn.has_savepoints())
-            && let Some(txn) = self.state.txn.take()
-        {
+        if let Some(name) = self.state.txn.as_ref().and_then(Transaction::newest_savepoint) {
+            if let Err(error) = Box::pin(self.undo_to(&name)).await {
+                tracing::error!(%error, "the newest savepoint is missing");
+            }
+        } else if let Some(txn) = self.state.txn.take() {
             self.given_up = Some(txn.mode);
             self.undo(txn).await;
             self.state.host.rolled_back().await;

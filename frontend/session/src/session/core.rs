@@ -402,7 +402,8 @@ impl SessionState {
                 let effective = settings.effective();
                 self.format = environment.eval.format.clone();
                 let restricted = settings.show("restrict_nonsystem_relation_kind").map(|(_, value)| value);
-                let limits = (effective.row_security, restricted.unwrap_or_default());
+                let is_replica = settings.shown_value("session_replication_role") == "replica";
+                let limits = (effective.row_security, is_replica, restricted.unwrap_or_default());
                 environment.fingerprint = fingerprint(self.database, &environment.eval, snapshot, &limits);
             }
         }
@@ -514,7 +515,7 @@ fn existing_schemas(path: &[String], eval: &EvalContext, snapshot: &Snapshot) ->
 }
 
 /// A number for everything of a session that the binding of a statement depends on.
-fn fingerprint(database: Oid, eval: &EvalContext, snapshot: &Snapshot, limits: &(bool, String)) -> u64 {
+fn fingerprint(database: Oid, eval: &EvalContext, snapshot: &Snapshot, limits: &(bool, bool, String)) -> u64 {
     let state = ahash::RandomState::with_seeds(1, 2, 3, 4);
     let temporary = Some(eval.temp_schema()).filter(|schema| snapshot.catalog.schema(schema).is_some());
     state.hash_one((database, &eval.user, &eval.search_path, temporary, limits, format!("{:?}", eval.format)))

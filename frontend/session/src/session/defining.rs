@@ -72,7 +72,7 @@ impl Session {
         };
         let left = std::mem::take(&mut changes.left);
         changes.finish();
-        locked.into_iter().for_each(|(relation, mode)| self.activity.lock(relation, mode));
+        locked.into_iter().for_each(|(relation, mode)| self.show_lock(relation, mode));
         if !left.is_empty() {
             Box::pin(self.check_left(&left)).await?;
         }

@@ -3,11 +3,7 @@
 //! A future is as large as the largest one that it awaits, and is copied each time it is made. So the steps that every statement
 //! passes through box what only some statements do.
 
-use std::{
-    pin::pin,
-    sync::{Arc, atomic::Ordering},
-    time::Instant,
-};
+use std::{pin::pin, sync::Arc, time::Instant};
 
 use access::{clock::micros_now, eval, point_get::KeyedSelect, rows::has_left_partition};
 use catalog::Catalog;
@@ -147,6 +143,10 @@ impl Session {
             return Ok(outcome);
         }
         let alone = self.state.block == Block::None;
+        if alone && matches!(&plan.statement, Statement::DeclareCursor(declare) if !declare.hold) {
+            let message = "DECLARE CURSOR can only be used in transaction blocks";
+            return Err(SqlError::new(SqlState::NoActiveSqlTransaction, message));
+        }
         let txn = self.state.transaction();
         txn.queried = true;
         txn.kv.start_statement();
@@ -176,6 +176,7 @@ impl Session {
         plan.check_allowed()?;
         self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
         self.temporary.touch(&plan.statement);
+        self.show_row_locks(&plan.statement);
         let (eval, _) = self.state.environment(&plan.snapshot);
         if self.state.block == Block::Explicit && self.state.has_temporary() {
             self.state.note_temporary(plan, &eval);
@@ -272,7 +273,8 @@ impl Session {
                 Ok(Outcome::Rows { fields: plan.fields.clone().unwrap_or_default(), rows })
             }
             Statement::Query(query) => {
-                let rows = self.run_locking_query(query, eval, params).await?;
+                let taken = self.routines.rows_taken.take().unwrap_or(usize::MAX);
+                let rows = self.first_locked_rows(query, taken, eval, params).await?;
                 self.state.check_tables(plan).await?;
                 Ok(rows_outcome(plan, rows))
             }
@@ -309,7 +311,7 @@ impl Session {
                 self.state.block_transaction("LOCK TABLE")?;
                 self.state.check_may_lock(tables, *privileges, eval)?;
                 let tag = self.state.lock_tables(tables, *exclusive, *nowait).await?;
-                tables.iter().for_each(|table| self.activity.lock(table.oid, mode));
+                tables.iter().for_each(|table| self.show_lock(table.oid, mode));
                 Ok(Outcome::Command(tag))
             }
             Statement::Vacuum { tables, analyze } => self.vacuum(tables, *analyze, eval).await.map(Outcome::Command),
@@ -433,8 +435,7 @@ impl SessionState {
     pub(super) fn check_read_only(&self, statement: &Statement, catalog: &Catalog) -> SqlResult<()> {
         let mode = self.txn.as_ref().map(|txn| txn.mode);
         let read_only = mode.is_some_and(|mode| mode.read_only);
-        self.host.read_only.store(read_only, Ordering::Relaxed);
-        self.host.set_snapshot_stays(mode.is_some_and(|mode| mode.isolation.has_one_snapshot()));
+        *self.host.mode.lock() = mode;
         if !read_only {
             return Ok(());
         }
@@ -450,6 +451,7 @@ impl SessionState {
             Statement::CopyFrom(copy) => ("COPY FROM", Some(&copy.insert.table)),
             Statement::Ddl(ddl) => (ddl::tag(ddl), None),
             Statement::Query(query) if !query.locks.is_empty() => ("SELECT FOR UPDATE", None),
+            Statement::DeclareCursor(declare) if !declare.query.locks.is_empty() => ("SELECT FOR UPDATE", None),
             Statement::Explain(explain) if explain.analyze => return self.check_read_only(&explain.statement, catalog),
             _ => return Ok(()),
         };

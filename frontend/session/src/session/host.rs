@@ -3,10 +3,7 @@
 use std::{
     collections::HashMap,
     net::SocketAddr,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -35,9 +32,17 @@ use settings::{
 use types::{Datum, Oid, SqlType};
 
 use super::{
-    advisory::AdvisoryLocks, domains::Domains, listed::Listed, notice::cut_name, notice_queue::NoticeQueue,
-    pending_changes::PendingChanges, routines::ComputedFunctions, sizes::ReportedChanges, temporary::is_temporary,
-    transaction::HostMark, weak_host::WeakHost,
+    advisory::AdvisoryLocks,
+    domains::Domains,
+    listed::Listed,
+    notice::cut_name,
+    notice_queue::NoticeQueue,
+    pending_changes::PendingChanges,
+    routines::ComputedFunctions,
+    sizes::ReportedChanges,
+    temporary::is_temporary,
+    transaction::{HostMark, Mode},
+    weak_host::WeakHost,
 };
 use crate::{
     Engine, Signal,
@@ -81,10 +86,8 @@ pub(crate) struct SessionHost {
     pub(crate) advisory: Arc<AdvisoryLocks>,
     /// What the client is yet to be told.
     pub(super) notices: NoticeQueue,
-    /// Whether the running statement's transaction is READ ONLY.
-    pub(super) read_only: AtomicBool,
-    /// Whether all its statements see the same rows.
-    pub(super) snapshot_stays: AtomicBool,
+    /// Of the running statement's transaction.
+    pub(super) mode: Mutex<Option<Mode>>,
     pub(super) functions: Arc<FunctionState>,
     /// Rows that the open transaction has changed.
     pub(super) changes: PendingChanges,
@@ -125,7 +128,7 @@ impl SessionHost {
         ends: [Option<SocketAddr>; 2],
     ) -> Self {
         let (used, own_sequences, listed, numbered, savepoint_numbers, eval, domains) = Default::default();
-        let (allowed, said, channels, inbox, notices, read_only, snapshot_stays) = Default::default();
+        let (allowed, said, channels, inbox, notices, mode) = Default::default();
         let computed = ComputedFunctions::default();
         let (settings, snapshot) = (Mutex::new(settings), ArcSwap::new(snapshot));
         let advisory = Arc::new(advisory);
@@ -150,8 +153,7 @@ impl SessionHost {
             inbox,
             advisory,
             notices,
-            read_only,
-            snapshot_stays,
+            mode,
             functions: Arc::default(),
             changes: PendingChanges::default(),
             reported_changes: Mutex::default(),
@@ -258,7 +260,7 @@ impl SessionHost {
 
     /// 25006 in a transaction that is READ ONLY, unless the sequence is temporary.
     fn check_may_write(&self, function: &str, sequence: Oid) -> SqlResult<()> {
-        if !self.read_only.load(Ordering::Relaxed) {
+        if !self.mode.lock().is_some_and(|mode| mode.read_only) {
             return Ok(());
         }
         let schema = self.sequence(sequence)?.schema;
@@ -314,7 +316,8 @@ impl Host for SessionHost {
             let settings = wait(self.engine.client().meta().cluster().settings()).ok()?;
             return Some(show_value(parameter, &cluster_value(parameter, &settings)));
         }
-        self.settings.lock().show(name).ok().map(|(_, value)| value)
+        let of_transaction = self.mode.lock().and_then(|mode| mode.setting(name));
+        of_transaction.map(str::to_owned).or_else(|| self.settings.lock().show(name).ok().map(|(_, value)| value))
     }
 
     fn set_setting(&self, name: &str, value: &str, local: bool) -> SqlResult<String> {
@@ -373,6 +376,14 @@ impl Sequences for SessionHost {
             let message = format!("currval of sequence \"{name}\" is not yet defined in this session");
             SqlError::new(SqlState::ObjectNotInPrerequisiteState, message)
         })
+    }
+
+    fn last_value(&self, sequence: Oid) -> SqlResult<Option<i64>> {
+        let descriptor = self.sequence(sequence)?;
+        let own = self.own_sequences.lock().get(&sequence).map(|own| own.position);
+        let position =
+            own.map_or_else(|| wait(self.engine.sequences().position(self.engine.client(), &descriptor)), Ok)?;
+        Ok(position.called.then_some(position.value))
     }
 
     fn last_sequence(&self) -> Option<Oid> {
@@ -586,6 +597,12 @@ impl Process for SessionHost {
             let sessions = wait(self.engine.all_sessions());
             sessions.iter().find(|session| session.pid == backend_pid).map(|session| Oid(session.role))
         })
+    }
+
+    fn blockers(&self, backend_pid: i32) -> Vec<i32> {
+        let sessions = wait(self.engine.sessions_with_waits());
+        let session = sessions.into_iter().find(|session| session.pid == backend_pid);
+        session.and_then(|session| session.wait).map_or_else(Vec::new, |wait| wait.blockers)
     }
 
     fn clock_time(&self) -> Option<i64> {

@@ -146,7 +146,7 @@ impl Session {
                 exprs[*at] = Expr::Constant { value: Datum::Null, sql_type: exprs[*at].sql_type() };
             }
         }
-        self.lock_and_fill((&query, reference), target.lock(change), omitted.as_ref(), params).await
+        self.lock_and_fill((&query, reference), change.lock(), omitted.as_ref(), params).await
     }
 
     /// Finds rows by a query and locks them. Of several rows for one row of the target, the first that qualifies counts.

@@ -40,7 +40,18 @@ impl Session {
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Vec<Vec<Datum>>> {
-        let (mut rows, _) = self.locked_with_keys(query, eval, params).await?;
+        self.first_locked_rows(query, usize::MAX, eval, params).await
+    }
+
+    /// The same for a reader that takes no more than `taken` rows. Only these are locked.
+    pub(super) async fn first_locked_rows(
+        &mut self,
+        query: &Query,
+        taken: usize,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Vec<Vec<Datum>>> {
+        let (mut rows, _) = self.locked_with_keys((query, taken), eval, params).await?;
         rows.iter_mut().for_each(|row| row.truncate(query.fields.len()));
         Ok(rows)
     }
@@ -48,14 +59,20 @@ impl Session {
     /// The same rows with the keys of the locked ones behind them, and the references of their tables.
     pub(super) async fn locked_with_keys(
         &mut self,
-        query: &Query,
+        (query, taken): (&Query, usize),
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<(Vec<Vec<Datum>>, Vec<usize>)> {
         let context = eval::Context { session: eval, params };
         let mut stripped = query.clone();
         stripped.locks.clear();
-        let window = take_window(&mut stripped.body, &context)?;
+        if let Relation::Limit { limit, offset, .. } = &mut stripped.body {
+            for bound in limit.iter_mut().chain(offset).filter(|bound| binder::has_subquery(bound)) {
+                let value = Box::pin(self.scalar(bound.clone(), &query.ctes, params)).await?;
+                *bound = Expr::Constant { value, sql_type: bound.sql_type() };
+            }
+        }
+        let window = take_window(&mut stripped.body, &context)?.narrowed(Window { limit: taken, offset: 0 });
         let locks = query.locks.iter().map(|lock| (lock.references.clone(), lock.into())).collect();
         let wanted = window.limit.saturating_add(window.offset);
         let first_rows = (wanted < usize::MAX).then_some(wanted);
@@ -69,6 +86,28 @@ impl Session {
         }
         rows.drain(..window.offset.min(rows.len()));
         Ok((rows, running.references))
+    }
+}
+
+/// How many rows of a WITH query, known by its position, a statement reads at most. That is known if it only shows them under
+/// a LIMIT.
+pub(super) fn rows_taken_of(position: usize, reader: &Query, context: &eval::Context<'_>) -> SqlResult<usize> {
+    let (mut body, mut taken) = (&reader.body, usize::MAX);
+    loop {
+        body = match body {
+            Relation::CteScan { depth: 0, index, .. } if *index == position && position + 1 == reader.ctes.len() => {
+                return Ok(taken);
+            }
+            Relation::Project { input, exprs, .. } if !exprs.iter().any(binder::has_subquery) => input,
+            Relation::Limit { input, limit, offset, with_ties: None }
+                if !limit.iter().chain(offset).any(binder::has_subquery) =>
+            {
+                let limit = count(limit.as_ref(), context, "LIMIT")?.unwrap_or(usize::MAX);
+                taken = taken.min(limit).saturating_add(count(offset.as_ref(), context, "OFFSET")?.unwrap_or(0));
+                input
+            }
+            _ => return Ok(usize::MAX),
+        };
     }
 }
 

@@ -34,7 +34,9 @@ impl Session {
     /// The rows that something is done for, with those that matched locked. One whose match has changed meanwhile gets its action
     /// anew, which is one of NOT MATCHED if the match is gone.
     pub(super) async fn locked_merge_rows(&mut self, merge: &Merge, params: &[Datum]) -> SqlResult<Vec<MergeRow>> {
-        let lock = (vec![merge.target.reference], LockRequest::waiting(LockMode::Update));
+        let deletes = merge.actions.iter().any(|action| matches!(action, MergeAction::Delete));
+        let mode = if deletes { LockMode::Update } else { LockMode::NoKeyUpdate };
+        let lock = (vec![merge.target.reference], LockRequest::waiting(mode));
         let mut running = self.start_locking((&merge.rows, None), vec![lock], params).await?;
         let mut rows = Vec::new();
         while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {

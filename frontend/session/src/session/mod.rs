@@ -42,6 +42,7 @@ mod rewritten;
 mod routines;
 mod schema_elements;
 mod seen_transactions;
+mod shown_locks;
 mod sizes;
 mod statement_retry;
 mod statements;

@@ -3,8 +3,6 @@
 //! Numbers of transactions are made by each node, so every node is asked which of its own run. One that ended while the running
 //! statement did is counted as running: the statement's rows may be those from before.
 
-use std::sync::atomic::Ordering;
-
 use catalog_store::prepared_transactions;
 use functions::{RunningTransactions, host::Process};
 use proto::SqlResult;
@@ -25,14 +23,10 @@ impl SessionHost {
         *self.numbered.lock() = None;
     }
 
-    /// Whether statements of the open transaction see the same rows as its first one.
-    pub(super) fn set_snapshot_stays(&self, stays: bool) {
-        self.snapshot_stays.store(stays, Ordering::Relaxed);
-    }
-
     /// What the running statement sees, which began at this time, as its transaction did at the other.
     pub(super) fn seen_transactions(&self, transaction: i64, statement: i64) -> SqlResult<RunningTransactions> {
-        let since = if self.snapshot_stays.load(Ordering::Relaxed) { transaction } else { statement };
+        let snapshot_stays = self.mode.lock().is_some_and(|mode| mode.isolation.has_one_snapshot());
+        let since = if snapshot_stays { transaction } else { statement };
         let end = self.engine.new_transaction_number();
         let (client, own) = (self.engine.client(), self.engine.running_transactions(since));
         let (others, prepared) = wait(async {

@@ -10,7 +10,7 @@ use proto::{SqlError, SqlResult, SqlState, meta::Setting};
 use settings::{check_value, cluster_value, invalid_value, normalize, parameter, parameters, show_value};
 use types::{Datum, Oid, SqlType};
 
-use super::{Block, CommandTag, Outcome, RowStream, Session, SessionState, control::level_name, prepared::Plan};
+use super::{Block, CommandTag, Outcome, RowStream, Session, SessionState, prepared::Plan};
 
 impl Session {
     /// SET, SHOW, RESET, DISCARD, DEALLOCATE and CLOSE; `None` for any other statement.
@@ -257,13 +257,7 @@ impl SessionState {
                 let shown = |parameter| show_value(parameter, &cluster_value(parameter, of_cluster));
                 (name.to_owned(), cluster.map_or_else(String::new, shown))
             }
-            ("transaction_isolation", Some(txn)) => (name.to_owned(), level_name(txn.mode.isolation).to_owned()),
-            ("transaction_read_only", Some(txn)) => {
-                (name.to_owned(), if txn.mode.read_only { "on" } else { "off" }.to_owned())
-            }
-            ("transaction_deferrable", Some(txn)) => {
-                (name.to_owned(), if txn.mode.deferrable { "on" } else { "off" }.to_owned())
-            }
+            (_, Some(txn)) if let Some(value) = txn.mode.setting(name) => (name.to_owned(), value.to_owned()),
             ("transaction_isolation", None) => (name.to_owned(), settings.show("default_transaction_isolation")?.1),
             ("transaction_read_only", None) => (name.to_owned(), settings.show("default_transaction_read_only")?.1),
             _ => settings.show(name)?,

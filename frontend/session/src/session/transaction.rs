@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use access::rows::OwnStorage;
+use bytes::Bytes;
 use catalog_store::sequence::OwnSequence;
 use dml::{Deferral, DeferralMark};
 use plan::{IsolationLevel, TransactionMode};
@@ -11,6 +12,7 @@ use settings::Mark;
 use types::Oid;
 
 use super::{
+    control::level_name,
     routines::Descriptors,
     triggers::{WaitingMark, WaitingTriggers},
 };
@@ -44,6 +46,17 @@ impl Mode {
             isolation: asked.isolation.unwrap_or(self.isolation),
             read_only: asked.read_only.unwrap_or(self.read_only),
             deferrable: asked.deferrable.unwrap_or(self.deferrable),
+        }
+    }
+
+    /// The value of a parameter that stands for one of them.
+    pub(super) fn setting(self, name: &str) -> Option<&'static str> {
+        let is = |known: &str| name.eq_ignore_ascii_case(known);
+        let on = |value: bool| if value { "on" } else { "off" };
+        match () {
+            () if is("transaction_isolation") => Some(level_name(self.isolation)),
+            () if is("transaction_read_only") => Some(on(self.read_only)),
+            () => is("transaction_deferrable").then(|| on(self.deferrable)),
         }
     }
 
@@ -225,6 +238,20 @@ impl Transaction {
         self.waiting_triggers.rollback_to(savepoint.waiting_triggers);
         self.descriptors.rollback_to(savepoint.number);
         Ok((savepoint.settings, savepoint.number, savepoint.host.clone()))
+    }
+
+    /// Gives back the locks taken since the newest savepoint, after a rollback to it. Those on the system's own rows stay, as a
+    /// sequence keeps its position. The exception is the catalog's lock: its changes are gone.
+    pub(crate) async fn release_locks(&mut self) {
+        let Some(savepoint) = self.savepoints.last() else { return };
+        let catalog = catalog_store::version_key();
+        let stays = |key: &Bytes| proto::table_id(key) == Some(proto::SYSTEM_STORAGE) && *key != catalog;
+        self.kv.release_locks_since(savepoint.kv, stays).await;
+    }
+
+    /// The name of the newest savepoint.
+    pub(crate) fn newest_savepoint(&self) -> Option<String> {
+        self.savepoints.last().map(|savepoint| savepoint.name.clone())
     }
 
     /// What was set since a savepoint ends with it.

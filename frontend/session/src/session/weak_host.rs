@@ -74,6 +74,10 @@ impl Sequences for WeakHost {
         self.host()?.current_value(sequence)
     }
 
+    fn last_value(&self, sequence: Oid) -> SqlResult<Option<i64>> {
+        self.host()?.last_value(sequence)
+    }
+
     fn last_sequence(&self) -> Option<Oid> {
         self.0.upgrade()?.last_sequence()
     }
@@ -208,6 +212,10 @@ impl Process for WeakHost {
 
     fn signal(&self, backend_pid: i32, terminate: bool) -> bool {
         self.0.upgrade().is_some_and(|host| host.signal(backend_pid, terminate))
+    }
+
+    fn blockers(&self, backend_pid: i32) -> Vec<i32> {
+        self.0.upgrade().map_or_else(Vec::new, |host| host.blockers(backend_pid))
     }
 
     fn forget_statements(&self, role: Oid, database: Oid, statement: i64) {

@@ -412,6 +412,11 @@ impl Binder<'_> {
         let beside = Scope::new(Vec::new(), Vec::new(), 0, parent, Clause::From);
         let inside = Scope::new(Vec::new(), Vec::new(), 0, Some(left.unwrap_or(&beside)), Clause::From);
         let bound = self.exprs(args.iter().copied(), &inside)?;
+        if bound.is_empty()
+            && let Some((relation, fields)) = self.catalog_function(name, ordinality)?
+        {
+            return source(relation, fields, ScopeTable::plain(name), alias, parent);
+        }
         if let Some((relation, fields)) = self.crosstab(name, &bound, alias)? {
             return source(relation, fields, ScopeTable::plain(name), alias, parent);
         }

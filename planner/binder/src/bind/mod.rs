@@ -6,6 +6,7 @@
 
 mod aggregate;
 mod budget;
+mod catalog_functions;
 mod changes;
 mod clause;
 mod coerce;
@@ -19,6 +20,7 @@ mod cursors;
 mod ddl;
 mod definition;
 mod dml;
+mod edits;
 mod expr;
 mod extensions;
 mod from;

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 
 use parser::parse_query;
 use proto::{SqlError, SqlResult, SqlState};
-use sqlparser::ast::{self, LockClause, SetExpr, Statement, Visit, VisitMut, Visitor, VisitorMut};
+use sqlparser::ast::{self, SetExpr, Statement, Visit, VisitMut, Visitor, VisitorMut};
 
 /// How such WITH queries are named. No other name has a space in front without being quoted.
 const NAME: &str = " locked rows ";
@@ -18,20 +18,22 @@ pub(super) fn lift(statement: &Statement) -> SqlResult<Option<Statement>> {
         return Ok(None);
     }
     let mut lifted = statement.clone();
-    let found = match &mut lifted {
+    let mut taker = Taker::default();
+    match &mut lifted {
         Statement::Query(query) => {
             // Its own locks and those of its WITH queries stay where they are.
-            let own = std::mem::take(&mut query.locks);
-            let withs = take_with_locks(query)?;
-            let found = take_nested(&mut **query);
-            query.locks = own;
-            put_with_locks(query, withs);
-            found
+            let (own, mut with) = (std::mem::take(&mut query.locks), query.with.take());
+            if let Some(with) = &mut with {
+                taker.take_from_with(with)?;
+            }
+            taker.take_nested(&mut **query)?;
+            (query.locks, query.with) = (own, with);
         }
-        other => take_nested(other),
-    }?;
+        other => taker.take_nested(other)?,
+    }
+    let Taker { found, count } = taker;
     if found.is_empty() {
-        return Ok(None);
+        return Ok((count > 0).then_some(lifted));
     }
     let mut query = match lifted {
         Statement::Query(query) => query,
@@ -72,31 +74,6 @@ pub(super) fn refuse_correlated(error: SqlError) -> SqlError {
     if unknown_name { refused("a subquery that refers to the query around it") } else { error }
 }
 
-fn take_with_locks(query: &mut ast::Query) -> SqlResult<Vec<Vec<LockClause>>> {
-    let mut taken = Vec::new();
-    for cte in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
-        taken.push(std::mem::take(&mut cte.query.locks));
-        if !take_nested(&mut *cte.query)?.is_empty() {
-            return Err(refused("a subquery of a WITH query"));
-        }
-    }
-    Ok(taken)
-}
-
-fn put_with_locks(query: &mut ast::Query, taken: Vec<Vec<LockClause>>) {
-    let ctes = query.with.iter_mut().flat_map(|with| &mut with.cte_tables);
-    ctes.zip(taken).for_each(|(cte, locks)| cte.query.locks = locks);
-}
-
-/// Takes every locking query out of a tree, inner ones first.
-fn take_nested(tree: &mut impl VisitMut) -> SqlResult<Vec<ast::Cte>> {
-    let mut taker = Taker::default();
-    match tree.visit(&mut taker) {
-        ControlFlow::Continue(()) => Ok(taker.found),
-        ControlFlow::Break(error) => Err(*error),
-    }
-}
-
 /// Stops at the first query that locks rows.
 struct Finder;
 
@@ -110,12 +87,36 @@ impl Visitor for Finder {
 
 #[derive(Default)]
 struct Taker {
+    /// Those that have no place yet.
     found: Vec<ast::Cte>,
+    /// All that were taken, which numbers their names.
+    count: usize,
 }
 
 impl Taker {
+    /// Takes every locking query out of a tree, inner ones first.
+    fn take_nested(&mut self, tree: &mut impl VisitMut) -> SqlResult<()> {
+        match tree.visit(self) {
+            ControlFlow::Continue(()) => Ok(()),
+            ControlFlow::Break(error) => Err(*error),
+        }
+    }
+
+    /// Puts those that are nested in a WITH query right before it, where they see the same queries as it does.
+    fn take_from_with(&mut self, with: &mut ast::With) -> SqlResult<()> {
+        for mut cte in std::mem::take(&mut with.cte_tables) {
+            let own = std::mem::take(&mut cte.query.locks);
+            self.take_nested(&mut *cte.query)?;
+            cte.query.locks = own;
+            with.cte_tables.append(&mut self.found);
+            with.cte_tables.push(cte);
+        }
+        Ok(())
+    }
+
     fn take(&mut self, query: &mut ast::Query) -> SqlResult<()> {
-        let name = format!("{NAME}{}", self.found.len() + 1);
+        self.count += 1;
+        let name = format!("{NAME}{}", self.count);
         let mut rest = parse_query(&format!("WITH \"{name}\" AS (SELECT 1) SELECT * FROM \"{name}\""))?;
         let mut ctes = rest.with.take().map(|with| with.cte_tables).unwrap_or_default();
         if let Some(mut cte) = ctes.pop() {

@@ -13,12 +13,12 @@ use catalog::{
 use parser::fold;
 use plan::{Expr, Relation, RowCheck};
 use proto::{SqlError, SqlResult, SqlState};
-use sqlparser::ast::{self, VisitMut};
+use sqlparser::ast::{self, Visit};
 use types::{Oid, SqlType};
 
 use super::{
-    BindContext, Binder, Resolver,
-    routines::cte_names,
+    BindContext, Binder,
+    edits::Edits,
     scope::{Clause, Scope},
 };
 
@@ -50,15 +50,17 @@ pub fn rename_in_policy(
     context: &BindContext<'_>,
 ) -> SqlResult<String> {
     let renamed = |everywhere: bool| -> SqlResult<String> {
-        let mut tree = parser::parse_expression(text)?;
-        let _ = tree.visit(&mut Renaming { table: &table.name, name, new_name, everywhere, depth: 0 });
-        Ok(tree.to_string())
+        let edits = Edits::new(text);
+        let mut renaming = Renaming { edits, table: &table.name, name, new_name, everywhere, depth: 0 };
+        let _ = parser::parse_expression(text)?.visit(&mut renaming);
+        Ok(renaming.edits.finish())
     };
     let outside = renamed(false)?;
     if bind_policy(&outside, table, context).is_ok() { Ok(outside) } else { renamed(true) }
 }
 
 struct Renaming<'r> {
+    edits: Edits<'r>,
     table: &'r str,
     name: &'r str,
     new_name: &'r str,
@@ -68,30 +70,30 @@ struct Renaming<'r> {
     depth: usize,
 }
 
-impl ast::VisitorMut for Renaming<'_> {
+impl ast::Visitor for Renaming<'_> {
     type Break = ();
 
-    fn pre_visit_query(&mut self, _: &mut ast::Query) -> ControlFlow<()> {
+    fn pre_visit_query(&mut self, _: &ast::Query) -> ControlFlow<()> {
         self.depth += 1;
         ControlFlow::Continue(())
     }
 
-    fn post_visit_query(&mut self, _: &mut ast::Query) -> ControlFlow<()> {
+    fn post_visit_query(&mut self, _: &ast::Query) -> ControlFlow<()> {
         self.depth -= 1;
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_expr(&mut self, expr: &mut ast::Expr) -> ControlFlow<()> {
+    fn pre_visit_expr(&mut self, expr: &ast::Expr) -> ControlFlow<()> {
         let ident = match expr {
             ast::Expr::Identifier(ident) if self.depth == 0 || self.everywhere => Some(ident),
-            ast::Expr::CompoundIdentifier(parts) => match parts.as_mut_slice() {
+            ast::Expr::CompoundIdentifier(parts) => match parts.as_slice() {
                 [.., table, column] if fold(table) == self.table => Some(column),
                 _ => None,
             },
             _ => None,
         };
         if let Some(ident) = ident.filter(|ident| fold(ident) == self.name) {
-            *ident = ast::Ident::with_quote('"', self.new_name);
+            self.edits.rename(ident, self.new_name);
         }
         ControlFlow::Continue(())
     }
@@ -108,7 +110,10 @@ pub fn policy_condition(text: &str, table: &TableDescriptor, context: &BindConte
     let mut depends_on = std::mem::take(&mut binder.relations);
     depends_on.sort_unstable();
     depends_on.dedup();
-    Ok(PolicyCondition { text: binder.resolver.qualified_text(&tree)?, depends_on })
+    let mut edits = Edits::new(text);
+    binder.resolver.qualify_relations(&tree, &mut edits)?;
+    binder.resolver.qualify_own_calls(&mut edits);
+    Ok(PolicyCondition { text: binder.resolver.pinned_expression(&edits.finish())?, depends_on })
 }
 
 /// What a role is allowed to see and write of one table.
@@ -273,23 +278,6 @@ impl Binder<'_> {
         self.variables = variables;
         (self.ctes, self.resolver.stored) = (outside, stored);
         condition.map(Some)
-    }
-}
-
-impl Resolver<'_> {
-    /// The text of a condition with every relation qualified.
-    fn qualified_text(&self, tree: &ast::Expr) -> SqlResult<String> {
-        let mut tree = tree.clone();
-        let ctes = cte_names(&tree);
-        let mut result = Ok(());
-        let _ = ast::visit_relations_mut(&mut tree, |relation| {
-            match self.qualified(relation, &ctes) {
-                Ok(qualified) => *relation = qualified,
-                Err(error) => result = Err(error),
-            }
-            ControlFlow::<()>::Continue(())
-        });
-        result.map(|()| self.stored_text(&tree))
     }
 }
 

@@ -9,7 +9,7 @@ use proto::SqlResult;
 use sqlparser::ast::{self, Spanned};
 use types::{Oid, quote::quote_identifier};
 
-use super::{Resolver, names::Name};
+use super::{Resolver, edits::Edits, names::Name};
 
 /// The name of a function as a text calls it.
 struct Called {
@@ -53,6 +53,13 @@ impl Resolver<'_> {
             }
             ControlFlow::<()>::Continue(())
         });
+    }
+
+    /// The same in the text that has been bound.
+    pub(super) fn qualify_own_calls(&self, edits: &mut Edits<'_>) {
+        for (place, home) in &self.own_calls {
+            edits.prefix(*place, &format!("{}.", quote_identifier(&self.schema_name(*home))));
+        }
     }
 
     /// The schema of the functions of a name, if all that it can mean are there.

@@ -13,6 +13,7 @@ use super::{
     BindContext, Binder,
     clause::refuse_subquery,
     definition::Showing,
+    edits::Edits,
     in_place::check_in_place,
     scope::{Clause, Scope},
     types::type_name,
@@ -319,17 +320,17 @@ pub fn is_constant(expr: &Expr) -> bool {
 
 /// An expression's text with a column renamed.
 pub fn rename_in_expression(text: &str, name: &str, new_name: &str) -> SqlResult<String> {
-    let mut tree = parser::parse_expression(text)?;
-    let _ = ast::visit_expressions_mut(&mut tree, |expr| {
+    let mut edits = Edits::new(text);
+    let _ = ast::visit_expressions(&parser::parse_expression(text)?, |expr| {
         let ident = match expr {
             ast::Expr::Identifier(ident) => Some(ident),
-            ast::Expr::CompoundIdentifier(parts) => parts.last_mut(),
+            ast::Expr::CompoundIdentifier(parts) => parts.last(),
             _ => None,
         };
         if let Some(ident) = ident.filter(|ident| fold(ident) == name) {
-            *ident = ast::Ident::with_quote('"', new_name);
+            edits.rename(ident, new_name);
         }
         ControlFlow::<()>::Continue(())
     });
-    Ok(tree.to_string())
+    Ok(edits.finish())
 }

@@ -15,7 +15,7 @@ use types::{Oid, SqlType};
 use super::{
     Binder, Resolver,
     clause::refuse_subquery,
-    names::{Relation, Wanted},
+    names::{Name, Relation, Wanted},
     nested_locks,
     rules::Change,
     scope,
@@ -33,6 +33,10 @@ impl Binder<'_> {
             Command::CreateTableAs { statement, with_data, unlogged } => {
                 Statement::Ddl(Box::new(self.create_table_as(statement, (*with_data, *unlogged))?))
             }
+            Command::Vacuum { tables, .. } if self.resolver.are_computed(tables)? => {
+                Statement::Nothing { tag: "VACUUM" }
+            }
+            Command::Analyze { tables } if self.resolver.are_computed(tables)? => Statement::Nothing { tag: "ANALYZE" },
             Command::Vacuum { tables, analyze } => {
                 Statement::Vacuum { tables: self.resolver.maintained(tables)?, analyze: *analyze }
             }
@@ -124,6 +128,9 @@ impl Resolver<'_> {
         let mut found = Vec::with_capacity(tables.len());
         for Maintained { name, columns } in tables {
             let name = self.name_of_parts(name.clone(), Span::empty())?;
+            if self.is_computed(&name) {
+                continue;
+            }
             let table = self.table(&name, Wanted::Maintenance)?;
             for (at, column) in columns.iter().enumerate() {
                 let wrong = |state, what: &str| {
@@ -140,6 +147,15 @@ impl Resolver<'_> {
             found.push(table);
         }
         Ok(found)
+    }
+
+    /// Whether a statement names only system tables, which store nothing to vacuum or analyze.
+    fn are_computed(&self, tables: &[Maintained]) -> SqlResult<bool> {
+        Ok(!tables.is_empty() && self.maintained(tables)?.is_empty())
+    }
+
+    fn is_computed(&self, name: &Name) -> bool {
+        matches!(self.find_relation(name), Some(Relation::Virtual(_)))
     }
 
     /// Tables to lock; a view stands for all that it reads.

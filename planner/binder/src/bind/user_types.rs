@@ -8,7 +8,7 @@
 
 use std::ops::ControlFlow;
 
-use ::types::{Datum, Oid, SqlType};
+use ::types::{Datum, Oid, SqlType, quote::quote_literal};
 use catalog::{
     ColumnDescriptor,
     rights::{Privileges, Rights},
@@ -16,9 +16,12 @@ use catalog::{
 use parser::fold;
 use plan::{Expr, QualifiedName};
 use proto::{SqlError, SqlResult, SqlState};
-use sqlparser::ast::{self, DataType};
+use sqlparser::{
+    ast::{self, DataType, Spanned},
+    tokenizer::Span,
+};
 
-use super::{BindContext, Binder, Resolver, bind_constant_expression, names::Name, types};
+use super::{BindContext, Binder, Resolver, bind_constant_expression, edits::Edits, names::Name, types};
 
 /// What the name of a type that stands for an OID begins with.
 const BY_OID: &str = "type ";
@@ -125,43 +128,44 @@ impl Resolver<'_> {
     /// An expression as the catalog keeps it: its text, with types named by OID and functions with their schemas.
     pub(super) fn stored_text(&self, tree: &ast::Expr) -> String {
         let mut tree = tree.clone();
-        self.pin_types(&mut tree);
         self.name_homes(&mut tree);
-        self.with_homes(tree.to_string(), false)
+        let text = tree.to_string();
+        // A text that cannot be read is refused when it is bound.
+        self.pinned_expression(&text).unwrap_or(text)
     }
 
-    /// The same for an expression that is text already; it stays as it was written if it names no such type.
+    /// The same for an expression that is text already.
     pub(super) fn pinned_expression(&self, text: &str) -> SqlResult<String> {
-        let mut tree = parser::parse_expression(text)?;
-        Ok(self.with_homes(if self.pin_types(&mut tree) { tree.to_string() } else { text.to_owned() }, false))
+        Ok(self.with_homes(self.pin_types(text, &parser::parse_expression(text)?), false))
     }
 
     /// The same for a query.
-    pub(super) fn pinned_query(&self, query: &ast::Query, text: &str) -> String {
-        let mut tree = query.clone();
-        self.with_homes(if self.pin_types(&mut tree) { tree.to_string() } else { text.to_owned() }, true)
+    pub(super) fn pinned_query(&self, text: &str) -> SqlResult<String> {
+        Ok(self.with_homes(self.pin_types(text, &parser::parse_query(text)?), true))
     }
 
-    /// Names types by their OIDs; answers whether there are user-defined ones.
-    fn pin_types(&self, tree: &mut impl ast::VisitMut) -> bool {
-        let mut pinned = false;
-        let _ = ast::visit_expressions_mut(tree, |expr| {
+    /// A text with its user-defined types named by their OIDs.
+    fn pin_types(&self, text: &str, tree: &impl ast::Visit) -> String {
+        let mut edits = Edits::new(text);
+        let _ = ast::visit_expressions(tree, |expr| {
             match expr {
-                ast::Expr::Cast { data_type, .. } => pinned |= self.pin_type(data_type),
-                ast::Expr::TypedString(typed) => pinned |= self.pin_type(&mut typed.data_type),
+                ast::Expr::Cast { data_type, .. } => self.pin_type(data_type, &mut edits),
+                ast::Expr::TypedString(typed) => self.pin_type(&typed.data_type, &mut edits),
                 _ => {}
             }
             ControlFlow::<()>::Continue(())
         });
-        pinned
+        edits.finish()
     }
 
-    fn pin_type(&self, data_type: &mut DataType) -> bool {
-        let found = self.sql_type(data_type).map(SqlType::declared).ok().filter(|oid| oid.is_user_defined());
-        if let Some(oid) = found {
-            *data_type = by_oid(oid);
+    fn pin_type(&self, mut data_type: &DataType, edits: &mut Edits<'_>) {
+        while let DataType::Array(ast::ArrayElemTypeDef::SquareBracket(element, _)) = data_type {
+            data_type = element;
         }
-        found.is_some()
+        let DataType::Custom(name, _) = data_type else { return };
+        if let Some(oid) = self.sql_type(data_type).map(SqlType::declared).ok().filter(|oid| oid.is_user_defined()) {
+            edits.replace(name.span(), format!("pg_catalog.\"{BY_OID}{oid}\""));
+        }
     }
 }
 
@@ -185,15 +189,6 @@ pub fn bind_default(column: &ColumnDescriptor, context: &BindContext<'_>) -> Sql
     Ok(Binder::new(context, "").resolver.checked(Expr::null(sql_type), sql_type, ::types::CastContext::Implicit))
 }
 
-/// The name of a type that stands for its OID.
-fn by_oid(oid: Oid) -> DataType {
-    let name = ast::ObjectName::from(vec![
-        ast::Ident::new("pg_catalog"),
-        ast::Ident::with_quote('"', format!("{BY_OID}{oid}")),
-    ]);
-    DataType::Custom(name, Vec::new())
-}
-
 /// Whether a text that the catalog keeps names a type or arrays of it.
 pub fn names_type(text: &str, oid: Oid) -> bool {
     let named = |oid: Oid| text.contains(&format!("\"{BY_OID}{oid}\""));
@@ -213,60 +208,31 @@ pub fn rename_label(
     // No label is as long.
     let impossible = "?".repeat(100);
     let expected = format!("enum {}:", ::types::type_names::type_name(oid));
-    let is_label = |text: String| binds(&text).is_err_and(|error| error.message().contains(&expected));
-    if is_query {
-        let mut tree = parser::parse_query(text)?;
-        return Ok(relabel(&mut tree, label, new_label, &impossible, &is_label).then(|| tree.to_string()));
-    }
-    let mut tree = parser::parse_expression(text)?;
-    Ok(relabel(&mut tree, label, new_label, &impossible, &is_label).then(|| tree.to_string()))
+    let with = |places: &[Span], literal: &str| {
+        let mut edits = Edits::new(text);
+        places.iter().for_each(|place| edits.replace(*place, quote_literal(literal)));
+        edits.finish()
+    };
+    let mut places = match is_query {
+        true => literals(&parser::parse_query(text)?, label),
+        false => literals(&parser::parse_expression(text)?, label),
+    };
+    places.retain(|place| binds(&with(&[*place], &impossible)).is_err_and(|error| error.message().contains(&expected)));
+    Ok((!places.is_empty()).then(|| with(&places, new_label)))
 }
 
-fn relabel<T: ast::VisitMut + Clone + ToString>(
-    tree: &mut T,
-    label: &str,
-    new_label: &str,
-    impossible: &str,
-    is_label: &dyn Fn(String) -> bool,
-) -> bool {
-    let mut changed = false;
-    let mut at = 0;
-    loop {
-        let mut probe = tree.clone();
-        if !replace_literal(&mut probe, label, at, impossible) {
-            return changed;
+/// Where the string literals of this text stand.
+fn literals(tree: &impl ast::Visit, text: &str) -> Vec<Span> {
+    let mut places = Vec::new();
+    let _ = ast::visit_expressions(tree, |expr| {
+        if let ast::Expr::Value(value) | ast::Expr::TypedString(ast::TypedString { value, .. }) = expr
+            && matches!(&value.value, ast::Value::SingleQuotedString(literal) if literal == text)
+        {
+            places.push(value.span);
         }
-        if is_label(probe.to_string()) {
-            // One literal less is called so.
-            replace_literal(tree, label, at, new_label);
-            changed = true;
-        } else {
-            at += 1;
-        }
-    }
-}
-
-/// Replaces the string literal of this text that `skipped` others come before; answers whether there is one.
-fn replace_literal(tree: &mut impl ast::VisitMut, text: &str, mut skipped: usize, new_text: &str) -> bool {
-    let found = ast::visit_expressions_mut(tree, |expr| {
-        let value = match expr {
-            ast::Expr::Value(value) => &mut value.value,
-            ast::Expr::TypedString(typed) => &mut typed.value.value,
-            _ => return ControlFlow::Continue(()),
-        };
-        match value {
-            ast::Value::SingleQuotedString(literal) if literal == text => {
-                if skipped == 0 {
-                    new_text.clone_into(literal);
-                    return ControlFlow::Break(());
-                }
-                skipped -= 1;
-            }
-            _ => {}
-        }
-        ControlFlow::Continue(())
+        ControlFlow::<()>::Continue(())
     });
-    found.is_break()
+    places
 }
 
 /// The last part of a type's name, for what is called after it.

@@ -26,5 +26,4 @@ mod with;
 mod xml;
 mod xml_table;
 
-pub(crate) use type_name::TYPES;
 pub use with::bare_query;

@@ -1,10 +1,17 @@
-//! ALTER TABLE … ALTER COLUMN for identity columns.
+//! Identity columns: their options, and ALTER TABLE … ALTER COLUMN for them.
 
-use proto::SqlResult;
-use sqlparser::tokenizer::Token;
+use proto::{SqlError, SqlResult, SqlState};
+use sqlparser::{
+    ast::{Expr, SequenceOptions, Value, ValueWithSpan},
+    tokenizer::{Token, TokenWithSpan},
+};
 
 use super::{AlterTableAction, RawSequenceOptions, sequences};
-use crate::cursor::Cursor;
+use crate::{
+    Positions,
+    cursor::{Cursor, text_of},
+    pg_syntax::PgIdentity,
+};
 
 /// What becomes of a column's identity.
 #[derive(Clone, Debug)]
@@ -15,6 +22,44 @@ pub enum RawIdentityChange {
     Alter { always: Option<bool>, options: RawSequenceOptions },
     /// DROP IDENTITY.
     Drop { if_exists: bool },
+}
+
+/// Column definitions as `sqlparser` can read them. It knows only some options of an identity column, in one order, so the text of
+/// all of them stands for the value of CACHE.
+pub(crate) fn with_options_noted(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<Vec<TokenWithSpan>> {
+    let (mut cursor, mut noted) = (Cursor::new(tokens, positions), Vec::with_capacity(tokens.len()));
+    while let Some(next) = cursor.rest().first() {
+        let rest = cursor.rest();
+        let opens = cursor.looking_at(&["as", "identity"]) && cursor.peek_at(2) == Some(&Token::LParen);
+        if !opens {
+            noted.push(next.clone());
+            cursor.next();
+            continue;
+        }
+        cursor.take_all(&["as", "identity"]);
+        cursor.next();
+        let inside = cursor.inside_brackets()?;
+        // The column gives the sequence its type.
+        if sequences::options(&mut Cursor::new(inside, positions))?.data_type.is_some() {
+            return Err(SqlError::new(SqlState::SyntaxError, "conflicting or redundant options"));
+        }
+        let note =
+            [Token::make_keyword("CACHE"), Token::Placeholder(text_of(inside, positions).to_owned()), Token::RParen];
+        noted.extend_from_slice(&rest[..3]);
+        noted.extend(note.map(|token| TokenWithSpan::new(token, rest[2].span)));
+    }
+    Ok(noted)
+}
+
+impl PgIdentity for [SequenceOptions] {
+    fn identity_options(&self) -> SqlResult<RawSequenceOptions> {
+        match self {
+            [SequenceOptions::Cache(Expr::Value(ValueWithSpan { value: Value::Placeholder(text), .. }))] => {
+                crate::read_all(text, sequences::options)
+            }
+            _ => Ok(RawSequenceOptions::default()),
+        }
+    }
 }
 
 /// The action, if it is one of these; else nothing is read.

@@ -12,7 +12,7 @@ mod databases;
 mod drops;
 mod extensions;
 mod grants;
-mod identity;
+pub(crate) mod identity;
 mod indexes;
 mod insert;
 mod missing;

@@ -91,7 +91,7 @@ fn conditions(cursor: &mut Cursor<'_>) -> SqlResult<(Option<String>, Option<Stri
     let condition = |cursor: &mut Cursor<'_>| {
         cursor.expect_token(&Token::LParen)?;
         let inside = cursor.inside_brackets()?;
-        crate::with_parser(inside, cursor.positions, |parser| parser.parse_expr())?;
+        crate::with_cursor(inside, cursor.positions, |cursor| cursor.expr())?;
         Ok::<_, SqlError>(text_of(inside, cursor.positions).to_owned())
     };
     let using = if cursor.take("using") { Some(condition(cursor)?) } else { None };

@@ -439,8 +439,7 @@ fn atomic(cursor: &mut Cursor<'_>) -> SqlResult<Vec<String>> {
         match cursor.next() {
             Some(Token::SemiColon) if depth == 0 => {
                 if read > 0 {
-                    super::command(&start[..read], cursor.positions)?;
-                    statements.push(text_of(&start[..read], cursor.positions).to_owned());
+                    statements.push(atomic_statement(Cursor::new(&start[..read], cursor.positions))?);
                 }
                 start = cursor.rest();
             }
@@ -452,6 +451,18 @@ fn atomic(cursor: &mut Cursor<'_>) -> SqlResult<Vec<String>> {
             None => return cursor.error(),
         }
     }
+}
+
+/// The text of one of them. RETURN is a query for its value.
+fn atomic_statement(mut cursor: Cursor<'_>) -> SqlResult<String> {
+    if !cursor.take("return") {
+        super::command(cursor.rest(), cursor.positions)?;
+        return Ok(cursor.rest_text().to_owned());
+    }
+    let value = cursor.rest_text();
+    cursor.expr()?;
+    cursor.expect_end()?;
+    Ok(format!("SELECT {value}"))
 }
 
 /// An aggregate always says what it takes.

@@ -15,6 +15,7 @@ mod overlap;
 mod own_storage;
 mod references;
 mod scan;
+mod unique;
 mod waiting;
 mod writer;
 
@@ -34,5 +35,6 @@ pub use out_of_line::StoredRow;
 pub use own_storage::{Filling, LOADED_MIN, OwnStorage};
 pub use references::ForeignKey;
 pub use scan::{TableScanner, wire_span};
+pub use unique::Conflict;
 pub use waiting::{WaitingEntries, WaitingEntry};
 pub use writer::{NewRow, RowChange, TableWriter, WriteEnv, new_row_id};

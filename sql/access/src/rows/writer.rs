@@ -27,6 +27,7 @@ use super::{
     entries::{is_unchanged, lacking},
     forward, messages,
     out_of_line::{Pointers, delete_values, replace_values},
+    unique::{CLAIM, is_taken},
     yield_point,
 };
 use crate::{eval, relation_counts::Counted};
@@ -57,17 +58,6 @@ pub struct RowChange {
     pub new: Vec<Datum>,
 }
 
-/// A row in the way of a new one.
-#[derive(Clone, Debug)]
-pub struct Conflict {
-    /// Whose uniqueness it is.
-    pub index: IndexId,
-    /// Key of the row that is there.
-    pub row_key: Bytes,
-    /// The key that both need.
-    claimed: Bytes,
-}
-
 /// Writes rows of one table. Made once for a plan.
 #[derive(Clone, Debug)]
 pub struct TableWriter {
@@ -77,6 +67,7 @@ pub struct TableWriter {
     pub(super) indexes: Vec<IndexPlan>,
     /// For each index whose entries are costly to compute, the columns that they depend on.
     costly_inputs: Vec<Option<Vec<usize>>>,
+    key_columns: Vec<usize>,
     checks: Vec<(ConstraintDescriptor, Expr)>,
     /// Conditions of the views that rows are written through.
     view_checks: Vec<ViewCheck>,
@@ -101,7 +92,10 @@ impl TableWriter {
         checks: Vec<(ConstraintDescriptor, Expr)>,
     ) -> Self {
         let costly_inputs = indexes.iter().map(|index| index.costly_inputs(&table)).collect();
-        Self { table, schema, indexes, costly_inputs, checks, view_checks: Vec::new() }
+        let keys = table.indexes.iter().filter(|index| index.unique && index.predicate.is_none());
+        let columns = keys.filter(|index| !index.has_expressions()).flat_map(|index| &index.columns);
+        let key_columns = columns.filter_map(|column| table.position(column.column)).collect();
+        Self { table, schema, indexes, costly_inputs, key_columns, checks, view_checks: Vec::new() }
     }
 
     /// Has new rows satisfy views, too. Conditions with subqueries are the session's to check.
@@ -204,11 +198,11 @@ impl TableWriter {
             yield_point().await?;
             let mut waiting = Vec::new();
             for (index, key) in self.unique_keys(new) {
-                let taken = match answers.next().and_then(|locked| locked.value.clone()) {
-                    None => None,
-                    taken => self.settled(index, key, taken, env).await?,
+                let is_taken = match answers.next().filter(|locked| locked.value.is_some()) {
+                    None => false,
+                    Some(locked) => is_taken(index, key, locked.clone(), env).await?,
                 };
-                if taken.is_none() && (rows.len() == 1 || seen.insert(key)) {
+                if !is_taken && (rows.len() == 1 || seen.insert(key)) {
                     continue;
                 }
                 if !self.may_wait(index) {
@@ -226,77 +220,23 @@ impl TableWriter {
         rows.iter().try_for_each(|new| self.check_shown(&new.row, &env.context))
     }
 
-    /// Locks the keys that a new row must be alone with, and answers the row in the way if there is one. With
-    /// `arbiters`, other indexes are only checked when the row is inserted.
-    pub async fn find_conflict(
-        &self,
-        new: &NewRow,
-        arbiters: Option<&[IndexId]>,
-        env: &mut WriteEnv<'_>,
-    ) -> SqlResult<Option<Conflict>> {
-        yield_point().await?;
-        let locks = self.lock_new(std::slice::from_ref(new), env).await?;
-        let mut found = None;
-        for ((index, key), locked) in self.unique_keys(new).zip(locks) {
-            if self.may_wait(index) {
-                self.check_arbiter(index, arbiters)?;
-                continue;
-            }
-            let Some(value) = self.settled(index, key, locked.value, env).await? else { continue };
-            if arbiters.is_none_or(|arbiters| arbiters.contains(&index)) {
-                let row_key = if index == key::PRIMARY_INDEX { key.clone() } else { value };
-                found.get_or_insert(Conflict { index, row_key, claimed: key.clone() });
-            }
-        }
-        if found.is_none() && self.has_exclusions() {
-            return self.find_excluding(new, arbiters, env).await;
-        }
-        Ok(found)
+    /// Positions of the columns to which a foreign key could refer.
+    pub fn key_columns(&self) -> &[usize] {
+        &self.key_columns
     }
 
-    /// The same for exclusion constraints.
-    async fn find_excluding(
-        &self,
-        new: &NewRow,
-        arbiters: Option<&[IndexId]>,
-        env: &mut WriteEnv<'_>,
-    ) -> SqlResult<Option<Conflict>> {
-        for plan in self.indexes.iter().filter(|plan| plan.exclusion.is_some()) {
-            let index = plan.index.id;
-            if arbiters.is_some_and(|arbiters| !arbiters.contains(&index)) {
-                continue;
-            }
-            self.check_arbiter(index, arbiters)?;
-            if let Some((row_key, _)) = self.excluding(plan, (&new.key, &new.row), env).await? {
-                return Ok(Some(Conflict { index, row_key, claimed: Bytes::new() }));
-            }
-        }
-        Ok(None)
+    /// Whether two versions of a row differ in one of them.
+    pub fn changes_key(&self, old: &[Datum], new: &[Datum]) -> bool {
+        self.key_columns.iter().any(|at| !is_unchanged(&old[*at], &new[*at]))
     }
 
-    /// 55000 if ON CONFLICT goes by an index whose check may wait.
-    fn check_arbiter(&self, index: IndexId, arbiters: Option<&[IndexId]>) -> SqlResult<()> {
-        if !self.may_wait(index) || arbiters.is_some_and(|arbiters| !arbiters.contains(&index)) {
-            return Ok(());
-        }
-        let message = "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters";
-        let name = self.table.index(index).map_or("", |index| index.name.as_str());
-        Err(SqlError::new(proto::SqlState::ObjectNotInPrerequisiteState, message)
-            .with_table(&*self.schema, &self.table.name)
-            .with_constraint(name))
-    }
-
-    /// Whether the row that was found in the way still is, in its newest version.
-    pub fn is_in_the_way(&self, conflict: &Conflict, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<bool> {
-        let claims = |entry: &Entry| entry.unique && entry.key == conflict.claimed;
-        // One that excludes the new row claims nothing; it has been looked at in its newest version.
-        Ok(conflict.index == key::PRIMARY_INDEX
-            || conflict.claimed.is_empty()
-            || self.entries(row, &conflict.row_key, context)?.iter().any(claims))
-    }
-
-    /// Replaces rows whose keys are locked.
+    /// Replaces rows that are locked. Those that change a value to which a foreign key could refer are locked against its checks.
     pub async fn update(&self, changes: &[RowChange], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let changes_key = |change: &&RowChange| self.changes_key(&change.old, &change.new);
+        let keys: Vec<Bytes> = changes.iter().filter(changes_key).map(|change| change.key.clone()).collect();
+        if !keys.is_empty() {
+            Box::pin(env.lock(&keys, proto::kv::LockMode::Update)).await?;
+        }
         let pointing = Pointers::candidates(env.txn, changes.iter().map(|change| &change.key));
         let pointers = Pointers::read(env.txn, pointing).await?;
         for change in changes {
@@ -321,9 +261,9 @@ impl TableWriter {
         let mut waiting = Vec::new();
         if !claimed.is_empty() {
             let keys: Vec<Bytes> = claimed.iter().map(|(_, key)| key.clone()).collect();
-            let locks = env.lock(&keys, proto::kv::LockMode::Update).await?;
+            let locks = env.lock(&keys, CLAIM).await?;
             for ((index, key), locked) in claimed.iter().zip(locks) {
-                if self.settled(*index, key, locked.value, env).await?.is_none() {
+                if !is_taken(*index, key, locked, env).await? {
                     continue;
                 }
                 if !self.may_wait(*index) {
@@ -402,27 +342,6 @@ impl TableWriter {
         Ok(key::primary_key(&self.table, row, None)?.into())
     }
 
-    /// What a locked key that a row needs for itself holds once nobody is changing it any more. The row that a taken key of a
-    /// unique index names may have gone meanwhile, or got other values: a row's own lock protects its entries, whose keys are
-    /// locked only by those who want them.
-    pub(super) async fn settled(
-        &self,
-        index: IndexId,
-        key: &Bytes,
-        value: Option<Bytes>,
-        env: &mut WriteEnv<'_>,
-    ) -> SqlResult<Option<Bytes>> {
-        let row_key = match value {
-            Some(row_key) if index != key::PRIMARY_INDEX => row_key,
-            free_or_itself => return Ok(free_or_itself),
-        };
-        let row = env.lock(std::slice::from_ref(&row_key), proto::kv::LockMode::Share).await?.swap_remove(0);
-        if !row.was_held {
-            env.txn.unlock(&row_key).await?;
-        }
-        Ok(env.lock(std::slice::from_ref(key), proto::kv::LockMode::Update).await?.swap_remove(0).value)
-    }
-
     fn entries(&self, row: &[Datum], row_key: &[u8], context: &eval::Context<'_>) -> SqlResult<Vec<Entry>> {
         let mut entries = Vec::with_capacity(self.indexes.len());
         for index in &self.indexes {
@@ -451,7 +370,7 @@ impl TableWriter {
     }
 
     /// The keys a new row must be alone with: its own, unless made up, and those of unique entries.
-    fn unique_keys<'n>(&self, new: &'n NewRow) -> impl Iterator<Item = (IndexId, &'n Bytes)> {
+    pub(super) fn unique_keys<'n>(&self, new: &'n NewRow) -> impl Iterator<Item = (IndexId, &'n Bytes)> {
         let own = (!self.table.has_hidden_row_id()).then_some((key::PRIMARY_INDEX, &new.key));
         let entries = new.entries.iter().filter(|entry| entry.unique).map(|entry| (entry.index, &entry.key));
         own.into_iter().chain(entries)
@@ -463,7 +382,7 @@ impl TableWriter {
             self.lock_shared(rows.first(), env).await?;
             return Ok(Vec::new());
         }
-        env.lock(&keys, proto::kv::LockMode::Update).await
+        env.lock(&keys, CLAIM).await
     }
 
     /// Keeps the table's layout as it is, where no row lock does: whoever changes it locks all of its spans, so one shard will

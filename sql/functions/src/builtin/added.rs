@@ -115,6 +115,13 @@ const ARTICLES: [(&str, Oid); 8] = [
     ("upc_ops", Oid::UPC),
 ];
 
+/// They come last, so that those of the first release keep their OIDs.
+const OF_INTARRAY: [Line; 3] = [
+    ("intarray", IndexMethod::Gin, "gin__int_ops", Oid(1007), false),
+    ("intarray", IndexMethod::Gist, "gist__int_ops", Oid(1007), true),
+    ("intarray", IndexMethod::Gist, "gist__intbig_ops", Oid(1007), false),
+];
+
 static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
     let in_gin = IN_GIN.iter().map(|(name, input)| ("btree_gin", IndexMethod::Gin, *name, *input, true));
     let class = |((extension, method, name, input, default), at): (Line, u32)| {
@@ -126,7 +133,15 @@ static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
     let of_articles = ARTICLES.iter().flat_map(|(name, input)| {
         [IndexMethod::Btree, IndexMethod::Hash].map(|method| ("isn", method, *name, *input, true))
     });
-    OF_TYPES.into_iter().chain(in_gin).chain(of_articles).chain(in_gist).zip(0..).map(class).collect()
+    OF_TYPES
+        .into_iter()
+        .chain(in_gin)
+        .chain(of_articles)
+        .chain(in_gist)
+        .chain(OF_INTARRAY)
+        .zip(0..)
+        .map(class)
+        .collect()
 });
 
 /// Operator classes of all extensions.

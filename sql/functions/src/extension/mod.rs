@@ -4,12 +4,16 @@
 //! catalog names them, and functions where resolution is told of the extension ([`Extensions`]). An argument of an extension's type
 //! says as much by itself.
 
+mod ciphers;
 mod citext;
+mod fuzzy;
 mod granted;
 mod hstore;
 mod hstore_make;
+mod intarray;
 mod isn;
 mod ltree;
+mod passwords;
 mod statements;
 mod tablefunc;
 pub(crate) mod trigram;
@@ -39,15 +43,33 @@ pub struct Extension {
     comparisons: &'static [[Function; 6]],
     sets: &'static [SetFunction],
     aggregates: &'static [Aggregate],
+    /// Functions that are there without it, too. With it they can be called by its schema.
+    granted: &'static [Function],
+    /// Likewise those that it shares with `pg_catalog`.
+    shared: &'static [&'static str],
 }
 
 /// An extension whose functions are there anyway.
 const fn granted(name: &'static str, version: &'static str, comment: &'static str) -> Extension {
-    Extension { name, version, comment, types: &[], functions: &[], comparisons: &[], sets: &[], aggregates: &[] }
+    Extension {
+        name,
+        version,
+        comment,
+        types: &[],
+        functions: &[],
+        comparisons: &[],
+        sets: &[],
+        aggregates: &[],
+        granted: &[],
+        shared: &[],
+    }
 }
 
+/// The extension whose trigger function, of the same name, is a routine in its schema.
+pub const MODDATETIME: &str = "moddatetime";
+
 /// How many there are; [`Extensions`] has a bit for each.
-const COUNT: usize = 13;
+const COUNT: usize = 16;
 const _: () = assert!(COUNT <= u16::BITS as usize);
 
 /// Every extension that can be created, by name.
@@ -64,10 +86,18 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         ..granted("citext", "1.6", "data type for case-insensitive character strings")
     },
     Extension {
+        functions: &[fuzzy::FUNCTIONS],
+        ..granted("fuzzystrmatch", "1.1", "determine similarities and distance between strings")
+    },
+    Extension {
         types: &[("hstore", Oid::HSTORE)],
         functions: &[hstore::ACCESS, hstore::CHANGE, hstore::COMPARE, hstore_make::MAKE, hstore_make::CONVERT],
         sets: hstore::ROWS,
         ..granted("hstore", "1.8", "data type for storing sets of (key, value) pairs")
+    },
+    Extension {
+        functions: &[intarray::FUNCTIONS],
+        ..granted("intarray", "1.5", "functions, operators, and index support for 1-D arrays of integers")
     },
     Extension {
         types: isn::TYPES,
@@ -81,6 +111,7 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         comparisons: ltree::COMPARISONS,
         ..granted("ltree", "1.2", "data type for hierarchical tree-like structures")
     },
+    granted(MODDATETIME, "1.0", "functions for tracking last modification time"),
     Extension {
         functions: &[statements::RESET],
         ..granted(
@@ -93,7 +124,12 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         functions: &[trigram::FUNCTIONS, trigram::OPERATORS],
         ..granted("pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams")
     },
-    granted("pgcrypto", "1.3", "cryptographic functions"),
+    Extension {
+        functions: &[passwords::PASSWORDS, ciphers::CIPHERS],
+        granted: DIGESTS,
+        shared: &["gen_random_uuid"],
+        ..granted("pgcrypto", "1.3", "cryptographic functions")
+    },
     Extension {
         functions: &[tablefunc::CATEGORIES],
         sets: tablefunc::ROWS,
@@ -103,7 +139,7 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         functions: &[unaccent::FUNCTIONS],
         ..granted("unaccent", "1.1", "text search dictionary that removes accents")
     },
-    granted("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"),
+    Extension { granted: UUIDS, ..granted("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)") },
 ];
 
 /// The extension of this name, if it can be created.
@@ -215,14 +251,22 @@ pub(crate) fn extended<F: 'static>(
 impl Extension {
     /// Whether it has a function of this name.
     pub fn has_function(&'static self, name: &str) -> bool {
-        functions_of(self).any(|known| known.name == name) || self.sets.iter().any(|known| known.name == name)
+        functions_of(self).any(|known| known.name == name)
+            || self.sets.iter().any(|known| known.name == name)
+            || self.granted_names().any(|known| known == name)
+    }
+
+    fn granted_names(&self) -> impl Iterator<Item = &'static str> {
+        self.granted.iter().map(|function| function.name).chain(self.shared.iter().copied())
     }
 
     /// Whether a text has a call of one of its functions. Those that take its own types count with these.
     pub fn is_called_in(&'static self, text: &str) -> bool {
         let is_own = |oid: &Oid| self.types.iter().any(|(_, known)| known == oid);
         let mut others = functions_of(self).filter(|function| !function.args.iter().any(is_own));
-        others.any(|function| text.contains(&format!("{}(", function.name)))
+        // A granted function needs the extension only where it is called by the schema.
+        let is_qualified = |name| text.replace("pg_catalog.", "").contains(&format!(".{name}("));
+        others.any(|function| text.contains(&format!("{}(", function.name))) || self.granted_names().any(is_qualified)
     }
 }
 

@@ -50,6 +50,11 @@ pub trait Process {
         let _ = backend_pid;
         None
     }
+    /// Process ids of the sessions for whose locks a session waits; 0 stands for a prepared transaction (`pg_blocking_pids`).
+    fn blockers(&self, backend_pid: i32) -> Vec<i32> {
+        let _ = backend_pid;
+        Vec::new()
+    }
     /// What the clock says: microseconds since 1970-01-01 UTC (`clock_timestamp`).
     fn clock_time(&self) -> Option<i64> {
         None

@@ -13,6 +13,11 @@ pub trait Sequences {
     fn last_sequence(&self) -> Option<Oid> {
         None
     }
+    /// The last value that any session has taken; `None` before the first (`pg_sequence_last_value`).
+    fn last_value(&self, sequence: Oid) -> SqlResult<Option<i64>> {
+        let _ = sequence;
+        Err(proto::SqlError::unsupported("positions of sequences without storage"))
+    }
     /// `setval`.
     fn set_value(&self, sequence: Oid, value: i64, called: bool) -> SqlResult<i64>;
 }

@@ -78,6 +78,13 @@ pub(crate) static SEQUENCE: &[Function] = &[
         })
     })
     .volatile(),
+    function("pg_sequence_last_value", &[C], N, |env, args| {
+        one(args, |oid: ObjectId| {
+            check(env, Oid(oid.0), Privileges::USAGE | Privileges::SELECT)?;
+            host(env)?.last_value(Oid(oid.0))
+        })
+    })
+    .volatile(),
     function("lastval", &[], N, |env, _| {
         let host = host(env)?;
         let value = host.current_value(None)?;

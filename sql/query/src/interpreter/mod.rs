@@ -33,5 +33,6 @@ mod profile;
 mod run;
 mod sort;
 mod table_read;
+mod volatile_tail;
 
 pub use self::plan::{RowPlan, Sources};

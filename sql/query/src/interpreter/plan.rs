@@ -25,6 +25,7 @@ use super::{
     operator::Operator,
     profile::Profile,
     run::Run,
+    volatile_tail::VolatileTail,
 };
 use crate::{
     Frozen,
@@ -41,6 +42,7 @@ const RELATIONS_MAX: usize = 400;
 #[derive(Debug)]
 pub struct RowPlan {
     root: Operator,
+    tail: VolatileTail,
     /// Parameters of the statement, behind which come those of the plan's loops.
     parameters: usize,
     reads_catalog: bool,
@@ -68,15 +70,16 @@ impl RowPlan {
         }
         // What cannot be converted fails on the vectorized path, when it runs.
         let (mut rel, keys) = convert_generic(query, keys, extent).ok()?;
+        let (columns, parameters) = (rel.columns.clone(), parameter_count(&mut rel));
+        let (tail, mut rel) = VolatileTail::split(rel)?;
         let mut survey = Survey::default();
         survey.visit(&rel)?;
-        if survey.scans.is_empty() && !survey.reads_catalog {
+        let reads_catalog = survey.reads_catalog;
+        if (survey.scans.is_empty() && !reads_catalog) || survey.is_foreign(&mut rel) {
             return None;
         }
-        let parameters = survey.parameters(&mut rel)?;
-        let columns = rel.columns.clone();
         let root = Compiler::new(!survey.scans.is_empty()).query(rel, parameters, &Goal::default())?.operator;
-        Some(Self { root, parameters, reads_catalog: survey.reads_catalog, columns, keys, pause: AtomicU32::new(0) })
+        Some(Self { root, tail, parameters, reads_catalog, columns, keys, pause: AtomicU32::new(0) })
     }
 
     pub fn reads_catalog(&self) -> bool {
@@ -132,7 +135,7 @@ impl RowPlan {
         match run.rows(&self.root, &frames, None).await {
             Ok(mut found) => {
                 txn.note_reads(reader);
-                return Ok(found.pop().map(|found| found.rows));
+                return found.pop().map(|found| self.tail.run(found.rows, context)).transpose();
             }
             Err(Stop::Read(error)) => return Err(error),
             Err(Stop::TooMany) => self.pause.store(PAUSE, Ordering::Relaxed),
@@ -152,8 +155,22 @@ impl RowPlan {
     fn profiled_note(&self, context: &eval::Context<'_>, profile: &Profile) -> Option<Note> {
         // The parameters of loops have no values yet.
         let params = context.params.get(..self.parameters)?;
-        explain::note(&self.root, &eval::Context { session: context.session, params }, profile)
+        let context = eval::Context { session: context.session, params };
+        explain::note(&self.root, &context, profile).map(|note| self.tail.note(note))
     }
+}
+
+fn parameter_count(rel: &mut Rel) -> usize {
+    let mut count = 0;
+    rewrite_rel(rel, 0, &mut |expr, _| {
+        any(expr, &mut |node| {
+            if let Expr::Parameter { index, .. } = node {
+                count = count.max(index + 1);
+            }
+            false
+        });
+    });
+    count
 }
 
 /// What a query reads.
@@ -179,15 +196,11 @@ impl Survey {
         rel.inputs().into_iter().try_for_each(|input| self.visit(input))
     }
 
-    /// The number of parameters; `None` if something is computed that cannot be computed here, or not twice.
-    fn parameters(&self, rel: &mut Rel) -> Option<usize> {
-        let (mut count, mut is_foreign) = (0, false);
+    /// Whether something is computed that cannot be computed here, or not twice.
+    fn is_foreign(&self, rel: &mut Rel) -> bool {
+        let mut is_foreign = false;
         rewrite_rel(rel, 0, &mut |expr, _| {
             is_foreign |= any(expr, &mut |node| match node {
-                Expr::Parameter { index, .. } => {
-                    count = count.max(index + 1);
-                    false
-                }
                 Expr::Routine(call) => !self.scans.iter().any(|scan| computes_in_place(call, &scan.shapes)),
                 // TABLESAMPLE has drawn its seed for one execution.
                 Expr::Call { function, .. } if std::ptr::eq(*function, functions::row_is_sampled()) => true,
@@ -197,6 +210,6 @@ impl Survey {
                 _ => false,
             });
         });
-        (!is_foreign).then_some(count)
+        is_foreign
     }
 }

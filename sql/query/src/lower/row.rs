@@ -8,7 +8,7 @@ use optimizer::{
     expr::{calls_routine, columns_of, conjunction, has_effects, is_immutable, is_volatile, sql_type},
     ir::{Column, SetCall},
 };
-use plan::Expr;
+use plan::{Expr, walk::any};
 use proto::{SqlError, SqlResult};
 use types::Oid;
 
@@ -16,14 +16,22 @@ use super::{Lower, Lowered, schema_of, single, types_of};
 use crate::{
     context::failed,
     explain::{Note, deparse_all},
-    operators::{Columns, Compute, Keep, OperatorExec, PlainExec, ProjectSet, SetFunctionCall},
+    operators::{Columns, Compute, Keep, OperatorExec, PlainExec, ProjectSet, SetFunctionCall, in_single_rows},
 };
+
+fn takes_advisory_lock(expr: &Expr) -> bool {
+    any(expr, &mut |node| matches!(node, Expr::Call { function, .. } if function.name.contains("_advisory_")))
+}
 
 impl Lower<'_> {
     /// Applies conditions over an input's columns, at the shards where they can be.
     pub(crate) fn filter(&self, input: Lowered, over: &[Column], conditions: Vec<Expr>) -> SqlResult<Lowered> {
         let (pushable, rest): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(is_immutable);
-        let input = self.filter_plan(input, pushable, over, true)?;
+        let mut input = self.filter_plan(input, pushable, over, true)?;
+        // A LIMIT above must end the calls, or a worker would take the locks of a whole batch of jobs.
+        if rest.iter().any(takes_advisory_lock) {
+            input.plan = in_single_rows(single(input.plan));
+        }
         self.filter_plan(input, rest, over, false)
     }
 

@@ -31,6 +31,12 @@ impl Operator for OneByOne {
     }
 }
 
+/// The rows of a plan with one partition, each in a batch of its own.
+pub(crate) fn in_single_rows(input: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+    let schema = input.schema();
+    Arc::new(OperatorExec::new(OneByOne, vec![input], schema))
+}
+
 /// The same plan, with the volatile columns of its rows computed one row after the other; `None` if it has none.
 pub(crate) fn one_by_one(plan: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>> {
     // What is volatile stands below such a node.
@@ -40,7 +46,7 @@ pub(crate) fn one_by_one(plan: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn Execut
     if input.output_partitioning().partition_count() != 1 {
         return None;
     }
-    let rows = Arc::new(OperatorExec::new(OneByOne, vec![Arc::clone(input)], input.schema()));
+    let rows = in_single_rows(Arc::clone(input));
     let projected = ProjectionExec::try_new(projection.expr().iter().cloned(), rows).ok()?;
     Some(Arc::new(PlainExec::new(Arc::new(projected))))
 }

@@ -64,6 +64,17 @@ impl AdvisoryLocks {
         self.ids[1].store(txn.id().0, Ordering::Relaxed);
     }
 
+    /// Ids of the transactions in whose name the session locks. One that has ended may not have released its locks yet, but
+    /// nobody waits for the session because of them.
+    pub(crate) fn txns(&self, is_in_transaction: bool) -> Vec<u64> {
+        self.ids
+            .iter()
+            .take(1 + usize::from(is_in_transaction))
+            .map(|id| id.load(Ordering::Relaxed))
+            .filter(|id| *id != 0)
+            .collect()
+    }
+
     /// The transaction that has the locks.
     fn holder<'h>(&self, holder: &'h mut Option<kv::Txn>, client: &kv::Client) -> &'h mut kv::Txn {
         holder.get_or_insert_with(|| {

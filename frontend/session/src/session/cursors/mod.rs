@@ -18,7 +18,7 @@ use query::Frozen;
 use types::{Datum, Oid, SqlType};
 
 use self::{late::Late, walk::Walk};
-use super::{Block, CommandTag, Outcome, RowStream, Session, listed::ListedCursor};
+use super::{CommandTag, Outcome, RowStream, Session, listed::ListedCursor};
 use crate::session::SessionState;
 
 /// An open cursor.
@@ -38,6 +38,8 @@ pub(crate) struct Cursor {
     before: Option<Frozen>,
     /// Reading its rows has failed.
     failed: bool,
+    /// A FOR loop goes over it, and goes on after COMMIT and ROLLBACK.
+    pinned: bool,
     /// Tables whose row keys stand behind the visible columns, in order.
     keys: Vec<Oid>,
 }
@@ -50,10 +52,6 @@ impl Session {
         params: &[Datum],
     ) -> SqlResult<CommandTag> {
         let DeclareCursor { name, query, hold, scroll, .. } = declare;
-        if !hold && matches!(self.state.block, Block::None) {
-            let message = "DECLARE CURSOR can only be used in transaction blocks";
-            return Err(SqlError::new(SqlState::NoActiveSqlTransaction, message));
-        }
         if *hold {
             self.refuse_restricted("create a cursor WITH HOLD")?;
         }
@@ -77,7 +75,7 @@ impl Session {
             (rows, keys)
         } else {
             // All at once: they are locked when the cursor is declared, not when they are fetched.
-            let (rows, references) = self.locked_with_keys(query, eval, params).await?;
+            let (rows, references) = self.locked_with_keys((query, usize::MAX), eval, params).await?;
             (RowStream::ready(rows, CommandTag::Named("DECLARE CURSOR")), references)
         };
         let table = |reference| scans.iter().find(|scan| scan.reference == reference).map(|scan| scan.table.oid);
@@ -98,6 +96,7 @@ impl Session {
             late: Mutex::new(late),
             before,
             failed: false,
+            pinned: false,
             keys,
         };
         self.state.host.listed.cursor_opened(name, listed);
@@ -125,6 +124,7 @@ impl Session {
             late: Mutex::default(),
             before: None,
             failed: false,
+            pinned: false,
             keys: Vec::new(),
         };
         self.state.host.listed.cursor_opened(name, ListedCursor::of_routine(text, scroll, micros_now()));
@@ -201,6 +201,28 @@ impl Session {
             cursor.walk.read_all().await?;
         }
         Ok(())
+    }
+
+    /// Gives a cursor to a FOR loop, which closes it.
+    pub(super) fn pin_cursor(&mut self, name: &str) {
+        self.cursors.get_mut(name).into_iter().for_each(|cursor| cursor.pinned = true);
+    }
+
+    /// A procedure is going to end the transaction: the cursors of its loops read the rest of their rows and outlive it.
+    pub(super) async fn hold_pinned_cursors(&mut self) -> SqlResult<()> {
+        let pinned = self.cursors.iter().filter(|(_, cursor)| cursor.pinned && !cursor.committed);
+        for name in pinned.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            self.begin_cursor(&name).await?;
+            let Some(cursor) = self.cursors.get_mut(&name) else { continue };
+            cursor.walk.read_all().await?;
+            (cursor.hold, cursor.committed, cursor.before) = (true, true, None);
+        }
+        Ok(())
+    }
+
+    /// A statement has failed. If it was cancelled, its loops could not close their cursors.
+    pub(super) fn close_pinned_cursors(&mut self) {
+        self.close_cursors(|cursor| cursor.pinned);
     }
 
     /// Whether the open transaction has declared a cursor WITH HOLD.

@@ -153,6 +153,12 @@ impl Frame {
         self.tables.push(Table { name: name.to_owned(), columns, slot });
     }
 
+    /// The relations whose names occur in a text, and the rows of each.
+    pub(super) fn tables_in(&self, text: &str) -> (Vec<(String, Columns)>, Vec<Datum>) {
+        let named = self.tables.iter().filter(|table| text.to_lowercase().contains(&table.name.to_lowercase()));
+        named.map(|table| ((table.name.clone(), Arc::clone(&table.columns)), self.values[table.slot].clone())).unzip()
+    }
+
     /// Gives a variable another name.
     pub(super) fn alias(&mut self, name: &str, slot: usize) {
         self.aliases.push(Alias { name: name.to_owned(), slot });

@@ -9,7 +9,7 @@ use proto::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::super::{
-    Outcome, Session,
+    CommandTag, Outcome, Session,
     execute::rows_outcome,
     prepared::{Plan, Work},
 };
@@ -29,6 +29,9 @@ impl Session {
         if let Some(outcome) = self.run_setting(statement).await? {
             return Ok(outcome);
         }
+        if let Some(tag) = self.set_mode_inside(statement).await? {
+            return Ok(Outcome::Command(tag));
+        }
         let sees_now = self.routines.volatility.is_none_or(|volatility| volatility == Volatility::Volatile);
         let txn = self.state.transaction();
         txn.queried = true;
@@ -47,6 +50,38 @@ impl Session {
             return Err(SqlError::new(SqlState::FeatureNotSupported, message));
         }
         Ok(outcome)
+    }
+
+    /// The same for a reader that takes no more than `taken` rows, which is all that a query then locks.
+    pub(super) async fn run_inside_for(
+        &mut self,
+        plan: &Arc<Plan>,
+        params: &[Datum],
+        taken: Option<usize>,
+    ) -> SqlResult<Outcome> {
+        let is_locking = matches!(&plan.statement, Statement::Query(query) if !query.locks.is_empty());
+        self.routines.rows_taken = taken.filter(|_| is_locking && matches!(plan.work, Work::Statement));
+        let outcome = self.run_inside(plan, params).await;
+        self.routines.rows_taken = None;
+        outcome
+    }
+
+    /// Runs SET TRANSACTION or SET CONSTRAINTS; `None` for any other statement.
+    async fn set_mode_inside(&mut self, statement: &Statement) -> SqlResult<Option<CommandTag>> {
+        match statement {
+            Statement::SetTransaction { mode, session: true } => self.set_transaction(*mode, true).map(Some),
+            Statement::SetTransaction { mode, .. } => {
+                let txn = self.state.transaction();
+                txn.set_mode(*mode)?;
+                let mode = txn.mode;
+                *self.state.host.mode.lock() = Some(mode);
+                Ok(Some(CommandTag::Named("SET")))
+            }
+            Statement::SetConstraints { names, deferred } => {
+                Box::pin(self.set_constraint_modes(names.as_deref(), *deferred)).await.map(Some)
+            }
+            _ => Ok(None),
+        }
     }
 }
 
@@ -92,6 +127,7 @@ fn changes(statement: &Statement) -> Option<&'static str> {
         Statement::Merge(_) => "MERGE",
         Statement::WithChanges(with) => return with.changes.iter().find_map(|(_, change)| changes(change)),
         Statement::Query(query) if locks(query) => "SELECT FOR UPDATE",
+        Statement::DeclareCursor(declare) if locks(&declare.query) => "SELECT FOR UPDATE",
         Statement::Ddl(ddl) => ddl_name(ddl),
         Statement::Call(_) => "CALL",
         Statement::Do { .. } => "DO",

@@ -25,6 +25,7 @@ mod stable_calls;
 mod stack;
 mod statements;
 mod subtransaction;
+mod transition_tables;
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -67,6 +68,8 @@ pub(super) struct Routines {
     volatility: Option<Volatility>,
     /// COMMIT and ROLLBACK may be called: the statement is CALL or DO in a transaction of its own.
     pub(super) may_commit: bool,
+    /// How many rows are taken of the locking query that is about to start.
+    pub(super) rows_taken: Option<usize>,
     inner: Option<Arc<Inner>>,
     programs: HashMap<ProgramKey, (Arc<RoutineDescriptor>, Arc<Program>), ahash::RandomState>,
     /// Those that can be called at once.

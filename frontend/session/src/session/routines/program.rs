@@ -35,6 +35,8 @@ pub(in crate::session) struct Program {
     pub(super) function: Function,
     /// As far as is known, it can be [ready](super::run::Ready) to be called at once.
     pub(super) only_computes: AtomicBool,
+    /// It may say WHERE CURRENT OF, so that its cursors need the keys of their rows.
+    pub(super) changes_at_cursors: bool,
     texts: Mutex<Vec<Option<Kept>>>,
 }
 
@@ -99,7 +101,10 @@ impl Program {
         let function = plpgsql::parse(body)?;
         let texts = Mutex::new(vec![None; function.texts]);
         let only_computes = AtomicBool::new(only_computes(&function));
-        Ok(Self { shown, function, only_computes, texts })
+        let words = || body.split_whitespace();
+        let mut pairs = words().zip(words().skip(1));
+        let changes_at_cursors = pairs.any(|(a, b)| a.eq_ignore_ascii_case("current") && b.eq_ignore_ascii_case("of"));
+        Ok(Self { shown, function, only_computes, changes_at_cursors, texts })
     }
 
     /// Whether it is worth trying.

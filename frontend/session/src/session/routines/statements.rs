@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
+use binder::BindContext;
 use functions::EvalContext;
 use plan::{Field, RoutineCall};
 use proto::{SqlError, SqlResult, SqlState};
-use types::{Datum, Oid};
+use types::Datum;
 
 use super::{
     super::{CommandTag, Outcome, RowStream, Session, prepared::Plan},
     evaluate::Over,
+    program::plan_of,
+    transition_tables::DynamicParameters,
 };
 
 impl Session {
@@ -72,12 +75,23 @@ impl Session {
     }
 
     /// Runs statements that a routine has put together. The last one answers.
-    pub(super) async fn run_text(&mut self, text: &str, types: &[Oid], params: &[Datum]) -> SqlResult<Outcome> {
+    pub(super) async fn run_text(
+        &mut self,
+        text: &str,
+        known: &DynamicParameters<'_>,
+        params: &[Datum],
+    ) -> SqlResult<Outcome> {
+        let types = known.using;
         let statements = parser::parse(text)?;
         let last = statements.len().saturating_sub(1);
         let mut answer = Outcome::Empty;
         for (at, tree) in statements.into_iter().enumerate() {
             let plan = match self.state.cached(text, types) {
+                _ if !known.tables.is_empty() => {
+                    let inner = self.inner().await?;
+                    let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
+                    Arc::new(plan_of(binder::bind_inside(&tree, &context, &[], Some(known))?, &inner)?)
+                }
                 Some(known) if last == 0 => known.shared.plan.load_full(),
                 _ => {
                     let snapshot = self.state.snapshot().await?;
@@ -103,6 +117,7 @@ impl Session {
     /// COMMIT or ROLLBACK of a procedure. A new transaction begins with its next statement.
     pub(super) async fn end_transaction_inside(&mut self, commit: bool, chain: bool) -> SqlResult<()> {
         let mode = self.state.txn.as_ref().map(|txn| txn.mode);
+        self.hold_pinned_cursors().await?;
         self.routines.ended += 1;
         if commit {
             self.commit_transaction().await?;

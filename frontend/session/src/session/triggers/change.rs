@@ -79,7 +79,7 @@ impl Session {
             }
             _ => {
                 let (query, change) = (update_query(update, &table.plan), update_change(update));
-                let mode = change.lock_in(table.plan.table());
+                let mode = change.lock();
                 let rows = self.locked_rows((&query, update.target.reference), mode, at.params).await?;
                 self.shares(attended, rows, &columns, at).await?
             }
@@ -113,7 +113,7 @@ impl Session {
             }
             _ => {
                 let change = JoinedChange::Delete { returning: delete.returning.as_ref() };
-                let mode = change.lock_in(table.plan.table());
+                let mode = change.lock();
                 let rows = self.locked_rows((&delete_query(delete), delete.target.reference), mode, at.params).await?;
                 self.shares(attended, rows, &[], at).await?
             }

@@ -275,9 +275,10 @@ impl Session {
         let plan = Arc::clone(&inserting.plan);
         let mut dml = self.dml_at(at);
         let arbiters = table.place.arbiters(target, &inserting.table.plan, &dml)?;
-        let proposal = dml.propose(&table.plan, row, arbiters.as_deref(), &mut inserting.seen).await?;
+        let proposal = dml.propose(&table.plan, row, arbiters.as_deref(), (action, &mut inserting.seen)).await?;
         let row = match proposal {
             Proposal::Inserted(row) => row,
+            Proposal::LeftOut => return Ok(()),
             Proposal::InTheWay(key, old, proposed) => {
                 return self.resolve_row(inserting, &table, (key, old, proposed), action, at).await;
             }

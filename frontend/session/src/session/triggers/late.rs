@@ -36,7 +36,7 @@ impl Session {
         at: At<'_>,
     ) -> SqlResult<Written> {
         let plan = &attended.table.plan;
-        let mode = update_change(update).lock_in(plan.table());
+        let mode = update_change(update).lock();
         let query = (&rows_of_update(update), update.target.reference);
         let rows = self.locked_rows(query, mode, at.params).await?;
         let mut written = Written::default();

@@ -179,7 +179,7 @@ pub(super) fn attends(
             continue;
         }
         seen.push((table.oid, event));
-        if table.triggers.iter().any(|trigger| is_active(trigger) && trigger.events.contains(&event)) {
+        if table.triggers.iter().any(|trigger| is_active(trigger, eval) && trigger.events.contains(&event)) {
             return Ok(true);
         }
         let writes = matches!(event, TriggerEvent::Insert | TriggerEvent::Update);

@@ -3,10 +3,7 @@
 use std::sync::Arc;
 
 use binder::BindContext;
-use catalog::{
-    Catalog, Language, RoutineDescriptor, TableDescriptor, TriggerDescriptor, TriggerEnabled, TriggerEvent,
-    TriggerTiming,
-};
+use catalog::{Catalog, Language, RoutineDescriptor, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
 use dml::{Place, TablePlan};
 use functions::EvalContext;
 use plan::{Expr, ViewCheck, walk::needs_session};
@@ -50,8 +47,8 @@ pub(crate) struct TriggeredTable {
 }
 
 /// Whether a trigger fires at all.
-pub(super) fn is_active(trigger: &TriggerDescriptor) -> bool {
-    matches!(trigger.enabled, TriggerEnabled::Origin | TriggerEnabled::Always)
+pub(super) fn is_active(trigger: &TriggerDescriptor, eval: &EvalContext) -> bool {
+    trigger.enabled.fires(eval.is_replica())
 }
 
 impl TriggeredTable {
@@ -91,7 +88,7 @@ impl TriggeredTable {
             Ok(Trigger { descriptor: descriptor.clone(), routine, condition, columns: places, only_computes })
         };
         let triggers =
-            table.triggers.iter().filter(|trigger| is_active(trigger)).map(bind).collect::<SqlResult<_>>()?;
+            table.triggers.iter().filter(|trigger| is_active(trigger, eval)).map(bind).collect::<SqlResult<_>>()?;
         let relation = TriggerRelation {
             oid: table.oid,
             name: table.name.clone(),

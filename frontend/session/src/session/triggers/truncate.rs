@@ -56,8 +56,9 @@ impl SessionState {
                     reached.push(*child);
                 }
             }
-            let attends =
-                |trigger: &TriggerDescriptor| is_active(trigger) && trigger.events.contains(&TriggerEvent::Truncate);
+            let attends = |trigger: &TriggerDescriptor| {
+                is_active(trigger, at.eval) && trigger.events.contains(&TriggerEvent::Truncate)
+            };
             if table.triggers.iter().any(attends) {
                 found.push(Arc::clone(table));
             }

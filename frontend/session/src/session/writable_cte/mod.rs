@@ -10,11 +10,12 @@ mod found;
 
 use std::sync::Arc;
 
+use access::eval;
 use catalog::{SystemColumn, TriggerEvent};
 use dml::{Checked, InsertPlan, Written, asked_of};
 use functions::EvalContext;
 use plan::{
-    ConflictAction, Expr, Field, InsertSource, Query, Relation, Returning, Statement, TableScan, ViewCheck,
+    ConflictAction, Cte, Expr, Field, InsertSource, Query, Relation, Returning, Statement, TableScan, ViewCheck,
     WithChanges, fields_of,
 };
 use proto::{SqlError, SqlResult};
@@ -24,6 +25,8 @@ use types::Datum;
 use self::found::{Found, ctes_of, fill, values};
 use super::{
     CommandTag, Outcome, RowStream, Session,
+    execute::rows_outcome,
+    locking::rows_taken_of,
     prepared::Plan,
     rewritten::none_changed,
     triggers::{At, Triggered},
@@ -120,9 +123,12 @@ impl Session {
         }
         let tag = match &main {
             Statement::Query(query) if !query.locks.is_empty() => {
-                return Err(SqlError::unsupported(
-                    "FOR UPDATE/SHARE beside a WITH query that modifies data or locks rows",
-                ));
+                if !only_locks(&plan.statement) {
+                    return Err(SqlError::unsupported("FOR UPDATE/SHARE beside a WITH query that modifies data"));
+                }
+                let rows = self.run_locking_query(query, eval, params).await?;
+                self.state.check_target(plan, &main).await?;
+                return Ok(rows_outcome(plan, rows));
             }
             Statement::Query(query) => {
                 let fields = plan.fields.clone().unwrap_or_default();
@@ -157,10 +163,17 @@ impl Session {
                 Statement::WithChanges(with) => {
                     let WithChanges { changes, unread, mut main } = *with;
                     let (last, first): (Vec<_>, Vec<_>) = changes.into_iter().partition(|(at, _)| unread.contains(at));
-                    let mut found = Found::new();
+                    let (mut found, is_read_by_main_only) = (Found::new(), last.is_empty());
                     for (at, mut change) in first {
                         fill(&mut change, &found, 0)?;
-                        found.push((at, self.run_whole_change(plan, change, eval, params).await?.returned));
+                        let rows = match (&change, &main) {
+                            (Statement::Query(locking), Statement::Query(reader)) if is_read_by_main_only => {
+                                let taken = rows_taken_of(at, reader, &eval::Context { session: eval, params })?;
+                                self.first_locked_rows(locking, taken, eval, params).await?
+                            }
+                            _ => self.run_whole_change(plan, change, eval, params).await?.returned,
+                        };
+                        found.push((at, rows));
                     }
                     for (_, mut change) in last {
                         fill(&mut change, &found, 0)?;
@@ -273,15 +286,7 @@ impl Session {
                     answers.push(None);
                     continue;
                 }
-                let fields = vec![Field { name: String::new(), sql_type: subquery.sql_type(), origin: (0, 0) }];
-                let body = Relation::Project {
-                    input: Box::new(Relation::Unit),
-                    exprs: vec![subquery],
-                    fields: fields.clone(),
-                };
-                let query = Query { ctes: ctes.clone(), body, fields, locks: Vec::new(), shown: None };
-                let answer = self.all_rows(&query, params).await?.pop().and_then(|mut row| row.pop());
-                answers.push(Some(answer.unwrap_or(Datum::Null)));
+                answers.push(Some(self.scalar(subquery, &ctes, params).await?));
             }
             let mut answers = answers.into_iter();
             binder::each_subquery(expr, &mut |subquery| {
@@ -293,6 +298,14 @@ impl Session {
         Ok(())
     }
 
+    /// The value of an expression that has subqueries but reads no row.
+    pub(super) async fn scalar(&mut self, expr: Expr, ctes: &[Cte], params: &[Datum]) -> SqlResult<Datum> {
+        let fields = vec![Field { name: String::new(), sql_type: expr.sql_type(), origin: (0, 0) }];
+        let body = Relation::Project { input: Box::new(Relation::Unit), exprs: vec![expr], fields: fields.clone() };
+        let query = Query { ctes: ctes.to_vec(), body, fields, locks: Vec::new(), shown: None };
+        Ok(self.all_rows(&query, params).await?.pop().and_then(|mut row| row.pop()).unwrap_or(Datum::Null))
+    }
+
     async fn all_rows(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Vec<Vec<Datum>>> {
         let mut stream = self.run_query(query, params).await?;
         let mut rows = Vec::new();
@@ -301,6 +314,12 @@ impl Session {
         }
         Ok(rows)
     }
+}
+
+/// Whether the WITH of a statement locks rows and changes none.
+fn only_locks(statement: &Statement) -> bool {
+    let locks = |(_, change): &(usize, Statement)| matches!(change, Statement::Query(_));
+    matches!(statement, Statement::WithChanges(with) if with.changes.iter().all(locks))
 }
 
 /// What a statement was if a rule has put one in its place that does not answer for it.

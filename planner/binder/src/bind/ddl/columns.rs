@@ -6,7 +6,7 @@ use ::types::{
 };
 use catalog::{Identity, tuning::ColumnTuning};
 use functions::KeywordClass;
-use parser::fold;
+use parser::{fold, pg_syntax::PgIdentity};
 use plan::{ColumnDefinition, ConstraintDefinition, SequenceOptions};
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, ColumnOption, DataType, GeneratedAs};
@@ -201,7 +201,7 @@ impl Resolver<'_> {
             GeneratedAs::ByDefault => Identity::ByDefault,
         };
         let options = match sequence_options {
-            Some(options) => super::options::parsed_sequence_options(options)?,
+            Some(options) => self.sequence_options(&options.identity_options()?)?,
             None => SequenceOptions::default(),
         };
         column.identity = Some((identity, options));

@@ -129,28 +129,6 @@ pub(super) fn option_text(value: &ast::Expr) -> String {
     }
 }
 
-/// Options of an identity column's sequence.
-pub(super) fn parsed_sequence_options(options: &[ast::SequenceOptions]) -> SqlResult<SequenceOptions> {
-    use ast::SequenceOptions as O;
-    let mut result = SequenceOptions::default();
-    for option in options {
-        match option {
-            O::IncrementBy(value, _) => result.increment = Some(integer(value)?),
-            O::MinValue(value) => result.min = Some(value.as_ref().map(integer).transpose()?),
-            O::MaxValue(value) => result.max = Some(value.as_ref().map(integer).transpose()?),
-            O::StartWith(value, _) => result.start = Some(integer(value)?),
-            O::Cache(value) => result.cache = Some(integer(value)?),
-            O::Cycle(no) => result.cycle = Some(!*no),
-        }
-    }
-    Ok(result)
-}
-
-fn integer(tree: &ast::Expr) -> SqlResult<i64> {
-    let text = tree.to_string().replace(' ', "");
-    text.parse().map_err(|_| SqlError::new(SqlState::SyntaxError, format!("syntax error at or near \"{text}\"")))
-}
-
 impl Resolver<'_> {
     /// Options of CREATE and ALTER SEQUENCE.
     pub(super) fn sequence_options(&self, raw: &RawSequenceOptions) -> SqlResult<SequenceOptions> {

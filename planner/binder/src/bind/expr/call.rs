@@ -280,6 +280,9 @@ impl Binder<'_> {
         if let Some(record) = self.json_row(name, &args)? {
             return Ok(record);
         }
+        if let Some(value) = self.true_type_call(name, &args)? {
+            return Ok(value);
+        }
         if let Some(made) = self.hstore_call(name, &args)? {
             return Ok(made);
         }

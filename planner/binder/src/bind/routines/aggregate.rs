@@ -207,7 +207,8 @@ impl Binder<'_> {
         let text = Expr::Constant { value: Datum::text(text), sql_type: SqlType::new(Oid::UNKNOWN) };
         match self.coerce(text, state, CastContext::Implicit)? {
             Expr::Constant { value, .. } => Ok(value),
-            _ => Err(SqlError::unsupported("an initial state of this type")),
+            // The checks of a domain.
+            checked => plan::eval(&checked, &[], &[], self.resolver.eval_context()),
         }
     }
 

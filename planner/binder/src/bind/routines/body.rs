@@ -1,17 +1,14 @@
 //! Bodies in SQL: their statements, the names of arguments in them, and what the last one answers.
 
-use std::ops::ControlFlow;
-
 use catalog::{Language, RoutineArgument, RoutineDescriptor};
 use functions::polymorphic;
 use parser::{Command, Parsed, parse};
 use plan::{Expr, Field, Returning, RoutineCall, Statement};
 use proto::{SqlError, SqlResult, SqlState};
-use sqlparser::ast;
 use types::{CastContext, Oid, SqlType, type_names::format_type};
 
 use super::{
-    super::{BindContext, Binder, Bound, statement, types::type_name},
+    super::{BindContext, Binder, Bound, edits::Edits, statement, types::type_name},
     variables::{NameConflict, Variable, VariableType, Variables},
 };
 
@@ -259,16 +256,8 @@ impl Binder<'_> {
         };
         self.relations.extend(relations);
         let Command::Sql(statement) = parsed.command() else { return Ok(text.to_owned()) };
-        let mut statement = ast::Statement::clone(statement);
-        let ctes = super::qualify::cte_names(&statement);
-        let mut result = Ok(());
-        let _ = ast::visit_relations_mut(&mut statement, |relation| {
-            match self.resolver.qualified(relation, &ctes) {
-                Ok(qualified) => *relation = qualified,
-                Err(error) => result = Err(error),
-            }
-            ControlFlow::<()>::Continue(())
-        });
-        result.map(|()| statement.to_string())
+        let mut edits = Edits::new(text);
+        self.resolver.qualify_relations(statement, &mut edits)?;
+        Ok(edits.finish())
     }
 }

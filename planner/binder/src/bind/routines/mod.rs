@@ -19,7 +19,6 @@ pub use body::{bind_sql_body, check_sql_body};
 pub(in crate::bind) use call::RoutineSource;
 pub(in crate::bind) use inputs::Given;
 pub use names::{column_type, declared_type, relation_columns, row_type};
-pub(in crate::bind) use qualify::cte_names;
 pub(crate) use triggers::bind_shown_condition;
 pub use triggers::bind_trigger_condition;
 pub use value::{BoundValue, bind_value};

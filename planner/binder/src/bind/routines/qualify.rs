@@ -4,31 +4,44 @@ use std::ops::ControlFlow;
 
 use parser::fold;
 use proto::SqlResult;
-use sqlparser::ast;
+use sqlparser::ast::{self, Spanned};
 
 use super::super::names::Relation;
-use crate::bind::Resolver;
+use crate::bind::{Resolver, edits::Edits};
 
 impl Resolver<'_> {
-    /// A relation's name with its schema.
-    pub(in crate::bind) fn qualified(&self, relation: &ast::ObjectName, ctes: &[String]) -> SqlResult<ast::ObjectName> {
+    /// Gives each relation in a text its schema.
+    pub(in crate::bind) fn qualify_relations(&self, tree: &impl ast::Visit, edits: &mut Edits<'_>) -> SqlResult<()> {
+        let ctes = cte_names(tree);
+        let failed = ast::visit_relations(tree, |relation| match self.qualified(relation, &ctes) {
+            Ok(qualified) => {
+                qualified.into_iter().for_each(|name| edits.replace(relation.span(), name.to_string()));
+                ControlFlow::Continue(())
+            }
+            Err(error) => ControlFlow::Break(error),
+        });
+        failed.break_value().map_or(Ok(()), Err)
+    }
+
+    /// A relation's name with its schema, if it lacks one.
+    fn qualified(&self, relation: &ast::ObjectName, ctes: &[String]) -> SqlResult<Option<ast::ObjectName>> {
         let name = self.object_name(relation)?;
         if name.schema.is_some() || ctes.contains(&name.name) {
-            return Ok(relation.clone());
+            return Ok(None);
         }
         let schema = match self.find_relation(&name) {
             Some(Relation::Virtual(table)) => table.schema.to_owned(),
             Some(_) => self.existing_name(&name)?.schema,
             // A function in FROM.
-            None => return Ok(relation.clone()),
+            None => return Ok(None),
         };
         let quoted = |name: String| ast::Ident::with_quote('"', name);
-        Ok(ast::ObjectName::from(vec![quoted(schema), quoted(name.name)]))
+        Ok(Some(ast::ObjectName::from(vec![quoted(schema), quoted(name.name)])))
     }
 }
 
 /// Names of all WITH queries, at any depth.
-pub(in crate::bind) fn cte_names(tree: &impl ast::Visit) -> Vec<String> {
+fn cte_names(tree: &impl ast::Visit) -> Vec<String> {
     struct Names(Vec<String>);
     impl ast::Visitor for Names {
         type Break = ();

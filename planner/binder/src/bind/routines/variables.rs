@@ -70,7 +70,10 @@ impl Binder<'_> {
         let Some(variables) = self.variables else { return column(self) };
         let names: Vec<String> = parts.iter().map(fold).collect();
         let Some(variable) = variables.find(&names) else { return column(self) };
-        let conflict = variables.conflict();
+        // A value without fields does not hide the columns of a table that is named like it.
+        let is_scalar = matches!(variable.of, VariableType::Value(of) if !of.oid.is_row());
+        let conflict =
+            if is_scalar && variable.parts < names.len() { NameConflict::UseColumn } else { variables.conflict() };
         if conflict == NameConflict::UseVariable {
             return self.variable(&names, variable).map(Some);
         }

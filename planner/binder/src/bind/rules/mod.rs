@@ -162,7 +162,9 @@ impl Binder<'_> {
         let mut counts = above.is_none();
         loop {
             let mut ruled = with_rules(&found, event)?;
-            ruled.rules.retain(|rule| counts && rule.event == event && rule.is_active());
+            ruled.rules.retain(|rule| {
+                counts && rule.event == event && rule.enabled.fires(self.resolver.eval_context().is_replica())
+            });
             if !ruled.rules.is_empty() {
                 return Some(ruled);
             }

@@ -1,18 +1,23 @@
 //! OPEN, FETCH, MOVE and CLOSE: cursor variables hold the names of the session's cursors.
 
-use plan::FetchDirection;
+use std::sync::Arc;
+
+use plan::{DeclareCursor, FetchDirection, Statement};
 use plpgsql::tree::{CursorArgument, Direction, OpenOver, Query, Sql, Target};
 use proto::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{
     super::{
-        super::{CommandTag, Outcome, Session},
+        super::{
+            CommandTag, Outcome, Session,
+            prepared::{Plan, Work},
+        },
         assign::Typed,
         frame::{Columns, in_order},
     },
     Run,
-    queries::columns_of,
+    queries::{columns_of, in_statement},
 };
 
 impl Run {
@@ -72,14 +77,46 @@ impl Run {
             let message = format!("cursor \"{name}\" already in use");
             return Err(SqlError::new(SqlState::DuplicateCursor, message));
         }
-        let Outcome::Rows { fields, rows } = self.open_query(session, query).await? else {
-            let message = "cannot open a query that does not return rows as cursor";
-            return Err(SqlError::new(SqlState::InvalidCursorDefinition, message));
-        };
-        let (Query::Plain(text) | Query::Execute { text, .. }) = query;
-        session.keep_cursor((&name, text.text.clone()), scroll, fields, rows);
+        if !self.open_updatable(session, &name, query, scroll).await? {
+            let Outcome::Rows { fields, rows } = self.open_query(session, query).await? else {
+                let message = "cannot open a query that does not return rows as cursor";
+                return Err(SqlError::new(SqlState::InvalidCursorDefinition, message));
+            };
+            let (Query::Plain(text) | Query::Execute { text, .. }) = query;
+            session.keep_cursor((&name, text.text.clone()), scroll, fields, rows);
+        }
         self.frame.values[slot] = Datum::text(name.as_str());
         Ok(name)
+    }
+
+    /// Opens a cursor as DECLARE does, with the keys of its rows, if WHERE CURRENT OF is to be expected; answers whether it is.
+    /// Other cursors are spared the keys, which rule out the fastest ways to run a query.
+    async fn open_updatable(
+        &mut self,
+        session: &mut Session,
+        name: &str,
+        query: &Query,
+        scroll: Option<bool>,
+    ) -> SqlResult<bool> {
+        let Query::Plain(sql) = query else { return Ok(false) };
+        let (plan, _) = session.statement_of(&self.program, sql, &self.frame).await?;
+        let Statement::Query(query) = &plan.statement else { return Ok(false) };
+        if query.locks.is_empty() && !self.program.changes_at_cursors {
+            return Ok(false);
+        }
+        let (name, text, query) = (name.to_owned(), sql.text.clone(), plan::Query::clone(query));
+        let declare = DeclareCursor { name, text, query, binary: false, scroll, hold: false };
+        let declaring = Plan {
+            statement: Statement::DeclareCursor(Box::new(declare)),
+            work: Work::Statement,
+            fields: None,
+            parameters: plan.parameters.clone(),
+            snapshot: Arc::clone(&plan.snapshot),
+            denied: plan.denied.clone(),
+            ..*plan
+        };
+        let declared = session.run_inside(&Arc::new(declaring), &self.frame.values).await;
+        declared.map(|_| true).map_err(|error| in_statement(error, &sql.text))
     }
 
     /// The name that a cursor variable holds.

@@ -193,6 +193,7 @@ impl Run {
             return Err(SqlError::new(SqlState::SyntaxError, message));
         }
         let name = self.open_declared(session, slot, arguments).await?;
+        session.pin_cursor(&name);
         let row = self.frame.declare_plain(variable, Kind::Record(None), Datum::Null);
         let flow = self.over_cursor(session, &name, row, label, body).await;
         let closed = session.close_cursor(Some(&name)).map(drop);

@@ -12,6 +12,7 @@ use super::{
         super::{CommandTag, Outcome, RowStream, Session},
         assign::Typed,
         frame::Columns,
+        transition_tables::DynamicParameters,
     },
     Run,
 };
@@ -40,7 +41,8 @@ impl Run {
                 | Statement::Merge(_)
                 | Statement::WithChanges(_)
         );
-        let outcome = session.run_inside(&plan, &self.frame.values).await;
+        let taken = into.map(|into| 1 + usize::from(into.strict));
+        let outcome = session.run_inside_for(&plan, &self.frame.values, taken).await;
         let outcome = outcome.map_err(|error| in_statement(error, &text.text))?;
         match (outcome, into) {
             (Outcome::Rows { fields, rows }, Some(into)) => {
@@ -168,8 +170,7 @@ impl Run {
     ) -> SqlResult<()> {
         match (outcome, into) {
             (Outcome::Rows { fields, rows }, Some(into)) => {
-                let changes = !matches!(rows.tag(), CommandTag::Select(_));
-                let taken = self.take_into(session, &fields, rows, into, changes).await;
+                let taken = self.take_into(session, &fields, rows, into, false).await;
                 taken.map_err(|error| in_statement(error, text))
             }
             (Outcome::Rows { mut rows, .. }, None) => {
@@ -212,8 +213,10 @@ impl Run {
             types.push(if sql_type.oid == Oid::UNKNOWN { Oid::TEXT } else { sql_type.oid });
             values.push(value);
         }
+        let (tables, rows) = self.frame.tables_in(&text);
+        values.extend(rows);
         let caller = session.push_caller(super::Caller::Dynamic(Arc::clone(&text)));
-        let outcome = session.run_text(&text, &types, &values).await;
+        let outcome = session.run_text(&text, &DynamicParameters { using: &types, tables: &tables }, &values).await;
         session.pop_caller(caller);
         outcome.map_err(|error| in_statement(error, &text)).map(|outcome| (text, outcome))
     }

@@ -1,0 +1,136 @@
+//! Taking locks back to what they were: after a rollback to a savepoint, and before a wait that must hold nobody up.
+//!
+//! The prior state is noted before a request is sent, since one that fails may have been granted in part.
+//!
+//! A release is not acknowledged. If it is lost, the lock stays until the transaction ends. If it arrives after the key was locked
+//! again, the commit finds the lock missing and checks the row's version instead.
+
+use std::collections::BTreeMap;
+
+use ahash::AHashSet;
+use bytes::Bytes;
+use proto::{
+    ClusterVersion, NodeId, TABLE_SHARED, is_in_table,
+    kv::{self, LockMode, request},
+    table_id, table_part, table_prefix,
+};
+
+use crate::Txn;
+
+/// Keys of one request.
+const RELEASED_KEYS_MAX: usize = 4096;
+
+/// How a row or a table was locked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Prior {
+    Free,
+    Row(LockMode),
+    SharedTable,
+}
+
+impl Prior {
+    /// As `ReleaseLocks::keep_mode`.
+    fn kept_mode(self) -> Option<u32> {
+        match self {
+            Self::Free => None,
+            Self::Row(mode) => Some(mode as u32),
+            Self::SharedTable => Some(TABLE_SHARED),
+        }
+    }
+}
+
+/// Keys of rows and tables, each with its lock before a request for a stronger one. A key's first entry counts.
+#[derive(Debug, Default)]
+pub struct PriorLocks(Vec<(Bytes, Prior)>);
+
+impl PriorLocks {
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(crate) fn split_off(&mut self, at: usize) -> Self {
+        Self(self.0.split_off(at.min(self.0.len())))
+    }
+
+    /// Leaves out some rows, and the tables that must stay shared for them.
+    pub fn without(mut self, stays: impl Fn(&Bytes) -> bool) -> Self {
+        let staying = self.0.iter().map(|(key, _)| key).filter(|key| is_in_table(key) && stays(key));
+        let tables: AHashSet<Bytes> = staying.map(table_prefix).collect();
+        self.0.retain(|(key, _)| !is_in_table(key) || !stays(key));
+        self.0.iter_mut().filter(|(key, _)| tables.contains(key)).for_each(|(_, prior)| *prior = Prior::SharedTable);
+        self
+    }
+}
+
+impl Txn {
+    /// The present locks on those keys that a request for `mode` would change.
+    pub fn prior_locks<'k>(&self, keys: impl IntoIterator<Item = &'k Bytes>, mode: LockMode) -> PriorLocks {
+        let prior = |key: &Bytes| match self.locks.get(key).map(|grant| grant.mode) {
+            None => Some((key.clone(), Prior::Free)),
+            Some(held) => (held < mode).then(|| (key.clone(), Prior::Row(held))),
+        };
+        PriorLocks(keys.into_iter().filter_map(prior).collect())
+    }
+
+    /// Notes for the open savepoints that rows are about to be locked, and their tables shared.
+    pub(crate) fn log_rows(&mut self, keys: &[Bytes], mode: LockMode) {
+        if self.buffer.has_savepoints() {
+            for rows in keys.chunk_by(|a, b| table_part(a) == table_part(b)) {
+                self.log_table(&rows[0], false);
+            }
+            let prior = self.prior_locks(keys, mode);
+            self.lock_log.0.extend(prior.0);
+        }
+    }
+
+    /// The same for the table of a key.
+    pub(crate) fn log_table(&mut self, key: &Bytes, shuts: bool) {
+        let Some(id) = table_id(key).filter(|_| self.buffer.has_savepoints()) else { return };
+        let table = table_prefix(key);
+        if self.guards.iter().take(self.guards_at_savepoint).all(|guard| guard.table != id) {
+            self.lock_log.0.push((table, Prior::Free));
+        } else if shuts && self.shut_tables.iter().all(|span| table_id(&span.start) != Some(id)) {
+            self.lock_log.0.push((table, Prior::SharedTable));
+        }
+    }
+
+    /// Takes locks back to what they were. Those that a buffered write needs stay.
+    pub async fn restore_locks(&mut self, prior: PriorLocks) {
+        // A node of the first release can weaken a lock to a share only.
+        let can_weaken = self.client.cluster_version() >= ClusterVersion::SELF_SHARDING;
+        let mut seen = AHashSet::new();
+        let mut requests: BTreeMap<(NodeId, Option<u32>), Vec<Bytes>> = BTreeMap::new();
+        for (key, prior) in prior.0 {
+            let is_needed = self.buffer.get(&key).is_some() && !matches!(prior, Prior::Row(LockMode::NoKeyUpdate));
+            if !seen.insert(key.clone()) || is_needed || (prior != Prior::Free && !can_weaken) {
+                continue;
+            }
+            self.forget_lock(&key, prior);
+            let nodes =
+                if is_in_table(&key) { vec![self.client.ranges().route(&key).node] } else { self.holdings.known() };
+            for node in nodes {
+                requests.entry((node, prior.kept_mode())).or_default().push(key.clone());
+            }
+        }
+        for ((node, keep_mode), keys) in requests {
+            for keys in keys.chunks(RELEASED_KEYS_MAX) {
+                let header = kv::Header { txn: self.id.0, ..kv::Header::default() };
+                let keep_share = keep_mode.is_some();
+                let release = kv::ReleaseLocks { keys: keys.to_vec(), keep_share, keep_mode, heir: 0 };
+                self.client.exchange(node, header, request::Body::ReleaseLocks(release)).await;
+            }
+        }
+    }
+
+    fn forget_lock(&mut self, key: &Bytes, prior: Prior) {
+        if let Prior::Row(mode) = prior {
+            self.locks.entry(key.clone()).and_modify(|grant| grant.mode = mode);
+        } else if is_in_table(key) {
+            self.locks.remove(key);
+        } else {
+            let table = table_id(key);
+            self.shut_tables.retain(|span| table_id(&span.start) != table);
+            self.guards.retain(|guard| prior != Prior::Free || Some(guard.table) != table);
+        }
+    }
+}

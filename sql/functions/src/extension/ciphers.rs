@@ -1,0 +1,130 @@
+//! pgcrypto's raw encryption: AES and Blowfish in the modes CBC and ECB.
+
+use aes::{
+    Aes128, Aes192, Aes256,
+    cipher::{
+        Block, BlockCipher, BlockDecryptMut, BlockEncryptMut, InnerIvInit, KeyInit,
+        block_padding::{NoPadding, Padding, Pkcs7},
+        crypto_common::InnerInit,
+    },
+};
+use blowfish::Blowfish;
+use proto::{SqlError, SqlResult, SqlState};
+use types::Oid;
+
+use crate::{
+    Function,
+    table::function,
+    value::{four, three},
+};
+
+const B: Oid = Oid::BYTEA;
+const T: Oid = Oid::TEXT;
+
+/// Of a Blowfish key. A longer one is cut.
+const BLOWFISH_KEY_MAX: usize = 56;
+
+#[derive(Clone, Copy)]
+enum Direction {
+    Encrypt,
+    Decrypt,
+}
+
+/// One call, but for its cipher.
+#[derive(Clone, Copy)]
+struct Job<'a> {
+    direction: Direction,
+    data: &'a [u8],
+    /// `None` for ECB. It is cut or filled up with zeros to one block.
+    iv: Option<&'a [u8]>,
+    is_padded: bool,
+}
+
+impl Job<'_> {
+    /// `None` if the data or the key do not fit.
+    fn with<C: BlockCipher + BlockEncryptMut + BlockDecryptMut + KeyInit>(self, key: &[u8]) -> Option<Vec<u8>> {
+        let cipher = C::new_from_slice(key).ok()?;
+        if self.is_padded { self.padded::<C, Pkcs7>(cipher) } else { self.padded::<C, NoPadding>(cipher) }
+    }
+
+    fn padded<C, P>(self, cipher: C) -> Option<Vec<u8>>
+    where
+        C: BlockCipher + BlockEncryptMut + BlockDecryptMut,
+        P: Padding<C::BlockSize>,
+    {
+        let iv = self.iv.map(|iv| Block::<C>::clone_from_slice(&fitted(iv, C::block_size())));
+        let (length, mut buffer) = (self.data.len(), fitted(self.data, self.data.len() + C::block_size()));
+        let done = match (self.direction, iv) {
+            (Direction::Encrypt, Some(iv)) => {
+                cbc::Encryptor::inner_iv_init(cipher, &iv).encrypt_padded_mut::<P>(&mut buffer, length).ok()
+            }
+            (Direction::Encrypt, None) => {
+                ecb::Encryptor::inner_init(cipher).encrypt_padded_mut::<P>(&mut buffer, length).ok()
+            }
+            (Direction::Decrypt, Some(iv)) => {
+                cbc::Decryptor::inner_iv_init(cipher, &iv).decrypt_padded_mut::<P>(&mut buffer[..length]).ok()
+            }
+            (Direction::Decrypt, None) => {
+                ecb::Decryptor::inner_init(cipher).decrypt_padded_mut::<P>(&mut buffer[..length]).ok()
+            }
+        };
+        let length = done?.len();
+        buffer.truncate(length);
+        Some(buffer)
+    }
+}
+
+fn fitted(bytes: &[u8], length: usize) -> Vec<u8> {
+    let mut fitted = bytes[..bytes.len().min(length)].to_vec();
+    fitted.resize(length, 0);
+    fitted
+}
+
+/// `kind` is `algorithm[-mode][/pad:padding]`.
+fn apply(direction: Direction, data: &[u8], key: &[u8], iv: &[u8], kind: &str) -> SqlResult<Vec<u8>> {
+    let refused = |why: &str| SqlError::new(SqlState::InvalidParameterValue, format!("Cannot use \"{kind}\": {why}"));
+    let lower = kind.to_ascii_lowercase();
+    let (name, is_padded) = match lower.split_once('/') {
+        None => (lower.as_str(), true),
+        Some((name, "pad:pkcs")) => (name, true),
+        Some((name, "pad:none")) => (name, false),
+        Some(_) => return Err(refused("Unknown option")),
+    };
+    let (algorithm, iv) = match name.split_once('-') {
+        None => (name, Some(iv)),
+        Some((algorithm, "cbc")) => (algorithm, Some(iv)),
+        Some((algorithm, "ecb")) => (algorithm, None),
+        Some(_) => return Err(refused("No such cipher algorithm")),
+    };
+    let job = Job { direction, data, iv, is_padded };
+    let done = match (algorithm, key.len()) {
+        ("aes" | "rijndael", ..=16) => job.with::<Aes128>(&fitted(key, 16)),
+        ("aes" | "rijndael", 17..=24) => job.with::<Aes192>(&fitted(key, 24)),
+        ("aes" | "rijndael", _) => job.with::<Aes256>(&fitted(key, 32)),
+        // Its key is used in a circle, so a short one can be repeated to the library's least length.
+        ("bf" | "blowfish", ..4) => job.with::<Blowfish>(&key.repeat(4)),
+        ("bf" | "blowfish", length) => job.with::<Blowfish>(&key[..length.min(BLOWFISH_KEY_MAX)]),
+        ("des" | "3des" | "des3" | "cast5", _) => return Err(SqlError::unsupported(format!("the cipher {algorithm}"))),
+        _ => return Err(refused("No such cipher algorithm")),
+    };
+    let message = match direction {
+        Direction::Encrypt => "encrypt error: Encryption failed",
+        Direction::Decrypt => "decrypt error: Decryption failed",
+    };
+    done.ok_or_else(|| SqlError::new(SqlState::ExternalRoutineInvocation, message))
+}
+
+pub(super) static CIPHERS: &[Function] = &[
+    function("encrypt", &[B, B, T], B, |_, args| {
+        three(args, |data: &[u8], key: &[u8], kind: &str| apply(Direction::Encrypt, data, key, &[], kind))
+    }),
+    function("decrypt", &[B, B, T], B, |_, args| {
+        three(args, |data: &[u8], key: &[u8], kind: &str| apply(Direction::Decrypt, data, key, &[], kind))
+    }),
+    function("encrypt_iv", &[B, B, B, T], B, |_, args| {
+        four(args, |data: &[u8], key: &[u8], iv: &[u8], kind: &str| apply(Direction::Encrypt, data, key, iv, kind))
+    }),
+    function("decrypt_iv", &[B, B, B, T], B, |_, args| {
+        four(args, |data: &[u8], key: &[u8], iv: &[u8], kind: &str| apply(Direction::Decrypt, data, key, iv, kind))
+    }),
+];
