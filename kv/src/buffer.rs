@@ -181,6 +181,22 @@ impl WriteBuffer {
         self.statement = Some(Savepoint { depth: self.savepoints, undo: self.undo.len() });
     }
 
+    /// The present position in the running statement, which is marked now if it was not.
+    pub(crate) fn mark_within_statement(&mut self) -> Savepoint {
+        let here = Savepoint { depth: self.savepoints, undo: self.undo.len() };
+        self.statement.get_or_insert(here);
+        here
+    }
+
+    /// Undoes the writes since; answers false if that cannot be done any more.
+    pub(crate) fn undo_within_statement(&mut self, mark: Savepoint) -> bool {
+        let is_good = self.statement.is_some() && mark.depth <= self.savepoints && mark.undo <= self.undo.len();
+        if is_good {
+            self.rollback_to(mark);
+        }
+        is_good
+    }
+
     /// Its writes stay.
     pub(crate) fn keep_statement(&mut self) {
         self.statement = None;

@@ -16,6 +16,7 @@ use proto::{
 use crate::{
     Error, MetaClient, RangeMap, Result, Route, Transport, Txn, TxnOptions,
     as_of::Past,
+    fast_path::FastPath,
     lock_spans::Running,
     meta_client::TIMESTAMPS_MAX,
     releasing::Releasing,
@@ -42,6 +43,7 @@ pub(crate) struct Inner {
     pub(crate) coordinator: Coordinator,
     pub(crate) running: Running,
     pub(crate) releasing: Releasing,
+    pub(crate) fast_path: FastPath,
     pub(crate) past: Past,
     /// Commits being resolved in the background: a bound on how far resolving may fall behind.
     pub(crate) resolving: Arc<tokio::sync::Semaphore>,
@@ -82,6 +84,7 @@ impl Client {
                 coordinator,
                 running: Running::default(),
                 releasing: Releasing::default(),
+                fast_path: FastPath::default(),
                 past: Past::default(),
                 resolving,
                 notified: Default::default(),

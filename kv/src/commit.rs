@@ -28,6 +28,14 @@ impl Txn {
     /// Commits. Answers the commit timestamp, or `None` if nothing was written.
     pub async fn commit(mut self) -> Result<Option<Timestamp>> {
         self.finished = true;
+        let committed = self.commit_writes().await;
+        if let Some(release) = self.end_fast_path() {
+            release.await;
+        }
+        committed
+    }
+
+    async fn commit_writes(&mut self) -> Result<Option<Timestamp>> {
         let settled = self.settle_claim().await;
         if !matches!(settled, Ok(true)) {
             self.undo().await;
@@ -53,6 +61,9 @@ impl Txn {
     pub async fn rollback(mut self) {
         self.finished = true;
         self.undo().await;
+        if let Some(release) = self.end_fast_path() {
+            release.await;
+        }
     }
 
     /// The same for somebody in a hurry. Where there is much to undo, that goes on in the background, and the locks are held

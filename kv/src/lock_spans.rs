@@ -129,7 +129,7 @@ impl Client {
                 }
                 false
             }
-            None => true,
+            None => !self.inner.fast_path.has(*txn),
         };
         txns.into_iter().filter(ended).collect()
     }

@@ -5,7 +5,7 @@ use std::{collections::hash_map::Entry, sync::atomic::Ordering};
 use ahash::AHashSet;
 use bytes::Bytes;
 use proto::{
-    LOCKED_ELSEWHERE, Timestamp,
+    ClusterVersion, LOCKED_ELSEWHERE, Timestamp,
     kv::{self, LockMode, TableStep, WaitPolicy, request, response},
 };
 
@@ -144,7 +144,9 @@ impl Txn {
             }
             match stale {
                 None => {
-                    keys.iter().for_each(|key| self.guard(key));
+                    // A row may have been skipped because its table is being changed, and the guard must be newer than that.
+                    let is_locked = |row: &Option<LockedRow>| row.as_ref().is_some_and(|row| row.locked);
+                    keys.iter().zip(&rows).filter(|(_, row)| is_locked(row)).for_each(|(key, _)| self.guard(key));
                     return Ok(rows.into_iter().map(Option::unwrap_or_default).collect());
                 }
                 Some(reason) => self.client.reroute(&mut attempts, reason).await?,
@@ -192,6 +194,18 @@ impl Txn {
             self.shut_tables.extend_from_slice(spans);
         }
         self.lock_spans(spans, TableStep::Shut, wait, timeout_ms).await
+    }
+
+    /// The same in a way that several transactions can share.
+    pub async fn freeze_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
+        if self.client.cluster_version() < ClusterVersion::OBJECT_LOCKS {
+            return self.shut_table(spans, wait, timeout_ms).await;
+        }
+        self.lock_spans(spans, TableStep::Freeze, wait, timeout_ms).await?;
+        if !spans.iter().all(|span| self.shut_tables.contains(span)) {
+            self.shut_tables.extend_from_slice(spans);
+        }
+        Ok(())
     }
 
     /// Keeps a table from being shut.

@@ -52,6 +52,8 @@ impl Txn {
     /// nobody else uses, for a transaction that has written nothing.
     pub async fn prepare(mut self, place: Bytes) -> Result<Preparation> {
         self.finished = true;
+        // These cannot outlive their leader, so a prepared transaction does without them from the start.
+        self.release_objects_since(0).await;
         if let Err(error) = self.write_everything(place).await {
             self.undo().await;
             return Err(error);

@@ -9,14 +9,19 @@ use crate::{PriorLocks, Txn, buffer};
 pub struct Savepoint {
     writes: buffer::Savepoint,
     locks: usize,
+    objects: usize,
 }
+
+/// Where a part of a statement began that may have to run again. Unlike a savepoint it keeps no write from going to the shards.
+#[derive(Clone, Copy, Debug)]
+pub struct Attempt(buffer::Savepoint);
 
 impl Txn {
     /// Opens a savepoint.
     pub fn savepoint(&mut self) -> Savepoint {
         self.drop_needless_log();
         self.guards_at_savepoint = self.guards.len();
-        Savepoint { writes: self.buffer.savepoint(), locks: self.lock_log.len() }
+        Savepoint { writes: self.buffer.savepoint(), locks: self.lock_log.len(), objects: self.objects.mark() }
     }
 
     /// Undoes the writes since a savepoint, which stays open. Their locks [stay](Self::release_locks_since).
@@ -30,6 +35,7 @@ impl Txn {
     pub async fn release_locks_since(&mut self, savepoint: Savepoint, stays: impl Fn(&Bytes) -> bool) {
         let prior = self.lock_log.split_off(savepoint.locks).without(stays);
         self.restore_locks(prior).await;
+        self.release_objects_since(savepoint.objects).await;
         self.guards_at_savepoint = self.guards.len();
     }
 
@@ -37,6 +43,16 @@ impl Txn {
     pub fn release(&mut self, savepoint: Savepoint) {
         self.buffer.release(savepoint.writes);
         self.drop_needless_log();
+    }
+
+    /// Begins an attempt, which can be undone until the statement's writes [stay](Self::keep_statement).
+    pub fn begin_attempt(&mut self) -> Attempt {
+        Attempt(self.buffer.mark_within_statement())
+    }
+
+    /// Undoes its writes; locks stay. Answers false, and does nothing, once writes have gone to the shards.
+    pub fn undo_attempt(&mut self, attempt: Attempt) -> bool {
+        !self.is_large() && self.buffer.undo_within_statement(attempt.0)
     }
 
     fn drop_needless_log(&mut self) {

@@ -16,6 +16,7 @@ use crate::{
     intents::{FLUSH_BYTES, Flushed},
     lock_spans::LockSpans,
     locks::Grant,
+    object_locks::ObjectLocks,
     pipelined_inserts::Claim,
 };
 
@@ -68,6 +69,7 @@ pub struct Txn {
     pub(crate) locks: AHashMap<Bytes, Grant>,
     /// What was locked how before each request since the oldest open savepoint.
     pub(crate) lock_log: PriorLocks,
+    pub(crate) objects: ObjectLocks,
     pub(crate) holdings: LockSpans,
     /// Spans read, for SERIALIZABLE.
     pub(crate) read_spans: Vec<kv::Span>,
@@ -105,6 +107,7 @@ impl Txn {
             steps: 0,
             locks: AHashMap::new(),
             lock_log: PriorLocks::default(),
+            objects: ObjectLocks::default(),
             holdings: LockSpans::default(),
             read_spans: Vec::new(),
             flushed: None,
@@ -388,6 +391,11 @@ impl Txn {
 impl Drop for Txn {
     fn drop(&mut self) {
         self.forget_snapshot();
+        if let Some(release) = self.end_fast_path()
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            runtime.spawn(release);
+        }
         if !self.finished {
             self.abandon();
         }

@@ -9,6 +9,7 @@ mod entries;
 mod error;
 mod ids;
 mod keys;
+mod object_lock;
 mod sqlstate;
 mod timestamp;
 mod version;
@@ -23,6 +24,7 @@ pub use keys::{
     group_prefix, index_id, is_in_table, slot_part, table_id, table_part, table_prefix,
 };
 pub use notice::{Notice, Severity};
+pub use object_lock::{LockedObject, ObjectMode, ObjectModes};
 pub use sqlstate::SqlState;
 pub use timestamp::Timestamp;
 pub use version::ClusterVersion;

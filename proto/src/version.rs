@@ -34,6 +34,9 @@ impl ClusterVersion {
     /// The extensions fuzzystrmatch, intarray and moddatetime.
     pub const MORE_EXTENSIONS: Self = Self(2);
 
+    /// Locks on objects, in place of one lock on the catalog for a whole transaction.
+    pub const OBJECT_LOCKS: Self = Self(2);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -168,7 +168,7 @@ impl Replica {
         }
         let txn = TxnId(header.txn);
         if let Some(table) =
-            validate.shut_tables.iter().find(|table| !self.shared.locks.holds(txn, table, Mode::TableExclusive))
+            validate.shut_tables.iter().find(|table| !self.shared.locks.holds(txn, table, Mode::TableFrozen))
         {
             return Err(conflict(table, "write"));
         }

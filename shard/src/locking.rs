@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use proto::{
-    LOCKED_ELSEWHERE, Timestamp, TxnId,
+    LOCKED_ELSEWHERE, ObjectModes, Timestamp, TxnId,
     kv::{self, LockMode, TableStep, WaitPolicy, txn_status},
 };
 use tokio::time::{Instant, timeout};
@@ -159,6 +159,21 @@ impl Replica {
         }
     }
 
+    pub(crate) async fn lock_objects(&self, header: &kv::Header, request: kv::LockObjects) -> Result<(), Failure> {
+        let at = self.check(header, request.locks.iter().map(|lock| &lock.key))?;
+        let wait = Wait::new(request.wait(), request.timeout_ms);
+        let _still = self.shared.locks.stand_beside(TxnId(request.beside), TxnId(header.txn));
+        for lock in &request.locks {
+            let modes = ObjectModes::from_code(lock.mode);
+            let modes = modes.ok_or_else(|| Failure::Internal("an unknown lock mode".to_owned()))?;
+            match self.shared.locks.lock(TxnId(lock.txn), &lock.key, Mode::Object(modes), wait).await {
+                Err(Refusal::Busy) if wait.policy == WaitPolicy::Skip => {}
+                locked => locked.map_err(|refusal| self.lock_failure(refusal, &lock.key))?,
+            }
+        }
+        self.check_still(at)
+    }
+
     pub(crate) async fn lock_table(&self, header: &kv::Header, lock: kv::LockTable) -> Result<(), Failure> {
         let step = lock.step();
         let span = lock.span.unwrap_or_default();
@@ -169,6 +184,7 @@ impl Replica {
         let mode = match step {
             _ if !lock.exclusive => Mode::TableShared,
             TableStep::Close => Mode::TableClosing,
+            TableStep::Freeze => Mode::TableFrozen,
             TableStep::Empty | TableStep::Shut => Mode::TableExclusive,
         };
         let wait = Wait::new(policy, lock.timeout_ms);

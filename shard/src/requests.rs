@@ -66,6 +66,7 @@ impl Node {
             Body::ScanSpans(scans) => replica.scan_spans(&header, scans).await.map(response::Body::ScanSpans),
             Body::Lock(lock) => replica.lock(&header, lock).await.map(response::Body::Lock),
             Body::LockTable(lock) => replica.lock_table(&header, lock).await.map(|()| done()),
+            Body::LockObjects(locks) => replica.lock_objects(&header, locks).await.map(|()| done()),
             Body::Commit(commit) => replica.commit(&header, commit).await.map(response::Body::Commit),
             Body::Prepare(prepare) => replica.prepare(&header, prepare).await.map(response::Body::Prepare),
             Body::WriteIntents(intents) => replica.write_intents(&header, intents).await.map(|()| done()),
@@ -93,8 +94,9 @@ impl Node {
             | Body::ChangeRange(_)
             | Body::Flush(_)
             | Body::Hear(_) => Ok(done()),
-            Body::AskSessions(_) => Err(Failure::Internal("shards have no sessions".to_owned())),
-            Body::FindEnded(_) => Err(Failure::Internal("shards coordinate no transactions".to_owned())),
+            Body::AskSessions(_) | Body::FindEnded(_) | Body::CloseFastPath(_) => {
+                Err(Failure::Internal("shards have no sessions and coordinate no transactions".to_owned()))
+            }
         }
     }
 

@@ -42,10 +42,11 @@ class Player:
         self.sessions = [psycopg.connect(url, autocommit=True) for _ in range(schedules.SESSIONS_MAX)]
         for connection in [self.admin, *self.sessions]:
             connection.execute(f"SET search_path = {SCHEMA}; {settings}")
-        self.admin.execute(schedules.TABLES)
         self.session_of = {connection.info.backend_pid: at for at, connection in enumerate(self.sessions)}
         # The position of the step that each busy session runs.
         self.running: dict[int, int] = {}
+        # Making the tables anew costs more than a schedule, so it is done only after DDL.
+        self.has_changed_tables = True
 
     def close(self) -> None:
         for connection in self.sessions:
@@ -54,7 +55,8 @@ class Player:
         self.admin.close()
 
     def play(self, steps: list[Step]) -> Played:
-        self.admin.execute(schedules.RESET)
+        self.admin.execute(schedules.TABLES if self.has_changed_tables else schedules.RESET)
+        self.has_changed_tables = any(schedules.is_ddl(step) for step in steps)
         played, left = Played(), list(steps)
         while left or self.running:
             step = next((step for step in left if step.session not in self.running), None)

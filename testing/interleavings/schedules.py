@@ -9,15 +9,20 @@ from typing import NamedTuple
 
 SESSIONS_MAX = 4
 
-TABLES = """
-    CREATE TABLE parent (id int PRIMARY KEY, code int UNIQUE, v int);
-    CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent, v int);
-    CREATE INDEX ON child (parent)"""
-RESET = """
-    DELETE FROM child; DELETE FROM parent;
+ROWS = """
     INSERT INTO parent VALUES (1, 1, 0), (2, 2, 0), (3, 3, 0);
     INSERT INTO child VALUES (1, 1, 0)"""
-STATE = "SELECT 'parent', * FROM parent UNION ALL SELECT 'child', * FROM child ORDER BY 1, 2"
+TABLES = f"""
+    DROP TABLE IF EXISTS child, parent;
+    CREATE TABLE parent (id int PRIMARY KEY, code int UNIQUE, v int);
+    CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent, v int);
+    CREATE INDEX ON child (parent); {ROWS}"""
+RESET = f"DELETE FROM child; DELETE FROM parent; {ROWS}"
+STATE = """
+    SELECT 'parent', * FROM parent UNION ALL SELECT 'child', id, parent, v FROM child
+    UNION ALL SELECT attname::text, 0, 0, 0 FROM pg_attribute
+    WHERE attrelid IN (to_regclass('by_v'), 'child'::regclass) AND attname IN ('v', 'extra')
+    ORDER BY 1, 2"""
 
 # `{id}` and `{other}` are keys of which some are free, and `{n}` differs for each statement.
 STATEMENTS = [
@@ -38,6 +43,17 @@ STATEMENTS = [
     "SELECT * FROM parent WHERE id <= {id} ORDER BY id FOR {strength}",
     "UPDATE parent SET v = {n} WHERE id = (SELECT id FROM parent WHERE v = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED)",
 ]
+DDL = [
+    "CREATE INDEX IF NOT EXISTS by_v ON parent (v)",
+    "DROP INDEX IF EXISTS by_v",
+    "ALTER TABLE parent ALTER v SET DEFAULT {n}",
+    "ALTER TABLE child ADD COLUMN IF NOT EXISTS extra int",
+    "TRUNCATE child",
+    "CREATE TEMP TABLE work (n int) ON COMMIT DROP",
+    "LOCK TABLE parent IN {mode} MODE",
+    "SELECT count(*) FROM parent",
+]
+MODES = ["ACCESS SHARE", "ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE", "SHARE", "EXCLUSIVE", "ACCESS EXCLUSIVE"]
 STRENGTHS = ["UPDATE", "NO KEY UPDATE", "SHARE", "KEY SHARE"]
 
 
@@ -46,19 +62,28 @@ class Step(NamedTuple):
     sql: str
 
 
+def is_ddl(step: Step) -> bool:
+    return step.sql.startswith(("CREATE", "ALTER", "DROP"))
+
+
 def schedule(seed: int) -> list[Step]:
     dice = random.Random(seed)
-    scripts = {session: script(dice, 10 * (session + 1)) for session in range(dice.randint(2, SESSIONS_MAX))}
+    choices = STATEMENTS + DDL * (dice.random() < 0.3)
+    scripts = {session: script(dice, choices, 10 * (session + 1)) for session in range(dice.randint(2, SESSIONS_MAX))}
     turns = [session for session, statements in scripts.items() for _ in statements]
     dice.shuffle(turns)
     return [Step(session, scripts[session].pop(0)) for session in turns]
 
 
-def script(dice: random.Random, first_number: int) -> list[str]:
+def script(dice: random.Random, choices: list[str], first_number: int) -> list[str]:
     """One transaction, or statements that commit by themselves."""
     statements = [
-        dice.choice(STATEMENTS).format(
-            id=dice.randint(1, 4), other=dice.randint(1, 5), n=first_number + at, strength=dice.choice(STRENGTHS)
+        dice.choice(choices).format(
+            id=dice.randint(1, 4),
+            other=dice.randint(1, 5),
+            n=first_number + at,
+            strength=dice.choice(STRENGTHS),
+            mode=dice.choice(MODES),
         )
         for at in range(dice.randint(1, 4))
     ]

@@ -77,11 +77,11 @@ impl Engine {
         let mut sessions = self.all_sessions().await;
         let places: HashMap<u64, usize> =
             (0..).zip(&sessions).flat_map(|(at, session)| session.txns.iter().map(move |txn| (*txn, at))).collect();
-        for LockWait { waiter, blockers, for_table } in waits {
+        for LockWait { waiter, blockers, for_table, object } in waits {
             let Some(at) = places.get(&waiter) else { continue };
             let pid_of = |txn: &u64| places.get(txn).map_or(0, |at| sessions[*at].pid);
             let blockers = blockers.iter().map(pid_of).collect();
-            sessions[*at].wait = Some(SessionWait { for_table, blockers });
+            sessions[*at].wait = Some(SessionWait { for_table, blockers, object });
         }
         sessions
     }

@@ -31,7 +31,9 @@ impl Connection {
         let count = limit.map_or_else(|| "ALL".to_owned(), |limit| limit.to_string());
         let fetch = format!("FETCH FORWARD {count} FROM {}", quote_identifier(name));
         let prepared = watch(&mut self.socket, &self.control, pin!(self.session.prepare(&fetch, &[]))).await??;
-        let Outcome::Rows { fields, rows: stream } = self.run_prepared(&prepared, Vec::new()).await? else {
+        let Outcome::Rows { fields, rows: stream } =
+            self.run_prepared(&prepared, Vec::new(), session::Columns::Described).await?
+        else {
             return Ok(());
         };
         let formats = Formats::all(stream.is_binary());

@@ -168,7 +168,7 @@ impl Connection {
     ) -> Result<PortalState, Stop> {
         metrics().statements.add(1);
         self.begin_unless_alone(&portal.prepared);
-        match self.run_prepared(&portal.prepared, parameters).await? {
+        match self.run_prepared(&portal.prepared, parameters, session::Columns::Described).await? {
             // Rows of a query that a rule has put beside a change: nobody was told of them.
             Outcome::Rows { rows, .. } if portal.prepared.fields.is_none() => self.complete(rows.tag()),
             Outcome::Rows { fields, rows: stream } => {

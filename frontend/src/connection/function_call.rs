@@ -37,7 +37,9 @@ impl Connection {
         let prepared =
             watch(&mut self.socket, &self.control, pin!(self.session.prepare_call(function, count))).await??;
         let parameters = decode_parameters(&call.arguments, &prepared.parameters, &self.session)?;
-        let Outcome::Rows { fields, mut rows, .. } = self.run_prepared(&prepared, parameters).await? else {
+        let Outcome::Rows { fields, mut rows, .. } =
+            self.run_prepared(&prepared, parameters, session::Columns::Described).await?
+        else {
             return Err(SqlError::internal("a call without a value").into());
         };
         let mut row = BytesMut::new();

@@ -69,7 +69,7 @@ impl Connection {
     async fn run_parsed(&mut self, statement: &Parsed) -> Result<Option<CommandTag>, Stop> {
         metrics().statements.add(1);
         let prepared = watch(&mut self.socket, &self.control, pin!(self.session.prepare_parsed(statement))).await??;
-        let outcome = self.run_prepared(&prepared, Vec::new()).await?;
+        let outcome = self.run_prepared(&prepared, Vec::new(), session::Columns::WithRows).await?;
         self.answer(outcome).await
     }
 
@@ -79,13 +79,15 @@ impl Connection {
         &mut self,
         prepared: &Arc<session::Prepared>,
         parameters: Vec<types::Datum>,
+        columns: session::Columns,
     ) -> Result<Outcome, Stop> {
         if self.portals.any_named()
             && let Some(outcome) = Box::pin(self.use_portal(prepared)).await?
         {
             return Ok(outcome);
         }
-        Ok(watch(&mut self.socket, &self.control, pin!(self.session.execute(prepared, parameters))).await??)
+        Ok(watch(&mut self.socket, &self.control, pin!(self.session.execute_with(prepared, parameters, columns)))
+            .await??)
     }
 
     fn finish_statement(&mut self, tag: Option<CommandTag>) {

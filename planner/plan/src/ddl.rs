@@ -195,6 +195,10 @@ pub struct DatabaseOptions {
     pub allow_connections: Option<bool>,
     /// IS_TEMPLATE.
     pub is_template: Option<bool>,
+    /// LC_COLLATE, or else LOCALE.
+    pub collate: Option<String>,
+    /// LC_CTYPE, or else LOCALE.
+    pub ctype: Option<String>,
 }
 
 /// What ALTER DATABASE changes.

@@ -166,10 +166,9 @@ pub enum Statement {
     LockTable {
         /// Which tables.
         tables: Vec<Arc<TableDescriptor>>,
-        /// What `pg_locks` calls the mode.
-        mode: &'static str,
-        /// Conflicts with writers.
-        exclusive: bool,
+        /// Without their descendants.
+        only: bool,
+        mode: proto::ObjectMode,
         /// NOWAIT.
         nowait: bool,
         /// Any of these privileges will do.

@@ -257,6 +257,7 @@ impl Nodes {
         match &request.body {
             Some(request::Body::Lock(body)) => lock(body.wait, body.timeout_ms),
             Some(request::Body::LockTable(body)) => lock(body.wait, body.timeout_ms),
+            Some(request::Body::LockObjects(body)) => lock(body.wait, body.timeout_ms),
             Some(request::Body::Resolve(_) | request::Body::CollectGarbage(_) | request::Body::DeleteRange(_)) => {
                 timing.maintenance
             }

@@ -91,6 +91,10 @@ impl Hub {
                 Some(request::Body::FindEnded(find)) => {
                     layers.client.get().map_or_else(|| failed(starting()), |client| ended(client, find))
                 }
+                Some(request::Body::CloseFastPath(close)) => match layers.client.get() {
+                    Some(client) => client.answer_close_fast_path(close).await,
+                    None => failed(starting()),
+                },
                 Some(request::Body::AskSessions(ask))
                     if !matches!(ask.wish, Some(kv::ask_sessions::Wish::Waits(_))) =>
                 {

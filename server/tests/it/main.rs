@@ -5,6 +5,7 @@ mod catalog;
 mod causality;
 mod cliffs;
 mod cluster;
+mod concurrent_ddl;
 mod ddl;
 mod dump;
 mod fragments;

@@ -29,7 +29,7 @@ impl State {
         {
             blockers.push(ahead.txn);
             // A stronger mode conflicts with whatever a weaker one conflicts with.
-            if ahead.mode >= mode {
+            if ahead.mode.covers(mode) {
                 return blockers;
             }
         }

@@ -1,8 +1,9 @@
-//! The lock table of a node: row locks and table locks, held from the statement to the commit.
+//! The lock table of a node: locks on rows, tables and objects of the catalog, held from the statement to the commit.
 //!
 //! # Rules
 //! * Locks on one key are granted in the order of arrival; a request waits behind earlier ones it conflicts with, even
 //!   if it could be granted at once (no starvation). A transaction that strengthens its own lock goes ahead of the queue.
+//! * A request that only waits for its turn goes ahead if that breaks a cycle of waits.
 //! * A transaction never conflicts with itself.
 //! * Before it waits, a request looks for a cycle of waits through itself. If there is one it fails with the cycle, so no
 //!   deadlock ever stands.

@@ -1,4 +1,4 @@
-//! Those who are in a table go on in it while somebody shuts it.
+//! Waits that end instead of a deadlock: those behind another request, and those for a table that somebody is shutting.
 //!
 //! A table can be in many places, each with a lock of its own. Who shuts it (see `kv::TableStep`) waits for everybody who has
 //! locked rows anywhere. If one of these comes to a place that is closing and would wait there, a cycle of waits tells so: it may
@@ -6,21 +6,16 @@
 
 use proto::TxnId;
 
-use super::{
-    modes::Mode,
-    state::{State, Verdict},
-};
+use super::state::{State, Verdict};
 
 impl State {
-    /// Whether a transaction waits only because a table is closing.
+    /// Whether a transaction waits although no holder conflicts with it: for its turn, or because a table is closing.
     pub(super) fn may_pass(&self, txn: TxnId) -> bool {
         let Some(place) = self.waiting.get(&txn) else { return false };
         let Some(entry) = self.keys.get(&place.key) else { return false };
         let waiter = entry.queue.iter().find(|waiter| waiter.ticket == place.ticket);
-        let others = || entry.holders.iter().filter(|(holder, _)| *holder != txn);
-        waiter.is_some_and(|waiter| waiter.mode == Mode::TableShared)
-            && others().any(|(_, mode)| *mode == Mode::TableClosing)
-            && others().all(|(_, mode)| !mode.conflicts(Mode::TableShared))
+        let mut others = entry.holders.iter().filter(|(holder, _)| *holder != txn);
+        waiter.is_some_and(|waiter| others.all(|(_, mode)| !mode.conflicts(waiter.mode)))
     }
 
     /// Grants what a transaction [may have](Self::may_pass) without waiting.
@@ -31,7 +26,7 @@ impl State {
         let Some(place) = self.waiting.remove(&txn) else { return false };
         let Some(entry) = self.keys.get_mut(&place.key) else { return false };
         let Some(position) = entry.queue.iter().position(|waiter| waiter.ticket == place.ticket) else { return false };
-        if entry.add(txn, Mode::TableShared) {
+        if entry.add(txn, entry.queue[position].mode) {
             self.held.entry(txn).or_default().push(place.key);
         }
         if let Some(waiter) = entry.queue.remove(position) {
@@ -59,7 +54,7 @@ mod tests {
     use proto::kv::WaitPolicy;
 
     use super::*;
-    use crate::locks::{LockTable, Wait};
+    use crate::locks::{LockTable, Mode, Wait};
 
     const BLOCK: Wait = Wait { policy: WaitPolicy::Block, timeout: None };
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeSet, VecDeque, hash_map};
 
 use ahash::AHashMap;
 use bytes::Bytes;
-use proto::{TxnId, table_part};
+use proto::{ObjectModes, TxnId, table_part};
 use smallvec::SmallVec;
 use tokio::{sync::oneshot, time::Instant};
 
@@ -41,7 +41,7 @@ impl Entry {
         let known = self.holders.iter_mut().find(|(holder, _)| *holder == txn);
         let is_new = known.is_none();
         match known {
-            Some((_, held)) => *held = (*held).max(mode),
+            Some((_, held)) => *held = held.with(mode),
             None => self.holders.push((txn, mode)),
         }
         let compatible = |a: &(TxnId, Mode)| self.holders.iter().all(|b| a.0 == b.0 || !a.1.conflicts(b.1));
@@ -97,7 +97,7 @@ impl State {
     pub(super) fn request(&mut self, txn: TxnId, key: &Bytes, mode: Mode, may_wait: bool) -> Answer {
         let entry = self.keys.entry(key.clone()).or_default();
         let held = entry.holders.iter().position(|(holder, _)| *holder == txn);
-        if held.is_some_and(|held| entry.holders[held].1 >= mode) {
+        if held.is_some_and(|held| entry.holders[held].1.covers(mode)) {
             return Answer::Granted;
         }
         let conflicts = |other: &(TxnId, Mode)| other.0 != txn && other.1.keeps_out(mode);
@@ -206,7 +206,11 @@ impl State {
     pub(super) fn weaken(&mut self, txn: TxnId, key: &Bytes, mode: Mode) {
         let Some(entry) = self.keys.get_mut(key) else { return };
         for (_, held) in entry.holders.iter_mut().filter(|(holder, _)| *holder == txn) {
-            *held = (*held).min(mode);
+            *held = match (*held, mode) {
+                (Mode::Object(held), Mode::Object(kept)) => Mode::Object(held.without(held.without(kept))),
+                (held, _) if held.covers(mode) => mode,
+                (held, _) => held,
+            };
         }
         self.grant_next(key);
     }
@@ -235,21 +239,27 @@ impl State {
         }
     }
 
-    /// Grants requests from the front of the queue for as long as they are compatible.
+    /// Grants requests from the front of the queue for as long as they are compatible. Those for an object also pass the ones that
+    /// they do not conflict with, so that a query does not wait behind CREATE INDEX.
     pub(super) fn grant_next(&mut self, key: &Bytes) {
+        let (mut at, mut passed) = (0, ObjectModes::default());
         loop {
             let Some(entry) = self.keys.get_mut(key) else { return };
-            let Some(front) = entry.queue.front() else {
+            let Some(next) = entry.queue.get(at) else {
                 if entry.holders.is_empty() {
                     self.keys.remove(key);
                 }
                 return;
             };
-            let (txn, mode) = (front.txn, front.mode);
-            if entry.holders.iter().any(|(holder, held)| *holder != txn && held.keeps_out(mode)) {
-                return;
+            let (txn, mode) = (next.txn, next.mode);
+            if entry.holders.iter().any(|(holder, held)| *holder != txn && held.keeps_out(mode))
+                || Mode::Object(passed).conflicts(mode)
+            {
+                let Mode::Object(modes) = mode else { return };
+                (at, passed) = (at + 1, passed.with(modes));
+                continue;
             }
-            let waiter = entry.queue.pop_front().expect("the front was just seen");
+            let waiter = entry.queue.remove(at).expect("it was just seen");
             if entry.add(txn, mode) {
                 self.held.entry(txn).or_default().push(key.clone());
             }

@@ -8,13 +8,17 @@ use std::{
 use ahash::AHashSet;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use proto::{TxnId, is_in_table, kv::LockWait, table_part};
+use proto::{
+    TxnId, is_in_table,
+    kv::{HeldLock, LockWait},
+    table_part,
+};
 use storage::Span;
 use tokio::{sync::oneshot, time::Instant};
 
 use super::{
     modes::Mode,
-    state::{Answer, IntentWait, State, Verdict},
+    state::{Answer, IntentWait, Place, State, Verdict},
 };
 
 /// All locks of a node.
@@ -76,7 +80,7 @@ impl LockTable {
     pub(crate) fn holds(&self, txn: TxnId, key: &[u8], least: Mode) -> bool {
         let state = self.state.lock();
         let entry = state.keys.get(key);
-        entry.is_some_and(|entry| entry.holders.iter().any(|(holder, mode)| *holder == txn && *mode >= least))
+        entry.is_some_and(|entry| entry.holders.iter().any(|(holder, mode)| *holder == txn && mode.covers(least)))
     }
 
     /// How strongly a transaction has locked a key.
@@ -151,11 +155,17 @@ impl LockTable {
     /// The requests that wait now, for `pg_locks` and `pg_blocking_pids`.
     pub(crate) fn shown_waits(&self) -> Vec<LockWait> {
         let state = self.state.lock();
-        let queued = state.waiting.iter().map(|(txn, place)| (*txn, !is_in_table(&place.key)));
-        let behind = state.behind_intents.keys().map(|txn| (*txn, false));
-        let shown = |(txn, for_table): (TxnId, bool)| {
+        let queued = state.waiting.iter().map(|(txn, place)| (*txn, Some(place)));
+        let behind = state.behind_intents.keys().map(|txn| (*txn, None));
+        let object = |place: &Place| {
+            let waiter = state.keys.get(&place.key)?.queue.iter().find(|waiter| waiter.ticket == place.ticket)?;
+            let lock = HeldLock { key: place.key.clone(), txn: waiter.txn.0, mode: waiter.mode.code() };
+            matches!(waiter.mode, Mode::Object(_)).then_some(lock)
+        };
+        let shown = |(txn, place): (TxnId, Option<&Place>)| {
             let blockers = state.blockers(txn).into_iter().map(|blocker| blocker.0).collect();
-            LockWait { waiter: txn.0, blockers, for_table }
+            let for_table = place.is_some_and(|place| !is_in_table(&place.key));
+            LockWait { waiter: txn.0, blockers, for_table, object: place.and_then(object) }
         };
         queued.chain(behind).map(shown).collect()
     }
@@ -279,7 +289,7 @@ impl LockTable {
         let state = self.state.lock();
         let entry = state.keys.get(table_part(key));
         entry.is_some_and(|entry| {
-            entry.holders.iter().any(|(holder, mode)| *holder != txn && *mode == Mode::TableExclusive)
+            entry.holders.iter().any(|(holder, mode)| *holder != txn && mode.covers(Mode::TableFrozen))
         })
     }
 

@@ -56,6 +56,16 @@ impl Descriptor {
         }
     }
 
+    /// Whether two are equal. Copies of a catalog share most, which spares comparing them.
+    pub fn is_same(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Table(one), Self::Table(other)) if Arc::ptr_eq(one, other) => true,
+            (Self::View(one), Self::View(other)) if Arc::ptr_eq(one, other) => true,
+            (Self::Routine(one), Self::Routine(other)) if Arc::ptr_eq(one, other) => true,
+            _ => self == other,
+        }
+    }
+
     /// Schema and name of a relation, such as a composite type is one; `None` for what is no relation.
     pub fn relation_name(&self) -> Option<(Oid, &str)> {
         match self {
@@ -72,6 +82,14 @@ impl Descriptor {
             | Self::Statistics(_) => None,
         }
     }
+}
+
+/// An object in two catalogs, of which one may lack it.
+#[derive(Clone, Copy, Debug)]
+pub struct Difference<'c> {
+    pub oid: Oid,
+    pub old: Option<&'c Descriptor>,
+    pub new: Option<&'c Descriptor>,
 }
 
 /// The catalog as of one moment. Copies share what they have in common.
@@ -307,6 +325,24 @@ impl Catalog {
     /// Every object in OID order.
     pub fn objects(&self) -> impl Iterator<Item = &Descriptor> {
         self.objects.values()
+    }
+
+    /// The objects that are otherwise in a later catalog, removed ones first.
+    pub fn differences<'c>(&'c self, later: &'c Self) -> Vec<Difference<'c>> {
+        let removed = self.objects.unshared(&later.objects).filter(|(oid, _)| later.get(**oid).is_none());
+        let removed = removed.map(|(oid, old)| Difference { oid: *oid, old: Some(old), new: None });
+        let changed = later.objects.unshared(&self.objects).filter_map(|(oid, new)| {
+            let old = self.get(*oid);
+            old.is_none_or(|old| !old.is_same(new)).then_some(Difference { oid: *oid, old, new: Some(new) })
+        });
+        removed.chain(changed).collect()
+    }
+
+    /// Makes the changes that lead from one catalog to another.
+    pub fn apply(&mut self, differences: &[Difference<'_>]) {
+        // All go before any comes: a name may have passed from one object to another.
+        differences.iter().for_each(|difference| self.remove(difference.oid));
+        differences.iter().filter_map(|difference| difference.new).for_each(|object| self.put(object.clone()));
     }
 
     /// Adds or replaces an object.

@@ -62,6 +62,11 @@ pub struct DatabaseDescriptor {
     /// Who may use tables and functions of the system, of those whose lists are not as at first.
     #[serde(default)]
     pub system_acls: Vec<(SystemObject, Acl)>,
+    /// LC_COLLATE and LC_CTYPE, where they were named. All that are accepted order text by its bytes.
+    #[serde(default)]
+    pub collate: Option<String>,
+    #[serde(default)]
+    pub ctype: Option<String>,
 }
 
 impl DatabaseDescriptor {
@@ -71,6 +76,8 @@ impl DatabaseDescriptor {
             oid,
             name,
             owner,
+            collate: None,
+            ctype: None,
             allow_connections: None,
             is_template: None,
             settings: Vec::new(),
@@ -413,6 +420,9 @@ pub struct TableDescriptor {
     /// Its rules in the order of their names, in which they apply.
     #[serde(default)]
     pub rules: Vec<RuleDescriptor>,
+    /// Foreign keys, its own and those to it, that DISABLE TRIGGER ALL has switched off for changes of its rows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disabled_foreign_keys: Vec<Oid>,
 }
 
 /// A comment on an object.
@@ -520,6 +530,7 @@ impl TableDescriptor {
             materialized: None,
             sharding: Sharding::Range { shards: 1 },
             replication_factor: 0,
+            disabled_foreign_keys: Vec::new(),
             placement: crate::Placement::default(),
             pending_sharding: None,
             statistics: None,

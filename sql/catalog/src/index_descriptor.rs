@@ -67,6 +67,9 @@ pub enum IndexState {
     Building,
     /// Complete.
     Ready,
+    /// Complete, but made after the snapshot of the transaction that has this descriptor, which cannot see its entries.
+    #[serde(skip)]
+    AfterSnapshot,
 }
 
 /// An index. Index 1 is the primary key (or the hidden row id) and holds the rows themselves.

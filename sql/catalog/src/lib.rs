@@ -29,7 +29,7 @@ mod type_descriptor;
 mod user_types;
 mod view_descriptor;
 
-pub use catalog::{Catalog, Descriptor};
+pub use catalog::{Catalog, Descriptor, Difference};
 pub use constraint_descriptor::{ConstraintDescriptor, ConstraintKind, Deferrable, ReferentialAction};
 pub use descriptor::{
     ColocationGroup, ColumnDescriptor, ColumnId, CommentDescriptor, DatabaseDescriptor, Identity, IndexId,
@@ -47,6 +47,7 @@ pub use routine::{
     TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming, Volatility,
 };
 pub use rule::RuleDescriptor;
+pub use shared_map::SharedMap;
 pub use system_column::{SystemColumn, SystemColumns};
 pub use table_statistics::{AnalyzeRuns, ColumnStatistics, IndexStatistics, TableStatistics};
 pub use type_descriptor::{Attribute, Domain, DomainCheck, EnumLabel, RangeDefinition, TypeDescriptor, TypeKind};

@@ -42,7 +42,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         (at, place)
     }
 
-    pub(crate) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
+    pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
@@ -53,7 +53,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     }
 
     /// Adds or replaces an entry.
-    pub(crate) fn insert(&mut self, key: K, value: V) {
+    pub fn insert(&mut self, key: K, value: V) {
         let (at, place) = self.find(&key);
         let chunks = Arc::make_mut(&mut self.chunks);
         if chunks.is_empty() {
@@ -92,8 +92,17 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     }
 
     /// All entries in order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.chunks.iter().flat_map(|chunk| chunk.iter()).map(|(key, value)| (key, value))
+    }
+
+    /// The entries of the chunks that another map does not share, in order. They include all in which the two differ.
+    pub(crate) fn unshared<'m>(&'m self, other: &'m Self) -> impl Iterator<Item = (&'m K, &'m V)> {
+        let is_shared = |chunk: &Chunk<K, V>| {
+            other.chunks.get(other.find(&chunk[0].0).0).is_some_and(|others| Arc::ptr_eq(chunk, others))
+        };
+        let own = self.chunks.iter().filter(move |chunk| !is_shared(chunk));
+        own.flat_map(|chunk| chunk.iter()).map(|(key, value)| (key, value))
     }
 
     /// The greatest key below another one.

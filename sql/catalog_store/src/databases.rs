@@ -54,8 +54,14 @@ impl Databases {
                 Some(known) => with(Catalog::clone(&known.catalog), of(Oid::INVALID).chain(of(database.oid))),
                 None => with(shared.in_database(database.oid), of(database.oid)),
             };
-            let snapshot =
-                Snapshot { catalog: Arc::new(catalog), database: Arc::clone(database), version, stable, merged: None };
+            let snapshot = Snapshot {
+                catalog: Arc::new(catalog),
+                database: Arc::clone(database),
+                version,
+                stable,
+                merged: None,
+                uncommitted: None,
+            };
             Some((database.oid, Arc::new(snapshot)))
         };
         let each = shared.objects().filter_map(snapshot).collect();

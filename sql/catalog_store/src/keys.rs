@@ -20,6 +20,7 @@ const BUILDING: u32 = 18;
 const BUILDERS: u32 = 19;
 const MOCK_SECRET: u32 = 24;
 const ANALYZER: u32 = 25;
+// 26 is that of `proto::LockedObject`.
 
 /// In a note on dropped storage, in place of an index: there is none with this id.
 const WHOLE_TABLE: u32 = 0;
@@ -60,7 +61,7 @@ pub(crate) fn parse_descriptor_key(key: &[u8]) -> Option<(Oid, Oid)> {
     Some((Oid(number_at(key, 8)?), Oid(number_at(key, 12)?)))
 }
 
-/// The row that holds the version of the last committed change; locked by whoever changes the catalog.
+/// The row that holds the version of the last committed change; locked by whoever commits one.
 pub fn version_key() -> Bytes {
     key(VERSION, &[])
 }

@@ -1,8 +1,8 @@
 //! The catalog: descriptors as transactional rows of a system range, and snapshots of them in memory.
 //!
 //! # How a change becomes visible
-//! DDL transactions run one at a time: the first DDL statement locks the version row. At commit the version at meta is
-//! raised, the version row is set to the new number, and then the transaction commits. Whoever sees the new number reads
+//! DDL transactions commit one at a time, under the lock on the version row, after a check against those before (`rebase`). The
+//! version at meta is raised, the version row is set to the new number, and then the transaction commits. Whoever sees the new number reads
 //! the descriptors again that have changed since (`changed`). As long as the version row is behind the number (the commit is under way, or its coordinator
 //! died), a snapshot is not stable: it may be used, but the version row is looked at again for each statement.
 //!
@@ -16,9 +16,11 @@ mod changed;
 mod codec;
 mod databases;
 mod dropped;
+mod footprint;
 mod keys;
 pub mod prepared_catalog;
 pub mod prepared_transactions;
+mod rebase;
 pub mod sequence;
 mod shared;
 mod snapshot;
@@ -33,12 +35,14 @@ pub(crate) use cache::encode_version;
 pub(crate) use changed::{note, note_on};
 pub use codec::encode;
 pub use dropped::{dropped, dropped_index, dropped_spans, given_up, loading};
+pub use footprint::{Footprint, LockClass, descriptor_lock};
 pub use keys::{
     advisory_key, analyzer_key, builder_key, building_key, building_span, descriptor_key, dropped_span,
     mock_secret_key, nothing_key, notification_key, notified_key, parse_building_key, seat_key, sequence_key,
     type_numbers_key, version_key,
 };
 pub(crate) use keys::{parse_prepared_key, prepared_key, prepared_span};
+pub use rebase::changed_concurrently;
 pub use shared::{home_of, is_shared_class, is_system_schema};
 pub use snapshot::Snapshot;
 pub use store::Store;

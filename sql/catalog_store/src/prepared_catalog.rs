@@ -1,7 +1,7 @@
 //! Changes of the catalog in prepared transactions.
 //!
-//! A transaction that changes the catalog keeps all others from doing so until it ends. A prepared one may wait for long, so it gives
-//! that lock back, and what it has changed is written down beside it.
+//! A prepared transaction must be able to commit whatever others do meanwhile, and its locks on objects would not outlive a leader.
+//! So it gives them back, and what it has changed is written down beside it.
 //!
 //! # Why others may go on
 //! * Descriptors that it has written are intents until its end. Whoever changes the catalog meanwhile is refused what would meet
@@ -124,7 +124,7 @@ fn check_may_wait(object: &Descriptor, was_there: bool, catalog: &Catalog) -> Sq
         Descriptor::Table(_) if was_there => {
             Err(SqlError::unsupported("PREPARE TRANSACTION after a change of a table that was there before"))
         }
-        // Their numbers are given out under the lock that a prepared transaction gives back.
+        // Their OIDs say what kind they are, which `clashes` does not follow to arrays and multiranges.
         Descriptor::Type(found) if !was_there && !matches!(found.kind, TypeKind::Composite { .. }) => {
             Err(SqlError::unsupported("PREPARE TRANSACTION after CREATE TYPE or CREATE DOMAIN"))
         }

@@ -11,10 +11,12 @@ use std::{
 };
 
 use bytes::{BufMut, Bytes, BytesMut};
-use catalog::SequenceDescriptor;
+use catalog::{Descriptor, SequenceDescriptor};
 use parking_lot::Mutex;
 use proto::{SqlError, SqlResult, SqlState};
 use types::Oid;
+
+use crate::Store;
 
 /// First block: the value that is asked for, and as many more as PostgreSQL logs ahead.
 const BLOCK_MIN: u64 = 33;
@@ -119,6 +121,8 @@ pub async fn read_position(txn: &mut kv::Txn, sequence: Oid) -> SqlResult<Positi
 #[derive(Clone, Copy)]
 struct Block {
     next: i64,
+    /// That of the sequence when the block was taken.
+    increment: i64,
     left: u64,
     size: u64,
     filled: Instant,
@@ -133,16 +137,16 @@ pub struct Sequences {
 }
 
 impl Sequences {
-    /// The next value.
-    pub async fn next(&self, client: &kv::Client, sequence: &SequenceDescriptor) -> SqlResult<i64> {
+    /// The next value of a sequence of a database.
+    pub async fn next(&self, store: &Store, database: Oid, sequence: &SequenceDescriptor) -> SqlResult<i64> {
         let block = self.block(sequence.oid);
         let mut block = block.lock().await;
         if block.left == 0 {
-            fill(client, sequence, &mut block).await?;
+            fill(store, database, sequence, &mut block).await?;
         }
         let value = block.next;
         block.left -= 1;
-        block.next = value.wrapping_add(sequence.increment);
+        block.next = value.wrapping_add(block.increment);
         Ok(value)
     }
 
@@ -155,7 +159,7 @@ impl Sequences {
         }
         let value = block.next;
         block.left -= 1;
-        block.next = value.wrapping_add(sequence.increment);
+        block.next = value.wrapping_add(block.increment);
         Some(value)
     }
 
@@ -182,7 +186,7 @@ impl Sequences {
         if block.left == 0 {
             return Ok(stored);
         }
-        let value = block.next.wrapping_sub(sequence.increment);
+        let value = block.next.wrapping_sub(block.increment);
         // Before the first value of a block nothing of it was handed out.
         let inside = (sequence.min..=sequence.max).contains(&value);
         Ok(if inside { Position { value, called: true } } else { Position { value: block.next, called: false } })
@@ -202,13 +206,13 @@ impl Sequences {
         if block.left == 0 {
             return stored;
         }
-        let end = block.next.wrapping_add(sequence.increment.wrapping_mul(block.left as i64 - 1));
+        let end = block.next.wrapping_add(block.increment.wrapping_mul(block.left as i64 - 1));
         self.taken_back.lock().insert(sequence.oid, *block);
         block.left = 0;
         if end != stored.value {
             return stored;
         }
-        let last = block.next.wrapping_sub(sequence.increment);
+        let last = block.next.wrapping_sub(block.increment);
         let inside = (sequence.min..=sequence.max).contains(&last);
         if inside { Position { value: last, called: true } } else { Position { value: block.next, called: false } }
     }
@@ -237,7 +241,7 @@ impl Sequences {
 
     fn block(&self, sequence: Oid) -> Arc<tokio::sync::Mutex<Block>> {
         let empty = || {
-            let block = Block { next: 0, left: 0, size: 0, filled: Instant::now() };
+            let block = Block { next: 0, increment: 0, left: 0, size: 0, filled: Instant::now() };
             Arc::new(tokio::sync::Mutex::new(block))
         };
         Arc::clone(self.blocks.lock().entry(sequence).or_insert_with(empty))
@@ -245,12 +249,18 @@ impl Sequences {
 }
 
 /// Takes the next block in a transaction of its own.
-async fn fill(client: &kv::Client, sequence: &SequenceDescriptor, block: &mut Block) -> SqlResult<()> {
+async fn fill(store: &Store, database: Oid, sequence: &SequenceDescriptor, block: &mut Block) -> SqlResult<()> {
     let quick = block.filled.elapsed() < QUICK;
     let size = if quick { (block.size * 2).clamp(BLOCK_MIN, BLOCK_MAX) } else { BLOCK_MIN };
     let key = crate::sequence_key(sequence.oid);
-    let mut txn = client.begin(kv::TxnOptions::default());
+    let mut txn = store.client().begin(kv::TxnOptions::default());
     let stored = lock_position(&mut txn, &key).await?;
+    // Whoever had the lock may have altered the sequence.
+    let newest = store.catalog().get(database).await?;
+    let sequence = match newest.catalog.get(sequence.oid) {
+        Some(Descriptor::Sequence(newest)) => newest,
+        _ => sequence,
+    };
     let first = match Position::decode(stored.as_deref()).and_then(|position| position.next(sequence)) {
         Ok(first) => first,
         Err(error) => {
@@ -266,7 +276,7 @@ async fn fill(client: &kv::Client, sequence: &SequenceDescriptor, block: &mut Bl
     let last = i64::try_from(last).map_err(|_| SqlError::internal("a sequence block leaves int8"))?;
     txn.put(key, Position { value: last, called: true }.encode());
     txn.commit().await?;
-    *block = Block { next: first, left: count, size, filled: Instant::now() };
+    *block = Block { next: first, increment: sequence.increment, left: count, size, filled: Instant::now() };
     Ok(())
 }
 

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use catalog::{Catalog, DatabaseDescriptor};
 
+use crate::Footprint;
+
 /// An immutable catalog with the version it stands for. Plans hold on to the snapshot they were made from: as long as
 /// the session's snapshot is the same object, the plan is good.
 #[derive(Debug)]
@@ -16,6 +18,16 @@ pub struct Snapshot {
     pub(crate) stable: bool,
     /// What a snapshot of the past was merged from.
     pub(crate) merged: Option<Merged>,
+    /// Set on a transaction's own catalog.
+    pub(crate) uncommitted: Option<Uncommitted>,
+}
+
+/// How a transaction's own catalog came about.
+#[derive(Debug)]
+pub(crate) struct Uncommitted {
+    /// The committed one that it has changed.
+    pub base: Arc<Snapshot>,
+    pub footprint: Footprint,
 }
 
 /// The two catalogs behind a snapshot of the past.
@@ -28,9 +40,23 @@ pub(crate) struct Merged {
 }
 
 impl Snapshot {
-    /// A private one: holds the uncommitted changes of a DDL transaction, which locks all others out.
+    /// A private one with another catalog, for planning only.
     pub fn with_changes(&self, catalog: Arc<Catalog>) -> Self {
-        Self { catalog, database: Arc::clone(&self.database), version: self.version, stable: false, merged: None }
+        let (database, version) = (Arc::clone(&self.database), self.version);
+        Self { catalog, database, version, stable: false, merged: None, uncommitted: None }
+    }
+
+    /// A transaction's own catalog after a statement with this footprint.
+    pub fn after_statement(self: &Arc<Self>, catalog: Catalog, statement: &Footprint) -> Arc<Self> {
+        let mut footprint = self.uncommitted.as_ref().map(|own| own.footprint.clone()).unwrap_or_default();
+        statement.locks().for_each(|(object, modes)| footprint.add(object, modes));
+        let uncommitted = Some(Uncommitted { base: Arc::clone(self.committed()), footprint });
+        Arc::new(Self { uncommitted, ..self.with_changes(Arc::new(catalog)) })
+    }
+
+    /// Without a transaction's own changes.
+    pub fn committed(self: &Arc<Self>) -> &Arc<Self> {
+        self.uncommitted.as_ref().map_or(self, |own| &own.base)
     }
 
     /// The catalog as it was stored: of a snapshot of the past, with the privileges of then. For showing, not for deciding.

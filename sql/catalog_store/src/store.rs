@@ -1,9 +1,11 @@
 //! What a process keeps of the stored catalog, for all of its sessions.
 
+use std::sync::Arc;
+
 use proto::{SqlError, SqlResult, SqlState};
 use types::OBJECT_OIDS_END;
 
-use crate::{Cache, bootstrap, encode_version, note, sequence::Sequences, version_key};
+use crate::{Cache, Snapshot, bootstrap, encode_version, note, sequence::Sequences, version_key};
 
 /// Object ids taken from meta at once: a table needs a few, and taking them is a consensus round.
 const OBJECT_IDS: u64 = 64;
@@ -56,7 +58,11 @@ impl Store {
     }
 
     /// Commits a transaction that has changed the catalog, under a new catalog version, and tells the other nodes.
-    pub async fn commit_changes(&self, mut txn: kv::Txn) -> SqlResult<Option<proto::Timestamp>> {
+    pub async fn commit_changes(&self, mut txn: kv::Txn, own: &Arc<Snapshot>) -> SqlResult<Option<proto::Timestamp>> {
+        if let Err(error) = self.validate(&mut txn, own).await {
+            txn.rollback().await;
+            return Err(error);
+        }
         let version = self.client.meta().bump_catalog().await?;
         let (key, note) = note(&txn, version.0);
         // An older note has the same place. The version row's lock protects both.

@@ -39,6 +39,13 @@ impl Changes<'_> {
             [AlterTable::Reshard(options)] => return Box::pin(self.reshard(&table, options, only)).await,
             _ => self.lock_table(&table).await?,
         }
+        // Other actions would read a new column before it is filled, and an older snapshot does not show every row.
+        let only_adds = |action: &AlterTable| {
+            let is_key =
+                |one: &ConstraintDefinition| matches!(one.kind, plan::ConstraintDefinitionKind::PrimaryKey { .. });
+            matches!(action, AlterTable::AddColumn { constraints, .. } if !constraints.iter().any(is_key))
+        };
+        self.unfilled = (actions.iter().all(only_adds) && self.txn.kv.kept_snapshot().is_none()).then(Vec::new);
         let mut actions: Vec<&AlterTable> = actions.iter().collect();
         actions.sort_by_key(|action| turn(action));
         let is_type = |action: &AlterTable| matches!(action, AlterTable::SetType { .. });
@@ -196,6 +203,10 @@ impl Changes<'_> {
             return if column.not_null { self.check_no_nulls(old, table, at).await } else { Ok(()) };
         }
         let expr = bind::column_default(&self.draft.catalog, &self.draft.eval, &column)?;
+        if let Some(unfilled) = self.unfilled.as_mut().filter(|_| plan::walk::needs_session(&expr)) {
+            unfilled.push((table.oid, column.id));
+            return Ok(());
+        }
         if !bind::is_constant(&expr) {
             return self.fill_by_rewrite(old, table, at, expr).await;
         }

@@ -1,7 +1,7 @@
 //! The borders between shards that tables ask for: making them, and releasing them once their tables are gone.
 //!
 //! Such a border is *pinned*, so that no merge removes it. Making one cannot be rolled back, and it outlives its table. So a
-//! background task unpins those that no table accounts for, under the catalog's lock, which every open DDL transaction holds.
+//! background task unpins those that no table accounts for, under the catalog's lock, which every open DDL transaction shares.
 
 use std::{collections::BTreeSet, ops::Bound};
 
@@ -24,7 +24,7 @@ const RELEASED_MAX: usize = 4096;
 
 impl Changes<'_> {
     /// Makes the shards that a table asks for.
-    pub async fn split(&self, table: &TableDescriptor) -> SqlResult<()> {
+    pub async fn split(&mut self, table: &TableDescriptor) -> SqlResult<()> {
         if table.is_placed() {
             // First, so that a rule that cannot be met leaves no shard behind.
             self.put_placement(table).await?;
@@ -38,7 +38,7 @@ impl Changes<'_> {
     }
 
     /// Gives a table that has its shards another replication factor or placement rule.
-    pub(crate) async fn place(&self, table: &TableDescriptor) -> SqlResult<()> {
+    pub(crate) async fn place(&mut self, table: &TableDescriptor) -> SqlResult<()> {
         if table.is_placed() { self.split(table).await } else { self.put_placement(table).await }
     }
 
@@ -60,7 +60,7 @@ impl Changes<'_> {
     }
 
     /// SPLIT AT VALUES.
-    pub(crate) async fn split_at(&self, table: &TableDescriptor, rows: &[Vec<String>]) -> SqlResult<()> {
+    pub(crate) async fn split_at(&mut self, table: &TableDescriptor, rows: &[Vec<String>]) -> SqlResult<()> {
         let refused = |why: &str, hint: &str| {
             let message = format!("cannot split \"{}\" at values because it {why}", table.name);
             Err(SqlError::new(SqlState::WrongObjectType, message).with_hint(hint))
@@ -183,7 +183,7 @@ pub async fn release_unused(env: &dyn Env) -> SqlResult<()> {
         return Ok(());
     };
     let mut change = SystemChange::new(env, database);
-    let _locked = match change.try_begin().await {
+    let _locked = match change.try_begin_alone().await {
         // A prepared transaction may have made tables that no catalog shows.
         Ok(changes) if changes.prepared.is_empty() => changes,
         Err(error) if error.state() != SqlState::LockNotAvailable => return Err(error),

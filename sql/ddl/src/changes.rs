@@ -1,17 +1,16 @@
 //! The catalog as a DDL statement changes it.
 //!
-//! The first DDL statement of a transaction locks the catalog's version row, so catalog changes run one transaction at a
-//! time. Changed descriptors go into the transaction's write buffer and into a private copy of the catalog, which later
-//! statements of the transaction plan against.
+//! Changed descriptors go into the transaction's write buffer and into a private copy of the catalog, which later statements of the
+//! transaction plan against. `object_locks` says how it waits for others.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use access::{eval, rows::wire_span};
 use bytes::Bytes;
-use catalog::{Catalog, Descriptor, IndexId, SchemaDescriptor, SequenceDescriptor, TableDescriptor, key};
-use catalog_store::{home_of, is_system_schema, prepared_catalog::CatalogChange, prepared_transactions};
+use catalog::{Catalog, ColumnId, Descriptor, IndexId, SchemaDescriptor, SequenceDescriptor, TableDescriptor, key};
+use catalog_store::{LockClass, home_of, is_system_schema, prepared_catalog::CatalogChange, prepared_transactions};
 use functions::EvalContext;
-use proto::{Notice, SqlError, SqlResult, SqlState};
+use proto::{ClusterVersion, Notice, ObjectMode, SqlError, SqlResult, SqlState, kv::WaitPolicy};
 use types::Oid;
 
 use crate::{Env, SessionSequences, Txn};
@@ -50,10 +49,15 @@ pub struct Changes<'a> {
     /// Conditions that existing rows must satisfy and that only the session can compute, as they call functions: tables with
     /// their constraints.
     pub left: Vec<(Oid, Oid)>,
+    /// Likewise new columns whose defaults it must compute for the rows that there are. `None` if the statement cannot leave that
+    /// for afterwards.
+    pub unfilled: Option<Vec<(Oid, ColumnId)>>,
     /// Objects that the statement has put or removed.
     pub(crate) touched: BTreeSet<Oid>,
     /// What prepared transactions have changed, with their identifiers.
     pub(crate) prepared: Vec<(String, CatalogChange)>,
+    /// The statement changes nothing that writers of its tables go by.
+    pub(crate) lets_writers_on: bool,
 }
 
 /// The catalog as a statement has changed it so far, with who runs the statement. Look-ups, dependencies and checks of
@@ -67,7 +71,7 @@ pub struct Draft {
 }
 
 impl<'a> Changes<'a> {
-    /// Begins a statement; waits until no other transaction changes the catalog.
+    /// Begins a statement on the newest catalog.
     pub async fn begin(
         env: &'a dyn Env,
         txn: Txn<'a>,
@@ -76,20 +80,17 @@ impl<'a> Changes<'a> {
         notices: &'a mut Vec<Notice>,
     ) -> SqlResult<Self> {
         let store = env.store();
+        // Nodes of the first release change the catalog one transaction at a time.
+        if store.client().cluster_version() < ClusterVersion::OBJECT_LOCKS {
+            store.lock_version(txn.kv, WaitPolicy::Block, actor.lock_timeout_ms).await?;
+        }
+        let shared = (LockClass::Catalog.of(Oid::INVALID, 0), ObjectMode::AccessShare.into());
+        txn.kv.lock_objects([shared], WaitPolicy::Block, actor.lock_timeout_ms).await?;
         let base = match &*txn.changes {
-            Some(changes) => Arc::clone(changes),
-            None => {
-                let lock = kv::RowLock {
-                    mode: proto::kv::LockMode::Update,
-                    wait: proto::kv::WaitPolicy::Block,
-                    timeout_ms: actor.lock_timeout_ms,
-                };
-                txn.kv.lock(&[catalog_store::version_key()], lock).await?;
-                store.catalog().get(actor.database).await?
-            }
+            Some(own) => store.catalog().rebase(own).await?.ok_or_else(catalog_store::changed_concurrently)?,
+            None => store.catalog().get(actor.database).await?,
         };
         let catalog = Catalog::clone(&base.catalog);
-        // Whoever prepares such a transaction has the lock until it can be found.
         let prepared = prepared_transactions::catalog_changes(store.client()).await?;
         Ok(Self {
             env,
@@ -100,14 +101,11 @@ impl<'a> Changes<'a> {
             base,
             own_sequences: None,
             left: Vec::new(),
+            unfilled: None,
             touched: BTreeSet::new(),
             prepared,
+            lets_writers_on: false,
         })
-    }
-
-    /// The statement succeeded: the transaction goes on with the changed catalog.
-    pub fn finish(self) {
-        *self.txn.changes = Some(Arc::new(self.base.with_changes(Arc::new(self.draft.catalog))));
     }
 
     /// Lets functions called by this statement see the sequences it has made.
@@ -120,16 +118,16 @@ impl<'a> Changes<'a> {
     /// Adds or replaces an object of this database, or a shared one.
     pub fn put(&mut self, object: Descriptor) -> SqlResult<()> {
         let key = self.draft.key(&object);
-        // The lock on the version row keeps everybody else from changing the catalog.
+        // The commit makes sure that nobody else has written it.
         self.txn.kv.put_guarded(key, catalog_store::encode(&object)?);
         self.touched.insert(object.oid());
         self.draft.catalog.put(object);
         Ok(())
     }
 
-    /// Replaces a table, with a new version.
+    /// Replaces a table, with a new version if writers must know.
     pub(crate) fn put_table(&mut self, mut table: TableDescriptor) -> SqlResult<()> {
-        table.version += 1;
+        table.version += u64::from(!self.lets_writers_on);
         self.put(Descriptor::Table(Arc::new(table)))
     }
 
@@ -208,7 +206,10 @@ impl<'a> Changes<'a> {
 
     /// Waits for every transaction that has written the table and keeps new writers out.
     pub(crate) async fn lock_table(&mut self, table: &TableDescriptor) -> SqlResult<()> {
-        let wait = proto::kv::WaitPolicy::Block;
+        if self.lets_writers_on {
+            return Ok(());
+        }
+        let wait = WaitPolicy::Block;
         let spans: Vec<proto::kv::Span> =
             key::table_spans(table.storage_id, &table.sharding).into_iter().map(wire_span).collect();
         self.txn.kv.shut_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?;
@@ -236,8 +237,7 @@ impl<'a> Changes<'a> {
         self.notices.push(Notice::warning(state, message));
     }
 
-    /// 55P03 for a change that would meet that of a prepared transaction. PostgreSQL waits for its end; here others who change
-    /// the catalog would wait as well, who have nothing to do with it.
+    /// 55P03 for a change that would meet that of a prepared transaction. It has no locks to wait for.
     pub fn check_prepared(&self) -> SqlResult<()> {
         for (gid, change) in &self.prepared {
             for oid in &self.touched {

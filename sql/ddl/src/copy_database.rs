@@ -46,6 +46,7 @@ impl Changes<'_> {
         }
         let actor = Actor { database: target, ..self.draft.actor.clone() };
         let mut copy = Changes {
+            lets_writers_on: false,
             env: self.env,
             store: self.store,
             txn: self.txn.reborrow(),
@@ -54,6 +55,7 @@ impl Changes<'_> {
             base: Arc::clone(source),
             own_sequences: None,
             left: Vec::new(),
+            unfilled: None,
             touched: BTreeSet::new(),
             prepared: Vec::new(),
         };

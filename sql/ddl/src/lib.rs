@@ -41,6 +41,7 @@ mod lookup;
 mod materialized;
 mod memberships;
 pub(crate) mod names;
+mod object_locks;
 pub mod online_index;
 mod operator_classes;
 mod operators;
@@ -88,7 +89,8 @@ mod who;
 pub use changes::{Actor, Changes, Draft};
 pub use env::{Env, SessionSequences, Txn};
 pub use index_changes::check_reindexed_alone;
-pub use lock_modes::{check_not_in_use, locked_relations};
+pub use lock_modes::check_not_in_use;
+pub use object_locks::is_outdated;
 use plan::{Ddl, GrantTargets, OwnedObject, ReindexTarget};
 use proto::{SqlError, SqlResult};
 pub use routines::check_plpgsql_texts;
@@ -101,6 +103,7 @@ impl Changes<'_> {
     pub async fn run(&mut self, ddl: &Ddl) -> SqlResult<()> {
         self.draft.authorize(ddl)?;
         self.draft.check_named_types(ddl)?;
+        self.lets_writers_on = lock_modes::lets_writers_on(ddl);
         match ddl {
             Ddl::CreateSchema { name, owner, if_not_exists, .. } => {
                 self.create_schema(name.as_deref(), owner.as_ref(), *if_not_exists).await

@@ -1,76 +1,137 @@
-//! How DDL locks the relations that it names, in the words of `pg_locks`.
+//! The modes in which DDL locks the relations that it names.
 //!
-//! Only who looks there goes by it: a table is shut for all writers, or for none.
+//! They are PostgreSQL's, except that REFRESH, CLUSTER and REINDEX let readers go on: these still have the old storage.
 
+use access::partitions::with_children;
 use catalog::{Catalog, Descriptor};
-use plan::{AlterTable, ColumnChange, ConstraintDefinitionKind, Ddl, Detach, QualifiedName, RelationKind};
-use proto::{SqlError, SqlResult, SqlState};
+use plan::{
+    AlterTable, ColumnChange, ConstraintDefinitionKind, Ddl, Detach, QualifiedName, ReindexTarget, RelationKind,
+};
+use proto::{
+    ObjectMode,
+    ObjectMode::{AccessExclusive, Exclusive, Share, ShareRowExclusive, ShareUpdateExclusive},
+    SqlError, SqlResult, SqlState,
+};
 use types::Oid;
 
-/// Modes, each of which conflicts with more than those before it.
-const MODES: [&str; 5] =
-    ["ShareUpdateExclusiveLock", "ShareLock", "ShareRowExclusiveLock", "ExclusiveLock", "AccessExclusiveLock"];
-const SHARE_UPDATE: usize = 0;
-const SHARE: usize = 1;
-const SHARE_ROW: usize = 2;
-const EXCLUSIVE: usize = 3;
-const ACCESS: usize = 4;
-
 /// The relations that a statement locks, before it has changed them.
-pub fn locked_relations(ddl: &Ddl, catalog: &Catalog) -> Vec<(Oid, &'static str)> {
-    let (names, mode): (Vec<&QualifiedName>, usize) = match ddl {
-        Ddl::AlterTable { table, actions, .. } => {
-            let referenced = actions.iter().filter_map(referenced);
-            let mode = actions.iter().map(mode_of).max().unwrap_or(ACCESS);
-            let mut found = locked([table], mode, catalog);
-            found.extend(locked(referenced, SHARE_ROW, catalog));
-            return found;
+pub(crate) fn locked_relations(ddl: &Ddl, catalog: &Catalog) -> Vec<(Oid, ObjectMode)> {
+    let mut locks = Locks { catalog, found: Vec::new() };
+    let or_concurrently = |concurrently: bool, mode| if concurrently { ShareUpdateExclusive } else { mode };
+    match ddl {
+        Ddl::AlterTable { table, actions, only, .. } => {
+            let mode = actions.iter().map(mode_of).max().unwrap_or(AccessExclusive);
+            let is_about_one = |action| partition_of(action).is_some();
+            locks.table(table, mode, !only && !actions.iter().any(is_about_one));
+            actions
+                .iter()
+                .filter_map(partition_of)
+                .for_each(|partition| locks.table(partition, mode.max(Exclusive), true));
+            actions.iter().filter_map(referenced).for_each(|parent| locks.table(parent, ShareRowExclusive, false));
         }
-        Ddl::Rename { kind: RelationKind::Index, name, .. } => {
-            let is_index = catalog.relation(&name.schema, &name.name).is_none();
-            (vec![name], if is_index { SHARE_UPDATE } else { ACCESS })
+        Ddl::Rename { kind: RelationKind::Index, name, .. } | Ddl::AlterIndex { name, .. }
+            if catalog.relation(&name.schema, &name.name).is_none() =>
+        {
+            locks.relation(name, ShareUpdateExclusive);
         }
-        Ddl::Rename { name, .. } | Ddl::SetSchema { name, .. } | Ddl::AlterView { name, .. } => (vec![name], ACCESS),
-        Ddl::Drop { names, .. } => (names.iter().collect(), ACCESS),
-        Ddl::AlterIndex { name, .. } => (vec![name], SHARE_UPDATE),
-        Ddl::CreateIndex(index) => (vec![&index.table], SHARE),
-        Ddl::CreateTrigger(create) => (vec![&create.table], SHARE_ROW),
-        Ddl::CreateRule(create) => (vec![&create.relation], ACCESS),
-        Ddl::Refresh { name, concurrently, .. } => (vec![name], if *concurrently { EXCLUSIVE } else { ACCESS }),
-        Ddl::Truncate { tables, .. } => {
-            return tables.iter().map(|(table, _)| (*table, MODES[ACCESS])).collect();
+        Ddl::Rename { name, .. } | Ddl::SetSchema { name, .. } | Ddl::AlterView { name, .. } => {
+            locks.relation(name, AccessExclusive);
         }
-        _ => return Vec::new(),
-    };
-    locked(names, mode, catalog)
+        Ddl::Drop { names, kind, concurrently, .. } => {
+            for name in names {
+                locks.table(name, or_concurrently(*concurrently, AccessExclusive), true);
+                if *kind == RelationKind::Index {
+                    locks.relation(name, AccessExclusive);
+                }
+            }
+        }
+        Ddl::Reindex { target: ReindexTarget::Index | ReindexTarget::Table, name, concurrently } => {
+            locks.table(name, or_concurrently(*concurrently, Share), true);
+        }
+        Ddl::CreateTable(table) => {
+            table.family.parents.iter().for_each(|parent| locks.relation(parent, ShareUpdateExclusive));
+        }
+        Ddl::CreateIndex(index) => locks.table(&index.table, or_concurrently(index.concurrently, Share), !index.only),
+        Ddl::CreateTrigger(create) => locks.relation(&create.table, ShareRowExclusive),
+        Ddl::AlterSequence { name, .. } => locks.relation(name, ShareRowExclusive),
+        Ddl::CreateRule(create) => locks.relation(&create.relation, AccessExclusive),
+        Ddl::Refresh { name, .. } | Ddl::Cluster { table: Some(name), .. } => locks.relation(name, Exclusive),
+        Ddl::Truncate { tables, .. } => locks.found.extend(tables.iter().map(|(table, _)| (*table, AccessExclusive))),
+        _ => {}
+    }
+    locks.found
 }
 
-fn locked<'n>(
-    names: impl IntoIterator<Item = &'n QualifiedName>,
-    mode: usize,
-    catalog: &Catalog,
-) -> Vec<(Oid, &'static str)> {
-    let find = |name: &QualifiedName| match catalog.relation(&name.schema, &name.name) {
-        Some(relation) => Some(relation.oid()),
-        None => {
-            let owner = catalog.index_owner(&name.schema, &name.name)?;
+struct Locks<'c> {
+    catalog: &'c Catalog,
+    found: Vec<(Oid, ObjectMode)>,
+}
+
+impl Locks<'_> {
+    /// The relation or index of this name, if there is one.
+    fn relation(&mut self, name: &QualifiedName, mode: ObjectMode) {
+        let index = || {
+            let owner = self.catalog.index_owner(&name.schema, &name.name)?;
             owner.indexes.iter().find(|index| index.name == name.name).map(|index| index.oid)
+        };
+        let relation = self.catalog.relation(&name.schema, &name.name).map(Descriptor::oid).or_else(index);
+        self.found.extend(relation.map(|relation| (relation, mode)));
+    }
+
+    /// The same with the table for an index, and with its descendants if asked.
+    fn table(&mut self, name: &QualifiedName, mode: ObjectMode, descends: bool) {
+        let table = match self.catalog.relation(&name.schema, &name.name) {
+            Some(Descriptor::Table(table)) => Some(table),
+            Some(_) => return self.relation(name, mode),
+            None => self.catalog.index_owner(&name.schema, &name.name),
+        };
+        let Some(table) = table else { return };
+        match descends {
+            true => {
+                let family = with_children(std::slice::from_ref(table), self.catalog);
+                self.found.extend(family.iter().map(|table| (table.oid, mode)));
+            }
+            false => self.found.push((table.oid, mode)),
         }
-    };
-    names.into_iter().filter_map(find).map(|relation| (relation, MODES[mode])).collect()
+    }
 }
 
-fn mode_of(action: &AlterTable) -> usize {
+fn mode_of(action: &AlterTable) -> ObjectMode {
     match action {
-        AlterTable::TuneColumn { change: ColumnChange::Statistics(_) | ColumnChange::Option { .. }, .. }
-        | AlterTable::ClusterOn(_)
-        | AlterTable::SplitAt(_)
-        | AlterTable::SetOption { .. }
-        | AlterTable::ValidateConstraint { .. }
+        AlterTable::SplitAt(_)
+        | AlterTable::Reshard(_)
+        | AlterTable::ReplicationFactor(_)
+        | AlterTable::Placement { .. }
         | AlterTable::AttachPartition { .. }
-        | AlterTable::DetachPartition { mode: Detach::Concurrently, .. } => SHARE_UPDATE,
-        _ if referenced(action).is_some() => SHARE_ROW,
-        _ => ACCESS,
+        | AlterTable::DetachPartition { mode: Detach::Concurrently, .. } => ShareUpdateExclusive,
+        _ if is_unseen_by_writers(action) => ShareUpdateExclusive,
+        _ if referenced(action).is_some() => ShareRowExclusive,
+        _ => AccessExclusive,
+    }
+}
+
+/// Whether others may write a statement's tables while it runs, and keep their plans afterwards.
+pub(crate) fn lets_writers_on(ddl: &Ddl) -> bool {
+    matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().all(is_unseen_by_writers))
+}
+
+/// Writers have kept to a constraint since it was added, valid or not.
+fn is_unseen_by_writers(action: &AlterTable) -> bool {
+    matches!(
+        action,
+        AlterTable::TuneColumn { change: ColumnChange::Statistics(_) | ColumnChange::Option { .. }, .. }
+            | AlterTable::ClusterOn(_)
+            | AlterTable::SetOption { .. }
+            | AlterTable::ValidateConstraint { .. }
+    )
+}
+
+fn partition_of(action: &AlterTable) -> Option<&QualifiedName> {
+    match action {
+        AlterTable::AttachPartition { partition, .. } | AlterTable::DetachPartition { partition, .. } => {
+            Some(partition)
+        }
+        _ => None,
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A shard is a Raft group, with memory and timers on several nodes, and it outlives its table and a rollback for a while. So
 //! `max_shards_per_role` bounds two numbers: the pinned shards of the tables that one role owns, in all databases, and the shards that no
-//! table uses, which making and dropping tables of ever other sizes would leave behind. The catalog's lock serializes the checks.
+//! table uses, which making and dropping tables of ever other sizes would leave behind. A lock for each role serializes its checks.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ const TEMPORARY_SHARDS_MAX: usize = 64;
 
 impl Changes<'_> {
     /// 53400 if splitting at these keys, for a table, takes an ordinary role past its quota.
-    pub(crate) async fn check_shard_quota(&self, table: &TableDescriptor, splits: &[Bytes]) -> SqlResult<()> {
+    pub(crate) async fn check_shard_quota(&mut self, table: &TableDescriptor, splits: &[Bytes]) -> SqlResult<()> {
         if self.draft.actor.superuser {
             return Ok(());
         }
@@ -32,6 +32,10 @@ impl Changes<'_> {
         if is_temporary && splits.len() > TEMPORARY_SHARDS_MAX + 1 {
             let message = format!("a temporary table can have at most {TEMPORARY_SHARDS_MAX} shards");
             return Err(SqlError::new(SqlState::ConfigurationLimitExceeded, message));
+        }
+        if splits.len() > 1 {
+            let lock = catalog_store::LockClass::ShardQuota.of(types::Oid::INVALID, self.draft.actor.role.0.into());
+            self.lock(vec![(lock, proto::ObjectMode::Exclusive.into())], proto::kv::WaitPolicy::Block).await?;
         }
         let (client, meta) = (self.store.client(), self.store.client().meta());
         client.refresh_ranges().await?;

@@ -18,7 +18,11 @@ const SLOTS_PER_SHARD: u16 = 4;
 impl Changes<'_> {
     /// Sets how a table that has its primary key is spread: by hash of it when it asks for several shards and does not say
     /// otherwise. A table spread by range begins as one shard.
-    pub(crate) async fn set_sharding(&self, options: &ShardingOptions, table: &mut TableDescriptor) -> SqlResult<()> {
+    pub(crate) async fn set_sharding(
+        &mut self,
+        options: &ShardingOptions,
+        table: &mut TableDescriptor,
+    ) -> SqlResult<()> {
         if let Some(other) = &options.colocate_with {
             return self.draft.colocate(options, table, other);
         }
@@ -65,7 +69,7 @@ impl Changes<'_> {
     }
 
     /// A group for a table that is to have so many shards to itself.
-    async fn group_for(&self, shards: u16) -> SqlResult<ColocationGroup> {
+    async fn group_for(&mut self, shards: u16) -> SqlResult<ColocationGroup> {
         let slots = shards * SLOTS_PER_SHARD;
         match self.spare_group(slots, shards).await? {
             Some(group) => Ok(group),

@@ -5,35 +5,55 @@
 //! pinned, and no table.
 //!
 //! Keys in a group name their table's storage, so rows of the table before are nobody else's, and go when they would anyway.
-//! One transaction at a time changes the catalog, so no two take the same group.
+//! A transaction locks the group that it takes.
 
 use std::collections::BTreeSet;
 
 use catalog::{Catalog, ColocationGroup, Descriptor, Sharding, key};
+use catalog_store::LockClass;
 use kv::Route;
-use proto::SqlResult;
+use proto::{ObjectMode, SqlResult, SqlState, kv::WaitPolicy};
 use types::Oid;
 
 use crate::Changes;
 
+/// Groups that are tried while other transactions are taking them.
+const TRIED_MAX: usize = 16;
+
 impl Changes<'_> {
     /// A group without tables that has so many slots in so many shards.
-    pub(crate) async fn spare_group(&self, slots: u16, shards: u16) -> SqlResult<Option<ColocationGroup>> {
+    pub(crate) async fn spare_group(&mut self, slots: u16, shards: u16) -> SqlResult<Option<ColocationGroup>> {
         self.store.client().refresh_ranges().await?;
         let fitting: Vec<_> = {
             let (map, first) = (self.store.client().ranges(), proto::group_prefix(0));
             let ranges: Vec<&Route> = map.within(&first, &[]).collect();
             ranges.windows(shards.into()).filter_map(|ranges| group_of(ranges, slots)).collect()
         };
-        if fitting.is_empty() {
-            return Ok(None);
+        for group in self.unused(fitting).await?.into_iter().take(TRIED_MAX) {
+            let lock = (LockClass::Group.of(Oid::INVALID, group.id.into()), ObjectMode::AccessExclusive.into());
+            match self.lock(vec![lock], WaitPolicy::Nowait).await {
+                Err(error) if error.state() == SqlState::LockNotAvailable => continue,
+                locked => locked?,
+            };
+            // Whoever had the lock may have committed a table in it.
+            if let Some(group) = self.unused(vec![group]).await?.pop() {
+                return Ok(Some(group));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn unused(&self, mut groups: Vec<ColocationGroup>) -> SqlResult<Vec<ColocationGroup>> {
+        if groups.is_empty() {
+            return Ok(groups);
         }
         // A table that this transaction has dropped may come back.
         let committed = self.store.catalog().all().await?;
         let catalogs = committed.iter().map(|snapshot| &*snapshot.catalog).chain([&self.draft.catalog]);
         let used: BTreeSet<u32> = catalogs.flat_map(groups_in).collect();
         let is_prepared = |id| self.prepared.iter().any(|(_, change)| change.needs(Oid(id)));
-        Ok(fitting.into_iter().find(|group| !used.contains(&group.id) && !is_prepared(group.id)))
+        groups.retain(|group| !used.contains(&group.id) && !is_prepared(group.id));
+        Ok(groups)
     }
 }
 

@@ -3,11 +3,9 @@
 use std::sync::Arc;
 
 use access::rows::OwnStorage;
+use catalog_store::LockClass;
 use functions::EvalContext;
-use proto::{
-    Notice, SqlResult,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::{ClusterVersion, Notice, ObjectMode, SqlResult, kv::WaitPolicy};
 use types::Oid;
 
 use crate::{Actor, Changes, Env, Txn};
@@ -30,23 +28,33 @@ impl<'a> SystemChange<'a> {
         Self { env, database, kv, changes: None, own_storage: OwnStorage::default(), notices: Vec::new() }
     }
 
-    /// Waits until no other transaction changes the catalog.
     pub(crate) async fn begin(&mut self) -> SqlResult<Changes<'_>> {
         let Self { env, database, kv, changes, own_storage, notices } = self;
         let txn = Txn { kv, changes, own_storage, has_waiting: Arc::new(|_| false) };
         Changes::begin(*env, txn, actor(*database), context(), notices).await
     }
 
-    /// Fails with 55P03 instead of waiting.
+    /// Fails with 55P03 where it would wait for a whole transaction.
     pub(crate) async fn try_begin(&mut self) -> SqlResult<Changes<'_>> {
-        let lock = kv::RowLock { mode: LockMode::Update, wait: WaitPolicy::Nowait, timeout_ms: 0 };
-        self.kv.lock(&[catalog_store::version_key()], lock).await?;
+        if self.kv.client().cluster_version() < ClusterVersion::OBJECT_LOCKS {
+            self.env.store().lock_version(&mut self.kv, WaitPolicy::Nowait, 0).await?;
+        }
         self.begin().await
+    }
+
+    /// Fails with 55P03 if any other transaction is changing the catalog, and keeps new ones from it.
+    pub(crate) async fn try_begin_alone(&mut self) -> SqlResult<Changes<'_>> {
+        let all = (LockClass::Catalog.of(Oid::INVALID, 0), ObjectMode::AccessExclusive.into());
+        self.kv.lock_objects([all], WaitPolicy::Nowait, 0).await?;
+        self.try_begin().await
     }
 
     /// Commits what [`Changes::finish`] has left.
     pub(crate) async fn commit(self) -> SqlResult<()> {
-        self.env.store().commit_changes(self.kv).await.map(drop)
+        match &self.changes {
+            Some(own) => self.env.store().commit_changes(self.kv, own).await.map(drop),
+            None => Ok(()),
+        }
     }
 }
 

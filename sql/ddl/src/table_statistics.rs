@@ -1,22 +1,20 @@
 //! Stores what VACUUM and ANALYZE have found out about a table.
 //!
-//! They read the table without any lock and take the catalog's only afterwards. Nothing changes for writers, so the table keeps its
+//! They read the table without any lock and lock it only afterwards. Nothing changes for writers, so the table keeps its
 //! version and no statement is run again.
 
 use std::sync::Arc;
 
 use access::{clock::micros_now, relation_counts::change_key, statistics::RowCount};
 use catalog::{AnalyzeRuns, Descriptor, TableDescriptor, TableStatistics};
-use proto::SqlResult;
+use proto::{SqlResult, SqlState, kv::WaitPolicy};
 use types::Oid;
 
 use crate::{Changes, Env, SystemChange};
 
 /// Stores the results of auto-analyze in a transaction of their own, each with its table as it was when it was read. Returns the
 /// change keys of the tables whose results were still current.
-///
-/// # Errors
-/// 55P03 at once if another transaction is changing the catalog.
+/// Tables that another transaction has locked against that are left out.
 pub async fn store_automatic(
     env: &dyn Env,
     database: Oid,
@@ -24,8 +22,15 @@ pub async fn store_automatic(
 ) -> SqlResult<Vec<Oid>> {
     let mut change = SystemChange::new(env, database);
     let mut changes = change.try_begin().await?;
-    let mut stored = Vec::new();
-    for (read, statistics) in results {
+    let (mut locked, mut stored) = (Vec::new(), Vec::new());
+    for result in results {
+        match changes.lock_for_maintenance(&[result.0.oid], WaitPolicy::Nowait).await {
+            Ok(()) => locked.push(result),
+            Err(error) if error.state() == SqlState::LockNotAvailable => {}
+            Err(error) => return Err(error),
+        }
+    }
+    for (read, statistics) in locked {
         // Statistics that somebody else has stored meanwhile may be newer.
         let current = changes.with_same_storage(read).filter(|table| table.statistics == read.statistics);
         let Some(mut table) = current else { continue };
@@ -33,7 +38,7 @@ pub async fn store_automatic(
         stored.push(change_key(&table));
         changes.put(Descriptor::Table(Arc::new(table)))?;
     }
-    changes.finish();
+    changes.finish().await?;
     if !stored.is_empty() {
         change.commit().await?;
     }

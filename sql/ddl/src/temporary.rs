@@ -34,7 +34,7 @@ pub async fn drop_left_behind(env: &dyn Env) -> SqlResult<()> {
         for name in left {
             changes.drop_temporary_schema(&name, true).await?;
         }
-        changes.finish();
+        changes.finish().await?;
         change.commit().await?;
     }
     Ok(())

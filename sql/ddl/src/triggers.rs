@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use access::{partitions::with_children, rows::ForeignKey};
 use binder::BindContext;
 use catalog::{
     Catalog, ColumnId, Descriptor, RoutineDescriptor, TableDescriptor, TriggerDescriptor, TriggerTiming, ViewDescriptor,
@@ -210,6 +211,27 @@ impl Changes<'_> {
         }
     }
 
+    /// PostgreSQL enforces foreign keys by triggers, so ALL means these too.
+    async fn enable_foreign_keys(&mut self, named: &Arc<TableDescriptor>, enable: &EnableTriggers) -> SqlResult<()> {
+        let mut tables = vec![Arc::clone(named)];
+        if named.family.is_partitioned() && !enable.only {
+            tables = with_children(&tables, &self.draft.catalog);
+        }
+        for table in tables {
+            let mut table = TableDescriptor::clone(&*self.draft.table(table.oid)?);
+            let catalog = &self.draft.catalog;
+            let keys = ForeignKey::outgoing(&table, catalog)?.into_iter().chain(ForeignKey::incoming(&table, catalog)?);
+            let disabled: Vec<Oid> =
+                keys.map(|key| key.oid).filter(|_| enable.enabled == catalog::TriggerEnabled::Disabled).collect();
+            if disabled != table.disabled_foreign_keys {
+                self.lock_table(&table).await?;
+                table.disabled_foreign_keys = disabled;
+                self.put_table(table)?;
+            }
+        }
+        Ok(())
+    }
+
     pub(crate) async fn enable_triggers(&mut self, enable: &EnableTriggers) -> SqlResult<()> {
         let Some(found) = self.draft.find_table(&enable.table, enable.if_exists)? else { return Ok(()) };
         refuse_materialized(&found)?;
@@ -233,6 +255,9 @@ impl Changes<'_> {
         }
         self.lock_table(&found).await?;
         self.put_table(table)?;
+        if matches!(enable.which, WhichTriggers::All) {
+            self.enable_foreign_keys(&found, enable).await?;
+        }
         for trigger in changed.into_iter().filter(|_| !enable.only) {
             let enabled = |copy| Some(TriggerDescriptor { enabled: enable.enabled, ..copy });
             self.change_copies(&found, trigger, &enabled).await?;

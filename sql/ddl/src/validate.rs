@@ -46,7 +46,7 @@ impl Changes<'_> {
         Ok(())
     }
 
-    /// Checks every row of a table that nobody else can write.
+    /// Checks every row of a table whose writers are kept out, or keep to the constraint already.
     pub(crate) async fn validate_rows(&mut self, table: &TableDescriptor, constraint: Oid) -> SqlResult<()> {
         let found = table.constraints.iter().find(|found| found.oid == constraint);
         let constraint = found.ok_or_else(|| errors::undefined_constraint("", &table.name))?.clone();
@@ -112,7 +112,7 @@ impl Changes<'_> {
                 }
             }
             let (parents, children): (Vec<_>, Vec<_>) = children.into_iter().unzip();
-            let found = self.txn.kv.get_newest(&parents).await?;
+            let found = scanner.get_beside(self.txn.kv, &parents).await?;
             if let Some(orphan) = found.iter().position(Option::is_none) {
                 return Err(key.missing_parent(&children[orphan], &self.draft.catalog, &self.draft.eval));
             }

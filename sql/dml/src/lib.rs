@@ -128,10 +128,13 @@ impl TablePlan {
         }
         let schema: Arc<str> = Arc::from(catalog.schema_name(table.schema).unwrap_or_default());
         let (asked, checks) = checks.into_iter().partition(|(_, condition)| needs_session(condition));
-        let (outgoing, incoming) = match eval.is_replica() {
+        let (mut outgoing, mut incoming) = match eval.is_replica() {
             true => Default::default(),
             false => (ForeignKey::outgoing(table, catalog)?, ForeignKey::incoming(table, catalog)?),
         };
+        for keys in [&mut outgoing, &mut incoming] {
+            keys.retain(|key| !table.disabled_foreign_keys.contains(&key.oid));
+        }
         Ok(Self {
             asked,
             writer: TableWriter::new(table.clone(), schema, indexes, checks),

@@ -39,8 +39,8 @@ pub(crate) fn databases(source: &Source<'_>, rows: &mut Rows) {
             ("datallowconn", Datum::Bool(database.allows_connections())),
             ("datconnlimit", Datum::Int4(-1)),
             ("dattablespace", Datum::Oid(1663)),
-            ("datcollate", Datum::text("C.UTF-8")),
-            ("datctype", Datum::text("C.UTF-8")),
+            ("datcollate", Datum::text(database.collate.as_deref().unwrap_or("C.UTF-8"))),
+            ("datctype", Datum::text(database.ctype.as_deref().unwrap_or("C.UTF-8"))),
             ("datacl", acl(source, database.acl.as_ref())),
         ]);
     }

@@ -42,13 +42,8 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
         }
     }
     for table in virtual_tables().filter(|table| source.focus.covers(table.oid, table.name)) {
-        let schema = match table.schema {
-            "pg_catalog" => catalog_store::PG_CATALOG,
-            "information_schema" => catalog_store::INFORMATION_SCHEMA,
-            _ => catalog_store::SHARDDB_SCHEMA,
-        };
         let kind = if table.is_view() { 'v' } else { 'r' };
-        let names = (table.oid, table.name, schema, catalog_store::BOOTSTRAP_ROLE);
+        let names = (table.oid, table.name, system_schema(table.schema), catalog_store::BOOTSTRAP_ROLE);
         add(rows, names, (kind, code('p')), table.columns.len(), if kind == 'r' { HEAP } else { Oid::INVALID });
         rows.set([("relacl", acl(source, Some(&system_acl(source, table))))]);
     }
@@ -88,8 +83,16 @@ fn add(
 
 /// The type of a relation's rows; the system's tables have none.
 fn row_type(relation: Oid, kind: char) -> Oid {
-    let system = plan::system_catalog::virtual_table_by_oid(relation).is_some();
-    relation.row_type().filter(|_| kind != 'S' && !system).unwrap_or_default()
+    relation.row_type().filter(|_| kind != 'S').unwrap_or_default()
+}
+
+/// The OID of the schema of a system table.
+pub(crate) fn system_schema(name: &str) -> Oid {
+    match name {
+        "pg_catalog" => catalog_store::PG_CATALOG,
+        "information_schema" => catalog_store::INFORMATION_SCHEMA,
+        _ => catalog_store::SHARDDB_SCHEMA,
+    }
 }
 
 /// `t` for what is in a session's schema of temporary relations.

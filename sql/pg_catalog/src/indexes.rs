@@ -72,7 +72,7 @@ fn add(source: &Source<'_>, table: &TableDescriptor, index: &IndexDescriptor, ro
         ("indisclustered", Datum::Bool(index.clustered)),
         ("indisexclusion", Datum::Bool(index.excludes())),
         ("indimmediate", Datum::Bool(index.deferrable == Deferrable::No)),
-        ("indisvalid", Datum::Bool(index.state == IndexState::Ready)),
+        ("indisvalid", Datum::Bool(index.state != IndexState::Building)),
         ("indisready", Datum::Bool(true)),
         ("indislive", Datum::Bool(true)),
         ("indisreplident", Datum::Bool(table.tuning.replica_identity == ReplicaIdentity::Index(index.oid))),

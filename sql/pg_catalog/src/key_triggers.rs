@@ -36,6 +36,8 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
             let when = table.deferrable(constraint);
             let mut add = |number: u16, relation: Oid, other: Oid, function: u32, event: i16, when: Deferrable| {
                 let trigger = functions::default_oid(constraint.oid, number);
+                let on = source.catalog.table(relation);
+                let is_disabled = on.is_some_and(|on| on.disabled_foreign_keys.contains(&constraint.oid));
                 let kind = if number <= 2 { 'c' } else { 'a' };
                 rows.add([
                     ("oid", oid(trigger)),
@@ -43,7 +45,7 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
                     ("tgname", name(&format!("RI_ConstraintTrigger_{kind}_{trigger}"))),
                     ("tgfoid", Datum::Oid(function)),
                     ("tgtype", Datum::Int2(ROW | event)),
-                    ("tgenabled", code('O')),
+                    ("tgenabled", code(if is_disabled { 'D' } else { 'O' })),
                     ("tgisinternal", Datum::Bool(true)),
                     ("tgconstrrelid", oid(other)),
                     ("tgconstrindid", oid(index.unwrap_or(Oid::INVALID))),

@@ -1,11 +1,12 @@
-//! `pg_locks`: advisory locks of the sessions of all nodes, the relations that they have locked or write, the lock that each running
+//! `pg_locks`: advisory locks of the sessions of all nodes, the relations that they have locked, the lock that each running
 //! transaction has on itself, and what they wait for. Granted row locks are not shown.
 
+use proto::ObjectModes;
 use types::{Datum, Oid};
 
 use crate::{
     Rows, Source, oid,
-    statistics::{awaited_lock, transaction_began},
+    statistics::{awaited_lock, awaited_relation, transaction_began},
 };
 
 pub(crate) fn locks(source: &Source<'_>, rows: &mut Rows) {
@@ -37,13 +38,18 @@ pub(crate) fn locks(source: &Source<'_>, rows: &mut Rows) {
         }
         if let Some(kind) = awaited_lock(session).filter(|kind| *kind != "advisory") {
             let began = transaction_began(session).unwrap_or_default();
+            let object = session.wait.as_ref().and_then(|wait| wait.object.as_ref());
+            let mode = object.and_then(|lock| ObjectModes::from_code(lock.mode)?.name());
+            let mode = mode.or((kind == "transactionid").then_some("ShareLock"));
             rows.add([
                 ("locktype", Datum::text(kind)),
+                ("database", object.map_or(Datum::Null, |_| oid(Oid(session.database)))),
+                ("relation", awaited_relation(session).map_or(Datum::Null, oid)),
                 ("virtualtransaction", Datum::text(format!("{}/{began}", session.pid))),
                 ("pid", Datum::Int4(session.pid)),
                 ("granted", Datum::Bool(false)),
                 ("fastpath", Datum::Bool(false)),
-                ("mode", if kind == "transactionid" { Datum::text("ShareLock") } else { Datum::Null }),
+                ("mode", mode.map_or(Datum::Null, Datum::text)),
             ]);
         }
         for lock in &session.locks {

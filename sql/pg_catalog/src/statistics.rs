@@ -64,9 +64,22 @@ pub(crate) fn awaited_lock(session: &SessionReport) -> Option<&'static str> {
     let wait = session.wait.as_ref()?;
     Some(match wait.for_table {
         _ if session.locks.iter().any(|lock| !lock.granted) => "advisory",
+        _ if wait.object.is_some() => {
+            if awaited_relation(session).is_some() {
+                "relation"
+            } else {
+                "object"
+            }
+        }
         true => "relation",
         false => "transactionid",
     })
+}
+
+/// The relation whose lock it waits for.
+pub(crate) fn awaited_relation(session: &SessionReport) -> Option<Oid> {
+    let object = proto::LockedObject::from_key(&session.wait.as_ref()?.object.as_ref()?.key)?;
+    u32::try_from(object.id).ok().filter(|_| object.class == proto::LockedObject::RELATION).map(Oid)
 }
 
 /// What a session does.

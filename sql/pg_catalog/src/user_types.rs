@@ -170,6 +170,13 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
             add(source, &Entry { oid, name, schema, owner, acl: None }, &ROW, rows);
         }
     }
+    for table in plan::system_catalog::virtual_tables() {
+        let (oid, name) = (table.oid.row_type().unwrap_or_default(), table.name);
+        if source.focus.covers(oid, name) || source.focus.covers(table.oid, name) {
+            let (schema, owner) = (crate::classes::system_schema(table.schema), catalog_store::BOOTSTRAP_ROLE);
+            put(source, &Entry { oid, name, schema, owner, acl: None }, &ROW, (NONE, NONE), rows);
+        }
+    }
 }
 
 /// A range type and its multirange type, which are held as the built-in ones.

@@ -1,6 +1,6 @@
 //! Results of auto-analyze that are stored together.
 //!
-//! Every catalog change has all statements planned anew, so many small tables share one. The catalog's lock is tried, never waited
+//! Every catalog change has all statements planned anew, so many small tables share one. Their locks are tried, never waited
 //! for, and held only for that one commit.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
@@ -17,7 +17,8 @@ use crate::Engine;
 const TABLES_MAX: usize = 32;
 /// Rows of a batch of several tables, so that finished results do not wait for the scan of a large one.
 const ROWS_MAX: u64 = 100_000;
-/// Tries for the catalog's lock, and the pause between them: enough to get in between ordinary DDL statements.
+/// Tries for the lock on the whole catalog, which a cluster of version 1 needs, and the pause between them: enough to get in between
+/// ordinary DDL statements.
 const ATTEMPTS_MAX: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(100);
 

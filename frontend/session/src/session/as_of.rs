@@ -153,7 +153,7 @@ impl SessionState {
     }
 
     /// The catalog as it was then, read outside the open transaction; `None` if it is as now.
-    async fn catalog_at(&self, then: Timestamp, now: Timestamp) -> SqlResult<Option<Arc<Snapshot>>> {
+    pub(super) async fn catalog_at(&self, then: Timestamp, now: Timestamp) -> SqlResult<Option<Arc<Snapshot>>> {
         let mut reader = self.engine.client().begin(kv::TxnOptions { read_only: true, ..kv::TxnOptions::default() });
         reader.go_back(then, now).await?;
         let past = self.engine.catalog().of_past(self.database, then, &mut reader).await?;

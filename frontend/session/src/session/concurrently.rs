@@ -1,4 +1,4 @@
-//! CREATE INDEX CONCURRENTLY as a statement of several transactions: see `online_index`.
+//! The CONCURRENTLY forms of DDL, which are statements of several transactions: see `online_index`.
 
 use std::time::Duration;
 
@@ -25,7 +25,27 @@ pub(super) fn built_concurrently(statement: &Statement) -> Option<(&Ddl, &Create
     index.concurrently.then_some((&**ddl, index))
 }
 
+/// DROP INDEX CONCURRENTLY and REINDEX CONCURRENTLY.
+pub(super) fn waits_patiently(statement: &Statement) -> Option<&Ddl> {
+    let Statement::Ddl(ddl) = statement else { return None };
+    matches!(**ddl, Ddl::Drop { concurrently: true, .. } | Ddl::Reindex { concurrently: true, .. }).then_some(ddl)
+}
+
 impl Session {
+    /// Runs DDL that new writers must not queue behind while it waits for old ones.
+    pub(super) async fn run_patiently(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Outcome> {
+        plan.check_allowed()?;
+        self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
+        let (eval, _) = self.state.environment(&plan.snapshot);
+        let mut patience = Patience::new(self.state.actor(&eval).lock_timeout_ms);
+        while let Err(error) = self.change_catalog(ddl, &eval, Some(patience.timeout_ms())).await {
+            self.roll_back().await?;
+            patience.after(error).await?;
+        }
+        self.commit_transaction().await?;
+        Ok(Outcome::Command(CommandTag::Named(ddl::tag(ddl))))
+    }
+
     /// Builds an index while others write. Only outside of transaction blocks.
     pub(super) async fn build_concurrently(&mut self, plan: &Plan, index: (&Ddl, &CreateIndex)) -> SqlResult<Outcome> {
         plan.check_allowed()?;
@@ -42,12 +62,12 @@ impl Session {
         if let Some(build) = self.building.as_ref().map(|building| building.build) {
             let counted = build.fill(&self.state.engine, &eval).await?;
             let mut changes = self.changes(&eval).await?;
-            build.complete(&mut changes)?;
+            build.complete(&mut changes).await?;
             if let Some((table, count)) = counted.filter(|(table, count)| count.rows > 0 || table.statistics.is_some())
             {
                 changes.put_row_count(&table, count)?;
             }
-            changes.finish();
+            changes.finish().await?;
             self.commit_transaction().await?;
             self.building = None;
         }
@@ -57,10 +77,11 @@ impl Session {
     /// Enters the index. Where there is nothing to be filled, that is all.
     async fn enter_index(&mut self, index: (&Ddl, &CreateIndex), eval: &EvalContext, wait_ms: u32) -> SqlResult<()> {
         let mut changes = self.changes(eval).await?;
+        changes.lock_named(index.0).await?;
         changes.draft.actor.lock_timeout_ms = wait_ms;
         let build = changes.create_unfilled_index(index.0, index.1).await?;
         changes.check_prepared()?;
-        changes.finish();
+        changes.finish().await?;
         let Some(build) = build else { return Ok(()) };
         let claim = build.claim(&self.state.engine).await?;
         let claim = claim.ok_or_else(|| SqlError::internal("somebody has claimed an index that is new"))?;

@@ -1,15 +1,40 @@
-//! Conditions of new constraints that call functions: the session looks for rows that break them, by a query.
+//! Conditions of new constraints and defaults of new columns that call functions: the session runs them over the rows, as statements.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
-use catalog::ConstraintKind;
+use catalog::{Catalog, ColumnId, ConstraintKind, Descriptor, TableDescriptor};
 use ddl::violated_by_some_row;
 use proto::{SqlError, SqlResult};
 use types::{Oid, quote::quote_identifier};
 
-use super::{Outcome, Session};
+use super::{Outcome, Session, prepared::Plan};
 
 impl Session {
+    /// Gives new columns their defaults. That is no UPDATE to the user: no trigger, rule or policy applies, nor a constraint that
+    /// old rows need not satisfy.
+    pub(super) async fn fill_columns(&mut self, columns: &[(Oid, ColumnId)]) -> SqlResult<()> {
+        for oid in columns.iter().map(|(table, _)| *table).collect::<BTreeSet<_>>() {
+            let snapshot = self.state.snapshot().await?;
+            let Some(table) = snapshot.catalog.table(oid) else { continue };
+            let new = table.columns.iter().filter(|column| columns.contains(&(oid, column.id)));
+            let set: Vec<_> = new.map(|column| format!("{} = DEFAULT", quote_identifier(&column.name))).collect();
+            let home = quote_identifier(snapshot.catalog.schema_name(table.schema).unwrap_or_default());
+            let text = format!("UPDATE ONLY {home}.{} SET {}", quote_identifier(&table.name), set.join(", "));
+            let mut plain =
+                TableDescriptor { triggers: Vec::new(), rules: Vec::new(), ..TableDescriptor::clone(table) };
+            plain.access.rows.enabled = false;
+            plain.constraints.retain(|constraint| constraint.validated);
+            let mut catalog = Catalog::clone(&snapshot.catalog);
+            catalog.put(Descriptor::Table(Arc::new(plain)));
+            let tree = parser::parse(&text)?.pop().ok_or_else(|| SqlError::internal("a statement without text"))?;
+            let plan = self.state.plan(&tree, &[], Arc::new(snapshot.with_changes(Arc::new(catalog))))?;
+            // The rows are those of now, when the table is locked.
+            self.state.transaction().kv.start_statement();
+            self.run_work_of(Arc::new(Plan { denied: None, ..plan }), Vec::new()).await?;
+        }
+        Ok(())
+    }
+
     /// 23514 if a row of a table breaks a constraint of it.
     pub(super) async fn check_left(&mut self, constraints: &[(Oid, Oid)]) -> SqlResult<()> {
         for (table, constraint) in constraints {

@@ -1,6 +1,6 @@
 //! Statements that define data, as a session runs them: `ddl` changes the catalog, and what needs queries follows here.
 
-use catalog::TriggerTiming;
+use catalog::{ColumnId, TriggerTiming};
 use ddl::Changes;
 use functions::EvalContext;
 use plan::Ddl;
@@ -9,6 +9,21 @@ use types::{Datum, Oid};
 
 use super::{Block, CommandTag, Session, triggers::At};
 use crate::session::SessionState;
+
+/// How often a statement runs. Each attempt keeps its locks, so the second one hardly fails.
+const ATTEMPTS_MAX: usize = 10;
+
+/// What a change of the catalog leaves to the session.
+pub(super) struct Changed {
+    /// The table that was to be made.
+    existed: bool,
+    /// Name and owner of a new schema that is to get its elements.
+    schema: Option<(String, String)>,
+    /// As [`Changes::left`].
+    left: Vec<(Oid, Oid)>,
+    /// As [`Changes::unfilled`].
+    unfilled: Vec<(Oid, ColumnId)>,
+}
 
 impl Session {
     /// Begins to change the catalog in the session's transaction.
@@ -51,32 +66,14 @@ impl Session {
             Ddl::CreateTableAs { .. } | Ddl::CreateMaterializedView { .. } => Some(self.state.snapshot().await?),
             _ => None,
         };
-        let actor = self.state.actor(eval);
-        self.state.transaction();
-        let Self { state: SessionState { engine, txn, host, .. }, notices, trigger_state, .. } = self;
-        let txn = txn.as_mut().expect("the transaction was begun");
-        let mut changes = Changes::begin(engine, txn.for_ddl(), actor, eval.clone(), notices).await?;
-        changes.own_sequences = Some(ddl::SessionSequences { own: &host.own_sequences, snapshot: &host.snapshot });
-        ddl::check_not_in_use(ddl, &trigger_state.changing, &changes.draft.catalog)?;
-        let locked = ddl::locked_relations(ddl, &changes.draft.catalog);
-        let existed = matches!(ddl, Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. }
-            | Ddl::CreateMaterializedView { table, .. } if changes.draft.has_relation(&table.name));
-        changes.run(ddl).await?;
-        changes.check_prepared()?;
-        let schema = match ddl {
-            Ddl::CreateSchema { name, owner, elements, .. } if !elements.is_empty() => {
-                let (name, owner) = changes.draft.names_of_new_schema(name.as_deref(), owner.as_ref())?;
-                Some((name, owner, elements))
-            }
-            _ => None,
-        };
-        let left = std::mem::take(&mut changes.left);
-        changes.finish();
-        locked.into_iter().for_each(|(relation, mode)| self.show_lock(relation, mode));
+        let Changed { existed, schema, left, unfilled } = self.change_catalog(ddl, eval, None).await?;
+        if !unfilled.is_empty() {
+            Box::pin(self.fill_columns(&unfilled)).await?;
+        }
         if !left.is_empty() {
             Box::pin(self.check_left(&left)).await?;
         }
-        if let Some((name, owner, elements)) = schema {
+        if let (Some((name, owner)), Ddl::CreateSchema { elements, .. }) = (schema, ddl) {
             self.fill_schema(&name, &owner, elements).await?;
         }
         if let Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. } = ddl
@@ -99,6 +96,60 @@ impl Session {
             _ => {}
         }
         Ok(CommandTag::Named(ddl::tag(ddl)))
+    }
+
+    /// The part of a statement that `ddl` does. It runs again if others have changed what it rests on. `patience_ms` bounds its waits
+    /// for writers.
+    pub(super) async fn change_catalog(
+        &mut self,
+        ddl: &Ddl,
+        eval: &EvalContext,
+        patience_ms: Option<u32>,
+    ) -> SqlResult<Changed> {
+        for _ in 1..ATTEMPTS_MAX {
+            let (notices, host, txn) = (self.notices.len(), self.state.host.mark(), self.state.transaction());
+            let (attempt, loads) = (txn.kv.begin_attempt(), txn.own_storage.loads());
+            let changed = self.try_change_catalog(ddl, eval, patience_ms).await;
+            let txn = self.state.transaction();
+            let is_outdated = changed.as_ref().is_err_and(ddl::is_outdated);
+            if !is_outdated || loads != txn.own_storage.loads() || !txn.kv.undo_attempt(attempt) {
+                return changed;
+            }
+            self.notices.truncate(notices);
+            self.state.host.rollback_to(&host).await;
+        }
+        Box::pin(self.try_change_catalog(ddl, eval, patience_ms)).await
+    }
+
+    async fn try_change_catalog(
+        &mut self,
+        ddl: &Ddl,
+        eval: &EvalContext,
+        patience_ms: Option<u32>,
+    ) -> SqlResult<Changed> {
+        let actor = self.state.actor(eval);
+        self.state.transaction();
+        let Self { state: SessionState { engine, txn, host, .. }, notices, trigger_state, .. } = self;
+        let txn = txn.as_mut().expect("the transaction was begun");
+        let mut changes = Changes::begin(engine, txn.for_ddl(), actor, eval.clone(), notices).await?;
+        changes.own_sequences = Some(ddl::SessionSequences { own: &host.own_sequences, snapshot: &host.snapshot });
+        ddl::check_not_in_use(ddl, &trigger_state.changing, &changes.draft.catalog)?;
+        let locked = changes.lock_named(ddl).await?;
+        changes.draft.actor.lock_timeout_ms = patience_ms.unwrap_or(changes.draft.actor.lock_timeout_ms);
+        let existed = matches!(ddl, Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. }
+            | Ddl::CreateMaterializedView { table, .. } if changes.draft.has_relation(&table.name));
+        changes.run(ddl).await?;
+        changes.check_prepared()?;
+        let schema = match ddl {
+            Ddl::CreateSchema { name, owner, elements, .. } if !elements.is_empty() => {
+                Some(changes.draft.names_of_new_schema(name.as_deref(), owner.as_ref())?)
+            }
+            _ => None,
+        };
+        let (left, unfilled) = (std::mem::take(&mut changes.left), changes.unfilled.take().unwrap_or_default());
+        changes.finish().await?;
+        locked.into_iter().for_each(|(relation, mode)| self.show_lock(relation, mode));
+        Ok(Changed { existed, schema, left, unfilled })
     }
 }
 

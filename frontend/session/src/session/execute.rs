@@ -18,9 +18,9 @@ use types::Datum;
 use super::{
     Block, CommandTag, Outcome, Prepared, RowStream, Session, SessionState,
     as_of::WentBack,
-    concurrently::built_concurrently,
+    concurrently::{built_concurrently, waits_patiently},
     planning::in_failed_block,
-    prepared::{Plan, Work},
+    prepared::{Columns, Plan, Work},
     routines::Over,
     statement_retry::is_stale,
     temporary::is_temporary,
@@ -34,14 +34,28 @@ const REPLANS_MAX: usize = 5;
 impl Session {
     /// Runs a statement. Outside of a transaction block and of an implicit block it commits before it answers, except
     /// that rows may still be on their way. On an error the block has failed or the transaction is gone.
-    pub async fn execute(&mut self, prepared: &Arc<Prepared>, params: Vec<Datum>) -> SqlResult<Outcome> {
+    pub fn execute(
+        &mut self,
+        prepared: &Arc<Prepared>,
+        params: Vec<Datum>,
+    ) -> impl Future<Output = SqlResult<Outcome>> {
+        self.execute_with(prepared, params, Columns::Described)
+    }
+
+    /// The same for a client that may not know the statement's columns yet.
+    pub async fn execute_with(
+        &mut self,
+        prepared: &Arc<Prepared>,
+        params: Vec<Datum>,
+        columns: Columns,
+    ) -> SqlResult<Outcome> {
         let cancel = self.cancel.clone();
         cancel.begin();
         cancel.note_text(&prepared.text);
         self.publish_notices();
         self.activity.begin(&prepared.text, micros_now(), self.state.transaction_began());
         let (began, deadline) = (Instant::now(), self.statement_deadline());
-        let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params))).await;
+        let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params, columns))).await;
         self.leads_pipeline = false;
         match result.map(|outcome| self.state.counted(outcome, prepared, began)) {
             Ok(Outcome::Rows { fields, rows }) => {
@@ -79,21 +93,30 @@ impl Session {
         self.activity.end(micros_now(), open, failed);
     }
 
-    async fn run_prepared(&mut self, prepared: &Arc<Prepared>, params: Vec<Datum>) -> SqlResult<Outcome> {
+    async fn run_prepared(
+        &mut self,
+        prepared: &Arc<Prepared>,
+        params: Vec<Datum>,
+        columns: Columns,
+    ) -> SqlResult<Outcome> {
         let params =
             if params.is_empty() && !prepared.literals.is_empty() { prepared.literals.clone() } else { params };
         let mut attempts = 0;
         loop {
             let went_back = self.go_back(prepared).await?;
-            let plan = self.current_plan(prepared).await?;
+            let mut plan = self.current_plan(prepared, columns).await?;
             if params.len() < plan.parameters.len() {
                 return Err(no_parameter(params.len() + 1));
             }
             if let (Block::None, Work::Keyed(keyed), None) = (self.state.block, &plan.work, &self.state.txn)
                 && keyed.point.reads_rows()
                 && !plan.of_transaction
+                && self.state.needs_no_locks(&plan)
             {
                 return self.state.run_keyed_alone(&plan, keyed, &params).await;
+            }
+            if self.lock_relations(&plan).await? {
+                plan = Box::pin(self.current_plan(prepared, columns)).await?;
             }
             // A COMMIT that fails leaves no block behind, and must not run again as if there had been none.
             let (alone, ended) = (self.owns_transaction(), self.routines.ended);
@@ -118,7 +141,7 @@ impl Session {
                     if alone
                         && ended == self.routines.ended
                         && attempts < REPLANS_MAX
-                        && self.state.can_begin_anew(&error) =>
+                        && self.state.can_begin_anew(&error, &plan.statement) =>
                 {
                     attempts += 1;
                     Box::pin(self.roll_back()).await?;
@@ -147,12 +170,18 @@ impl Session {
             let message = "DECLARE CURSOR can only be used in transaction blocks";
             return Err(SqlError::new(SqlState::NoActiveSqlTransaction, message));
         }
+        if alone && matches!(plan.statement, Statement::LockTable { .. }) {
+            self.state.block_transaction("LOCK TABLE")?;
+        }
         let txn = self.state.transaction();
         txn.queried = true;
         txn.kv.start_statement();
         self.routines.begin_statement();
         if let Some(index) = built_concurrently(&plan.statement).filter(|_| alone) {
             return Box::pin(self.build_concurrently(plan, index)).await;
+        }
+        if let Some(ddl) = waits_patiently(&plan.statement).filter(|_| alone) {
+            return Box::pin(self.run_patiently(plan, ddl)).await;
         }
         let outcome = self.run_work(plan, params).await?;
         if !alone {
@@ -176,7 +205,7 @@ impl Session {
         plan.check_allowed()?;
         self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
         self.temporary.touch(&plan.statement);
-        self.show_row_locks(&plan.statement);
+        self.lock_unchanged_relations(plan).await?;
         let (eval, _) = self.state.environment(&plan.snapshot);
         if self.state.block == Block::Explicit && self.state.has_temporary() {
             self.state.note_temporary(plan, &eval);
@@ -307,13 +336,10 @@ impl Session {
             Statement::Execute { name, texts, .. } => self.execute_named(name, texts, eval).await,
             Statement::DeclareCursor(declare) => self.declare(declare, eval, params).await.map(Outcome::Command),
             Statement::Fetch { name, direction, discard } => self.fetch(name, *direction, *discard).await,
-            Statement::LockTable { tables, mode, exclusive, nowait, privileges } => {
-                self.state.block_transaction("LOCK TABLE")?;
-                self.state.check_may_lock(tables, *privileges, eval)?;
-                let tag = self.state.lock_tables(tables, *exclusive, *nowait).await?;
-                tables.iter().for_each(|table| self.show_lock(table.oid, mode));
-                Ok(Outcome::Command(tag))
-            }
+            Statement::LockTable { tables, only, mode, nowait, privileges } => self
+                .lock_tables((tables, *only), (*mode, *nowait), (&eval.user, *privileges))
+                .await
+                .map(Outcome::Command),
             Statement::Vacuum { tables, analyze } => self.vacuum(tables, *analyze, eval).await.map(Outcome::Command),
             Statement::Analyze(tables) => self.analyze(tables, eval).await.map(Outcome::Command),
             Statement::Call(call) => self.run_call(plan, call, eval, params).await,
@@ -401,11 +427,12 @@ impl SessionState {
 
     /// Whether nobody notices that a statement runs once more. Locks go with the leader that keeps them; READ COMMITTED has no
     /// serialization failures that a client would expect, other than those that routines raise themselves and that of a row which
-    /// has left its partition.
-    fn can_begin_anew(&self, error: &SqlError) -> bool {
+    /// has left its partition. Two DDL statements learn what they must lock only as they run, so their deadlock is no client's fault.
+    fn can_begin_anew(&self, error: &SqlError, statement: &Statement) -> bool {
         let is_expected = error.fields().context.is_some() || has_left_partition(error);
         let lost = error.state() == SqlState::SerializationFailure && !is_expected;
-        is_stale(error) || (lost && !self.default_mode().isolation.has_one_snapshot())
+        let is_deadlocked_ddl = error.state() == SqlState::DeadlockDetected && matches!(statement, Statement::Ddl(_));
+        is_stale(error) || is_deadlocked_ddl || (lost && !self.default_mode().isolation.has_one_snapshot())
     }
 
     /// The shortest way: a point read that is a transaction of its own. Isolation levels differ only for several reads.

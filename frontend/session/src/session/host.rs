@@ -281,7 +281,7 @@ impl SessionHost {
         if let Some(value) = self.engine.sequences().try_next(&sequence) {
             return Ok(value);
         }
-        wait(self.engine.sequences().next(self.engine.client(), &sequence))
+        wait(self.engine.sequences().next(self.engine.store(), self.advisory.database, &sequence))
     }
 }
 

@@ -77,6 +77,7 @@ impl Session {
             reads_clock: false,
             of_transaction: false,
             denied: None,
+            locks: Vec::new(),
             fingerprint: 0,
             statement: plan::Statement::Nothing { tag: "" },
             parameters: Vec::new(),

@@ -1,28 +1,23 @@
-//! LOCK TABLE, VACUUM, ANALYZE and CHECKPOINT.
+//! VACUUM, ANALYZE and CHECKPOINT.
 
 use std::sync::Arc;
 
 use access::{
     bind,
     partitions::with_children,
-    rows::wire_span,
     statistics::{self, RowCount},
 };
 use catalog::{
-    Catalog, Descriptor, TableDescriptor, key,
-    rights::{PredefinedRole, Privileges, Rights, denied},
+    Catalog, Descriptor, TableDescriptor,
+    rights::{PredefinedRole, Rights},
 };
-use catalog_store::prepared_transactions;
 use functions::EvalContext;
-use proto::{
-    Notice, SqlResult, SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::{Notice, SqlResult, SqlState, kv::WaitPolicy};
 
 use super::{Block, CommandTag, Session, SessionState};
 
-/// How VACUUM locks the catalog to store row counts. It outwaits ordinary DDL, but not a migration: its real work is done by then.
-const VACUUM_LOCK: kv::RowLock = kv::RowLock { mode: LockMode::Update, wait: WaitPolicy::Block, timeout_ms: 5000 };
+/// How long VACUUM waits to store row counts. It outwaits ordinary DDL, but not a migration: its real work is done by then.
+const VACUUM_WAIT_MS: u32 = 5000;
 
 impl Session {
     /// The named tables, or all, that the user owns, or all of them for the database's owner. Others are skipped with a warning;
@@ -88,22 +83,24 @@ impl Session {
         if found.is_empty() {
             return Ok(());
         }
-        let locked = self.state.transaction().kv.lock(&[catalog_store::version_key()], VACUUM_LOCK).await;
-        if matches!(locked, Err(kv::Error::LockTimeout { .. })) {
-            let message = "row estimates were not updated because another transaction is changing the catalog";
-            self.notices.push(Notice::warning(SqlState::Warning, message));
-            return Ok(());
-        }
-        locked?;
         let mut changes = self.changes(eval).await?;
+        changes.draft.actor.lock_timeout_ms = VACUUM_WAIT_MS;
+        let oids: Vec<_> = found.iter().map(|(table, _)| table.oid).collect();
+        match changes.lock_for_maintenance(&oids, WaitPolicy::Block).await {
+            Err(error) if error.state() == SqlState::LockNotAvailable => {
+                let message = "row estimates were not updated because another transaction is changing the catalog";
+                changes.warning(SqlState::Warning, message);
+                return Ok(());
+            }
+            locked => locked?,
+        }
         for (table, count) in found {
             changes.put_row_count(&table, count)?;
         }
-        changes.finish();
-        Ok(())
+        changes.finish().await
     }
 
-    /// ANALYZE: reads all the tables, and only then locks the catalog to store their statistics.
+    /// ANALYZE: reads all the tables, and only then locks them to store their statistics.
     pub(super) async fn analyze(
         &mut self,
         tables: &[Arc<TableDescriptor>],
@@ -129,10 +126,12 @@ impl Session {
             found.push((table, collected?));
         }
         let mut changes = self.changes(eval).await?;
+        let oids: Vec<_> = found.iter().map(|(table, _)| table.oid).collect();
+        changes.lock_for_maintenance(&oids, WaitPolicy::Block).await?;
         for (table, statistics) in found {
             changes.put_statistics(&table, statistics)?;
         }
-        changes.finish();
+        changes.finish().await?;
         Ok(CommandTag::Named("ANALYZE"))
     }
 }
@@ -153,55 +152,6 @@ impl SessionState {
         let options = kv::TxnOptions { read_only: true, ..kv::TxnOptions::default() };
         let has_writes = self.transaction().kv.has_writes();
         (!has_writes).then(|| self.engine.client().begin(options))
-    }
-
-    /// 42501 unless the user has any of these privileges on each table.
-    pub(super) fn check_may_lock(
-        &self,
-        tables: &[Arc<TableDescriptor>],
-        privileges: Privileges,
-        eval: &EvalContext,
-    ) -> SqlResult<()> {
-        let catalog = functions::Host::catalog(&*self.host);
-        let rights = Rights::of(&catalog, &eval.user);
-        let may_not =
-            |table: &&Arc<TableDescriptor>| rights.on(&Descriptor::Table(Arc::clone(table)), privileges).is_empty();
-        tables.iter().find(may_not).map_or(Ok(()), |table| Err(denied("table", &table.name)))
-    }
-
-    pub(super) async fn lock_tables(
-        &mut self,
-        tables: &[Arc<TableDescriptor>],
-        exclusive: bool,
-        nowait: bool,
-    ) -> SqlResult<CommandTag> {
-        let timeout_ms = self.host.settings.lock().effective().lock_timeout_ms;
-        let wait = if nowait { WaitPolicy::Nowait } else { WaitPolicy::Block };
-        let snapshot = self.snapshot().await?;
-        let mut tables = with_children(tables, &snapshot.catalog);
-        for (gid, change) in prepared_transactions::catalog_changes(self.engine.client()).await? {
-            if let Some(table) = tables.iter().find(|table| change.has_written(table.oid)) {
-                return Err(prepared_transactions::not_available(&table.name, &gid));
-            }
-        }
-        while !tables.is_empty() {
-            let txn = self.block_transaction("LOCK TABLE")?;
-            for table in &tables {
-                if exclusive {
-                    let spans = key::table_spans(table.storage_id, &table.sharding).into_iter().map(wire_span);
-                    txn.kv.shut_table(&spans.collect::<Vec<_>>(), wait, timeout_ms).await?;
-                } else {
-                    txn.kv.share_table(wire_span(key::own_span(table.storage_id)), wait, timeout_ms).await?;
-                }
-            }
-            // Whoever held a lock before may have given the table another storage.
-            let now = self.snapshot().await?;
-            let moved = |table: &Arc<TableDescriptor>| {
-                now.catalog.table(table.oid).filter(|now| now.storage_id != table.storage_id).cloned()
-            };
-            tables = tables.iter().filter_map(moved).collect();
-        }
-        Ok(CommandTag::Named("LOCK TABLE"))
     }
 
     /// CHECKPOINT has nothing to write: what was acknowledged is in the log, and storage flushes by itself.

@@ -45,6 +45,18 @@ impl Session {
 
     /// Prepares one statement (Parse message); more than one is 42601. A declared type of 0 is inferred.
     pub async fn prepare(&mut self, sql: &str, declared: &[Oid]) -> SqlResult<Arc<Prepared>> {
+        let prepared = self.prepare_text(sql, declared).await?;
+        let plan = prepared.shared.plan.load_full();
+        if prepared.fields.is_none() || self.state.needs_no_locks(&plan) {
+            return Ok(prepared);
+        }
+        // The client is about to be told of columns that running DDL may change.
+        let (cancel, deadline) = (self.cancel.clone(), self.statement_deadline());
+        Box::pin(cancel.watch(deadline, self.wait_for_relations(&plan))).await?;
+        Box::pin(self.prepare_text(sql, declared)).await
+    }
+
+    async fn prepare_text(&mut self, sql: &str, declared: &[Oid]) -> SqlResult<Arc<Prepared>> {
         let conforming = self.conforming(sql)?;
         let sql = conforming.as_deref().unwrap_or(sql);
         if let Some(known) = self.state.cached(sql, declared) {
@@ -117,7 +129,7 @@ impl Session {
     }
 
     /// The statement's plan, made anew when the catalog or the session's names have changed.
-    pub(super) async fn current_plan(&mut self, prepared: &Prepared) -> SqlResult<Arc<Plan>> {
+    pub(super) async fn current_plan(&mut self, prepared: &Prepared, columns: super::Columns) -> SqlResult<Arc<Plan>> {
         let plan = prepared.shared.plan.load_full();
         let own_changes = self.state.txn.as_ref().is_some_and(|txn| txn.own_catalog().is_some());
         if !own_changes
@@ -134,6 +146,9 @@ impl Session {
             fields.as_ref().map(|fields| fields.iter().map(|field| field.sql_type.oid).collect())
         };
         if types(&self.announced_fields(&plan)) != types(&prepared.fields) {
+            if columns == super::Columns::WithRows {
+                return Ok(plan);
+            }
             let message = "cached plan must not change result type";
             // By this name drivers know that they may prepare the statement anew.
             return Err(SqlError::new(SqlState::FeatureNotSupported, message).with_routine("RevalidateCachedQuery"));
@@ -196,6 +211,7 @@ impl SessionState {
             statement: Statement::Nothing { tag: "" },
             parameters: Vec::new(),
             fields: None,
+            locks: Vec::new(),
             work: Work::Empty,
         };
         let shared = Shared { tree: None, plan: ArcSwap::from_pointee(plan), shape: OnceLock::new() };
@@ -219,7 +235,19 @@ impl SessionState {
         let denied = denial(&statement, &accesses, &eval.user, &snapshot.catalog).or(fails).or(failed);
         let work = work_of(&statement, &snapshot.catalog, &eval)?;
         let fields = fields.map(Into::into);
-        Ok(Plan { fingerprint, statement, parameters, fields, work, snapshot, reads_clock, of_transaction, denied })
+        let locks = super::relation_locks::locks_of(&statement, &accesses, &snapshot.catalog);
+        Ok(Plan {
+            fingerprint,
+            statement,
+            locks,
+            parameters,
+            fields,
+            work,
+            snapshot,
+            reads_clock,
+            of_transaction,
+            denied,
+        })
     }
 }
 

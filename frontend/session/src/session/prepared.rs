@@ -8,7 +8,7 @@ use catalog_store::Snapshot;
 use dml::{DeletePlan, InsertPlan, LockedSelect, ParentChange, UpdatePlan};
 use parser::Shape;
 use plan::{Expr, Field, Statement};
-use proto::{SqlError, SqlResult};
+use proto::{ObjectMode, SqlError, SqlResult};
 use query::interpreter::RowPlan;
 use types::{Datum, Oid, SqlType};
 
@@ -47,6 +47,15 @@ impl Parsed {
     pub fn text(&self) -> &str {
         &self.text
     }
+}
+
+/// Whether a statement's columns may change when DDL has it planned anew.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Columns {
+    /// The client relies on those that it was prepared with.
+    Described,
+    /// They are sent with the rows, as for a simple query.
+    WithRows,
 }
 
 /// A statement ready to run. Shared between portals; planned again on its own when the catalog has changed.
@@ -105,6 +114,8 @@ pub(crate) struct Plan {
     /// The session's names and formats when it was bound.
     pub(crate) fingerprint: u64,
     pub(crate) statement: Statement,
+    /// The relations that it locks before it runs.
+    pub(crate) locks: Vec<(Oid, ObjectMode)>,
     pub(crate) parameters: Vec<SqlType>,
     pub(crate) fields: Option<Arc<[Field]>>,
     pub(crate) work: Work,

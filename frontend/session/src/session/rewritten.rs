@@ -58,6 +58,7 @@ pub(super) fn part_of(plan: &Plan, part: &Statement, eval: &EvalContext) -> SqlR
         reads_clock: plan.reads_clock,
         of_transaction: plan.of_transaction,
         denied: None,
+        locks: Vec::new(),
         fingerprint: plan.fingerprint,
         statement: part.clone(),
         parameters: plan.parameters.clone(),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use access::{partitions::with_children, rows::ForeignKey};
 use catalog::{Catalog, Descriptor, TableDescriptor};
+use catalog_store::{Snapshot, changed_concurrently};
 use dml::DeferralMark;
 use plan::Statement;
 use proto::{SqlError, SqlResult, SqlState};
@@ -16,6 +17,8 @@ use super::{Block, Session, SessionState, prepared::Plan, transaction::HostMark,
 /// Where a block stood before a statement, beside its writes.
 pub(super) struct StatementMark {
     savepoints: usize,
+    changes: Option<Arc<Snapshot>>,
+    loads: usize,
     deferral: DeferralMark,
     waiting_triggers: WaitingMark,
     host: HostMark,
@@ -25,9 +28,11 @@ impl Session {
     /// Undoes the statement; answers false if it has written too much for that.
     pub(super) async fn undo_statement(&mut self, mark: StatementMark) -> bool {
         let Some(txn) = &mut self.state.txn else { return false };
-        if txn.open_savepoints() != mark.savepoints || !txn.kv.undo_statement() {
+        if txn.open_savepoints() != mark.savepoints || txn.own_storage.loads() != mark.loads || !txn.kv.undo_statement()
+        {
             return false;
         }
+        txn.changes = mark.changes;
         txn.deferral.rollback_to(mark.deferral);
         txn.waiting_triggers.rollback_to(mark.waiting_triggers);
         self.state.host.rollback_to(&mark.host).await;
@@ -45,10 +50,21 @@ impl SessionState {
 
     /// The same for one part of a statement.
     pub(super) async fn check_target(&mut self, plan: &Plan, statement: &Statement) -> SqlResult<()> {
-        let own = self.txn.as_ref().is_some_and(|txn| txn.changes.is_some());
-        if own || self.engine.catalog().is_current(&plan.snapshot) {
+        if self.engine.catalog().is_current(&plan.snapshot) {
             return Ok(());
         }
+        // The transaction's own DDL, in a trigger or a function, leaves the rows that the statement has written right.
+        let now = Box::pin(self.newest_catalog()).await?.ok_or_else(changed_concurrently)?;
+        if Arc::ptr_eq(now.committed(), plan.snapshot.committed()) {
+            return Ok(());
+        }
+        let is_own = |table: &Arc<TableDescriptor>| {
+            let version = |snapshot: &Snapshot| snapshot.catalog.table(table.oid).map(|table| table.version);
+            version(&now) != version(now.committed()) && version(plan.snapshot.committed()) == version(now.committed())
+        };
+        let check_same = |tables: &[Arc<TableDescriptor>], then: &Catalog, now: &Catalog| {
+            check_same(tables.iter().filter(|table| !is_own(table)), then, now)
+        };
         let written = match statement {
             Statement::Insert(insert) => &insert.table,
             Statement::Update(update) => &update.target.table,
@@ -56,12 +72,11 @@ impl SessionState {
             Statement::Merge(merge) => &merge.target.table,
             Statement::CopyFrom(copy) => &copy.insert.table,
             Statement::Query(query) if !query.locks.is_empty() => {
-                let now = Box::pin(self.engine.catalog().get(self.database)).await?;
                 return check_same(&binder::tables_of(query), &plan.snapshot.catalog, &now.catalog);
             }
             _ => return Ok(()),
         };
-        let (then, now) = (&plan.snapshot.catalog, Box::pin(self.engine.catalog().get(self.database)).await?);
+        let then = &plan.snapshot.catalog;
         let related = related_tables(written, then)?;
         check_same(&related, then, &now.catalog)?;
         // A foreign key to a partitioned table reaches its partitions without changing their descriptors.
@@ -80,7 +95,8 @@ impl SessionState {
         }
         txn.kv.mark_statement();
         let (deferral, waiting_triggers) = (txn.deferral.mark(), txn.waiting_triggers.mark());
-        Some(StatementMark { savepoints: txn.open_savepoints(), deferral, waiting_triggers, host })
+        let (changes, loads) = (txn.changes.clone(), txn.own_storage.loads());
+        Some(StatementMark { savepoints: txn.open_savepoints(), changes, loads, deferral, waiting_triggers, host })
     }
 
     /// The statement has ended for good.
@@ -92,13 +108,17 @@ impl SessionState {
 }
 
 /// Fails if one of the tables has changed between two catalogs.
-fn check_same(tables: &[Arc<TableDescriptor>], then: &Catalog, now: &Catalog) -> SqlResult<()> {
+fn check_same<'t>(
+    mut tables: impl Iterator<Item = &'t Arc<TableDescriptor>>,
+    then: &Catalog,
+    now: &Catalog,
+) -> SqlResult<()> {
     let is_same = |known: &Arc<TableDescriptor>| match now.get(known.oid) {
         Some(Descriptor::Table(now)) => now.version == known.version,
         // Rows are written through views, too.
         other => other.is_some() && other == then.get(known.oid),
     };
-    if tables.iter().all(is_same) { Ok(()) } else { Err(stale()) }
+    if tables.all(is_same) { Ok(()) } else { Err(stale()) }
 }
 
 fn may_lock_rows(plan: &Plan) -> bool {
@@ -131,11 +151,11 @@ fn related_tables(written: &Arc<TableDescriptor>, catalog: &Catalog) -> SqlResul
 
 const STALE: &str = "a table was changed while the statement waited for it";
 
-fn stale() -> SqlError {
+pub(super) fn stale() -> SqlError {
     SqlError::new(SqlState::SerializationFailure, STALE)
 }
 
 /// Whether the statement is to be planned anew.
 pub(super) fn is_stale(error: &SqlError) -> bool {
-    error.state() == SqlState::SerializationFailure && error.message() == STALE
+    (error.state() == SqlState::SerializationFailure && error.message() == STALE) || ddl::is_outdated(error)
 }

@@ -164,7 +164,7 @@ impl Session {
             params.push(plan::eval(&expr, &[], &[], eval)?);
         }
         self.note_run(name);
-        Ok((self.current_plan(&prepared).await?, params))
+        Ok((self.current_plan(&prepared, super::Columns::Described).await?, params))
     }
 
     /// CREATE TABLE … AS EXECUTE: the same statement with the named query in the place of EXECUTE.

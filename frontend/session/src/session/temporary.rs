@@ -91,7 +91,7 @@ impl Session {
         let left = emptied.into_iter().filter(|(table, _)| changes.draft.catalog.table(*table).is_some());
         let left: Vec<(Oid, bool)> = left.collect();
         changes.truncate(&left, false, false).await?;
-        changes.finish();
+        changes.finish().await?;
         Ok(())
     }
 
@@ -108,7 +108,7 @@ impl Session {
         let Self { state: SessionState { engine, txn: Some(txn), .. }, notices, .. } = self else { return Ok(()) };
         let mut changes = Changes::begin(engine, txn.for_ddl(), actor, eval, notices).await?;
         changes.drop_temporary(with_schema).await?;
-        changes.finish();
+        changes.finish().await?;
         if self.state.block == Block::None { self.commit_transaction().await } else { Ok(()) }
     }
 }

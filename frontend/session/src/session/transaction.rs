@@ -13,6 +13,7 @@ use types::Oid;
 
 use super::{
     control::level_name,
+    own_catalog::ForSnapshot,
     routines::Descriptors,
     triggers::{WaitingMark, WaitingTriggers},
 };
@@ -84,6 +85,9 @@ pub(crate) struct Transaction {
     pub(crate) changes: Option<Arc<catalog_store::Snapshot>>,
     /// The catalog at the time that it reads at, if that is not the present one.
     pub(crate) past: Option<Arc<catalog_store::Snapshot>>,
+    /// It has left that catalog for the newest one.
+    pub(super) follows_catalog: bool,
+    pub(super) for_snapshot: Option<ForSnapshot>,
     /// Tables whose rows are all its own.
     pub(crate) own_storage: OwnStorage,
     /// Checks of deferrable constraints.
@@ -132,6 +136,8 @@ impl Transaction {
             temporary: false,
             changes,
             past,
+            follows_catalog: false,
+            for_snapshot: None,
             own_storage,
             deferral,
             waiting_triggers,
@@ -274,7 +280,7 @@ impl Transaction {
     /// Commits, after announcing catalog changes if there are any. Answers when, if anything was written.
     pub(crate) async fn commit(self, engine: &Engine) -> SqlResult<Option<Timestamp>> {
         let committed = match self.changes {
-            Some(_) => Box::pin(engine.store().commit_changes(self.kv)).await?,
+            Some(own) => Box::pin(engine.store().commit_changes(self.kv, &own)).await?,
             None => self.kv.commit().await?,
         };
         engine.count_commit();

@@ -79,10 +79,9 @@ impl Session {
 impl SessionState {
     /// What the open transaction has changed in the catalog.
     async fn changed_catalog(&mut self) -> SqlResult<Option<CatalogChange>> {
-        let Some(after) = self.transaction().changes.clone() else { return Ok(None) };
-        // Nobody else has changed it meanwhile.
-        let before = self.engine.catalog().get(self.database).await?;
-        CatalogChange::between(&before.catalog, &after.catalog, self.database).map(Some)
+        let Some(Transaction { changes: Some(own), kv, .. }) = &mut self.txn else { return Ok(None) };
+        let after = self.engine.store().validate(kv, own).await?;
+        CatalogChange::between(&after.committed().catalog, &after.catalog, self.database).map(Some)
     }
 
     /// Prepares the transaction once its row is written.
@@ -94,7 +93,7 @@ impl SessionState {
         change: Option<CatalogChange>,
     ) -> SqlResult<()> {
         let (client, id) = (self.engine.client(), txn.kv.id());
-        // Whoever changes the catalog next must find this one: until then it keeps that lock, and no longer.
+        // Whoever commits a change of the catalog next must find this one: until then it keeps that lock, and no longer.
         let version = change.is_some().then(catalog_store::version_key);
         version.iter().for_each(|key| txn.kv.leave_behind(key));
         let preparation: kv::Preparation = txn.kv.prepare(catalog_store::nothing_key(id.0)).await?;
@@ -118,8 +117,7 @@ impl SessionState {
         if locked.is_empty() || client.holds(id, locked, LockMode::Update).await? {
             return Ok(());
         }
-        let message = "could not serialize access due to a change of the catalog";
-        Err(SqlError::new(SqlState::SerializationFailure, message))
+        Err(catalog_store::changed_concurrently())
     }
 
     /// COMMIT PREPARED and ROLLBACK PREPARED.

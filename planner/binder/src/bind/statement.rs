@@ -41,10 +41,10 @@ impl Binder<'_> {
                 Statement::Vacuum { tables: self.resolver.maintained(tables)?, analyze: *analyze }
             }
             Command::Analyze { tables } => Statement::Analyze(self.resolver.maintained(tables)?),
-            Command::LockTable { tables, mode, exclusive, nowait, privileges } => Statement::LockTable {
+            Command::LockTable { tables, only, mode, nowait, privileges } => Statement::LockTable {
                 tables: self.resolver.locked_tables(tables)?,
-                mode,
-                exclusive: *exclusive,
+                only: *only,
+                mode: *mode,
                 nowait: *nowait,
                 privileges: *privileges,
             },

@@ -70,7 +70,12 @@ fn options(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseOptions> {
             "owner" => options.owner = if cursor.take("default") { None } else { Some(grants::role(cursor)?) },
             "template" => options.template = value(cursor)?,
             "encoding" => encoding(value(cursor)?.as_deref())?,
-            "locale" | "lc_collate" | "lc_ctype" => locale(value(cursor)?.as_deref())?,
+            "lc_collate" => options.collate = locale(cursor)?.or(options.collate),
+            "lc_ctype" => options.ctype = locale(cursor)?.or(options.ctype),
+            "locale" => {
+                let both = locale(cursor)?;
+                (options.collate, options.ctype) = (options.collate.or(both.clone()), options.ctype.or(both));
+            }
             "tablespace" => tablespace(cursor)?,
             "allow_connections" => options.allow_connections = Some(cursor.flag()),
             "is_template" => options.is_template = Some(cursor.flag()),
@@ -136,9 +141,11 @@ fn encoding(name: Option<&str>) -> SqlResult<()> {
 }
 
 /// Text is ordered by its bytes, as these locales do.
-fn locale(name: Option<&str>) -> SqlResult<()> {
-    match name {
-        None | Some("C" | "POSIX" | "C.UTF-8" | "C.utf8") => Ok(()),
+fn locale(cursor: &mut Cursor<'_>) -> SqlResult<Option<String>> {
+    let name = value(cursor)?;
+    match name.as_deref() {
+        Some("POSIX") => Ok(Some("C".to_owned())),
+        None | Some("C" | "C.UTF-8" | "C.utf8") => Ok(name),
         Some(name) => {
             Err(SqlError::unsupported(format!("locale {name}")).with_hint("Text is ordered by its bytes: use C.UTF-8."))
         }

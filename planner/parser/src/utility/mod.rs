@@ -60,7 +60,7 @@ use plan::{
     Ddl, ExplainFormat, Grant, IndexChange, ReindexTarget, RelationKind, RoutineWord, RuleChange, Statement,
     TriggerChange, WhichTriggers,
 };
-use proto::{SqlError, SqlResult};
+use proto::{ObjectMode, SqlError, SqlResult};
 pub use routines::{
     CreateRoutine, RawArgument, RawBody, RawResult, RawRoutineChange, RawRoutineOptions, RawSignature, RawType,
 };
@@ -97,9 +97,8 @@ pub enum Command {
     },
     LockTable {
         tables: Vec<RelationName>,
-        /// As `pg_locks` names it.
-        mode: &'static str,
-        exclusive: bool,
+        only: bool,
+        mode: ObjectMode,
         nowait: bool,
         /// Any of these privileges will do.
         privileges: Privileges,
@@ -592,9 +591,9 @@ fn tables(cursor: &mut Cursor<'_>) -> SqlResult<Vec<Maintained>> {
 
 fn lock_table(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
     cursor.take("table");
-    cursor.take("only");
+    let only = cursor.take("only");
     let tables = cursor.list(Cursor::qualified_name)?;
-    let (mut mode, mut exclusive) = ("AccessExclusiveLock", true);
+    let mut mode = ObjectMode::AccessExclusive;
     let changing = Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE;
     let mut privileges = changing;
     if cursor.looking_at(&["in", "access", "share"]) {
@@ -603,22 +602,21 @@ fn lock_table(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         privileges = changing | Privileges::INSERT;
     }
     if cursor.take("in") {
-        // Modes that conflict with ROW EXCLUSIVE, which writers hold.
-        (mode, exclusive) = match () {
-            () if cursor.take_all(&["access", "share"]) => ("AccessShareLock", false),
-            () if cursor.take_all(&["row", "share"]) => ("RowShareLock", false),
-            () if cursor.take_all(&["row", "exclusive"]) => ("RowExclusiveLock", false),
-            () if cursor.take_all(&["share", "update", "exclusive"]) => ("ShareUpdateExclusiveLock", false),
-            () if cursor.take_all(&["share", "row", "exclusive"]) => ("ShareRowExclusiveLock", true),
-            () if cursor.take_all(&["access", "exclusive"]) => ("AccessExclusiveLock", true),
-            () if cursor.take("share") => ("ShareLock", true),
-            () if cursor.take("exclusive") => ("ExclusiveLock", true),
+        mode = match () {
+            () if cursor.take_all(&["access", "share"]) => ObjectMode::AccessShare,
+            () if cursor.take_all(&["row", "share"]) => ObjectMode::RowShare,
+            () if cursor.take_all(&["row", "exclusive"]) => ObjectMode::RowExclusive,
+            () if cursor.take_all(&["share", "update", "exclusive"]) => ObjectMode::ShareUpdateExclusive,
+            () if cursor.take_all(&["share", "row", "exclusive"]) => ObjectMode::ShareRowExclusive,
+            () if cursor.take_all(&["access", "exclusive"]) => ObjectMode::AccessExclusive,
+            () if cursor.take("share") => ObjectMode::Share,
+            () if cursor.take("exclusive") => ObjectMode::Exclusive,
             () => return cursor.error(),
         };
         cursor.expect("mode")?;
     }
     let nowait = cursor.take("nowait");
-    Ok(Command::LockTable { tables, mode, exclusive, nowait, privileges })
+    Ok(Command::LockTable { tables, only, mode, nowait, privileges })
 }
 
 fn explain(cursor: &mut Cursor<'_>) -> SqlResult<Command> {

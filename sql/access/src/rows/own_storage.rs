@@ -60,6 +60,11 @@ impl OwnStorage {
         self.made.contains_key(&table.storage_id)
     }
 
+    /// How often it has begun to load. Undoing buffered writes does not take that back.
+    pub fn loads(&self) -> usize {
+        self.noted.len()
+    }
+
     /// Sees to it that storage is removed if the transaction fails. `note` names it as that of something dropped.
     pub async fn note(&mut self, txn: &mut kv::Txn, (key, note): (Bytes, Bytes)) -> SqlResult<()> {
         if self.noted.contains(&key) {

@@ -33,6 +33,11 @@ impl TableScanner {
         self.scanner.timestamp()
     }
 
+    /// The values of other keys as of the same moment.
+    pub async fn get_beside(&self, txn: &mut kv::Txn, keys: &[Bytes]) -> SqlResult<Vec<Option<Bytes>>> {
+        Ok(txn.get_beside(&self.scanner, keys).await?)
+    }
+
     /// The next keys and values; `None` at the end.
     pub async fn next(&mut self, txn: &kv::Txn) -> SqlResult<Option<Vec<(Bytes, Bytes)>>> {
         // Shards of this process answer at once: without a pause nobody could cancel what is done with the rows.

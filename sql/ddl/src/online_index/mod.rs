@@ -60,12 +60,13 @@ impl Build {
 
     /// Writes the note, in the transaction that enters the index.
     pub(crate) fn announce(self, changes: &mut Changes<'_>) {
-        // The lock on the catalog protects it.
+        // Nobody else knows the index.
         changes.txn.kv.put_guarded(self.note_key(), Bytes::new());
     }
 
     /// Lets readers use the index.
-    pub fn complete(self, changes: &mut Changes<'_>) -> SqlResult<()> {
+    pub async fn complete(self, changes: &mut Changes<'_>) -> SqlResult<()> {
+        changes.lock_for_maintenance(&[self.table], WaitPolicy::Block).await?;
         let mut table = TableDescriptor::clone(self.find(&changes.draft.catalog).ok_or_else(dropped)?.0);
         for index in table.indexes.iter_mut().filter(|index| index.oid == self.index) {
             index.state = IndexState::Ready;
@@ -100,12 +101,13 @@ impl Build {
         let mut change = SystemChange::new(env, self.database);
         let mut changes = change.begin().await?;
         changes.draft.actor.lock_timeout_ms = timeout_ms;
+        changes.lock_for_maintenance(&[self.table], WaitPolicy::Block).await?;
         let building = self.find(&changes.draft.catalog).filter(|(_, index)| index.state == IndexState::Building);
         if let Some(index) = building.map(|(_, index)| index.id) {
             changes.drop_index(self.table, index).await?;
         }
         changes.txn.kv.delete_guarded(self.note_key());
-        changes.finish();
+        changes.finish().await?;
         change.commit().await
     }
 }

@@ -63,16 +63,17 @@ impl Changes<'_> {
         self.put(Descriptor::Type(Arc::new(descriptor)))
     }
 
-    /// The OID of a new type that is no relation. Numbers are counted in a row of the catalog, which whoever changes the catalog
-    /// has for himself.
-    async fn new_type(&mut self, kind: UserType) -> SqlResult<Oid> {
+    /// The OID of a new type that is no relation. Numbers are counted in a row of the catalog, in a transaction of their own.
+    async fn new_type(&self, kind: UserType) -> SqlResult<Oid> {
         let key = catalog_store::type_numbers_key();
-        let stored = self.txn.kv.get_newest(std::slice::from_ref(&key)).await?.swap_remove(0);
+        let mut txn = self.store.client().begin(kv::TxnOptions::default());
+        let stored = catalog_store::sequence::lock_position(&mut txn, &key).await?;
         let number = stored.and_then(|bytes| bytes.as_ref().try_into().ok()).map_or(0, u32::from_be_bytes);
         if number >= UserType::NUMBERS {
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, "the cluster has used up its type OIDs"));
         }
-        self.txn.kv.put_guarded(key, Bytes::copy_from_slice(&(number + 1).to_be_bytes()));
+        txn.put(key, Bytes::copy_from_slice(&(number + 1).to_be_bytes()));
+        txn.commit().await?;
         Ok(kind.oid(number))
     }
 

@@ -133,6 +133,7 @@ pub(crate) static SESSION: &[Function] = &[
     .stable(),
     // Every node takes writes.
     function("pg_is_in_recovery", &[], Oid::BOOL, |_, _| Ok(Datum::Bool(false))).volatile(),
+    function("pg_last_xact_replay_timestamp", &[], Oid::TIMESTAMPTZ, |_, _| Ok(Datum::Null)).volatile(),
     function("pg_is_wal_replay_paused", &[], Oid::BOOL, not_in_recovery).volatile(),
     function("pg_jit_available", &[], Oid::BOOL, |_, _| Ok(Datum::Bool(false))).volatile(),
 ];

@@ -32,6 +32,7 @@ impl Session {
         if let Some(tag) = self.set_mode_inside(statement).await? {
             return Ok(Outcome::Command(tag));
         }
+        self.lock_unchanged_relations(plan).await?;
         let sees_now = self.routines.volatility.is_none_or(|volatility| volatility == Volatility::Volatile);
         let txn = self.state.transaction();
         txn.queried = true;

@@ -176,6 +176,7 @@ impl Session {
             return None;
         }
         let same = match self.state.txn.as_ref().and_then(|txn| txn.own_catalog()) {
+            Some(_) if self.state.has_own_catalog() => self.state.is_own_catalog(&inner.snapshot),
             Some(own) => Arc::ptr_eq(own, &inner.snapshot) && !self.state.engine.catalog().has_old_privileges(own),
             None => self.state.engine.catalog().is_current(&inner.snapshot),
         };
@@ -194,8 +195,21 @@ impl Session {
         Ok((program.value(sql, target, frame, &inner)?, inner))
     }
 
-    /// The plan of a statement.
+    /// The plan of a statement, whose relations are locked.
     pub(super) async fn statement_of(
+        &mut self,
+        program: &Program,
+        sql: &Sql,
+        frame: &Frame,
+    ) -> SqlResult<(Arc<Plan>, Arc<Inner>)> {
+        let planned = self.unlocked_statement_of(program, sql, frame).await?;
+        match self.lock_relations(&planned.0).await? {
+            true => Box::pin(self.unlocked_statement_of(program, sql, frame)).await,
+            false => Ok(planned),
+        }
+    }
+
+    async fn unlocked_statement_of(
         &mut self,
         program: &Program,
         sql: &Sql,
@@ -248,5 +262,6 @@ pub(super) fn plan_of(bound: Bound, inner: &Inner) -> SqlResult<Plan> {
     let work = work_of(&statement, &inner.snapshot.catalog, &inner.eval)?;
     let (snapshot, fingerprint) = (Arc::clone(&inner.snapshot), inner.fingerprint);
     let fields = fields.map(Into::into);
-    Ok(Plan { fingerprint, statement, parameters, fields, work, snapshot, reads_clock, of_transaction, denied })
+    let locks = crate::session::relation_locks::locks_of(&statement, &accesses, &snapshot.catalog);
+    Ok(Plan { fingerprint, statement, locks, parameters, fields, work, snapshot, reads_clock, of_transaction, denied })
 }

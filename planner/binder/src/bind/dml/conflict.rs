@@ -134,7 +134,7 @@ impl Binder<'_> {
         let shapes = self.resolver.index_shapes(table);
         let shape = |index: &IndexDescriptor| shapes.iter().find(|shape| shape.index == index.id);
         let fits = |index: &&IndexDescriptor| {
-            index.unique && index.state == IndexState::Ready && has_keys(index, shape(index), &wanted, table)
+            index.unique && index.state != IndexState::Building && has_keys(index, shape(index), &wanted, table)
         };
         let fitting: Vec<&IndexDescriptor> = table.indexes.iter().filter(fits).collect();
         let known = fitting.iter().filter(|index| holds_all(index, shape(index), given.as_ref()));

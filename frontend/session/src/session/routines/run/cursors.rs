@@ -113,6 +113,7 @@ impl Run {
             parameters: plan.parameters.clone(),
             snapshot: Arc::clone(&plan.snapshot),
             denied: plan.denied.clone(),
+            locks: plan.locks.clone(),
             ..*plan
         };
         let declared = session.run_inside(&Arc::new(declaring), &self.frame.values).await;

@@ -1,0 +1,131 @@
+//! DDL of several sessions at once, on different nodes.
+
+use std::net::SocketAddr;
+
+use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+
+use crate::{
+    cluster::{Cluster, eventually},
+    protocol::server::{done, state, value},
+    raw::{Raw, message, text},
+};
+
+const TRANSACTIONS: usize = 80;
+
+/// `#` and `@` become one of few digits, so that sessions meet.
+const STATEMENTS: [&str; 19] = [
+    "create table if not exists t# (id int primary key, a int)",
+    "create table if not exists s@.t# (id int primary key, e e@, d int default f#())",
+    "drop table if exists t# cascade",
+    "create or replace view v# as select id, a from t@",
+    "drop view if exists v#",
+    "alter table t# add column if not exists a int",
+    "alter table t# drop column a cascade",
+    "alter table t# alter a set default f@()",
+    "alter table t# add foreign key (a) references t@ not valid",
+    "create index if not exists i# on t@ (a)",
+    "create or replace function f#() returns int language sql as 'select 1'",
+    "drop function if exists f# cascade",
+    "create type e# as enum ('x')",
+    "drop type if exists e# cascade",
+    "create schema if not exists s#",
+    "drop schema if exists s# cascade",
+    "insert into t# (id) values (@) on conflict do nothing",
+    "select * from v#",
+    "create temp table work (n int) on commit drop",
+];
+
+/// Each counts objects that refer to a missing one, or share a name.
+const BROKEN: [&str; 6] = [
+    "select count(*) from pg_class c where not exists (select from pg_namespace where oid = c.relnamespace)",
+    "select count(*) from pg_attribute where attrelid > 16383 and attnum > 0 and not attisdropped \
+     and not exists (select from pg_type where oid = atttypid)",
+    "select count(*) from pg_constraint where contype = 'f' and not exists (select from pg_class where oid = confrelid)",
+    "select count(*) from (select from pg_class group by relnamespace, relname having count(*) > 1) twice",
+    "select count(*) from (select from pg_proc where oid > 16383 group by proname having count(*) > 1) twice",
+    "select count(*) from pg_attrdef where to_regproc(substring(pg_get_expr(adbin, adrelid) from 'f\\d')) is null",
+];
+
+fn change_at_random(address: SocketAddr, seed: u64) {
+    let (mut session, mut random) = (Raw::session(address), StdRng::seed_from_u64(seed));
+    for _ in 0..TRANSACTIONS {
+        let mut transaction = String::new();
+        for _ in 0..random.random_range(1..4) {
+            let [one, other] = [(); 2].map(|()| random.random_range(0..3).to_string());
+            let statement = STATEMENTS.choose(&mut random).expect("a statement");
+            transaction += &format!("{};", statement.replace('#', &one).replace('@', &other));
+        }
+        let answers = session.query(&transaction);
+        if answers.iter().any(|answer| answer.tag == b'E') {
+            // Objects may be missing or there already, and transactions of several statements may deadlock.
+            let state = state(&answers);
+            let is_expected = ["42", "23", "3F", "40P01"].iter().any(|class| state.starts_with(class));
+            assert!(
+                is_expected,
+                "{transaction} {:?}",
+                answers.iter().find_map(|answer| answer.field(b'M').filter(|_| answer.tag == b'E'))
+            );
+        }
+    }
+}
+
+fn ask(session: &mut Raw, sql: &str) -> String {
+    let answers = session.query(sql);
+    done(&answers);
+    value(&answers).unwrap_or_default()
+}
+
+#[test]
+fn random_ddl_leaves_a_consistent_catalog() {
+    let cluster = Cluster::start(3);
+    let mut session = Raw::session(cluster.nodes[0].sql);
+    for round in 0..3 {
+        std::thread::scope(|scope| {
+            for at in 0..6 {
+                let address = cluster.nodes[at % 3].sql;
+                scope.spawn(move || change_at_random(address, (round * 6 + at) as u64));
+            }
+        });
+        for broken in BROKEN {
+            assert_eq!(ask(&mut session, broken), "0", "{broken}");
+        }
+        let views =
+            ask(&mut session, "select string_agg('table ' || viewname, ';') from pg_views where schemaname = 'public'");
+        done(&session.query(&views));
+    }
+}
+
+#[test]
+fn ddl_waits_for_readers_of_other_nodes_and_they_for_it() {
+    let cluster = Cluster::start(3);
+    let [mut early, mut changer, mut late] = [0, 1, 2].map(|at| Raw::session(cluster.nodes[at].sql));
+    let mut watcher = Raw::session(cluster.nodes[0].sql);
+    let mut await_waiters = |count: &str| {
+        let waiters = "select count(*) from pg_locks where relation = 't'::regclass and not granted";
+        eventually("they wait", || ask(&mut watcher, waiters) == count);
+    };
+    done(&changer.query("create table t (id int primary key, v int); insert into t values (1, 2)"));
+    done(&early.query("begin; table t"));
+    changer.send(&message(b'Q', &text("alter table t drop column id")));
+    await_waiters("1");
+    late.send(&message(b'Q', &text("table t")));
+    await_waiters("2");
+    assert_eq!(ask(&mut early, "update t set v = 3 returning id"), "1");
+    done(&early.query("commit"));
+    done(&changer.until_ready());
+    assert_eq!(value(&late.until_ready()).as_deref(), Some("3"));
+}
+
+#[test]
+fn sessions_that_create_the_same_objects_all_succeed() {
+    let cluster = Cluster::start(3);
+    let create = "do $$ begin create schema if not exists s; create table if not exists s.t (id serial primary key); \
+                  create or replace function s.f() returns int language sql as 'select 1'; insert into s.t default values; end $$";
+    std::thread::scope(|scope| {
+        for node in cluster.nodes.iter().cycle().take(9) {
+            let address = node.sql;
+            scope.spawn(move || done(&Raw::session(address).query(create)));
+        }
+    });
+    assert_eq!(ask(&mut Raw::session(cluster.nodes[0].sql), "select count(*) from s.t"), "9");
+}
