@@ -6,7 +6,7 @@ use catalog::{RoutineDescriptor, RoutineKind, TriggerDescriptor, TriggerEnabled}
 use functions::CatalogCall;
 use types::{Datum, Oid, SqlType};
 
-use crate::{Expr, QualifiedName, RoleName};
+use crate::{Expr, QualifiedName, Query, RoleName};
 
 /// A call of a routine that the catalog defines. Nothing evaluates it but the session, which runs the routine.
 #[derive(Clone, Debug)]
@@ -33,6 +33,8 @@ pub struct RoutineCall {
     pub sql_type: SqlType,
     /// Of an aggregate: what is done with the rows that the one argument holds.
     pub fold: Option<Box<Fold>>,
+    /// Set if it stands for a correlated subquery that locks rows. The arguments are that query's parameters.
+    pub locking_query: Option<Arc<Query>>,
 }
 
 /// An aggregate of the catalog, for the types of one call.
@@ -201,6 +203,7 @@ impl RoutineCall {
             answer: RoutineAnswer::Value,
             sql_type: result,
             fold: None,
+            locking_query: None,
         }
     }
 

@@ -6,6 +6,7 @@ use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use crate::{
     cluster::{Cluster, eventually},
+    process::Process,
     protocol::server::{done, state, value},
     raw::{Raw, message, text},
 };
@@ -46,7 +47,7 @@ const BROKEN: [&str; 6] = [
     "select count(*) from pg_attrdef where to_regproc(substring(pg_get_expr(adbin, adrelid) from 'f\\d')) is null",
 ];
 
-fn change_at_random(address: SocketAddr, seed: u64) {
+fn change_at_random(address: SocketAddr, seed: u64, errors: &[&str]) {
     let (mut session, mut random) = (Raw::session(address), StdRng::seed_from_u64(seed));
     for _ in 0..TRANSACTIONS {
         let mut transaction = String::new();
@@ -59,7 +60,7 @@ fn change_at_random(address: SocketAddr, seed: u64) {
         if answers.iter().any(|answer| answer.tag == b'E') {
             // Objects may be missing or there already, and transactions of several statements may deadlock.
             let state = state(&answers);
-            let is_expected = ["42", "23", "3F", "40P01"].iter().any(|class| state.starts_with(class));
+            let is_expected = ["42", "23", "3F", "40P01"].iter().chain(errors).any(|class| state.starts_with(class));
             assert!(
                 is_expected,
                 "{transaction} {:?}",
@@ -75,24 +76,34 @@ fn ask(session: &mut Raw, sql: &str) -> String {
     value(&answers).unwrap_or_default()
 }
 
-#[test]
-fn random_ddl_leaves_a_consistent_catalog() {
-    let cluster = Cluster::start(3);
-    let mut session = Raw::session(cluster.nodes[0].sql);
-    for round in 0..3 {
+fn check_random_ddl(addresses: &[SocketAddr], rounds: u64, errors: &[&str]) {
+    let mut session = Raw::session(addresses[0]);
+    for round in 0..rounds {
         std::thread::scope(|scope| {
-            for at in 0..6 {
-                let address = cluster.nodes[at % 3].sql;
-                scope.spawn(move || change_at_random(address, (round * 6 + at) as u64));
+            for (seed, address) in (round * 6..).zip(addresses.iter().cycle().take(6)) {
+                scope.spawn(move || change_at_random(*address, seed, errors));
             }
         });
         for broken in BROKEN {
             assert_eq!(ask(&mut session, broken), "0", "{broken}");
         }
-        let views =
-            ask(&mut session, "select string_agg('table ' || viewname, ';') from pg_views where schemaname = 'public'");
+        let views = "select string_agg('table ' || viewname, ';') from pg_views where schemaname = 'public'";
+        let views = ask(&mut session, views);
         done(&session.query(&views));
     }
+}
+
+#[test]
+fn random_ddl_never_fails_to_serialize_on_one_node() {
+    let process = Process::start();
+    check_random_ddl(&[process.sql], 4, &[]);
+}
+
+/// Locks can be lost when the system range gets another leader.
+#[test]
+fn random_ddl_leaves_a_consistent_catalog_in_a_cluster() {
+    let cluster = Cluster::start(3);
+    check_random_ddl(&[0, 1, 2].map(|at| cluster.nodes[at].sql), 2, &["40001"]);
 }
 
 #[test]

@@ -151,8 +151,22 @@ pub fn bind_inside(
     declared: &[Oid],
     variables: Option<&dyn Variables>,
 ) -> SqlResult<Bound> {
+    match bind_statement(parsed, context, declared, variables, false) {
+        Err(error) if nested_locks::is_correlated(&error) => bind_statement(parsed, context, declared, variables, true),
+        bound => bound,
+    }
+}
+
+fn bind_statement(
+    parsed: &Parsed,
+    context: &BindContext<'_>,
+    declared: &[Oid],
+    variables: Option<&dyn Variables>,
+    locks_for_each_row: bool,
+) -> SqlResult<Bound> {
     parsed.with_stack(|| {
         let mut binder = Binder::new(context, parsed.source());
+        binder.locks_for_each_row = locks_for_each_row;
         if parsed.text().len() < parsed.source().len() {
             // Each statement of a long query string must not search all of it.
             binder.system_columns.set(Some(SystemColumns::named_in(parsed.text())));
@@ -243,6 +257,8 @@ pub(crate) struct Binder<'a> {
     views_lock: bool,
     /// A query with a locking clause is being bound, or has been.
     locks_rows: bool,
+    /// Nested locking queries stay where they are, since one of them is correlated.
+    locks_for_each_row: bool,
     /// What is known of collations.
     collations: collate::Collating,
     /// Columns that tables do not show and that the bound text names, once somebody has looked.
@@ -296,6 +312,7 @@ impl<'a> Binder<'a> {
             shown: 0,
             views_lock: false,
             locks_rows: false,
+            locks_for_each_row: false,
             collations: collate::Collating::default(),
             system_columns: Cell::new(None),
         }

@@ -77,6 +77,16 @@ impl Binder<'_> {
 
     /// Binds a query whose columns may be of unknown type.
     pub(super) fn open_query(&mut self, query: &ast::Query, parent: Option<&Scope<'_>>) -> SqlResult<Query> {
+        let is_nested = !self.ctes.is_empty() || parent.is_some();
+        if is_nested && self.locks_for_each_row && !query.locks.is_empty() {
+            return self.locking_subquery(query, parent);
+        }
+        let bound = self.query_with_locks(query, parent)?;
+        if is_nested && !bound.locks.is_empty() { Err(nested_locks::refused("this place")) } else { Ok(bound) }
+    }
+
+    /// The same, wherever it stands.
+    pub(super) fn query_with_locks(&mut self, query: &ast::Query, parent: Option<&Scope<'_>>) -> SqlResult<Query> {
         self.ctes.push(Vec::new());
         let result = self.nested_query(|binder| {
             let ctes = binder.with(query.with.as_ref(), parent)?;
@@ -85,9 +95,6 @@ impl Binder<'_> {
             Ok(Query { ctes, fields: body.fields, body: body.relation, locks, shown: None })
         });
         self.ctes.pop();
-        if result.as_ref().is_ok_and(|query| !query.locks.is_empty()) && (!self.ctes.is_empty() || parent.is_some()) {
-            return Err(nested_locks::refused("this place"));
-        }
         result
     }
 

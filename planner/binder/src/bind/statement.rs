@@ -88,7 +88,9 @@ impl Binder<'_> {
     }
 
     fn sql(&mut self, statement: &ast::Statement) -> SqlResult<Statement> {
-        if let Some(lifted) = nested_locks::lift(statement)? {
+        if !self.locks_for_each_row
+            && let Some(lifted) = nested_locks::lift(statement)?
+        {
             return self.sql_plain(&lifted);
         }
         self.sql_plain(statement)

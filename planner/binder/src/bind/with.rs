@@ -33,6 +33,11 @@ impl VisibleCte {
 }
 
 impl Binder<'_> {
+    /// Whether a WITH query of this name is in scope.
+    pub(super) fn sees_with_query(&self, name: &str) -> bool {
+        self.ctes.iter().flatten().any(|cte| cte.name == name)
+    }
+
     /// Binds WITH; the queries become visible in the innermost frame.
     pub(super) fn with(&mut self, with: Option<&ast::With>, parent: Option<&Scope<'_>>) -> SqlResult<Vec<Cte>> {
         self.with_behind(with, parent, Vec::new())

@@ -49,6 +49,9 @@ impl Session {
             if let Some(fold) = &call.fold {
                 return Box::pin(self.fold(fold, args)).await;
             }
+            if let Some(query) = &call.locking_query {
+                return Ok(shaped(call, Box::pin(self.run_locking_subquery(query, &args)).await?));
+            }
             if routine.strict && args.iter().any(Datum::is_null) {
                 return Ok(shaped(call, if routine.returns_set { Vec::new() } else { vec![Datum::Null] }));
             }
@@ -64,6 +67,18 @@ impl Session {
             self.leave(outside);
             Ok(shaped(call, rows?))
         })
+    }
+
+    /// The rows of a correlated subquery for one outer row, at the snapshot of the statement around it.
+    async fn run_locking_subquery(&mut self, query: &plan::Query, args: &[Datum]) -> SqlResult<Vec<Datum>> {
+        if self.state.transaction().mode.read_only {
+            let message = "cannot execute SELECT FOR UPDATE in a read-only transaction";
+            return Err(SqlError::new(SqlState::ReadOnlySqlTransaction, message));
+        }
+        let inner = self.inner().await?;
+        let rows = self.run_locking_query(query, &inner.eval, args).await?;
+        let types = || query.fields.iter().map(|field| field.sql_type.oid);
+        Ok(rows.into_iter().map(|row| Datum::Record(types().zip(row).collect())).collect())
     }
 
     pub(super) fn enter(&mut self, routine: &RoutineDescriptor) -> SqlResult<Outside> {

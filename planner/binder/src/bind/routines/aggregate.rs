@@ -471,7 +471,12 @@ fn unnamed(types: &[SqlType]) -> Vec<RoutineArgument> {
 }
 
 /// A routine with nothing said of it.
-fn plain(name: &str, kind: RoutineKind, arguments: Vec<RoutineArgument>, result: SqlType) -> RoutineDescriptor {
+pub(super) fn plain(
+    name: &str,
+    kind: RoutineKind,
+    arguments: Vec<RoutineArgument>,
+    result: SqlType,
+) -> RoutineDescriptor {
     RoutineDescriptor {
         oid: Oid::INVALID,
         schema: Oid::INVALID,
@@ -499,7 +504,7 @@ fn plain(name: &str, kind: RoutineKind, arguments: Vec<RoutineArgument>, result:
 }
 
 /// A call that is given nothing yet.
-fn of(routine: Arc<RoutineDescriptor>, result: SqlType) -> RoutineCall {
+pub(super) fn of(routine: Arc<RoutineDescriptor>, result: SqlType) -> RoutineCall {
     RoutineCall {
         routine,
         shown: String::new(),
@@ -512,6 +517,7 @@ fn of(routine: Arc<RoutineDescriptor>, result: SqlType) -> RoutineCall {
         answer: RoutineAnswer::Value,
         sql_type: result,
         fold: None,
+        locking_query: None,
     }
 }
 

@@ -199,6 +199,7 @@ impl Binder<'_> {
             answer,
             sql_type,
             fold: None,
+            locking_query: None,
         };
         Ok(Ok(Found { call, columns }))
     }

@@ -8,6 +8,7 @@ mod inline;
 mod inline_rows;
 mod inputs;
 mod internal;
+mod locking_subquery;
 mod names;
 mod qualify;
 mod result;
