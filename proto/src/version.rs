@@ -31,7 +31,7 @@ impl ClusterVersion {
     /// Merges, automatic splits, online resharding, read-only shards, placement rules and events.
     pub const SELF_SHARDING: Self = Self(2);
 
-    /// The extensions fuzzystrmatch, intarray and moddatetime.
+    /// The extensions fuzzystrmatch, intarray, moddatetime and vector.
     pub const MORE_EXTENSIONS: Self = Self(2);
 
     /// Locks on objects, in place of one lock on the catalog for a whole transaction.

@@ -58,6 +58,9 @@ pub enum IndexMethod {
     Brin,
     /// bloom, of the extension of that name
     Bloom,
+    /// hnsw and ivfflat, of the extension vector. They store nothing: searches are exact.
+    Hnsw,
+    Ivfflat,
 }
 
 /// Whether an index can be used.
@@ -220,13 +223,19 @@ impl IndexMethod {
             Self::Spgist => "spgist",
             Self::Brin => "brin",
             Self::Bloom => "bloom",
+            Self::Hnsw => "hnsw",
+            Self::Ivfflat => "ivfflat",
         }
     }
 
+    /// Those that an extension adds, each with its name.
+    pub const OF_EXTENSIONS: [(Self, &str); 3] =
+        [(Self::Bloom, "bloom"), (Self::Hnsw, "vector"), (Self::Ivfflat, "vector")];
+
     /// The access method of this name.
     pub fn of_name(name: &str) -> Option<Self> {
-        let all = [Self::Btree, Self::Hash, Self::Gin, Self::Gist, Self::Spgist, Self::Brin, Self::Bloom];
-        all.into_iter().find(|method| method.name() == name)
+        let all = [Self::Btree, Self::Hash, Self::Gin, Self::Gist, Self::Spgist, Self::Brin];
+        all.into_iter().chain(Self::OF_EXTENSIONS.map(|(method, _)| method)).find(|method| method.name() == name)
     }
 }
 
@@ -256,8 +265,10 @@ impl IndexMethod {
             Self::Gin => 2742,
             Self::Brin => 3580,
             Self::Spgist => 4000,
-            // The extension bloom adds it.
+            // Extensions add these.
             Self::Bloom => 14_999,
+            Self::Hnsw => 14_998,
+            Self::Ivfflat => 14_997,
         })
     }
 }

@@ -29,7 +29,7 @@ impl Changes<'_> {
             return Err(SqlError::new(SqlState::FeatureNotSupported, message));
         }
         let method = definition.method;
-        if matches!(method, IndexMethod::Gin | IndexMethod::Brin | IndexMethod::Bloom) {
+        if !matches!(method, IndexMethod::Btree | IndexMethod::Hash | IndexMethod::Gist | IndexMethod::Spgist) {
             let message = format!("access method \"{}\" does not support exclusion constraints", method.name());
             return Err(SqlError::new(SqlState::FeatureNotSupported, message));
         }

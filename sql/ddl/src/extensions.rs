@@ -31,7 +31,7 @@ pub(crate) const EXTENSIONS: Oid = Oid(3079);
 const UNACCENT: &str = "unaccent";
 
 /// Those that a node of the first release does not know.
-const SINCE_VERSION_2: [&str; 3] = ["fuzzystrmatch", "intarray", MODDATETIME];
+const SINCE_VERSION_2: [&str; 4] = ["fuzzystrmatch", "intarray", MODDATETIME, "vector"];
 
 /// The one that is there from the start.
 const PLPGSQL: &str = "plpgsql";

@@ -24,9 +24,7 @@ impl Changes<'_> {
                     && index.columns.iter().any(is_served)
                     && self.store.client().cluster_version() >= INVERTED_GIST
             }
-            IndexMethod::Btree | IndexMethod::Hash | IndexMethod::Spgist | IndexMethod::Brin | IndexMethod::Bloom => {
-                false
-            }
+            _ => false,
         }
     }
 
@@ -37,8 +35,14 @@ impl Changes<'_> {
             return;
         }
         let detail = format!("Access method \"{}\" stores no entries for these keys.", index.method.name());
-        let hint =
-            "Use btree for comparisons and order, gist for range types and ltree, or gin for arrays, jsonb and text.";
+        let hint = match index.method {
+            IndexMethod::Hnsw | IndexMethod::Ivfflat => {
+                "Searches for nearest neighbours are exact, and read every row."
+            }
+            _ => {
+                "Use btree for comparisons and order, gist for range types and ltree, or gin for arrays, jsonb and text."
+            }
+        };
         let mut notice =
             Notice::warning(SqlState::Warning, format!("index \"{}\" will not speed up queries", index.name));
         notice.message = notice.message.with_detail(detail).with_hint(hint);

@@ -47,7 +47,8 @@ pub(crate) fn databases(source: &Source<'_>, rows: &mut Rows) {
 }
 
 pub(crate) fn methods(source: &Source<'_>, rows: &mut Rows) {
-    let bloom = source.catalog.extension("bloom").map(|_| (IndexMethod::Bloom.oid().0, "bloom", 0, 'i'));
+    let added = IndexMethod::OF_EXTENSIONS.into_iter().filter(|(_, of)| source.catalog.extension(of).is_some());
+    let added = added.map(|(method, _)| (method.oid().0, method.name(), 0, 'i'));
     let all = [
         (2, "heap", 3, 't'),
         (403, "btree", 330, 'i'),
@@ -57,7 +58,7 @@ pub(crate) fn methods(source: &Source<'_>, rows: &mut Rows) {
         (3580, "brin", 335, 'i'),
         (4000, "spgist", 334, 'i'),
     ];
-    for (number, method, handler, kind) in all.into_iter().chain(bloom) {
+    for (number, method, handler, kind) in all.into_iter().chain(added) {
         rows.add([
             ("oid", Datum::Oid(number)),
             ("amname", name(method)),

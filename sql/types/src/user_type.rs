@@ -96,6 +96,8 @@ impl Oid {
     pub const ISSN: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 12 << NUMBER_SHIFT);
     /// upc
     pub const UPC: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 13 << NUMBER_SHIFT);
+    /// vector
+    pub const VECTOR: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 14 << NUMBER_SHIFT);
     /// ltree[]
     pub const LTREE_ARRAY: Oid = Oid(Self::LTREE.0 | ARRAY);
     /// lquery[]

@@ -228,7 +228,8 @@ fn custom(name: &ast::ObjectName, modifiers: &[String], user_types: UserTypes<'_
     let (name, quoted) = match parts.as_slice() {
         [name] => name.clone(),
         [(schema, _), (name, _)] if schema != "pg_catalog" || name.contains(' ') => {
-            return user_types(Some(schema), name).ok_or_else(|| unknown(&format!("{schema}.{name}")));
+            let found = user_types(Some(schema), name).ok_or_else(|| unknown(&format!("{schema}.{name}")))?;
+            return modified(found, name, modifiers);
         }
         [(_, _), name] => name.clone(),
         _ => {
@@ -270,13 +271,27 @@ fn custom(name: &ast::ObjectName, modifiers: &[String], user_types: UserTypes<'_
                 _ => Err(SqlError::new(SqlState::InvalidParameterValue, "invalid type modifier")),
             }
         }
-        None if numbers.is_empty() => user_types(None, &name).ok_or_else(|| unknown(&name)),
-        None if user_types(None, &name).is_none() => Err(unknown(&name)),
-        _ => {
-            let message = format!("type modifier is not allowed for type \"{name}\"");
-            Err(SqlError::new(SqlState::SyntaxError, message))
-        }
+        Some(info) => modified(SqlType::new(info.oid), &name, modifiers),
+        None => modified(user_types(None, &name).ok_or_else(|| unknown(&name))?, &name, modifiers),
     }
+}
+
+/// A type with the modifiers behind its name, if it is not one of those that have their own syntax.
+fn modified(plain: SqlType, name: &str, modifiers: &[String]) -> SqlResult<SqlType> {
+    if modifiers.is_empty() {
+        return Ok(plain);
+    }
+    if plain.declared() != Oid::VECTOR {
+        return Err(SqlError::new(SqlState::SyntaxError, format!("type modifier is not allowed for type \"{name}\"")));
+    }
+    let max = types::extended::Vector::DIMENSIONS_MAX;
+    let message = match modifiers.iter().map(|modifier| modifier.trim().parse::<i32>()).collect::<Vec<_>>()[..] {
+        [Ok(..=0)] => "dimensions for type vector must be at least 1".to_owned(),
+        [Ok(count)] if count as usize > max => format!("dimensions for type vector cannot exceed {max}"),
+        [Ok(count)] => return Ok(SqlType::with_modifier(Oid::VECTOR, count)),
+        _ => "invalid type modifier".to_owned(),
+    };
+    Err(SqlError::new(SqlState::InvalidParameterValue, message))
 }
 
 /// A type as error messages name it: without a modifier.

@@ -122,6 +122,17 @@ const OF_INTARRAY: [Line; 3] = [
     ("intarray", IndexMethod::Gist, "gist__intbig_ops", Oid(1007), false),
 ];
 
+const OF_VECTOR: [Line; 8] = [
+    ("vector", IndexMethod::Btree, "vector_ops", Oid::VECTOR, true),
+    ("vector", IndexMethod::Hnsw, "vector_l2_ops", Oid::VECTOR, false),
+    ("vector", IndexMethod::Hnsw, "vector_ip_ops", Oid::VECTOR, false),
+    ("vector", IndexMethod::Hnsw, "vector_cosine_ops", Oid::VECTOR, false),
+    ("vector", IndexMethod::Hnsw, "vector_l1_ops", Oid::VECTOR, false),
+    ("vector", IndexMethod::Ivfflat, "vector_l2_ops", Oid::VECTOR, true),
+    ("vector", IndexMethod::Ivfflat, "vector_ip_ops", Oid::VECTOR, false),
+    ("vector", IndexMethod::Ivfflat, "vector_cosine_ops", Oid::VECTOR, false),
+];
+
 static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
     let in_gin = IN_GIN.iter().map(|(name, input)| ("btree_gin", IndexMethod::Gin, *name, *input, true));
     let class = |((extension, method, name, input, default), at): (Line, u32)| {
@@ -139,6 +150,7 @@ static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
         .chain(of_articles)
         .chain(in_gist)
         .chain(OF_INTARRAY)
+        .chain(OF_VECTOR)
         .zip(0..)
         .map(class)
         .collect()

@@ -6,10 +6,15 @@ use types::{
     extended::{BitString, CiText, Mac, Mac8, Money, Multirange, article_cast, out_of_range},
 };
 
-use crate::{hstore_from_array, hstore_to_json, hstore_to_jsonb};
+use crate::{extension::vector, hstore_from_array, hstore_to_json, hstore_to_jsonb};
 
 /// text[]
 const TEXTS: Oid = Oid(1009);
+/// Arrays of numbers.
+const INTEGERS: Oid = Oid(1007);
+const REALS: Oid = Oid(1021);
+const DOUBLES: Oid = Oid(1022);
+const NUMERICS: Oid = Oid(1231);
 
 /// Rows of `pg_cast`.
 pub(super) fn context(from: Oid, to: Oid) -> Option<CastContext> {
@@ -29,6 +34,8 @@ pub(super) fn context(from: Oid, to: Oid) -> Option<CastContext> {
         (Oid::POLYGON, Oid::BOX | Oid::CIRCLE) | (Oid::CIRCLE, Oid::BOX | Oid::POLYGON) => Explicit,
         (Oid::CITEXT, Oid::TEXT | Oid::VARCHAR) => Implicit,
         (Oid::HSTORE, Oid::JSON | Oid::JSONB) | (TEXTS, Oid::HSTORE) => Explicit,
+        (INTEGERS | REALS | DOUBLES | NUMERICS, Oid::VECTOR) => Assignment,
+        (Oid::VECTOR, REALS) => Implicit,
         (range, multirange) if range.multirange_type() == Some(multirange) => Explicit,
         _ => return article_cast(from, to),
     })
@@ -38,6 +45,9 @@ pub(super) fn context(from: Oid, to: Oid) -> Option<CastContext> {
 pub(super) fn convert(value: &Datum, to: SqlType) -> SqlResult<Option<Datum>> {
     if let (Datum::Array(pairs), Oid::HSTORE) = (value, to.oid) {
         return Ok(Some(Datum::Extended(hstore_from_array(pairs)?.into())));
+    }
+    if let (Datum::Array(numbers), Oid::VECTOR) = (value, to.oid) {
+        return Ok(Some(Datum::Extended(vector::from_array(numbers)?.into())));
     }
     let Datum::Extended(value) = value else { return from_number(value, to) };
     let text = matches!(to.oid, Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR);
@@ -73,6 +83,7 @@ pub(super) fn convert(value: &Datum, to: SqlType) -> SqlResult<Option<Datum>> {
         (Extended::Article(number), _) => {
             return Ok(number.retyped(to.oid)?.map(|number| Datum::Extended(number.into())));
         }
+        (Extended::Vector(numbers), REALS) => vector::to_array(numbers),
         (Extended::Money(amount), Oid::NUMERIC) => Datum::Numeric(amount.to_numeric()),
         _ => return Ok(None),
     }))

@@ -18,6 +18,7 @@ mod statements;
 mod tablefunc;
 pub(crate) mod trigram;
 mod unaccent;
+pub(crate) mod vector;
 
 use std::{borrow::Cow, collections::HashMap, sync::LazyLock};
 
@@ -69,8 +70,8 @@ const fn granted(name: &'static str, version: &'static str, comment: &'static st
 pub const MODDATETIME: &str = "moddatetime";
 
 /// How many there are; [`Extensions`] has a bit for each.
-const COUNT: usize = 16;
-const _: () = assert!(COUNT <= u16::BITS as usize);
+const COUNT: usize = 17;
+const _: () = assert!(COUNT <= u32::BITS as usize);
 
 /// Every extension that can be created, by name.
 pub static EXTENSIONS: [Extension; COUNT] = [
@@ -140,6 +141,13 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         ..granted("unaccent", "1.1", "text search dictionary that removes accents")
     },
     Extension { granted: UUIDS, ..granted("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)") },
+    Extension {
+        types: &[("vector", Oid::VECTOR)],
+        functions: &[vector::FUNCTIONS],
+        comparisons: vector::COMPARISONS,
+        aggregates: vector::AGGREGATES,
+        ..granted("vector", "0.8.1", "vector data type and ivfflat and hnsw access methods")
+    },
 ];
 
 /// The extension of this name, if it can be created.
@@ -149,7 +157,7 @@ pub fn extension_named(name: &str) -> Option<&'static Extension> {
 
 /// Some of the extensions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Extensions(u16);
+pub struct Extensions(u32);
 
 impl Extensions {
     /// The extension of this name, if there is one.

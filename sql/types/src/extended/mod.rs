@@ -27,6 +27,7 @@ mod range;
 mod search;
 mod span;
 mod transaction;
+mod vector;
 mod xml;
 
 use std::{cmp::Ordering, fmt::Debug};
@@ -50,6 +51,7 @@ pub use range::Range;
 pub use span::{Cut, Side, Span, lower_cut, upper_cut};
 pub(crate) use transaction::parse_c_number;
 pub use transaction::{TransactionId, TransactionSnapshot};
+pub use vector::Vector;
 pub use xml::Xml;
 
 use crate::{
@@ -214,6 +216,8 @@ extended! {
     Ltxtquery(Ltxtquery) = 28;
     /// ean13, upc and the types of ISBN, ISMN and ISSN
     Article(Article) = 29;
+    /// vector
+    Vector(Vector) = 30;
 }
 
 impl Extended {

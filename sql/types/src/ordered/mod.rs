@@ -154,7 +154,7 @@ fn float8_bits(value: f64) -> u64 {
     if bits >> 63 == 1 { !bits } else { bits | (1 << 63) }
 }
 
-fn float4_bits(value: f32) -> u32 {
+pub(crate) fn float4_bits(value: f32) -> u32 {
     let value = if value.is_nan() { f32::NAN.abs() } else { value + 0.0 };
     let bits = value.to_bits();
     if bits >> 31 == 1 { !bits } else { bits | (1 << 31) }

@@ -20,6 +20,7 @@ pub use bytes::{parse as parse_bytea, parse_escaped as parse_bytea_escaped};
 pub use character::{fit_length, pad_bpchar, truncate_name};
 pub use json::{check_json, normalize_jsonb, write as write_jsonb};
 pub use modifier::fit;
+pub(crate) use number::parse_float4;
 pub use number::{fit_numeric, parse_float8, write_float4, write_float8};
 pub(crate) use number::{parse_int, write_double};
 pub use output::write_text;
@@ -96,7 +97,7 @@ fn parse_built_in(
         Oid::INT2 => Datum::Int2(number::parse_int(text, "smallint")?),
         Oid::INT4 => Datum::Int4(number::parse_int(text, "integer")?),
         Oid::INT8 => Datum::Int8(number::parse_int(text, "bigint")?),
-        Oid::FLOAT4 => Datum::Float4(number::parse_float4(text)?),
+        Oid::FLOAT4 => Datum::Float4(parse_float4(text)?),
         Oid::FLOAT8 => Datum::Float8(number::parse_float8(text)?),
         Oid::NUMERIC => Datum::Numeric(number::fit_numeric(crate::Numeric::parse(text)?, sql_type.modifier)?),
         Oid::TEXT | Oid::UNKNOWN | Oid::CSTRING => Datum::text(text),

@@ -68,7 +68,7 @@ pub fn parse_float8(text: &str) -> SqlResult<f64> {
     parse_float(text, "double precision", |value| value)
 }
 
-pub(super) fn parse_float4(text: &str) -> SqlResult<f32> {
+pub(crate) fn parse_float4(text: &str) -> SqlResult<f32> {
     // Read as a single at once: rounding twice would give other digits.
     let value = parse_float(text, "real", |value| value)?;
     let single: f32 = trim(text).parse().unwrap_or(value as f32);

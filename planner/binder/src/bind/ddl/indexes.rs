@@ -13,7 +13,7 @@ use crate::bind::Resolver;
 type Parameter = (IndexMethod, &'static str, Option<(i64, i64)>);
 
 /// Storage parameters of each kind of index.
-const PARAMETERS: [Parameter; 12] = [
+const PARAMETERS: [Parameter; 15] = [
     (IndexMethod::Btree, "fillfactor", Some((10, 100))),
     (IndexMethod::Btree, "deduplicate_items", None),
     (IndexMethod::Hash, "fillfactor", Some((10, 100))),
@@ -25,6 +25,9 @@ const PARAMETERS: [Parameter; 12] = [
     (IndexMethod::Brin, "pages_per_range", Some((1, 131_072))),
     (IndexMethod::Brin, "autosummarize", None),
     (IndexMethod::Bloom, "length", Some((1, 4096))),
+    (IndexMethod::Hnsw, "m", Some((2, 100))),
+    (IndexMethod::Hnsw, "ef_construction", Some((4, 1000))),
+    (IndexMethod::Ivfflat, "lists", Some((1, 32_768))),
     (IndexMethod::Btree, "vacuum_cleanup_index_scale_factor", None),
 ];
 
@@ -38,7 +41,10 @@ impl Resolver<'_> {
     /// An index of a table, be it one of its own or a constraint's.
     pub(super) fn index_definition(&self, create: &RawIndex, table: QualifiedName) -> SqlResult<CreateIndex> {
         let method = create.method.as_deref().map_or(Ok(IndexMethod::Btree), method)?;
-        if method == IndexMethod::Bloom && self.catalog().extension("bloom").is_none() {
+        if IndexMethod::OF_EXTENSIONS
+            .iter()
+            .any(|(added, of)| *added == method && self.catalog().extension(of).is_none())
+        {
             return Err(no_method(method.name()));
         }
         refuse_what_lacks(method, create)?;
@@ -118,7 +124,7 @@ fn no_method(name: &str) -> SqlError {
 /// 0A000 for what a kind of index cannot do.
 fn refuse_what_lacks(method: IndexMethod, create: &RawIndex) -> SqlResult<()> {
     let ordered = method == IndexMethod::Btree;
-    let several = !matches!(method, IndexMethod::Hash | IndexMethod::Spgist);
+    let several = !matches!(method, IndexMethod::Hash | IndexMethod::Spgist | IndexMethod::Hnsw | IndexMethod::Ivfflat);
     let includes = matches!(method, IndexMethod::Btree | IndexMethod::Gist | IndexMethod::Spgist);
     let lacking = [
         (create.unique && !ordered, "unique indexes"),
