@@ -137,7 +137,11 @@ impl Client {
         let close = kv::CloseFastPath { locks, node: self.node() };
         let others = self.inner.transport.others().into_iter().map(|node| {
             let body = request::Body::CloseFastPath(close.clone());
-            timeout(ANSWER_TIME_MAX, self.exchange(node, kv::Header::default(), body))
+            async move {
+                if timeout(ANSWER_TIME_MAX, self.exchange(node, kv::Header::default(), body)).await.is_err() {
+                    tracing::warn!(%node, "a node did not close its fast path in time: DDL may not wait for its readers");
+                }
+            }
         });
         tokio::join!(self.close_fast_path(&close), join_all(others)).0
     }
@@ -145,7 +149,7 @@ impl Client {
     /// Serves the request of another node.
     pub async fn answer_close_fast_path(&self, close: &kv::CloseFastPath) -> kv::Response {
         if let Err(error) = self.close_fast_path(close).await {
-            tracing::debug!(%error, "could not transfer fast-path locks");
+            tracing::warn!(%error, "could not transfer fast-path locks: DDL will not wait for this node's readers");
         }
         kv::Response { body: Some(response::Body::Done(kv::Done {})), ..kv::Response::default() }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use proto::{
-    Coordinator, NodeId,
+    ClusterVersion, Coordinator, NodeId,
     kv::{self, ask_sessions::Wish, request, response},
 };
 use tokio::time::timeout;
@@ -37,6 +37,9 @@ impl Client {
 
     /// The requests that wait for locks at every node that answers, this one included.
     pub async fn lock_waits(&self) -> Vec<kv::LockWait> {
+        if self.cluster_version() < ClusterVersion::OBJECT_LOCKS {
+            return Vec::new();
+        }
         let wish = Wish::Waits(kv::Done {});
         let (own, others) = tokio::join!(self.ask_sessions(NodeId(self.node()), wish), self.ask_others(wish));
         own.into_iter().chain(others).flat_map(|answer| answer.waits).collect()

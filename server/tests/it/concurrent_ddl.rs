@@ -7,7 +7,7 @@ use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use crate::{
     cluster::{Cluster, eventually},
     process::Process,
-    protocol::server::{done, state, value},
+    protocol::server::{ask, done, state, value},
     raw::{Raw, message, text},
 };
 
@@ -68,12 +68,6 @@ fn change_at_random(address: SocketAddr, seed: u64, errors: &[&str]) {
             );
         }
     }
-}
-
-fn ask(session: &mut Raw, sql: &str) -> String {
-    let answers = session.query(sql);
-    done(&answers);
-    value(&answers).unwrap_or_default()
 }
 
 fn check_random_ddl(addresses: &[SocketAddr], rounds: u64, errors: &[&str]) {

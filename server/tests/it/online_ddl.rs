@@ -10,7 +10,7 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 use crate::{
     cluster::{Cluster, eventually, metric},
     process::Process,
-    protocol::server::{completed, done, state, value},
+    protocol::server::{ask, completed, done, state},
     raw::{Raw, message, text},
 };
 
@@ -23,12 +23,6 @@ fn with_rows(address: SocketAddr, shards: u16) -> Raw {
     done(&session.query(&format!("create table t (id int primary key, a int, tags text[]) with (shards = {shards})")));
     done(&session.query(&format!("insert into t select n, n, array['t' || n % 7] from generate_series(1, {ROWS}) n")));
     session
-}
-
-fn ask(session: &mut Raw, sql: &str) -> String {
-    let answers = session.query(sql);
-    done(&answers);
-    value(&answers).unwrap_or_default()
 }
 
 /// Transactions of two random changes, of which none may fail. Writers keep to rows and values of their own.

@@ -3,19 +3,13 @@
 use crate::{
     cluster::{Cluster, eventually, metric},
     process::Process,
-    protocol::server::{done, value},
+    protocol::server::{ask, done},
     raw::{Raw, message, startup, text},
 };
 
 /// Estimated rows, live rows and rows changed since ANALYZE.
 const FRESHNESS: &str = "select concat_ws(' ', reltuples, n_live_tup, n_mod_since_analyze) \
                          from pg_class c join pg_stat_user_tables s on s.relid = c.oid where c.relname = 't'";
-
-fn ask(session: &mut Raw, sql: &str) -> String {
-    let answers = session.query(sql);
-    done(&answers);
-    value(&answers).unwrap_or_default()
-}
 
 fn insert(session: &mut Raw, table: &str, first: u32, last: u32) {
     done(

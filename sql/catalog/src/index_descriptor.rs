@@ -232,10 +232,15 @@ impl IndexMethod {
     pub const OF_EXTENSIONS: [(Self, &str); 3] =
         [(Self::Bloom, "bloom"), (Self::Hnsw, "vector"), (Self::Ivfflat, "vector")];
 
+    /// Every access method.
+    pub fn all() -> impl Iterator<Item = Self> {
+        let built_in = [Self::Btree, Self::Hash, Self::Gin, Self::Gist, Self::Spgist, Self::Brin];
+        built_in.into_iter().chain(Self::OF_EXTENSIONS.map(|(method, _)| method))
+    }
+
     /// The access method of this name.
     pub fn of_name(name: &str) -> Option<Self> {
-        let all = [Self::Btree, Self::Hash, Self::Gin, Self::Gist, Self::Spgist, Self::Brin];
-        all.into_iter().chain(Self::OF_EXTENSIONS.map(|(method, _)| method)).find(|method| method.name() == name)
+        Self::all().find(|method| method.name() == name)
     }
 }
 

@@ -99,7 +99,9 @@ impl Builder<'_> {
         }
         let whole_database = LockClass::Database.of(self.database, 0);
         match (old, new) {
-            (Some(old), _) if breaks && has_untold_dependents(old, new) => self.lock(whole_database, AccessExclusive),
+            (Some(old), _) if breaks && has_untracked_dependents(old, new) => {
+                self.lock(whole_database, AccessExclusive)
+            }
             (_, Some(_)) => self.lock(whole_database, AccessShare),
             _ => {}
         }
@@ -190,7 +192,7 @@ fn words_of(json: &str) -> BTreeSet<&str> {
 }
 
 /// Whether [`words_of`] may miss what depends on an object: the parts of a schema have no descriptors, and JSON escapes some names.
-fn has_untold_dependents(old: &Descriptor, new: Option<&Descriptor>) -> bool {
+fn has_untracked_dependents(old: &Descriptor, new: Option<&Descriptor>) -> bool {
     match old {
         Descriptor::Schema(schema) => !keeps_parts(schema, as_schema(new)),
         _ => old.name().contains(|c: char| matches!(c, '"' | '\'' | '\\') || c.is_control()),

@@ -57,7 +57,7 @@ pub struct Changes<'a> {
     /// What prepared transactions have changed, with their identifiers.
     pub(crate) prepared: Vec<(String, CatalogChange)>,
     /// The statement changes nothing that writers of its tables go by.
-    pub(crate) lets_writers_on: bool,
+    pub(crate) allows_writers: bool,
 }
 
 /// The catalog as a statement has changed it so far, with who runs the statement. Look-ups, dependencies and checks of
@@ -104,7 +104,7 @@ impl<'a> Changes<'a> {
             unfilled: None,
             touched: BTreeSet::new(),
             prepared,
-            lets_writers_on: false,
+            allows_writers: false,
         })
     }
 
@@ -127,7 +127,7 @@ impl<'a> Changes<'a> {
 
     /// Replaces a table, with a new version if writers must know.
     pub(crate) fn put_table(&mut self, mut table: TableDescriptor) -> SqlResult<()> {
-        table.version += u64::from(!self.lets_writers_on);
+        table.version += u64::from(!self.allows_writers);
         self.put(Descriptor::Table(Arc::new(table)))
     }
 
@@ -206,7 +206,7 @@ impl<'a> Changes<'a> {
 
     /// Waits for every transaction that has written the table and keeps new writers out.
     pub(crate) async fn lock_table(&mut self, table: &TableDescriptor) -> SqlResult<()> {
-        if self.lets_writers_on {
+        if self.allows_writers {
             return Ok(());
         }
         let wait = WaitPolicy::Block;

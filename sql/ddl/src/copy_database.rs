@@ -46,7 +46,7 @@ impl Changes<'_> {
         }
         let actor = Actor { database: target, ..self.draft.actor.clone() };
         let mut copy = Changes {
-            lets_writers_on: false,
+            allows_writers: false,
             env: self.env,
             store: self.store,
             txn: self.txn.reborrow(),

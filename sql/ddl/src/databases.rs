@@ -38,8 +38,10 @@ impl Changes<'_> {
         }
         let mut database = DatabaseDescriptor::new(self.new_oid().await?, name.to_owned(), owner.oid);
         apply(&mut database, options);
-        database.collate = options.collate.clone().or_else(|| source.collate.clone());
-        database.ctype = options.ctype.clone().or_else(|| source.ctype.clone());
+        if self.store.client().cluster_version() >= proto::ClusterVersion::DESCRIPTOR_OPTIONS {
+            database.collate = options.collate.clone().or_else(|| source.collate.clone());
+            database.ctype = options.ctype.clone().or_else(|| source.ctype.clone());
+        }
         self.copy_database(&source, database.oid).await?;
         self.put(Descriptor::Database(Arc::new(database)))
     }

@@ -103,7 +103,7 @@ impl Changes<'_> {
     pub async fn run(&mut self, ddl: &Ddl) -> SqlResult<()> {
         self.draft.authorize(ddl)?;
         self.draft.check_named_types(ddl)?;
-        self.lets_writers_on = lock_modes::lets_writers_on(ddl);
+        self.allows_writers = lock_modes::allows_writers(ddl);
         match ddl {
             Ddl::CreateSchema { name, owner, if_not_exists, .. } => {
                 self.create_schema(name.as_deref(), owner.as_ref(), *if_not_exists).await

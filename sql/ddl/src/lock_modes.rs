@@ -111,7 +111,7 @@ fn mode_of(action: &AlterTable) -> ObjectMode {
 }
 
 /// Whether others may write a statement's tables while it runs, and keep their plans afterwards.
-pub(crate) fn lets_writers_on(ddl: &Ddl) -> bool {
+pub(crate) fn allows_writers(ddl: &Ddl) -> bool {
     matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().all(is_unseen_by_writers))
 }
 

@@ -255,7 +255,9 @@ impl Changes<'_> {
         }
         self.lock_table(&found).await?;
         self.put_table(table)?;
-        if matches!(enable.which, WhichTriggers::All) {
+        // Until every node can honour that, foreign keys stay on, as they did in the first release.
+        let has_options = self.store.client().cluster_version() >= proto::ClusterVersion::DESCRIPTOR_OPTIONS;
+        if matches!(enable.which, WhichTriggers::All) && has_options {
             self.enable_foreign_keys(&found, enable).await?;
         }
         for trigger in changed.into_iter().filter(|_| !enable.only) {

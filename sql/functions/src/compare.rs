@@ -31,6 +31,14 @@ pub(crate) fn answer(order: SqlResult<Ordering>, holds: fn(Ordering) -> bool) ->
     Ok(Datum::Bool(holds(order?)))
 }
 
+/// Values of an extension's types, which need not be the same one.
+pub(crate) fn order(_: &EvalContext, args: &[Datum]) -> SqlResult<Ordering> {
+    match args {
+        [a, b] => Ok(compare::compare(a, b)),
+        _ => Err(mismatch(args)),
+    }
+}
+
 /// Values of one type.
 #[inline]
 fn same(_: &EvalContext, args: &[Datum]) -> SqlResult<Ordering> {

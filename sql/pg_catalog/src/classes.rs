@@ -81,7 +81,7 @@ fn add(
     ]);
 }
 
-/// The type of a relation's rows; the system's tables have none.
+/// The type of a relation's rows; a sequence has none.
 fn row_type(relation: Oid, kind: char) -> Oid {
     relation.row_type().filter(|_| kind != 'S').unwrap_or_default()
 }

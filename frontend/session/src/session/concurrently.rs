@@ -26,14 +26,14 @@ pub(super) fn built_concurrently(statement: &Statement) -> Option<(&Ddl, &Create
 }
 
 /// DROP INDEX CONCURRENTLY and REINDEX CONCURRENTLY.
-pub(super) fn waits_patiently(statement: &Statement) -> Option<&Ddl> {
+pub(super) fn other_concurrent_ddl(statement: &Statement) -> Option<&Ddl> {
     let Statement::Ddl(ddl) = statement else { return None };
     matches!(**ddl, Ddl::Drop { concurrently: true, .. } | Ddl::Reindex { concurrently: true, .. }).then_some(ddl)
 }
 
 impl Session {
     /// Runs DDL that new writers must not queue behind while it waits for old ones.
-    pub(super) async fn run_patiently(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Outcome> {
+    pub(super) async fn run_with_short_waits(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Outcome> {
         plan.check_allowed()?;
         self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
         let (eval, _) = self.state.environment(&plan.snapshot);

@@ -360,7 +360,7 @@ impl SessionState {
     /// The catalog as the next statement sees it.
     pub(super) async fn snapshot(&mut self) -> SqlResult<Arc<Snapshot>> {
         let snapshot = match self.txn.as_ref().and_then(|txn| txn.own_catalog().cloned()) {
-            Some(_) if self.has_own_catalog() => Box::pin(self.own_catalog()).await?,
+            Some(_) if self.has_own_catalog() => Box::pin(self.planning_catalog()).await?,
             Some(past) if self.engine.catalog().has_old_privileges(&past) => {
                 let past = Box::pin(self.engine.catalog().merge(&past)).await?;
                 self.transaction().past = Some(Arc::clone(&past));

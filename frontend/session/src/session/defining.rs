@@ -14,7 +14,7 @@ use crate::session::SessionState;
 const ATTEMPTS_MAX: usize = 10;
 
 /// What a change of the catalog leaves to the session.
-pub(super) struct Changed {
+pub(super) struct RemainingWork {
     /// The table that was to be made.
     existed: bool,
     /// Name and owner of a new schema that is to get its elements.
@@ -66,7 +66,7 @@ impl Session {
             Ddl::CreateTableAs { .. } | Ddl::CreateMaterializedView { .. } => Some(self.state.snapshot().await?),
             _ => None,
         };
-        let Changed { existed, schema, left, unfilled } = self.change_catalog(ddl, eval, None).await?;
+        let RemainingWork { existed, schema, left, unfilled } = self.change_catalog(ddl, eval, None).await?;
         if !unfilled.is_empty() {
             Box::pin(self.fill_columns(&unfilled)).await?;
         }
@@ -105,7 +105,7 @@ impl Session {
         ddl: &Ddl,
         eval: &EvalContext,
         patience_ms: Option<u32>,
-    ) -> SqlResult<Changed> {
+    ) -> SqlResult<RemainingWork> {
         for _ in 1..ATTEMPTS_MAX {
             let (notices, host, txn) = (self.notices.len(), self.state.host.mark(), self.state.transaction());
             let (attempt, loads) = (txn.kv.begin_attempt(), txn.own_storage.loads());
@@ -126,7 +126,7 @@ impl Session {
         ddl: &Ddl,
         eval: &EvalContext,
         patience_ms: Option<u32>,
-    ) -> SqlResult<Changed> {
+    ) -> SqlResult<RemainingWork> {
         let actor = self.state.actor(eval);
         self.state.transaction();
         let Self { state: SessionState { engine, txn, host, .. }, notices, trigger_state, .. } = self;
@@ -149,7 +149,7 @@ impl Session {
         let (left, unfilled) = (std::mem::take(&mut changes.left), changes.unfilled.take().unwrap_or_default());
         changes.finish().await?;
         locked.into_iter().for_each(|(relation, mode)| self.show_lock(relation, mode));
-        Ok(Changed { existed, schema, left, unfilled })
+        Ok(RemainingWork { existed, schema, left, unfilled })
     }
 }
 

@@ -18,7 +18,7 @@ use types::Datum;
 use super::{
     Block, CommandTag, Outcome, Prepared, RowStream, Session, SessionState,
     as_of::WentBack,
-    concurrently::{built_concurrently, waits_patiently},
+    concurrently::{built_concurrently, other_concurrent_ddl},
     planning::in_failed_block,
     prepared::{Columns, Plan, Work},
     routines::Over,
@@ -180,8 +180,8 @@ impl Session {
         if let Some(index) = built_concurrently(&plan.statement).filter(|_| alone) {
             return Box::pin(self.build_concurrently(plan, index)).await;
         }
-        if let Some(ddl) = waits_patiently(&plan.statement).filter(|_| alone) {
-            return Box::pin(self.run_patiently(plan, ddl)).await;
+        if let Some(ddl) = other_concurrent_ddl(&plan.statement).filter(|_| alone) {
+            return Box::pin(self.run_with_short_waits(plan, ddl)).await;
         }
         let outcome = self.run_work(plan, params).await?;
         if !alone {

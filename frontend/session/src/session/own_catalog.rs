@@ -55,7 +55,7 @@ impl SessionState {
         self.txn.as_ref().is_some_and(|txn| txn.changes.is_some() || txn.follows_catalog)
     }
 
-    /// Whether a snapshot is still what [`Self::own_catalog`] would answer.
+    /// Whether a snapshot is still what [`Self::planning_catalog`] would answer.
     pub(super) fn is_own_catalog(&self, snapshot: &Arc<Snapshot>) -> bool {
         let Some(txn) = &self.txn else { return false };
         let derived = txn.for_snapshot.as_ref().filter(|derived| Arc::ptr_eq(&derived.usable, snapshot));
@@ -64,7 +64,7 @@ impl SessionState {
     }
 
     /// The catalog that its next statement is planned against.
-    pub(super) async fn own_catalog(&mut self) -> SqlResult<Arc<Snapshot>> {
+    pub(super) async fn planning_catalog(&mut self) -> SqlResult<Arc<Snapshot>> {
         // After a conflict it can still plan its ROLLBACK. Its writes and its commit fail.
         let source = match self.newest_catalog().await? {
             Some(newest) => newest,

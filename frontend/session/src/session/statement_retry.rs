@@ -62,7 +62,7 @@ impl SessionState {
             let version = |snapshot: &Snapshot| snapshot.catalog.table(table.oid).map(|table| table.version);
             version(&now) != version(now.committed()) && version(plan.snapshot.committed()) == version(now.committed())
         };
-        let check_same = |tables: &[Arc<TableDescriptor>], then: &Catalog, now: &Catalog| {
+        let check_others = |tables: &[Arc<TableDescriptor>], then: &Catalog, now: &Catalog| {
             check_same(tables.iter().filter(|table| !is_own(table)), then, now)
         };
         let written = match statement {
@@ -72,13 +72,13 @@ impl SessionState {
             Statement::Merge(merge) => &merge.target.table,
             Statement::CopyFrom(copy) => &copy.insert.table,
             Statement::Query(query) if !query.locks.is_empty() => {
-                return check_same(&binder::tables_of(query), &plan.snapshot.catalog, &now.catalog);
+                return check_others(&binder::tables_of(query), &plan.snapshot.catalog, &now.catalog);
             }
             _ => return Ok(()),
         };
         let then = &plan.snapshot.catalog;
         let related = related_tables(written, then)?;
-        check_same(&related, then, &now.catalog)?;
+        check_others(&related, then, &now.catalog)?;
         // A foreign key to a partitioned table reaches its partitions without changing their descriptors.
         if related_tables(written, &now.catalog)?.len() == related.len() { Ok(()) } else { Err(stale()) }
     }

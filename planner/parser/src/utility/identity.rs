@@ -1,5 +1,7 @@
 //! Identity columns: their options, and ALTER TABLE … ALTER COLUMN for them.
 
+use std::borrow::Cow;
+
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{Expr, SequenceOptions, Value, ValueWithSpan},
@@ -26,7 +28,17 @@ pub enum RawIdentityChange {
 
 /// Column definitions as `sqlparser` can read them. It knows only some options of an identity column, in one order, so the text of
 /// all of them stands for the value of CACHE.
-pub(crate) fn with_options_noted(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<Vec<TokenWithSpan>> {
+pub(crate) fn with_options_noted<'t>(
+    tokens: &'t [TokenWithSpan],
+    positions: &Positions<'_>,
+) -> SqlResult<Cow<'t, [TokenWithSpan]>> {
+    // Every statement passes here, and few have such a column.
+    if !tokens
+        .iter()
+        .any(|token| matches!(&token.token, Token::Word(word) if word.value.eq_ignore_ascii_case("identity")))
+    {
+        return Ok(Cow::Borrowed(tokens));
+    }
     let (mut cursor, mut noted) = (Cursor::new(tokens, positions), Vec::with_capacity(tokens.len()));
     while let Some(next) = cursor.rest().first() {
         let rest = cursor.rest();
@@ -48,7 +60,7 @@ pub(crate) fn with_options_noted(tokens: &[TokenWithSpan], positions: &Positions
         noted.extend_from_slice(&rest[..3]);
         noted.extend(note.map(|token| TokenWithSpan::new(token, rest[2].span)));
     }
-    Ok(noted)
+    Ok(Cow::Owned(noted))
 }
 
 impl PgIdentity for [SequenceOptions] {

@@ -117,3 +117,10 @@ pub(crate) fn state(answers: &[Answer]) -> String {
     assert_eq!(errors.len(), 1, "{answers:?}");
     errors[0].error().1
 }
+
+/// The first value of a query that must succeed; empty if it has none.
+pub(crate) fn ask(session: &mut Raw, sql: &str) -> String {
+    let answers = session.query(sql);
+    done(&answers);
+    value(&answers).unwrap_or_default()
+}

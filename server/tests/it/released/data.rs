@@ -8,7 +8,9 @@ use crate::{
     cluster::{Cluster, eventually, metric},
     ports,
     process::{Directory, Process, command, directory, start_arguments},
+    protocol::server::ask,
     psql::psql,
+    raw::Raw,
 };
 
 /// Where the three nodes were, and look for each other.
@@ -58,6 +60,14 @@ fn is_upgraded(node: &Process) -> bool {
     metric(node, "sharddb_cluster_version") == u64::from(ClusterVersion::NEWEST.0)
 }
 
+/// Whether DISABLE TRIGGER ALL switches off a foreign key, which the release cannot store.
+fn disables_foreign_keys(node: &Process) -> bool {
+    let mut session = Raw::session(node.sql);
+    ask(&mut session, "begin; create table tree (id int primary key, up int references tree)");
+    ask(&mut session, "alter table tree disable trigger all");
+    ask(&mut session, "select bool_or(tgenabled = 'D') from pg_trigger where tgrelid = 'tree'::regclass") == "t"
+}
+
 #[test]
 fn the_data_of_one_node_opens_whole() {
     let Some(folder) = super::folder().map(|folder| folder.join("format-2")) else { return };
@@ -78,10 +88,12 @@ fn the_data_of_three_nodes_opens_whole_and_the_version_rises_with_the_last_node(
     check(&folder, &nodes[1]);
     assert!(!nodes.iter().any(is_upgraded), "node 3 may come back with the old binary");
     assert!(files("FORMAT").iter().all(|format| format.as_deref() == Some("2\n")));
+    assert!(!disables_foreign_keys(&nodes[1]));
 
     nodes.push(start(&place, 3, RPC_ADDRESSES[2]));
     eventually("the version is raised", || nodes.iter().all(is_upgraded));
     assert!(files("FORMAT").iter().all(|format| format.as_deref() != Some("2\n")), "the old binary must refuse it");
+    assert!(disables_foreign_keys(&nodes[1]));
     let tokens = files("JOIN_TOKEN");
     assert!(tokens[0].is_some() && tokens.iter().all(|token| *token == tokens[0]));
 

@@ -13,7 +13,7 @@ use types::{
 
 use crate::{
     EvalContext, Function, SetFunction, SetRows,
-    compare::{answer, six},
+    compare::{answer, order, six},
     function_by_key,
     set::{column, set},
     set_function,
@@ -25,13 +25,6 @@ const C: Oid = Oid::CITEXT;
 const T: Oid = Oid::TEXT;
 const I: Oid = Oid::INT4;
 const ARRAY: Oid = Oid(1009);
-
-fn order(_: &EvalContext, args: &[Datum]) -> SqlResult<Ordering> {
-    match args {
-        [a, b] => Ok(compare::compare(a, b)),
-        _ => Err(mismatch(args)),
-    }
-}
 
 /// Comparisons.
 pub(super) static COMPARISONS: &[[Function; 6]] =

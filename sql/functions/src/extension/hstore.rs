@@ -4,14 +4,14 @@ use std::{cmp::Ordering, sync::Arc};
 
 use proto::SqlResult;
 use types::{
-    ArrayValue, Datum, Oid, SqlType, compare,
+    ArrayValue, Datum, Oid, SqlType,
     extended::{Hstore, Pair},
 };
 
 use super::hstore_make::texts;
 use crate::{
-    EvalContext, Function, SetFunction, SetRows,
-    compare::answer,
+    Function, SetFunction, SetRows,
+    compare::{answer, order},
     set::{column, set},
     table::{function, operator},
     value::{mismatch, one, two},
@@ -115,13 +115,6 @@ pub(super) static CHANGE: &[Function] = &[
         two(args, |all: &Hstore, gone: &Hstore| without(all, |(key, value)| gone.get(key) == Some(value)))
     }),
 ];
-
-fn order(_: &EvalContext, args: &[Datum]) -> SqlResult<Ordering> {
-    match args {
-        [a, b] => Ok(compare::compare(a, b)),
-        _ => Err(mismatch(args)),
-    }
-}
 
 /// Comparisons. The signs of the order are not the usual ones.
 pub(super) static COMPARE: &[Function] = &[

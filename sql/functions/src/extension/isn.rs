@@ -2,14 +2,13 @@
 
 use std::cmp::Ordering;
 
-use proto::SqlResult;
-use types::{Datum, Oid, compare, extended::Article};
+use types::{Oid, extended::Article};
 
 use crate::{
-    EvalContext, Function,
-    compare::{answer, six},
+    Function,
+    compare::{answer, order, six},
     table::{function, operator},
-    value::{mismatch, one},
+    value::one,
 };
 
 /// Its types.
@@ -23,13 +22,6 @@ pub(super) static TYPES: &[(&str, Oid)] = &[
     ("issn13", Oid::ISSN13),
     ("upc", Oid::UPC),
 ];
-
-fn order(_: &EvalContext, args: &[Datum]) -> SqlResult<Ordering> {
-    match args {
-        [a, b] => Ok(compare::compare(a, b)),
-        _ => Err(mismatch(args)),
-    }
-}
 
 macro_rules! comparisons {
     ($($left:ident, $right:ident;)*) => { &[$(

@@ -4,13 +4,13 @@ use std::cmp::Ordering;
 
 use proto::{SqlError, SqlResult, SqlState};
 use types::{
-    ArrayValue, Datum, Oid, compare,
+    ArrayValue, Datum, Oid,
     extended::{Lquery, Ltree, Ltxtquery, Variant},
 };
 
 use crate::{
     EvalContext, Function,
-    compare::{answer, six},
+    compare::{answer, order, six},
     table::{function, operator},
     value::{mismatch, one, three, two},
 };
@@ -23,13 +23,6 @@ const QS: Oid = Oid::LQUERY_ARRAY;
 const B: Oid = Oid::BOOL;
 const I: Oid = Oid::INT4;
 const T: Oid = Oid::TEXT;
-
-fn order(_: &EvalContext, args: &[Datum]) -> SqlResult<Ordering> {
-    match args {
-        [a, b] => Ok(compare::compare(a, b)),
-        _ => Err(mismatch(args)),
-    }
-}
 
 /// Comparisons.
 pub(super) static COMPARISONS: &[[Function; 6]] =

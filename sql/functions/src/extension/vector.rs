@@ -3,27 +3,20 @@
 use std::{cmp::Ordering, sync::Arc};
 
 use proto::{SqlError, SqlResult, SqlState};
-use types::{ArrayValue, Datum, Extended, Oid, compare, extended::Vector};
+use types::{ArrayValue, Datum, Extended, Oid, extended::Vector};
 
 use crate::{
-    Accumulator, Aggregate, EvalContext, Function,
+    Accumulator, Aggregate, Function,
     aggregate::aggregate,
-    compare::{answer, six},
+    compare::{answer, order, six},
     table::{function, operator},
-    value::{mismatch, one, three, two},
+    value::{one, three, two},
 };
 
 const V: Oid = Oid::VECTOR;
 const F: Oid = Oid::FLOAT8;
 /// double precision[]
 const DOUBLES: Oid = Oid(1022);
-
-fn order(_: &EvalContext, args: &[Datum]) -> SqlResult<Ordering> {
-    match args {
-        [a, b] => Ok(compare::compare(a, b)),
-        _ => Err(mismatch(args)),
-    }
-}
 
 pub(super) static COMPARISONS: &[[Function; 6]] =
     &[six!([V, V], order; "vector_eq", "vector_ne", "vector_lt", "vector_le", "vector_gt", "vector_ge")];

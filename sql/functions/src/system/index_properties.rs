@@ -15,7 +15,7 @@ use crate::{
 };
 
 fn of_method(method: Oid, property: &str) -> Option<bool> {
-    let method = [Btree, Hash, Gin, Gist, Spgist, Brin, Bloom].into_iter().find(|known| known.oid() == method)?;
+    let method = IndexMethod::all().find(|known| known.oid() == method)?;
     let able: &[IndexMethod] = match property.to_ascii_lowercase().as_str() {
         "can_order" | "can_unique" => &[Btree],
         "can_multi_col" => &[Btree, Gin, Gist, Brin, Bloom],
