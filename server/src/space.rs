@@ -36,7 +36,11 @@ async fn measure(space: &Arc<DiskSpace>, engine: &Arc<RocksEngine>) {
         sleep(MEASURE_INTERVAL).await;
         let (space, engine) = (Arc::clone(space), Arc::clone(engine));
         // It fails only when the runtime ends.
-        let _ended = spawn_blocking(move || space.measure(engine.unflushed_bytes())).await;
+        let _ended = spawn_blocking(move || {
+            space.measure(engine.unflushed_bytes());
+            engine.pace_compactions(space.is_short());
+        })
+        .await;
     }
 }
 

@@ -19,6 +19,7 @@ mod memory;
 mod newest;
 mod plain_table;
 mod rocks;
+mod rocks_compaction;
 mod rocks_load;
 mod rocks_view;
 mod rocks_write;

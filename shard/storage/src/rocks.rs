@@ -19,6 +19,7 @@ use crate::{
     Batch, Cf, Cursor, DiskSpace, Engine, Entry, Error, Operation, Result, Snapshot, Source, Span, blocking,
     newest::{Known, Newest, before_all},
     plain_table,
+    rocks_compaction::CompactionPause,
     rocks_load::Loading,
     rocks_view::{RocksCursor, RocksSnapshot},
     rocks_write::Writes,
@@ -56,6 +57,8 @@ pub(crate) const LAST: [u8; 8] = [0xff; 8];
 /// Bytes up to which entries are copied into the memtable instead of being taken in as a table: a shard for each of
 /// thousands would be a file for each, which no compaction joins.
 pub(crate) const SMALL_TABLE_BYTES: u64 = 64 << 10;
+/// RocksDB tells of a full disk only in the text of an error.
+pub(crate) const NO_SPACE: &str = "No space left";
 /// Attempts to take tables in while flushes are under way. Each waits for one of them to end.
 const INGEST_ATTEMPTS_MAX: u32 = 64;
 /// Bits a key of the bloom filters: one percent of needless reads.
@@ -80,6 +83,7 @@ pub struct RocksEngine {
     /// How each family's files are written, in the order of `Cf::ALL`.
     tables: [Options; 3],
     pub(crate) loading: Loading,
+    pub(crate) compaction_pause: CompactionPause,
 }
 
 impl RocksEngine {
@@ -97,7 +101,9 @@ impl RocksEngine {
             tune(&mut family);
             ColumnFamilyDescriptor::new(name(cf), family)
         });
-        let db = DB::open_cf_descriptors(&database_options(options), path, families)
+        let (mut database, compaction_pause) = (database_options(options), CompactionPause::default());
+        compaction_pause.listen(&mut database);
+        let db = DB::open_cf_descriptors(&database, path, families)
             .map_err(|error| Error::Open { path: path.to_owned(), reason: error.to_string() })?;
         let (space, memtable_bytes) = (options.space.clone(), options.memtable_bytes as u64);
         let tables = Cf::ALL.map(|cf| family_options(cf, options, &cache));
@@ -111,6 +117,7 @@ impl RocksEngine {
             newest,
             tables,
             loading,
+            compaction_pause,
         })
     }
 
@@ -298,7 +305,7 @@ pub(crate) fn convert(error: rocksdb::Error, action: &'static str) -> Error {
     let text = error.to_string();
     match error.kind() {
         ErrorKind::Corruption => Error::Corrupt(text),
-        _ if text.contains("No space left") => Error::DiskFull,
+        _ if text.contains(NO_SPACE) => Error::DiskFull,
         ErrorKind::IOError => Error::Io { action, source: std::io::Error::other(text) },
         _ => Error::Engine(text),
     }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use rocksdb::{BottommostLevelCompaction, CompactOptions, ErrorKind, WriteOptions};
+use rocksdb::{BottommostLevelCompaction, CompactOptions, ErrorKind, WriteBatch, WriteOptions};
 
 use crate::{
     Batch, Cf, Engine, Error, Result, RocksEngine, Span,
@@ -84,7 +84,9 @@ impl RocksEngine {
     /// The same for work that may be repeated. After a flush has found the disk full, RocksDB refuses everything until it sees
     /// room for a memtable and has flushed.
     pub(crate) fn until_room(&self, bytes: u64, work: impl Fn() -> Result<()>) -> Result<()> {
-        let mut outcome = self.with_room(bytes, &work);
+        // Recovery first waits until no flush is queued, so requests for one would keep it waiting.
+        let work = || self.check_not_stopped().and_then(|()| work());
+        let mut outcome = self.with_room(bytes, work);
         for _ in 0..RECOVERY_PAUSES_MAX {
             if self.space.is_none() || !matches!(outcome, Err(Error::DiskFull)) {
                 break;
@@ -95,6 +97,14 @@ impl RocksEngine {
             });
         }
         outcome
+    }
+
+    /// Fails while RocksDB has not recovered from a full disk.
+    fn check_not_stopped(&self) -> Result<()> {
+        match self.db.write_opt(WriteBatch::default(), &self.writes.at_once).map_err(|error| convert(error, "write")) {
+            Err(Error::DiskFull) => Err(Error::DiskFull),
+            _ => Ok(()),
+        }
     }
 
     /// Bytes in memtables, which a flush will write.
