@@ -134,3 +134,47 @@ fn sessions_that_create_the_same_objects_all_succeed() {
     });
     assert_eq!(ask(&mut Raw::session(cluster.nodes[0].sql), "select count(*) from s.t"), "9");
 }
+
+#[test]
+fn a_replacement_that_changes_nothing_still_locks_its_object() {
+    let process = Process::start();
+    let [mut replacer, mut dropper] = [(); 2].map(|()| Raw::session(process.sql));
+    done(&dropper.query("set lock_timeout = 50"));
+    for (replace, drop) in [
+        ("create or replace function f() returns int language sql as 'select 1'", "drop function f"),
+        ("create or replace view v as select 1", "drop view v"),
+    ] {
+        done(&replacer.query(replace));
+        done(&replacer.query(&format!("begin; {replace}")));
+        assert_eq!(state(&dropper.query(drop)), "55P03", "{drop}");
+        done(&replacer.query("commit"));
+        done(&dropper.query(drop));
+    }
+}
+
+#[test]
+fn ddl_beside_a_copy_waits_for_it_or_leaves_it_alone() {
+    let process = Process::start();
+    let [mut copier, mut changer] = [(); 2].map(|()| Raw::session(process.sql));
+    done(&changer.query(
+        "create table parent (id int primary key, note text); insert into parent values (1);
+         create table plain (id int unique references parent); create table heir () inherits (plain);
+         create table child (id int references plain (id));
+         create table whole (id int) partition by list (id); create table part partition of whole default;
+         set lock_timeout = 50",
+    ));
+    for (target, changes, waits) in [
+        ("plain", &["truncate heir", "create index on parent (note)", "create index on child (id)"][..], false),
+        ("whole", &["create index on part (id)", "truncate part"], true),
+    ] {
+        copier.send(&message(b'Q', &text(&format!("copy {target} from stdin"))));
+        assert_eq!(copier.answer().map(|answer| answer.tag), Some(b'G'));
+        for change in changes {
+            let answers = changer.query(change);
+            if waits { assert_eq!(state(&answers), "55P03", "{change}") } else { done(&answers) }
+        }
+        copier.send(&[message(b'd', b"1\n"), message(b'c', b"")].concat());
+        done(&copier.until_ready());
+        assert_eq!(ask(&mut changer, &format!("select count(*) from {target}")), "1");
+    }
+}

@@ -85,7 +85,12 @@ impl Changes<'_> {
     /// # Errors
     /// One that [`is_outdated`], if the statement has to be undone and run again.
     pub async fn finish(mut self) -> SqlResult<()> {
-        let differences = self.base.catalog.differences(&self.draft.catalog);
+        let mut differences = self.base.catalog.differences(&self.draft.catalog);
+        // What is stored again unchanged would undo another transaction's change just as well.
+        differences.extend(self.touched.iter().filter_map(|&oid| {
+            let (old, new) = (self.base.catalog.get(oid)?, self.draft.catalog.get(oid)?);
+            old.is_same(new).then_some(Difference { oid, old: Some(old), new: Some(new) })
+        }));
         let footprint = Footprint::of(&differences, &self.draft.catalog)?;
         let drops_role = |one: &Difference<'_>| matches!((one.old, one.new), (Some(Descriptor::Role(_)), None));
         let drops_role = differences.iter().any(drops_role);

@@ -270,6 +270,7 @@ impl Session {
         if copy.file.is_some() {
             may_use_file(&plan.snapshot.catalog, &eval.user, false)?;
         }
+        self.state.pin_written_tables(plan).await?;
         let refused = if copy.options.freeze { self.state.check_new_storage(&copy.insert.table).err() } else { None };
         let insert = InsertPlan::new(&copy.insert, &plan.snapshot.catalog, eval)?.of_rows(copy.condition.clone());
         let insert = Arc::new(insert);

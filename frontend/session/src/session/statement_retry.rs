@@ -5,12 +5,15 @@
 
 use std::sync::Arc;
 
-use access::{partitions::with_children, rows::ForeignKey};
-use catalog::{Catalog, Descriptor, TableDescriptor};
+use access::{
+    partitions::with_children,
+    rows::{ForeignKey, wire_span},
+};
+use catalog::{Catalog, Descriptor, TableDescriptor, key};
 use catalog_store::{Snapshot, changed_concurrently};
 use dml::DeferralMark;
-use plan::Statement;
-use proto::{SqlError, SqlResult, SqlState};
+use plan::{ConflictAction, Insert, Statement};
+use proto::{SqlError, SqlResult, SqlState, kv::WaitPolicy};
 
 use super::{Block, Session, SessionState, prepared::Plan, transaction::HostMark, triggers::WaitingMark};
 
@@ -62,25 +65,32 @@ impl SessionState {
             let version = |snapshot: &Snapshot| snapshot.catalog.table(table.oid).map(|table| table.version);
             version(&now) != version(now.committed()) && version(plan.snapshot.committed()) == version(now.committed())
         };
-        let check_others = |tables: &[Arc<TableDescriptor>], then: &Catalog, now: &Catalog| {
-            check_same(tables.iter().filter(|table| !is_own(table)), then, now)
+        let (then, now) = (&plan.snapshot.catalog, &now.catalog);
+        let Some(related) = RelatedTables::of(statement, then)? else { return Ok(()) };
+        let has_changed = |known: &Arc<TableDescriptor>, is_same: fn(&TableDescriptor, &TableDescriptor) -> bool| {
+            !is_own(known)
+                && match now.get(known.oid) {
+                    Some(Descriptor::Table(now)) => !is_same(known, now),
+                    // Rows are written through views, too.
+                    other => other.is_none() || other != then.get(known.oid),
+                }
         };
-        let written = match statement {
-            Statement::Insert(insert) => &insert.table,
-            Statement::Update(update) => &update.target.table,
-            Statement::Delete(delete) => &delete.target.table,
-            Statement::Merge(merge) => &merge.target.table,
-            Statement::CopyFrom(copy) => &copy.insert.table,
-            Statement::Query(query) if !query.locks.is_empty() => {
-                return check_others(&binder::tables_of(query), &plan.snapshot.catalog, &now.catalog);
-            }
-            _ => return Ok(()),
-        };
-        let then = &plan.snapshot.catalog;
-        let related = related_tables(written, then)?;
-        check_others(&related, then, &now.catalog)?;
-        // A foreign key to a partitioned table reaches its partitions without changing their descriptors.
-        if related_tables(written, &now.catalog)?.len() == related.len() { Ok(()) } else { Err(stale()) }
+        let is_stale = related.written.iter().any(|table| has_changed(table, |old, new| old.version == new.version))
+            || related.referenced.iter().any(|table| has_changed(table, keeps_lookups))
+            // A foreign key to a partitioned table reaches its partitions without changing their descriptors.
+            || RelatedTables::of(statement, now)?.is_some_and(|later| later.count() != related.count());
+        if is_stale { Err(stale()) } else { Ok(()) }
+    }
+
+    /// Keeps the tables of a COPY as they are before it takes any data, since it cannot run again afterwards.
+    pub(super) async fn pin_written_tables(&mut self, plan: &Plan) -> SqlResult<()> {
+        let timeout_ms = self.host.settings.lock().effective().lock_timeout_ms;
+        let related = RelatedTables::of(&plan.statement, &plan.snapshot.catalog)?;
+        for table in related.into_iter().flat_map(|related| related.written) {
+            let span = wire_span(key::own_span(table.storage_id));
+            self.transaction().kv.share_table(span, WaitPolicy::Block, timeout_ms).await?;
+        }
+        self.check_tables(plan).await
     }
 
     /// Notes where the block stands, if this statement may have to run again.
@@ -107,46 +117,69 @@ impl SessionState {
     }
 }
 
-/// Fails if one of the tables has changed between two catalogs.
-fn check_same<'t>(
-    mut tables: impl Iterator<Item = &'t Arc<TableDescriptor>>,
-    then: &Catalog,
-    now: &Catalog,
-) -> SqlResult<()> {
-    let is_same = |known: &Arc<TableDescriptor>| match now.get(known.oid) {
-        Some(Descriptor::Table(now)) => now.version == known.version,
-        // Rows are written through views, too.
-        other => other.is_some() && other == then.get(known.oid),
-    };
-    if tables.all(is_same) { Ok(()) } else { Err(stale()) }
-}
-
 fn may_lock_rows(plan: &Plan) -> bool {
     match &plan.statement {
         Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) | Statement::Merge(_) => true,
         Statement::WithChanges(_) | Statement::Rewritten(_) | Statement::Execute { .. } => true,
-        Statement::Call(_) | Statement::Do { .. } => true,
+        Statement::Call(_) | Statement::Do { .. } | Statement::CopyFrom(_) => true,
         Statement::Query(query) => !query.locks.is_empty() || plan.snapshot.catalog.has_routines(),
         _ => false,
     }
 }
 
-/// A written table, those that its foreign keys reach when it changes, and the parents of all of these.
-fn related_tables(written: &Arc<TableDescriptor>, catalog: &Catalog) -> SqlResult<Vec<Arc<TableDescriptor>>> {
-    let mut reached = with_children(&[Arc::clone(written)], catalog);
-    let mut parents = Vec::new();
-    let mut next = 0;
-    while let Some(table) = reached.get(next).cloned() {
-        next += 1;
-        parents.extend(ForeignKey::outgoing(&table, catalog)?.into_iter().map(|key| key.parent));
-        for child in ForeignKey::incoming(&table, catalog)?.into_iter().map(|key| key.child) {
-            if reached.iter().all(|known| known.oid != child.oid) {
-                reached.push(child);
+/// The tables whose descriptors a statement's writes and locks go by.
+struct RelatedTables {
+    /// Its target, and those that foreign keys reach when that changes.
+    written: Vec<Arc<TableDescriptor>>,
+    /// Those in which it only looks keys up.
+    referenced: Vec<Arc<TableDescriptor>>,
+}
+
+impl RelatedTables {
+    /// `None` for a statement that locks no rows.
+    fn of(statement: &Statement, catalog: &Catalog) -> SqlResult<Option<Self>> {
+        let only_adds = |insert: &Insert| !matches!(insert.on_conflict, Some((_, ConflictAction::Update { .. })));
+        let (target, only_adds) = match statement {
+            Statement::Insert(insert) => (&insert.table, only_adds(insert)),
+            Statement::CopyFrom(copy) => (&copy.insert.table, true),
+            Statement::Update(update) => (&update.target.table, false),
+            Statement::Delete(delete) => (&delete.target.table, false),
+            Statement::Merge(merge) => (&merge.target.table, false),
+            Statement::Query(query) if !query.locks.is_empty() => {
+                return Ok(Some(Self { written: binder::tables_of(query), referenced: Vec::new() }));
+            }
+            _ => return Ok(None),
+        };
+        let (mut written, mut referenced) = (vec![Arc::clone(target)], Vec::new());
+        if !only_adds || target.family.is_partitioned() {
+            written = with_children(&written, catalog);
+        }
+        let mut next = 0;
+        while let Some(table) = written.get(next).cloned() {
+            next += 1;
+            referenced.extend(ForeignKey::outgoing(&table, catalog)?.into_iter().map(|key| key.parent));
+            if only_adds {
+                continue;
+            }
+            for child in ForeignKey::incoming(&table, catalog)?.into_iter().map(|key| key.child) {
+                if written.iter().all(|known| known.oid != child.oid) {
+                    written.push(child);
+                }
             }
         }
+        Ok(Some(Self { written, referenced }))
     }
-    reached.extend(parents);
-    Ok(reached)
+
+    fn count(&self) -> usize {
+        self.written.len() + self.referenced.len()
+    }
+}
+
+/// Whether a key is found in a table as it was before a change.
+fn keeps_lookups(old: &TableDescriptor, new: &TableDescriptor) -> bool {
+    (old.storage_id, &old.sharding, &old.columns) == (new.storage_id, &new.sharding, &new.columns)
+        && old.indexes.iter().all(|index| new.indexes.contains(index))
+        && (!old.family.is_partitioned() || old.version == new.version)
 }
 
 const STALE: &str = "a table was changed while the statement waited for it";
