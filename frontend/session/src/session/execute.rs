@@ -260,7 +260,7 @@ impl Session {
     }
 
     /// The rows of a row plan; `None` if it has given up.
-    async fn interpret(
+    pub(super) async fn interpret(
         &mut self,
         row_plan: &RowPlan,
         eval: &EvalContext,

@@ -14,7 +14,11 @@ use plan::{Delete, Expr, Field, Insert, InsertSource, JoinKind, QualifiedName, Q
 use proto::{SqlError, SqlResult, kv::LockMode};
 use types::Datum;
 
-use super::{Session, prepared::Plan, recheck::key_in};
+use super::{
+    Session,
+    prepared::Plan,
+    recheck::{Locker, key_in},
+};
 
 impl Session {
     /// INSERT … SELECT, or VALUES with subqueries.
@@ -168,8 +172,8 @@ impl Session {
         omitted: Option<&Omitted>,
         params: &[Datum],
     ) -> SqlResult<Vec<JoinedRow>> {
-        let mut running =
-            self.start_locking((query, None), vec![(vec![reference], LockRequest::waiting(mode))], params).await?;
+        let lock = (vec![reference], LockRequest::waiting(mode));
+        let mut running = self.start_locking((query, None), (Locker::Change, vec![lock]), params).await?;
         // By their keys at the snapshot.
         let mut taken: AHashSet<Bytes> = AHashSet::new();
         let mut rows = Vec::new();

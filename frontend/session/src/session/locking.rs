@@ -8,13 +8,19 @@
 use access::eval;
 use functions::EvalContext;
 use plan::{Expr, Query, Relation};
-use proto::{SqlError, SqlResult, SqlState};
+use proto::{SqlError, SqlResult, SqlState, kv::WaitPolicy};
 use types::Datum;
 
-use super::Session;
+use super::{
+    Session,
+    recheck::{Locker, TableLock},
+};
 
 /// Rows locked with one request when no LIMIT says that fewer will do.
 const LOCK_ROWS: usize = 256;
+
+/// Rows that SKIP LOCKED expects other workers to have. It reads so many more than it needs at once.
+const SKIPPED_ROWS: usize = 11;
 
 /// LIMIT and OFFSET of a query.
 #[derive(Clone, Copy)]
@@ -73,11 +79,11 @@ impl Session {
             }
         }
         let window = take_window(&mut stripped.body, &context)?.narrowed(Window { limit: taken, offset: 0 });
-        let locks = query.locks.iter().map(|lock| (lock.references.clone(), lock.into())).collect();
+        let locks: Vec<TableLock> = query.locks.iter().map(|lock| (lock.references.clone(), lock.into())).collect();
         let wanted = window.limit.saturating_add(window.offset);
-        let first_rows = (wanted < usize::MAX).then_some(wanted);
-        let mut running = self.start_locking((&stripped, first_rows), locks, params).await?;
-        running.names_deletions = false;
+        let skips = locks.iter().any(|(_, lock)| lock.wait == WaitPolicy::Skip);
+        let first_rows = (wanted < usize::MAX).then(|| wanted.saturating_add(if skips { SKIPPED_ROWS } else { 0 }));
+        let mut running = self.start_locking((&stripped, first_rows), (Locker::Select, locks), params).await?;
         let mut rows = Vec::new();
         while rows.len() < wanted
             && let Some(found) = self.next_found(&mut running, (wanted - rows.len()).min(LOCK_ROWS)).await?
@@ -85,7 +91,7 @@ impl Session {
             rows.extend(self.lock_found(&mut running, found).await?.into_iter().flatten());
         }
         rows.drain(..window.offset.min(rows.len()));
-        Ok((rows, running.references))
+        Ok((rows, running.references().to_vec()))
     }
 }
 

@@ -8,7 +8,11 @@ use plan::{Merge, MergeAction};
 use proto::{SqlError, SqlResult, kv::LockMode};
 use types::Datum;
 
-use super::{Session, prepared::Plan, recheck::key_in};
+use super::{
+    Session,
+    prepared::Plan,
+    recheck::{Locker, key_in},
+};
 
 impl Session {
     pub(super) async fn merge(
@@ -37,7 +41,7 @@ impl Session {
         let deletes = merge.actions.iter().any(|action| matches!(action, MergeAction::Delete));
         let mode = if deletes { LockMode::Update } else { LockMode::NoKeyUpdate };
         let lock = (vec![merge.target.reference], LockRequest::waiting(mode));
-        let mut running = self.start_locking((&merge.rows, None), vec![lock], params).await?;
+        let mut running = self.start_locking((&merge.rows, None), (Locker::Merge, vec![lock]), params).await?;
         let mut rows = Vec::new();
         while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {
             for row in self.lock_found(&mut running, found).await?.into_iter().flatten() {

@@ -5,6 +5,7 @@ mod advisory;
 mod alter_system;
 mod as_of;
 mod background;
+mod candidates;
 mod client_encoding;
 mod concurrently;
 mod conditions;

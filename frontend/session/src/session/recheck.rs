@@ -17,9 +17,10 @@ use catalog::{
 use dml::{LockRequest, concurrent_change};
 use plan::{Query, TableScan};
 use proto::{SqlError, SqlResult, SqlState};
+use query::interpreter::RowPlan;
 use types::{Datum, Oid};
 
-use super::{Session, SessionState, routines::Served};
+use super::{Session, SessionState, candidates::Candidates};
 
 /// A result row: the query's columns, then a key (bytea or NULL) for each of [`LockingQuery::references`].
 pub(super) type KeyedRow = Vec<Datum>;
@@ -38,26 +39,46 @@ pub(super) struct LockingQuery<'q> {
     recheck: Option<Recheck<'q>>,
     /// The locked tables, ascending by reference.
     locked: Vec<usize>,
-    /// The same in the order of their keys in a row.
-    pub(super) references: Vec<usize>,
-    /// Whether 40001 says that a row was deleted. As in PostgreSQL, that of a SELECT speaks of an update all the same.
-    pub(super) names_deletions: bool,
-    served: Served,
-    /// Of the rows as they are found: the query's columns, row marks, keys.
-    types: Vec<Oid>,
-    found: std::vec::IntoIter<Vec<Datum>>,
+    locker: Locker,
+    /// The rows as they are found: the query's columns, row marks, keys.
+    candidates: Candidates<'q>,
+}
+
+impl LockingQuery<'_> {
+    /// The locked tables in the order of their keys in a row.
+    pub(super) fn references(&self) -> &[usize] {
+        self.candidates.references()
+    }
+}
+
+/// The kind of statement that locks, which decides what becomes of a row that was deleted meanwhile.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Locker {
+    /// As in PostgreSQL, its 40001 speaks of an update all the same.
+    Select,
+    /// UPDATE or DELETE.
+    Change,
+    /// Its source row stays, and matches nothing any more.
+    Merge,
 }
 
 /// A row that was found, and what locking has made of each of its keys.
 struct Candidate {
     row: Vec<Datum>,
     latest: Vec<Option<Latest>>,
+    is_deleted: bool,
 }
 
 impl Candidate {
-    /// SKIP LOCKED leaves it out.
+    /// Spares it a recheck that could not find it.
+    fn skip_if_deleted(&mut self) {
+        let mut versions = self.latest.iter().flatten();
+        self.is_deleted = versions.any(|(_, found)| found.newer_than_snapshot && found.value.is_none());
+    }
+
+    /// It is gone, or SKIP LOCKED leaves it out.
     fn is_skipped(&self) -> bool {
-        self.latest.iter().flatten().any(|(_, found)| !found.locked)
+        self.is_deleted || self.latest.iter().flatten().any(|(_, found)| !found.locked)
     }
 
     fn is_stale(&self) -> bool {
@@ -97,7 +118,7 @@ impl Session {
     pub(super) async fn start_locking<'q>(
         &mut self,
         (query, first_rows): (&'q Query, Option<usize>),
-        locks: Vec<TableLock>,
+        (locker, locks): (Locker, Vec<TableLock>),
         params: &'q [Datum],
     ) -> SqlResult<LockingQuery<'q>> {
         let mut locked: Vec<usize> = locks.iter().flat_map(|(references, _)| references).copied().collect();
@@ -106,23 +127,8 @@ impl Session {
         let rechecks = self.state.transaction().kv.isolation() == kv::Isolation::ReadCommitted;
         let (marked, recheck) = rechecks.then(|| Recheck::plan(query, &locked)).flatten().unzip();
         let marked = marked.as_ref().unwrap_or(query);
-        let mut served = self.start_lazily((marked, first_rows), params, &locked).await?;
-        let references = std::mem::take(&mut served.keys);
-        let columns = marked.fields.iter().map(|field| field.sql_type.oid);
-        let types = columns.chain(references.iter().map(|_| Oid::BYTEA)).collect();
-        let found = Vec::new().into_iter();
-        Ok(LockingQuery {
-            query,
-            params,
-            locks,
-            recheck,
-            locked,
-            references,
-            names_deletions: true,
-            served,
-            types,
-            found,
-        })
+        let candidates = Candidates::start(self, (marked, first_rows), params, &locked).await?;
+        Ok(LockingQuery { query, params, locks, recheck, locked, locker, candidates })
     }
 
     /// At most so many of the next rows, not locked yet, with their keys last; `None` at the end.
@@ -132,11 +138,7 @@ impl Session {
         count: usize,
     ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
         yield_point().await?;
-        while running.found.as_slice().is_empty() {
-            let Some(batch) = self.next_served(&mut running.served).await? else { return Ok(None) };
-            running.found = fragment::batch_rows(&running.types, &batch)?.into_iter();
-        }
-        Ok(Some(running.found.by_ref().take(count).collect()))
+        running.candidates.next(self, count).await
     }
 
     /// Locks rows that were found. Answers each as it is now, or `None` if it was skipped or qualifies no more.
@@ -154,11 +156,14 @@ impl Session {
         running: &mut LockingQuery<'_>,
         rows: Vec<Vec<Datum>>,
     ) -> SqlResult<LockedVersions> {
-        let (width, keys) = (running.query.fields.len(), running.references.len());
+        let (width, keys) = (running.query.fields.len(), running.references().len());
         let mut rows: Vec<Candidate> =
-            rows.into_iter().map(|row| Candidate { row, latest: vec![None; keys] }).collect();
+            rows.into_iter().map(|row| Candidate { row, latest: vec![None; keys], is_deleted: false }).collect();
         for lock in &running.locks {
-            self.state.lock_candidates(&mut rows, (&running.references, running.names_deletions), lock).await?;
+            self.state.lock_candidates(&mut rows, (running.references(), running.locker), lock).await?;
+        }
+        if running.locker != Locker::Merge {
+            rows.iter_mut().for_each(Candidate::skip_if_deleted);
         }
         let mut answers = vec![None; rows.len()];
         if rows.iter().any(Candidate::is_stale) {
@@ -187,20 +192,32 @@ impl Session {
             return Err(SqlError::new(SqlState::SerializationFailure, message));
         };
         for query in recheck.queries(&stale) {
-            let query = query?;
-            let types: Vec<Oid> = query.fields.iter().map(|field| field.sql_type.oid).collect();
-            let mut served = self.start_query(&query, running.params, &[]).await?;
-            while let Some(batch) = self.next_served(&mut served).await? {
-                for mut row in fragment::batch_rows(&types, &batch)? {
-                    let Some(Datum::Int4(number)) = row.pop() else {
-                        return Err(SqlError::internal("a rechecked row without its number"));
-                    };
-                    answers[number as usize] = Some(rows[number as usize].with_latest_keys(row));
-                }
+            for mut row in self.rechecked_rows(&query?, running.params).await? {
+                let Some(Datum::Int4(number)) = row.pop() else {
+                    return Err(SqlError::internal("a rechecked row without its number"));
+                };
+                answers[number as usize] = Some(rows[number as usize].with_latest_keys(row));
             }
             yield_point().await?;
         }
         Ok(())
+    }
+
+    /// Runs the query of a recheck, which has no more rows than were locked at once.
+    async fn rechecked_rows(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Vec<Vec<Datum>>> {
+        let context = self.run_context().await?;
+        let extent = |schema: &str, name: &str| context.virtuals.extent(schema, name);
+        if let Some(plan) = RowPlan::of_given_rows(query, &extent)
+            && let Some(rows) = self.interpret(&plan, &context.eval, params).await?
+        {
+            return Ok(rows);
+        }
+        let types: Vec<Oid> = query.fields.iter().map(|field| field.sql_type.oid).collect();
+        let (mut served, mut rows) = (self.start_query(query, params, &[]).await?, Vec::new());
+        while let Some(batch) = self.next_served(&mut served).await? {
+            rows.extend(fragment::batch_rows(&types, &batch)?);
+        }
+        Ok(rows)
     }
 }
 
@@ -208,7 +225,7 @@ impl SessionState {
     async fn lock_candidates(
         &mut self,
         rows: &mut [Candidate],
-        (references, names_deletions): (&[usize], bool),
+        (references, locker): (&[usize], Locker),
         (wanted, LockRequest { mode, wait }): &TableLock,
     ) -> SqlResult<()> {
         let (mut keys, mut owners) = (Vec::new(), Vec::new());
@@ -223,7 +240,7 @@ impl SessionState {
         let (txn, lock) = (&mut self.transaction().kv, kv::RowLock { mode: *mode, wait: *wait, timeout_ms });
         for ((at, place), (key, found)) in owners.into_iter().zip(lock_latest(txn, &keys, lock).await?) {
             if found.newer_than_snapshot && txn.isolation() != kv::Isolation::ReadCommitted {
-                return Err(concurrent_change(names_deletions && found.value.is_none()));
+                return Err(concurrent_change(locker != Locker::Select && found.value.is_none()));
             }
             rows[at].latest[place] = Some((key, found));
         }
@@ -242,7 +259,7 @@ impl SessionState {
         let scans = binder::scans_of(running.query);
         for reference in &running.locked {
             let scan = scans.iter().find(|scan| scan.reference == *reference);
-            let place = running.references.iter().position(|known| known == reference);
+            let place = running.references().iter().position(|known| known == reference);
             let (scan, place) = scan.zip(place).ok_or_else(|| SqlError::internal("a locked table is not read"))?;
             let keys: Vec<Bytes> = stale.iter().filter_map(|(_, row)| row.key(place)).collect();
             let txn = &mut self.transaction().kv;

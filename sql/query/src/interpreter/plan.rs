@@ -21,7 +21,7 @@ use super::{
     budget::{Budget, Spent, Stop},
     compile::{Compiler, Goal},
     explain,
-    frames::Frame,
+    frames::{Frame, Rows},
     operator::Operator,
     profile::Profile,
     run::Run,
@@ -62,9 +62,31 @@ pub struct Sources<'s> {
     pub frozen: Option<&'s Frozen>,
 }
 
+/// What a plan is made for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Demand {
+    All,
+    First,
+    Given,
+}
+
 impl RowPlan {
     /// The query with the row keys of some of its tables as further columns, if indexes can lead to all rows that it reads.
     pub fn of(query: &Query, keys: &[usize], extent: Extents<'_>) -> Option<Self> {
+        Self::new(query, keys, extent, Demand::All)
+    }
+
+    /// The same for a reader that asks for the [first rows](Self::first_rows) only.
+    pub fn of_first_rows(query: &Query, keys: &[usize], extent: Extents<'_>) -> Option<Self> {
+        Self::new(query, keys, extent, Demand::First).filter(|plan| plan.tail.is_empty())
+    }
+
+    /// The same for a query over a few given rows, which need not read any table.
+    pub fn of_given_rows(query: &Query, extent: Extents<'_>) -> Option<Self> {
+        Self::new(query, &[], extent, Demand::Given)
+    }
+
+    fn new(query: &Query, keys: &[usize], extent: Extents<'_>, demand: Demand) -> Option<Self> {
         if !query.locks.is_empty() {
             return None;
         }
@@ -75,15 +97,21 @@ impl RowPlan {
         let mut survey = Survey::default();
         survey.visit(&rel)?;
         let reads_catalog = survey.reads_catalog;
-        if (survey.scans.is_empty() && !reads_catalog) || survey.is_foreign(&mut rel) {
+        if (survey.scans.is_empty() && !reads_catalog && demand != Demand::Given) || survey.is_foreign(&mut rel) {
             return None;
         }
-        let root = Compiler::new(!survey.scans.is_empty()).query(rel, parameters, &Goal::default())?.operator;
+        let goal = Goal { is_limited: demand == Demand::First, ..Goal::default() };
+        let root = Compiler::new(!survey.scans.is_empty()).query(rel, parameters, &goal)?.operator;
         Some(Self { root, tail, parameters, reads_catalog, columns, keys, pause: AtomicU32::new(0) })
     }
 
     pub fn reads_catalog(&self) -> bool {
         self.reads_catalog
+    }
+
+    /// References of the tables whose row keys are the last columns.
+    pub fn keys(&self) -> &[usize] {
+        &self.keys
     }
 
     /// The query's rows at the statement's snapshot. `None` if it has given up; nothing has happened then.
@@ -93,7 +121,20 @@ impl RowPlan {
         sources: Sources<'_>,
         context: &eval::Context<'_>,
     ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
-        self.attempt(txn, sources, context, None).await
+        let found = self.attempt(txn, sources, context, None, None).await?;
+        found.map(|found| self.tail.run(found.rows, context)).transpose()
+    }
+
+    /// At least the `wanted` first rows, and whether they are all. `None` if it has given up.
+    pub async fn first_rows(
+        &self,
+        txn: &mut kv::Txn,
+        sources: Sources<'_>,
+        context: &eval::Context<'_>,
+        wanted: usize,
+    ) -> SqlResult<Option<(Vec<Vec<Datum>>, bool)>> {
+        let found = self.attempt(txn, sources, context, Some(wanted), None).await?;
+        Ok(found.map(|found| (found.rows, found.ended)))
     }
 
     /// Runs the query for EXPLAIN ANALYZE, after `planning` was spent on its plan. `None` if it has given up.
@@ -105,9 +146,8 @@ impl RowPlan {
         planning: Duration,
     ) -> SqlResult<Option<Explained>> {
         let (profile, began) = (Profile::default(), Instant::now());
-        if self.attempt(txn, sources, context, Some(&profile)).await?.is_none() {
-            return Ok(None);
-        }
+        let Some(found) = self.attempt(txn, sources, context, None, Some(&profile)).await? else { return Ok(None) };
+        self.tail.run(found.rows, context)?;
         let figures = Figure::of_run(*profile.sent.lock(), planning, began.elapsed());
         Ok(self.profiled_note(context, &profile).map(|note| Explained { note, figures }))
     }
@@ -117,8 +157,9 @@ impl RowPlan {
         txn: &mut kv::Txn,
         sources: Sources<'_>,
         context: &eval::Context<'_>,
+        wanted: Option<usize>,
         profile: Option<&Profile>,
-    ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
+    ) -> SqlResult<Option<Rows>> {
         let is_paused =
             self.pause.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
         let Some(params) = context.params.get(..self.parameters).filter(|_| !is_paused) else { return Ok(None) };
@@ -132,10 +173,10 @@ impl RowPlan {
             profile,
         };
         let frames = [Frame::new(params.to_vec())];
-        match run.rows(&self.root, &frames, None).await {
+        match run.rows(&self.root, &frames, wanted).await {
             Ok(mut found) => {
                 txn.note_reads(reader);
-                return found.pop().map(|found| self.tail.run(found.rows, context)).transpose();
+                return Ok(found.pop());
             }
             Err(Stop::Read(error)) => return Err(error),
             Err(Stop::TooMany) => self.pause.store(PAUSE, Ordering::Relaxed),

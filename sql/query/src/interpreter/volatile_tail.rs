@@ -55,6 +55,10 @@ impl VolatileTail {
         runs_here.then_some((tail, input))
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     fn exprs(&self) -> impl Iterator<Item = &Expr> {
         self.0.iter().flat_map(|stage| match stage {
             Stage::Filter(exprs, _) | Stage::Project(exprs) => exprs.iter().collect::<Vec<_>>(),
@@ -63,7 +67,7 @@ impl VolatileTail {
     }
 
     pub(super) fn run(&self, input: Vec<Vec<Datum>>, context: &eval::Context<'_>) -> SqlResult<Vec<Vec<Datum>>> {
-        if self.0.is_empty() {
+        if self.is_empty() {
             return Ok(input);
         }
         let mut windows = self.0.iter().map(|stage| stage.window(context)).collect::<SqlResult<Vec<_>>>()?;
