@@ -350,7 +350,7 @@ impl Txn {
     }
 
     /// Whether its reads are validated at the commit.
-    pub(crate) fn tracks_reads(&self) -> bool {
+    pub fn tracks_reads(&self) -> bool {
         self.options.isolation == Isolation::Serializable && !self.options.read_only
     }
 

@@ -121,6 +121,7 @@ sqlstates! {
     TriggeredDataChangeViolation = "27000",
     ExternalRoutineInvocation = "39000",
     TriggerProtocolViolated = "39P01",
+    EventTriggerProtocolViolated = "39P03",
     SavepointException = "3B000",
     InvalidSavepointSpecification = "3B001",
     InvalidCursorName = "34000",

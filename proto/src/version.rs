@@ -37,7 +37,8 @@ impl ClusterVersion {
     /// Locks on objects, in place of one lock on the catalog for a whole transaction, and the request for a node's lock waits.
     pub const OBJECT_LOCKS: Self = Self(2);
 
-    /// Descriptors with disabled foreign keys or a database's locale. A node of the first release would drop them when it writes one.
+    /// Descriptors with disabled foreign keys, event triggers or a database's locale. A node of the first release would drop them
+    /// when it writes one.
     pub const DESCRIPTOR_OPTIONS: Self = Self(2);
 
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.

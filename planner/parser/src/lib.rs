@@ -38,12 +38,12 @@ use sqlparser::{
     tokenizer::{Token, TokenWithSpan},
 };
 pub use utility::{
-    AggregateOptions, AlterTableAction, Command, Copied, Copy, CopySource, CreateAggregate, CreateRoutine,
-    CreateTrigger, CursorOptions, InsertClauses, LikeTable, Maintained, OperatorClassCommand, OperatorCommand,
-    RawArgument, RawAttributeChange, RawBody, RawBound, RawCastMethod, RawCollation, RawComment, RawCopyOptions,
-    RawDrop, RawExclusion, RawIdentityChange, RawIndex, RawIndexKey, RawMember, RawMembers, RawMissing, RawObject,
-    RawOperator, RawOperatorClass, RawOperatorObject, RawOperatorPlace, RawPartitionBy, RawPartitionKey, RawParts,
-    RawRangeValue, RawResult, RawRoutineChange, RawRoutineOptions, RawRule, RawSequenceOptions, RawSignature,
+    AggregateOptions, AlterTableAction, Command, Copied, Copy, CopySource, CreateAggregate, CreateEventTrigger,
+    CreateRoutine, CreateTrigger, CursorOptions, InsertClauses, LikeTable, Maintained, OperatorClassCommand,
+    OperatorCommand, RawArgument, RawAttributeChange, RawBody, RawBound, RawCastMethod, RawCollation, RawComment,
+    RawCopyOptions, RawDrop, RawExclusion, RawIdentityChange, RawIndex, RawIndexKey, RawMember, RawMembers, RawMissing,
+    RawObject, RawOperator, RawOperatorClass, RawOperatorObject, RawOperatorPlace, RawPartitionBy, RawPartitionKey,
+    RawParts, RawRangeValue, RawResult, RawRoutineChange, RawRoutineOptions, RawRule, RawSequenceOptions, RawSignature,
     RawStatistics, RawType, RawTypeChange, RawValue, RawView, RawViewChange, RawViewKind, RelationName, TableClauses,
     TypeCommand, check_given_once,
 };

@@ -182,6 +182,10 @@ pub enum Ddl {
     AlterTrigger(AlterTrigger),
     /// ALTER TABLE … ENABLE / DISABLE TRIGGER.
     EnableTriggers(EnableTriggers),
+    /// CREATE, ALTER and COMMENT ON EVENT TRIGGER.
+    EventTrigger { name: String, change: Box<crate::EventTriggerChange> },
+    /// DROP EVENT TRIGGER.
+    DropEventTriggers { names: Vec<String>, if_exists: bool },
 }
 
 /// Options of CREATE and ALTER DATABASE; `None` keeps the default or present value.

@@ -8,6 +8,7 @@ mod cursor;
 mod ddl;
 mod dml;
 pub mod eval;
+mod event_trigger;
 mod expr;
 mod extension;
 mod grant;
@@ -31,6 +32,7 @@ pub use cursor::{DeclareCursor, FetchDirection};
 pub use ddl::*;
 pub use dml::{ConflictAction, ConflictTarget, Delete, Insert, InsertSource, Returning, RowCheck, Update, ViewCheck};
 pub use eval::eval;
+pub use event_trigger::EventTriggerChange;
 pub use expr::{
     AggregateCall, Expr, FrameBound, FrameExclusion, FrameUnit, SubqueryKind, WindowCall, WindowFrame, WindowFunction,
 };

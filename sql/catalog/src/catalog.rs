@@ -8,10 +8,10 @@ use std::sync::Arc;
 use types::{OBJECT_OIDS_END, Oid};
 
 use crate::{
-    CollationDescriptor, CommentDescriptor, DatabaseDescriptor, ExtensionDescriptor, IndexDescriptor, IndexMethod,
-    OperatorClassDescriptor, RoleDescriptor, RoutineDescriptor, SchemaDescriptor, SequenceDescriptor,
-    StatisticsDescriptor, TableDescriptor, TypeDescriptor, TypeKind, ViewDescriptor, rights::predefined_roles,
-    shared_map::SharedMap,
+    CollationDescriptor, CommentDescriptor, DatabaseDescriptor, EventTriggerDescriptor, ExtensionDescriptor,
+    IndexDescriptor, IndexMethod, OperatorClassDescriptor, RoleDescriptor, RoutineDescriptor, SchemaDescriptor,
+    SequenceDescriptor, StatisticsDescriptor, TableDescriptor, TypeDescriptor, TypeKind, ViewDescriptor,
+    rights::predefined_roles, shared_map::SharedMap,
 };
 
 /// Any descriptor.
@@ -106,6 +106,8 @@ pub struct Catalog {
     schemas: SharedMap<String, Oid>,
     /// Schemas with operators, casts, collations, extensions or text search: few, and looked at for every operator of a statement.
     extended: SharedMap<Oid, ()>,
+    /// Functions that event triggers call.
+    event_functions: SharedMap<Oid, ()>,
     /// (schema, index name) to the table's OID.
     index_owners: SharedMap<(Oid, String), Oid>,
     /// Name to the OIDs of its routines, of all schemas.
@@ -231,6 +233,15 @@ impl Catalog {
     /// Whether there are any routines; without them nothing can call one, and no table has triggers.
     pub fn has_routines(&self) -> bool {
         !self.routines.is_empty()
+    }
+
+    /// The event triggers with their functions, in the order of their names.
+    pub fn event_triggers(&self) -> Vec<(&EventTriggerDescriptor, &Arc<RoutineDescriptor>)> {
+        let functions = self.event_functions.iter().filter_map(|(oid, ())| self.routine(*oid));
+        let mut found: Vec<_> =
+            functions.flat_map(|function| function.event_triggers.iter().map(move |one| (one, function))).collect();
+        found.sort_by_key(|(trigger, _)| &trigger.name);
+        found
     }
 
     /// OIDs of all comments on an object and its columns.
@@ -378,6 +389,9 @@ impl Catalog {
             Descriptor::Routine(routine) => {
                 let named = self.routines.get(&routine.name).cloned().unwrap_or_default();
                 self.routines.insert(routine.name.clone(), [named, vec![oid]].concat());
+                if !routine.event_triggers.is_empty() {
+                    self.event_functions.insert(oid, ());
+                }
             }
             Descriptor::Type(found) if object.relation_name().is_none() => {
                 self.types.insert((found.schema, found.name.clone()), oid);
@@ -421,6 +435,7 @@ impl Catalog {
                 }
             }
             Descriptor::Routine(routine) => {
+                self.event_functions.remove(&oid);
                 let mut named = self.routines.remove(&routine.name).unwrap_or_default();
                 named.retain(|known| *known != oid);
                 if !named.is_empty() {

@@ -9,8 +9,7 @@ use proto::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType};
 
 use crate::{
-    ArgumentMode, ColumnId, IndexColumn, Language, Parallel, RoutineArgument, RoutineDescriptor, RoutineKind,
-    TableDescriptor, ViewDescriptor, Volatility,
+    ColumnId, IndexColumn, TableDescriptor, ViewDescriptor,
     rights::{Acl, show_item},
 };
 
@@ -65,7 +64,7 @@ pub fn shown_acl(stored: &Datum, catalog: &crate::Catalog) -> SqlResult<Datum> {
 }
 
 /// Name, OID, arguments and result of each function on large objects.
-const FUNCTIONS: [(&str, u32, &[Oid], Oid); 20] = [
+pub(crate) const FUNCTIONS: [(&str, u32, &[Oid], Oid); 20] = [
     ("lo_close", 953, &[Oid::INT4], Oid::INT4),
     ("lo_creat", 957, &[Oid::INT4], Oid::OID),
     ("lo_create", 715, &[Oid::OID], Oid::OID),
@@ -87,45 +86,3 @@ const FUNCTIONS: [(&str, u32, &[Oid], Oid); 20] = [
     ("lo_import", 767, &[Oid::TEXT, Oid::OID], Oid::OID),
     ("lo_export", 765, &[Oid::OID, Oid::TEXT], Oid::INT4),
 ];
-
-static ROUTINES: LazyLock<Vec<Arc<RoutineDescriptor>>> =
-    LazyLock::new(|| FUNCTIONS.iter().map(|function| Arc::new(routine(*function))).collect());
-
-/// The functions of this name. They need the session's transaction, as routines of the catalog do, and are called as these.
-pub fn functions_named(name: &str) -> impl Iterator<Item = &Arc<RoutineDescriptor>> {
-    let found: &[Arc<RoutineDescriptor>] = if name.starts_with("lo") { &ROUTINES } else { &[] };
-    found.iter().filter(move |routine| routine.name == name)
-}
-
-fn routine((name, oid, arguments, result): (&str, u32, &[Oid], Oid)) -> RoutineDescriptor {
-    let argument = |oid: &Oid| RoutineArgument {
-        name: String::new(),
-        mode: ArgumentMode::In,
-        of: SqlType::new(*oid),
-        default: None,
-    };
-    RoutineDescriptor {
-        oid: Oid(oid),
-        schema: Oid(11),
-        name: name.to_owned(),
-        owner: Oid(10),
-        kind: RoutineKind::Function,
-        arguments: arguments.iter().map(argument).collect(),
-        result: SqlType::new(result),
-        returns_set: false,
-        language: Language::Internal,
-        body: String::new(),
-        volatility: Volatility::Volatile,
-        strict: true,
-        security_definer: false,
-        leakproof: false,
-        parallel: Parallel::Unsafe,
-        cost: 1.0,
-        rows: 0.0,
-        settings: Vec::new(),
-        comment: None,
-        depends_on: Vec::new(),
-        acl: None,
-        aggregate: None,
-    }
-}

@@ -8,6 +8,7 @@
 mod catalog;
 mod constraint_descriptor;
 mod descriptor;
+mod event_trigger;
 mod index_descriptor;
 pub mod key;
 pub mod large_object;
@@ -18,6 +19,7 @@ pub mod rights;
 mod routine;
 pub mod row;
 mod rule;
+pub mod session_functions;
 pub mod sharding_hint;
 mod shared_map;
 pub mod system_column;
@@ -36,6 +38,7 @@ pub use descriptor::{
     PolicyCommand, PolicyDescriptor, RelationAccess, RoleDescriptor, RowSecurity, SchemaDescriptor, SequenceDescriptor,
     Sharding, StatisticsDescriptor, TableDescriptor,
 };
+pub use event_trigger::{DdlEvent, EventTriggerDescriptor};
 pub use index_descriptor::{IndexColumn, IndexDescriptor, IndexExpression, IndexMethod, IndexState, attribute_names};
 pub use operator_descriptor::{
     CastDescriptor, CastMethod, CollationDescriptor, ExtensionDescriptor, OperatorClassDescriptor, OperatorDescriptor,

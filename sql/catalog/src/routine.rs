@@ -136,6 +136,9 @@ pub struct RoutineDescriptor {
     /// What an aggregate is made of.
     #[serde(default)]
     pub aggregate: Option<Box<AggregateParts>>,
+    /// The event triggers that call it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub event_triggers: Vec<crate::EventTriggerDescriptor>,
 }
 
 /// The functions behind an aggregate.
@@ -166,7 +169,7 @@ pub struct MovingParts {
 }
 
 impl RoutineDescriptor {
-    /// Whether the session itself carries it out: functions on large objects. Others in the same language are further names of
+    /// Whether the session itself carries it out (`session_functions`). Others in the same language are further names of
     /// built-in functions.
     pub fn is_of_session(&self) -> bool {
         self.language == Language::Internal && self.body.is_empty()
@@ -249,6 +252,16 @@ pub enum TriggerEnabled {
 }
 
 impl TriggerEnabled {
+    /// As the system catalog shows it.
+    pub fn code(self) -> char {
+        match self {
+            Self::Origin => 'O',
+            Self::Disabled => 'D',
+            Self::Replica => 'R',
+            Self::Always => 'A',
+        }
+    }
+
     /// Whether the trigger or rule fires in a session whose `session_replication_role` is replica, or is not.
     pub fn fires(self, is_replica: bool) -> bool {
         self == Self::Always || self == if is_replica { Self::Replica } else { Self::Origin }

@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use catalog::{Catalog, Descriptor, Difference, SchemaDescriptor, SharedMap, TableDescriptor};
+use catalog::{Catalog, Descriptor, Difference, EventTriggerDescriptor, SchemaDescriptor, SharedMap, TableDescriptor};
 use proto::{
     LockedObject, ObjectMode,
     ObjectMode::{AccessExclusive, AccessShare, ShareUpdateExclusive},
@@ -140,7 +140,9 @@ impl Builder<'_> {
                 multirange.into_iter().chain([&found.name]).map(|own| in_schema(found.schema, own)).collect()
             }
             Descriptor::Routine(routine) => {
-                [name(LockClass::RoutineName, routine.schema, routine.name.as_bytes())].into()
+                let triggers = routine.event_triggers.iter().map(|trigger| trigger.name.as_bytes());
+                let triggers = triggers.map(|own| name(LockClass::OtherName, EventTriggerDescriptor::CLASS, own));
+                triggers.chain([name(LockClass::RoutineName, routine.schema, routine.name.as_bytes())]).collect()
             }
             Descriptor::Statistics(found) => [name(LockClass::OtherName, found.schema, found.name.as_bytes())].into(),
             Descriptor::Comment(comment) => {

@@ -6,9 +6,9 @@
 use std::collections::{BTreeSet, HashMap};
 
 use catalog::{
-    ArgumentMode, CastMethod, CheckOption, ConstraintKind, Deferrable, Identity, IndexMethod, IndexState, Language,
-    Parallel, PolicyCommand, ReferentialAction, RoutineKind, Sharding, TriggerEnabled, TriggerEvent, TriggerTiming,
-    TypeKind, Volatility,
+    ArgumentMode, CastMethod, CheckOption, ConstraintKind, DdlEvent, Deferrable, Identity, IndexMethod, IndexState,
+    Language, Parallel, PolicyCommand, ReferentialAction, RoutineKind, Sharding, TriggerEnabled, TriggerEvent,
+    TriggerTiming, TypeKind, Volatility,
     partition::{PartitionBound, PartitionStrategy, RangeValue},
     rights::{DefaultScope, SystemObject},
     tuning::ReplicaIdentity,
@@ -27,7 +27,7 @@ fn registry() -> Registry {
     }
     // The tracer finds only the first variant of an enum inside of another type.
     trace!(
-        ArgumentMode CastMethod CheckOption Deferrable ReferentialAction ConstraintKind DefaultScope Identity IndexMethod
+        ArgumentMode CastMethod CheckOption DdlEvent Deferrable ReferentialAction ConstraintKind DefaultScope Identity IndexMethod
         IndexState Language Parallel RangeValue PartitionBound PartitionStrategy PolicyCommand ReplicaIdentity RoutineKind
         Sharding SystemObject Template TriggerEnabled TriggerEvent TriggerTiming TypeKind Volatility Stored CatalogChange
     );

@@ -25,6 +25,8 @@ fn finds_out_itself(ddl: &Ddl) -> bool {
             | Ddl::Extension(_)
             | Ddl::TextSearch(_)
             | Ddl::ObjectFile(_)
+            | Ddl::EventTrigger { .. }
+            | Ddl::DropEventTriggers { .. }
             | Ddl::Cluster { table: None, .. }
             | Ddl::DropRoutines { .. }
             | Ddl::AlterRoutine { .. }

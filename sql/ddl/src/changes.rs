@@ -58,6 +58,7 @@ pub struct Changes<'a> {
     pub(crate) prepared: Vec<(String, CatalogChange)>,
     /// The statement changes nothing that writers of its tables go by.
     pub(crate) allows_writers: bool,
+    pub(crate) drops: crate::event_report::DropReasons,
 }
 
 /// The catalog as a statement has changed it so far, with who runs the statement. Look-ups, dependencies and checks of
@@ -105,6 +106,7 @@ impl<'a> Changes<'a> {
             touched: BTreeSet::new(),
             prepared,
             allows_writers: false,
+            drops: Default::default(),
         })
     }
 

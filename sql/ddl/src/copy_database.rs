@@ -46,6 +46,7 @@ impl Changes<'_> {
         }
         let actor = Actor { database: target, ..self.draft.actor.clone() };
         let mut copy = Changes {
+            drops: Default::default(),
             allows_writers: false,
             env: self.env,
             store: self.store,

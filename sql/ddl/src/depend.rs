@@ -17,7 +17,7 @@ use super::Draft;
 use crate::Changes;
 
 /// Something that can be dropped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Target {
     Schema(Oid),
     Table(Oid),
@@ -31,6 +31,8 @@ pub enum Target {
     Routine(Oid),
     /// A trigger of a table or view.
     Trigger(Oid, Oid),
+    /// An event trigger of a function.
+    EventTrigger(Oid, Oid),
     /// A rule of a table or view.
     Rule(Oid, Oid),
     Statistics(Oid),
@@ -90,6 +92,8 @@ impl Changes<'_> {
                 }
             }
         }
+        self.drops.named.extend(roots);
+        self.drops.cascaded.extend(reported.iter().map(|(target, _)| *target));
         if reported.is_empty() {
             return Ok(all);
         }
@@ -117,6 +121,7 @@ impl Draft {
                 all.contains(&Target::Table(relation)) || all.contains(&Target::View(relation))
             }
             Target::Schema(_)
+            | Target::EventTrigger(..)
             | Target::Operator(..)
             | Target::Cast(..)
             | Target::OperatorClass(..)
@@ -192,7 +197,7 @@ impl Draft {
             Target::Index(table, index) => self.dependents_of_index(table, index),
             Target::Routine(oid) => self.dependents_of_routine(oid)?,
             Target::Default(..) | Target::Policy(..) | Target::Statistics(_) | Target::Cast(..) => Vec::new(),
-            Target::Trigger(..) | Target::Rule(..) | Target::DomainCheck(..) => Vec::new(),
+            Target::Trigger(..) | Target::EventTrigger(..) | Target::Rule(..) | Target::DomainCheck(..) => Vec::new(),
         })
     }
 
@@ -241,6 +246,8 @@ impl Draft {
         found.extend(self.operator_classes_with(|class| class.functions.iter().any(calls)));
         found.extend(self.operator_families_with(routine));
         found.extend(self.domains_calling(routine)?);
+        let event_triggers = self.catalog.routine(routine).into_iter().flat_map(|routine| &routine.event_triggers);
+        found.extend(event_triggers.map(|trigger| normal(Target::EventTrigger(routine, trigger.oid))));
         for object in self.catalog.objects() {
             let triggers = match object {
                 Descriptor::Table(table) => &table.triggers,

@@ -70,6 +70,7 @@ impl Draft {
             Target::Extension(schema, extension) => self.extension_shown(schema, extension),
             Target::SearchObject(_, oid) => self.search_object_shown(oid),
             Target::Trigger(relation, trigger) => self.trigger_shown(relation, trigger),
+            Target::EventTrigger(_, oid) => self.event_trigger_shown(oid),
             Target::Rule(relation, rule) => {
                 let rules = self.catalog.get(relation).map_or(&[][..], rules_of);
                 let name = rules.iter().find(|found| found.oid == rule).map_or("?", |found| found.name.as_str());
@@ -95,6 +96,11 @@ impl Draft {
                 format!("column {name} of composite type {}", self.shown_type(of))
             }
         }
+    }
+
+    fn event_trigger_shown(&self, oid: Oid) -> String {
+        let found = self.catalog.event_triggers().into_iter().find(|(trigger, _)| trigger.oid == oid);
+        format!("event trigger {}", names::quote(found.map_or("?", |(trigger, _)| &trigger.name)))
     }
 
     fn trigger_shown(&self, relation: Oid, trigger: Oid) -> String {

@@ -47,6 +47,7 @@ impl Changes<'_> {
                 Target::SearchObject(schema, oid) => self.drop_search_object(schema, oid)?,
                 Target::Rule(relation, rule) => self.drop_rule(relation, rule).await?,
                 Target::Trigger(relation, trigger) => self.drop_trigger(relation, trigger).await?,
+                Target::EventTrigger(function, trigger) => self.drop_event_trigger(function, trigger)?,
                 Target::Sequence(oid) => self.drop_sequence(oid),
                 Target::Default(table, column) => self.drop_default(table, column)?,
                 Target::Policy(table, policy) => self.drop_policy_of(table, policy)?,

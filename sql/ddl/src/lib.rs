@@ -24,6 +24,8 @@ mod describe;
 mod drop;
 mod env;
 mod errors;
+mod event_report;
+mod event_triggers;
 mod exclusions;
 mod extensions;
 mod foreign_keys;
@@ -41,6 +43,7 @@ mod lookup;
 mod materialized;
 mod memberships;
 pub(crate) mod names;
+mod object_identity;
 mod object_locks;
 pub mod online_index;
 mod operator_classes;
@@ -88,8 +91,11 @@ mod who;
 
 pub use changes::{Actor, Changes, Draft};
 pub use env::{Env, SessionSequences, Txn};
+pub use event_report::{DdlCommand, DroppedObject, EventReport};
+pub use event_triggers::fires_event_triggers;
 pub use index_changes::check_reindexed_alone;
 pub use lock_modes::check_not_in_use;
+pub use object_identity::ObjectIdentity;
 pub use object_locks::is_outdated;
 use plan::{Ddl, GrantTargets, OwnedObject, ReindexTarget};
 use proto::{SqlError, SqlResult};
@@ -110,8 +116,7 @@ impl Changes<'_> {
             }
             Ddl::DropSchema { names, if_exists, cascade } => self.drop_schemas(names, *if_exists, *cascade).await,
             Ddl::RenameSchema { name, new_name } => self.rename_schema(name, new_name),
-            Ddl::CreateTable(table) => self.create_table(table).await.map(drop),
-            Ddl::CreateTableAs { table, .. } => self.create_table(table).await.map(drop),
+            Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. } => self.create_table(table).await.map(drop),
             Ddl::Drop { kind, names, if_exists, cascade, .. } => {
                 self.drop_relations(*kind, names, *if_exists, *cascade).await
             }
@@ -164,6 +169,8 @@ impl Changes<'_> {
             Ddl::AlterRule(alter) => self.alter_rule(alter).await,
             Ddl::Operator(change) => self.change_operators(change).await,
             Ddl::CreateTrigger(create) => self.create_trigger(create).await,
+            Ddl::EventTrigger { name, change } => self.change_event_trigger(name, change).await,
+            Ddl::DropEventTriggers { names, if_exists } => self.drop_event_triggers(names, *if_exists),
             Ddl::AlterTrigger(alter) => self.alter_trigger(alter).await,
             Ddl::EnableTriggers(enable) => self.enable_triggers(enable).await,
             other => self.run_about_roles(other).await,

@@ -29,6 +29,7 @@ impl Changes<'_> {
         self.reassign_large_objects(&roles, new_owner.oid).await?;
         for role in roles {
             self.give_parts(role, new_owner.oid)?;
+            self.give_event_triggers(role, &new_owner)?;
             for found in role_uses(&self.draft.catalog, role) {
                 let RoleUse::Owner(oid) = found else { continue };
                 match self.draft.catalog.get(oid).cloned() {

@@ -63,6 +63,10 @@ pub(crate) fn role_uses(catalog: &Catalog, role: Oid) -> Vec<RoleUse> {
         if let Descriptor::Schema(schema) = object {
             found.extend(parts_of(schema, role).into_iter().map(|part| (oid, RoleUse::Part(part))));
         }
+        if let Descriptor::Routine(function) = object {
+            let owned = function.event_triggers.iter().filter(|trigger| trigger.owner == role);
+            found.extend(owned.map(|trigger| (trigger.oid, RoleUse::Part(Target::EventTrigger(oid, trigger.oid)))));
+        }
         for defaults in default_acls(catalog, object) {
             if defaults.role == role {
                 found.push((defaults.oid, RoleUse::DefaultsOwner(oid, defaults.oid)));

@@ -40,6 +40,7 @@ impl Changes<'_> {
                 (routine.oid, routine.owner) = (old.oid, old.owner);
                 routine.comment.clone_from(&old.comment);
                 routine.acl.clone_from(&old.acl);
+                routine.event_triggers.clone_from(&old.event_triggers);
             }
             Some(_) => {
                 let message = format!("function \"{}\" already exists with same argument types", routine.name);
@@ -333,7 +334,8 @@ fn declared(routine: &RoutineDescriptor) -> plpgsql::Declared {
         name: routine.name.clone(),
         variables: arguments.chain(of_trigger).chain(["found".to_owned()]).collect(),
         returns_set: routine.returns_set,
-        returns_void: routine.result.oid == Oid::VOID || routine.kind == RoutineKind::Procedure,
+        returns_void: matches!(routine.result.oid, Oid::VOID | Oid::EVENT_TRIGGER)
+            || routine.kind == RoutineKind::Procedure,
         has_outputs: routine.outputs().next().is_some(),
         is_procedure: routine.kind == RoutineKind::Procedure,
     }

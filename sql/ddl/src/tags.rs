@@ -1,8 +1,8 @@
 //! Command tags of DDL statements.
 
 use plan::{
-    Ddl, ExtensionChange, OperatorChange, OperatorKind, OwnedObject, RelationKind, RoutineChange, RoutineWord,
-    RuleChange, SearchChange, SearchKind, StatisticsChange, TriggerChange, TypeDefinition,
+    Ddl, EventTriggerChange, ExtensionChange, OperatorChange, OperatorKind, OwnedObject, RelationKind, RoutineChange,
+    RoutineWord, RuleChange, SearchChange, SearchKind, StatisticsChange, TriggerChange, TypeDefinition,
 };
 
 /// Command tag of a statement.
@@ -60,6 +60,12 @@ pub fn tag(ddl: &Ddl) -> &'static str {
         Ddl::AlterDatabase { .. } | Ddl::AlterDatabaseSetting { .. } => "ALTER DATABASE",
         Ddl::DropDatabase { .. } => "DROP DATABASE",
         Ddl::EnableTriggers(_) => "ALTER TABLE",
+        Ddl::EventTrigger { change, .. } => match **change {
+            EventTriggerChange::Create { .. } => "CREATE EVENT TRIGGER",
+            EventTriggerChange::Comment(_) => "COMMENT",
+            _ => "ALTER EVENT TRIGGER",
+        },
+        Ddl::DropEventTriggers { .. } => "DROP EVENT TRIGGER",
         other => role_tag(other).unwrap_or_else(|| routine_tag(other)),
     }
 }

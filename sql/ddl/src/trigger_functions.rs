@@ -60,6 +60,7 @@ fn trigger_function((oid, schema, name): (Oid, Oid, &str), owner: Oid, body: Str
         comment: None,
         depends_on: Vec::new(),
         aggregate: None,
+        event_triggers: Vec::new(),
         acl: None,
     }
 }

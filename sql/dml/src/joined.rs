@@ -58,6 +58,7 @@ impl Omitted {
 }
 
 /// The table that a statement changes.
+#[derive(Debug)]
 pub struct JoinedTarget {
     pub table: Arc<TablePlan>,
     /// The tables behind it.

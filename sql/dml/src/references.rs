@@ -304,15 +304,27 @@ impl Dml<'_> {
     /// 23503 if a row still refers to a parent that is gone, unless another row has taken its place.
     pub(crate) async fn check_no_children(&mut self, foreign: &ForeignKey, old: &[Datum]) -> SqlResult<()> {
         let Some(values) = foreign.child_values(old, self.eval) else { return Ok(()) };
-        let mut children = self.children(foreign, &values).await?;
-        let Some((_, child)) = children.pop() else { return Ok(()) };
-        if let Some(at) = foreign.at_parent_of(&child, self.catalog, self.eval)?
-            && let Some(entry) = at.parent_entry(&child, self.eval)?
-            && self.lock_parent(at, entry, &child).await?
-        {
-            return Ok(());
+        for _ in 0..ROUNDS_MAX {
+            let children = self.children(foreign, &values).await?;
+            let Some((_, child)) = children.last() else { return Ok(()) };
+            if let Some(at) = foreign.at_parent_of(child, self.catalog, self.eval)?
+                && let Some(entry) = at.parent_entry(child, self.eval)?
+                && self.lock_parent(at, entry, child).await?
+            {
+                return Ok(());
+            }
+            // Other transactions may be deleting them. Those that are gone may only have got another primary key.
+            let decoder = RowDecoder::all(&foreign.child)?;
+            for (key, _) in &children {
+                let locked = self.write_env().lock(std::slice::from_ref(key), LockMode::KeyShare).await?.swap_remove(0);
+                if let Some(value) = locked.value
+                    && refers(foreign, &self.decode_locked(&decoder, key, value).await?, &values)
+                {
+                    return Err(foreign.still_referenced(old, self.catalog, self.eval));
+                }
+            }
         }
-        Err(foreign.still_referenced(old, self.catalog, self.eval))
+        Err(keys_keep_changing())
     }
 
     /// Gives children's referencing columns other values. What they then refer to is looked for when the statement

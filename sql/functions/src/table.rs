@@ -10,7 +10,7 @@ use types::Oid;
 use crate::{
     Aggregate, Extensions, Function, ScalarFn, SetFunction, aggregate, array, bits, boolean, builtin, casts, compare,
     datetime, enums, extension, geometry, hashes, image, json, money, network, number, order, range, search, send, set,
-    system, template, text, transaction, xml,
+    system, template, text, transaction, uuids, xml,
 };
 
 /// Comparisons come six at a time.
@@ -96,6 +96,7 @@ static TABLES: &[&[Function]] = &[
     search::RANKS,
     system::SESSION,
     system::CONTROL,
+    uuids::FUNCTIONS,
     system::SIGNALS,
     system::LOCK_WAITS,
     system::INDEX_PROPERTIES,
@@ -159,6 +160,7 @@ static AGGREGATES: &[&[Aggregate]] = &[
     aggregate::SUM,
     aggregate::AVERAGE,
     aggregate::EXTREMES,
+    aggregate::ANY_VALUE,
     aggregate::LOGIC,
     aggregate::COLLECT,
     aggregate::JSON,
@@ -308,6 +310,12 @@ static AGGREGATES_BY_KEY: LazyLock<HashMap<String, &'static Aggregate>> = LazyLo
     let all = all_aggregates().chain(aggregate::ORDERED).chain(extension::aggregates());
     all.map(|aggregate| (aggregate.key(), aggregate)).collect()
 });
+
+/// Whether PostgreSQL has built-in functions of this name only after version 15. Applications made their own before, and these
+/// hide the built-in ones.
+pub fn is_newer(name: &str) -> bool {
+    matches!(name, "any_value" | "uuid_extract_timestamp" | "uuid_extract_version" | "uuidv4" | "uuidv7")
+}
 
 /// Functions of a name.
 pub(crate) fn functions_named(name: &str) -> &'static [&'static Function] {

@@ -238,6 +238,7 @@ fn of_server(name: &str, source: &Source<'_>, rows: &mut Rows) -> SqlResult<()> 
     match name {
         "pg_timezone_names" => zones::fill_names(source, rows),
         "pg_timezone_abbrevs" => zones::fill_abbreviations(source, rows),
+        "pg_event_trigger" => own_routines::event_triggers(source, rows),
         "pg_collation" => types::fill_collations(source, rows),
         "pg_namespace" => access::namespaces(source, rows),
         "pg_database" => access::databases(source, rows),

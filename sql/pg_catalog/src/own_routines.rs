@@ -2,7 +2,7 @@
 
 use catalog::{
     AggregateParts, ArgumentMode, Deferrable, Descriptor, Language, Parallel, RoutineDescriptor, RoutineKind,
-    TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming, Volatility,
+    TriggerDescriptor, TriggerEvent, TriggerTiming, Volatility,
 };
 use types::{Datum, Oid};
 
@@ -209,12 +209,7 @@ fn kind(trigger: &TriggerDescriptor) -> i16 {
 
 pub(crate) fn fill_triggers(source: &Source<'_>, rows: &mut Rows) {
     for Triggered { relation, trigger, .. } in triggers(source) {
-        let enabled = match trigger.enabled {
-            TriggerEnabled::Origin => 'O',
-            TriggerEnabled::Disabled => 'D',
-            TriggerEnabled::Replica => 'R',
-            TriggerEnabled::Always => 'A',
-        };
+        let enabled = trigger.enabled.code();
         let arguments: Vec<u8> =
             trigger.arguments.iter().flat_map(|argument| argument.bytes().chain(std::iter::once(0))).collect();
         let text = |value: &Option<String>| value.as_deref().map_or(Datum::Null, name);
@@ -255,5 +250,21 @@ pub(crate) fn fill_comments(source: &Source<'_>, rows: &mut Rows) {
                 ("description", Datum::text(comment.as_str())),
             ]);
         }
+    }
+}
+
+/// `pg_event_trigger`
+pub(crate) fn event_triggers(source: &Source<'_>, rows: &mut Rows) {
+    for (trigger, function) in source.catalog.event_triggers() {
+        let tags = trigger.tags.iter().map(|tag| Datum::text(tag.as_str()));
+        rows.add([
+            ("oid", oid(trigger.oid)),
+            ("evtname", name(&trigger.name)),
+            ("evtevent", name(trigger.event.name())),
+            ("evtowner", oid(trigger.owner)),
+            ("evtfoid", oid(function.oid)),
+            ("evtenabled", code(trigger.enabled.code())),
+            ("evttags", if trigger.tags.is_empty() { Datum::Null } else { crate::array(Oid::TEXT, 1, tags.collect()) }),
+        ]);
     }
 }

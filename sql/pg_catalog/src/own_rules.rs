@@ -1,6 +1,6 @@
 //! Rules besides those that make views: in `pg_rewrite` and `pg_rules`.
 
-use catalog::{Descriptor, RuleDescriptor, TriggerEnabled, TriggerEvent};
+use catalog::{Descriptor, RuleDescriptor, TriggerEvent};
 use types::{Datum, Oid};
 
 use crate::{Rows, Source, code, name, objects::schema_name, oid};
@@ -27,12 +27,7 @@ pub(crate) fn rewrites(source: &Source<'_>, rows: &mut Rows) {
             TriggerEvent::Insert => '3',
             TriggerEvent::Delete | TriggerEvent::Truncate => '4',
         };
-        let enabled = match rule.enabled {
-            TriggerEnabled::Origin => 'O',
-            TriggerEnabled::Always => 'A',
-            TriggerEnabled::Replica => 'R',
-            TriggerEnabled::Disabled => 'D',
-        };
+        let enabled = rule.enabled.code();
         rows.add([
             ("oid", oid(rule.oid)),
             ("rulename", name(&rule.name)),

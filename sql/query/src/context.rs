@@ -27,6 +27,7 @@ use proto::{SqlError, SqlResult, TxnId, kv as wire};
 use tokio::sync::{mpsc, oneshot};
 use types::Datum;
 
+use crate::interpreter::KeptRowPlan;
 use crate::{batch_size::BATCH_ROWS, compute_pool::Computing, planner::Rules, queue::Queue};
 
 /// Queries that run at once for each processor: some wait for disks and other nodes, and short ones get past long ones.
@@ -175,6 +176,7 @@ impl QueryEngine {
 }
 
 /// What a session gives for a statement.
+#[derive(Clone)]
 pub struct RunContext {
     /// The process's vectorized path.
     pub queries: Arc<QueryEngine>,
@@ -192,6 +194,8 @@ pub struct RunContext {
     pub one_by_one: bool,
     /// The row interpreter has not had its turn yet.
     pub interprets: bool,
+    /// Where the query's row plan stays for its next run.
+    pub kept_plan: Option<Arc<KeptRowPlan>>,
     /// The reader may stop after about so many rows, which an index's order may give without a sort.
     pub first_rows: Option<usize>,
     /// If it reads tables it waits for a place among the running queries. Those over the system catalog never do: by them
@@ -278,6 +282,10 @@ impl View {
         Ok(Self { read_ts, past, txn: id, own, reads: Mutex::default(), _pin: txn.pin_snapshot() })
     }
 
+    pub(crate) fn reader(&self, client: &kv::Client) -> kv::SnapshotReader {
+        kv::SnapshotReader::new(client.clone(), self.txn, self.read_ts).of_past(self.past).with_own(self.own.clone())
+    }
+
     /// Own writes within spans.
     pub(crate) fn overlay(&self, spans: &[wire::Span]) -> Vec<wire::Write> {
         let writes = spans.iter().flat_map(|span| self.own.range(&span.start, &span.end));
@@ -337,8 +345,7 @@ impl Statement {
 
     /// Reads keys at the statement's snapshot, own writes included.
     pub(crate) fn reader(&self) -> kv::SnapshotReader {
-        let View { txn, read_ts, past, own, .. } = &self.view;
-        kv::SnapshotReader::new(self.queries.client.clone(), *txn, *read_ts).of_past(*past).with_own(own.clone())
+        self.view.reader(&self.queries.client)
     }
 }
 

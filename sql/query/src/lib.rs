@@ -20,6 +20,7 @@ mod batch_size;
 mod compute_pool;
 mod context;
 mod explain;
+mod first_rows;
 mod initial_plans;
 pub mod interpreter;
 mod lower;

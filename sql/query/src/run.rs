@@ -9,7 +9,10 @@ use std::{
 use access::eval;
 use catalog::TableDescriptor;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::{execution::SendableRecordBatchStream, physical_plan::execute_stream};
+use datafusion::{
+    execution::SendableRecordBatchStream,
+    physical_plan::{ExecutionPlan, execute_stream},
+};
 use optimizer::{
     convert::{Converted, convert},
     ir::{Call, Node, Rel},
@@ -25,7 +28,8 @@ use crate::{
     compute_pool,
     context::{Statement, View, failed},
     explain::{Explained, Figure, Note, folds_hidden_values},
-    interpreter::{RowPlan, Sources},
+    first_rows,
+    interpreter::{KeptRowPlan, RowPlan, Sources},
     lower::{Scope, schema_of},
     operators::{at_once, batch_of, one_by_one},
     planner,
@@ -53,29 +57,49 @@ pub async fn run_with_keys(
     txn: &mut kv::Txn,
     context: &RunContext,
 ) -> SqlResult<Rows> {
-    if let Some(plan) = row_plan(query, keys, context)
+    let unkept = KeptRowPlan::new();
+    if let Some(plan) = context.kept_plan.as_deref().unwrap_or(&unkept).get_or_init(|| row_plan(query, keys, context))
         && let Some(rows) = interpreted(plan, params, txn, context).await?
     {
+        return Ok(rows);
+    }
+    if let Some(rows) = first_rows::start(query, params, keys, txn, context).await? {
         return Ok(rows);
     }
     let Converted { mut rel, keys, calls_routines } = convert(query, params, keys, &*context.virtuals)?;
     let place = if context.queues && reads_tables(&rel) { Some(context.queries.queue.enter().await) } else { None };
     let statement = begin(&mut rel, txn, context, true).await?;
-    crate::initial_plans::run_initial_plans(&statement, &mut rel).await?;
-    let rel = optimize::optimize(&statement.folding(), rel)?;
-    let plan = planner::plan(&statement, &Scope::default(), &rel, context.first_rows)?;
-    let plan = if context.takes_all { at_once(plan) } else { plan };
+    let (rel, plan) = planned(&statement, rel, context).await?;
     note_reads(&statement, &rel, txn);
-    let batches = match one_by_one(&plan).filter(|_| context.one_by_one) {
-        Some(plan) => execute_stream(plan, Arc::clone(&statement.task)).map_err(failed)?,
+    Ok(Rows { keys, batches: execute(plan, &statement, context)?, calls_routines, place })
+}
+
+/// A relation after its initial plans have run and it is optimized, and its plan.
+pub(crate) async fn planned(
+    statement: &Arc<Statement>,
+    mut rel: Rel,
+    context: &RunContext,
+) -> SqlResult<(Rel, Arc<dyn ExecutionPlan>)> {
+    crate::initial_plans::run_initial_plans(statement, &mut rel).await?;
+    let rel = optimize::optimize(&statement.folding(), rel)?;
+    let plan = planner::plan(statement, &Scope::default(), &rel, context.first_rows)?;
+    Ok((rel, if context.takes_all { at_once(plan) } else { plan }))
+}
+
+pub(crate) fn execute(
+    plan: Arc<dyn ExecutionPlan>,
+    statement: &Arc<Statement>,
+    context: &RunContext,
+) -> SqlResult<SendableRecordBatchStream> {
+    match one_by_one(&plan).filter(|_| context.one_by_one) {
+        Some(plan) => execute_stream(plan, Arc::clone(&statement.task)).map_err(failed),
         None if context.one_by_one
-            && let Some(rows) = sequential(&plan, &statement) =>
+            && let Some(rows) = sequential(&plan, statement) =>
         {
-            compute_pool::apart(rows, &statement.task)
+            Ok(compute_pool::apart(rows, &statement.task))
         }
-        None => compute_pool::start(plan, &statement.task)?,
-    };
-    Ok(Rows { keys, batches, calls_routines, place })
+        None => compute_pool::start(plan, &statement.task),
+    }
 }
 
 /// The query as a row plan, if the interpreter is to try it. That computes all rows ahead, so it is not for a reader that may stop.
@@ -86,7 +110,7 @@ fn row_plan(query: &Query, keys: &[usize], context: &RunContext) -> Option<RowPl
 
 /// The rows of a row plan; `None` if it has given up.
 async fn interpreted(
-    plan: RowPlan,
+    plan: &RowPlan,
     params: &[Datum],
     txn: &mut kv::Txn,
     context: &RunContext,
@@ -99,7 +123,7 @@ async fn interpreted(
         (schema_of(&plan.columns), plan.columns.iter().map(|one| one.sql_type.oid).collect());
     let batch = (!rows.is_empty()).then(|| batch_of(&schema, &types, &rows)).transpose()?;
     let batches = Box::pin(RecordBatchStreamAdapter::new(schema, futures::stream::iter(batch.map(Ok))));
-    Ok(Some(Rows { keys: plan.keys, batches, calls_routines: false, place: None }))
+    Ok(Some(Rows { keys: plan.keys.clone(), batches, calls_routines: false, place: None }))
 }
 
 /// EXPLAIN of a query that does not run.

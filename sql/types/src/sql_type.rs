@@ -237,6 +237,7 @@ types! {
     VOID = 2278, "void", "void", 4, Pseudo, false, 0;
     CSTRING = 2275, "cstring", "cstring", -2, Pseudo, false, 1263;
     TRIGGER = 2279, "trigger", "trigger", 4, Pseudo, false, 0;
+    EVENT_TRIGGER = 3838, "event_trigger", "event_trigger", 4, Pseudo, false, 0;
     INTERNAL = 2281, "internal", "internal", 8, Pseudo, false, 0;
     ANY = 2276, "any", "\"any\"", 4, Pseudo, false, 0;
     ANYARRAY = 2277, "anyarray", "anyarray", -1, Pseudo, false, 0;

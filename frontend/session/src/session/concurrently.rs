@@ -18,24 +18,41 @@ pub(super) struct Building {
     _claim: kv::Txn,
 }
 
-/// The index of CREATE INDEX CONCURRENTLY.
-pub(super) fn built_concurrently(statement: &Statement) -> Option<(&Ddl, &CreateIndex)> {
+/// CREATE INDEX, DROP INDEX and REINDEX with CONCURRENTLY.
+pub(super) fn concurrent_ddl(statement: &Statement) -> Option<&Ddl> {
     let Statement::Ddl(ddl) = statement else { return None };
-    let Ddl::CreateIndex(index) = &**ddl else { return None };
-    index.concurrently.then_some((&**ddl, index))
-}
-
-/// DROP INDEX CONCURRENTLY and REINDEX CONCURRENTLY.
-pub(super) fn other_concurrent_ddl(statement: &Statement) -> Option<&Ddl> {
-    let Statement::Ddl(ddl) = statement else { return None };
-    matches!(**ddl, Ddl::Drop { concurrently: true, .. } | Ddl::Reindex { concurrently: true, .. }).then_some(ddl)
+    match &**ddl {
+        Ddl::CreateIndex(index) => index.concurrently,
+        Ddl::Drop { concurrently, .. } | Ddl::Reindex { concurrently, .. } => *concurrently,
+        _ => false,
+    }
+    .then_some(ddl)
 }
 
 impl Session {
-    /// Runs DDL that new writers must not queue behind while it waits for old ones.
-    pub(super) async fn run_with_short_waits(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Outcome> {
+    /// Runs such a statement outside of any transaction block. Its event triggers have transactions of their own.
+    pub(super) async fn run_concurrently(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Outcome> {
         plan.check_allowed()?;
         self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
+        let watched = self.begin_ddl_events(plan, ddl).await?;
+        let is_watched = watched.is_some();
+        if is_watched {
+            self.routines.ended += 1;
+            self.commit_transaction().await?;
+        }
+        let outcome = match ddl {
+            Ddl::CreateIndex(index) => self.build_concurrently(plan, (ddl, index)).await,
+            _ => self.run_with_short_waits(plan, ddl).await,
+        };
+        let outcome = self.end_ddl_events(watched, outcome).await?;
+        if is_watched {
+            self.commit_transaction().await?;
+        }
+        Ok(outcome)
+    }
+
+    /// Runs DDL that new writers must not queue behind while it waits for old ones.
+    async fn run_with_short_waits(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Outcome> {
         let (eval, _) = self.state.environment(&plan.snapshot);
         let mut patience = Patience::new(self.state.actor(&eval).lock_timeout_ms);
         while let Err(error) = self.change_catalog(ddl, &eval, Some(patience.timeout_ms())).await {
@@ -46,10 +63,8 @@ impl Session {
         Ok(Outcome::Command(CommandTag::Named(ddl::tag(ddl))))
     }
 
-    /// Builds an index while others write. Only outside of transaction blocks.
-    pub(super) async fn build_concurrently(&mut self, plan: &Plan, index: (&Ddl, &CreateIndex)) -> SqlResult<Outcome> {
-        plan.check_allowed()?;
-        self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
+    /// Builds an index while others write.
+    async fn build_concurrently(&mut self, plan: &Plan, index: (&Ddl, &CreateIndex)) -> SqlResult<Outcome> {
         let (eval, _) = self.state.environment(&plan.snapshot);
         let mut patience = Patience::new(self.state.actor(&eval).lock_timeout_ms);
         while let Err(error) = self.enter_index(index, &eval, patience.timeout_ms()).await {
@@ -76,12 +91,15 @@ impl Session {
 
     /// Enters the index. Where there is nothing to be filled, that is all.
     async fn enter_index(&mut self, index: (&Ddl, &CreateIndex), eval: &EvalContext, wait_ms: u32) -> SqlResult<()> {
+        let is_watched = self.routines.ddl_events.is_watching();
         let mut changes = self.changes(eval).await?;
         changes.lock_named(index.0).await?;
         changes.draft.actor.lock_timeout_ms = wait_ms;
         let build = changes.create_unfilled_index(index.0, index.1).await?;
         changes.check_prepared()?;
+        let report = is_watched.then(|| changes.event_report(index.0));
         changes.finish().await?;
+        self.routines.ddl_events.add(report);
         let Some(build) = build else { return Ok(()) };
         let claim = build.claim(&self.state.engine).await?;
         let claim = claim.ok_or_else(|| SqlError::internal("somebody has claimed an index that is new"))?;

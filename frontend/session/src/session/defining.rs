@@ -129,7 +129,7 @@ impl Session {
     ) -> SqlResult<RemainingWork> {
         let actor = self.state.actor(eval);
         self.state.transaction();
-        let Self { state: SessionState { engine, txn, host, .. }, notices, trigger_state, .. } = self;
+        let Self { state: SessionState { engine, txn, host, .. }, notices, trigger_state, routines, .. } = self;
         let txn = txn.as_mut().expect("the transaction was begun");
         let mut changes = Changes::begin(engine, txn.for_ddl(), actor, eval.clone(), notices).await?;
         changes.own_sequences = Some(ddl::SessionSequences { own: &host.own_sequences, snapshot: &host.snapshot });
@@ -147,7 +147,9 @@ impl Session {
             _ => None,
         };
         let (left, unfilled) = (std::mem::take(&mut changes.left), changes.unfilled.take().unwrap_or_default());
+        let report = routines.ddl_events.is_watching().then(|| changes.event_report(ddl));
         changes.finish().await?;
+        routines.ddl_events.add(report);
         locked.into_iter().for_each(|(relation, mode)| self.show_lock(relation, mode));
         Ok(RemainingWork { existed, schema, left, unfilled })
     }

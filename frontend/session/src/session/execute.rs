@@ -18,7 +18,7 @@ use types::Datum;
 use super::{
     Block, CommandTag, Outcome, Prepared, RowStream, Session, SessionState,
     as_of::WentBack,
-    concurrently::{built_concurrently, other_concurrent_ddl},
+    concurrently::concurrent_ddl,
     planning::in_failed_block,
     prepared::{Columns, Plan, Work},
     routines::Over,
@@ -177,11 +177,8 @@ impl Session {
         txn.queried = true;
         txn.kv.start_statement();
         self.routines.begin_statement();
-        if let Some(index) = built_concurrently(&plan.statement).filter(|_| alone) {
-            return Box::pin(self.build_concurrently(plan, index)).await;
-        }
-        if let Some(ddl) = other_concurrent_ddl(&plan.statement).filter(|_| alone) {
-            return Box::pin(self.run_with_short_waits(plan, ddl)).await;
+        if let Some(ddl) = concurrent_ddl(&plan.statement).filter(|_| alone) {
+            return Box::pin(self.run_concurrently(plan, ddl)).await;
         }
         let outcome = self.run_work(plan, params).await?;
         if !alone {
@@ -317,7 +314,11 @@ impl Session {
                     let at = At { snapshot: &plan.snapshot, eval, params };
                     self.truncate_attended(ddl, (tables, *cascade), at).await.map(Outcome::Command)
                 }
-                ddl => self.run_ddl(ddl, eval, params).await.map(Outcome::Command),
+                ddl => {
+                    let watched = self.begin_ddl_events(plan, ddl).await?;
+                    let tag = self.run_ddl(ddl, eval, params).await;
+                    self.end_ddl_events(watched, tag).await.map(Outcome::Command)
+                }
             },
             Statement::CopyFrom(copy) => self.copy_in(plan, copy, eval).await,
             Statement::CopyTo(copy) => self.copy_out(plan, copy, eval, params).await,
@@ -401,6 +402,7 @@ impl Session {
             takes_all: false,
             interprets: true,
             first_rows: None,
+            kept_plan: None,
             one_by_one: false,
             queues: false,
         })

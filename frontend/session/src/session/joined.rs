@@ -1,6 +1,6 @@
 //! DML whose rows come from a query: INSERT … SELECT, UPDATE … FROM, DELETE … USING, and conditions with subqueries.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use ahash::AHashSet;
 use bytes::Bytes;
@@ -10,15 +10,43 @@ use dml::{
     TablePlan, Written,
 };
 use functions::EvalContext;
-use plan::{Delete, Expr, Field, Insert, InsertSource, JoinKind, QualifiedName, Query, Relation, TableScan, Update};
+use plan::{
+    Delete, Expr, Field, Insert, InsertSource, JoinKind, QualifiedName, Query, Relation, Statement, TableScan, Update,
+};
 use proto::{SqlError, SqlResult, kv::LockMode};
 use types::Datum;
 
 use super::{
     Session,
     prepared::Plan,
-    recheck::{Locker, key_in},
+    recheck::{KeptPlans, Locker, Reading, key_in},
 };
+
+/// What the first run of a plan's UPDATE or DELETE prepares for the next ones.
+#[derive(Debug, Default)]
+pub(crate) struct KeptChange {
+    target: OnceLock<JoinedTarget>,
+    rows: KeptPlans,
+}
+
+impl KeptChange {
+    /// That of a plan, if the target is that of its own statement, and not of a part or a copy of it.
+    fn of<'p>(plan: &'p Plan, target: &TableScan) -> Option<&'p Self> {
+        let own = match &plan.statement {
+            Statement::Update(update) => &update.target,
+            Statement::Delete(delete) => &delete.target,
+            _ => return None,
+        };
+        std::ptr::eq(own, target).then_some(&plan.change).filter(|_| target.members.is_none())
+    }
+
+    fn target(&self, make: impl FnOnce() -> SqlResult<JoinedTarget>) -> SqlResult<&JoinedTarget> {
+        match self.target.get() {
+            Some(target) => Ok(target),
+            None => make().map(|target| self.target.get_or_init(|| target)),
+        }
+    }
+}
 
 impl Session {
     /// INSERT … SELECT, or VALUES with subqueries.
@@ -78,12 +106,13 @@ impl Session {
             members: None,
         };
         let plan = Plan {
+            change: Default::default(),
             reads_clock: false,
             of_transaction: false,
             denied: None,
             locks: Vec::new(),
             fingerprint: 0,
-            statement: plan::Statement::Nothing { tag: "" },
+            statement: Statement::Nothing { tag: "" },
             parameters: Vec::new(),
             fields: None,
             work: super::prepared::Work::Statement,
@@ -116,11 +145,14 @@ impl Session {
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Written> {
-        let target = JoinedTarget::new(&update.target, &update.view_checks, &plan.snapshot.catalog, eval)?;
+        let unkept = KeptChange::default();
+        let kept = KeptChange::of(plan, &update.target).unwrap_or(&unkept);
+        let target =
+            kept.target(|| JoinedTarget::new(&update.target, &update.view_checks, &plan.snapshot.catalog, eval))?;
         let query = update_query(update, &target.table);
         let change = update_change(update);
-        let rows = self.rows_to_change((query, update.target.reference), (&target, &change), params).await?;
-        self.dml(plan, eval, params).change_joined(&target, rows, &change).await
+        let rows = self.rows_to_change((query, update.target.reference, &kept.rows), (target, &change), params).await?;
+        self.dml(plan, eval, params).change_joined(target, rows, &change).await
     }
 
     /// DELETE with USING or subqueries.
@@ -131,17 +163,19 @@ impl Session {
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Written> {
-        let target = JoinedTarget::new(&delete.target, &[], &plan.snapshot.catalog, eval)?;
+        let unkept = KeptChange::default();
+        let kept = KeptChange::of(plan, &delete.target).unwrap_or(&unkept);
+        let target = kept.target(|| JoinedTarget::new(&delete.target, &[], &plan.snapshot.catalog, eval))?;
         let query = delete_query(delete);
         let change = JoinedChange::Delete { returning: delete.returning.as_ref() };
-        let rows = self.rows_to_change((query, delete.target.reference), (&target, &change), params).await?;
-        self.dml(plan, eval, params).change_joined(&target, rows, &change).await
+        let rows = self.rows_to_change((query, delete.target.reference, &kept.rows), (target, &change), params).await?;
+        self.dml(plan, eval, params).change_joined(target, rows, &change).await
     }
 
     /// The locked rows of a change, without fetching values that are stored out of line and that it does not read.
     async fn rows_to_change(
         &mut self,
-        (mut query, reference): (Query, usize),
+        (mut query, reference, kept): (Query, usize, &KeptPlans),
         (target, change): (&JoinedTarget, &JoinedChange<'_>),
         params: &[Datum],
     ) -> SqlResult<Vec<JoinedRow>> {
@@ -151,7 +185,7 @@ impl Session {
                 exprs[*at] = Expr::Constant { value: Datum::Null, sql_type: exprs[*at].sql_type() };
             }
         }
-        self.lock_and_fill((&query, reference), change.lock(), omitted.as_ref(), params).await
+        self.lock_and_fill((&query, reference), Some(kept), change.lock(), omitted.as_ref(), params).await
     }
 
     /// Finds rows by a query and locks them. Of several rows for one row of the target, the first that qualifies counts.
@@ -161,19 +195,20 @@ impl Session {
         mode: LockMode,
         params: &[Datum],
     ) -> SqlResult<Vec<JoinedRow>> {
-        self.lock_and_fill(query, mode, None, params).await
+        self.lock_and_fill(query, None, mode, None, params).await
     }
 
     /// The same for a query that may omit columns, which the locked versions then supply.
     async fn lock_and_fill(
         &mut self,
         (query, reference): (&Query, usize),
+        kept: Option<&KeptPlans>,
         mode: LockMode,
         omitted: Option<&Omitted>,
         params: &[Datum],
     ) -> SqlResult<Vec<JoinedRow>> {
         let lock = (vec![reference], LockRequest::waiting(mode));
-        let mut running = self.start_locking((query, None), (Locker::Change, vec![lock]), params).await?;
+        let mut running = self.start_locking((query, Reading::All(kept)), (Locker::Change, vec![lock]), params).await?;
         // By their keys at the snapshot.
         let mut taken: AHashSet<Bytes> = AHashSet::new();
         let mut rows = Vec::new();

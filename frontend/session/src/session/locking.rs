@@ -13,7 +13,7 @@ use types::Datum;
 
 use super::{
     Session,
-    recheck::{Locker, TableLock},
+    recheck::{Locker, Reading, TableLock},
 };
 
 /// Rows locked with one request when no LIMIT says that fewer will do.
@@ -82,8 +82,11 @@ impl Session {
         let locks: Vec<TableLock> = query.locks.iter().map(|lock| (lock.references.clone(), lock.into())).collect();
         let wanted = window.limit.saturating_add(window.offset);
         let skips = locks.iter().any(|(_, lock)| lock.wait == WaitPolicy::Skip);
-        let first_rows = (wanted < usize::MAX).then(|| wanted.saturating_add(if skips { SKIPPED_ROWS } else { 0 }));
-        let mut running = self.start_locking((&stripped, first_rows), (Locker::Select, locks), params).await?;
+        let reading = match wanted {
+            usize::MAX => Reading::All(None),
+            wanted => Reading::First(wanted.saturating_add(if skips { SKIPPED_ROWS } else { 0 })),
+        };
+        let mut running = self.start_locking((&stripped, reading), (Locker::Select, locks), params).await?;
         let mut rows = Vec::new();
         while rows.len() < wanted
             && let Some(found) = self.next_found(&mut running, (wanted - rows.len()).min(LOCK_ROWS)).await?
@@ -91,7 +94,7 @@ impl Session {
             rows.extend(self.lock_found(&mut running, found).await?.into_iter().flatten());
         }
         rows.drain(..window.offset.min(rows.len()));
-        Ok((rows, running.references().to_vec()))
+        Ok((rows, running.references))
     }
 }
 

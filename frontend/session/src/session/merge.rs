@@ -11,7 +11,7 @@ use types::Datum;
 use super::{
     Session,
     prepared::Plan,
-    recheck::{Locker, key_in},
+    recheck::{Locker, Reading, key_in},
 };
 
 impl Session {
@@ -41,7 +41,8 @@ impl Session {
         let deletes = merge.actions.iter().any(|action| matches!(action, MergeAction::Delete));
         let mode = if deletes { LockMode::Update } else { LockMode::NoKeyUpdate };
         let lock = (vec![merge.target.reference], LockRequest::waiting(mode));
-        let mut running = self.start_locking((&merge.rows, None), (Locker::Merge, vec![lock]), params).await?;
+        let mut running =
+            self.start_locking((&merge.rows, Reading::All(None)), (Locker::Merge, vec![lock]), params).await?;
         let mut rows = Vec::new();
         while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {
             for row in self.lock_found(&mut running, found).await?.into_iter().flatten() {

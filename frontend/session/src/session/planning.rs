@@ -203,6 +203,7 @@ impl SessionState {
     async fn empty_statement(&mut self) -> SqlResult<Arc<Prepared>> {
         let snapshot = self.snapshot().await?;
         let plan = Plan {
+            change: Default::default(),
             snapshot,
             reads_clock: false,
             of_transaction: false,
@@ -237,6 +238,7 @@ impl SessionState {
         let fields = fields.map(Into::into);
         let locks = super::relation_locks::locks_of(&statement, &accesses, &snapshot.catalog);
         Ok(Plan {
+            change: Default::default(),
             fingerprint,
             statement,
             locks,

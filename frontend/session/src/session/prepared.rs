@@ -119,6 +119,7 @@ pub(crate) struct Plan {
     pub(crate) parameters: Vec<SqlType>,
     pub(crate) fields: Option<Arc<[Field]>>,
     pub(crate) work: Work,
+    pub(crate) change: super::joined::KeptChange,
 }
 
 impl Plan {

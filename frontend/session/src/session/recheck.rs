@@ -3,6 +3,8 @@
 //! The query runs once, at the statement's snapshot. Where a locked row has a newer version, READ COMMITTED computes that one
 //! result row again (`binder::Recheck`); the stricter levels fail with 40001.
 
+use std::sync::Arc;
+
 use access::{
     partitions,
     rows::{Latest, expand_locked, expand_seen, lock_latest, yield_point},
@@ -17,10 +19,10 @@ use catalog::{
 use dml::{LockRequest, concurrent_change};
 use plan::{Query, TableScan};
 use proto::{SqlError, SqlResult, SqlState};
-use query::interpreter::RowPlan;
+use query::interpreter::{KeptRowPlan, RowPlan};
 use types::{Datum, Oid};
 
-use super::{Session, SessionState, candidates::Candidates};
+use super::{Session, SessionState, routines::Served};
 
 /// A result row: the query's columns, then a key (bytea or NULL) for each of [`LockingQuery::references`].
 pub(super) type KeyedRow = Vec<Datum>;
@@ -39,17 +41,27 @@ pub(super) struct LockingQuery<'q> {
     recheck: Option<Recheck<'q>>,
     /// The locked tables, ascending by reference.
     locked: Vec<usize>,
+    /// The same in the order of their keys in a row.
+    pub(super) references: Vec<usize>,
     locker: Locker,
-    /// The rows as they are found: the query's columns, row marks, keys.
-    candidates: Candidates<'q>,
+    served: Served,
+    /// Of the rows as they are found: the query's columns, row marks, keys.
+    types: Vec<Oid>,
+    found: std::vec::IntoIter<Vec<Datum>>,
 }
 
-impl LockingQuery<'_> {
-    /// The locked tables in the order of their keys in a row.
-    pub(super) fn references(&self) -> &[usize] {
-        self.candidates.references()
-    }
+/// How the rows of a locking query are read.
+#[derive(Clone, Copy)]
+pub(super) enum Reading<'k> {
+    /// All of them; where its plans stay if it is to run again.
+    All(Option<&'k KeptPlans>),
+    /// About so many may be all that are locked.
+    First(usize),
 }
+
+/// The row plans of a locking query: without row marks, and with them.
+#[derive(Debug, Default)]
+pub(super) struct KeptPlans([Arc<KeptRowPlan>; 2]);
 
 /// The kind of statement that locks, which decides what becomes of a row that was deleted meanwhile.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -114,10 +126,10 @@ pub(super) fn key_in(column: &Datum) -> Option<Bytes> {
 }
 
 impl Session {
-    /// Starts a query that has no locking clause of its own. `first_rows` may be all that are locked.
+    /// Starts a query that has no locking clause of its own.
     pub(super) async fn start_locking<'q>(
         &mut self,
-        (query, first_rows): (&'q Query, Option<usize>),
+        (query, reading): (&'q Query, Reading<'_>),
         (locker, locks): (Locker, Vec<TableLock>),
         params: &'q [Datum],
     ) -> SqlResult<LockingQuery<'q>> {
@@ -127,8 +139,17 @@ impl Session {
         let rechecks = self.state.transaction().kv.isolation() == kv::Isolation::ReadCommitted;
         let (marked, recheck) = rechecks.then(|| Recheck::plan(query, &locked)).flatten().unzip();
         let marked = marked.as_ref().unwrap_or(query);
-        let candidates = Candidates::start(self, (marked, first_rows), params, &locked).await?;
-        Ok(LockingQuery { query, params, locks, recheck, locked, locker, candidates })
+        let mut context = self.run_context().await?;
+        match reading {
+            Reading::All(kept) => context.kept_plan = kept.map(|kept| Arc::clone(&kept.0[usize::from(rechecks)])),
+            Reading::First(rows) => context.first_rows = Some(rows),
+        }
+        let mut served = self.start_hoisted(context, marked, params, &locked).await?;
+        let references = std::mem::take(&mut served.keys);
+        let columns = marked.fields.iter().map(|field| field.sql_type.oid);
+        let types = columns.chain(references.iter().map(|_| Oid::BYTEA)).collect();
+        let found = Vec::new().into_iter();
+        Ok(LockingQuery { query, params, locks, recheck, locked, references, locker, served, types, found })
     }
 
     /// At most so many of the next rows, not locked yet, with their keys last; `None` at the end.
@@ -138,7 +159,11 @@ impl Session {
         count: usize,
     ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
         yield_point().await?;
-        running.candidates.next(self, count).await
+        while running.found.as_slice().is_empty() {
+            let Some(batch) = self.next_served(&mut running.served).await? else { return Ok(None) };
+            running.found = fragment::batch_rows(&running.types, &batch)?.into_iter();
+        }
+        Ok(Some(running.found.by_ref().take(count).collect()))
     }
 
     /// Locks rows that were found. Answers each as it is now, or `None` if it was skipped or qualifies no more.
@@ -156,11 +181,11 @@ impl Session {
         running: &mut LockingQuery<'_>,
         rows: Vec<Vec<Datum>>,
     ) -> SqlResult<LockedVersions> {
-        let (width, keys) = (running.query.fields.len(), running.references().len());
+        let (width, keys) = (running.query.fields.len(), running.references.len());
         let mut rows: Vec<Candidate> =
             rows.into_iter().map(|row| Candidate { row, latest: vec![None; keys], is_deleted: false }).collect();
         for lock in &running.locks {
-            self.state.lock_candidates(&mut rows, (running.references(), running.locker), lock).await?;
+            self.state.lock_candidates(&mut rows, (&running.references, running.locker), lock).await?;
         }
         if running.locker != Locker::Merge {
             rows.iter_mut().for_each(Candidate::skip_if_deleted);
@@ -259,7 +284,7 @@ impl SessionState {
         let scans = binder::scans_of(running.query);
         for reference in &running.locked {
             let scan = scans.iter().find(|scan| scan.reference == *reference);
-            let place = running.references().iter().position(|known| known == reference);
+            let place = running.references.iter().position(|known| known == reference);
             let (scan, place) = scan.zip(place).ok_or_else(|| SqlError::internal("a locked table is not read"))?;
             let keys: Vec<Bytes> = stale.iter().filter_map(|(_, row)| row.key(place)).collect();
             let txn = &mut self.transaction().kv;

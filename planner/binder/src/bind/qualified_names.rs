@@ -72,7 +72,7 @@ impl Resolver<'_> {
 }
 
 fn is_built_in(name: &str) -> bool {
-    is_scalar(name) || is_aggregate(name) || is_set_returning(name) || is_window(name)
+    (is_scalar(name) || is_aggregate(name) || is_set_returning(name) || is_window(name)) && !functions::is_newer(name)
 }
 
 /// A text of the catalog (a query or an expression) after its function `from` has become `to`, each a schema and a name; `None` if

@@ -121,6 +121,10 @@ impl Binder<'_> {
             let split = Items { exprs: &mut exprs, fields: &mut fields, sets: &mut sets, visible, needed };
             late = split.postpone(!order_by.is_empty(), limits.limit.is_some() || limits.offset.is_some());
         }
+        // Whoever reads these columns may ask for the fields of a row.
+        for (field, expr) in fields.iter_mut().zip(&exprs).filter(|(_, expr)| matches!(expr, Expr::Row(_))) {
+            field.sql_type = self.row_type(self.shape_of(expr).unwrap_or_default());
+        }
         let spread = Spread::new(relation, width, sets);
         exprs.iter_mut().for_each(|expr| spread.place(expr));
         relation = Relation::Project { input: Box::new(spread.relation), exprs, fields: fields.clone() };

@@ -1,5 +1,7 @@
 //! Joins, LATERAL among them.
 
+use std::ops::Range;
+
 use plan::{Expr, JoinKind, Relation, walk::any};
 use proto::{SqlError, SqlResult};
 
@@ -50,7 +52,8 @@ impl Converter<'_> {
         Ok(arrangement.finish(Rel::join(kind, left.rel, right.rel, on)))
     }
 
-    /// Subqueries in the condition of a join: above an inner join, or below on the one side that they look at.
+    /// Subqueries in the condition of a join: above an inner join, or below on the one side that they look at. If one looks at both
+    /// sides of an outer join, the nullable side is filtered for each row of the other.
     fn join_with_subqueries(
         &mut self,
         kind: Join,
@@ -60,27 +63,25 @@ impl Converter<'_> {
         arrangement: &Arrangement,
     ) -> SqlResult<Rows> {
         let width = left.rel.arity() + right.rel.arity();
-        let mut calls = Calls::behind(width);
-        let mut on = self.exprs(conditions, &mut calls)?;
-        let mut calls = calls.calls;
-        on.iter_mut().for_each(|expr| arrangement.move_columns(expr));
-        for call in &mut calls {
-            call.exprs_mut().into_iter().for_each(|expr| arrangement.move_columns(expr));
-            rewrite_outer(&mut call.rel, &mut |node, depth| {
-                if let Expr::Outer { index, .. } = node
-                    && depth == 1
-                {
-                    *index = arrangement.place(*index);
-                }
-            });
-        }
+        let (mut on, mut calls) = self.conditions_with_calls(conditions, arrangement)?;
         if kind == Join::Inner {
             let joined = Rel::join(kind, left.rel, right.rel, Vec::new());
             let kept: Vec<usize> = (0..width).collect();
             return Ok(arrangement.finish(joined.apply(calls).filter(on).select(&kept)));
         }
         let sides = Sides { left: left.rel.arity(), width };
-        let (on_left, on_right) = sides.divide(calls)?;
+        if calls.iter_mut().any(|call| sides.side_of(call).is_none()) {
+            let (kept, mut nullable, kept_columns) = match kind {
+                Join::Left => (left.rel, right.rel, 0..sides.left),
+                Join::Right => (right.rel, left.rel, sides.left..width),
+                _ => return Err(SqlError::unsupported("a subquery over both sides in the condition of a FULL JOIN")),
+            };
+            rewrite_outer(&mut nullable, &mut |node, _| deepen(node));
+            let joined = lateral_with_calls(kept, nullable, (on, calls), kept_columns, true);
+            let first = if kind == Join::Left { 0 } else { width - sides.left };
+            return Ok(arrangement.finish(joined.select(&(first..width).chain(0..first).collect::<Vec<_>>())));
+        }
+        let (on_left, on_right) = sides.divide(calls);
         let (left_calls, right_calls) = (on_left.len(), on_right.len());
         // Columns are now: left, its calls, right, its calls.
         let places: Vec<usize> = (0..sides.left)
@@ -94,6 +95,29 @@ impl Converter<'_> {
         let kept: Vec<usize> = (0..sides.left).chain(right_start..right_start + width - sides.left).collect();
         debug_assert_eq!(joined.arity(), width + left_calls + right_calls, "every call has a column");
         Ok(arrangement.finish(joined.select(&kept)))
+    }
+
+    /// The conditions of a join, over both sides and behind them a column for each of their subqueries.
+    fn conditions_with_calls(
+        &mut self,
+        conditions: &[Expr],
+        arrangement: &Arrangement,
+    ) -> SqlResult<(Vec<Expr>, Vec<Call>)> {
+        let mut calls = Calls::behind(arrangement.width);
+        let mut on = self.exprs(conditions, &mut calls)?;
+        let mut calls = calls.calls;
+        on.iter_mut().for_each(|expr| arrangement.move_columns(expr));
+        for call in &mut calls {
+            call.exprs_mut().into_iter().for_each(|expr| arrangement.move_columns(expr));
+            rewrite_outer(&mut call.rel, &mut |node, depth| {
+                if let Expr::Outer { index, .. } = node
+                    && depth == 1
+                {
+                    *index = arrangement.place(*index);
+                }
+            });
+        }
+        Ok((on, calls))
     }
 
     /// A join whose right side may look at the left row.
@@ -127,13 +151,11 @@ impl Converter<'_> {
         if let Some(on) = on {
             conjuncts(on.clone(), &mut conditions);
         }
-        let on = conditions.iter().map(|expr| self.plain(expr, "the condition of a LATERAL join"));
-        let mut on = on.collect::<SqlResult<Vec<_>>>()?;
-        on.iter_mut().for_each(|expr| arrangement.move_columns(expr));
-        let mut columns = left.rel.columns.clone();
-        columns.extend(right.rel.columns.iter().cloned());
-        let node = Node::Lateral { left: Box::new(left.rel), right: Box::new(right.rel), outer, on };
-        Ok(arrangement.finish(Rel::new(node, columns)))
+        let (on, calls) = self.conditions_with_calls(&conditions, &arrangement)?;
+        Ok(arrangement.finish(match calls.is_empty() {
+            true => lateral_rel(left.rel, right.rel, outer, on),
+            false => lateral_with_calls(left.rel, right.rel, (on, calls), 0..arrangement.left, outer),
+        }))
     }
 
     /// A function of the left row: no need to run anything for each row.
@@ -145,6 +167,51 @@ impl Converter<'_> {
         pull_down(&mut rel);
         let order: Vec<usize> = (0..visible).chain(arity..rel.arity()).chain(visible..arity).collect();
         Ok(Rows { rel: rel.select(&order), keys })
+    }
+}
+
+fn lateral_rel(left: Rel, right: Rel, outer: bool, on: Vec<Expr>) -> Rel {
+    let columns = left.columns.iter().chain(&right.columns).cloned().collect();
+    Rel::new(Node::Lateral { left: Box::new(left), right: Box::new(right), outer, on }, columns)
+}
+
+/// A lateral join whose conditions and their subqueries run inside of its right side. They read the left side's columns at
+/// `left_columns`, and the others in their order.
+fn lateral_with_calls(
+    left: Rel,
+    right: Rel,
+    (mut on, mut calls): (Vec<Expr>, Vec<Call>),
+    left_columns: Range<usize>,
+    outer: bool,
+) -> Rel {
+    let inside = |index: usize| if index < left_columns.start { index } else { index - left_columns.len() };
+    for call in &mut calls {
+        rewrite_outer(&mut call.rel, &mut |node, depth| match node {
+            Expr::Outer { index, .. } if depth == 1 && !left_columns.contains(index) => *index = inside(*index),
+            Expr::Outer { index, depth: levels, .. } => {
+                *index -= if depth == 1 { left_columns.start } else { 0 };
+                *levels += 1;
+            }
+            _ => {}
+        });
+    }
+    for expr in on.iter_mut().chain(calls.iter_mut().flat_map(Call::exprs_mut)) {
+        rewrite(expr, &mut |node| match node {
+            Expr::Column { index, sql_type } if left_columns.contains(index) => {
+                *node = Expr::Outer { depth: 1, index: *index - left_columns.start, sql_type: *sql_type };
+            }
+            Expr::Column { index, .. } => *index = inside(*index),
+            other => deepen(other),
+        });
+    }
+    let own: Vec<usize> = (0..right.arity()).collect();
+    lateral_rel(left, right.apply(calls).filter(on).select(&own), outer, Vec::new())
+}
+
+/// One more level lies between an outer column and its row.
+fn deepen(node: &mut Expr) {
+    if let Expr::Outer { depth, .. } = node {
+        *depth += 1;
     }
 }
 
@@ -229,23 +296,27 @@ struct Sides {
 type Numbered = Vec<(usize, Call)>;
 
 impl Sides {
-    fn divide(&self, calls: Vec<Call>) -> SqlResult<(Numbered, Numbered)> {
+    /// The side that a subquery looks at, the left one if at neither; `None` for both.
+    fn side_of(&self, call: &mut Call) -> Option<Join> {
+        let mut columns = outer_columns(&mut call.rel);
+        call.exprs_mut().into_iter().for_each(|expr| collect_columns(expr, &mut columns));
+        if columns.iter().all(|at| *at < self.left) {
+            return Some(Join::Left);
+        }
+        columns.iter().all(|at| (self.left..self.width).contains(at)).then_some(Join::Right)
+    }
+
+    fn divide(&self, calls: Vec<Call>) -> (Numbered, Numbered) {
         let (mut on_left, mut on_right) = (Vec::new(), Vec::new());
         for (number, mut call) in calls.into_iter().enumerate() {
-            let mut columns = outer_columns(&mut call.rel);
-            for expr in call.exprs_mut() {
-                collect_columns(expr, &mut columns);
-            }
-            if columns.iter().all(|at| *at < self.left) {
+            if self.side_of(&mut call) == Some(Join::Left) {
                 on_left.push((number, call));
-            } else if columns.iter().all(|at| (self.left..self.width).contains(at)) {
+            } else {
                 self.move_to_right(&mut call);
                 on_right.push((number, call));
-            } else {
-                return Err(SqlError::unsupported("a subquery over both sides in the condition of an outer join"));
             }
         }
-        Ok((on_left, on_right))
+        (on_left, on_right)
     }
 
     fn move_to_right(&self, call: &mut Call) {

@@ -45,7 +45,7 @@ const OTHERS: [&str; 10] =
     ["aggregate", "cast", "function", "operator", "procedure", "routine", "rule", "text", "transform", "trigger"];
 
 /// Kinds with a name of their own.
-const NAMED: [(&[&str], &str); 20] = [
+const NAMED: [(&[&str], &str); 19] = [
     (&["text", "search", "dictionary"], "text search dictionary"),
     (&["text", "search", "configuration"], "text search configuration"),
     (&["type"], "type"),
@@ -61,7 +61,6 @@ const NAMED: [(&[&str], &str); 20] = [
     (&["procedural", "language"], "language"),
     (&["access", "method"], "access method"),
     (&["conversion"], "conversion"),
-    (&["event", "trigger"], "event trigger"),
     (&["foreign", "data", "wrapper"], "foreign-data wrapper"),
     (&["server"], "server"),
     (&["publication"], "publication"),

@@ -30,11 +30,10 @@ const fn kind(word: &'static str, tag: &'static str, in_schemas: bool) -> Missin
 }
 
 /// Words behind DROP.
-const KINDS: [(&[&str], MissingKind); 16] = [
+const KINDS: [(&[&str], MissingKind); 15] = [
     (&["access", "method"], kind("access method", "DROP ACCESS METHOD", false)),
     (&["collation"], kind("collation", "DROP COLLATION", true)),
     (&["conversion"], kind("conversion", "DROP CONVERSION", true)),
-    (&["event", "trigger"], kind("event trigger", "DROP EVENT TRIGGER", false)),
     (&["foreign", "data", "wrapper"], kind("foreign-data wrapper", "DROP FOREIGN DATA WRAPPER", false)),
     (&["foreign", "table"], kind("foreign table", "DROP FOREIGN TABLE", true)),
     (&["language"], kind("language", "DROP LANGUAGE", false)),
@@ -50,11 +49,10 @@ const KINDS: [(&[&str], MissingKind); 16] = [
 ];
 
 /// Words behind CREATE or CREATE OR REPLACE.
-const CREATED: [(&[&str], &str); 15] = [
+const CREATED: [(&[&str], &str); 14] = [
     (&["access", "method"], "CREATE ACCESS METHOD"),
     (&["conversion"], "CREATE CONVERSION"),
     (&["default", "conversion"], "CREATE CONVERSION"),
-    (&["event", "trigger"], "CREATE EVENT TRIGGER"),
     (&["foreign"], "foreign tables"),
     (&["language"], "CREATE LANGUAGE"),
     (&["procedural", "language"], "CREATE LANGUAGE"),

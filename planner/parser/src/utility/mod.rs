@@ -10,6 +10,7 @@ mod create_table;
 mod cursors;
 mod databases;
 mod drops;
+mod event_triggers;
 mod extensions;
 mod grants;
 pub(crate) mod identity;
@@ -48,6 +49,7 @@ pub use create_table::{
 };
 pub use cursors::CursorOptions;
 pub use drops::RawDrop;
+pub use event_triggers::CreateEventTrigger;
 pub use identity::RawIdentityChange;
 pub use indexes::{RawIndex, RawIndexKey, check_given_once};
 pub use insert::InsertClauses;
@@ -220,6 +222,7 @@ pub enum Command {
     },
     Call(Box<ast::Function>),
     CreateTrigger(Box<CreateTrigger>),
+    CreateEventTrigger(CreateEventTrigger),
     Trigger {
         name: String,
         table: RelationName,
@@ -382,6 +385,9 @@ fn ddl(statement: Ddl) -> Command {
 
 fn define(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
     if let Some(command) = routines::read(cursor)? {
+        return Ok(Some(command));
+    }
+    if let Some(command) = event_triggers::read(cursor)? {
         return Ok(Some(command));
     }
     if let Some(command) = triggers::read(cursor)? {

@@ -1,6 +1,7 @@
 //! CREATE, ALTER and DROP of functions and procedures, CALL and DO.
 
 use catalog::{ArgumentMode, Parallel, RoutineKind, Volatility};
+use plan::SettingChange;
 use plan::{RoleName, RoutineWord, Statement};
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::{
@@ -8,6 +9,7 @@ use sqlparser::{
     tokenizer::{Token, TokenWithSpan},
 };
 
+use super::settings::Assigned;
 use super::{Command, RelationName, aggregates, comments::comment_text, grants, settings, split_commas};
 use crate::{
     cursor::{Cursor, text_of},
@@ -74,8 +76,8 @@ pub struct RawRoutineOptions {
     pub parallel: Option<Parallel>,
     pub cost: Option<f32>,
     pub rows: Option<f32>,
-    /// Name and value of SET; without a value of RESET.
-    pub settings: Vec<(String, Option<String>)>,
+    /// SET and RESET of single parameters.
+    pub settings: Vec<SettingChange>,
     /// RESET ALL
     pub reset_all: bool,
     /// AS names a function of an object file behind the file.
@@ -379,12 +381,11 @@ fn positive(cursor: &mut Cursor<'_>, message: &str) -> SqlResult<f32> {
 
 fn set_or_body(cursor: &mut Cursor<'_>, options: &mut RawRoutineOptions) -> SqlResult<()> {
     if cursor.take("set") {
-        let mut ahead = Cursor::new(cursor.rest(), cursor.positions);
-        if settings::parameter(&mut ahead).is_ok() && ahead.looking_at(&["from", "current"]) {
-            return Err(SqlError::unsupported("SET … FROM CURRENT"));
-        }
-        let Statement::Set { name, value, .. } = settings::read("set", cursor)? else { return cursor.error() };
-        options.settings.push((name, value));
+        options.settings.push(match settings::assignment(cursor)? {
+            (name, Assigned::Value(value)) => SettingChange::Set { name, value },
+            (name, Assigned::Default) => SettingChange::Reset(Some(name)),
+            (name, Assigned::FromCurrent) => SettingChange::SetFromCurrent(name),
+        });
         return Ok(());
     }
     if cursor.take_all(&["reset", "all"]) {
@@ -392,7 +393,7 @@ fn set_or_body(cursor: &mut Cursor<'_>, options: &mut RawRoutineOptions) -> SqlR
         return Ok(());
     }
     if cursor.take("reset") {
-        options.settings.push((settings::parameter(cursor)?, None));
+        options.settings.push(SettingChange::Reset(Some(settings::parameter(cursor)?)));
         return Ok(());
     }
     if cursor.take("as") {

@@ -34,9 +34,6 @@ pub struct CreateTrigger {
 }
 
 pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
-    if cursor.looking_at(&["create", "event", "trigger"]) {
-        return Err(SqlError::unsupported("event triggers"));
-    }
     for or_replace in [true, false] {
         for constraint in [true, false] {
             let create = if or_replace { &["create", "or", "replace"][..] } else { &["create"] };

@@ -16,14 +16,25 @@ pub static FIRST: Aggregate = Aggregate {
     accumulator: |_: &[SqlType]| Box::new(FirstValue::default()),
 };
 
+/// The first value that is not NULL.
+pub(crate) static ANY_VALUE: &[Aggregate] = &[Aggregate {
+    name: "any_value",
+    strict: true,
+    accumulator: |_: &[SqlType]| Box::new(FirstValue { value: None, skips_nulls: true }),
+    ..FIRST
+}];
+
 /// For rows that come one by one.
 #[derive(Debug, Default)]
-struct FirstValue(Option<Datum>);
+struct FirstValue {
+    value: Option<Datum>,
+    skips_nulls: bool,
+}
 
 impl Accumulator for FirstValue {
     fn update(&mut self, args: &[Datum]) -> SqlResult<()> {
-        if self.0.is_none() {
-            self.0 = args.first().cloned();
+        if self.value.is_none() {
+            self.value = args.first().filter(|value| !(self.skips_nulls && value.is_null())).cloned();
         }
         Ok(())
     }
@@ -37,6 +48,6 @@ impl Accumulator for FirstValue {
     }
 
     fn finish(&self) -> SqlResult<Datum> {
-        Ok(self.0.clone().unwrap_or(Datum::Null))
+        Ok(self.value.clone().unwrap_or(Datum::Null))
     }
 }

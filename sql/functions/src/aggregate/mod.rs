@@ -15,6 +15,7 @@ mod variance;
 pub(crate) use collect::COLLECT;
 pub(crate) use count::COUNT;
 pub(crate) use extremes::{CITEXT, EXTREMES};
+pub(crate) use first::ANY_VALUE;
 pub use first::FIRST;
 pub(crate) use json::JSON;
 pub use json::ROWS_JSON_AGG;

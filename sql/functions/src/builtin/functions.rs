@@ -5,7 +5,7 @@ use std::{
     sync::LazyLock,
 };
 
-use catalog::large_object;
+use catalog::session_functions;
 use types::Oid;
 
 use super::line::Line;
@@ -147,7 +147,7 @@ static FUNCTIONS: LazyLock<Vec<BuiltinFunction>> = LazyLock::new(|| {
             || of_anything(function)
             || (function.kind == 'w' && is_window(function.name))
             || callable.contains(&(function.name, function.args.clone()))
-            || large_object::functions_named(function.name).any(|routine| routine.oid == function.oid)
+            || session_functions::functions_named(function.name).any(|routine| routine.oid == function.oid)
     };
     let all: Vec<BuiltinFunction> = include_str!("functions.tsv").lines().map(parse).collect();
     let (mut known, others): (Vec<_>, Vec<_>) = all.into_iter().partition(exists);

@@ -15,6 +15,7 @@ pub(crate) use compare::COMPARE;
 pub(crate) use extract::EXTRACT;
 pub(crate) use make::{MAKE, SPANS};
 pub(crate) use now::NOW;
+pub(crate) use now::clock;
 pub(crate) use overlaps::{OVERLAPS, OVERLAPS_TIMETZ};
 use proto::{SqlError, SqlResult, SqlState};
 pub(crate) use truncate::TRUNCATE;

@@ -46,7 +46,7 @@ fn current_time(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
 }
 
 /// What the clock says now; where there is no session, the start of the statement.
-fn clock(env: &EvalContext) -> i64 {
+pub(crate) fn clock(env: &EvalContext) -> i64 {
     env.host.as_ref().and_then(|host| host.clock_time()).unwrap_or(env.statement_time)
 }
 

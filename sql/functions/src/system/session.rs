@@ -135,6 +135,8 @@ pub(crate) static SESSION: &[Function] = &[
     function("pg_is_in_recovery", &[], Oid::BOOL, |_, _| Ok(Datum::Bool(false))).volatile(),
     function("pg_last_xact_replay_timestamp", &[], Oid::TIMESTAMPTZ, |_, _| Ok(Datum::Null)).volatile(),
     function("pg_is_wal_replay_paused", &[], Oid::BOOL, not_in_recovery).volatile(),
+    // Statistics are read anew by every statement.
+    function("pg_stat_clear_snapshot", &[], Oid::VOID, |_, _| Ok(Datum::text(""))).lenient().volatile(),
     function("pg_jit_available", &[], Oid::BOOL, |_, _| Ok(Datum::Bool(false))).volatile(),
 ];
 
@@ -152,11 +154,7 @@ fn span(interval: Interval) -> i64 {
     i64::try_from(interval.comparable()).unwrap_or(i64::MAX)
 }
 
-fn random_uuid() -> [u8; 16] {
-    uuid::Builder::from_random_bytes(rand::random()).into_uuid().into_bytes()
-}
-
-/// Waiting, and random identifiers.
+/// Waiting.
 pub(crate) static CONTROL: &[Function] = &[
     function("pg_sleep", &[Oid::FLOAT8], Oid::VOID, |env, args| one(args, |seconds: f64| sleep(env, micros(seconds))))
         .volatile(),
@@ -171,5 +169,4 @@ pub(crate) static CONTROL: &[Function] = &[
         })
     })
     .volatile(),
-    function("gen_random_uuid", &[], Oid::UUID, |_, _| Ok(Datum::Uuid(random_uuid()))).volatile(),
 ];

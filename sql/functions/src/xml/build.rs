@@ -22,7 +22,7 @@ use crate::{
     value::{Arg, Value, mismatch, one, two},
 };
 
-fn xml(text: String) -> Datum {
+pub(super) fn xml(text: String) -> Datum {
     Xml(text.into()).into_datum()
 }
 

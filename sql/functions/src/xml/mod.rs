@@ -2,10 +2,12 @@
 
 mod build;
 mod query;
+mod table;
 mod value;
 
 pub(crate) use build::{BUILD, concatenated};
 pub(crate) use query::{QUERY, ROWS};
+pub use table::XmlTable;
 use types::Oid;
 
 const X: Oid = Oid::XML;

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, fmt::Write, fs, path::Path, sync::Arc};
 
-use catalog::{RoutineDescriptor, large_object};
+use catalog::{RoutineDescriptor, session_functions};
 use sharddb_functions::{
     all_ordered_sets, is_window, resolve_aggregate, resolve_function, resolve_operator, resolve_set_function,
 };
@@ -41,7 +41,7 @@ fn works(kind: &str, name: &str, args: &str) -> bool {
                 |routine: &Arc<RoutineDescriptor>| routine.inputs().map(|input| input.of).eq(types.iter().copied());
             resolve_function(name, &types).is_ok()
                 || resolve_set_function(name, &types).is_ok()
-                || large_object::functions_named(name).any(takes)
+                || session_functions::functions_named(name).any(takes)
         }
     }
 }

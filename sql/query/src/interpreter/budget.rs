@@ -8,6 +8,9 @@ use types::Datum;
 /// Some ten milliseconds of work. Shards read more rows faster, and beside each other.
 const UNITS_MAX: usize = 32_000;
 
+/// The same for a query that has no other way to run: some hundred thousand rows, or 512 MB.
+const UNITS_MAX_IN_PLACE: usize = 512_000;
+
 /// A key that a shard sends, a row that is decoded, a step of a cursor that needs the shards, and a span that it seeks.
 pub(super) const KEY_COST: usize = 2;
 pub(super) const ROW_COST: usize = 3;
@@ -49,15 +52,21 @@ pub(super) struct Budget<'b> {
     spent: &'b Spent,
     /// Without the exempt units.
     limit: usize,
+    /// Of the whole query.
+    units_max: usize,
 }
 
 impl<'b> Budget<'b> {
     pub(super) fn new(spent: &'b Spent) -> Self {
-        Self { spent, limit: UNITS_MAX }
+        Self { spent, limit: UNITS_MAX, units_max: UNITS_MAX }
+    }
+
+    pub(super) fn in_place(spent: &'b Spent) -> Self {
+        Self { spent, limit: UNITS_MAX_IN_PLACE, units_max: UNITS_MAX_IN_PLACE }
     }
 
     fn end(self) -> usize {
-        (self.limit + self.spent.exempt.load(Ordering::Relaxed)).min(UNITS_MAX)
+        (self.limit + self.spent.exempt.load(Ordering::Relaxed)).min(self.units_max)
     }
 
     pub(super) fn left(self) -> usize {

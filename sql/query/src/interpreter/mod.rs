@@ -14,7 +14,7 @@
 //!   path would not have reached.
 //! * Rows of one table for which no order is asked come in the order of their keys.
 //!
-//! Does not: read whole tables, window functions, full joins, cursors.
+//! Does not: read whole tables, window functions, full joins.
 
 mod budget;
 mod catalog_read;
@@ -35,4 +35,4 @@ mod sort;
 mod table_read;
 mod volatile_tail;
 
-pub use self::plan::{RowPlan, Sources};
+pub use self::plan::{KeptRowPlan, RowPlan, Sources};

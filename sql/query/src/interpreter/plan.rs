@@ -1,12 +1,16 @@
 //! A query as a row plan: whether it can be one, and the attempt to run it.
 
 use std::{
-    sync::atomic::{AtomicU32, Ordering},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU32, Ordering},
+    },
     time::{Duration, Instant},
 };
 
 use access::{eval, paths::computes_in_place};
-use catalog::Volatility;
+use catalog::{TableDescriptor, Volatility};
+use futures::FutureExt;
 use optimizer::{
     convert::{Extents, convert_generic},
     expr::{is_fence, rewrite_rel},
@@ -14,7 +18,7 @@ use optimizer::{
     virtual_tables::VirtualTables,
 };
 use plan::{Expr, Query, walk::any};
-use proto::{SqlResult, SqlState};
+use proto::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{
@@ -46,12 +50,16 @@ pub struct RowPlan {
     /// Parameters of the statement, behind which come those of the plan's loops.
     parameters: usize,
     reads_catalog: bool,
+    pub(crate) tables: Vec<Arc<TableDescriptor>>,
     pub(crate) columns: Vec<Column>,
     /// References of the tables whose row keys are the last columns.
     pub(crate) keys: Vec<usize>,
     /// Runs that go the vectorized way before the next attempt.
     pause: AtomicU32,
 }
+
+/// The row plan of a query that runs again and again, or that it has none.
+pub type KeptRowPlan = OnceLock<Option<RowPlan>>;
 
 /// What a row plan reads beside the shards.
 #[derive(Clone, Copy)]
@@ -76,9 +84,10 @@ impl RowPlan {
         Self::new(query, keys, extent, Demand::All)
     }
 
-    /// The same for a reader that asks for the [first rows](Self::first_rows) only.
-    pub fn of_first_rows(query: &Query, keys: &[usize], extent: Extents<'_>) -> Option<Self> {
-        Self::new(query, keys, extent, Demand::First).filter(|plan| plan.tail.is_empty())
+    /// The same for a reader that asks for the [first rows](Self::first_rows) only, and may go on with the vectorized path
+    /// at any later time. So the plan neither reads the catalog nor calls routines.
+    pub(crate) fn of_first_rows(query: &Query, keys: &[usize], extent: Extents<'_>) -> Option<Self> {
+        Self::new(query, keys, extent, Demand::First).filter(|plan| plan.tail.is_empty() && !plan.reads_catalog)
     }
 
     /// The same for a query over a few given rows, which need not read any table.
@@ -96,22 +105,50 @@ impl RowPlan {
         let (tail, mut rel) = VolatileTail::split(rel)?;
         let mut survey = Survey::default();
         survey.visit(&rel)?;
-        let reads_catalog = survey.reads_catalog;
-        if (survey.scans.is_empty() && !reads_catalog && demand != Demand::Given) || survey.is_foreign(&mut rel) {
+        let (reads_catalog, reads_tables) = (survey.reads_catalog, !survey.scans.is_empty());
+        if (!reads_tables && !reads_catalog && demand != Demand::Given) || survey.is_foreign(&mut rel, demand) {
             return None;
         }
+        let tables = survey.scans.iter().flat_map(Scan::tables).cloned().collect();
         let goal = Goal { is_limited: demand == Demand::First, ..Goal::default() };
-        let root = Compiler::new(!survey.scans.is_empty()).query(rel, parameters, &goal)?.operator;
-        Some(Self { root, tail, parameters, reads_catalog, columns, keys, pause: AtomicU32::new(0) })
+        let root = Compiler::new(reads_tables).query(rel, parameters, &goal)?.operator;
+        Some(Self { root, tail, parameters, reads_catalog, tables, columns, keys, pause: AtomicU32::new(0) })
     }
 
     pub fn reads_catalog(&self) -> bool {
         self.reads_catalog
     }
 
-    /// References of the tables whose row keys are the last columns.
-    pub fn keys(&self) -> &[usize] {
-        &self.keys
+    /// Whether it can [run in place](Self::run_in_place).
+    pub fn reads_nothing(&self) -> bool {
+        self.tables.is_empty() && !self.reads_catalog
+    }
+
+    /// The first row of a plan that reads nothing, for a caller that cannot wait.
+    ///
+    /// # Errors
+    /// 54000 past the budget, and what an expression answers.
+    pub fn run_in_place(&self, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
+        let params = context.params.get(..self.parameters).ok_or_else(|| SqlError::internal("too few parameters"))?;
+        let (spent, frames) = (Spent::default(), [Frame::new(params.to_vec())]);
+        let run = Run {
+            reader: None,
+            session: context.session,
+            virtuals: None,
+            budget: Budget::in_place(&spent),
+            profile: None,
+        };
+        let wanted = self.tail.is_empty().then_some(1);
+        // Without tables it waits only to let other tasks run.
+        match tokio::task::coop::unconstrained(run.rows(&self.root, &frames, wanted)).now_or_never() {
+            Some(Ok(mut found)) => Ok(self.tail.run(found.swap_remove(0).rows, context)?.into_iter().next()),
+            Some(Err(Stop::Read(error) | Stop::Evaluation(error))) => Err(error),
+            Some(Err(Stop::TooMany)) => {
+                let message = "a function in an index, a generated column or a domain processes too many rows";
+                Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
+            }
+            None => Err(SqlError::internal("a query that reads nothing has waited")),
+        }
     }
 
     /// The query's rows at the statement's snapshot. `None` if it has given up; nothing has happened then.
@@ -121,19 +158,18 @@ impl RowPlan {
         sources: Sources<'_>,
         context: &eval::Context<'_>,
     ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
-        let found = self.attempt(txn, sources, context, None, None).await?;
+        let found = self.attempt(txn, sources, context, None).await?;
         found.map(|found| self.tail.run(found.rows, context)).transpose()
     }
 
     /// At least the `wanted` first rows, and whether they are all. `None` if it has given up.
-    pub async fn first_rows(
+    pub(crate) async fn first_rows(
         &self,
-        txn: &mut kv::Txn,
-        sources: Sources<'_>,
+        reader: &kv::SnapshotReader,
         context: &eval::Context<'_>,
         wanted: usize,
     ) -> SqlResult<Option<(Vec<Vec<Datum>>, bool)>> {
-        let found = self.attempt(txn, sources, context, Some(wanted), None).await?;
+        let found = self.read((reader, None), context, Some(wanted), None).await?;
         Ok(found.map(|found| (found.rows, found.ended)))
     }
 
@@ -146,7 +182,7 @@ impl RowPlan {
         planning: Duration,
     ) -> SqlResult<Option<Explained>> {
         let (profile, began) = (Profile::default(), Instant::now());
-        let Some(found) = self.attempt(txn, sources, context, None, Some(&profile)).await? else { return Ok(None) };
+        let Some(found) = self.attempt(txn, sources, context, Some(&profile)).await? else { return Ok(None) };
         self.tail.run(found.rows, context)?;
         let figures = Figure::of_run(*profile.sent.lock(), planning, began.elapsed());
         Ok(self.profiled_note(context, &profile).map(|note| Explained { note, figures }))
@@ -157,27 +193,36 @@ impl RowPlan {
         txn: &mut kv::Txn,
         sources: Sources<'_>,
         context: &eval::Context<'_>,
-        wanted: Option<usize>,
         profile: Option<&Profile>,
     ) -> SqlResult<Option<Rows>> {
         let is_paused =
             self.pause.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
-        let Some(params) = context.params.get(..self.parameters).filter(|_| !is_paused) else { return Ok(None) };
+        if is_paused {
+            return Ok(None);
+        }
         let own = sources.frozen.map_or_else(|| txn.own_writes(), |frozen| frozen.writes.clone());
-        let (reader, spent) = (txn.reader(own).await?, Spent::default());
-        let run = Run {
-            reader: &reader,
-            session: context.session,
-            virtuals: sources.virtuals,
-            budget: Budget::new(&spent),
-            profile,
-        };
+        let reader = txn.reader(own).await?;
+        let found = self.read((&reader, sources.virtuals), context, None, profile).await?;
+        if found.is_some() {
+            txn.note_reads(reader);
+        }
+        Ok(found)
+    }
+
+    async fn read(
+        &self,
+        (reader, virtuals): (&kv::SnapshotReader, Option<&dyn VirtualTables>),
+        context: &eval::Context<'_>,
+        wanted: Option<usize>,
+        profile: Option<&Profile>,
+    ) -> SqlResult<Option<Rows>> {
+        let Some(params) = context.params.get(..self.parameters) else { return Ok(None) };
+        let spent = Spent::default();
+        let run =
+            Run { reader: Some(reader), session: context.session, virtuals, budget: Budget::new(&spent), profile };
         let frames = [Frame::new(params.to_vec())];
         match run.rows(&self.root, &frames, wanted).await {
-            Ok(mut found) => {
-                txn.note_reads(reader);
-                return Ok(found.pop());
-            }
+            Ok(mut found) => return Ok(found.pop()),
             Err(Stop::Read(error)) => return Err(error),
             Err(Stop::TooMany) => self.pause.store(PAUSE, Ordering::Relaxed),
             Err(Stop::Evaluation(error)) if error.state() == SqlState::InternalError => {
@@ -238,10 +283,11 @@ impl Survey {
     }
 
     /// Whether something is computed that cannot be computed here, or not twice.
-    fn is_foreign(&self, rel: &mut Rel) -> bool {
+    fn is_foreign(&self, rel: &mut Rel, demand: Demand) -> bool {
         let mut is_foreign = false;
         rewrite_rel(rel, 0, &mut |expr, _| {
             is_foreign |= any(expr, &mut |node| match node {
+                Expr::Routine(_) if demand == Demand::First => true,
                 Expr::Routine(call) => !self.scans.iter().any(|scan| computes_in_place(call, &scan.shapes)),
                 // TABLESAMPLE has drawn its seed for one execution.
                 Expr::Call { function, .. } if std::ptr::eq(*function, functions::row_is_sampled()) => true,

@@ -36,7 +36,8 @@ const TRIAL_ROW: usize = 40;
 /// A query on its way.
 #[derive(Clone, Copy)]
 pub(super) struct Run<'r> {
-    pub(super) reader: &'r kv::SnapshotReader,
+    /// `None` for a plan that reads no table.
+    pub(super) reader: Option<&'r kv::SnapshotReader>,
     pub(super) session: &'r EvalContext,
     pub(super) virtuals: Option<&'r dyn VirtualTables>,
     pub(super) budget: Budget<'r>,
@@ -49,6 +50,10 @@ impl<'r> Run<'r> {
         'r: 'f,
     {
         eval::Context { session: self.session, params: &frame.params }
+    }
+
+    pub(super) fn reader(self) -> Attempt<&'r kv::SnapshotReader> {
+        self.reader.ok_or_else(|| Stop::Read(SqlError::internal("a table is read without a transaction")))
     }
 
     pub(super) fn values(self, exprs: &[Expr], frame: &Frame, row: &[Datum]) -> SqlResult<Row> {

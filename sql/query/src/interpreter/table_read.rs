@@ -267,7 +267,7 @@ impl Run<'_> {
         }
         let entries: Vec<&mut Entry> = found.iter_mut().flat_map(|found| &mut found.entries).collect();
         self.budget.spend(entries.len() * ROW_COST)?;
-        fill(self.reader, entries).await.map_err(Stop::Read)?;
+        fill(self.reader()?, entries).await.map_err(Stop::Read)?;
         let lacking = lacking_values(&mut found, leaf.decoder.columns());
         if !lacking.is_empty() {
             Box::pin(self.expand_rows(lacking, leaf.decoder.columns())).await?;
@@ -283,7 +283,7 @@ impl Run<'_> {
         if bytes / UNIT_BYTES > self.budget.left() {
             return Err(Stop::TooMany);
         }
-        expand(self.reader, &mut rows, wanted).await.map_err(Stop::Read)?;
+        expand(self.reader()?, &mut rows, wanted).await.map_err(Stop::Read)?;
         for ((_, value), (_, expanded)) in lacking.into_iter().zip(rows) {
             *value = expanded;
         }
@@ -305,7 +305,7 @@ impl Run<'_> {
                 reading.cursor.ask(more.min(affordable), &mut round);
             }
             self.budget.spend(open.len().min(round.lookups()) * REQUEST_COST + round.spans() * SEEK_COST)?;
-            let mut answers = round.send(self.reader).await.map_err(Stop::Read)?;
+            let mut answers = round.send(self.reader()?).await.map_err(Stop::Read)?;
             let mut cost = 0;
             for reading in &mut open {
                 let batch = reading.cursor.take(&mut answers).map_err(Stop::Read)?;

@@ -59,9 +59,7 @@ impl Session {
             let rows = match routine.language {
                 Language::Sql | Language::StandardSql => Box::pin(self.run_sql_routine(call, args)).await,
                 Language::PlPgSql => self.run_plpgsql_routine(call, args).await,
-                Language::Internal if routine.is_of_session() => {
-                    self.run_large_object_function(call, args).await.map(|value| vec![value])
-                }
+                Language::Internal if routine.is_of_session() => Box::pin(self.run_session_function(call, args)).await,
                 Language::Internal => Box::pin(self.run_sql_routine(call, args)).await,
             };
             self.leave(outside);

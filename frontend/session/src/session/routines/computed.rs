@@ -1,9 +1,8 @@
 //! Functions of the catalog that are called from where nothing can wait for the session: in keys of indexes and conditions of
 //! domains.
 //!
-//! They do nothing but compute: one expression in SQL, which may call others of them, or a PL/pgSQL function that can be
-//! [ready](Ready). Whoever defines an index
-//! or a domain is refused others, so a call fails only when the function has become another one since.
+//! They do nothing but compute: one expression in SQL, which may call others of them, a query that reads no relation, or a
+//! PL/pgSQL function that can be [ready](Ready). Whoever defines an index or a domain is refused others, so a call fails only when the function has become another one since.
 
 use std::sync::{
     Arc,
@@ -15,8 +14,9 @@ use catalog::{Language, RoutineDescriptor};
 use catalog_store::Snapshot;
 use functions::{CatalogCall, EvalContext};
 use parking_lot::Mutex;
-use plan::{Expr, RoutineCall};
+use plan::{Expr, RoutineCall, Statement};
 use proto::{SqlError, SqlResult, SqlState};
+use query::interpreter::RowPlan;
 use types::{Datum, SqlType};
 
 use super::{
@@ -51,6 +51,8 @@ struct Computed {
 enum Body {
     /// In SQL: a value over its arguments as parameters.
     Value(Expr),
+    /// In SQL: a query of one column.
+    Query(Box<RowPlan>),
     PlPgSql(Box<Ready>),
 }
 
@@ -158,9 +160,13 @@ impl Body {
         let Some((_, only)) = statements.pop().filter(|_| statements.is_empty()) else { return Ok(None) };
         let plan = plan_of(only, inner)?;
         plan.check_allowed()?;
-        Ok(match plan.work {
-            Work::Computed(mut values) if values.len() == 1 && only_computes(&values[0], &inner.eval) => {
+        Ok(match (plan.work, &plan.statement) {
+            (Work::Computed(mut values), _) if values.len() == 1 && only_computes(&values[0], &inner.eval) => {
                 values.pop().map(Self::Value)
+            }
+            (_, Statement::Query(query)) if query.fields.len() == 1 => {
+                let extent = |schema: &str, name: &str| pg_catalog::extent(context.catalog, schema, name);
+                RowPlan::of_given_rows(query, &extent).filter(RowPlan::reads_nothing).map(Box::new).map(Self::Query)
             }
             _ => None,
         })
@@ -184,6 +190,10 @@ impl Computed {
     fn value(&mut self, args: Vec<Datum>) -> SqlResult<Datum> {
         match &mut self.body {
             Body::Value(value) => plan::eval(value, &[], &args, &self.inner.eval),
+            Body::Query(query) => {
+                let row = query.run_in_place(&access::eval::Context { session: &self.inner.eval, params: &args })?;
+                Ok(row.and_then(|mut row| row.pop()).unwrap_or(Datum::Null))
+            }
             Body::PlPgSql(ready) => ready.call(args, &self.inner),
         }
     }

@@ -20,6 +20,7 @@ mod large_objects;
 mod program;
 mod run;
 mod serve;
+mod session_functions;
 mod sql;
 mod stable_calls;
 mod stack;
@@ -70,6 +71,7 @@ pub(super) struct Routines {
     pub(super) may_commit: bool,
     /// How many rows are taken of the locking query that is about to start.
     pub(super) rows_taken: Option<usize>,
+    pub(super) ddl_events: super::event_triggers::DdlEvents,
     inner: Option<Arc<Inner>>,
     programs: HashMap<ProgramKey, (Arc<RoutineDescriptor>, Arc<Program>), ahash::RandomState>,
     /// Those that can be called at once.
@@ -115,6 +117,7 @@ impl Routines {
 
     /// A top-level statement begins: clocks are read again.
     pub(super) fn begin_statement(&mut self) {
+        self.ddl_events.clear();
         self.inner = None;
     }
 }

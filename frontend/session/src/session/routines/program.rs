@@ -263,5 +263,17 @@ pub(super) fn plan_of(bound: Bound, inner: &Inner) -> SqlResult<Plan> {
     let (snapshot, fingerprint) = (Arc::clone(&inner.snapshot), inner.fingerprint);
     let fields = fields.map(Into::into);
     let locks = crate::session::relation_locks::locks_of(&statement, &accesses, &snapshot.catalog);
-    Ok(Plan { fingerprint, statement, locks, parameters, fields, work, snapshot, reads_clock, of_transaction, denied })
+    Ok(Plan {
+        fingerprint,
+        statement,
+        locks,
+        parameters,
+        fields,
+        work,
+        snapshot,
+        reads_clock,
+        of_transaction,
+        denied,
+        change: Default::default(),
+    })
 }

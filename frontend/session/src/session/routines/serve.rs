@@ -69,17 +69,7 @@ impl Session {
         params: &[Datum],
         keys: &[usize],
     ) -> SqlResult<Served> {
-        self.start_lazily((query, None), params, keys).await
-    }
-
-    /// The same for a reader that may stop after about `first_rows` rows.
-    pub(in crate::session) async fn start_lazily(
-        &mut self,
-        (query, first_rows): (&Query, Option<usize>),
-        params: &[Datum],
-        keys: &[usize],
-    ) -> SqlResult<Served> {
-        let context = RunContext { first_rows, ..self.run_context().await? };
+        let context = self.run_context().await?;
         self.start_hoisted(context, query, params, keys).await
     }
 
@@ -108,7 +98,7 @@ impl Session {
     }
 
     /// Starts a query after the calls whose values its indexes can use.
-    async fn start_hoisted(
+    pub(in crate::session) async fn start_hoisted(
         &mut self,
         mut context: RunContext,
         query: &Query,
@@ -118,6 +108,7 @@ impl Session {
         let hoisted = self.hoist_stable_calls(query, params, &context.eval).await?;
         // Without these calls it may be a query for the row interpreter.
         context.interprets |= hoisted.is_some();
+        context.kept_plan.take_if(|_| hoisted.is_some());
         let (query, params) = hoisted.as_ref().map_or((query, params), Hoisted::parts);
         self.state.start_in(context, query, params, keys).await
     }

@@ -73,6 +73,7 @@ impl Binder<'_> {
                 Ddl::AlterRule(AlterRule { relation, name: name.clone(), change: change.clone() })
             }
             Command::CreateTrigger(create) => self.resolver.create_trigger(create)?,
+            Command::CreateEventTrigger(create) => self.resolver.create_event_trigger(create)?,
             Command::Trigger { name, table, change } => self.resolver.alter_trigger(name, table, change)?,
             Command::EnableTriggers { table, if_exists, only, which, enabled } => {
                 self.resolver.enable_triggers(table, (*if_exists, *only), which, *enabled)?

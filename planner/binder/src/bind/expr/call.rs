@@ -588,6 +588,7 @@ fn is_taken(name: &Name, count: usize) -> bool {
     let mut aggregates = functions::all_aggregates().chain(functions::all_ordered_sets());
     let mut sets = functions::all_set_functions();
     name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog")
+        && !functions::is_newer(&name.name)
         && (functions::is_window(&name.name)
             || aggregates.any(|known| known.name == name.name && fits(known.args, known.variadic))
             || sets.any(|known| known.name == name.name && fits(known.args, known.variadic)))

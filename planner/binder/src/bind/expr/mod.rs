@@ -80,7 +80,7 @@ impl Binder<'_> {
             }
             E::Exists { subquery, negated } => self.exists(subquery, *negated, scope),
             E::Subquery(query) => self.scalar_subquery(query, scope),
-            E::Tuple(items) => Ok(Expr::Row(self.row_items(items, scope)?)),
+            E::Tuple(items) => Ok(Expr::Row(self.expanded(items, scope)?)),
             E::Array(array) => self.array(&array.elem, scope),
             E::AnyOp { left, compare_op, right, .. } => self.quantified(left, compare_op, right, false, scope),
             E::AllOp { left, compare_op, right } => self.quantified(left, compare_op, right, true, scope),
@@ -99,11 +99,6 @@ impl Binder<'_> {
                 None => self.special(tree, scope),
             },
         }
-    }
-
-    fn row_items(&mut self, items: &[ast::Expr], scope: &Scope<'_>) -> SqlResult<Vec<Expr>> {
-        let items = self.expanded(items, scope)?;
-        items.into_iter().map(|item| self.known_type(item)).collect()
     }
 
     /// Binds expressions among which `t.*` stands for all columns of `t`.

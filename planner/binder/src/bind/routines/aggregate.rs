@@ -499,6 +499,7 @@ pub(super) fn plain(
         comment: None,
         depends_on: Vec::new(),
         aggregate: None,
+        event_triggers: Vec::new(),
         acl: None,
     }
 }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use catalog::{ArgumentMode, RoutineDescriptor, RoutineKind, large_object::functions_named, rights::Privileges};
+use catalog::{ArgumentMode, RoutineDescriptor, RoutineKind, rights::Privileges, session_functions::functions_named};
 use plan::{Expr, Field, Relation, RoutineAnswer, RoutineCall};
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
@@ -173,7 +173,7 @@ impl Binder<'_> {
         let shown = self.resolver.shown_routine(&chosen.routine);
         let (args, count) = self.inputs(&chosen, given)?;
         let routine = chosen.routine;
-        if routine.result.oid == Oid::TRIGGER {
+        if matches!(routine.result.oid, Oid::TRIGGER | Oid::EVENT_TRIGGER) {
             let message = "trigger functions can only be called as triggers";
             return Err(SqlError::new(SqlState::FeatureNotSupported, message));
         }

@@ -1,9 +1,11 @@
 //! CREATE, ALTER and DROP of functions and procedures, and CALL.
 
 use ::types::{CastContext, Category, Oid, SqlType};
+use catalog::rights::Rights;
 use catalog::{ArgumentMode, Language, RoutineArgument, RoutineDescriptor, RoutineKind, Volatility};
 use functions::{Polymorphic, polymorphic};
 use parser::{CreateRoutine, RawArgument, RawBody, RawResult, RawRoutineChange, RawRoutineOptions, RawSignature};
+use plan::SettingChange;
 use plan::{Ddl, RoutineCall, RoutineChange, RoutineOptions, RoutineWord};
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
@@ -46,6 +48,7 @@ impl Binder<'_> {
             other => self.standard_body(other, &arguments, &name.name)?,
         };
         let options = &create.options;
+        let settings = self.resolver.routine_settings(&options.settings)?;
         let routine = RoutineDescriptor {
             oid: Oid::INVALID,
             schema: Oid::INVALID,
@@ -65,14 +68,11 @@ impl Binder<'_> {
             parallel: options.parallel.unwrap_or_default(),
             cost: options.cost.unwrap_or(100.0),
             rows: rows_of(options.rows, returns_set)?,
-            settings: options
-                .settings
-                .iter()
-                .filter_map(|(name, value)| Some((name.clone(), value.clone()?)))
-                .collect(),
+            settings: settings.into_iter().filter_map(|(name, value)| Some((name, value?))).collect(),
             comment: None,
             depends_on: self.body_relations(language),
             aggregate: None,
+            event_triggers: Vec::new(),
         };
         let name = self.resolver.new_name(&name)?;
         Ok(Ddl::CreateRoutine(Box::new(plan::CreateRoutine { name, or_replace: create.or_replace, routine })))
@@ -211,6 +211,25 @@ impl Resolver<'_> {
         }
     }
 
+    /// The parameters that a routine sets, with their values; those that it resets have none.
+    fn routine_settings(&self, changes: &[SettingChange]) -> SqlResult<Vec<(String, Option<String>)>> {
+        let (eval, mut settings) = (self.eval_context(), Vec::new());
+        for change in changes {
+            match change {
+                SettingChange::Set { name, value } => settings.push((name.clone(), Some(value.clone()))),
+                SettingChange::Reset(name) => settings.extend(name.clone().map(|name| (name, None))),
+                SettingChange::SetFromCurrent(name) => {
+                    Rights::of(self.catalog(), &eval.user).check_reads_setting(name)?;
+                    let message = || format!("unrecognized configuration parameter \"{name}\"");
+                    let value = eval.host.as_ref().and_then(|host| host.setting(name));
+                    let value = value.ok_or_else(|| SqlError::new(SqlState::UndefinedObject, message()))?;
+                    settings.push((name.clone(), Some(value)));
+                }
+            }
+        }
+        Ok(settings)
+    }
+
     pub(in crate::bind) fn alter_routine(
         &mut self,
         word: RoutineWord,
@@ -227,7 +246,7 @@ impl Resolver<'_> {
                 parallel: raw.parallel,
                 cost: raw.cost,
                 rows: raw.rows,
-                settings: raw.settings.clone(),
+                settings: self.routine_settings(&raw.settings)?,
                 reset_all: raw.reset_all,
             }),
             RawRoutineChange::Rename(name) => RoutineChange::Rename(name.clone()),
@@ -377,9 +396,13 @@ fn check_language(language: Language, arguments: &[RoutineArgument], result: Sql
             && !is_polymorphic(oid)
             && oid != Oid::RECORD
     };
-    let trigger = result.oid == Oid::TRIGGER && language == Language::PlPgSql;
+    let trigger = matches!(result.oid, Oid::TRIGGER | Oid::EVENT_TRIGGER) && language == Language::PlPgSql;
     if is_pseudo(result.oid) && result.oid != Oid::VOID && !trigger {
         return refused("return", result);
+    }
+    if result.oid == Oid::EVENT_TRIGGER && !arguments.is_empty() {
+        let message = "event trigger functions cannot have declared arguments";
+        return Err(SqlError::new(SqlState::InvalidFunctionDefinition, message));
     }
     if trigger && !arguments.is_empty() {
         let message = "trigger functions cannot have declared arguments";

@@ -55,7 +55,8 @@ impl Binder<'_> {
     ) -> SqlResult<Option<Chosen>> {
         let name = written.name.as_str();
         let is_own_schema = written.schema.as_deref().is_some_and(|schema| schema != "pg_catalog");
-        let may_be_built_in = !is_own_schema || self.resolver.extension_function(written).is_some();
+        let may_be_built_in =
+            (!is_own_schema || self.resolver.extension_function(written).is_some()) && !functions::is_newer(name);
         let mut signatures: Vec<Signature> =
             match may_be_built_in && given.names.is_empty() && kind == RoutineKind::Function {
                 true => signatures_of(name, self.resolver.extensions()),

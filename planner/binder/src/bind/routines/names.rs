@@ -31,7 +31,7 @@ impl Resolver<'_> {
 
     /// The routines that a name can mean, those of earlier schemas of the search path first.
     pub(in crate::bind) fn routines_of(&self, schema: Option<&str>, name: &str) -> Vec<Arc<RoutineDescriptor>> {
-        let built_in = catalog::large_object::functions_named(name);
+        let built_in = catalog::session_functions::functions_named(name);
         let named: Vec<&Arc<RoutineDescriptor>> = self.catalog().routines_named(name).chain(built_in).collect();
         if named.is_empty() {
             return Vec::new();

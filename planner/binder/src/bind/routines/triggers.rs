@@ -121,14 +121,7 @@ impl Resolver<'_> {
             None => None,
         };
         check_form(create)?;
-        let name = self.name_of_parts(create.function.clone(), Span::empty())?;
-        let schemas = match &name.schema {
-            Some(schema) => vec![schema.clone()],
-            None => self.routine_path(),
-        };
-        let arguments: Option<Vec<SqlType>> = Some(Vec::new());
-        let function =
-            RoutineName { word: RoutineWord::Function, schemas, shown: name.display(), name: name.name, arguments };
+        let function = self.trigger_function(&create.function)?;
         let trigger = TriggerDescriptor {
             oid: Oid::INVALID,
             name: create.name.clone(),
@@ -150,6 +143,23 @@ impl Resolver<'_> {
         let columns = create.columns.clone();
         let create = plan::CreateTrigger { table, or_replace: create.or_replace, columns, function, trigger };
         Ok(Ddl::CreateTrigger(Box::new(create)))
+    }
+
+    pub(in crate::bind) fn create_event_trigger(&self, create: &parser::CreateEventTrigger) -> SqlResult<Ddl> {
+        let function = self.trigger_function(&create.function)?;
+        let change = plan::EventTriggerChange::Create { event: create.event, tags: create.tags.clone(), function };
+        Ok(Ddl::EventTrigger { name: create.name.clone(), change: Box::new(change) })
+    }
+
+    /// The name of a function without arguments.
+    fn trigger_function(&self, parts: &[String]) -> SqlResult<RoutineName> {
+        let name = self.name_of_parts(parts.to_vec(), Span::empty())?;
+        let schemas = match &name.schema {
+            Some(schema) => vec![schema.clone()],
+            None => self.routine_path(),
+        };
+        let arguments: Option<Vec<SqlType>> = Some(Vec::new());
+        Ok(RoutineName { word: RoutineWord::Function, schemas, shown: name.display(), name: name.name, arguments })
     }
 
     /// What a trigger's time and level demand of its relation.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{RoutineDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
+use catalog::{DdlEvent, RoutineDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
 use proto::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType};
 
@@ -51,6 +51,28 @@ impl Session {
             let answer = self.run_trigger(firing).await;
             self.leave(outside);
             answer
+        })
+    }
+
+    /// Runs the function of an event trigger.
+    pub(in crate::session) fn call_event_trigger<'s>(
+        &'s mut self,
+        function: &'s Arc<RoutineDescriptor>,
+        event: DdlEvent,
+        tag: &'s str,
+    ) -> Link<'s, SqlResult<Datum>> {
+        let chain = Arc::clone(&self.routines.chain);
+        Link::new(&chain, async move {
+            let key =
+                ProgramKey { routine: function.oid, args: Vec::new(), columns: Vec::new(), relation: Oid::INVALID };
+            let mut run = Run::new(self.program(key, function)?, Answers::nothing());
+            for (name, value) in [("tg_event", event.name()), ("tg_tag", tag)] {
+                run.frame.declare_plain(name, Kind::Value(SqlType::new(Oid::TEXT)), Datum::text(value));
+            }
+            let outside = self.enter(function)?;
+            let ran = run.execute(self).await;
+            self.leave(outside);
+            ran.map(|()| Datum::Null)
         })
     }
 

@@ -1,0 +1,50 @@
+//! Built-in functions that the session carries out (`catalog::session_functions`).
+
+use catalog::Volatility;
+use functions::XmlTable;
+use plan::RoutineCall;
+use proto::{SqlError, SqlResult, SqlState};
+use types::{Datum, Extended, extended::Lsn};
+
+use super::{
+    super::{Outcome, Session},
+    transition_tables::DynamicParameters,
+};
+
+impl Session {
+    /// The rows of one of them; the arguments are not NULL.
+    pub(super) async fn run_session_function(&mut self, call: &RoutineCall, args: Vec<Datum>) -> SqlResult<Vec<Datum>> {
+        let value = match (call.routine.name.as_str(), args.as_slice()) {
+            ("pg_event_trigger_ddl_commands", _) => return self.routines.ddl_events.commands(call),
+            ("pg_event_trigger_dropped_objects", _) => return self.routines.ddl_events.dropped_objects(call),
+            ("query_to_xml", [Datum::Text(query), Datum::Bool(nulls), Datum::Bool(forest), Datum::Text(namespace)]) => {
+                self.query_to_xml(query, (*nulls, *forest), namespace).await?
+            }
+            // No log has every commit, but timestamps order them all.
+            ("pg_current_wal_lsn" | "pg_current_wal_insert_lsn" | "pg_current_wal_flush_lsn", _) => {
+                Datum::Extended(Extended::Lsn(Lsn(self.state.engine.client().timestamp().await?.0)))
+            }
+            _ => self.run_large_object_function(call, args).await?,
+        };
+        Ok(vec![value])
+    }
+
+    async fn query_to_xml(&mut self, query: &str, (nulls, forest): (bool, bool), namespace: &str) -> SqlResult<Datum> {
+        // It must not write. Leaving the function restores the caller's volatility.
+        self.routines.volatility = Some(Volatility::Stable);
+        let Outcome::Rows { fields, mut rows } =
+            self.run_text(query, &DynamicParameters { using: &[], tables: &[] }, &[]).await?
+        else {
+            return Err(SqlError::new(SqlState::DataException, "invalid query"));
+        };
+        let (inner, memory) = (self.inner().await?, self.state.engine.queries().reservation("query_to_xml"));
+        let mut table = XmlTable::new(fields.iter().map(|field| field.name.as_str()), nulls, forest, namespace);
+        while let Some(batch) = rows.next().await? {
+            for row in batch.into_datums(&fields)? {
+                let bytes = table.push(&inner.eval, &row)?;
+                memory.try_resize(bytes).map_err(|error| fragment::from_datafusion(&error))?;
+            }
+        }
+        Ok(table.finish())
+    }
+}

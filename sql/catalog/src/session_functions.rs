@@ -1,0 +1,108 @@
+//! Built-in functions that need the session or its transaction. They are called as routines of the catalog are.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, LazyLock},
+};
+
+use types::{Oid, SqlType};
+
+use crate::{
+    ArgumentMode, Language, Parallel, RoutineArgument, RoutineDescriptor, RoutineKind, Volatility, large_object,
+};
+
+const TEXTS: Oid = Oid(1009);
+
+/// Name, OID, arguments and result of those that answer one value, beside the functions on large objects.
+const OF_VALUES: [(&str, u32, &[Oid], Oid); 4] = [
+    ("query_to_xml", 2924, &[Oid::TEXT, Oid::BOOL, Oid::BOOL, Oid::TEXT], Oid::XML),
+    ("pg_current_wal_lsn", 2849, &[], Oid::PG_LSN),
+    ("pg_current_wal_insert_lsn", 2852, &[], Oid::PG_LSN),
+    ("pg_current_wal_flush_lsn", 3330, &[], Oid::PG_LSN),
+];
+
+const OBJECT_ADDRESS: [(&str, Oid); 3] = [("classid", Oid::OID), ("objid", Oid::OID), ("objsubid", Oid::INT4)];
+
+const DDL_COMMANDS: [(&str, Oid); 6] = [
+    ("command_tag", Oid::TEXT),
+    ("object_type", Oid::TEXT),
+    ("schema_name", Oid::TEXT),
+    ("object_identity", Oid::TEXT),
+    ("in_extension", Oid::BOOL),
+    ("command", Oid::TEXT),
+];
+
+const DROPPED_OBJECTS: [(&str, Oid); 9] = [
+    ("original", Oid::BOOL),
+    ("normal", Oid::BOOL),
+    ("is_temporary", Oid::BOOL),
+    ("object_type", Oid::TEXT),
+    ("schema_name", Oid::TEXT),
+    ("object_name", Oid::TEXT),
+    ("object_identity", Oid::TEXT),
+    ("address_names", TEXTS),
+    ("address_args", TEXTS),
+];
+
+static BY_NAME: LazyLock<HashMap<String, Vec<Arc<RoutineDescriptor>>>> = LazyLock::new(|| {
+    let of_objects = [
+        set_of_objects("pg_event_trigger_ddl_commands", 4568, &DDL_COMMANDS),
+        set_of_objects("pg_event_trigger_dropped_objects", 3566, &DROPPED_OBJECTS),
+    ];
+    let mut by_name = HashMap::<_, Vec<_>>::new();
+    for function in large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine).chain(of_objects) {
+        by_name.entry(function.name.clone()).or_default().push(Arc::new(function));
+    }
+    by_name
+});
+
+/// The functions of this name.
+pub fn functions_named(name: &str) -> impl Iterator<Item = &Arc<RoutineDescriptor>> {
+    BY_NAME.get(name).into_iter().flatten()
+}
+
+/// A function without arguments whose rows begin with the address of an object.
+fn set_of_objects(name: &str, oid: u32, columns: &[(&str, Oid)]) -> RoutineDescriptor {
+    let output = |(name, oid): &(&str, Oid)| RoutineArgument {
+        name: (*name).to_owned(),
+        mode: ArgumentMode::Out,
+        of: SqlType::new(*oid),
+        default: None,
+    };
+    let arguments = OBJECT_ADDRESS.iter().chain(columns).map(output).collect();
+    RoutineDescriptor { arguments, returns_set: true, rows: 100.0, ..routine((name, oid, &[], Oid::RECORD)) }
+}
+
+fn routine((name, oid, arguments, result): (&str, u32, &[Oid], Oid)) -> RoutineDescriptor {
+    let argument = |oid: &Oid| RoutineArgument {
+        name: String::new(),
+        mode: ArgumentMode::In,
+        of: SqlType::new(*oid),
+        default: None,
+    };
+    RoutineDescriptor {
+        oid: Oid(oid),
+        schema: Oid(11),
+        name: name.to_owned(),
+        owner: Oid(10),
+        kind: RoutineKind::Function,
+        arguments: arguments.iter().map(argument).collect(),
+        result: SqlType::new(result),
+        returns_set: false,
+        language: Language::Internal,
+        body: String::new(),
+        volatility: Volatility::Volatile,
+        strict: true,
+        security_definer: false,
+        leakproof: false,
+        parallel: Parallel::Unsafe,
+        cost: 1.0,
+        rows: 0.0,
+        settings: Vec::new(),
+        comment: None,
+        depends_on: Vec::new(),
+        acl: None,
+        aggregate: None,
+        event_triggers: Vec::new(),
+    }
+}
