@@ -8,6 +8,7 @@ mod cluster;
 mod concurrent_ddl;
 mod ddl;
 mod dump;
+mod foreign_key_waits;
 mod fragments;
 mod full_disk;
 mod generated;

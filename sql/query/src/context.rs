@@ -198,6 +198,8 @@ pub struct RunContext {
     pub kept_plan: Option<Arc<KeptRowPlan>>,
     /// The reader may stop after about so many rows, which an index's order may give without a sort.
     pub first_rows: Option<usize>,
+    /// It will likely pass over so many more. Only the interpreter reads these ahead, since it has no effects.
+    pub skipped_rows: usize,
     /// If it reads tables it waits for a place among the running queries. Those over the system catalog never do: by them
     /// people find out what is going on.
     pub queues: bool,

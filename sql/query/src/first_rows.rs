@@ -66,6 +66,7 @@ pub(crate) async fn start(
     };
     let extent = |schema: &str, name: &str| context.virtuals.extent(schema, name);
     let Some(plan) = RowPlan::of_first_rows(query, keys, &extent) else { return Ok(None) };
+    let wanted = wanted.saturating_add(context.skipped_rows);
     let view = View::take(txn, &plan.tables, context.frozen.as_deref()).await?;
     let (keys, schema) = (plan.keys.clone(), schema_of(&plan.columns));
     let rows = FirstRows {

@@ -402,6 +402,7 @@ impl Session {
             takes_all: false,
             interprets: true,
             first_rows: None,
+            skipped_rows: 0,
             kept_plan: None,
             one_by_one: false,
             queues: false,

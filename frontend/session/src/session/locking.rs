@@ -19,7 +19,7 @@ use super::{
 /// Rows locked with one request when no LIMIT says that fewer will do.
 const LOCK_ROWS: usize = 256;
 
-/// Rows that SKIP LOCKED expects other workers to have. It reads so many more than it needs at once.
+/// Rows that SKIP LOCKED expects other workers to have.
 const SKIPPED_ROWS: usize = 11;
 
 /// LIMIT and OFFSET of a query.
@@ -84,7 +84,7 @@ impl Session {
         let skips = locks.iter().any(|(_, lock)| lock.wait == WaitPolicy::Skip);
         let reading = match wanted {
             usize::MAX => Reading::All(None),
-            wanted => Reading::First(wanted.saturating_add(if skips { SKIPPED_ROWS } else { 0 })),
+            rows => Reading::First { rows, skipped: if skips { SKIPPED_ROWS } else { 0 } },
         };
         let mut running = self.start_locking((&stripped, reading), (Locker::Select, locks), params).await?;
         let mut rows = Vec::new();

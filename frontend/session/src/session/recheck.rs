@@ -55,8 +55,8 @@ pub(super) struct LockingQuery<'q> {
 pub(super) enum Reading<'k> {
     /// All of them; where its plans stay if it is to run again.
     All(Option<&'k KeptPlans>),
-    /// About so many may be all that are locked.
-    First(usize),
+    /// About so many may be all that are locked, after some that others have.
+    First { rows: usize, skipped: usize },
 }
 
 /// The row plans of a locking query: without row marks, and with them.
@@ -142,7 +142,7 @@ impl Session {
         let mut context = self.run_context().await?;
         match reading {
             Reading::All(kept) => context.kept_plan = kept.map(|kept| Arc::clone(&kept.0[usize::from(rechecks)])),
-            Reading::First(rows) => context.first_rows = Some(rows),
+            Reading::First { rows, skipped } => (context.first_rows, context.skipped_rows) = (Some(rows), skipped),
         }
         let mut served = self.start_hoisted(context, marked, params, &locked).await?;
         let references = std::mem::take(&mut served.keys);

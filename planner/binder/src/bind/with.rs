@@ -123,7 +123,14 @@ impl Binder<'_> {
     ) -> SqlResult<Cte> {
         let with = tree.query.with.as_ref();
         let query = self.term(with, terms.first, parent)?;
-        let fields = self.resolver.named_fields(&query.fields, &tree.alias, name)?;
+        let mut fields = self.resolver.named_fields(&query.fields, &tree.alias, name)?;
+        // Later rounds may put anything into a row that is spelled out.
+        for field in fields.iter_mut().filter(|field| field.sql_type.oid == ::types::Oid::RECORD) {
+            let shape = self.shape_of_type(field.sql_type).unwrap_or_default();
+            if (1..).zip(&shape).all(|(number, (name, _))| *name == format!("f{number}")) {
+                field.sql_type.modifier = -1;
+            }
+        }
         let mut own = fields.clone();
         own.iter_mut().rev().take(added).for_each(|field| field.name.insert(0, search::HIDDEN));
         let visible = VisibleCte { recursive: true, ..VisibleCte::plain(name, own, index) };

@@ -110,6 +110,7 @@ impl Fixture {
         RunContext {
             interprets: false,
             first_rows: None,
+            skipped_rows: 0,
             kept_plan: None,
             queries: Arc::clone(&self.queries),
             eval: Arc::clone(&self.eval),
