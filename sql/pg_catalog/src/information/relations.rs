@@ -50,7 +50,9 @@ pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
         }
     }
     for table in virtual_tables().filter(|table| source.focus.covers(table.oid, table.name)) {
-        add(name(table.schema), table.name, if table.is_view() { "VIEW" } else { "BASE TABLE" }, false);
+        // Tools take a base table outside of PostgreSQL's own schemas for the user's, and may try to drop it.
+        let is_view = table.is_view() || table.schema == "sharddb";
+        add(name(table.schema), table.name, if is_view { "VIEW" } else { "BASE TABLE" }, false);
     }
 }
 
