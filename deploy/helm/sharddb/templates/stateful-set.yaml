@@ -1,0 +1,93 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "sharddb.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ .Release.Name }}-nodes
+  replicas: {{ .Values.replicas }}
+  # After a full stop, no node is ready before a majority runs.
+  podManagementPolicy: Parallel
+  # Time for a restarted node to catch up before the next one stops.
+  minReadySeconds: 30
+  selector:
+    matchLabels: {{- include "sharddb.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "sharddb.labels" . | nindent 8 }}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "8433"
+    spec:
+      automountServiceAccountToken: false
+      # A Service named sharddb would add variables that begin with SHARDDB_.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 5433
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      topologySpreadConstraints:
+        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "sharddb.labels" $ | nindent 14 }}
+        {{- end }}
+      containers:
+        - name: sharddb
+          image: {{ required "set image to one built from deploy/container/Dockerfile" .Values.image | quote }}
+          command: [sharddb-node]
+          args: {{ .Values.arguments | toStrings | toJson }}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: SHARDDB_HOST, value: "$(POD_NAME).{{ include "sharddb.domain" . }}"}
+            - {name: SHARDDB_PEERS, value: "{{ include "sharddb.peers" . }}"}
+            - {name: SHARDDB_CERTS_DIR, value: /certs}
+            - name: SHARDDB_PASSWORD
+              valueFrom:
+                secretKeyRef:
+                  name: {{ required "set passwordSecret to a Secret with the key password" .Values.passwordSecret | quote }}
+                  key: password
+          ports:
+            - {name: sql, containerPort: 5433}
+            - {name: rpc, containerPort: 7433}
+            - {name: http, containerPort: 8433}
+          startupProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 5
+            failureThreshold: 120
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/sharddb}
+            - {name: certs, mountPath: /certs, readOnly: true}
+      volumes:
+        - name: certs
+          secret:
+            secretName: {{ required "set certificatesSecret to a Secret with ca.crt, node.crt and node.key" .Values.certificatesSecret | quote }}
+            defaultMode: 0440
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.storage.size }}}

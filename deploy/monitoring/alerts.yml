@@ -1,0 +1,54 @@
+# Prometheus rules. They expect a scrape job for each cluster, with a name that begins with "sharddb".
+groups:
+  - name: sharddb
+    rules:
+      - alert: ShardDBNodeDown
+        expr: up{job=~"sharddb.*"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+      - alert: ShardDBNoMetaLeader
+        expr: sum by (job) (sharddb_meta_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} leads the meta group, so no transaction can begin."
+      - alert: ShardDBStorageFailed
+        expr: sharddb_storage_failed == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "A write or sync has failed on {{ $labels.instance }}. Its log names the volume."
+      - alert: ShardDBDiskFull
+        expr: sharddb_disk_room_bytes == 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes for lack of disk space."
+      - alert: ShardDBDiskFillsUp
+        expr: predict_linear(sharddb_disk_room_bytes[6h], 24 * 3600) < 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "At its current rate, {{ $labels.instance }} runs out of disk space within a day."
+      - alert: ShardDBHistoryHeldBack
+        expr: max by (job) (sharddb_history_seconds) > 6 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} keeps more than six hours of history. See sharddb.protected_timestamps."
+      - alert: ShardDBQueriesWait
+        expr: sharddb_queries_waiting > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queries have been waiting for admission on {{ $labels.instance }} for ten minutes."
+      - alert: ShardDBPanic
+        expr: increase(sharddb_panics_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A session on {{ $labels.instance }} ended in a panic. This is a bug; the log has the details."
+      - alert: ShardDBUpgradeUnfinished
+        expr: sharddb_binary_version > sharddb_cluster_version
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is upgraded, but a node that is down or older holds the cluster version back."

@@ -1,0 +1,104 @@
+"""The commands and health checks of the Dockerfile, the compose file and the Helm chart, run as processes."""
+
+import json
+import re
+import shutil
+import subprocess
+
+import pytest
+import yaml
+from containers import BINARY, ROOT, engine, eventually, output
+
+PASSWORD = "it's :a $ecret \\ ü"
+CHART = ROOT / "deploy/helm/sharddb"
+VALUES = ["--namespace", "shop", "--set", "image=sharddb,certificatesSecret=certs,passwordSecret=password,arguments={--cache-mb,64}"]
+
+
+@pytest.fixture
+def containers(tmp_path):
+    with engine(tmp_path) as made:
+        yield made
+
+
+def sql(node, host, text, password=PASSWORD):
+    done = node.run("env", f"PGPASSWORD={password}", "sharddb", "sql", "-wAtq", "-h", host, "-U", "postgres", "-c", text)
+    return (done.stdout + done.stderr).strip()
+
+
+def start_all(nodes, command, check):
+    for node in reversed(nodes.values()):
+        node.start(command)
+    eventually("every health check", lambda: all(node.passes(check) for node in nodes.values()))
+
+
+def check_cluster(nodes, command, check):
+    """Through a first start, a full stop, and the loss of the first node's volume."""
+    (first_host, first), _, (last_host, last) = nodes.items()
+    start_all(nodes, command, check)
+    assert "password authentication failed" in sql(first, last_host, "SELECT", "wrong")
+    assert sql(first, last_host, "CREATE TABLE t AS SELECT 7 AS n") == ""
+    status = ["env", f"PGPASSWORD={PASSWORD}", "sharddb", "cluster", "status"]
+    eventually("all replicas", lambda: "healthy" in first.run(*status).stdout)
+    assert [node.stop() for node in nodes.values()] == [0, 0, 0]
+    start_all(nodes, command, check)
+    assert sql(last, first_host, "TABLE t") == "7"
+    first.stop()
+    shutil.rmtree(first.mounts["/var/lib/sharddb"] / "data")
+    first.start(command)
+    eventually("the first node's return", lambda: first.passes(check))
+    assert sql(last, first_host, "TABLE t") == "7"
+    assert not any("ecret" in node.log.read_text() for node in nodes.values())
+
+
+def test_the_images_command_serves_one_node(containers):
+    dockerfile = (ROOT / "deploy/container/Dockerfile").read_text()
+    check, command = [json.loads(words) for words in re.findall(r"CMD (\[.*\])", dockerfile)]
+    node = containers.create("db", {"/var/lib/sharddb": containers.volume("db")}, {})
+    assert "needs SHARDDB_PASSWORD" in node.run(*command).stderr
+    assert node.run(*check).returncode != 0
+    node.variables["SHARDDB_PASSWORD"] = PASSWORD
+    start_all({"db": node}, command, check)
+    assert sql(containers.create("client", {}, {}), "db", "SELECT 1") == "1"
+
+
+def test_the_compose_file_makes_a_cluster(containers):
+    config = ["docker-compose", "--file", str(ROOT / "deploy/compose.yaml"), "config", "--format", "json"]
+    # The output is a compose file again, with its dollar signs doubled.
+    services = json.loads(output(*config, SHARDDB_PASSWORD=PASSWORD).replace("$$", "$"))["services"]
+
+    def create(name):
+        mounts = {mount["target"]: containers.volume(mount["source"]) for mount in services[name]["volumes"]}
+        return containers.create(name, mounts, services[name].get("environment", {}))
+
+    certificates = create("certificates").run(*services.pop("certificates")["command"])
+    assert certificates.returncode == 0, certificates.stderr
+    nodes = {name: create(name) for name in services}
+    check_cluster(nodes, services["node1"]["command"], services["node1"]["healthcheck"]["test"][1:])
+
+
+def test_the_chart_makes_a_cluster(containers):
+    output("helm", "lint", "--strict", CHART, *VALUES)
+    assert subprocess.run(["helm", "template", CHART], capture_output=True, check=False).returncode != 0
+    objects = list(yaml.safe_load_all(output("helm", "template", "db", CHART, *VALUES)))
+    [nodes_spec] = [each["spec"] for each in objects if each["kind"] == "StatefulSet"]
+    [pod] = nodes_spec["template"]["spec"]["containers"]
+    domain, certs = f"{nodes_spec['serviceName']}.shop.svc", containers.volume("certs")
+    output(BINARY, "cert", "create-ca", "--certs-dir", certs)
+    output(BINARY, "cert", "create-node", "--certs-dir", certs, f"*.{domain}")
+    # As the kubelet mounts a Secret.
+    for file in certs.iterdir():
+        shutil.chown(file, 0, nodes_spec["template"]["spec"]["securityContext"]["fsGroup"])
+        file.chmod(nodes_spec["template"]["spec"]["volumes"][0]["secret"]["defaultMode"])
+
+    def create(name):
+        variables = {each["name"]: each.get("value", "").replace("$(POD_NAME)", name) for each in pod["env"]}
+        volumes = {"data": containers.volume(name), "certs": certs}
+        mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in pod["volumeMounts"]}
+        return containers.create(f"{name}.{domain}", mounts, variables | {"SHARDDB_PASSWORD": PASSWORD})
+
+    nodes = {f"db-{number}.{domain}": create(f"db-{number}") for number in range(nodes_spec["replicas"])}
+    ports = {port["name"]: port["containerPort"] for port in pod["ports"]}
+    probes = [pod[name]["httpGet"] for name in ["startupProbe", "livenessProbe", "readinessProbe"]]
+    # At the pod's address, as the kubelet asks.
+    check = " && ".join(f'curl -fs "http://$SHARDDB_HOST:{ports[probe["port"]]}{probe["path"]}"' for probe in probes)
+    check_cluster(nodes, pod["command"] + pod["args"], ["sh", "-c", check])
