@@ -11,7 +11,7 @@ use std::{
 };
 
 use access::CancelHandle;
-use catalog::temporary::{SESSION_BITS, process_ids_of};
+use catalog::temporary::{SESSION_BITS, WORKER_IDS, process_ids_of};
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 use rustix::{
@@ -168,7 +168,8 @@ impl Registry {
         }
         let mut pid = inner.last_pid;
         loop {
-            pid = if pid - inner.base_pid == (1 << SESSION_BITS) - 1 { inner.base_pid + 1 } else { pid + 1 };
+            pid =
+                if pid - inner.base_pid == (1 << SESSION_BITS) - WORKER_IDS - 1 { inner.base_pid + 1 } else { pid + 1 };
             if !inner.connections.contains_key(&pid) {
                 break;
             }

@@ -165,8 +165,8 @@ pub(crate) async fn admit(
         let message = "no PostgreSQL user name specified in startup packet";
         return Err(SqlError::new(SqlState::InvalidAuthorizationSpecification, message).into());
     }
-    if parameters.replication {
-        return Err(SqlError::unsupported("replication protocol").into());
+    if parameters.physical_replication {
+        return Err(SqlError::unsupported("physical replication").into());
     }
     if parameters.database.is_empty() {
         parameters.database.clone_from(&parameters.user);
@@ -191,6 +191,7 @@ pub(crate) async fn admit(
         client: if let Peer::Tcp(address) = peer { Some(address) } else { None },
         server: socket.local_address(),
         encrypted: socket.is_tls(),
+        replication: parameters.replication,
     };
     let session = Session::new(shared.engine.clone(), start).await?;
     control.set_session(&session);

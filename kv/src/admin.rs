@@ -1,4 +1,4 @@
-//! Describing shards, reporting the oldest snapshot and removing data: what DDL and housekeeping ask of the cluster.
+//! Describing shards and removing data: what DDL and housekeeping ask of the cluster.
 
 use proto::{
     ClusterVersion, NodeId, ShardId, SqlState, Timestamp, TxnId,
@@ -7,10 +7,6 @@ use proto::{
 };
 
 use crate::{Attempts, Client, Error, Result, client::Routed};
-
-/// How far behind the present the safe point stays: a snapshot being taken is never below it, nor is a decision that is
-/// still being asked for (`retry`), whose record must not be swept.
-const SAFE_POINT_LAG_MS: u64 = 30_000;
 
 impl Client {
     /// 55000 while a node of the cluster may not know what `what` needs.
@@ -35,17 +31,6 @@ impl Client {
     pub(crate) async fn describe(&self, node: NodeId, shard: ShardId) -> Result<RangeDescriptor> {
         let description = self.describe_shard(node, shard).await?;
         descriptor(description).ok_or_else(|| crate::client::unexpected("Describe"))
-    }
-
-    /// Tells meta the oldest timestamp this process still needs and answers that of the whole cluster.
-    pub async fn report_safe_point(&self) -> Result<Timestamp> {
-        let at = tokio::time::Instant::now();
-        let now = self.timestamp().await?;
-        let lagged = Timestamp::from_millis(now.millis().saturating_sub(SAFE_POINT_LAG_MS));
-        let safe = self.oldest_snapshot().map_or(lagged, |oldest| oldest.min(lagged));
-        let safe = self.meta().raise_safe_point(safe).await?;
-        self.inner.snapshots.reported(at, now);
-        Ok(safe)
     }
 
     /// Drops versions below `safe_ts` that no snapshot at or above it sees, on every shard.

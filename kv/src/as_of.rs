@@ -4,7 +4,10 @@
 //! of it (see the shard's `closing`). This process keeps that for later reads; with the leader lost, its followers still
 //! answer at or below what is closed. A follower that cannot answer leaves it to the leader.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::AtomicU64},
+    time::Duration,
+};
 
 use ahash::AHashMap;
 use arc_swap::ArcSwap;
@@ -24,7 +27,7 @@ use crate::{
 /// How far behind the newest timestamp shards are closed: followers have most of that already, and whoever reads a little
 /// later needs no further answer.
 const CLOSE_LAG_MS: u64 = 1000;
-/// Snapshots of up to this age are never collected: the cluster's safe point stays farther behind (`SAFE_POINT_LAG_MS`).
+/// Snapshots of up to this age are never collected: the cluster's safe point stays farther behind (`RETENTION_MIN_S`).
 const KEPT_MS: u64 = 25_000;
 
 /// What this process knows about the past.
@@ -35,6 +38,8 @@ pub(crate) struct Past {
     neighbours: ArcSwap<Vec<NodeId>>,
     /// A timestamp, and when it was asked for.
     sample: Mutex<Option<(Timestamp, Instant)>>,
+    /// See [`Client::history_seconds`].
+    pub(crate) history_ms: AtomicU64,
 }
 
 /// How far a shard is closed.

@@ -162,14 +162,14 @@ impl Txn {
         let permit = self.client.inner.resolving.clone().acquire_owned().await.map_err(|_| Error::Expired)?;
         let task = self.hand_over(changes)?;
         let keys = task.writes.iter().map(|write| &write.key).chain(task.locked.iter().map(|locked| &locked.key));
-        let keys = keys.cloned().collect();
+        let (keys, has_tables) = (keys.cloned().collect(), !task.shut_tables.is_empty());
         let ((answer, answered), (holding, released)) = (oneshot::channel(), watch::channel(()));
         tokio::spawn(async move {
             task.run(answer).await;
             drop((permit, holding));
         });
         let outcome = answered.await;
-        self.client.inner.releasing.add(keys, released);
+        self.client.inner.releasing.add(keys, has_tables, released);
         outcome.unwrap_or_else(|_| Err(Error::CommitUnknown { reason: "the commit task ended".to_owned() }))
     }
 

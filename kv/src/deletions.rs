@@ -1,4 +1,4 @@
-//! Reading which keys others have deleted since the statement's snapshot.
+//! Reading which keys others have deleted since a statement has seen them.
 
 use bytes::Bytes;
 use proto::{
@@ -22,16 +22,16 @@ pub struct Deletion {
 }
 
 impl Txn {
-    /// For each prefix, the deletions of keys that begin with it: those committed after the statement's snapshot, and no later
+    /// For each prefix, the deletions of keys that begin with it: those committed after `since`, and no later
     /// than the newest version that this transaction has locked.
     ///
     /// A node of the first release ignores the question, and so knows of none.
-    pub async fn deletions(&mut self, prefixes: &[Bytes]) -> Result<Vec<Vec<Deletion>>> {
-        let deleted_since = self.snapshot().await?.0;
+    pub async fn deletions(&mut self, prefixes: &[Bytes], since: Timestamp) -> Result<Vec<Vec<Deletion>>> {
+        let deleted_since = since.0;
         let mut found: Vec<Option<Vec<Deletion>>> = vec![None; prefixes.len()];
         let mut attempts = Attempts::default();
         loop {
-            self.client.check_snapshot(deleted_since)?;
+            self.registered_snapshot().map_or(Ok(()), |snapshot| self.client.check_snapshot(snapshot.0))?;
             let missing = prefixes.iter().enumerate().filter(|(at, _)| found[*at].is_none());
             let mut stale = None;
             for (route, positions) in group_by_route(&self.client, missing) {

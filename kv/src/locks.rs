@@ -5,7 +5,7 @@ use std::{collections::hash_map::Entry, sync::atomic::Ordering};
 use ahash::AHashSet;
 use bytes::Bytes;
 use proto::{
-    ClusterVersion, LOCKED_ELSEWHERE, Timestamp,
+    ClusterVersion, LOCKED_ELSEWHERE, TableMode, Timestamp,
     kv::{self, LockMode, TableStep, WaitPolicy, request, response},
 };
 
@@ -41,6 +41,8 @@ pub struct LockedRow {
     pub newer_than_snapshot: bool,
     /// The transaction had locked the key before: the lock is not this request's to give back.
     pub was_held: bool,
+    /// During the wait the row may have been deleted, and its key given to another one.
+    pub may_be_replaced: bool,
 }
 
 /// A lock as it was granted first.
@@ -75,7 +77,10 @@ impl Grant {
 impl Txn {
     /// Locks rows and answers their newest values, one for each key. It never waits for a key while it holds a later one, so
     /// transactions that lock in the same order do not deadlock.
-    pub async fn lock(&mut self, keys: &[Bytes], lock: RowLock) -> Result<Vec<LockedRow>> {
+    pub async fn lock(&mut self, keys: &[Bytes], mut lock: RowLock) -> Result<Vec<LockedRow>> {
+        if lock.mode != lock.mode.strength() && self.client.cluster_version() < ClusterVersion::LOCK_ONLY_MODES {
+            lock.mode = lock.mode.strength();
+        }
         self.log_rows(keys, lock.mode);
         if lock.wait != WaitPolicy::Block {
             Box::pin(self.client.inner.releasing.wait(Some(keys))).await;
@@ -84,6 +89,17 @@ impl Txn {
         let (rows, beginning) = tokio::join!(self.lock_in_order(keys, lock), beginning);
         self.begin_at(beginning?);
         rows
+    }
+
+    /// Waits for a transaction that writes a row, but not for one that has only locked it, and answers the newest value. Keeps no
+    /// lock on the row.
+    pub async fn probe(&mut self, key: &Bytes, timeout_ms: u32) -> Result<LockedRow> {
+        let is_shared_lock = self.client.cluster_version() < ClusterVersion::LOCK_ONLY_MODES;
+        let prior = self.prior_locks(is_shared_lock.then_some(key), LockMode::Share);
+        let probe = RowLock { mode: LockMode::Probe, wait: WaitPolicy::Block, timeout_ms };
+        let row = self.lock(std::slice::from_ref(key), probe).await?.swap_remove(0);
+        self.restore_locks(prior).await;
+        Ok(row)
     }
 
     /// One request for each shard would lock out of order. That is harmless as long as none of them waits.
@@ -146,7 +162,10 @@ impl Txn {
                 None => {
                     // A row may have been skipped because its table is being changed, and the guard must be newer than that.
                     let is_locked = |row: &Option<LockedRow>| row.as_ref().is_some_and(|row| row.locked);
-                    keys.iter().zip(&rows).filter(|(_, row)| is_locked(row)).for_each(|(key, _)| self.guard(key));
+                    keys.iter()
+                        .zip(&rows)
+                        .filter(|(_, row)| is_locked(row))
+                        .for_each(|(key, _)| self.guard(key, lock.mode.table_mode()));
                     return Ok(rows.into_iter().map(Option::unwrap_or_default).collect());
                 }
                 Some(reason) => self.client.reroute(&mut attempts, reason).await?,
@@ -183,25 +202,40 @@ impl Txn {
     /// Waits for every writer of a table and keeps new ones out, on each shard of its spans.
     pub async fn shut_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
         let is_shut = spans.iter().all(|span| self.shut_tables.contains(span));
-        let is_in_one_place = || matches!(spans, [span] if self.client.ranges().routes(span).len() == 1);
-        if wait == WaitPolicy::Block && !is_shut && !is_in_one_place() {
+        if wait == WaitPolicy::Block && !is_shut && !self.is_in_one_place(spans) {
             for step in [TableStep::Close, TableStep::Empty] {
                 self.lock_spans(spans, step, wait, timeout_ms).await?;
             }
         }
         if !is_shut {
-            spans.iter().for_each(|span| self.log_table(&span.start, true));
+            spans.iter().for_each(|span| self.log_table(&span.start, TableMode::Exclusive));
             self.shut_tables.extend_from_slice(spans);
         }
         self.lock_spans(spans, TableStep::Shut, wait, timeout_ms).await
     }
 
-    /// The same in a way that several transactions can share.
+    fn is_in_one_place(&self, spans: &[kv::Span]) -> bool {
+        matches!(spans, [span] if self.client.ranges().routes(span).len() == 1)
+    }
+
+    /// The same in a way that lets others lock rows, and that several transactions can share.
     pub async fn freeze_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
         if self.client.cluster_version() < ClusterVersion::OBJECT_LOCKS {
             return self.shut_table(spans, wait, timeout_ms).await;
         }
-        self.lock_spans(spans, TableStep::Freeze, wait, timeout_ms).await?;
+        if wait != WaitPolicy::Block || self.is_in_one_place(spans) {
+            self.lock_spans(spans, TableStep::Freeze, wait, timeout_ms).await?;
+        } else {
+            // To wait for a writer at one place while another is frozen could deadlock, which shutting avoids.
+            let prior = self.prior_tables(spans.iter().map(|span| &span.start), TableMode::Frozen);
+            match self.lock_spans(spans, TableStep::Freeze, WaitPolicy::Nowait, 0).await {
+                Err(Error::LockNotAvailable { .. }) => {
+                    self.restore_locks(prior).await;
+                    self.shut_table(spans, wait, timeout_ms).await?;
+                }
+                frozen => frozen?,
+            }
+        }
         if !spans.iter().all(|span| self.shut_tables.contains(span)) {
             self.shut_tables.extend_from_slice(spans);
         }
@@ -233,8 +267,9 @@ impl Txn {
         wait: WaitPolicy,
         timeout_ms: u32,
     ) -> Result<()> {
+        let mode = step.map_or(TableMode::Writing, TableMode::from);
         let (exclusive, step) = (step.is_some(), step.unwrap_or_default().into());
-        self.log_table(&span.start, exclusive);
+        self.log_table(&span.start, mode);
         if wait != WaitPolicy::Block {
             self.client.inner.releasing.wait(None).await;
         }
@@ -248,7 +283,7 @@ impl Txn {
             let body = request::Body::LockTable(lock);
             match self.client.send(&route, self.id, body).await? {
                 Routed::Done(_) => {
-                    self.guard(&part.start);
+                    self.guard(&part.start, mode);
                     let done = part.end.is_empty() || (!span.end.is_empty() && part.end >= span.end);
                     rest = (!done).then(|| kv::Span { start: part.end, end: span.end });
                 }
@@ -271,6 +306,7 @@ impl Txn {
         self.observed = self.observed.max(Timestamp(newest.commit_ts));
         let format = format_of(&newest.value);
         let was_held = match self.locks.entry(key.clone()) {
+            _ if mode == LockMode::Probe => true,
             Entry::Vacant(free) => {
                 free.insert(Grant { version: newest.commit_ts, tenure, format, mode });
                 false
@@ -280,16 +316,16 @@ impl Txn {
                 if grant.tenure != tenure && grant.is_outdated(newest.commit_ts) {
                     return Err(Error::Conflict { key: key.clone() });
                 }
-                (grant.tenure, grant.format, grant.mode) = (tenure, format, grant.mode.max(mode));
+                (grant.tenure, grant.format, grant.mode) = (tenure, format, grant.mode.with(mode));
                 true
             }
         };
         if let Some(own) = self.buffer.get(key) {
-            return Ok(LockedRow { locked: true, value: own.clone(), newer_than_snapshot: false, was_held });
+            return Ok(LockedRow { locked: true, value: own.clone(), was_held, ..LockedRow::default() });
         }
         let newer_than_snapshot = self.registered_snapshot().is_some_and(|snapshot| newest.commit_ts > snapshot.0);
         let value = newest.present.then_some(newest.value);
-        Ok(LockedRow { locked: true, value, newer_than_snapshot, was_held })
+        Ok(LockedRow { locked: true, value, newer_than_snapshot, was_held, may_be_replaced: row.may_be_replaced })
     }
 }
 

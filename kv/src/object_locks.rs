@@ -58,6 +58,24 @@ impl Txn {
         self.objects.of(object).contains(modes)
     }
 
+    /// Takes a weak lock on a relation whose rows lie in `storage`, after a wait for whoever has closed the fast path.
+    pub async fn lock_weakly(
+        &mut self,
+        (object, storage): (LockedObject, Option<u32>),
+        modes: ObjectModes,
+        timeout_ms: u32,
+    ) -> Result<()> {
+        if self.holds_object(object, modes) || self.lock_fast(object, modes) {
+            return Ok(());
+        }
+        // It has come to the rows through another relation. The strong locker waits for these, so waiting here would deadlock.
+        if self.objects.of(object).is_empty() && storage.is_some_and(|storage| self.tables.strongest(storage).is_some())
+        {
+            return Ok(());
+        }
+        Box::pin(self.lock_objects([(object, modes)], WaitPolicy::Block, timeout_ms)).await.map(drop)
+    }
+
     /// Takes a weak lock on a relation by the [fast path](crate::fast_path). Answers false if that is closed.
     pub fn lock_fast(&mut self, object: LockedObject, modes: ObjectModes) -> bool {
         debug_assert!(ObjectModes::WEAK.contains(modes));

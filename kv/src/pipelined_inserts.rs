@@ -102,7 +102,7 @@ impl Txn {
     pub async fn settle_claim(&mut self) -> Result<bool> {
         let Some(Claim { tables, unknown, answer }) = self.claim.take() else { return Ok(true) };
         let settled = answer.await.map_err(|error| Error::Internal(error.to_string()))??;
-        tables.iter().for_each(|table| self.guard(table));
+        tables.iter().for_each(|table| self.guard(table, proto::TableMode::Writing));
         let Settled { standing, is_load, loaded_at } = settled;
         if is_load {
             self.begin_at(loaded_at);

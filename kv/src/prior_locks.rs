@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use ahash::AHashSet;
 use bytes::Bytes;
 use proto::{
-    ClusterVersion, NodeId, TABLE_SHARED, is_in_table,
+    ClusterVersion, HeldMode, NodeId, TableMode, is_in_table,
     kv::{self, LockMode, request},
     table_id, table_part, table_prefix,
 };
@@ -20,24 +20,8 @@ use crate::Txn;
 /// Keys of one request.
 const RELEASED_KEYS_MAX: usize = 4096;
 
-/// How a row or a table was locked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Prior {
-    Free,
-    Row(LockMode),
-    SharedTable,
-}
-
-impl Prior {
-    /// As `ReleaseLocks::keep_mode`.
-    fn kept_mode(self) -> Option<u32> {
-        match self {
-            Self::Free => None,
-            Self::Row(mode) => Some(mode as u32),
-            Self::SharedTable => Some(TABLE_SHARED),
-        }
-    }
-}
+/// How a row or a table was locked, if at all.
+type Prior = Option<HeldMode>;
 
 /// Keys of rows and tables, each with its lock before a request for a stronger one. A key's first entry counts.
 #[derive(Debug, Default)]
@@ -57,7 +41,10 @@ impl PriorLocks {
         let staying = self.0.iter().map(|(key, _)| key).filter(|key| is_in_table(key) && stays(key));
         let tables: AHashSet<Bytes> = staying.map(table_prefix).collect();
         self.0.retain(|(key, _)| !is_in_table(key) || !stays(key));
-        self.0.iter_mut().filter(|(key, _)| tables.contains(key)).for_each(|(_, prior)| *prior = Prior::SharedTable);
+        let writing = HeldMode::Table(TableMode::Writing);
+        for (_, prior) in self.0.iter_mut().filter(|(key, _)| tables.contains(key)) {
+            *prior = Some(prior.map_or(writing, |prior| prior.with(writing)));
+        }
         self
     }
 }
@@ -66,8 +53,8 @@ impl Txn {
     /// The present locks on those keys that a request for `mode` would change.
     pub fn prior_locks<'k>(&self, keys: impl IntoIterator<Item = &'k Bytes>, mode: LockMode) -> PriorLocks {
         let prior = |key: &Bytes| match self.locks.get(key).map(|grant| grant.mode) {
-            None => Some((key.clone(), Prior::Free)),
-            Some(held) => (held < mode).then(|| (key.clone(), Prior::Row(held))),
+            None => Some((key.clone(), None)),
+            Some(held) => (held.with(mode) != held).then(|| (key.clone(), Some(held.into()))),
         };
         PriorLocks(keys.into_iter().filter_map(prior).collect())
     }
@@ -76,7 +63,7 @@ impl Txn {
     pub(crate) fn log_rows(&mut self, keys: &[Bytes], mode: LockMode) {
         if self.buffer.has_savepoints() {
             for rows in keys.chunk_by(|a, b| table_part(a) == table_part(b)) {
-                self.log_table(&rows[0], false);
+                self.log_table(&rows[0], mode.table_mode());
             }
             let prior = self.prior_locks(keys, mode);
             self.lock_log.0.extend(prior.0);
@@ -84,14 +71,25 @@ impl Txn {
     }
 
     /// The same for the table of a key.
-    pub(crate) fn log_table(&mut self, key: &Bytes, shuts: bool) {
-        let Some(id) = table_id(key).filter(|_| self.buffer.has_savepoints()) else { return };
-        let table = table_prefix(key);
-        if self.guards.iter().take(self.guards_at_savepoint).all(|guard| guard.table != id) {
-            self.lock_log.0.push((table, Prior::Free));
-        } else if shuts && self.shut_tables.iter().all(|span| table_id(&span.start) != Some(id)) {
-            self.lock_log.0.push((table, Prior::SharedTable));
+    pub(crate) fn log_table(&mut self, key: &Bytes, mode: TableMode) {
+        if self.buffer.has_savepoints() {
+            let prior = self.prior_tables([key], mode);
+            self.lock_log.0.extend(prior.0);
         }
+    }
+
+    /// The present locks on the keys' tables that a request for `mode` would change.
+    pub(crate) fn prior_tables<'k>(&self, keys: impl IntoIterator<Item = &'k Bytes>, mode: TableMode) -> PriorLocks {
+        let held = keys.into_iter().filter(|key| table_id(key).is_some()).map(|key| (key, self.tables.get(key)));
+        let changed = held.filter(|(_, held)| held.is_none_or(|held| held.with(mode) != held));
+        PriorLocks(changed.map(|(key, held)| (table_prefix(key), held.map(HeldMode::Table))).collect())
+    }
+
+    /// Keeps the lock on a row that was locked for a write which will not come, as a locking read would have it.
+    pub async fn only_lock(&mut self, key: &Bytes) {
+        let Some(grant) = self.locks.get(key) else { return };
+        let mode = grant.mode.only_locking();
+        self.restore_locks(PriorLocks(vec![(key.clone(), Some(mode.into()))])).await;
     }
 
     /// Takes locks back to what they were. Those that a buffered write needs stay.
@@ -101,15 +99,15 @@ impl Txn {
         let mut seen = AHashSet::new();
         let mut requests: BTreeMap<(NodeId, Option<u32>), Vec<Bytes>> = BTreeMap::new();
         for (key, prior) in prior.0 {
-            let is_needed = self.buffer.get(&key).is_some() && !matches!(prior, Prior::Row(LockMode::NoKeyUpdate));
-            if !seen.insert(key.clone()) || is_needed || (prior != Prior::Free && !can_weaken) {
+            let is_needed = self.buffer.get(&key).is_some() && prior != Some(LockMode::NoKeyUpdate.into());
+            if !seen.insert(key.clone()) || is_needed || (prior.is_some() && !can_weaken) {
                 continue;
             }
             self.forget_lock(&key, prior);
             let nodes =
                 if is_in_table(&key) { vec![self.client.ranges().route(&key).node] } else { self.holdings.known() };
             for node in nodes {
-                requests.entry((node, prior.kept_mode())).or_default().push(key.clone());
+                requests.entry((node, prior.map(HeldMode::code))).or_default().push(key.clone());
             }
         }
         for ((node, keep_mode), keys) in requests {
@@ -123,14 +121,16 @@ impl Txn {
     }
 
     fn forget_lock(&mut self, key: &Bytes, prior: Prior) {
-        if let Prior::Row(mode) = prior {
+        if let Some(HeldMode::Row(mode)) = prior {
             self.locks.entry(key.clone()).and_modify(|grant| grant.mode = mode);
         } else if is_in_table(key) {
             self.locks.remove(key);
-        } else {
-            let table = table_id(key);
-            self.shut_tables.retain(|span| table_id(&span.start) != table);
-            self.guards.retain(|guard| prior != Prior::Free || Some(guard.table) != table);
+        } else if let Some(table) = table_id(key) {
+            self.tables.restore(key, if let Some(HeldMode::Table(mode)) = prior { Some(mode) } else { None });
+            let kept = self.tables.strongest(table);
+            self.shut_tables.retain(|span| kept >= Some(TableMode::Frozen) || table_id(&span.start) != Some(table));
+            let least = |guard: &kv::Guard| if guard.only_locks { TableMode::Locking } else { TableMode::Writing };
+            self.guards.retain(|guard| guard.table != table || kept >= Some(least(guard)));
         }
     }
 }

@@ -45,17 +45,23 @@ impl Txn {
     /// The latest committed value of one key, or the own write. For a READ COMMITTED statement that reads nothing
     /// else: it needs no timestamp.
     pub async fn get_latest(&mut self, key: &Bytes) -> Result<Option<Bytes>> {
+        Ok(self.latest_version(key).await?.map(|(value, _)| value))
+    }
+
+    /// The same with its commit timestamp, which is zero for an own write.
+    pub async fn latest_version(&mut self, key: &Bytes) -> Result<Option<(Bytes, Timestamp)>> {
         if let Some(own) = self.buffer.get(key) {
-            return Ok(own.clone());
+            return Ok(own.clone().map(|own| (own, Timestamp::ZERO)));
         }
         let version = self.client.newest_version(key, self.read_id()).await?;
         self.observed = self.observed.max(Timestamp(version.commit_ts));
-        Ok(version.present.then_some(version.value))
+        Ok(version.present.then_some((version.value, Timestamp(version.commit_ts))))
     }
 
     /// Values as committed now, whatever the transaction's snapshot, own writes first. Several are seen as of one moment,
     /// which must not lie before what others have been told is committed: a shard alone may know only of an older one.
     pub async fn get_newest(&mut self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
+        self.snapshot_if_validated().await?;
         for key in keys {
             self.note_read(point_span(key));
         }

@@ -20,23 +20,25 @@ pub(crate) struct Releasing(Mutex<Vec<Committed>>);
 struct Committed {
     /// In order.
     keys: Vec<Bytes>,
+    /// It has locked whole tables, and so may hold any key.
+    has_tables: bool,
     /// Its sender is dropped once the locks are released.
     released: watch::Receiver<()>,
 }
 
 impl Releasing {
-    pub(crate) fn add(&self, mut keys: Vec<Bytes>, released: watch::Receiver<()>) {
+    pub(crate) fn add(&self, mut keys: Vec<Bytes>, has_tables: bool, released: watch::Receiver<()>) {
         keys.sort();
         let mut all = self.0.lock();
         all.retain(|committed| committed.released.has_changed().is_ok());
-        all.push(Committed { keys, released });
+        all.push(Committed { keys, has_tables, released });
     }
 
     /// Waits for those that hold one of some keys, or for all.
     pub(crate) async fn wait(&self, keys: Option<&[Bytes]>) {
         let holds = |committed: &&Committed| {
-            committed.released.has_changed().is_ok()
-                && keys.is_none_or(|keys| keys.iter().any(|key| committed.keys.binary_search(key).is_ok()))
+            let has = |key| committed.has_tables || committed.keys.binary_search(key).is_ok();
+            committed.released.has_changed().is_ok() && keys.is_none_or(|keys| keys.iter().any(has))
         };
         let mut awaited: Vec<_> = self.0.lock().iter().filter(holds).map(|found| found.released.clone()).collect();
         if !awaited.is_empty() {

@@ -57,7 +57,7 @@ impl Txn {
         }
         for key in keys {
             self.locks.insert(key.clone(), Grant::inherited(mode));
-            self.guard(key);
+            self.guard(key, mode.table_mode());
         }
         Ok(())
     }

@@ -20,7 +20,6 @@ impl Txn {
     /// Opens a savepoint.
     pub fn savepoint(&mut self) -> Savepoint {
         self.drop_needless_log();
-        self.guards_at_savepoint = self.guards.len();
         Savepoint { writes: self.buffer.savepoint(), locks: self.lock_log.len(), objects: self.objects.mark() }
     }
 
@@ -36,7 +35,6 @@ impl Txn {
         let prior = self.lock_log.split_off(savepoint.locks).without(stays);
         self.restore_locks(prior).await;
         self.release_objects_since(savepoint.objects).await;
-        self.guards_at_savepoint = self.guards.len();
     }
 
     /// Closes a savepoint and keeps its writes and locks.

@@ -63,6 +63,7 @@ impl Txn {
     /// Starts a scan of what is committed now in spans, one after the other, whatever the transaction's snapshot: for
     /// constraints, which count all rows.
     pub async fn scan_newest(&mut self, spans: impl IntoIterator<Item = kv::Span>) -> Result<Scanner> {
+        self.snapshot_if_validated().await?;
         let pin = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
         let rest = self.noted(spans);
         Ok(Scanner { rest, options: ScanOptions::default(), read_ts: pin.timestamp().0, _pin: Some(pin) })

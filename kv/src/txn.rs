@@ -7,7 +7,7 @@ use std::{
 
 use ahash::AHashMap;
 use bytes::Bytes;
-use proto::{CatalogVersion, Timestamp, TxnId, kv, table_id};
+use proto::{CatalogVersion, TableMode, Timestamp, TxnId, kv, table_id};
 
 use crate::{
     Client, Error, PriorLocks, Result, SnapshotPin,
@@ -18,6 +18,7 @@ use crate::{
     locks::Grant,
     object_locks::ObjectLocks,
     pipelined_inserts::Claim,
+    table_locks::TableLocks,
 };
 
 /// Isolation levels, with PostgreSQL's meaning.
@@ -83,8 +84,7 @@ pub struct Txn {
     pub(crate) fences: Vec<kv::Fence>,
     /// Catalog versions known when tables were first locked.
     pub(crate) guards: Vec<kv::Guard>,
-    /// How many of them are older than the newest savepoint, at least.
-    pub(crate) guards_at_savepoint: usize,
+    pub(crate) tables: TableLocks,
     /// Spans of tables that others are kept from.
     pub(crate) shut_tables: Vec<kv::Span>,
     /// The id of another transaction of the session, which stands still while this one waits.
@@ -116,7 +116,7 @@ impl Txn {
             claim: None,
             fences: Vec::new(),
             guards: Vec::new(),
-            guards_at_savepoint: 0,
+            tables: TableLocks::default(),
             shut_tables: Vec::new(),
             beside: Arc::default(),
             finished: false,
@@ -213,6 +213,13 @@ impl Txn {
         self.snapshot = Some(snapshot);
         self.past = true;
         self.client.check_kept(snapshot, now).await
+    }
+
+    /// Takes another transaction's snapshot for its own. Unlike one of the past, it may go on to write.
+    pub async fn adopt_snapshot(&mut self, snapshot: Timestamp, now: Timestamp) -> Result<()> {
+        self.go_back(snapshot, now).await?;
+        (self.past, self.handed_out) = (false, now);
+        Ok(())
     }
 
     /// Whether it reads at a timestamp of the past.
@@ -313,17 +320,19 @@ impl Txn {
         self.guards.retain(|guard| fences.iter().all(|fence| fence.table != guard.table));
     }
 
-    /// Notes which catalog was known when the first lock at a table was granted.
-    pub(crate) fn guard(&mut self, key: &[u8]) {
+    /// Notes a lock on a key's table, and which catalog was known when the first one of its kind was granted.
+    pub(crate) fn guard(&mut self, key: &[u8], mode: TableMode) {
         let Some(table) = table_id(key) else { return };
-        if self.guards.iter().all(|guard| guard.table != table) {
-            self.guards.push(kv::Guard { table, version: self.client.catalog_version().0 });
+        self.tables.add(key, mode);
+        let only_locks = mode == TableMode::Locking;
+        if !self.guards.iter().any(|guard| guard.table == table && (only_locks || !guard.only_locks)) {
+            self.guards.push(kv::Guard { table, version: self.client.catalog_version().0, only_locks });
         }
     }
 
     /// Storage ids of the tables of which it has locked or written something.
     pub fn locked_tables(&self) -> impl Iterator<Item = u32> + '_ {
-        self.guards.iter().map(|guard| guard.table)
+        self.tables.tables()
     }
 
     /// A statement begins that may have to be [undone](Self::undo_statement). Unlike a savepoint this keeps nothing in memory
@@ -352,6 +361,14 @@ impl Txn {
     /// Whether its reads are validated at the commit.
     pub fn tracks_reads(&self) -> bool {
         self.options.isolation == Isolation::Serializable && !self.options.read_only
+    }
+
+    /// Before a read of the newest state. It is validated against the snapshot, and without one every row would count as changed.
+    pub(crate) async fn snapshot_if_validated(&mut self) -> Result<()> {
+        if self.tracks_reads() {
+            self.snapshot().await?;
+        }
+        Ok(())
     }
 
     /// The own buffered writes in a span, for a fragment to lay over what it reads.

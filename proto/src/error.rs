@@ -81,6 +81,11 @@ impl SqlError {
         self.0.state
     }
 
+    /// Whether a value has caused it: a data exception, or a violated constraint.
+    pub fn is_about_data(&self) -> bool {
+        ["22", "23"].into_iter().any(|class| self.code().starts_with(class))
+    }
+
     /// The five characters that clients are told, which may be none of ours.
     pub fn code(&self) -> &str {
         self.0.own_code.as_deref().unwrap_or_else(|| self.0.state.code())

@@ -6,9 +6,6 @@ use bytes::Bytes;
 /// as that on a row protects its index entries.
 pub const LOCKED_ELSEWHERE: u64 = u64::MAX;
 
-/// The mode of a shared table lock, as `kv::HeldLock` numbers it.
-pub const TABLE_SHARED: u32 = 4;
-
 /// The storage id of the catalog and the system's other bookkeeping. Shards accept small writes to it on a full disk, so that
 /// DROP and TRUNCATE can free room.
 pub const SYSTEM_STORAGE: u32 = 10;

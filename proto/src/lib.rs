@@ -7,6 +7,7 @@
 
 mod entries;
 mod error;
+mod held_mode;
 mod ids;
 mod keys;
 mod object_lock;
@@ -18,10 +19,11 @@ mod notice;
 
 pub use entries::{NewEntries, NewEntry, ends_of_entries};
 pub use error::{ErrorFields, SqlError, SqlResult};
+pub use held_mode::{HeldMode, TableMode};
 pub use ids::{CatalogVersion, Coordinator, Epoch, NodeId, ShardId, TxnId};
 pub use keys::{
-    FORWARDING_INDEX, LOCKED_ELSEWHERE, ROWS_INDEX, SYSTEM_STORAGE, TABLE_SHARED, after_prefix, cuts_slot, group_at,
-    group_prefix, index_id, is_in_table, slot_part, table_id, table_part, table_prefix,
+    FORWARDING_INDEX, LOCKED_ELSEWHERE, ROWS_INDEX, SYSTEM_STORAGE, after_prefix, cuts_slot, group_at, group_prefix,
+    index_id, is_in_table, slot_part, table_id, table_part, table_prefix,
 };
 pub use notice::{Notice, Severity};
 pub use object_lock::{LockedObject, ObjectMode, ObjectModes};

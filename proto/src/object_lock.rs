@@ -155,6 +155,6 @@ mod tests {
         assert_eq!(LockedObject::from_key(&object.key()), Some(object));
         assert_eq!(LockedObject::from_key(&[1; 21]), None);
         assert_eq!(ObjectModes::from_code(ObjectModes::WEAK.code()), Some(ObjectModes::WEAK));
-        assert_eq!(ObjectModes::from_code(crate::TABLE_SHARED), None);
+        assert_eq!(ObjectModes::from_code(FIRST_CODE - 1), None);
     }
 }

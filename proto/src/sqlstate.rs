@@ -79,6 +79,10 @@ sqlstates! {
     SequenceGeneratorLimitExceeded = "2200H",
     NonstandardUseOfEscapeCharacter = "22P06",
     InvalidJsonText = "22032",
+    DuplicateJsonObjectKeyValue = "22030",
+    MoreThanOneSqlJsonItem = "22034",
+    NoSqlJsonItem = "22035",
+    SqlJsonScalarRequired = "2203F",
     InvalidArgumentForSqlJsonDatetimeFunction = "22031",
     InvalidSqlJsonSubscript = "22033",
     NonNumericSqlJsonItem = "22036",
@@ -213,6 +217,14 @@ sqlstates! {
 impl fmt::Display for SqlState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.code())
+    }
+}
+
+impl SqlState {
+    /// Whether the same work may succeed a moment later: a node was away, or another transaction in the way.
+    pub fn is_transient(self) -> bool {
+        use SqlState::{ConnectionFailure, DeadlockDetected, SerializationFailure, StatementCompletionUnknown};
+        matches!(self, ConnectionFailure | SerializationFailure | StatementCompletionUnknown | DeadlockDetected)
     }
 }
 

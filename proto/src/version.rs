@@ -37,9 +37,18 @@ impl ClusterVersion {
     /// Locks on objects, in place of one lock on the catalog for a whole transaction, and the request for a node's lock waits.
     pub const OBJECT_LOCKS: Self = Self(2);
 
+    /// Row lock modes that announce no write, and probes.
+    pub const LOCK_ONLY_MODES: Self = Self(2);
+
+    /// Descriptors that name linguistic collations, and index entries with sort keys.
+    pub const LINGUISTIC_COLLATIONS: Self = Self(2);
+
     /// Descriptors with disabled foreign keys, event triggers or a database's locale. A node of the first release would drop them
     /// when it writes one.
     pub const DESCRIPTOR_OPTIONS: Self = Self(2);
+
+    /// The request that exports versions, and jobs, publications, replication slots and subscriptions.
+    pub const EXPORTS: Self = Self(2);
 
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {

@@ -91,6 +91,11 @@ impl Exposition {
             ("queries_waiting", "Queries that wait until they may run", queries.queries_waiting()),
             ("query_bytes", "Memory that running queries and kept rows have reserved", queries.reserved_bytes() as u64),
             ("cached_plans", "Plans that are kept for all sessions", engine.cached_plans()),
+            (
+                "history_seconds",
+                "How far back the retention and protected timestamps keep history",
+                engine.client().history_seconds(),
+            ),
             ("snapshots", "Snapshots in use", engine.client().snapshots_in_use() as u64),
         ];
         for (name, help, value) in present {

@@ -106,6 +106,7 @@ pub struct Instance {
     http: JoinHandle<io::Result<()>>,
     reclaim: JoinHandle<()>,
     auto_analyze: JoinHandle<()>,
+    jobs: JoinHandle<()>,
     stop_http: CancellationToken,
     stop_grace: Duration,
 }
@@ -153,6 +154,7 @@ impl Instance {
         let reclaim = tokio::spawn(reclaim(engine.clone(), Arc::clone(&volumes)));
         // Statistics would take room that is needed for more urgent writes.
         let auto_analyze = tokio::spawn(engine.clone().auto_analyze(move || volumes.is_short()));
+        let jobs = tokio::spawn(jobs::run(engine.clone()));
         Ok(Self {
             status,
             engine,
@@ -162,6 +164,7 @@ impl Instance {
             http,
             reclaim,
             auto_analyze,
+            jobs,
             stop_http,
             stop_grace: config.stop_grace,
         })
@@ -210,6 +213,7 @@ impl Instance {
         self.status.ready.store(false, Ordering::Release);
         self.reclaim.abort();
         self.auto_analyze.abort();
+        self.jobs.abort();
         self.sql.shutdown(self.stop_grace).await;
         self.stop_http.cancel();
         self.http.abort();

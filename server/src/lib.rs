@@ -29,7 +29,7 @@ mod volumes;
 
 pub use cert::Cert;
 pub use cluster::{DoubleError, JoinError, TokenError};
-pub use command::{ClusterCommand, CommandError, NodeCommand, Rebalance, ShardCommand};
+pub use command::{BackupCommand, ClusterCommand, CommandError, Import, NodeCommand, Rebalance, Restore, ShardCommand};
 pub use config::{Config, ConfigError, Flags};
 pub use demo::{Demo, DemoError};
 pub use directory::{DataDirectory, DirectoryError};

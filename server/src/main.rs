@@ -8,7 +8,10 @@ use std::{
 
 use clap::{Parser, Subcommand};
 use plan::limits::THREAD_STACK_BYTES;
-use sharddb_server::{Cert, ClusterCommand, Config, Demo, Flags, Instance, NodeCommand, Rebalance, ShardCommand};
+use sharddb_server::{
+    BackupCommand, Cert, ClusterCommand, Config, Demo, Flags, Import, Instance, NodeCommand, Rebalance, Restore,
+    ShardCommand,
+};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     task::JoinHandle,
@@ -55,6 +58,13 @@ enum Command {
     Shard(ShardCommand),
     /// Spreads shards evenly now, and waits until they are
     Rebalance(Rebalance),
+    /// Makes, lists, verifies and removes backups
+    #[command(subcommand)]
+    Backup(BackupCommand),
+    /// Restores a cluster, a database or a table from backups
+    Restore(Restore),
+    /// Moves a database in from PostgreSQL while it is in use
+    Import(Import),
     /// Runs a cluster with sample data on this machine until Ctrl-C
     Demo(Demo),
     /// Asks a database from the terminal
@@ -71,6 +81,9 @@ fn main() -> ExitCode {
         Command::Cluster(cluster) => ask(async move { Ok(cluster.run().await?) }),
         Command::Shard(shard) => ask(async move { Ok(shard.run().await?) }),
         Command::Rebalance(rebalance) => ask(async move { Ok(rebalance.run().await?) }),
+        Command::Backup(backup) => ask(async move { Ok(backup.run().await?) }),
+        Command::Restore(restore) => ask(async move { Ok(restore.run().await?) }),
+        Command::Import(import) => ask(async move { Ok(import.run().await?) }),
         Command::Demo(demo) => ask(async move {
             let mut signals = Signals::new()?;
             Ok(demo.run(signals.next()).await?)

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use proto::{
-    LOCKED_ELSEWHERE, Timestamp, TxnId,
-    kv::{self, WaitPolicy, txn_status},
+    LOCKED_ELSEWHERE, TableMode, Timestamp, TxnId,
+    kv::{self, LockMode, WaitPolicy, txn_status},
     table_part,
 };
 use storage::Span;
 
 use crate::{
-    locks::{Mode, Wait},
+    locks::Wait,
     mvcc,
     replica::{Failure, Replica, read_failure},
     serving::At,
@@ -22,25 +22,25 @@ pub(crate) struct Checked<'a> {
     version: u64,
     /// The tenure in which it was granted.
     tenure: u64,
-    mode: Mode,
+    mode: LockMode,
 }
 
 impl Checked<'_> {
     /// The weakest lock that protects it.
-    fn least(&self) -> Mode {
-        if self.mode == Mode::Update { Mode::NoKeyUpdate } else { Mode::KeyShare }
+    fn least(&self) -> LockMode {
+        if self.mode.writes() { LockMode::NoKeyUpdate } else { LockMode::KeyShare }
     }
 }
 
 impl<'a> From<&'a kv::Write> for Checked<'a> {
     fn from(write: &'a kv::Write) -> Self {
-        Self { key: &write.key, version: write.locked_version, tenure: write.tenure, mode: Mode::Update }
+        Self { key: &write.key, version: write.locked_version, tenure: write.tenure, mode: LockMode::Update }
     }
 }
 
 impl<'a> From<&'a kv::LockedKey> for Checked<'a> {
     fn from(locked: &'a kv::LockedKey) -> Self {
-        Self { key: &locked.key, version: locked.locked_version, tenure: locked.tenure, mode: Mode::Share }
+        Self { key: &locked.key, version: locked.locked_version, tenure: locked.tenure, mode: LockMode::Share }
     }
 }
 
@@ -52,31 +52,39 @@ impl Replica {
     pub(crate) async fn check_locks<'k>(
         &self,
         at: At,
-        txn: TxnId,
+        header: &kv::Header,
         keys: impl Iterator<Item = Checked<'k>>,
         relocked: &mut Vec<Bytes>,
     ) -> Result<(), Failure> {
+        let txn = TxnId(header.txn);
         let tenure = at.tenure(self.shared.shard, self.shared.locks.seizures());
         // The table of the last key, which nobody keeps others from.
         let mut open = None;
         for checked in keys {
             let is_locked = checked.tenure == tenure && self.shared.locks.holds(txn, checked.key, checked.least());
             // Another writer's intent may stand beside a shared lock. Where this transaction writes, it must be gone.
-            if is_locked && checked.mode == Mode::Share {
+            if is_locked && !checked.mode.writes() {
                 continue;
             }
             let is_own = self.clear(txn, checked.key).await?;
             if is_own || is_locked {
                 continue;
             }
+            // Entries of a new index: the builder has frozen the table, and others may have frozen it too.
+            let has_frozen = || self.shared.locks.holds(txn, table_part(checked.key), TableMode::Frozen);
+            if checked.version == LOCKED_ELSEWHERE && has_frozen() {
+                continue;
+            }
             // Who shuts a table out waits for every writer whose lock is known: this one's is not.
-            let table = Some(table_part(checked.key));
-            if open != table && self.shared.locks.is_shut(txn, checked.key) {
+            let table = Some((table_part(checked.key), checked.mode));
+            if open != table && self.shared.locks.is_shut(txn, checked.key, checked.least()) {
                 return Err(conflict(checked.key, "write"));
             }
             open = table;
             // Its row's shard checks the row's lock, and others may have locked this key to look whether it is free.
             if checked.version != LOCKED_ELSEWHERE {
+                let id = proto::table_id(checked.key);
+                self.check_guards(header.guards.iter().filter(|guard| guard.only_locks && Some(guard.table) == id))?;
                 self.make_up_for_lock(txn, &checked, relocked).await?;
             }
         }
@@ -101,11 +109,11 @@ impl Replica {
     async fn make_up_for_lock(&self, txn: TxnId, lost: &Checked<'_>, relocked: &mut Vec<Bytes>) -> Result<(), Failure> {
         let key = lost.key;
         // Of another attempt that is under way, or of this tenure: not this commit's to release.
-        let was_held = self.shared.locks.holds(txn, key, Mode::KeyShare);
+        let was_held = self.shared.locks.holds(txn, key, LockMode::KeyShare);
         let at_once = Wait::new(WaitPolicy::Nowait, 0);
         // One that has survived a split, merge or handover is not made stronger: others may share the row.
         let has_survived = self.shared.locks.holds(txn, key, lost.least());
-        if !has_survived && self.shared.locks.lock(txn, key, lost.mode, at_once).await.is_err() {
+        if !has_survived && self.shared.locks.lock(txn, key, lost.mode.into(), at_once).await.is_err() {
             return Err(conflict(key, "write"));
         }
         if !was_held {
@@ -168,12 +176,12 @@ impl Replica {
         }
         let txn = TxnId(header.txn);
         if let Some(table) =
-            validate.shut_tables.iter().find(|table| !self.shared.locks.holds(txn, table, Mode::TableFrozen))
+            validate.shut_tables.iter().find(|table| !self.shared.locks.holds(txn, table, TableMode::Frozen))
         {
             return Err(conflict(table, "write"));
         }
         // Those that are taken again go with the transaction's others.
-        self.check_locks(at, txn, validate.locked.iter().map(Checked::from), &mut Vec::new()).await?;
+        self.check_locks(at, header, validate.locked.iter().map(Checked::from), &mut Vec::new()).await?;
         if !validate.spans.is_empty() {
             self.shared.marks.raise_read_ts(Timestamp(validate.commit_ts));
             self.check_spans(txn, &validate.spans, Timestamp(validate.snapshot_ts)).await?;

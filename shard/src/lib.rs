@@ -19,6 +19,7 @@ mod checks;
 mod checksum;
 mod closed_timestamp;
 mod deletions;
+mod export;
 mod former;
 mod fragment;
 mod histogram;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use proto::{
-    LOCKED_ELSEWHERE, ObjectModes, Timestamp, TxnId,
+    LOCKED_ELSEWHERE, ObjectModes, TableMode, Timestamp, TxnId,
     kv::{self, LockMode, TableStep, WaitPolicy, txn_status},
 };
 use tokio::time::{Instant, timeout};
@@ -32,16 +32,17 @@ impl Replica {
     pub(crate) async fn lock(&self, header: &kv::Header, lock: kv::Lock) -> Result<kv::LockResult, Failure> {
         let at = self.check(header, lock.keys.iter())?;
         let mode = LockMode::try_from(lock.mode).map_err(|_| Failure::Internal("an unknown lock mode".to_owned()))?;
-        let (mode, txn) = (Mode::from(mode), TxnId(header.txn));
+        let txn = TxnId(header.txn);
         let policy =
             WaitPolicy::try_from(lock.wait).map_err(|_| Failure::Internal("an unknown wait policy".to_owned()))?;
         let wait = Wait::new(policy, lock.timeout_ms);
         let tenure = at.tenure(self.shared.shard, self.shared.locks.seizures());
         if lock.only_look {
-            let row = |key: &Bytes| kv::LockedRow { locked: self.shared.locks.holds(txn, key, mode), newest: None };
+            let row =
+                |key: &Bytes| kv::LockedRow { locked: self.shared.locks.holds(txn, key, mode), ..Default::default() };
             return Ok(kv::LockResult { rows: lock.keys.iter().map(row).collect(), tenure });
         }
-        if mode >= Mode::NoKeyUpdate {
+        if mode.strength().writes() {
             self.check_writable(lock.keys.iter())?;
         }
         let mut rows = Vec::with_capacity(lock.keys.len());
@@ -53,7 +54,10 @@ impl Replica {
             let Some((key, others)) = left[free..].split_first() else { break };
             still = still.or_else(|| self.shared.locks.stand_beside(TxnId(lock.beside), txn));
             match self.lock_key(txn, key, mode, wait).await {
-                Ok(newest) => rows.push(kv::LockedRow { locked: true, newest: Some(newest) }),
+                Ok(newest) => {
+                    let may_be_replaced = self.shared.locks.had_key_writer(key);
+                    rows.push(kv::LockedRow { locked: true, newest: Some(newest), may_be_replaced });
+                }
                 Err(Failure::LockNotAvailable(_)) if policy == WaitPolicy::Skip => rows.push(kv::LockedRow::default()),
                 Err(failure) => return Err(failure),
             }
@@ -74,7 +78,7 @@ impl Replica {
         self.environment.reach(highest.unwrap_or_default()).await?;
         let row = |version: Option<mvcc::Versioned>| {
             let newest = version.map(|version| committed_version(version.commit_ts, version.value));
-            kv::LockedRow { locked: true, newest: Some(newest.unwrap_or_default()) }
+            kv::LockedRow { locked: true, newest: Some(newest.unwrap_or_default()), may_be_replaced: false }
         };
         Ok(found.into_iter().map(row).collect())
     }
@@ -109,7 +113,7 @@ impl Replica {
         Ok((0..rows.len()).find(is_taken).map(|at| &keys[at]))
     }
 
-    async fn lock_key(&self, txn: TxnId, key: &Bytes, mode: Mode, wait: Wait) -> Result<kv::Version, Failure> {
+    async fn lock_key(&self, txn: TxnId, key: &Bytes, mode: LockMode, wait: Wait) -> Result<kv::Version, Failure> {
         // Its own intent keeps others out. Somebody may hold the lock and wait until the intent goes: to ask for the lock
         // would close a cycle.
         if let Some(own) = self.intent(key)?.filter(|intent| intent.txn == txn.0) {
@@ -181,12 +185,7 @@ impl Replica {
         let policy =
             WaitPolicy::try_from(lock.wait).map_err(|_| Failure::Internal("an unknown wait policy".to_owned()))?;
         let table = proto::table_prefix(&span.start);
-        let mode = match step {
-            _ if !lock.exclusive => Mode::TableShared,
-            TableStep::Close => Mode::TableClosing,
-            TableStep::Freeze => Mode::TableFrozen,
-            TableStep::Empty | TableStep::Shut => Mode::TableExclusive,
-        };
+        let mode = Mode::Table(if lock.exclusive { step.into() } else { TableMode::Writing });
         let wait = Wait::new(policy, lock.timeout_ms);
         let _still = self.shared.locks.stand_beside(TxnId(lock.beside), TxnId(header.txn));
         let locked = self.shared.locks.lock(TxnId(header.txn), &table, mode, wait).await;

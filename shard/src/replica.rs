@@ -143,7 +143,7 @@ impl Replica {
             }
         }
         drop(range);
-        self.check_guards(&header.guards)?;
+        self.check_guards(header.guards.iter().filter(|guard| !guard.only_locks))?;
         Ok(At { epoch: Epoch(header.epoch), term })
     }
 
@@ -156,7 +156,7 @@ impl Replica {
             return Err(stale(&range));
         }
         drop(range);
-        self.check_guards(&header.guards)?;
+        self.check_guards(header.guards.iter().filter(|guard| !guard.only_locks))?;
         Ok(At { epoch: Epoch(header.epoch), term })
     }
 
@@ -183,12 +183,9 @@ impl Replica {
         Err(Failure::Refused(kv::Refused { sqlstate: "25006".to_owned(), message }))
     }
 
-    fn check_guards(&self, guards: &[kv::Guard]) -> Result<(), Failure> {
-        if guards.is_empty() {
-            return Ok(());
-        }
-        let fences = self.shared.fences.read();
-        let stale = guards.iter().find(|guard| fences.get(&guard.table).is_some_and(|oldest| guard.version < *oldest));
+    pub(crate) fn check_guards<'g>(&self, mut guards: impl Iterator<Item = &'g kv::Guard>) -> Result<(), Failure> {
+        let stale = guards
+            .find(|guard| self.shared.fences.read().get(&guard.table).is_some_and(|oldest| guard.version < *oldest));
         stale.map_or(Ok(()), |guard| Err(Failure::StaleSchema(*guard)))
     }
 

@@ -76,7 +76,7 @@ impl Replica {
     pub(crate) async fn keep_locks(&self, header: &kv::Header, keep: kv::KeepLocks) -> Result<(), Failure> {
         let at = self.check(header, keep.locked.iter().map(|locked| &locked.key))?;
         let txn = TxnId(header.txn);
-        self.check_locks(at, txn, keep.locked.iter().map(Checked::from), &mut Vec::new()).await?;
+        self.check_locks(at, header, keep.locked.iter().map(Checked::from), &mut Vec::new()).await?;
         let mut locks = Vec::with_capacity(keep.locked.len());
         for kv::LockedKey { key, .. } in keep.locked {
             let Some(mode) = self.shared.locks.secure(txn, &key) else {

@@ -38,12 +38,8 @@ impl Node {
                 self.release(TxnId(header.txn), &release);
                 return Ok(done());
             }
-            Body::CreateReplica(create) => {
-                return to_end(async move { node.create_replica(create).await }).await;
-            }
-            Body::DeleteReplica(_) => {
-                return to_end(async move { node.delete_replica(header.shard).await }).await;
-            }
+            Body::CreateReplica(create) => return to_end(async move { node.create_replica(create).await }).await,
+            Body::DeleteReplica(_) => return to_end(async move { node.delete_replica(header.shard).await }).await,
             Body::Split(split) => return to_end(async move { node.split(&header, split).await }).await,
             Body::ChangeRange(change) => return Box::pin(self.change_range(&header, change)).await,
             Body::Flush(flush) => return Box::pin(self.flush(header.shard, flush)).await,
@@ -82,6 +78,7 @@ impl Node {
             Body::DeleteRange(delete) => delete_range(&replica, &header, delete).await,
             Body::ChooseSplit(choose) => Box::pin(replica.choose_split(choose)).await.map(response::Body::SplitKeys),
             Body::FindChanges(find) => Box::pin(replica.find_changes(&header, find)).await.map(response::Body::Changes),
+            Body::Export(export) => Box::pin(replica.export(&header, export)).await.map(response::Body::Exported),
             Body::Describe(_) => Ok(response::Body::Description(replica.describe())),
             Body::ChangeMembers(change) => to_end(async move { replica.change_members(change).await }).await,
             Body::TransferLeader(transfer) => replica.transfer(&transfer).await,
@@ -112,7 +109,7 @@ impl Node {
             ([], _) => self.inner.locks.release_all(txn),
             (keys, false) => self.inner.locks.release(txn, keys),
             (keys, true) => {
-                let mode = release.keep_mode.and_then(Mode::from_code).unwrap_or(Mode::Share);
+                let mode = release.keep_mode.and_then(Mode::from_code).unwrap_or(kv::LockMode::Share.into());
                 self.inner.locks.weaken(txn, keys, mode);
             }
         }

@@ -72,7 +72,7 @@ impl Replica {
         let floor = self.fresh().max(Timestamp(commit.min_commit_ts)).max(Timestamp(commit.handed_out_ts));
         let (commit_ts, mut marked) = Marked::enter(self, txn, &commit.writes, floor);
         let checked = commit.writes.iter().map(Checked::from).chain(commit.locked.iter().map(Checked::from));
-        self.check_locks(at, txn, checked, &mut marked.relocked).await?;
+        self.check_locks(at, header, checked, &mut marked.relocked).await?;
         self.check_spans(txn, &commit.read_spans, Timestamp(commit.snapshot_ts)).await?;
         let command = kv::CommitCommand {
             txn: txn.0,
@@ -108,24 +108,25 @@ impl Replica {
         prepare: kv::Prepare,
     ) -> Result<kv::PrepareResult, Failure> {
         let at = self.check(header, prepare.writes.iter().map(|write| &write.key))?;
-        self.write_locked(at, TxnId(header.txn), prepare, None).await
+        self.write_locked(at, header, prepare, None).await
     }
 
     /// Writes intents. Locks that were lent for this need no check, and go when the intents keep others out.
     async fn write_locked(
         self: &Arc<Self>,
         at: At,
-        txn: TxnId,
+        header: &kv::Header,
         prepare: kv::Prepare,
         lent: Option<Lent>,
     ) -> Result<kv::PrepareResult, Failure> {
+        let txn = TxnId(header.txn);
         self.admit_writes(&prepare.writes)?;
         let floor = Timestamp(prepare.min_commit_ts);
         self.environment.oracle.note(floor);
         let floor = floor.max(self.fresh());
         let (prepare_ts, mut marked) = Marked::enter(self, txn, &prepare.writes, floor);
         let others = prepare.writes.iter().filter(|write| lent.is_none() || write.locked_version == LOCKED_ELSEWHERE);
-        self.check_locks(at, txn, others.map(Checked::from), &mut marked.relocked).await?;
+        self.check_locks(at, header, others.map(Checked::from), &mut marked.relocked).await?;
         marked.lent = lent;
         let command = kv::IntentCommand {
             txn: txn.0,
@@ -168,7 +169,7 @@ impl Replica {
             batch: intents.batch,
             ..kv::Prepare::default()
         };
-        self.write_locked(at, txn, prepare, lent).await.map(drop)
+        self.write_locked(at, header, prepare, lent).await.map(drop)
     }
 }
 

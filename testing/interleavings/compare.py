@@ -18,7 +18,8 @@ ABORTS = {"40001": "serialization failure", "40P01": "deadlock"}
 
 
 def difference(expected: Played, played: Played) -> str:
-    if expected.has_cycle:
+    # PostgreSQL finds some deadlocks without a timer, as soon as the last lock is asked for.
+    if expected.has_cycle or "40P01" in expected.answers.values():
         return CYCLE
     for state, name in ABORTS.items():
         if state in played.answers.values() and state not in expected.answers.values():

@@ -9,7 +9,10 @@ use std::{
 };
 
 use access::{clock::micros_now, relation_counts::RelationCounts};
-use catalog::RoleDescriptor;
+use catalog::{
+    RoleDescriptor,
+    temporary::{SESSION_BITS, process_ids_of},
+};
 use catalog_store::sequence::Sequences;
 use ddl::temporary::drop_left_behind;
 use fragment::FragmentTransport;
@@ -118,6 +121,8 @@ impl Engine {
             own.upgrade().map_or_else(Default::default, |inner| Self { inner }.answer_for_sessions(ask))
         }));
         drop_left_behind(&engine).await?;
+        let own = process_ids_of(client.node()) >> SESSION_BITS;
+        replication::slots::remove_temporary(&client, |session| session >> SESSION_BITS == own).await?;
         Ok(engine)
     }
 
@@ -285,7 +290,8 @@ impl Engine {
         self.inner.store.catalog()
     }
 
-    pub(crate) fn store(&self) -> &catalog_store::Store {
+    /// The stored catalog.
+    pub fn store(&self) -> &catalog_store::Store {
         &self.inner.store
     }
 

@@ -33,6 +33,6 @@ mod virtuals;
 pub use engine::{Engine, EngineOptions, Signal, Signals};
 pub use notify::Notification;
 pub use session::{
-    Columns, CommandTag, CopyIn, CopyOut, NoticeStream, Outcome, Parsed, Prepared, RowBatch, RowStream, Session,
-    SessionStart, TransactionStatus,
+    Columns, CommandTag, CopyIn, CopyOut, NoticeStream, Outcome, Parsed, Prepared, Replicated, RowBatch, RowStream,
+    Session, SessionStart, TransactionStatus,
 };

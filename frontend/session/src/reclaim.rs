@@ -24,6 +24,10 @@ const ALONE: RowLock = RowLock { mode: LockMode::Update, wait: WaitPolicy::Skip,
 impl Engine {
     /// Removes what no snapshot at or above `safe` sees any more. Answers how many storage ids were emptied.
     pub async fn reclaim(&self, safe: Timestamp) -> SqlResult<usize> {
+        // Not every node has reported yet. To a reader, zero would mean the latest state.
+        if safe == Timestamp::ZERO {
+            return Ok(0);
+        }
         let client = self.client();
         let reader = SnapshotReader::new(client.clone(), TxnId::default(), safe.0);
         let (start, end) = dropped_span();

@@ -83,6 +83,9 @@ impl VirtualTables for Virtuals {
                 "pg_catalog" if name == "pg_prepared_xacts" => {
                     Some(pg_catalog::prepared::prepared_transactions(self.engine.client(), source.catalog).await?)
                 }
+                "pg_catalog" if pg_catalog::replication::OF_RECORDS.contains(&name) => {
+                    Some(pg_catalog::replication::rows(name, self.engine.client(), &source).await?)
+                }
                 "sharddb" => cluster_tables::rows(name, ddl::Env::store(&self.engine), &source).await?,
                 _ => None,
             };

@@ -20,6 +20,7 @@ mod cursor;
 mod extended;
 mod function_call;
 mod portal;
+mod replication;
 mod simple;
 mod wait;
 

@@ -31,6 +31,11 @@ impl Connection {
     }
 
     async fn run_query(&mut self, sql: &str) -> Result<(), Stop> {
+        if self.session.is_walsender()
+            && let Some(command) = ::replication::command::parse(sql)?
+        {
+            return Box::pin(self.replicate(sql, command)).await;
+        }
         let statements = self.session.parse(sql)?;
         let Some((last, others)) = statements.split_last() else {
             self.end_implicit(true).await??;

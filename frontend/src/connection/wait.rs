@@ -44,6 +44,11 @@ impl Connection {
         self.wait(needs, false, |order| order == Order::Terminate).await
     }
 
+    /// The same during a replication stream, which has no end that a shutdown could wait for.
+    pub(super) async fn wait_in_stream(&mut self, needs: usize) -> Result<(), End> {
+        self.wait(needs, false, |order| order != Order::GoOn).await
+    }
+
     /// Meanwhile an idle client is told what it listens to.
     async fn wait(&mut self, needs: usize, idle: bool, ends: impl Fn(Order) -> bool) -> Result<(), End> {
         let Self { socket, control, session, .. } = self;

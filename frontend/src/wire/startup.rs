@@ -55,8 +55,10 @@ pub struct StartupParameters {
     pub user: String,
     /// Database; empty if not given.
     pub database: String,
-    /// Wants a replication connection.
+    /// Wants a connection for logical replication.
     pub replication: bool,
+    /// Wants one for physical replication.
+    pub physical_replication: bool,
     /// Settings in order, those of `options` first.
     pub settings: Vec<(String, String)>,
 }
@@ -103,7 +105,8 @@ impl StartupParameters {
             match name.as_str() {
                 "user" => parameters.user = truncated(value),
                 "database" => parameters.database = truncated(value),
-                "replication" => parameters.replication = !matches!(value.as_str(), "false" | "off" | "no" | "0"),
+                "replication" if value == "database" => parameters.replication = true,
+                "replication" => parameters.physical_replication = ::settings::parse_bool(value) != Some(false),
                 "options" => parameters.settings = options(value)?,
                 _ if name.starts_with("_pq_.") => parameters.protocol_options.push(name),
                 _ => settings.push((name, value.clone())),

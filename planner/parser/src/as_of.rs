@@ -26,7 +26,7 @@ const ENDS: [&str; 14] = [
     "read",
 ];
 /// First words of statements that may have the clause.
-const STATEMENTS: [&str; 6] = ["select", "with", "explain", "begin", "start", "set"];
+const STATEMENTS: [&str; 7] = ["select", "with", "explain", "begin", "start", "set", "restore"];
 
 /// The tokens without the clause, and the text of its expression.
 pub(crate) fn take(
@@ -34,7 +34,8 @@ pub(crate) fn take(
     positions: &Positions<'_>,
 ) -> SqlResult<Option<(Vec<TokenWithSpan>, String)>> {
     let Some((start, nested)) = find(tokens) else { return Ok(None) };
-    if !STATEMENTS.iter().any(|statement| is_word(&tokens[0], statement)) {
+    let creates_database = is_word(&tokens[0], "create") && is_word(&tokens[1], "database");
+    if !creates_database && !STATEMENTS.iter().any(|statement| is_word(&tokens[0], statement)) {
         return Err(SqlError::unsupported("AS OF SYSTEM TIME in this statement"));
     }
     if nested {
@@ -77,7 +78,8 @@ fn end(tokens: &[TokenWithSpan], from: usize) -> usize {
     let mut depth = 0;
     for (at, token) in tokens.iter().enumerate().skip(from) {
         depth += bracket(&token.token);
-        let ends = token.token == Token::Comma || ENDS.iter().any(|word| is_word(token, word));
+        let has_options = is_word(token, "with") && tokens.get(at + 1).is_some_and(|next| next.token == Token::LParen);
+        let ends = token.token == Token::Comma || has_options || ENDS.iter().any(|word| is_word(token, word));
         if depth < 0 || (depth == 0 && ends) {
             return at;
         }

@@ -23,17 +23,26 @@ pub(crate) struct Cursor<'t> {
     depth: usize,
     /// Depth of the deepest leaf that the innermost construct has so far, counted from the statement's root.
     deepest: usize,
+    /// Subqueries without an alias so far.
+    pub unnamed: usize,
     pub positions: &'t Positions<'t>,
 }
 
 impl<'t> Cursor<'t> {
     pub(crate) fn new(tokens: &'t [TokenWithSpan], positions: &'t Positions<'t>) -> Self {
-        Self { tokens, at: 0, depth: 0, deepest: 0, positions }
+        Self { tokens, at: 0, depth: 0, deepest: 0, unnamed: 0, positions }
     }
 
     /// Reads other tokens, as far within other constructs as this one.
     pub(crate) fn within<'s>(&'s self, tokens: &'s [TokenWithSpan]) -> Cursor<'s> {
-        Cursor { tokens, at: 0, depth: self.depth, deepest: self.depth, positions: self.positions }
+        Cursor {
+            tokens,
+            at: 0,
+            depth: self.depth,
+            deepest: self.depth,
+            unnamed: self.unnamed,
+            positions: self.positions,
+        }
     }
 
     /// The tokens that were not read yet.

@@ -23,6 +23,8 @@ use sqlparser::{
     tokenizer::{Location, Token, TokenWithSpan},
 };
 
+use crate::{Positions, cursor::Cursor, embedded::Expressions};
+
 /// Expressions and queries that the parser may begin besides [`BEGINNINGS_PER_TOKEN`].
 const BEGINNINGS: usize = 20_000;
 /// Readings of one token as the beginning of an expression. Real statements stay below four.
@@ -34,6 +36,7 @@ pub(crate) struct Bounded {
     left: Cell<usize>,
     /// Where COLLATE is an operator, and no option of a column.
     collates: HashSet<Location>,
+    read_ahead: Expressions,
 }
 
 /// The budget is used up.
@@ -41,9 +44,9 @@ struct Exhausted;
 
 impl Bounded {
     /// The dialect for these tokens.
-    pub(crate) fn new(tokens: &[TokenWithSpan]) -> Self {
+    pub(crate) fn new(tokens: &[TokenWithSpan], read_ahead: Expressions) -> Self {
         let left = Cell::new(BEGINNINGS + tokens.len().saturating_mul(BEGINNINGS_PER_TOKEN));
-        Self { left, collates: collate_operators(tokens) }
+        Self { left, collates: collate_operators(tokens), read_ahead }
     }
 
     /// Counts a beginning; false when there were too many.
@@ -124,6 +127,15 @@ fn between_symmetric(parser: &mut Parser<'_>) -> Option<bool> {
     Some(negated == 1)
 }
 
+/// What follows IS JSON, which is at most `OBJECT WITH UNIQUE KEYS`.
+fn is_json(parser: &mut Parser<'_>, left: &Expr) -> Expr {
+    let (ahead, positions) = (parser.peek_tokens_with_location::<4>(), Positions::new(""));
+    let mut cursor = Cursor::new(&ahead, &positions);
+    let test = cursor.is_json(left.clone());
+    (cursor.rest().len()..ahead.len()).for_each(|_| parser.advance_token());
+    test
+}
+
 fn is_word(token: &Token, name: &str) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(name))
 }
@@ -152,6 +164,12 @@ impl Dialect for Bounded {
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
         if !self.begin() {
             return Some(Err(ParserError::RecursionLimitExceeded));
+        }
+        if let TokenWithSpan { token: Token::Number(..), span } = parser.peek_token_ref()
+            && let Some(read) = self.read_ahead.get(&span.start)
+        {
+            parser.advance_token();
+            return Some(Ok(read.clone()));
         }
         // The one recursion that the parser does not count.
         let interval = |token: &Token| matches!(token, Token::Word(word) if word.keyword == Keyword::INTERVAL);
@@ -237,6 +255,12 @@ impl Dialect for Bounded {
         }
         if parser.parse_keywords(&[Keyword::IS, Keyword::NOT, Keyword::DISTINCT, Keyword::FROM]) {
             return Some(self.distinct_from(parser, left, Expr::IsNotDistinctFrom));
+        }
+        if parser.parse_keywords(&[Keyword::IS, Keyword::JSON]) {
+            return Some(Ok(is_json(parser, left)));
+        }
+        if parser.parse_keywords(&[Keyword::IS, Keyword::NOT, Keyword::JSON]) {
+            return Some(Ok(Expr::UnaryOp { op: UnaryOperator::Not, expr: Box::new(is_json(parser, left)) }));
         }
         between_symmetric(parser).map(|negated| self.symmetric(parser, left, negated))
     }

@@ -1,11 +1,14 @@
-//! Statements that `sqlparser` reads, with queries in them that it does not.
+//! Statements that `sqlparser` reads, with queries or expressions in them that it does not.
 //!
 //! The query of CREATE TABLE … AS is read by our own grammar; `sqlparser` finds a simple one in its place.
 
+use std::collections::HashMap;
+
+use plan::limits::{NESTING_MAX, too_deep};
 use proto::SqlResult;
 use sqlparser::{
-    ast::Statement,
-    tokenizer::{Token, TokenWithSpan},
+    ast::{Expr, Statement},
+    tokenizer::{Location, Token, TokenWithSpan},
 };
 
 use crate::{Positions, cursor::Cursor, with_parser};
@@ -24,6 +27,39 @@ pub(crate) fn statement(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> 
         table.query = Some(query);
     }
     Ok(statement)
+}
+
+/// Expressions by the place of the token that stands in for each.
+pub(crate) type Expressions = HashMap<Location, Expr>;
+
+/// Reads the SQL/JSON expressions of a definition, and leaves a number in the place of each.
+pub(crate) fn without_json(
+    tokens: &[TokenWithSpan],
+    positions: &Positions<'_>,
+) -> SqlResult<(Vec<TokenWithSpan>, Expressions)> {
+    let (mut left, mut read) = (Vec::with_capacity(tokens.len()), Expressions::new());
+    let (mut rest, mut depth) = (tokens, 0_usize);
+    while let Some(first) = rest.first() {
+        let mut cursor = Cursor::new(rest, positions);
+        // What cannot be read so may be a table of such a name with its columns.
+        if let Some(Ok(expr)) = cursor.json_form().map(|_| cursor.primary()) {
+            let last = &rest[rest.len() - cursor.rest().len() - 1];
+            left.push(TokenWithSpan::new(Token::Number("1".to_owned(), false), first.span.union(&last.span)));
+            read.insert(first.span.start, expr);
+            rest = cursor.rest();
+            continue;
+        }
+        // Each level of brackets may look at all that is inside it.
+        match first.token {
+            Token::LParen if depth > NESTING_MAX => return Err(too_deep()),
+            Token::LParen => depth += 1,
+            Token::RParen => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        left.push(first.clone());
+        rest = &rest[1..];
+    }
+    Ok((left, read))
 }
 
 /// Where the query of CREATE … AS begins.

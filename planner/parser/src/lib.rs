@@ -31,7 +31,7 @@ use plan::{
     limits::{DEPTH_MAX, NESTING_MAX, too_deep},
 };
 pub use position::Positions;
-use proto::{SqlError, SqlResult, SqlState};
+use proto::SqlResult;
 use sqlparser::{
     ast,
     parser::Parser,
@@ -86,7 +86,7 @@ impl Drop for Tree {
 }
 
 impl Parsed {
-    /// The statement's text, without the semicolon.
+    /// The statement's text, without the semicolon, and without what may be credentials for another system.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -157,15 +157,41 @@ fn parse_statement(source: &Arc<str>, tokens: &[TokenWithSpan], positions: &Posi
     let end = positions.offset(tokens[tokens.len() - 1].span.end);
     let whole = start == 0 && end == source.len();
     let text = if whole { source.clone() } else { Arc::from(&source[start..end.max(start)]) };
-    let (rest, as_of) = as_of::take(tokens, positions)?.unzip();
+    let (written, (rest, mut as_of)) = (tokens, as_of::take(tokens, positions)?.unzip());
     let tokens = rest.as_deref().unwrap_or(tokens);
-    let command = with_stack(tokens.len(), || utility::command(tokens, positions))?;
+    let mut command = with_stack(tokens.len(), || utility::command(tokens, positions))?;
+    let has_secrets = matches!(command, Command::Plain(plan::Statement::Operation(_)));
+    let text = if has_secrets { without_values(written, positions).into() } else { text };
+    utility::backups::take_as_of(&mut command, &mut as_of)?;
     Ok(Parsed {
         source: source.clone(),
         text,
         as_of: as_of.map(Into::into),
         tree: Arc::new(Tree { command: Some(command), tokens: tokens.len() }),
     })
+}
+
+/// A statement's text with `'***'` for its strings and the values of its options.
+fn without_values(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> String {
+    let mut text = String::new();
+    for (at, token) in tokens.iter().enumerate() {
+        let before = at.checked_sub(1).map(|before| &tokens[before]);
+        let is_plain = matches!(
+            token.token,
+            Token::Word(_) | Token::Comma | Token::Period | Token::Eq | Token::LParen | Token::RParen
+        );
+        let is_shown = is_plain && before.is_none_or(|before| before.token != Token::Eq);
+        text.extend(before.filter(|before| before.span.end != token.span.start).map(|_| ' '));
+        text.push_str(if is_shown { cursor::text_of(&tokens[at..=at], positions) } else { "'***'" });
+    }
+    text
+}
+
+/// The statements of a script as they are written, whether or not they can be parsed.
+pub fn statement_texts(sql: &str) -> SqlResult<Vec<String>> {
+    let positions = Positions::new(sql);
+    let tokens = lexer::tokens(&positions)?;
+    Ok(split::statements(&tokens).into_iter().map(|part| cursor::text_of(part, &positions).to_owned()).collect())
 }
 
 /// Whether a token can make a tree one level deeper without brackets around it.
@@ -192,10 +218,11 @@ fn with_parser<T>(
     if written.iter().filter(|token| chains(&token.token)).count() > CHAIN_MAX {
         return Err(too_deep());
     }
-    let tokens = forms::rewrite(spelling::rewrite(&utility::identity::with_options_noted(written, positions)?));
+    let (tokens, read_ahead) = embedded::without_json(written, positions)?;
+    let tokens = forms::rewrite(spelling::rewrite(&utility::identity::with_options_noted(&tokens, positions)?));
     recursive::set_minimum_stack_size(STACK_AHEAD);
     recursive::set_stack_allocation_size(STACK_MORE);
-    let dialect = Bounded::new(&tokens);
+    let dialect = Bounded::new(&tokens, read_ahead);
     let mut parser = Parser::new(&dialect).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(tokens);
     let tree = bounded(|| read(&mut parser)).map_err(|error| error::of_parser(&error, written, positions))?;
     let next = parser.peek_token();
@@ -237,11 +264,8 @@ pub fn fold(ident: &ast::Ident) -> String {
     if ident.quote_style.is_some() { ident.value.clone() } else { ident.value.to_ascii_lowercase() }
 }
 
-/// Text is ordered by its bytes: other collations do not exist.
-pub fn check_collation_name(name: &str) -> SqlResult<()> {
-    if types::collation::collation_named(name) != types::Oid::INVALID {
-        return Ok(());
-    }
-    let message = format!("collation \"{name}\" for encoding \"UTF8\" does not exist");
-    Err(SqlError::new(SqlState::UndefinedObject, message))
-}
+/// `RETURNING WITH (OLD AS o, NEW AS n)` stands in the tree as first items, with these for their expressions.
+pub const VERSION_ALIASES: [&str; 2] = [" returning old", " returning new"];
+
+/// The syntax of SQL/JSON stands in the tree as calls whose names begin so. Their first argument lists the options as words.
+pub const SQL_JSON: &str = "sql_json_";

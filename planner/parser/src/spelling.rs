@@ -33,6 +33,8 @@ fn ends_with_type(tokens: &[TokenWithSpan]) -> bool {
         matches!(class, Some(KeywordClass::Reserved | KeywordClass::FunctionName))
     };
     match tokens {
+        // IS JSON ARRAY
+        [.., before, last] if follows_any(Some(before), &["is", "not"]) && follows_any(Some(last), &["json"]) => false,
         [.., modifier, last] if last.token == Token::RParen => matches!(modifier.token, Token::Number(..)),
         [.., TokenWithSpan { token: Token::Word(word), .. }] => {
             word.quote_style.is_some() || !(is_reserved(word) || is(word, "between") || is(word, "symmetric"))

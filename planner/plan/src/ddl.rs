@@ -186,6 +186,10 @@ pub enum Ddl {
     EventTrigger { name: String, change: Box<crate::EventTriggerChange> },
     /// DROP EVENT TRIGGER.
     DropEventTriggers { names: Vec<String>, if_exists: bool },
+    /// CREATE, ALTER and COMMENT ON PUBLICATION.
+    Publication { name: String, change: Box<crate::PublicationChange> },
+    /// DROP PUBLICATION.
+    DropPublications { names: Vec<String>, if_exists: bool },
 }
 
 /// Options of CREATE and ALTER DATABASE; `None` keeps the default or present value.
@@ -201,6 +205,10 @@ pub struct DatabaseOptions {
     pub is_template: Option<bool>,
     /// LC_COLLATE, or else LOCALE.
     pub collate: Option<String>,
+    /// LOCALE_PROVIDER.
+    pub uses_icu: Option<bool>,
+    /// ICU_LOCALE, or else LOCALE if the provider is `icu`.
+    pub icu_locale: Option<String>,
     /// LC_CTYPE, or else LOCALE.
     pub ctype: Option<String>,
 }

@@ -13,6 +13,46 @@ pub struct Returning {
     pub exprs: Vec<Expr>,
     /// Output columns.
     pub fields: Vec<Field>,
+    /// Set if the expressions read OLD or NEW.
+    pub versions: Option<RowVersions>,
+}
+
+impl Returning {
+    /// One that answers the first columns of its input.
+    pub fn of_columns(fields: Vec<Field>) -> Self {
+        let columns = fields.iter().enumerate().map(|(index, field)| Expr::Column { index, sql_type: field.sql_type });
+        Self { exprs: columns.collect(), fields, versions: None }
+    }
+}
+
+/// Where the input of RETURNING has OLD, and behind it NEW. Each is the table's columns and `true`, or all NULL without such a row.
+#[derive(Clone, Copy, Debug)]
+pub struct RowVersions {
+    /// Position of OLD's first column.
+    pub at: usize,
+    /// Columns of the table.
+    pub width: usize,
+}
+
+impl RowVersions {
+    /// The positions at which OLD and NEW begin.
+    pub fn starts(self) -> [usize; 2] {
+        [self.at, self.at + self.width + 1]
+    }
+
+    /// The table's column for a position in either version; other positions stay.
+    pub fn column(self, position: usize) -> usize {
+        position.checked_sub(self.at).map_or(position, |within| within % (self.width + 1))
+    }
+
+    /// Appends both versions to a row of values, or of what is known about them.
+    pub fn append<T: Clone>(self, row: &mut Vec<T>, versions: [Option<&[T]>; 2], present: T, null: T) {
+        row.resize(self.at, null.clone());
+        for (version, start) in versions.into_iter().zip(self.starts()) {
+            row.extend(version.into_iter().flat_map(|version| version[..self.width].iter().chain([&present])).cloned());
+            row.resize(start + self.width + 1, null.clone());
+        }
+    }
 }
 
 /// What a new row must fulfil for whoever writes it: a policy of the table.

@@ -15,10 +15,12 @@ mod grant;
 mod inheritance;
 pub mod limits;
 mod merge;
+mod operation;
 mod operator;
 mod partitions;
 mod privileges;
 mod query;
+mod replication;
 mod routine;
 mod rule;
 mod statement;
@@ -30,7 +32,9 @@ pub mod walk;
 pub use access::Access;
 pub use cursor::{DeclareCursor, FetchDirection};
 pub use ddl::*;
-pub use dml::{ConflictAction, ConflictTarget, Delete, Insert, InsertSource, Returning, RowCheck, Update, ViewCheck};
+pub use dml::{
+    ConflictAction, ConflictTarget, Delete, Insert, InsertSource, Returning, RowCheck, RowVersions, Update, ViewCheck,
+};
 pub use eval::eval;
 pub use event_trigger::EventTriggerChange;
 pub use expr::{
@@ -40,6 +44,7 @@ pub use extension::ExtensionChange;
 pub use grant::*;
 pub use inheritance::*;
 pub use merge::{Merge, MergeAction, MergePolicies};
+pub use operation::{BackupAction, Operation, Restored, StatementOptions};
 pub use operator::{OperatorChange, OperatorKind, OperatorPlace};
 pub use partitions::{Guard, Level, Member, Members, Part};
 pub use privileges::check_accesses;
@@ -47,6 +52,7 @@ pub use query::{
     Cte, Field, IndexShape, JoinKind, LockStrength, LockWait, Query, Relation, RowLock, SHARED_ROW, SetOperator,
     SortKey, TableScan, fields_of,
 };
+pub use replication::{ListChange, PublicationChange, PublicationMember, SubscriptionChange};
 pub use routine::*;
 pub use rule::{AlterRule, CreateRule, Rewritten, RuleChange};
 pub use statement::{

@@ -1,6 +1,6 @@
 //! Bound MERGE.
 
-use crate::{Insert, Query, RowCheck, TableScan};
+use crate::{Insert, Query, Returning, RowCheck, TableScan};
 
 /// MERGE.
 #[derive(Clone, Debug)]
@@ -14,6 +14,9 @@ pub struct Merge {
     pub actions: Vec<MergeAction>,
     /// Policies for the rows that it changes.
     pub policies: MergePolicies,
+    /// RETURNING, over a row of `rows` with the target's columns as they were written. Those rows then end with the columns that it
+    /// reads of the source.
+    pub returning: Option<Returning>,
 }
 
 /// Policies for the rows that MERGE changes; those for rows that it adds are in its INSERT.

@@ -109,6 +109,8 @@ pub enum OperatorKind {
     Class,
     /// An operator family.
     Family,
+    /// A collation.
+    Collation,
 }
 
 /// What operators, their classes and families can be given.

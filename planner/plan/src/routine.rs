@@ -35,6 +35,8 @@ pub struct RoutineCall {
     pub fold: Option<Box<Fold>>,
     /// Set if it stands for a correlated subquery that locks rows. The arguments are that query's parameters.
     pub locking_query: Option<Arc<Query>>,
+    /// The collation of the arguments, if it orders otherwise than the database's.
+    pub collation: Option<String>,
 }
 
 /// An aggregate of the catalog, for the types of one call.
@@ -185,12 +187,17 @@ impl RoutineCall {
         let routine = &self.routine;
         let is_plain = self.answer == RoutineAnswer::Value && !self.is_row && self.fold.is_none();
         let is_function = routine.kind == RoutineKind::Function && !routine.returns_set;
-        (is_plain && is_function).then_some(CatalogCall { routine, types: &self.types, result: self.sql_type })
+        (is_plain && is_function).then_some(CatalogCall {
+            routine,
+            types: &self.types,
+            result: self.sql_type,
+            collation: self.collation.as_deref(),
+        })
     }
 
     /// A call of a function for a plain value, whose arguments are given when it is made.
     pub fn of_value(call: CatalogCall<'_>) -> Self {
-        let CatalogCall { routine, types, result } = call;
+        let CatalogCall { routine, types, result, collation } = call;
         Self {
             routine: Arc::clone(routine),
             shown: String::new(),
@@ -204,6 +211,7 @@ impl RoutineCall {
             sql_type: result,
             fold: None,
             locking_query: None,
+            collation: collation.map(str::to_owned),
         }
     }
 

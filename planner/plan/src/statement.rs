@@ -85,6 +85,10 @@ pub enum Statement {
     },
     /// ALTER SYSTEM.
     AlterSystem(AlterSystem),
+    /// BACKUP, RESTORE, CREATE SUBSCRIPTION …
+    Operation(Box<crate::Operation>),
+    /// SET TRANSACTION SNAPSHOT.
+    SetSnapshot(String),
     /// LISTEN.
     Listen(String),
     /// UNLISTEN; `None` is all channels.
@@ -212,6 +216,8 @@ pub enum AlterSystem {
     },
     /// SPLIT SHARD, MERGE SHARD, MOVE SHARD, CANCEL JOB, REBALANCE.
     Place(proto::meta::Order),
+    /// RELEASE PROTECTED TIMESTAMP, by its name.
+    ReleaseProtection(String),
     /// SET SHARD … READ ONLY or READ WRITE.
     ShardMode {
         /// Which.

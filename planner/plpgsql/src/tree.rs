@@ -65,6 +65,8 @@ pub enum DeclarationKind {
     Variable {
         /// Its type.
         of: TypeName,
+        /// COLLATE
+        collation: Option<String>,
         /// CONSTANT
         constant: bool,
         /// NOT NULL

@@ -13,13 +13,14 @@ use postgres_protocol::message::backend::{
 };
 use tokio::time::Instant;
 
+use client::Report;
+
 use crate::{
     ShellError,
     input::Lines,
     output::say,
     print::{Column, Foot, Format, Printer, Row},
     session::{Outcome, Session},
-    wire::Report,
 };
 
 /// Bytes of a file that are read at once for a COPY.

@@ -1,6 +1,6 @@
 //! `sharddb sql`: a terminal to a database, for people who know psql.
 //!
-//! It speaks PostgreSQL's protocol ([`wire`]) and knows nothing of the server but that and the system catalog, so it works
+//! It speaks PostgreSQL's protocol ([`client`]) and knows nothing of the server but that and the system catalog, so it works
 //! with PostgreSQL, too. Input ([`input`]) is cut into statements and commands ([`split`]), which a [`session`] runs one after
 //! the other; answers are printed as they arrive ([`print`]).
 
@@ -12,19 +12,17 @@ mod output;
 mod print;
 mod session;
 mod split;
-mod target;
 mod variables;
-mod wire;
 
 use std::{io, path::PathBuf};
 
 use clap::{ArgAction, Args};
+use client::{ClientError, Place, Target};
 
 use crate::{
     output::{Output, say},
     print::{Format, Look, Records},
     session::Session,
-    target::{Place, Target},
 };
 
 /// Exit statuses, those of psql.
@@ -35,21 +33,24 @@ const STOPPED: u8 = 3;
 /// Why the terminal ended early.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ShellError {
-    /// The address cannot be read.
-    #[error("\"{0}\" is neither an address (HOST:PORT) nor a connection URL (postgresql://…)")]
-    Address(String),
     /// No connection, or none any more.
     #[error("{0}")]
     Connection(String),
-    /// The server wants a password and there is none.
-    #[error("the server asks for a password: set PGPASSWORD or write it to ~/.pgpass")]
-    NoPassword,
     /// The reason has been told.
     #[error("ended")]
     Told,
     /// Terminal or files.
     #[error(transparent)]
     Io(#[from] io::Error),
+}
+
+impl From<ClientError> for ShellError {
+    fn from(error: ClientError) -> Self {
+        match error {
+            ClientError::Io(error) => Self::Io(error),
+            other => Self::Connection(other.to_string()),
+        }
+    }
 }
 
 /// Which database, and what it is asked.

@@ -8,6 +8,8 @@ use std::{
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use client::{Connection, Detail, Report, Target};
+
 use crate::{
     FAILED, STOPPED, ShellError,
     answer::Streams,
@@ -15,9 +17,7 @@ use crate::{
     output::{Output, say},
     print::Look,
     split::{Piece, Splitter},
-    target::Target,
     variables::Variables,
-    wire::{Connection, Detail, Report},
 };
 
 /// Names that are offered for completion, and the time that reading them may take from somebody who wants to type.

@@ -86,7 +86,9 @@ impl ClusterStatus {
             let living = shard.replicas.iter().filter(|id| lives(id)).count();
             shard.is_offline || living * 2 <= shard.replicas.len()
         };
-        let jobs = client.query_one("SELECT count(*) FROM sharddb.jobs WHERE state = 'running'", &[]).await?;
+        let jobs =
+            format!("SELECT count(*) FROM sharddb.jobs WHERE state = 'running' AND {}", super::jobs::OF_PLACEMENT);
+        let jobs = client.query_one(&jobs, &[]).await?;
         let meta = |role: &str| nodes.iter().find(|node| node.meta.as_deref() == Some(role)).map(|node| node.node_id);
         Ok(Self {
             live_nodes: nodes.iter().filter(|node| node.live).count(),

@@ -42,6 +42,12 @@ impl From<tokio_postgres::Error> for CommandError {
     }
 }
 
+impl From<client::ClientError> for CommandError {
+    fn from(error: client::ClientError) -> Self {
+        Self::Server(error.to_string())
+    }
+}
+
 /// What a server's error says, without what the client library puts around it.
 pub(crate) fn server_error(error: &tokio_postgres::Error) -> String {
     match error.as_db_error() {
@@ -65,6 +71,22 @@ pub struct Target {
 }
 
 impl Target {
+    /// A connection that can be encrypted and has the server's notices, to the URL's database unless another one is named.
+    pub(super) async fn open(&self, database: Option<&str>) -> Result<client::Connection, CommandError> {
+        let is_url = self.sql_addr.contains("://");
+        let url =
+            if is_url { self.sql_addr.clone() } else { format!("postgresql://postgres@{}/postgres", self.sql_addr) };
+        let mut target = client::Target { application_name: "sharddb".to_owned(), ..client::Target::parse(&url)? };
+        target.database = database.map_or(target.database, str::to_owned);
+        target.find_password();
+        Ok(client::Connection::open(target).await?)
+    }
+
+    /// Whether the address names a database.
+    pub(super) fn has_database(&self) -> bool {
+        self.sql_addr.parse::<tokio_postgres::Config>().is_ok_and(|config| config.get_dbname().is_some())
+    }
+
     /// Connects to the node and makes sure that it is one.
     pub(super) async fn connect(&self) -> Result<Client, CommandError> {
         let (client, target) = open(&self.sql_addr).await?;

@@ -68,11 +68,14 @@ async fn read(client: &Client, query: &str) -> Result<Vec<Job>, CommandError> {
     client.query(query, &[]).await?.iter().map(job).collect()
 }
 
-/// Running and recent jobs, the oldest first.
+/// Selects the jobs of placement: backups, restores and subscriptions have higher ids.
+pub(super) const OF_PLACEMENT: &str = "job_id < 1000000000";
+
+/// Running and recent jobs of placement, the oldest first.
 pub(super) async fn jobs(client: &Client) -> Result<Vec<Job>, CommandError> {
     const QUERY: &str = "SELECT job_id, what, shard_id, other_shards, from_nodes, to_nodes, state, bytes, total_bytes, \
-        reason, error FROM sharddb.jobs ORDER BY job_id";
-    read(client, QUERY).await
+        reason, error FROM sharddb.jobs";
+    read(client, &format!("{QUERY} WHERE {OF_PLACEMENT} ORDER BY job_id")).await
 }
 
 /// The jobs that would follow them.

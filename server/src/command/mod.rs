@@ -1,9 +1,11 @@
-//! Commands that talk to a running cluster: `sharddb node`, `cluster`, `shard` and `rebalance`.
+//! Commands that talk to a running cluster: `sharddb node`, `cluster`, `shard`, `rebalance`, `backup`, `restore` and `import`.
 //!
-//! They connect to any node as a client does and use the tables of the schema `sharddb` and ALTER SYSTEM.
+//! They connect to any node as a client does and use the tables of the schema `sharddb` and SQL statements.
 
+mod backup;
 mod cluster;
 mod connection;
+mod import;
 mod jobs;
 mod nodes;
 mod progress;
@@ -11,10 +13,12 @@ mod rebalance;
 mod shards;
 mod table;
 
+pub use backup::{BackupCommand, Restore};
 pub use cluster::ClusterCommand;
 pub(crate) use cluster::ClusterStatus;
 pub use connection::CommandError;
 pub(crate) use connection::connect;
+pub use import::Import;
 pub use nodes::NodeCommand;
 pub use rebalance::Rebalance;
 pub use shards::ShardCommand;

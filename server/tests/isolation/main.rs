@@ -4,7 +4,7 @@
 //! the step that let it go on. The expectations in `expected/LEVEL/CASE.txt` were recorded from PostgreSQL. Where
 //! ShardDB is stricter, or lets a transaction through that PostgreSQL only suspects, `expected/LEVEL/CASE.sharddb.txt`
 //! holds its own answer. Every case runs with its table on one shard and again on eight; further tables
-//! get the same placement where their statement says `$WITH`.
+//! get the same placement where their statement says `$WITH`. Cases share a server, so a second schema is named `$OTHER`.
 //!
 //! `ISOLATION_RECORD="host=… user=…"` records the expectations from the PostgreSQL server at that address instead, of the cases
 //! whose names contain the filter.

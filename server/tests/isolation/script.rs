@@ -12,7 +12,7 @@ use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 const BLOCKED_AFTER: Duration = Duration::from_millis(1500);
 /// The same for a step that is expected to answer, such as DDL that makes shards on a loaded machine.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
-/// How long a blocked step is given to go on after each later step.
+/// How long a blocked step is given to go on after each later step, unless it is expected to.
 const SETTLE: Duration = Duration::from_millis(400);
 
 /// A case.
@@ -20,6 +20,8 @@ pub(crate) struct Script {
     steps: Vec<(String, String)>,
     /// For each step, whether it is expected to answer without a wait; empty while recording.
     answers: Vec<bool>,
+    /// For each step, the sessions that are expected to go on after it.
+    unblocks: Vec<Vec<String>>,
 }
 
 impl Script {
@@ -32,13 +34,21 @@ impl Script {
                 (session.to_owned(), statement.to_owned())
             })
             .collect();
-        Self { steps, answers: Vec::new() }
+        Self { steps, answers: Vec::new(), unblocks: Vec::new() }
     }
 
     /// Gives the steps that an expectation does not show as blocked all the time that they need.
     pub(crate) fn expecting(self, expected: &str) -> Self {
-        let steps = expected.lines().filter(|line| !line.starts_with(' '));
-        Self { answers: steps.map(|line| !line.ends_with("-> blocked")).collect(), ..self }
+        let (mut answers, mut unblocks) = (Vec::new(), Vec::<Vec<String>>::new());
+        for line in expected.lines() {
+            if !line.starts_with(' ') {
+                answers.push(!line.ends_with("-> blocked"));
+                unblocks.push(Vec::new());
+            } else if let (Some((session, _)), Some(last)) = (line.trim().split_once(" goes on"), unblocks.last_mut()) {
+                last.push(session.to_owned());
+            }
+        }
+        Self { answers, unblocks, ..self }
     }
 }
 
@@ -81,7 +91,8 @@ async fn run_steps(script: &Script, address: &str, schema: &str, with: &str) -> 
             writeln!(shown, "  {name} goes on -> {answer}").expect("text");
         }
         let (answer, mut answered) = oneshot::channel();
-        session.statements.send((statement.replace(" $WITH", with), answer)).expect("the session lives");
+        let sql = statement.replace(" $WITH", with).replace("$OTHER", &format!("{schema}_other"));
+        session.statements.send((sql, answer)).expect("the session lives");
         let patience = if script.answers.get(at) == Some(&true) { ANSWERED_WITHIN } else { BLOCKED_AFTER };
         match timeout(patience, &mut answered).await {
             Ok(answer) => {
@@ -93,15 +104,16 @@ async fn run_steps(script: &Script, address: &str, schema: &str, with: &str) -> 
                 session.blocked = Some(answered);
             }
         }
-        show_unblocked(&mut sessions, &mut shown).await;
+        show_unblocked(&mut sessions, script.unblocks.get(at).map_or(&[], Vec::as_slice), &mut shown).await;
     }
     shown
 }
 
-async fn show_unblocked(sessions: &mut BTreeMap<&str, Session>, shown: &mut String) {
+async fn show_unblocked(sessions: &mut BTreeMap<&str, Session>, expected: &[String], shown: &mut String) {
     for (name, session) in sessions {
         let Some(mut answer) = session.blocked.take() else { continue };
-        match timeout(SETTLE, &mut answer).await {
+        let patience = if expected.iter().any(|one| one == name) { ANSWERED_WITHIN } else { SETTLE };
+        match timeout(patience, &mut answer).await {
             Ok(answer) => writeln!(shown, "  {name} goes on -> {}", answer.expect("a step answers")).expect("text"),
             Err(_) => session.blocked = Some(answer),
         }

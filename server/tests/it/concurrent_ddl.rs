@@ -153,6 +153,28 @@ fn a_replacement_that_changes_nothing_still_locks_its_object() {
 }
 
 #[test]
+fn ddl_that_waited_does_not_refer_to_what_was_dropped_meanwhile() {
+    let process = Process::start();
+    let [mut holder, mut changer, mut dropper] = [(); 3].map(|()| Raw::session(process.sql));
+    done(&dropper.query("create table t (id int)"));
+    let function = "create function f() returns int language sql as 'select 1'";
+    for (create, change, drop, expected) in [
+        ("create type e as enum ('x')", "alter table t add a e", "drop type e", "42704"),
+        ("create domain d as int", "select 1; alter table t add a d[]", "drop domain d", "42704"),
+        ("create table r (n int)", "alter table t add a r", "drop table r", "42704"),
+        (function, "alter table t alter id set default f()", "drop function f", "42883"),
+    ] {
+        done(&dropper.query(create));
+        done(&holder.query("begin; table t"));
+        changer.send(&message(b'Q', &text(change)));
+        eventually("it waits", || ask(&mut dropper, "select count(*) from pg_locks where not granted") == "1");
+        done(&dropper.query(drop));
+        done(&holder.query("commit"));
+        assert_eq!(state(&changer.until_ready()), expected, "{change}");
+    }
+}
+
+#[test]
 fn ddl_beside_a_copy_waits_for_it_or_leaves_it_alone() {
     let process = Process::start();
     let [mut copier, mut changer] = [(); 2].map(|()| Raw::session(process.sql));

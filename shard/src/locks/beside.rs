@@ -62,13 +62,14 @@ impl Drop for Beside<'_> {
 
 #[cfg(test)]
 mod tests {
+    use proto::kv::LockMode;
     use std::{sync::Arc, time::Duration};
 
     use bytes::Bytes;
     use proto::kv::WaitPolicy;
 
     use super::*;
-    use crate::locks::{Mode, Refusal, Wait};
+    use crate::locks::{Refusal, Wait};
 
     const BLOCK: Wait = Wait { policy: WaitPolicy::Block, timeout: None };
 
@@ -76,20 +77,20 @@ mod tests {
     /// round, each with its other transaction.
     async fn second_wait(table: Arc<LockTable>) -> Result<(), Refusal> {
         let key = |name: &'static str| Bytes::from_static(name.as_bytes());
-        table.lock(TxnId(1), &key("a"), Mode::Update, BLOCK).await.expect("free");
-        table.lock(TxnId(3), &key("b"), Mode::Update, BLOCK).await.expect("free");
+        table.lock(TxnId(1), &key("a"), LockMode::Update.into(), BLOCK).await.expect("free");
+        table.lock(TxnId(3), &key("b"), LockMode::Update.into(), BLOCK).await.expect("free");
         let first = {
             let table = Arc::clone(&table);
             tokio::spawn(async move {
                 let _still = table.stand_beside(TxnId(1), TxnId(2));
-                table.lock(TxnId(2), &key("b"), Mode::Update, BLOCK).await
+                table.lock(TxnId(2), &key("b"), LockMode::Update.into(), BLOCK).await
             })
         };
         for _ in 0..10 {
             tokio::task::yield_now().await;
         }
         let _still = table.stand_beside(TxnId(3), TxnId(4));
-        let second = table.lock(TxnId(4), &key("a"), Mode::Update, BLOCK).await;
+        let second = table.lock(TxnId(4), &key("a"), LockMode::Update.into(), BLOCK).await;
         table.release_all(TxnId(3));
         first.await.expect("no panic").expect("granted once the victim is gone");
         second

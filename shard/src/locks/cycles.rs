@@ -25,8 +25,7 @@ impl State {
         };
         let mode = entry.queue[position].mode;
         let mut blockers = Vec::new();
-        for ahead in entry.queue.range(..position).rev().filter(|ahead| ahead.txn != txn && ahead.mode.keeps_out(mode))
-        {
+        for ahead in entry.queue.range(..position).rev().filter(|ahead| ahead.txn != txn && ahead.mode.precedes(mode)) {
             blockers.push(ahead.txn);
             // A stronger mode conflicts with whatever a weaker one conflicts with.
             if ahead.mode.covers(mode) {
@@ -80,13 +79,14 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use proto::kv::LockMode;
     use std::collections::BTreeSet;
 
     use bytes::Bytes;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::locks::{modes::Mode, state::Answer};
+    use crate::locks::state::Answer;
 
     /// Whom a transaction waits for as the words have it: every conflicting holder, and every conflicting request ahead.
     fn all_in_the_way(state: &State, txn: TxnId) -> BTreeSet<TxnId> {
@@ -111,7 +111,7 @@ mod tests {
     proptest! {
         #[test]
         fn what_is_left_out_changes_no_answer(requests in prop::collection::vec((1..8_u64, 0..4_usize, 0..4_usize), 1..40)) {
-            let modes = [Mode::KeyShare, Mode::Share, Mode::NoKeyUpdate, Mode::Update];
+            let modes = [LockMode::KeyShare.into(), LockMode::Share.into(), LockMode::NoKeyUpdate.into(), LockMode::Update.into()];
             let mut state = State::default();
             let mut kept = Vec::new();
             for (txn, key, mode) in requests {

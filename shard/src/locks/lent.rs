@@ -52,19 +52,19 @@ impl Drop for Lent {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::locks::Mode;
+    use proto::kv::LockMode;
 
     #[test]
     fn keys_are_lent_all_or_none_and_come_back() {
         let table = Arc::new(LockTable::default());
         let keys = |names: &[&'static str]| names.iter().map(|name| Bytes::from(*name)).collect::<Vec<_>>();
         let Ok(lent) = Lent::take(&table, TxnId(1), keys(&["tab_a", "tab_b"])) else { panic!("nobody has them") };
-        assert!(table.holds(TxnId(1), b"tab_b", Mode::Update));
+        assert!(table.holds(TxnId(1), b"tab_b", LockMode::Update));
         assert_eq!(Lent::take(&table, TxnId(2), keys(&["tab_c", "tab_b"])).err().as_deref(), Some(&b"tab_b"[..]));
         drop(lent);
         let Ok(lent) = Lent::take(&table, TxnId(2), keys(&["tab_b", "tab_c"])) else { panic!("both are free again") };
         lent.keep();
-        assert!(table.holds(TxnId(2), b"tab_c", Mode::Update));
+        assert!(table.holds(TxnId(2), b"tab_c", LockMode::Update));
         assert!(Lent::take(&table, TxnId(2), keys(&["tab_c"])).is_err(), "its own are not lent");
         table.release_all(TxnId(2));
         table.release_all(TxnId(1));

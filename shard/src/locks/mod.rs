@@ -1,13 +1,14 @@
 //! The lock table of a node: locks on rows, tables and objects of the catalog, held from the statement to the commit.
 //!
 //! # Rules
-//! * Locks on one key are granted in the order of arrival; a request waits behind earlier ones it conflicts with, even
-//!   if it could be granted at once (no starvation). A transaction that strengthens its own lock goes ahead of the queue.
+//! * Queued requests for one key are granted in the order of arrival, as far as they conflict. One for a table or an object queues
+//!   behind those even if no holder is in its way; one for a row does not, as in PostgreSQL.
+//! * A transaction that strengthens its own lock goes ahead of those that wait for it.
 //! * A request that only waits for its turn goes ahead if that breaks a cycle of waits.
 //! * A transaction never conflicts with itself.
 //! * Before it waits, a request looks for a cycle of waits through itself. If there is one it fails with the cycle, so no
 //!   deadlock ever stands.
-//! * Every row lock is preceded by a shared lock on the row's table (the first four bytes of the key), against which an
+//! * Every row lock is preceded by an intention lock on the row's table (the first four bytes of the key), against which an
 //!   exclusive table lock waits.
 //!
 //! # Invariants
@@ -21,7 +22,6 @@
 mod beside;
 mod cycles;
 mod lent;
-mod modes;
 mod passing;
 mod state;
 mod table;
@@ -29,7 +29,7 @@ mod transfer;
 mod wait;
 
 pub(crate) use lent::Lent;
-pub(crate) use modes::Mode;
+pub(crate) use proto::HeldMode as Mode;
 pub(crate) use table::LockTable;
 pub use table::LongWait;
 pub(crate) use wait::{BehindIntent, Refusal, Wait};

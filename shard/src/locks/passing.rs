@@ -48,13 +48,14 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use proto::{TableMode, kv::LockMode};
     use std::sync::Arc;
 
     use bytes::Bytes;
     use proto::kv::WaitPolicy;
 
     use super::*;
-    use crate::locks::{LockTable, Mode, Wait};
+    use crate::locks::{LockTable, Wait};
 
     const BLOCK: Wait = Wait { policy: WaitPolicy::Block, timeout: None };
 
@@ -65,22 +66,25 @@ mod tests {
     #[tokio::test]
     async fn who_is_in_a_table_that_closes_gets_to_its_other_places() {
         let table = Arc::new(LockTable::default());
-        table.lock_row(TxnId(1), &key("tab1row1"), Mode::Update, BLOCK).await.expect("free");
+        table.lock_row(TxnId(1), &key("tab1row1"), LockMode::Update, BLOCK).await.expect("free");
         for place in ["tab1", "tab2"] {
-            table.lock(TxnId(2), &key(place), Mode::TableClosing, BLOCK).await.expect("writers are no hindrance");
+            table
+                .lock(TxnId(2), &key(place), TableMode::Closing.into(), BLOCK)
+                .await
+                .expect("writers are no hindrance");
         }
         let stranger = tokio::spawn({
             let table = table.clone();
-            async move { table.lock_row(TxnId(3), &key("tab2row3"), Mode::Update, BLOCK).await }
+            async move { table.lock_row(TxnId(3), &key("tab2row3"), LockMode::Update, BLOCK).await }
         });
         let shut = tokio::spawn({
             let table = table.clone();
-            async move { table.lock(TxnId(2), &key("tab1"), Mode::TableExclusive, BLOCK).await }
+            async move { table.lock(TxnId(2), &key("tab1"), TableMode::Exclusive.into(), BLOCK).await }
         });
         for _ in 0..10 {
             tokio::task::yield_now().await;
         }
-        table.lock_row(TxnId(1), &key("tab2row1"), Mode::Update, BLOCK).await.expect("it is in the table already");
+        table.lock_row(TxnId(1), &key("tab2row1"), LockMode::Update, BLOCK).await.expect("it is in the table already");
         assert!(!stranger.is_finished() && !shut.is_finished());
         table.release_all(TxnId(1));
         shut.await.expect("no panic").expect("the table is empty");

@@ -3,17 +3,17 @@
 //! # Invariants
 //! * A key has an entry as long as somebody holds it or waits for it.
 //! * Those who hold a key hold it in modes that do not conflict.
-//! * A request is granted in its turn: it overtakes none that it conflicts with.
+//! * A queued request is granted in its turn: it overtakes none that it conflicts with.
 
 use std::collections::{BTreeSet, VecDeque, hash_map};
 
 use ahash::AHashMap;
 use bytes::Bytes;
-use proto::{ObjectModes, TxnId, table_part};
+use proto::{TxnId, kv::LockMode, table_part};
 use smallvec::SmallVec;
 use tokio::{sync::oneshot, time::Instant};
 
-use super::{beside::Standstill, modes::Mode};
+use super::{Mode, beside::Standstill};
 
 #[derive(Default)]
 pub(super) struct State {
@@ -33,11 +33,17 @@ pub(super) struct State {
 pub(super) struct Entry {
     pub(super) holders: SmallVec<[(TxnId, Mode); 2]>,
     pub(super) queue: VecDeque<Waiter>,
+    /// Since the entry was made, a holder has had the mode that deleting the row takes.
+    pub(super) had_key_writer: bool,
 }
 
 impl Entry {
     /// Adds a holder or strengthens its lock. Answers whether it is new.
     pub(super) fn add(&mut self, txn: TxnId, mode: Mode) -> bool {
+        if mode == Mode::PROBE {
+            return false;
+        }
+        self.had_key_writer |= mode == LockMode::Update.into();
         let known = self.holders.iter_mut().find(|(holder, _)| *holder == txn);
         let is_new = known.is_none();
         match known {
@@ -96,23 +102,35 @@ pub(super) enum Answer {
 impl State {
     pub(super) fn request(&mut self, txn: TxnId, key: &Bytes, mode: Mode, may_wait: bool) -> Answer {
         let entry = self.keys.entry(key.clone()).or_default();
-        let held = entry.holders.iter().position(|(holder, _)| *holder == txn);
-        if held.is_some_and(|held| entry.holders[held].1.covers(mode)) {
+        let held = entry.holders.iter().find(|(holder, _)| *holder == txn).map(|(_, held)| *held);
+        if held.is_some_and(|held| held.covers(mode)) {
             return Answer::Granted;
         }
-        let conflicts = |other: &(TxnId, Mode)| other.0 != txn && other.1.keeps_out(mode);
-        let blocked_by_holder = entry.holders.iter().any(conflicts);
-        let behind = held.is_none() && entry.queue.iter().any(|waiter| waiter.mode.keeps_out(mode));
-        if !blocked_by_holder && !behind {
-            if entry.add(txn, mode) {
-                self.held.entry(txn).or_default().push(key.clone());
+        let (mode, place) = match (held, mode) {
+            (Some(held), Mode::Object(_)) => {
+                (mode, entry.queue.iter().take_while(|waiter| !held.conflicts(waiter.mode)).count())
             }
-            return Answer::Granted;
+            // Together two modes of a table can conflict with more than each does.
+            (Some(held), Mode::Table(_)) => (held.with(mode), 0),
+            (Some(_), _) | (_, Mode::PROBE) => (mode, 0),
+            (None, _) => (mode, entry.queue.len()),
+        };
+        let blocked_by_holder = entry.holders.iter().any(|other| other.0 != txn && other.1.keeps_out(mode));
+        let behind = || !mode.skips_queue() && entry.queue.range(..place).any(|waiter| waiter.mode.precedes(mode));
+        if blocked_by_holder || behind() {
+            return if may_wait { self.queue(txn, key, mode, place) } else { Answer::Busy };
         }
-        if !may_wait {
-            return Answer::Busy;
+        if entry.add(txn, mode) {
+            self.held.entry(txn).or_default().push(key.clone());
+        } else if entry.holders.is_empty() && entry.queue.is_empty() {
+            self.keys.remove(key);
         }
-        self.queue(txn, key, mode, held.is_some())
+        Answer::Granted
+    }
+
+    /// Takes the lock on a row's table that precedes a row lock, unless that means a wait.
+    pub(super) fn enter_table(&mut self, txn: TxnId, key: &Bytes, mode: LockMode) -> bool {
+        matches!(self.request(txn, &proto::table_prefix(key), mode.table_mode().into(), false), Answer::Granted)
     }
 
     /// Grants row locks, and shared locks on their tables, as long as nothing is in the way: a conflicting lock or request,
@@ -121,15 +139,14 @@ impl State {
         &mut self,
         txn: TxnId,
         keys: &[Bytes],
-        mode: Mode,
+        mode: LockMode,
         is_clear: impl Fn(&Bytes) -> bool,
     ) -> usize {
-        let mut take = |key: &Bytes, mode| matches!(self.request(txn, key, mode, false), Answer::Granted);
         let mut table = None;
         for (done, key) in keys.iter().enumerate() {
             let prefix = table_part(key);
-            let has_table = table == Some(prefix) || take(&proto::table_prefix(key), Mode::TableShared);
-            if !has_table || !take(key, mode) || !is_clear(key) {
+            let has_table = table == Some(prefix) || self.enter_table(txn, key, mode);
+            if !has_table || !matches!(self.request(txn, key, mode.into(), false), Answer::Granted) || !is_clear(key) {
                 return done;
             }
             table = Some(prefix);
@@ -143,31 +160,24 @@ impl State {
         let mut table = None;
         for (done, key) in keys.iter().enumerate() {
             let prefix = table_part(key);
-            if table != Some(prefix)
-                && !matches!(self.request(txn, &proto::table_prefix(key), Mode::TableShared, false), Answer::Granted)
-            {
+            if table != Some(prefix) && !self.enter_table(txn, key, LockMode::Update) {
                 return done;
             }
             table = Some(prefix);
             match self.keys.entry(key.clone()) {
                 hash_map::Entry::Occupied(_) => return done,
-                hash_map::Entry::Vacant(free) => free.insert(Entry::default()).add(txn, Mode::Update),
+                hash_map::Entry::Vacant(free) => free.insert(Entry::default()).add(txn, LockMode::Update.into()),
             };
         }
         keys.len()
     }
 
-    fn queue(&mut self, txn: TxnId, key: &Bytes, mode: Mode, upgrade: bool) -> Answer {
+    fn queue(&mut self, txn: TxnId, key: &Bytes, mode: Mode, place: usize) -> Answer {
         self.next_ticket += 1;
         let ticket = self.next_ticket;
         let (verdict, receiver) = oneshot::channel();
         let entry = self.keys.get_mut(key).expect("a requested key has an entry");
-        let waiter = Waiter { ticket, txn, mode, since: Instant::now(), verdict };
-        if upgrade {
-            entry.queue.push_front(waiter);
-        } else {
-            entry.queue.push_back(waiter);
-        }
+        entry.queue.insert(place, Waiter { ticket, txn, mode, since: Instant::now(), verdict });
         self.waiting.insert(txn, Place { key: key.clone(), ticket });
         if let Some(cycle) = self.find_deadlock(txn) {
             self.waiting.remove(&txn);
@@ -217,7 +227,7 @@ impl State {
 
     /// Makes a transaction's lock on a row another one's, with a share of the table.
     pub(super) fn bequeath(&mut self, from: TxnId, heir: TxnId, key: &Bytes) {
-        if !matches!(self.request(heir, &proto::table_prefix(key), Mode::TableShared, false), Answer::Granted) {
+        if !self.enter_table(heir, key, LockMode::Update) {
             return;
         }
         let Some(entry) = self.keys.get_mut(key) else { return };
@@ -239,27 +249,27 @@ impl State {
         }
     }
 
-    /// Grants requests from the front of the queue for as long as they are compatible. Those for an object also pass the ones that
-    /// they do not conflict with, so that a query does not wait behind CREATE INDEX.
+    /// Grants the requests that conflict neither with a holder nor with an earlier request.
     pub(super) fn grant_next(&mut self, key: &Bytes) {
-        let (mut at, mut passed) = (0, ObjectModes::default());
+        let (mut at, mut passed) = (0, SmallVec::<[Mode; 4]>::new());
         loop {
             let Some(entry) = self.keys.get_mut(key) else { return };
-            let Some(next) = entry.queue.get(at) else {
+            while let Some(Waiter { txn, mode, .. }) = entry.queue.get(at)
+                && (passed.iter().any(|earlier| earlier.precedes(*mode))
+                    || entry.holders.iter().any(|(holder, held)| holder != txn && held.keeps_out(*mode)))
+            {
+                if !passed.contains(mode) {
+                    passed.push(*mode);
+                }
+                at += 1;
+            }
+            let Some(waiter) = entry.queue.remove(at) else {
                 if entry.holders.is_empty() {
                     self.keys.remove(key);
                 }
                 return;
             };
-            let (txn, mode) = (next.txn, next.mode);
-            if entry.holders.iter().any(|(holder, held)| *holder != txn && held.keeps_out(mode))
-                || Mode::Object(passed).conflicts(mode)
-            {
-                let Mode::Object(modes) = mode else { return };
-                (at, passed) = (at + 1, passed.with(modes));
-                continue;
-            }
-            let waiter = entry.queue.remove(at).expect("it was just seen");
+            let (txn, mode) = (waiter.txn, waiter.mode);
             if entry.add(txn, mode) {
                 self.held.entry(txn).or_default().push(key.clone());
             }

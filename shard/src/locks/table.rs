@@ -9,15 +9,15 @@ use ahash::AHashSet;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::{
-    TxnId, is_in_table,
-    kv::{HeldLock, LockWait},
+    TableMode, TxnId, is_in_table,
+    kv::{HeldLock, LockMode, LockWait},
     table_part,
 };
 use storage::Span;
 use tokio::{sync::oneshot, time::Instant};
 
 use super::{
-    modes::Mode,
+    Mode,
     state::{Answer, IntentWait, Place, State, Verdict},
 };
 
@@ -60,7 +60,7 @@ impl LockTable {
         &self,
         txn: TxnId,
         keys: &[Bytes],
-        mode: Mode,
+        mode: LockMode,
         is_clear: impl Fn(&Bytes) -> bool,
     ) -> usize {
         self.state.lock().grant_rows(txn, keys, mode, is_clear)
@@ -77,10 +77,13 @@ impl LockTable {
     }
 
     /// Whether the transaction holds the key in this mode or a stronger one.
-    pub(crate) fn holds(&self, txn: TxnId, key: &[u8], least: Mode) -> bool {
-        let state = self.state.lock();
-        let entry = state.keys.get(key);
-        entry.is_some_and(|entry| entry.holders.iter().any(|(holder, mode)| *holder == txn && mode.covers(least)))
+    pub(crate) fn holds(&self, txn: TxnId, key: &[u8], least: impl Into<Mode>) -> bool {
+        self.mode_of(txn, key).is_some_and(|mode| mode.covers(least.into()))
+    }
+
+    /// For one who has waited for a row and holds it now: whether a holder before may have deleted it.
+    pub(crate) fn had_key_writer(&self, key: &[u8]) -> bool {
+        self.state.lock().keys.get(key).is_some_and(|entry| entry.had_key_writer)
     }
 
     /// How strongly a transaction has locked a key.
@@ -215,7 +218,7 @@ impl LockTable {
 
     /// Lets those pass again who are in a table that this transaction shuts.
     pub(crate) fn reopen(&self, txn: TxnId, table: &Bytes) {
-        self.state.lock().weaken(txn, table, Mode::TableClosing);
+        self.state.lock().weaken(txn, table, TableMode::Closing.into());
     }
 
     /// Leaves row locks of a transaction to another one, which has none on these keys.
@@ -284,12 +287,12 @@ impl LockTable {
         self.seizures.load(Ordering::SeqCst)
     }
 
-    /// Whether another transaction keeps everybody from the rows of a key's table.
-    pub(crate) fn is_shut(&self, txn: TxnId, key: &[u8]) -> bool {
+    /// Whether another transaction keeps everybody from locking the rows of a key's table in this mode.
+    pub(crate) fn is_shut(&self, txn: TxnId, key: &[u8], wanted: LockMode) -> bool {
         let state = self.state.lock();
         let entry = state.keys.get(table_part(key));
         entry.is_some_and(|entry| {
-            entry.holders.iter().any(|(holder, mode)| *holder != txn && mode.covers(Mode::TableFrozen))
+            entry.holders.iter().any(|(holder, mode)| *holder != txn && mode.conflicts(wanted.table_mode().into()))
         })
     }
 

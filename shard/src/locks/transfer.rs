@@ -5,10 +5,13 @@
 
 use bytes::Bytes;
 use prost::Message;
-use proto::{TxnId, is_in_table, kv};
+use proto::{
+    TableMode, TxnId, is_in_table,
+    kv::{self, LockMode},
+};
 use storage::Span;
 
-use super::{modes::Mode, state::Answer, table::LockTable};
+use super::{Mode, table::LockTable};
 
 /// Locks that are left to a successor. With more, it begins without any.
 const LOCKS_MAX: usize = 16 << 10;
@@ -37,12 +40,14 @@ impl LockTable {
 
     /// Takes a lock that stood already, unless somebody else has it by now.
     fn inherit_one(&self, txn: TxnId, key: &Bytes, mode: Mode) {
-        let shares =
-            || matches!(self.request(txn, &proto::table_prefix(key), Mode::TableShared, false), Answer::Granted);
-        if !is_in_table(key) || shares() {
-            // Busy: whoever has been quicker keeps it.
-            let _granted = self.request(txn, key, mode, false);
+        let mut state = self.state.lock();
+        if let Mode::Row(mode) = mode
+            && !state.enter_table(txn, key, mode)
+        {
+            return;
         }
+        // Busy: whoever has been quicker keeps it.
+        let _granted = state.request(txn, key, mode, false);
     }
 }
 
@@ -50,14 +55,15 @@ impl LockTable {
     /// Sees to it that a transaction has a share of a row's table. Answers the code of its lock on the row, or that of the share
     /// where it has none: its intent keeps others out there. `None` if somebody shuts the table.
     pub(crate) fn secure(&self, txn: TxnId, key: &Bytes) -> Option<u32> {
-        let shares = matches!(self.request(txn, &proto::table_prefix(key), Mode::TableShared, false), Answer::Granted);
-        shares.then(|| self.mode_of(txn, key).unwrap_or(Mode::TableShared).code())
+        let held = self.mode_of(txn, key).unwrap_or(TableMode::Writing.into());
+        let mode = if let Mode::Row(mode) = held { mode } else { LockMode::Update };
+        self.state.lock().enter_table(txn, key, mode).then(|| held.code())
     }
 
     /// Takes a lock that was [secured](Self::secure) under another leader.
     pub(crate) fn take_secured(&self, txn: TxnId, key: &Bytes, code: u32) {
         match Mode::from_code(code) {
-            Some(Mode::TableShared) => self.inherit_one(txn, &proto::table_prefix(key), Mode::TableShared),
+            Some(mode @ Mode::Table(_)) => self.inherit_one(txn, &proto::table_prefix(key), mode),
             Some(mode) => self.inherit_one(txn, key, mode),
             None => {}
         }
@@ -76,6 +82,7 @@ fn concerns(span: &Span, key: &Bytes) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::locks::state::Answer;
 
     fn key(name: &'static str) -> Bytes {
         Bytes::from_static(name.as_bytes())
@@ -85,44 +92,44 @@ mod tests {
     fn a_successor_keeps_out_whoever_the_leader_kept_out() {
         let leader = LockTable::default();
         let held = [
-            ("tab1", TxnId(1), Mode::TableShared),
-            ("tab1row1", TxnId(1), Mode::Update),
-            ("tab1row1x", TxnId(2), Mode::KeyShare),
-            ("tab1row9", TxnId(1), Mode::Update),
-            ("tab2", TxnId(3), Mode::TableExclusive),
+            ("tab1", TxnId(1), TableMode::Writing.into()),
+            ("tab1row1", TxnId(1), LockMode::Update.into()),
+            ("tab1row1x", TxnId(2), LockMode::KeyShare.into()),
+            ("tab1row9", TxnId(1), LockMode::Update.into()),
+            ("tab2", TxnId(3), TableMode::Exclusive.into()),
         ];
         for (name, txn, mode) in held {
             assert!(matches!(leader.request(txn, &key(name), mode, false), Answer::Granted));
         }
         let successor = LockTable::default();
         successor.inherit(&leader.bequest(&Span::new("tab1row1", "tab1row9")));
-        assert!(successor.holds(TxnId(1), b"tab1row1", Mode::Update));
-        assert!(successor.holds(TxnId(2), b"tab1row1x", Mode::KeyShare));
-        assert!(successor.holds(TxnId(2), b"tab1", Mode::TableShared), "a row's lock comes with one on its table");
-        assert!(!successor.holds(TxnId(1), b"tab1row9", Mode::Update), "another shard's");
-        assert!(!successor.holds(TxnId(3), b"tab2", Mode::TableExclusive), "another table's");
+        assert!(successor.holds(TxnId(1), b"tab1row1", LockMode::Update));
+        assert!(successor.holds(TxnId(2), b"tab1row1x", LockMode::KeyShare));
+        assert!(successor.holds(TxnId(2), b"tab1", TableMode::Locking), "a row's lock comes with one on its table");
+        assert!(!successor.holds(TxnId(1), b"tab1row9", LockMode::Update), "another shard's");
+        assert!(!successor.holds(TxnId(3), b"tab2", TableMode::Exclusive), "another table's");
         let all = LockTable::default();
-        assert!(matches!(all.request(TxnId(9), &key("tab1row9"), Mode::Update, false), Answer::Granted));
+        assert!(matches!(all.request(TxnId(9), &key("tab1row9"), LockMode::Update.into(), false), Answer::Granted));
         all.inherit(&leader.bequest(&Span::default()));
-        assert!(all.holds(TxnId(3), b"tab2", Mode::TableExclusive));
-        assert!(!all.holds(TxnId(1), b"tab1row9", Mode::Update), "somebody was quicker");
+        assert!(all.holds(TxnId(3), b"tab2", TableMode::Exclusive));
+        assert!(!all.holds(TxnId(1), b"tab1row9", LockMode::Update), "somebody was quicker");
         all.inherit(&Bytes::from_static(b"\xff garbage"));
     }
 
     #[test]
     fn a_secured_lock_is_as_strong_under_the_next_leader() {
         let leader = LockTable::default();
-        for (name, mode) in [("tab1", Mode::TableShared), ("tab1row1", Mode::KeyShare)] {
+        for (name, mode) in [("tab1", TableMode::Writing.into()), ("tab1row1", LockMode::KeyShare.into())] {
             assert!(matches!(leader.request(TxnId(1), &key(name), mode, false), Answer::Granted));
         }
         let secured = ["tab1row1", "tab2row1"].map(|name| (key(name), leader.secure(TxnId(1), &key(name))));
         let next = LockTable::default();
         secured.iter().for_each(|(key, code)| next.take_secured(TxnId(1), key, code.expect("nobody is in the way")));
         let takes = |name, mode| matches!(next.request(TxnId(2), &key(name), mode, false), Answer::Granted);
-        assert!(takes("tab1row1", Mode::NoKeyUpdate) && !takes("tab1row1", Mode::Update));
-        assert!(takes("tab2row1", Mode::Update), "only written: its intent keeps others out");
-        assert!(!takes("tab1", Mode::TableExclusive) && !takes("tab2", Mode::TableExclusive));
-        assert!(matches!(leader.request(TxnId(3), &key("tab3"), Mode::TableExclusive, false), Answer::Granted));
+        assert!(takes("tab1row1", LockMode::NoKeyUpdate.into()) && !takes("tab1row1", LockMode::Update.into()));
+        assert!(takes("tab2row1", LockMode::Update.into()), "only written: its intent keeps others out");
+        assert!(!takes("tab1", TableMode::Exclusive.into()) && !takes("tab2", TableMode::Exclusive.into()));
+        assert!(matches!(leader.request(TxnId(3), &key("tab3"), TableMode::Exclusive.into(), false), Answer::Granted));
         assert_eq!(leader.secure(TxnId(1), &key("tab3row1")), None);
     }
 }

@@ -3,14 +3,17 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use proto::{TxnId, kv::WaitPolicy};
+use proto::{
+    TxnId,
+    kv::{LockMode, WaitPolicy},
+};
 use tokio::{
     sync::oneshot::{self, error::RecvError},
     time::timeout,
 };
 
 use super::{
-    modes::Mode,
+    Mode,
     state::{Answer, Verdict},
     table::LockTable,
 };
@@ -43,11 +46,11 @@ pub(crate) enum Refusal {
 }
 
 impl LockTable {
-    /// Takes a row lock, and a shared lock on its table before.
-    pub(crate) async fn lock_row(&self, txn: TxnId, key: &Bytes, mode: Mode, wait: Wait) -> Result<(), Refusal> {
+    /// Takes a row lock, and the intention lock on its table before.
+    pub(crate) async fn lock_row(&self, txn: TxnId, key: &Bytes, mode: LockMode, wait: Wait) -> Result<(), Refusal> {
         let table = proto::table_prefix(key);
-        self.lock(txn, &table, Mode::TableShared, wait).await?;
-        self.lock(txn, key, mode, wait).await
+        self.lock(txn, &table, mode.table_mode().into(), wait).await?;
+        self.lock(txn, key, mode.into(), wait).await
     }
 
     /// Takes a lock. Dropping the future withdraws the request; a lock granted at the same moment stays with the
@@ -132,6 +135,7 @@ impl Drop for Withdrawal<'_> {
 
 #[cfg(test)]
 mod tests {
+    use proto::TableMode;
     use std::sync::Arc;
 
     use rand::{Rng, SeedableRng, rngs::StdRng};
@@ -155,12 +159,12 @@ mod tests {
     #[tokio::test]
     async fn locks_are_granted_in_order_of_arrival() {
         let table = Arc::new(LockTable::default());
-        table.lock(TxnId(1), &key("a"), Mode::Update, BLOCK).await.expect("free");
+        table.lock(TxnId(1), &key("a"), LockMode::Update.into(), BLOCK).await.expect("free");
         let (order, mut granted) = tokio::sync::mpsc::unbounded_channel();
         for txn in 2..=4 {
             let (table, order) = (table.clone(), order.clone());
             tokio::spawn(async move {
-                table.lock(TxnId(txn), &key("a"), Mode::Update, BLOCK).await.expect("granted in the end");
+                table.lock(TxnId(txn), &key("a"), LockMode::Update.into(), BLOCK).await.expect("granted in the end");
                 order.send(txn).expect("the test listens");
                 table.release_all(TxnId(txn));
             });
@@ -177,13 +181,14 @@ mod tests {
     #[tokio::test]
     async fn an_heir_has_the_lock_and_the_last_owner_has_not() {
         let table = LockTable::default();
-        table.lock_row(TxnId(1), &key("tab1row1"), Mode::Update, BLOCK).await.expect("free");
+        table.lock_row(TxnId(1), &key("tab1row1"), LockMode::Update, BLOCK).await.expect("free");
         table.bequeath(TxnId(1), TxnId(2), &[key("tab1row1"), key("tab1row2")]);
         table.release_all(TxnId(1));
         assert!(
-            table.holds(TxnId(2), b"tab1row1", Mode::Update) && !table.holds(TxnId(2), b"tab1row2", Mode::KeyShare)
+            table.holds(TxnId(2), b"tab1row1", LockMode::Update)
+                && !table.holds(TxnId(2), b"tab1row2", LockMode::KeyShare)
         );
-        assert_eq!(table.lock(TxnId(3), &key("tab1"), Mode::TableExclusive, NOWAIT).await, Err(Refusal::Busy));
+        assert_eq!(table.lock(TxnId(3), &key("tab1"), TableMode::Exclusive.into(), NOWAIT).await, Err(Refusal::Busy));
         table.release_all(TxnId(2));
         assert_eq!(table.counts(), (0, 0));
     }
@@ -191,13 +196,13 @@ mod tests {
     #[tokio::test]
     async fn a_sharer_does_not_overtake_a_waiting_writer() {
         let table = Arc::new(LockTable::default());
-        table.lock(TxnId(1), &key("a"), Mode::Share, BLOCK).await.expect("free");
+        table.lock(TxnId(1), &key("a"), LockMode::Share.into(), BLOCK).await.expect("free");
         let writer = tokio::spawn({
             let table = table.clone();
-            async move { table.lock(TxnId(2), &key("a"), Mode::Update, BLOCK).await }
+            async move { table.lock(TxnId(2), &key("a"), LockMode::Update.into(), BLOCK).await }
         });
         settle().await;
-        assert_eq!(table.lock(TxnId(3), &key("a"), Mode::Share, NOWAIT).await, Err(Refusal::Busy));
+        assert_eq!(table.lock(TxnId(3), &key("a"), LockMode::Share.into(), NOWAIT).await, Err(Refusal::Busy));
         table.release_all(TxnId(1));
         writer.await.expect("no panic").expect("granted");
     }
@@ -205,25 +210,28 @@ mod tests {
     #[tokio::test]
     async fn a_weakened_lock_lets_sharers_in_and_writers_wait() {
         let table = LockTable::default();
-        table.lock(TxnId(1), &key("a"), Mode::Update, BLOCK).await.expect("free");
-        table.weaken(TxnId(1), &[key("a"), key("b")], Mode::Share);
-        assert!(!table.holds(TxnId(1), b"a", Mode::Update) && table.holds(TxnId(1), b"a", Mode::Share));
-        table.lock(TxnId(2), &key("a"), Mode::Share, NOWAIT).await.expect("shared");
-        assert_eq!(table.lock(TxnId(3), &key("a"), Mode::Update, NOWAIT).await, Err(Refusal::Busy));
+        table.lock(TxnId(1), &key("a"), LockMode::Update.into(), BLOCK).await.expect("free");
+        table.weaken(TxnId(1), &[key("a"), key("b")], LockMode::Share.into());
+        assert!(!table.holds(TxnId(1), b"a", LockMode::Update) && table.holds(TxnId(1), b"a", LockMode::Share));
+        table.lock(TxnId(2), &key("a"), LockMode::Share.into(), NOWAIT).await.expect("shared");
+        assert_eq!(table.lock(TxnId(3), &key("a"), LockMode::Update.into(), NOWAIT).await, Err(Refusal::Busy));
     }
 
     #[tokio::test]
     async fn the_request_that_closes_a_cycle_fails() {
         let table = Arc::new(LockTable::default());
-        table.lock(TxnId(1), &key("a"), Mode::Update, BLOCK).await.expect("free");
-        table.lock(TxnId(2), &key("b"), Mode::Update, BLOCK).await.expect("free");
+        table.lock(TxnId(1), &key("a"), LockMode::Update.into(), BLOCK).await.expect("free");
+        table.lock(TxnId(2), &key("b"), LockMode::Update.into(), BLOCK).await.expect("free");
         let first = tokio::spawn({
             let table = table.clone();
-            async move { table.lock(TxnId(1), &key("b"), Mode::Update, BLOCK).await }
+            async move { table.lock(TxnId(1), &key("b"), LockMode::Update.into(), BLOCK).await }
         });
         settle().await;
         let cycle = vec![TxnId(2), TxnId(1), TxnId(2)];
-        assert_eq!(table.lock(TxnId(2), &key("a"), Mode::Update, BLOCK).await, Err(Refusal::Deadlock(cycle)));
+        assert_eq!(
+            table.lock(TxnId(2), &key("a"), LockMode::Update.into(), BLOCK).await,
+            Err(Refusal::Deadlock(cycle))
+        );
         table.release_all(TxnId(2));
         first.await.expect("no panic").expect("granted once the victim is gone");
     }
@@ -231,7 +239,7 @@ mod tests {
     #[test]
     fn a_request_that_was_sent_again_counts_for_cycles_when_its_first_copy_is_withdrawn() {
         let table = LockTable::default();
-        let request = |txn, name| table.request(TxnId(txn), &key(name), Mode::Update, true);
+        let request = |txn, name| table.request(TxnId(txn), &key(name), LockMode::Update.into(), true);
         assert!(matches!((request(1, "a"), request(2, "b")), (Answer::Granted, Answer::Granted)));
         let (first, again) = (request(2, "a"), request(2, "a"));
         let Answer::Wait { ticket, .. } = first else { panic!("the key is held") };
@@ -245,27 +253,29 @@ mod tests {
         let table = LockTable::default();
         let rows = ["tab1row1", "tab1row2", "tab1row3", "tab2row1"].map(key);
         let clear = |_: &Bytes| true;
-        assert_eq!(table.grant_rows(TxnId(1), &rows[2..3], Mode::Update, clear), 1);
-        assert_eq!(table.grant_rows(TxnId(2), &rows, Mode::Update, clear), 2);
-        assert!(!table.holds(TxnId(2), &rows[2], Mode::KeyShare));
-        assert_eq!(table.grant_rows(TxnId(3), &rows[3..], Mode::Update, |key| *key != rows[3]), 0);
-        assert!(table.holds(TxnId(3), &rows[3], Mode::Update), "an intent is waited for under the lock");
+        assert_eq!(table.grant_rows(TxnId(1), &rows[2..3], LockMode::Update, clear), 1);
+        assert_eq!(table.grant_rows(TxnId(2), &rows, LockMode::Update, clear), 2);
+        assert!(!table.holds(TxnId(2), &rows[2], LockMode::KeyShare));
+        assert_eq!(table.grant_rows(TxnId(3), &rows[3..], LockMode::Update, |key| *key != rows[3]), 0);
+        assert!(table.holds(TxnId(3), &rows[3], LockMode::Update), "an intent is waited for under the lock");
         table.forget_rows(&Span::new("tab1", "tab2"));
-        assert!(!table.holds(TxnId(2), &rows[0], Mode::KeyShare) && table.holds(TxnId(3), &rows[3], Mode::Update));
+        assert!(
+            !table.holds(TxnId(2), &rows[0], LockMode::KeyShare) && table.holds(TxnId(3), &rows[3], LockMode::Update)
+        );
     }
 
     #[tokio::test]
     async fn two_sharers_that_both_strengthen_their_lock_deadlock() {
         let table = Arc::new(LockTable::default());
         for txn in 1..=2 {
-            table.lock(TxnId(txn), &key("a"), Mode::Share, BLOCK).await.expect("shared");
+            table.lock(TxnId(txn), &key("a"), LockMode::Share.into(), BLOCK).await.expect("shared");
         }
         let first = tokio::spawn({
             let table = table.clone();
-            async move { table.lock(TxnId(1), &key("a"), Mode::Update, BLOCK).await }
+            async move { table.lock(TxnId(1), &key("a"), LockMode::Update.into(), BLOCK).await }
         });
         settle().await;
-        let second = table.lock(TxnId(2), &key("a"), Mode::Update, BLOCK).await;
+        let second = table.lock(TxnId(2), &key("a"), LockMode::Update.into(), BLOCK).await;
         assert!(matches!(second, Err(Refusal::Deadlock(_))));
         table.release_all(TxnId(2));
         first.await.expect("no panic").expect("granted");
@@ -274,27 +284,27 @@ mod tests {
     #[tokio::test]
     async fn an_exclusive_table_lock_waits_for_row_lockers_and_keeps_new_ones_out() {
         let table = Arc::new(LockTable::default());
-        table.lock_row(TxnId(1), &key("tab1row1"), Mode::Update, BLOCK).await.expect("free");
-        assert_eq!(table.lock(TxnId(2), &key("tab1"), Mode::TableExclusive, NOWAIT).await, Err(Refusal::Busy));
-        table.lock(TxnId(2), &key("tab2"), Mode::TableExclusive, NOWAIT).await.expect("another table is free");
+        table.lock_row(TxnId(1), &key("tab1row1"), LockMode::Update, BLOCK).await.expect("free");
+        assert_eq!(table.lock(TxnId(2), &key("tab1"), TableMode::Exclusive.into(), NOWAIT).await, Err(Refusal::Busy));
+        table.lock(TxnId(2), &key("tab2"), TableMode::Exclusive.into(), NOWAIT).await.expect("another table is free");
         table.release_all(TxnId(1));
-        table.lock(TxnId(2), &key("tab1"), Mode::TableExclusive, NOWAIT).await.expect("free now");
-        assert_eq!(table.lock_row(TxnId(1), &key("tab1row2"), Mode::KeyShare, NOWAIT).await, Err(Refusal::Busy));
+        table.lock(TxnId(2), &key("tab1"), TableMode::Exclusive.into(), NOWAIT).await.expect("free now");
+        assert_eq!(table.lock_row(TxnId(1), &key("tab1row2"), LockMode::KeyShare, NOWAIT).await, Err(Refusal::Busy));
     }
 
     #[tokio::test]
     async fn those_who_wait_are_sent_away_and_those_who_hold_stay() {
         let table = Arc::new(LockTable::default());
-        table.lock_row(TxnId(1), &key("tab1row1"), Mode::Update, BLOCK).await.expect("free");
+        table.lock_row(TxnId(1), &key("tab1row1"), LockMode::Update, BLOCK).await.expect("free");
         let waiting = |txn: u64, name: &'static str| {
             let table = table.clone();
-            tokio::spawn(async move { table.lock_row(TxnId(txn), &key(name), Mode::Update, BLOCK).await })
+            tokio::spawn(async move { table.lock_row(TxnId(txn), &key(name), LockMode::Update, BLOCK).await })
         };
         let second = waiting(2, "tab1row1");
         settle().await;
         table.dismiss(&Span::new("tab1", "tab2"));
         assert_eq!(second.await.expect("no panic"), Err(Refusal::Lost));
-        assert!(table.holds(TxnId(1), b"tab1row1", Mode::Update));
+        assert!(table.holds(TxnId(1), b"tab1row1", LockMode::Update));
         let third = waiting(3, "tab1row1");
         settle().await;
         assert_eq!(table.release_where(|txn| txn == TxnId(1)), 1);
@@ -306,16 +316,16 @@ mod tests {
     #[tokio::test]
     async fn a_dropped_or_timed_out_request_leaves_nothing_behind() {
         let table = Arc::new(LockTable::default());
-        table.lock(TxnId(1), &key("a"), Mode::Update, BLOCK).await.expect("free");
+        table.lock(TxnId(1), &key("a"), LockMode::Update.into(), BLOCK).await.expect("free");
         let waiting = tokio::spawn({
             let table = table.clone();
-            async move { table.lock(TxnId(2), &key("a"), Mode::Update, BLOCK).await }
+            async move { table.lock(TxnId(2), &key("a"), LockMode::Update.into(), BLOCK).await }
         });
         settle().await;
         waiting.abort();
         settle().await;
         let short = Wait::new(WaitPolicy::Block, 1);
-        assert_eq!(table.lock(TxnId(3), &key("a"), Mode::Update, short).await, Err(Refusal::Timeout));
+        assert_eq!(table.lock(TxnId(3), &key("a"), LockMode::Update.into(), short).await, Err(Refusal::Timeout));
         table.release_all(TxnId(1));
         assert_eq!(table.counts(), (0, 0));
     }
@@ -335,7 +345,7 @@ mod tests {
                     for _ in 0..3 {
                         let row = random.random_range(0..5_usize);
                         let name = Bytes::from(format!("tab1row{row}"));
-                        if table.lock_row(txn, &name, Mode::Update, BLOCK).await.is_err() {
+                        if table.lock_row(txn, &name, LockMode::Update, BLOCK).await.is_err() {
                             break;
                         }
                         let before = owners[row].swap(txn.0, std::sync::atomic::Ordering::SeqCst);

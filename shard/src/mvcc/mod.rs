@@ -27,7 +27,9 @@ pub(crate) use gaps::GapFinder;
 pub(crate) use garbage::{Tally, collect};
 #[cfg(test)]
 pub(crate) use key::encode_put;
-pub(crate) use key::{encode_signed, fill_put, split_version, stored_value, version_key, version_suffix};
+pub(crate) use key::{
+    decode_version, encode_signed, fill_put, split_version, stored_value, version_key, version_suffix,
+};
 pub(crate) use read::{Versioned, deleted_between, newest, newest_of, read_at, signed_by, written_since};
 pub use scan::{Direction, VersionCursor};
 pub(crate) use span_scans::SpanScans;

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use types::{OBJECT_OIDS_END, Oid};
 
 use crate::{
-    CollationDescriptor, CommentDescriptor, DatabaseDescriptor, EventTriggerDescriptor, ExtensionDescriptor,
-    IndexDescriptor, IndexMethod, OperatorClassDescriptor, RoleDescriptor, RoutineDescriptor, SchemaDescriptor,
-    SequenceDescriptor, StatisticsDescriptor, TableDescriptor, TypeDescriptor, TypeKind, ViewDescriptor,
-    rights::predefined_roles, shared_map::SharedMap,
+    CommentDescriptor, DatabaseDescriptor, EventTriggerDescriptor, ExtensionDescriptor, IndexDescriptor, IndexMethod,
+    OperatorClassDescriptor, RoleDescriptor, RoutineDescriptor, SchemaDescriptor, SequenceDescriptor,
+    StatisticsDescriptor, TableDescriptor, TypeDescriptor, TypeKind, ViewDescriptor, rights::predefined_roles,
+    shared_map::SharedMap,
 };
 
 /// Any descriptor.
@@ -106,6 +106,8 @@ pub struct Catalog {
     schemas: SharedMap<String, Oid>,
     /// Schemas with operators, casts, collations, extensions or text search: few, and looked at for every operator of a statement.
     extended: SharedMap<Oid, ()>,
+    /// Relations and domains that name a collation which may be linguistic.
+    collated: SharedMap<Oid, ()>,
     /// Functions that event triggers call.
     event_functions: SharedMap<Oid, ()>,
     /// (schema, index name) to the table's OID.
@@ -132,6 +134,10 @@ impl Catalog {
     #[must_use]
     pub fn in_database(&self, database: Oid) -> Self {
         Self { database, ..self.clone() }
+    }
+
+    pub fn database_oid(&self) -> Oid {
+        self.database
     }
 
     /// The database that it is of; `None` outside of one.
@@ -298,10 +304,9 @@ impl Catalog {
         })
     }
 
-    /// A collation that somebody has made, with its schema.
-    pub fn collation(&self, name: &str) -> Option<(Oid, &CollationDescriptor)> {
-        self.extended_schemas()
-            .find_map(|schema| Some((schema.oid, schema.collations.iter().find(|collation| collation.name == name)?)))
+    /// Whether a value can have a linguistic collation although its statement names none.
+    pub fn has_collations(&self) -> bool {
+        !self.collated.is_empty() || self.database().is_some_and(|database| database.collator().is_some())
     }
 
     /// An extension that has been created, with its schema.
@@ -313,14 +318,6 @@ impl Catalog {
     /// Names of the extensions that have been created.
     pub fn extension_names(&self) -> impl Iterator<Item = &str> {
         self.extended_schemas().flat_map(|schema| &schema.extensions).map(|extension| extension.name.as_str())
-    }
-
-    /// The OID of a collation, be it built in or not.
-    pub fn collation_oid(&self, name: &str) -> Oid {
-        match self.collation(name) {
-            Some((_, own)) => own.oid,
-            None => types::collation::collation_named(name),
-        }
     }
 
     /// The relations of a schema, and its user-defined types.
@@ -362,6 +359,13 @@ impl Catalog {
         let oid = object.oid();
         if let Some((schema, name)) = object.relation_name() {
             self.relations.insert((schema, name.to_owned()), oid);
+        }
+        if object
+            .collations()
+            .into_iter()
+            .any(|name| !types::collation::orders_by_bytes(name) && name != types::collation::DEFAULT)
+        {
+            self.collated.insert(oid, ());
         }
         match &object {
             Descriptor::Schema(schema) => {
@@ -415,6 +419,7 @@ impl Catalog {
     /// Removes an object; nothing happens if there is none.
     pub fn remove(&mut self, oid: Oid) {
         let Some(object) = self.objects.remove(&oid) else { return };
+        self.collated.remove(&oid);
         parts(&object, |part| {
             self.parts.remove(&part);
         });

@@ -62,11 +62,19 @@ pub struct DatabaseDescriptor {
     /// Who may use tables and functions of the system, of those whose lists are not as at first.
     #[serde(default)]
     pub system_acls: Vec<(SystemObject, Acl)>,
-    /// LC_COLLATE and LC_CTYPE, where they were named. All that are accepted order text by its bytes.
+    /// LC_COLLATE and LC_CTYPE, where they were named.
     #[serde(default)]
     pub collate: Option<String>,
     #[serde(default)]
     pub ctype: Option<String>,
+    /// ICU_LOCALE, which then orders text instead.
+    #[serde(default)]
+    pub icu_locale: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub publications: Vec<crate::PublicationDescriptor>,
+    /// Set on a restored database, whose objects have OIDs from another cluster: no new object gets one below this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_free_id: Option<u32>,
 }
 
 impl DatabaseDescriptor {
@@ -77,6 +85,9 @@ impl DatabaseDescriptor {
             name,
             owner,
             collate: None,
+            icu_locale: None,
+            publications: Vec::new(),
+            first_free_id: None,
             ctype: None,
             allow_connections: None,
             is_template: None,
@@ -423,6 +434,9 @@ pub struct TableDescriptor {
     /// Foreign keys, its own and those to it, that DISABLE TRIGGER ALL has switched off for changes of its rows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disabled_foreign_keys: Vec<Oid>,
+    /// The storage id that the last TRUNCATE has replaced. By it the change feed tells a TRUNCATE from a rewrite.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub truncated_storage: Option<u32>,
 }
 
 /// A comment on an object.
@@ -531,6 +545,7 @@ impl TableDescriptor {
             sharding: Sharding::Range { shards: 1 },
             replication_factor: 0,
             disabled_foreign_keys: Vec::new(),
+            truncated_storage: None,
             placement: crate::Placement::default(),
             pending_sharding: None,
             statistics: None,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use types::{Oid, SqlType};
 
-use crate::{ColumnId, Deferrable, IndexId, TableDescriptor};
+use crate::{ColumnId, Deferrable, IndexId, KeyCollation, TableDescriptor};
 
 /// One key of an index with its order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +26,9 @@ pub struct IndexColumn {
     /// The collation, where it is not the column's own.
     #[serde(default)]
     pub collation: Option<String>,
+    /// Set if the entries are in a linguistic order, by that collation or the column's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sort_keys: Option<KeyCollation>,
 }
 
 /// An expression over a table's row that an index is made of.
@@ -137,7 +140,7 @@ impl IndexColumn {
     /// A column in an index, with its default class and collation.
     pub fn new(column: ColumnId, descending: bool, nulls_first: bool) -> Self {
         let (expression, operator_class, class_options, collation) = Default::default();
-        Self { column, descending, nulls_first, expression, operator_class, class_options, collation }
+        Self { column, descending, nulls_first, expression, operator_class, class_options, collation, sort_keys: None }
     }
 
     /// Type of the key's values; `None` when the column is gone.

@@ -6,6 +6,7 @@
 //! Does not: read or write the stored catalog (`catalog_store` does); evaluate expressions.
 
 mod catalog;
+mod collation;
 mod constraint_descriptor;
 mod descriptor;
 mod event_trigger;
@@ -15,6 +16,7 @@ pub mod large_object;
 mod operator_descriptor;
 pub mod partition;
 mod placement;
+mod publication;
 pub mod rights;
 mod routine;
 pub mod row;
@@ -32,6 +34,7 @@ mod user_types;
 mod view_descriptor;
 
 pub use catalog::{Catalog, Descriptor, Difference};
+pub use collation::{CollationDescriptor, KeyCollation};
 pub use constraint_descriptor::{ConstraintDescriptor, ConstraintKind, Deferrable, ReferentialAction};
 pub use descriptor::{
     ColocationGroup, ColumnDescriptor, ColumnId, CommentDescriptor, DatabaseDescriptor, Identity, IndexId,
@@ -41,10 +44,11 @@ pub use descriptor::{
 pub use event_trigger::{DdlEvent, EventTriggerDescriptor};
 pub use index_descriptor::{IndexColumn, IndexDescriptor, IndexExpression, IndexMethod, IndexState, attribute_names};
 pub use operator_descriptor::{
-    CastDescriptor, CastMethod, CollationDescriptor, ExtensionDescriptor, OperatorClassDescriptor, OperatorDescriptor,
+    CastDescriptor, CastMethod, ExtensionDescriptor, OperatorClassDescriptor, OperatorDescriptor,
     OperatorFamilyDescriptor,
 };
 pub use placement::Placement;
+pub use publication::{PublicationDescriptor, PublishedActions, is_publishable};
 pub use routine::{
     AggregateParts, ArgumentMode, Language, MovingParts, Parallel, RoutineArgument, RoutineDescriptor, RoutineKind,
     TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming, Volatility,

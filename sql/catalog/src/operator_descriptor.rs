@@ -1,4 +1,4 @@
-//! Operators, their classes and families, casts, collations and extensions that the catalog defines. All are parts of a schema.
+//! Operators, their classes and families, casts and extensions that the catalog defines. All are parts of a schema.
 
 use serde::{Deserialize, Serialize};
 use types::Oid;
@@ -72,21 +72,6 @@ pub struct OperatorFamilyDescriptor {
     /// ADD FUNCTION: number and OID of each that belongs to no class.
     #[serde(default)]
     pub functions: Vec<(i16, Oid)>,
-}
-
-/// CREATE COLLATION: another name for the order by bytes.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct CollationDescriptor {
-    /// Its OID.
-    pub oid: Oid,
-    /// Its name.
-    pub name: String,
-    /// OID of its owner.
-    pub owner: Oid,
-    /// LC_COLLATE.
-    pub collate: String,
-    /// LC_CTYPE.
-    pub ctype: String,
 }
 
 /// CREATE EXTENSION: what belongs to it is known by its name.

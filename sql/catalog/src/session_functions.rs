@@ -14,11 +14,13 @@ use crate::{
 const TEXTS: Oid = Oid(1009);
 
 /// Name, OID, arguments and result of those that answer one value, beside the functions on large objects.
-const OF_VALUES: [(&str, u32, &[Oid], Oid); 4] = [
+const OF_VALUES: [(&str, u32, &[Oid], Oid); 6] = [
     ("query_to_xml", 2924, &[Oid::TEXT, Oid::BOOL, Oid::BOOL, Oid::TEXT], Oid::XML),
     ("pg_current_wal_lsn", 2849, &[], Oid::PG_LSN),
     ("pg_current_wal_insert_lsn", 2852, &[], Oid::PG_LSN),
     ("pg_current_wal_flush_lsn", 3330, &[], Oid::PG_LSN),
+    ("pg_export_snapshot", 3809, &[], Oid::TEXT),
+    ("pg_drop_replication_slot", 3780, &[Oid::NAME], Oid::VOID),
 ];
 
 const OBJECT_ADDRESS: [(&str, Oid); 3] = [("classid", Oid::OID), ("objid", Oid::OID), ("objsubid", Oid::INT4)];
@@ -50,7 +52,9 @@ static BY_NAME: LazyLock<HashMap<String, Vec<Arc<RoutineDescriptor>>>> = LazyLoc
         set_of_objects("pg_event_trigger_dropped_objects", 3566, &DROPPED_OBJECTS),
     ];
     let mut by_name = HashMap::<_, Vec<_>>::new();
-    for function in large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine).chain(of_objects) {
+    for function in
+        large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine).chain(of_objects).chain(of_replication())
+    {
         by_name.entry(function.name.clone()).or_default().push(Arc::new(function));
     }
     by_name
@@ -63,14 +67,34 @@ pub fn functions_named(name: &str) -> impl Iterator<Item = &Arc<RoutineDescripto
 
 /// A function without arguments whose rows begin with the address of an object.
 fn set_of_objects(name: &str, oid: u32, columns: &[(&str, Oid)]) -> RoutineDescriptor {
-    let output = |(name, oid): &(&str, Oid)| RoutineArgument {
-        name: (*name).to_owned(),
-        mode: ArgumentMode::Out,
-        of: SqlType::new(*oid),
-        default: None,
+    let function = of_records((name, oid), &[], &[&OBJECT_ADDRESS, columns].concat());
+    RoutineDescriptor { returns_set: true, rows: 100.0, ..function }
+}
+
+fn of_replication() -> [RoutineDescriptor; 3] {
+    let (name, lsn) = (("slot_name", Oid::NAME), Oid::PG_LSN);
+    let inputs = [name, ("plugin", Oid::NAME), ("temporary", Oid::BOOL), ("twophase", Oid::BOOL)];
+    let mut create = of_records(("pg_create_logical_replication_slot", 3786), &inputs, &[name, ("lsn", lsn)]);
+    create.arguments[2..4].iter_mut().for_each(|flag| flag.default = Some("false".to_owned()));
+    let advance =
+        of_records(("pg_replication_slot_advance", 3878), &[name, ("upto_lsn", lsn)], &[name, ("end_lsn", lsn)]);
+    let columns = [("relid", Oid::OID), ("attrs", Oid(22)), ("qual", Oid::TEXT)];
+    let tables = of_records(("pg_get_publication_tables", 6119), &[("pubname", Oid::TEXT)], &columns);
+    [create, advance, RoutineDescriptor { returns_set: true, rows: 1000.0, volatility: Volatility::Stable, ..tables }]
+}
+
+fn of_records((name, oid): (&str, u32), inputs: &[(&str, Oid)], outputs: &[(&str, Oid)]) -> RoutineDescriptor {
+    let argument = |mode| {
+        move |(name, oid): &(&str, Oid)| RoutineArgument {
+            name: (*name).to_owned(),
+            mode,
+            of: SqlType::new(*oid),
+            default: None,
+        }
     };
-    let arguments = OBJECT_ADDRESS.iter().chain(columns).map(output).collect();
-    RoutineDescriptor { arguments, returns_set: true, rows: 100.0, ..routine((name, oid, &[], Oid::RECORD)) }
+    let arguments =
+        inputs.iter().map(argument(ArgumentMode::In)).chain(outputs.iter().map(argument(ArgumentMode::Out)));
+    RoutineDescriptor { arguments: arguments.collect(), ..routine((name, oid, &[], Oid::RECORD)) }
 }
 
 fn routine((name, oid, arguments, result): (&str, u32, &[Oid], Oid)) -> RoutineDescriptor {

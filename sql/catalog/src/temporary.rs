@@ -7,6 +7,9 @@ pub const TEMP_SCHEMA_PREFIX: &str = "pg_temp_";
 /// different ones.
 pub const SESSION_BITS: u32 = 19;
 
+/// So many of a node's highest process ids are for sessions without a client.
+pub const WORKER_IDS: i32 = 1 << 12;
+
 /// The first process id of a node's sessions, less one.
 pub fn process_ids_of(node: u64) -> i32 {
     // Node ids begin at 1; 31 bits are left of an id.

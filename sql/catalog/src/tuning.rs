@@ -47,7 +47,7 @@ pub struct ColumnTuning {
     /// Further parameters as `name=value`.
     #[serde(default)]
     pub options: Vec<String>,
-    /// COLLATE. Text is ordered by its bytes whatever it says.
+    /// COLLATE.
     #[serde(default)]
     pub collation: Option<String>,
 }

@@ -82,7 +82,7 @@ pub struct Domain {
     pub not_null: bool,
     /// The DEFAULT of columns that have none, as SQL text.
     pub default: Option<String>,
-    /// COLLATE, which text is ordered by its bytes under all the same.
+    /// COLLATE.
     #[serde(default)]
     pub collation: Option<String>,
     /// Its CHECK constraints.

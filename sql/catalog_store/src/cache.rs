@@ -134,6 +134,12 @@ impl Cache {
         Ok(self.newest().await?.databases.all().cloned().collect())
     }
 
+    /// No restored object has an OID from here on. Ids below it may still be set aside by a node.
+    pub(crate) async fn first_free_id(&self) -> SqlResult<u32> {
+        let loaded = self.newest().await?;
+        Ok(loaded.databases.all().filter_map(|snapshot| snapshot.database.first_free_id).max().unwrap_or(0))
+    }
+
     /// The catalogs of all databases but one.
     pub async fn others(&self, database: Oid) -> SqlResult<Vec<Arc<Snapshot>>> {
         Ok(self.all().await?.into_iter().filter(|snapshot| snapshot.database.oid != database).collect())

@@ -62,7 +62,7 @@ pub fn encode(descriptor: &Descriptor) -> SqlResult<Bytes> {
 }
 
 /// The descriptor of a stored row.
-pub(crate) fn decode(bytes: &[u8]) -> SqlResult<Descriptor> {
+pub fn decode(bytes: &[u8]) -> SqlResult<Descriptor> {
     let Some((&VERSION, json)) = bytes.split_first() else {
         return Err(corrupted("a catalog row has an unknown version".to_owned()));
     };

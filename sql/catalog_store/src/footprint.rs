@@ -68,6 +68,17 @@ impl Footprint {
         self.0.iter().map(|(object, modes)| (*object, *modes))
     }
 
+    /// Whether changes refer to something that the catalog had when their statement was bound, and no longer had when it ran.
+    /// The footprint in the later catalog cannot tell, because there such a reference stands for nothing.
+    pub fn needs_dropped(changes: &[Difference<'_>], bound: &Catalog, run: &Catalog) -> SqlResult<bool> {
+        let mut dropped = bound.differences(run);
+        dropped.retain(|Difference { old, new, .. }| match old {
+            Some(Descriptor::Schema(schema)) => new.is_none() || !keeps_parts(schema, as_schema(*new)),
+            _ => new.is_none(),
+        });
+        Ok(!dropped.is_empty() && Self::of(changes, bound)?.conflicts(&Self::of(&dropped, bound)?))
+    }
+
     pub(crate) fn conflicts(&self, other: &Self) -> bool {
         other.locks().any(|(object, modes)| self.0.get(&object).is_some_and(|own| own.conflicts(modes)))
     }
@@ -179,7 +190,7 @@ impl Builder<'_> {
 }
 
 /// The descriptor behind the OID of a type; any other OID as it is.
-fn defining_oid(oid: Oid) -> Oid {
+pub fn defining_oid(oid: Oid) -> Oid {
     let element = oid.element_type().unwrap_or(oid);
     element.row_relation().or(element.range_of_multirange()).unwrap_or(element)
 }

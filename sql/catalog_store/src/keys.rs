@@ -21,6 +21,10 @@ const BUILDERS: u32 = 19;
 const MOCK_SECRET: u32 = 24;
 const ANALYZER: u32 = 25;
 // 26 is that of `proto::LockedObject`.
+pub(crate) const JOBS: u32 = 27;
+pub(crate) const SLOTS: u32 = 28;
+pub(crate) const ORIGINS: u32 = 29;
+const CLAIMS: u32 = 30;
 
 /// In a note on dropped storage, in place of an index: there is none with this id.
 const WHOLE_TABLE: u32 = 0;
@@ -36,7 +40,7 @@ fn key(index: u32, parts: &[u32]) -> Bytes {
 }
 
 /// Every row of one kind.
-fn span(index: u32) -> (Bytes, Bytes) {
+pub(crate) fn span(index: u32) -> (Bytes, Bytes) {
     let start = key(index, &[]);
     let end = proto::after_prefix(&start);
     (start, end)
@@ -52,12 +56,12 @@ pub fn descriptor_key(database: Oid, oid: Oid) -> Bytes {
 }
 
 /// Every descriptor.
-pub(crate) fn descriptor_span() -> (Bytes, Bytes) {
+pub fn descriptor_span() -> (Bytes, Bytes) {
     span(DESCRIPTORS)
 }
 
 /// Database and OID of a descriptor's key.
-pub(crate) fn parse_descriptor_key(key: &[u8]) -> Option<(Oid, Oid)> {
+pub fn parse_descriptor_key(key: &[u8]) -> Option<(Oid, Oid)> {
     Some((Oid(number_at(key, 8)?), Oid(number_at(key, 12)?)))
 }
 
@@ -74,6 +78,21 @@ pub fn mock_secret_key() -> Bytes {
 /// The position of a sequence.
 pub fn sequence_key(sequence: Oid) -> Bytes {
     key(SEQUENCES, &[sequence.0])
+}
+
+/// The positions of all sequences.
+pub fn sequence_span() -> (Bytes, Bytes) {
+    span(SEQUENCES)
+}
+
+/// The row of a [record](crate::records). As in [`prepared_key`], a zero ends the name.
+pub(crate) fn record_key(kind: u32, name: &str) -> Bytes {
+    [&key(kind, &[])[..], name.as_bytes(), &[0]].concat().into()
+}
+
+/// What the process that works on such a record locks. There is never a value.
+pub(crate) fn claim_key(kind: u32, name: &str) -> Bytes {
+    [&key(CLAIMS, &[kind])[..], name.as_bytes(), &[0]].concat().into()
 }
 
 /// The number of the newest notification; locked by whoever adds one.

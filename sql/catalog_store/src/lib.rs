@@ -17,10 +17,14 @@ mod codec;
 mod databases;
 mod dropped;
 mod footprint;
+pub mod history;
+pub mod jobs;
 mod keys;
 pub mod prepared_catalog;
 pub mod prepared_transactions;
 mod rebase;
+pub mod records;
+pub mod replication;
 pub mod sequence;
 mod shared;
 mod snapshot;
@@ -33,13 +37,13 @@ pub use bootstrap::public_schema;
 pub use cache::Cache;
 pub(crate) use cache::encode_version;
 pub(crate) use changed::{note, note_on};
-pub use codec::encode;
+pub use codec::{decode, encode};
 pub use dropped::{dropped, dropped_index, dropped_spans, given_up, loading};
-pub use footprint::{Footprint, LockClass, descriptor_lock};
+pub use footprint::{Footprint, LockClass, defining_oid, descriptor_lock};
 pub use keys::{
-    advisory_key, analyzer_key, builder_key, building_key, building_span, descriptor_key, dropped_span,
-    mock_secret_key, nothing_key, notification_key, notified_key, parse_building_key, seat_key, sequence_key,
-    type_numbers_key, version_key,
+    advisory_key, analyzer_key, builder_key, building_key, building_span, descriptor_key, descriptor_span,
+    dropped_span, mock_secret_key, nothing_key, notification_key, notified_key, parse_building_key,
+    parse_descriptor_key, seat_key, sequence_key, sequence_span, type_numbers_key, version_key,
 };
 pub(crate) use keys::{parse_prepared_key, prepared_key, prepared_span};
 pub use rebase::changed_concurrently;

@@ -17,6 +17,8 @@ pub struct Store {
     sequences: Sequences,
     /// The next unused object id, and the end of its block.
     object_ids: tokio::sync::Mutex<(u64, u64)>,
+    /// Notified when this process has stored a job that is to start.
+    pub job_added: tokio::sync::Notify,
 }
 
 impl Store {
@@ -24,7 +26,8 @@ impl Store {
     pub async fn open(client: kv::Client, owner: Option<&str>) -> SqlResult<Self> {
         bootstrap(&client, owner).await?;
         let catalog = Cache::open(client.clone()).await?;
-        Ok(Self { client, catalog, sequences: Sequences::default(), object_ids: tokio::sync::Mutex::default() })
+        let (sequences, object_ids, job_added) = Default::default();
+        Ok(Self { client, catalog, sequences, object_ids, job_added })
     }
 
     /// The transactional client.
@@ -44,10 +47,19 @@ impl Store {
 
     /// An OID or storage id that was never used before.
     pub async fn new_object_id(&self) -> SqlResult<u32> {
-        let mut ids = self.object_ids.lock().await;
-        if ids.0 == ids.1 {
-            let first = self.client().meta().allocate_object_ids(OBJECT_IDS).await?;
-            *ids = (first, first + OBJECT_IDS);
+        let first_free = self.catalog.first_free_id().await?;
+        self.new_object_id_from(first_free).await
+    }
+
+    /// The same, at or above `lowest`. Skips as many ids as that takes.
+    pub async fn new_object_id_from(&self, lowest: u32) -> SqlResult<u32> {
+        let (mut ids, lowest) = (self.object_ids.lock().await, u64::from(lowest));
+        while ids.0 == ids.1 || ids.0 < lowest {
+            let next = self.client().meta().allocate_object_ids(OBJECT_IDS).await?;
+            *ids = (next, next + OBJECT_IDS);
+            if ids.1 < lowest {
+                self.client().meta().allocate_object_ids(lowest - ids.1).await?;
+            }
         }
         // What lies beyond says of a type what it is.
         let id = u32::try_from(ids.0).ok().filter(|id| *id < OBJECT_OIDS_END);

@@ -16,7 +16,12 @@ use catalog::{
 use serde_reflection::{ContainerFormat, Format, Named, Registry, Tracer, TracerConfig, VariantFormat};
 use types::textsearch::Template;
 
-use crate::{codec::Stored, prepared_catalog::CatalogChange};
+use crate::{
+    codec::Stored,
+    jobs::{Job, JobState, RestoreTarget, Task},
+    prepared_catalog::CatalogChange,
+    replication::{Origin, Slot},
+};
 
 const PINNED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/stored_names.txt");
 
@@ -30,7 +35,9 @@ fn registry() -> Registry {
         ArgumentMode CastMethod CheckOption DdlEvent Deferrable ReferentialAction ConstraintKind DefaultScope Identity IndexMethod
         IndexState Language Parallel RangeValue PartitionBound PartitionStrategy PolicyCommand ReplicaIdentity RoutineKind
         Sharding SystemObject Template TriggerEnabled TriggerEvent TriggerTiming TypeKind Volatility Stored CatalogChange
+        JobState RestoreTarget Task
     );
+    trace!(Job Slot Origin);
     tracer.registry().expect("every stored enum is listed above")
 }
 
@@ -94,6 +101,9 @@ fn stored_names_stay() {
     let mut paths = Paths { registry: &registry, found: BTreeSet::new(), enclosing: HashMap::new() };
     paths.container("descriptor", "Stored");
     paths.container("prepared", "CatalogChange");
+    paths.container("job", "Job");
+    paths.container("slot", "Slot");
+    paths.container("origin", "Origin");
     let pinned = std::fs::read_to_string(PINNED).expect("the pinned names");
     let lost: Vec<_> = pinned.lines().filter(|line| !paths.found.contains(*line)).collect();
     assert!(lost.is_empty(), "stored descriptors have names that are no longer read: {lost:#?}");

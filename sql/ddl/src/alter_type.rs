@@ -74,6 +74,8 @@ impl Changes<'_> {
             if table.columns[*at].identity.is_some() {
                 self.set_identity_type(table, *at, new.sql_type.oid).await?;
             }
+            is_kept &= self.draft.catalog.collator_of(&old.columns[*at])
+                == self.draft.catalog.collator_of(&table.columns[*at]);
             is_kept &= self.draft.keeps_storage(table, *at, old.columns[*at].sql_type, new.using.and(Some(expr)))?;
         }
         let columns: Vec<usize> = exprs.iter().map(|(at, _)| *at).collect();
@@ -208,6 +210,7 @@ impl Draft {
                 expression.sql_type = expr.sql_type();
             }
             retype_exclusion(index, &before)?;
+            *index = self.collated(&before, index.clone())?;
         }
         Ok(is_changed)
     }

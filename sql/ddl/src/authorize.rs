@@ -27,6 +27,8 @@ fn finds_out_itself(ddl: &Ddl) -> bool {
             | Ddl::ObjectFile(_)
             | Ddl::EventTrigger { .. }
             | Ddl::DropEventTriggers { .. }
+            | Ddl::Publication { .. }
+            | Ddl::DropPublications { .. }
             | Ddl::Cluster { table: None, .. }
             | Ddl::DropRoutines { .. }
             | Ddl::AlterRoutine { .. }

@@ -58,6 +58,8 @@ pub struct Changes<'a> {
     pub(crate) prepared: Vec<(String, CatalogChange)>,
     /// The statement changes nothing that writers of its tables go by.
     pub(crate) allows_writers: bool,
+    /// It leaves their rows where they are, so others may lock them meanwhile.
+    pub(crate) allows_lockers: bool,
     pub(crate) drops: crate::event_report::DropReasons,
 }
 
@@ -106,6 +108,7 @@ impl<'a> Changes<'a> {
             touched: BTreeSet::new(),
             prepared,
             allows_writers: false,
+            allows_lockers: false,
             drops: Default::default(),
         })
     }
@@ -119,6 +122,7 @@ impl<'a> Changes<'a> {
 
     /// Adds or replaces an object of this database, or a shared one.
     pub fn put(&mut self, object: Descriptor) -> SqlResult<()> {
+        self.check_collations_known(&object)?;
         let key = self.draft.key(&object);
         // The commit makes sure that nobody else has written it.
         self.txn.kv.put_guarded(key, catalog_store::encode(&object)?);
@@ -214,7 +218,10 @@ impl<'a> Changes<'a> {
         let wait = WaitPolicy::Block;
         let spans: Vec<proto::kv::Span> =
             key::table_spans(table.storage_id, &table.sharding).into_iter().map(wire_span).collect();
-        self.txn.kv.shut_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?;
+        match self.allows_lockers {
+            true => self.txn.kv.freeze_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?,
+            false => self.txn.kv.shut_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?,
+        }
         Ok(())
     }
 

@@ -1,8 +1,8 @@
-//! CREATE and DROP COLLATION. Collations are parts of a schema's descriptor, as operators are.
+//! CREATE and DROP COLLATION, and the sort keys of indexes. Collations are parts of a schema's descriptor, as operators are.
 
-use catalog::{CollationDescriptor, Descriptor};
+use catalog::{CollationDescriptor, Descriptor, IndexDescriptor, IndexMethod, TableDescriptor};
 use plan::QualifiedName;
-use proto::{SqlError, SqlResult, SqlState};
+use proto::{ClusterVersion, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;
@@ -29,8 +29,35 @@ impl Changes<'_> {
             }
             return Err(SqlError::new(SqlState::DuplicateObject, message));
         }
+        let catalog = &self.draft.catalog;
+        let is_taken = || catalog.collation(&name.name).is_some() || !self.draft.users_of_name(&name.name).is_empty();
+        if catalog.check_collation(&name.name).is_ok()
+            && catalog.collator(&name.name) != collation.collator()
+            && is_taken()
+        {
+            return Err(SqlError::unsupported(format!("a second collation \"{}\" with another order", name.name)));
+        }
         let new = CollationDescriptor { oid: self.new_oid().await?, owner: self.draft.actor.role, ..collation.clone() };
         self.change_schema(home.oid, |schema| schema.collations.push(new))
+    }
+
+    /// 0A000 for an object that a node of the first release would order by bytes, while there may be one.
+    pub(crate) fn check_collations_known(&self, object: &Descriptor) -> SqlResult<()> {
+        if self.store.client().cluster_version() >= ClusterVersion::LINGUISTIC_COLLATIONS {
+            return Ok(());
+        }
+        let defines = match object {
+            Descriptor::Database(database) => database.collator().is_some(),
+            Descriptor::Schema(schema) => schema.collations.iter().any(|own| own.collator().is_some()),
+            Descriptor::Table(table) => {
+                table.indexes.iter().flat_map(|index| &index.columns).any(|key| key.sort_keys.is_some())
+            }
+            _ => false,
+        };
+        if defines || object.collations().iter().any(|name| self.draft.catalog.collator(name).is_some()) {
+            return Err(SqlError::unsupported("a linguistic collation before every node is upgraded"));
+        }
+        Ok(())
     }
 
     pub(crate) async fn drop_collations(&mut self, found: &[(Oid, Oid)], cascade: bool) -> SqlResult<()> {
@@ -63,10 +90,37 @@ impl Draft {
         found.collations.iter().map(|known| normal(Target::Collation(schema, known.oid))).collect()
     }
 
-    /// Columns, indexes and views that name a collation.
+    /// An index with the sort keys that its collations call for.
+    pub(crate) fn collated(&self, table: &TableDescriptor, mut index: IndexDescriptor) -> SqlResult<IndexDescriptor> {
+        let context = binder::BindContext { catalog: &self.catalog, eval: &self.eval };
+        let (method, excludes) = (index.method, index.excludes());
+        for key in &mut index.columns {
+            let Some(sql_type) = key.sql_type(table) else { continue };
+            let value = (Some(key.column), key.expression.as_ref().map(|expression| expression.text.as_str()));
+            let found = binder::key_collation(table, value, (sql_type, key.collation.as_deref()), &context)?;
+            let for_patterns = key.operator_class.as_ref().is_some_and(|class| class.ends_with("_pattern_ops"));
+            key.sort_keys = match found {
+                Some(found) if !found.deterministic && (excludes || for_patterns) => {
+                    let what = if excludes { "an exclusion constraint" } else { "an operator class for patterns" };
+                    return Err(SqlError::unsupported(format!("a nondeterministic collation in {what}")));
+                }
+                found => found
+                    .filter(|_| matches!(method, IndexMethod::Btree | IndexMethod::Hash) && !excludes && !for_patterns),
+            };
+        }
+        Ok(index)
+    }
+
     pub(crate) fn users_of_collation(&self, schema: Oid, oid: Oid) -> Vec<Dependent> {
-        let Some(name) = self.collation(schema, oid).map(|found| found.name.as_str()) else { return Vec::new() };
-        let mut found = Vec::new();
+        self.collation(schema, oid).map(|found| self.users_of_name(&found.name)).unwrap_or_default()
+    }
+
+    /// Columns, indexes, domains and views that name a collation.
+    fn users_of_name(&self, name: &str) -> Vec<Dependent> {
+        let is_user =
+            |object: &&Descriptor| matches!(object, Descriptor::Type(_)) && object.collations().contains(&name);
+        let mut found: Vec<_> =
+            self.catalog.objects().filter(is_user).map(|domain| normal(Target::Type(domain.oid()))).collect();
         for table in self.tables() {
             let columns = table.columns.iter().filter(|column| column.tuning.collation.as_deref() == Some(name));
             found.extend(columns.map(|column| normal(Target::Column(table.oid, column.id))));

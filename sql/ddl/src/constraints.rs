@@ -126,6 +126,7 @@ impl Changes<'_> {
         index.name.clone_from(&name);
         (index.columns, index.include) = (ascending(&columns), include);
         index.constraint = Some(constraint);
+        table.indexes[0] = self.draft.collated(table, table.indexes[0].clone())?;
         for column in &mut table.columns {
             column.not_null |= columns.contains(&column.id);
         }
@@ -153,7 +154,7 @@ impl Changes<'_> {
         let id = IndexId(table.next_index);
         table.next_index += 1;
         let colocated = !primary && self.colocates_indexes(table);
-        table.indexes.push(IndexDescriptor {
+        let index = IndexDescriptor {
             colocated,
             unique: true,
             nulls_not_distinct,
@@ -161,7 +162,8 @@ impl Changes<'_> {
             constraint: Some(constraint),
             deferrable,
             ..IndexDescriptor::new(id, self.new_oid().await?, name.clone(), ascending(&columns))
-        });
+        };
+        table.indexes.push(self.draft.collated(table, index)?);
         let kind = match primary {
             true => ConstraintKind::PrimaryKey { columns },
             false => ConstraintKind::Unique { index: id, columns },
@@ -296,7 +298,9 @@ fn check_adoptable(index: &IndexDescriptor) -> SqlResult<()> {
     if index.has_expressions() {
         return wrong(format!("index \"{}\" contains expressions", index.name));
     }
-    let is_special = |column: &IndexColumn| *column != IndexColumn::new(column.column, false, false);
+    let is_special = |column: &IndexColumn| {
+        *column != IndexColumn { sort_keys: column.sort_keys.clone(), ..IndexColumn::new(column.column, false, false) }
+    };
     if let Some(at) = index.columns.iter().position(is_special) {
         let message =
             format!("index \"{}\" column number {} does not have default sorting behavior", index.name, at + 1);

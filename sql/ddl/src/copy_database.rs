@@ -23,7 +23,7 @@ pub(crate) fn has_objects(catalog: &Catalog) -> bool {
 }
 
 /// Whether an object belongs to one database alone.
-fn is_own(object: &Descriptor) -> bool {
+pub(crate) fn is_own(object: &Descriptor) -> bool {
     match object {
         Descriptor::Database(_) | Descriptor::Role(_) => false,
         Descriptor::Schema(schema) => !is_system_schema(schema.oid),
@@ -48,6 +48,7 @@ impl Changes<'_> {
         let mut copy = Changes {
             drops: Default::default(),
             allows_writers: false,
+            allows_lockers: false,
             env: self.env,
             store: self.store,
             txn: self.txn.reborrow(),

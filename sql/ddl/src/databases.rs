@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use access::large_objects::spans_of_database;
 use catalog::{DatabaseDescriptor, Descriptor};
-use catalog_store::home_of;
+use catalog_store::{home_of, jobs::Job, records, replication::Slot};
 use plan::{DatabaseChange, DatabaseOptions, RoleName};
 use proto::{SqlError, SqlResult, SqlState};
 use types::Oid;
@@ -37,10 +37,21 @@ impl Changes<'_> {
             return Err(refused(format!("permission denied to copy database \"{template}\"")));
         }
         let mut database = DatabaseDescriptor::new(self.new_oid().await?, name.to_owned(), owner.oid);
+        database.first_free_id = source.first_free_id;
         apply(&mut database, options);
-        if self.store.client().cluster_version() >= proto::ClusterVersion::DESCRIPTOR_OPTIONS {
-            database.collate = options.collate.clone().or_else(|| source.collate.clone());
-            database.ctype = options.ctype.clone().or_else(|| source.ctype.clone());
+        set_locale(&mut database, options, &source)?;
+        if database.collator() != source.collator()
+            && crate::copy_database::has_objects(&self.store.catalog().get(source.oid).await?.catalog)
+        {
+            let message =
+                format!("new collation is incompatible with the collation of the template database \"{template}\"");
+            return Err(SqlError::new(SqlState::InvalidParameterValue, message)
+                .with_hint("Use the same collation as in the template database, or use template0 as template."));
+        }
+        if self.store.client().cluster_version() < proto::ClusterVersion::DESCRIPTOR_OPTIONS
+            && database.collator().is_none()
+        {
+            (database.collate, database.ctype, database.icu_locale) = (None, None, None);
         }
         self.copy_database(&source, database.oid).await?;
         self.put(Descriptor::Database(Arc::new(database)))
@@ -97,6 +108,7 @@ impl Changes<'_> {
             return Err(SqlError::unsupported("dropping the database \"postgres\"")
                 .with_detail("Clients that name no database begin there."));
         }
+        self.check_no_subscription(&database).await?;
         if force {
             for backend_pid in self.env.sessions_in(database.oid).await {
                 self.env.terminate(backend_pid).await;
@@ -124,7 +136,25 @@ impl Changes<'_> {
             }
         }
         self.remove(database.oid);
+        let slots = records::all::<Slot>(self.store.client()).await?;
+        for slot in slots.iter().filter(|slot| slot.database == database.oid) {
+            Slot::remove(self.store.client(), &slot.name).await?;
+        }
         Ok(())
+    }
+
+    /// 55006 if the database has a subscription.
+    async fn check_no_subscription(&self, database: &DatabaseDescriptor) -> SqlResult<()> {
+        if Job::all(self.store.client())
+            .await?
+            .iter()
+            .filter_map(Job::subscription)
+            .all(|one| one.database != database.oid)
+        {
+            return Ok(());
+        }
+        let message = format!("database \"{}\" is being used by logical replication subscription", database.name);
+        Err(SqlError::new(SqlState::ObjectInUse, message))
     }
 
     /// Waits a moment for other sessions to leave a database.
@@ -172,4 +202,22 @@ fn apply(database: &mut DatabaseDescriptor, options: &DatabaseOptions) {
 
 fn taken(name: &str) -> SqlError {
     SqlError::new(SqlState::DuplicateDatabase, format!("database \"{name}\" already exists"))
+}
+
+fn set_locale(
+    database: &mut DatabaseDescriptor,
+    options: &DatabaseOptions,
+    template: &DatabaseDescriptor,
+) -> SqlResult<()> {
+    database.collate = options.collate.clone().or_else(|| template.collate.clone());
+    database.ctype = options.ctype.clone().or_else(|| template.ctype.clone());
+    if options.uses_icu.unwrap_or(template.icu_locale.is_some()) {
+        let locale = options.icu_locale.clone().or_else(|| template.icu_locale.clone());
+        database.icu_locale =
+            Some(locale.ok_or_else(|| SqlError::new(SqlState::InvalidParameterValue, "ICU locale must be specified"))?);
+    } else if options.icu_locale.is_some() {
+        let message = "ICU locale cannot be specified unless locale provider is ICU";
+        return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
+    }
+    Ok(())
 }

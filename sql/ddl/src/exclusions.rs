@@ -56,7 +56,7 @@ impl Changes<'_> {
         (index.oid, index.constraint) = (self.new_oid().await?, Some(constraint));
         let (id, name) = (index.id, index.name.clone());
         table.next_index += 1;
-        table.indexes.push(index);
+        table.indexes.push(self.draft.collated(table, index)?);
         let kind = ConstraintKind::Exclude { index: id, columns: ids };
         table.constraints.push(ConstraintDescriptor::new(constraint, name, kind));
         Ok(if fresh { Work::None } else { Work::BuildExclusion(id) })

@@ -103,7 +103,7 @@ impl Changes<'_> {
         let name =
             definition.name.clone().unwrap_or_else(|| names::choose_constraint_name(table, Some(&joined), "fkey"));
         self.draft.check_references(parent.oid, &referenced)?;
-        check_types(table, &columns, &parent, &referenced, &name)?;
+        check_types(table, &columns, &parent, &referenced, &name, &self.draft.catalog)?;
         let oid = self.new_oid().await?;
         let set_columns = columns_to_set(table, set_columns, &columns)?;
         let kind = ConstraintKind::ForeignKey {
@@ -195,7 +195,7 @@ impl Draft {
                 let parent = if *to == table.oid { Some(table) } else { self.catalog.table(*to).map(|found| &**found) };
                 let concerned = child.oid == table.oid || *to == table.oid;
                 if let (Some(parent), true) = (parent, concerned) {
-                    check_types(child, columns, parent, referenced, &key.name)?;
+                    check_types(child, columns, parent, referenced, &key.name, &self.catalog)?;
                 }
             }
         }
@@ -297,11 +297,20 @@ fn check_types(
     parent: &TableDescriptor,
     referenced: &[ColumnId],
     name: &str,
+    catalog: &catalog::Catalog,
 ) -> SqlResult<()> {
     for (column, referenced) in columns.iter().zip(referenced) {
         let (Some(column), Some(referenced)) = (table.column(*column), parent.column(*referenced)) else { continue };
+        let message = format!("foreign key constraint \"{name}\" cannot be implemented");
+        let equality = |column| catalog.collator_of(column)?.for_equality();
+        if equality(column) != equality(referenced) {
+            let detail = format!(
+                "Key columns \"{}\" and \"{}\" must have the same collation if either is nondeterministic.",
+                column.name, referenced.name
+            );
+            return Err(SqlError::new(SqlState::CollationMismatch, message).with_detail(detail));
+        }
         if !comparable(column.sql_type, referenced.sql_type) {
-            let message = format!("foreign key constraint \"{name}\" cannot be implemented");
             let type_name = |sql_type: SqlType| types::type_names::type_name(sql_type.declared());
             let detail = format!(
                 "Key columns \"{}\" and \"{}\" are of incompatible types: {} and {}.",

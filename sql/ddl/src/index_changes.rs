@@ -91,6 +91,18 @@ impl Changes<'_> {
     async fn rebuild(&mut self, table: &TableDescriptor, wanted: impl Fn(&IndexDescriptor) -> bool) -> SqlResult<()> {
         self.lock_table(table).await?;
         let mut table = TableDescriptor::clone(&*self.draft.table(table.oid)?);
+        if table
+            .indexes
+            .iter()
+            .any(|index| wanted(index) && index.columns.iter().any(catalog::IndexColumn::is_outdated))
+        {
+            // The rows' own keys may be among them, and every entry holds those.
+            let old = table.clone();
+            table.indexes =
+                old.indexes.iter().map(|index| self.draft.collated(&old, index.clone())).collect::<SqlResult<_>>()?;
+            self.rewrite(&old, &mut table, &crate::rewrite::Change::None).await?;
+            return self.put_table(table);
+        }
         for at in 0..table.indexes.len() {
             let index = &table.indexes[at];
             if index.columns.is_empty() || !wanted(index) {

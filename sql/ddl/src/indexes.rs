@@ -72,7 +72,7 @@ impl Changes<'_> {
         let mut table = TableDescriptor::clone(&table);
         let columns = definition.keys.iter().map(|key| self.draft.index_column(&table, definition.method, key));
         let columns = columns.collect::<SqlResult<_>>()?;
-        let mut index = self.draft.index_of_definition(&table, definition, columns)?;
+        let mut index = self.draft.collated(&table, self.draft.index_of_definition(&table, definition, columns)?)?;
         if index.unique {
             let ids: Vec<_> = index.columns.iter().map(|column| column.column).collect();
             self.draft.check_covers_partition_key(&table, &ids, "UNIQUE")?;
@@ -195,7 +195,7 @@ impl Draft {
     /// A key with its type's operator class.
     fn index_column(&self, table: &TableDescriptor, method: IndexMethod, key: &IndexKey) -> SqlResult<IndexColumn> {
         let (column, expression, sql_type) = self.indexed_value(table, key)?;
-        if key.collation.is_some() && builtin::type_facts(sql_type.oid).is_none_or(|facts| facts.collation.0 == 0) {
+        if key.collation.is_some() && types::collation::of_type(sql_type.oid).is_none() {
             let message = format!("collations are not supported by type {}", types::type_names::format_type(sql_type));
             return Err(SqlError::new(SqlState::DatatypeMismatch, message));
         }
@@ -209,12 +209,17 @@ impl Draft {
             class.clone_from(&key.operator_class);
             crate::class_options::check(class.as_deref().unwrap_or_default(), &key.class_options)?;
         }
+        let own = table
+            .column(column)
+            .and_then(|column| self.catalog.collation_of(column))
+            .unwrap_or(types::collation::DEFAULT);
         Ok(IndexColumn {
             column,
             expression,
             operator_class: class,
             class_options: key.class_options.clone(),
-            collation: key.collation.clone().filter(|name| name != "default"),
+            collation: key.collation.clone().filter(|name| name != own),
+            sort_keys: None,
             descending: key.descending,
             nulls_first: key.nulls_first,
         })

@@ -52,8 +52,10 @@ mod owned;
 mod owned_parts;
 mod owners;
 mod policies;
+mod publications;
 mod rename;
 mod reshard;
+pub mod restore;
 mod restored_sharding;
 mod rewrite;
 mod role_uses;
@@ -109,7 +111,7 @@ impl Changes<'_> {
     pub async fn run(&mut self, ddl: &Ddl) -> SqlResult<()> {
         self.draft.authorize(ddl)?;
         self.draft.check_named_types(ddl)?;
-        self.allows_writers = lock_modes::allows_writers(ddl);
+        self.choose_table_locks(ddl);
         match ddl {
             Ddl::CreateSchema { name, owner, if_not_exists, .. } => {
                 self.create_schema(name.as_deref(), owner.as_ref(), *if_not_exists).await
@@ -177,7 +179,12 @@ impl Changes<'_> {
         }
     }
 
-    /// Runs a statement about roles and what they may do.
+    fn choose_table_locks(&mut self, ddl: &Ddl) {
+        self.allows_writers = lock_modes::allows_writers(ddl);
+        self.allows_lockers = lock_modes::allows_lockers(ddl);
+    }
+
+    /// Runs a statement about roles and who may see what.
     async fn run_about_roles(&mut self, ddl: &Ddl) -> SqlResult<()> {
         match ddl {
             Ddl::CreateRole { name, options } => self.create_role(name, options).await,
@@ -205,6 +212,8 @@ impl Changes<'_> {
             Ddl::AlterPolicy(alter) => self.alter_policy(alter),
             Ddl::DropPolicy { name, table, if_exists } => self.drop_policy(name, table, *if_exists),
             Ddl::RowSecurity { table, if_exists, changes } => self.set_row_security(table, *if_exists, changes),
+            Ddl::Publication { name, change } => self.change_publication(name, change).await,
+            Ddl::DropPublications { names, if_exists } => self.drop_publications(names, *if_exists),
             _ => Err(SqlError::internal("a statement that nothing runs")),
         }
     }

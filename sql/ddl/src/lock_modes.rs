@@ -115,6 +115,15 @@ pub(crate) fn allows_writers(ddl: &Ddl) -> bool {
     matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().all(is_unseen_by_writers))
 }
 
+/// Whether others may lock the rows of a statement's tables while it runs, as locking reads and foreign key checks do.
+pub(crate) fn allows_lockers(ddl: &Ddl) -> bool {
+    match ddl {
+        Ddl::CreateIndex(_) | Ddl::CreateTrigger(_) | Ddl::CreateTable(_) => true,
+        Ddl::AlterTable { actions, .. } => actions.iter().all(|action| referenced(action).is_some()),
+        _ => false,
+    }
+}
+
 /// Writers have kept to a constraint since it was added, valid or not.
 fn is_unseen_by_writers(action: &AlterTable) -> bool {
     matches!(

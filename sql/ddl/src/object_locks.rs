@@ -72,12 +72,17 @@ impl Changes<'_> {
     }
 
     /// Goes on with the newest catalog, before anything is changed. Answers whether that is another one.
-    async fn read_newest(&mut self) -> SqlResult<bool> {
+    pub(crate) async fn read_newest(&mut self) -> SqlResult<bool> {
         debug_assert!(self.touched.is_empty());
         let newest = self.store.catalog().rebase(&self.base).await?.ok_or_else(changed_concurrently)?;
         let has_changed = !Arc::ptr_eq(&newest, &self.base);
         (self.draft.catalog, self.base) = (Catalog::clone(&newest.catalog), newest);
         Ok(has_changed)
+    }
+
+    /// Whether the changes so far refer to an object that was dropped after the statement was bound to it.
+    pub fn needs_dropped(&self, bound: &Catalog) -> SqlResult<bool> {
+        Footprint::needs_dropped(&self.base.catalog.differences(&self.draft.catalog), bound, &self.base.catalog)
     }
 
     /// The statement has succeeded: the transaction goes on with the changed catalog.

@@ -223,6 +223,7 @@ fn word(kind: OperatorKind) -> &'static str {
         OperatorKind::Operator => "operator",
         OperatorKind::Class => "operator class",
         OperatorKind::Family => "operator family",
+        OperatorKind::Collation => "collation",
     }
 }
 
@@ -240,6 +241,9 @@ fn named(schema: &SchemaDescriptor, kind: OperatorKind, oid: Oid) -> Option<(Str
         OperatorKind::Class => {
             schema.operator_classes.iter().find(|known| known.oid == oid).map(|known| (known.name.clone(), known.owner))
         }
+        OperatorKind::Collation => {
+            schema.collations.iter().find(|known| known.oid == oid).map(|known| (known.name.clone(), known.owner))
+        }
         OperatorKind::Family => schema
             .operator_families
             .iter()
@@ -255,6 +259,9 @@ fn give(schema: &mut SchemaDescriptor, kind: OperatorKind, oid: Oid, owner: Oid)
         }
         OperatorKind::Class => {
             schema.operator_classes.iter_mut().filter(|known| known.oid == oid).for_each(|known| known.owner = owner);
+        }
+        OperatorKind::Collation => {
+            schema.collations.iter_mut().filter(|known| known.oid == oid).for_each(|known| known.owner = owner);
         }
         OperatorKind::Family => {
             schema.operator_families.iter_mut().filter(|known| known.oid == oid).for_each(|known| known.owner = owner);

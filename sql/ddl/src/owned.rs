@@ -30,6 +30,7 @@ impl Changes<'_> {
         for role in roles {
             self.give_parts(role, new_owner.oid)?;
             self.give_event_triggers(role, &new_owner)?;
+            self.give_publications(role, &RoleName::Named(new_owner.name.clone()))?;
             for found in role_uses(&self.draft.catalog, role) {
                 let RoleUse::Owner(oid) = found else { continue };
                 match self.draft.catalog.get(oid).cloned() {
@@ -97,6 +98,7 @@ impl Changes<'_> {
                     Ok(())
                 })
             }
+            RoleUse::Publication(oid, _) => self.replace_publication(*oid, None),
             RoleUse::Policy(table, name) => self.forget_policy_role(*table, name, role),
         }
     }

@@ -32,6 +32,8 @@ pub(crate) enum RoleUse {
     InDefaults(Oid, Oid),
     /// A policy of a table is for it.
     Policy(Oid, String),
+    /// It owns a publication.
+    Publication(Oid, String),
 }
 
 /// Everything in a catalog that refers to a role, in the order of OIDs.
@@ -75,6 +77,8 @@ pub(crate) fn role_uses(catalog: &Catalog, role: Oid) -> Vec<RoleUse> {
             }
         }
     }
+    let publications = catalog.publications().iter().filter(|publication| publication.owner == role);
+    found.extend(publications.map(|one| (one.oid, RoleUse::Publication(one.oid, one.name.clone()))));
     found.sort_by_key(|(oid, _)| *oid);
     found.into_iter().map(|(_, found)| found).collect()
 }
@@ -132,6 +136,9 @@ impl Changes<'_> {
             role_uses(&self.draft.catalog, role.oid).iter().map(|found| self.draft.describe_use(found)).collect();
         let (large_objects, elsewhere) = self.large_objects_of_role(role.oid).await?;
         lines.extend(large_objects);
+        let jobs = catalog_store::jobs::Job::all(self.store.client()).await?;
+        let subscriptions = jobs.iter().filter_map(|job| job.subscription()).filter(|one| one.owner == role.oid);
+        lines.extend(subscriptions.map(|subscription| format!("owner of subscription {}", subscription.name)));
         for other in self.store.catalog().others(self.draft.actor.database).await? {
             let own = role_uses(&other.catalog, role.oid).into_iter().filter(|found| !is_shared(&other.catalog, found));
             let large_objects = elsewhere.iter().filter(|database| **database == other.database.oid).count();
@@ -174,6 +181,7 @@ impl Draft {
             RoleUse::System(object) => format!("privileges for {}", self.describe_system(*object)),
             RoleUse::DefaultsOwner(place, oid) => format!("owner of {}", self.describe_defaults(*place, *oid)),
             RoleUse::InDefaults(place, oid) => format!("privileges for {}", self.describe_defaults(*place, *oid)),
+            RoleUse::Publication(_, name) => format!("owner of publication {name}"),
             RoleUse::Policy(table, name) => format!("target of policy {name} on {}", self.describe_object(*table)),
         }
     }

@@ -66,7 +66,17 @@ pub fn tag(ddl: &Ddl) -> &'static str {
             _ => "ALTER EVENT TRIGGER",
         },
         Ddl::DropEventTriggers { .. } => "DROP EVENT TRIGGER",
+        Ddl::Publication { change, .. } => publication_tag(change),
+        Ddl::DropPublications { .. } => "DROP PUBLICATION",
         other => role_tag(other).unwrap_or_else(|| routine_tag(other)),
+    }
+}
+
+fn publication_tag(change: &plan::PublicationChange) -> &'static str {
+    match change {
+        plan::PublicationChange::Create { .. } => "CREATE PUBLICATION",
+        plan::PublicationChange::Comment(_) => "COMMENT",
+        _ => "ALTER PUBLICATION",
     }
 }
 
@@ -154,6 +164,7 @@ fn routine_tag(ddl: &Ddl) -> &'static str {
             OperatorChange::DropClasses { families: true, .. } => "DROP OPERATOR FAMILY",
             OperatorChange::Place { kind: OperatorKind::Operator, .. } => "ALTER OPERATOR",
             OperatorChange::Place { kind: OperatorKind::Class, .. } => "ALTER OPERATOR CLASS",
+            OperatorChange::Place { kind: OperatorKind::Collation, .. } => "ALTER COLLATION",
             OperatorChange::Place { kind: OperatorKind::Family, .. } => "ALTER OPERATOR FAMILY",
             OperatorChange::Drop { casts: true, .. } => "DROP CAST",
             OperatorChange::Drop { casts: false, .. } => "DROP OPERATOR",

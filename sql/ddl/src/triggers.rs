@@ -81,7 +81,7 @@ impl Changes<'_> {
         }
         if let Some(condition) = &trigger.condition {
             let context = BindContext { catalog: &self.draft.catalog, eval: &self.draft.eval };
-            let condition = binder::bind_trigger_condition(condition, holder.columns(), &trigger, &context)?;
+            let condition = binder::bind_trigger_condition(condition, (holder.columns(), None), &trigger, &context)?;
             if let (Holder::Table(table), TriggerTiming::Before) = (&holder, trigger.timing) {
                 check_reads_known(table, &condition)?;
             }
@@ -299,7 +299,7 @@ impl Draft {
             let Some(text) = &trigger.condition else { return false };
             let columns = table.columns.iter().map(|column| (column.name.clone(), column.sql_type)).collect();
             // A condition that no longer binds must not stand in the way of repairing the table.
-            let condition = binder::bind_trigger_condition(text, columns, trigger, &context);
+            let condition = binder::bind_trigger_condition(text, (columns, None), trigger, &context);
             condition.is_ok_and(|condition| plan::walk::any(&condition, &mut |node| is_column(node)))
         };
         table.triggers.iter().filter(|trigger| trigger.columns.contains(&column) || reads(trigger)).collect()

@@ -20,6 +20,7 @@ impl Changes<'_> {
             self.check_not_waiting(&table, "TRUNCATE")?;
             self.lock_table(&table).await?;
             let mut table = TableDescriptor::clone(&table);
+            table.truncated_storage = Some(table.storage_id);
             self.empty(&mut table).await?;
             self.put_table(table)?;
             if restart_identity {

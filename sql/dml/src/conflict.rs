@@ -1,6 +1,6 @@
 //! INSERT … ON CONFLICT.
 
-use access::rows::{NewRow, expand_locked};
+use access::rows::{ConflictSearch, NewRow, expand_locked};
 use ahash::AHashSet;
 use bytes::Bytes;
 use catalog::{ColumnId, IndexId, row::pointers};
@@ -59,7 +59,7 @@ impl Dml<'_> {
         let Some((key, value)) = conflict else {
             seen.keys.insert(new.key.clone());
             written.count += 1;
-            let stored = Stored { key: &new.key, row: &new.row, was_there: false };
+            let stored = Stored { key: &new.key, row: &new.row, found: None };
             written.returned.extend(insert.answer(place, stored, self)?);
             return Ok(());
         };
@@ -87,9 +87,9 @@ impl Dml<'_> {
             Box::pin(self.fill_unread(plan, &key, &mut row)).await?;
         }
         seen.keys.extend([plan.writer.key_after(&key, &row)?, key.clone()]);
-        self.update_rows(plan, vec![(key.clone(), old, row.clone())]).await?;
+        self.update_rows(plan, vec![(key.clone(), old.clone(), row.clone())]).await?;
         written.count += 1;
-        written.returned.extend(insert.answer(place, Stored { key: &key, row: &row, was_there: true }, self)?);
+        written.returned.extend(insert.answer(place, Stored { key: &key, row: &row, found: Some(&old) }, self)?);
         Ok(())
     }
 
@@ -108,7 +108,8 @@ impl Dml<'_> {
         }
         let new = plan.writer.prepare(vec![row], &self.write_env()).await?.swap_remove(0);
         plan.check_place(&new.row, &self.context())?;
-        let Some(conflict) = plan.writer.find_conflict(&new, arbiters, &mut self.write_env()).await? else {
+        let search = ConflictSearch { arbiters, locks: updates };
+        let Some(conflict) = plan.writer.find_conflict(&new, search, &mut self.write_env()).await? else {
             self.insert_free(plan, &new, arbiters).await?;
             return Ok((new, None));
         };
@@ -117,7 +118,6 @@ impl Dml<'_> {
         if !updates {
             let row = Span { start: conflict.row_key.clone(), end: proto::after_prefix(&conflict.row_key) };
             self.txn.note_read(row);
-            self.txn.restore_locks(conflict.prior).await;
         }
         Ok((new, Some((conflict.row_key, conflict.value))))
     }

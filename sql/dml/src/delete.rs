@@ -9,7 +9,7 @@ use plan::{Delete, Expr, Returning, TableScan};
 use proto::{SqlResult, kv::LockMode};
 
 use crate::{
-    BATCH_ROWS, Dml, TablePlan, Written,
+    BATCH_ROWS, Change, Dml, TablePlan, Written,
     target::{LockRequest, TargetPlan, TargetRow},
     wanted::returned_columns,
 };
@@ -83,7 +83,7 @@ impl Dml<'_> {
         if plan.returning.is_some() {
             for (_, row) in &rows {
                 yield_point().await?;
-                self.returned(plan.returning.as_ref(), row, written)?;
+                self.returned(plan.returning.as_ref(), row, Change::Deleted, written)?;
             }
         }
         self.delete_rows(&plan.table, rows).await

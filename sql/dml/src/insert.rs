@@ -12,7 +12,7 @@ use proto::SqlResult;
 use types::Datum;
 
 use crate::{
-    Checked, Dml, RowPolicies, Stored, TablePlan, Written, insert_checks,
+    Change, Checked, Dml, RowPolicies, Stored, TablePlan, Written, insert_checks,
     references::Deferred,
     tree::{Place, Share, Tree},
 };
@@ -101,12 +101,14 @@ impl InsertPlan {
     /// Values of RETURNING over a row that was written.
     pub fn answer(&self, place: &Place, stored: Stored<'_>, dml: &Dml<'_>) -> SqlResult<Option<Vec<Datum>>> {
         let Some(returning) = &self.returning else { return Ok(None) };
+        let old = stored.found.map(|found| place.named_row(found));
+        let change = old.as_deref().map_or(Change::Inserted, Change::Updated);
         if self.tree.is_none() && self.system.is_empty() {
-            return dml.values_of(&returning.exprs, stored.row).map(Some);
+            return dml.returned_values(returning, stored.row, change).map(Some);
         }
         let mut row = place.named_row(stored.row);
         row.extend(place.table.system_values(self.system, stored, dml.eval)?);
-        dml.values_of(&returning.exprs, &row).map(Some)
+        dml.returned_values(returning, &row, change).map(Some)
     }
 
     /// Positions of the columns that the source gives.
@@ -135,6 +137,11 @@ pub struct Inserter {
 }
 
 impl Inserter {
+    /// What RETURNING has answered since the last call.
+    pub(crate) fn take_returned(&mut self) -> Vec<Vec<Datum>> {
+        std::mem::take(&mut self.written.returned)
+    }
+
     pub fn new(plan: Arc<InsertPlan>) -> Self {
         let (rows, lines, seen, claimed, loads, deferred, written) = Default::default();
         Self { plan, rows, lines, bytes: 0, seen, claimed, loads, deferred, deferred_max: DEFERRED_MAX, written }
@@ -235,7 +242,7 @@ impl Inserter {
             for (at, new) in rows.iter().enumerate().filter(|_| plan.returning.is_some()) {
                 yield_point().await?;
                 let number = share.numbers.get(at).copied().unwrap_or(at);
-                let stored = Stored { key: &new.key, row: &new.row, was_there: false };
+                let stored = Stored { key: &new.key, row: &new.row, found: None };
                 answers.extend(plan.answer(&share.place, stored, dml)?.map(|answer| (number, answer)));
             }
         }
@@ -320,10 +327,10 @@ impl Dml<'_> {
         &self,
         plan: &InsertPlan,
         (place, row): (&Place, &[Datum]),
-        was_there: bool,
+        found: Option<&[Datum]>,
         written: &mut Written,
     ) -> SqlResult<()> {
-        written.returned.extend(plan.answer(place, Stored { key: &Bytes::new(), row, was_there }, self)?);
+        written.returned.extend(plan.answer(place, Stored { key: &Bytes::new(), row, found }, self)?);
         Ok(())
     }
 

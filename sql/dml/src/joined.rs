@@ -11,8 +11,8 @@ use proto::{SqlError, SqlResult, kv::LockMode};
 use types::Datum;
 
 use crate::{
-    BATCH_ROWS, Checked, Dml, Place, RowPolicies, Stored, TablePlan, Written, moving::Changed, target::TargetRow,
-    tree::Tree, wanted::returned_columns,
+    BATCH_ROWS, Change, Checked, Dml, Place, RowPolicies, Stored, TablePlan, Written, moving::Changed,
+    target::TargetRow, tree::Tree, wanted::returned_columns,
 };
 
 /// A row found: its key, the target's columns, those of FROM, and assigned values.
@@ -172,19 +172,22 @@ impl Dml<'_> {
         match change {
             JoinedChange::Update { columns, returning, policies } => {
                 let assigned = (columns.as_slice(), policies);
+                let reads_old = returning.is_some_and(|returning| returning.versions.is_some());
+                let olds: Vec<_> =
+                    batch.iter().map(|row| if reads_old { target.found(row).1 } else { Vec::new() }).collect();
                 let answers = match &target.tree {
                     Some(tree) => self.update_in_tree(target, tree, batch, assigned, written).await?,
                     None => self.update_found(target, batch, assigned, written).await?,
                 };
-                for row in answers {
+                for (row, old) in answers.into_iter().zip(olds) {
                     yield_point().await?;
-                    self.returned(*returning, &row, written)?;
+                    self.returned(*returning, &row, Change::Updated(&old), written)?;
                 }
             }
             JoinedChange::Delete { returning } => {
                 for row in &batch {
                     yield_point().await?;
-                    self.returned(*returning, &row.values, written)?;
+                    self.returned(*returning, &row.values, Change::Deleted, written)?;
                 }
                 self.delete_found(target, batch).await?;
             }

@@ -38,7 +38,7 @@ use functions::EvalContext;
 pub use insert::{InsertPlan, Inserter};
 pub use joined::{JoinedChange, JoinedRow, JoinedTarget, Omitted};
 pub use locked::LockedSelect;
-pub use merge::{MergePlan, MergeRow, merged_twice};
+pub use merge::{MergePlan, MergeRow, merged_twice, target_columns};
 pub use parent::ParentChange;
 use plan::{Expr, Guard, Returning, ViewCheck, walk::needs_session};
 pub(crate) use policies::insert_checks;
@@ -78,6 +78,15 @@ pub struct Dml<'a> {
     pub before: Option<Arc<Frozen>>,
     /// Tables that cascades reached.
     tables: HashMap<Oid, Arc<TablePlan>>,
+}
+
+/// What has become of a row that RETURNING reads.
+#[derive(Clone, Copy)]
+pub enum Change<'r> {
+    Inserted,
+    /// With its former values, as the statement's table has them. They are needed only if RETURNING has `versions`.
+    Updated(&'r [Datum]),
+    Deleted,
 }
 
 /// What a statement answers.
@@ -255,12 +264,30 @@ impl<'a> Dml<'a> {
         exprs.iter().map(|expr| context.value(expr, row)).collect()
     }
 
-    /// Values of RETURNING over a row.
-    pub fn returned(&self, returning: Option<&Returning>, row: &[Datum], written: &mut Written) -> SqlResult<()> {
+    /// Keeps the values of RETURNING over a row.
+    pub fn returned(
+        &self,
+        returning: Option<&Returning>,
+        row: &[Datum],
+        change: Change<'_>,
+        written: &mut Written,
+    ) -> SqlResult<()> {
         if let Some(returning) = returning {
-            written.returned.push(self.values_of(&returning.exprs, row)?);
+            written.returned.push(self.returned_values(returning, row, change)?);
         }
         Ok(())
+    }
+
+    fn returned_values(&self, returning: &Returning, row: &[Datum], change: Change<'_>) -> SqlResult<Vec<Datum>> {
+        let Some(versions) = returning.versions else { return self.values_of(&returning.exprs, row) };
+        let both = match change {
+            Change::Inserted => [None, Some(row)],
+            Change::Updated(old) => [Some(old), Some(row)],
+            Change::Deleted => [Some(row), None],
+        };
+        let mut whole = row.to_vec();
+        versions.append(&mut whole, both, Datum::Bool(true), Datum::Null);
+        self.values_of(&returning.exprs, &whole)
     }
 
     /// 40001 for a row that somebody else changed after this transaction's snapshot.

@@ -52,9 +52,9 @@ impl From<&RowLock> for LockRequest {
     fn from(lock: &RowLock) -> Self {
         let mode = match lock.strength {
             LockStrength::KeyShare => LockMode::KeyShare,
-            LockStrength::Share => LockMode::Share,
-            LockStrength::NoKeyUpdate => LockMode::NoKeyUpdate,
-            LockStrength::Update => LockMode::Update,
+            LockStrength::Share => LockMode::ForShare,
+            LockStrength::NoKeyUpdate => LockMode::ForNoKeyUpdate,
+            LockStrength::Update => LockMode::ForUpdate,
         };
         let wait = match lock.wait {
             LockWait::Block => WaitPolicy::Block,

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use ahash::AHashSet;
 use bytes::Bytes;
-use plan::MergeAction;
+use plan::{Merge, MergeAction, Returning};
 use proto::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{
-    BATCH_ROWS, Checked, Dml, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, MergeChecks, Written,
+    BATCH_ROWS, Change, Checked, Dml, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, MergeChecks, Written,
 };
 
 /// A row that something is done for.
@@ -23,12 +23,14 @@ pub struct MergeRow {
     pub action: usize,
     /// The action's values.
     pub values: Vec<Datum>,
+    /// The whole row of the query if the statement has RETURNING.
+    pub found: Vec<Datum>,
 }
 
 /// The actions of a MERGE, ready to run.
 pub struct MergePlan<'p> {
     pub target: &'p JoinedTarget,
-    pub actions: &'p [MergeAction],
+    pub merge: &'p Merge,
     /// For each INSERT among the actions.
     pub inserts: Vec<Option<Arc<InsertPlan>>>,
     pub policies: MergeChecks,
@@ -48,17 +50,21 @@ impl Dml<'_> {
             while let Some(next) = rows.next_if(|row| row.action == number) {
                 group.push(next);
             }
+            let action = &plan.merge.actions[number];
+            let found = group.iter_mut().map(|row| std::mem::take(&mut row.found)).collect();
             if let Some(inserter) = &mut inserters[number] {
                 for row in group {
                     inserter.push(row.values, self).await?;
                 }
                 inserter.flush(self).await?;
+                self.return_merged((plan.merge, action), found, inserter.take_returned(), &mut written)?;
                 continue;
             }
             if !group.iter().all(|row| touched.insert(row.key.clone().unwrap_or_default())) {
                 return Err(merged_twice());
             }
-            self.change_merged(plan, &plan.actions[number], group, &mut written).await?;
+            let stored = self.change_merged(plan, action, group, &mut written).await?;
+            self.return_merged((plan.merge, action), found, stored, &mut written)?;
         }
         for inserter in inserters.into_iter().flatten() {
             let added = self.finish_insert(inserter).await?;
@@ -69,21 +75,42 @@ impl Dml<'_> {
         Ok(written)
     }
 
-    /// Updates or deletes rows.
+    /// Keeps the values of RETURNING for rows of the query, each with the target's row that the action has written or deleted.
+    pub fn return_merged(
+        &self,
+        (merge, action): (&Merge, &MergeAction),
+        found: Vec<Vec<Datum>>,
+        stored: Vec<Vec<Datum>>,
+        written: &mut Written,
+    ) -> SqlResult<()> {
+        for (found, mut row) in found.into_iter().zip(stored) {
+            row.extend_from_slice(&found[row.len()..]);
+            let change = match action {
+                MergeAction::Insert(_) => Change::Inserted,
+                MergeAction::Update(_) => Change::Updated(&found),
+                MergeAction::Delete => Change::Deleted,
+            };
+            self.returned(merge.returning.as_ref(), &row, change, written)?;
+        }
+        Ok(())
+    }
+
+    /// Updates or deletes rows. Answers them if the statement has RETURNING.
     async fn change_merged(
         &mut self,
         plan: &MergePlan<'_>,
         action: &MergeAction,
         rows: Vec<MergeRow>,
         written: &mut Written,
-    ) -> SqlResult<()> {
+    ) -> SqlResult<Vec<Vec<Datum>>> {
+        let returning = target_columns(plan.merge);
         let (table, policies) = (&plan.target.table.table().name, &plan.policies);
         let (existing, change) = match action {
             MergeAction::Update(columns) => {
                 let (columns, policies) = (columns.clone(), policies.changed.clone());
-                (Checked::Updated, JoinedChange::Update { columns, returning: None, policies })
+                (Checked::Updated, JoinedChange::Update { columns, returning: returning.as_ref(), policies })
             }
-            _ => (Checked::Deleted, JoinedChange::Delete { returning: None }),
+            _ => (Checked::Deleted, JoinedChange::Delete { returning: returning.as_ref() }),
         };
         let present = if existing == Checked::Updated { &policies.updated } else { &policies.deleted };
         let mut changed = Written::default();
@@ -98,7 +125,7 @@ impl Dml<'_> {
         }
         written.count += changed.count;
         written.unchecked.extend(changed.unchecked.into_iter().map(|(_, row)| (Checked::Resolved, row)));
-        Ok(())
+        Ok(changed.returned)
     }
 }
 
@@ -106,6 +133,14 @@ impl From<MergeRow> for JoinedRow {
     fn from(row: MergeRow) -> Self {
         Self { key: row.key.unwrap_or_default(), values: [row.old, row.values].concat() }
     }
+}
+
+/// What the actions of a MERGE with RETURNING answer for [`Dml::return_merged`].
+pub fn target_columns(merge: &Merge) -> Option<Returning> {
+    merge
+        .returning
+        .as_ref()
+        .map(|_| Returning::of_columns(merge.target.fields[..merge.target.table.columns.len()].to_vec()))
 }
 
 /// 21000: two source rows match one row.

@@ -34,10 +34,19 @@ enum MemberPlan {
     Delete(DeletePlan),
 }
 
+/// OLD and NEW have the parent's columns, which the plan of a member does not know.
+fn reads_versions(returning: Option<&Returning>) -> bool {
+    returning.is_some_and(|returning| returning.versions.is_some())
+}
+
 impl ParentChange {
     /// An UPDATE, unless it can take rows to another partition or policies are to be asked.
     pub fn of_update(update: &Update) -> Option<Self> {
-        let members = update.target.members.as_ref().filter(|_| update.row_checks.is_empty())?;
+        let members = update
+            .target
+            .members
+            .as_ref()
+            .filter(|_| update.row_checks.is_empty() && !reads_versions(update.returning.as_ref()))?;
         let columns: Vec<usize> = update.assignments.iter().map(|(column, _)| *column).collect();
         if Tree::new(members).may_move(&columns) {
             return None;
@@ -55,7 +64,7 @@ impl ParentChange {
     /// A DELETE, unless a row can take others with it: all are found before the first goes then.
     pub fn of_delete(delete: &Delete) -> Option<Self> {
         let TableScan { table, members, .. } = &delete.target;
-        let members = members.as_ref()?;
+        let members = members.as_ref().filter(|_| !reads_versions(delete.returning.as_ref()))?;
         let all = members.all_tables();
         let in_tree = |oid: &types::Oid| *oid == table.oid || all.iter().any(|known| known.oid == *oid);
         if all.iter().chain([table]).any(|known| known.referenced_by.iter().any(in_tree)) {
@@ -80,6 +89,7 @@ impl ParentChange {
             returning.as_ref().map(|returning| Returning {
                 exprs: returning.exprs.iter().map(over).collect(),
                 fields: returning.fields.clone(),
+                versions: None,
             })
         };
         let condition = self.condition.as_ref().map(over);

@@ -4,12 +4,17 @@ use std::{ops::Bound, sync::Arc};
 
 use access::{
     relation_counts::Counted,
-    rows::{ForeignKey, PartDecoder, WaitingEntry, expand_beside, expand_locked, wire_span, yield_point},
+    rows::{
+        ForeignKey, PartDecoder, WaitingEntry, expand_beside, expand_locked, lock_same_row, wire_span, yield_point,
+    },
 };
 use bytes::Bytes;
 use catalog::{Deferrable, ReferentialAction, TableDescriptor, key, row::RowDecoder};
 use functions::RelationUse;
-use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
+use proto::{
+    LockedObject, ObjectMode, SqlError, SqlResult, SqlState,
+    kv::{LockMode, WaitPolicy},
+};
 use types::{Datum, Oid, compare};
 
 use crate::{Dml, TablePlan, cascade::ChildChange, target::TargetRow};
@@ -170,13 +175,34 @@ impl Dml<'_> {
         if self.children(foreign, &values).await?.is_empty() { Ok(()) } else { Err(missing) }
     }
 
+    /// Takes the lock that a query on the table at the other end of a foreign key would take.
+    async fn lock_related(&mut self, table: &TableDescriptor, mode: ObjectMode) -> SqlResult<()> {
+        let relation = (LockedObject::relation(self.catalog.database_oid().0, table.oid.0), Some(table.storage_id));
+        Ok(self.txn.lock_weakly(relation, mode.into(), self.lock_timeout_ms).await?)
+    }
+
+    /// Locks a key FOR KEY SHARE. Only a committed row is worth a wait, and only that row counts after it.
+    async fn share_key(&mut self, key: &Bytes) -> SqlResult<kv::LockedRow> {
+        let at_once =
+            kv::RowLock { mode: LockMode::KeyShare, wait: WaitPolicy::Skip, timeout_ms: self.lock_timeout_ms };
+        let found = self.txn.lock(std::slice::from_ref(key), at_once).await?.swap_remove(0);
+        if !found.locked
+            && let Some((_, seen_at)) = self.txn.latest_version(key).await?
+        {
+            return Box::pin(lock_same_row(self.txn, key, seen_at, kv::RowLock { wait: WaitPolicy::Block, ..at_once }))
+                .await;
+        }
+        Ok(found)
+    }
+
     /// Locks the parent's row FOR KEY SHARE; answers whether it is there.
     async fn lock_parent(&mut self, foreign: &ForeignKey, entry: Bytes, row: &[Datum]) -> SqlResult<bool> {
+        self.lock_related(&foreign.parent, ObjectMode::RowShare).await?;
         let mut row_key = None;
         for _ in 0..ROUNDS_MAX {
-            let locked = self.write_env().lock(std::slice::from_ref(&entry), LockMode::KeyShare).await?.swap_remove(0);
+            let locked = self.share_key(&entry).await?;
             let Some(value) = locked.value else {
-                if !locked.was_held {
+                if locked.locked && !locked.was_held {
                     self.txn.unlock(&entry).await?;
                 }
                 return Ok(false);
@@ -199,7 +225,7 @@ impl Dml<'_> {
         let mut decoder = PartDecoder::new(&foreign.parent, foreign.referenced.iter().copied())?;
         let value = expand_locked(self.txn, key, value, decoder.columns()).await?;
         let Some(values) = foreign.child_values(decoder.decode(&value)?, self.eval) else { return Ok(false) };
-        Ok(foreign.columns.iter().zip(&values).all(|(column, value)| compare::equal(&row[*column], value)))
+        foreign.refers(row, &values)
     }
 
     /// A row of the table was deleted.
@@ -318,7 +344,7 @@ impl Dml<'_> {
             for (key, _) in &children {
                 let locked = self.write_env().lock(std::slice::from_ref(key), LockMode::KeyShare).await?.swap_remove(0);
                 if let Some(value) = locked.value
-                    && refers(foreign, &self.decode_locked(&decoder, key, value).await?, &values)
+                    && foreign.refers(&self.decode_locked(&decoder, key, value).await?, &values)?
                 {
                     return Err(foreign.still_referenced(old, self.catalog, self.eval));
                 }
@@ -374,6 +400,7 @@ impl Dml<'_> {
         mode: LockMode,
     ) -> SqlResult<Vec<TargetRow>> {
         let decoder = RowDecoder::all(&foreign.child)?;
+        self.lock_related(&foreign.child, ObjectMode::RowExclusive).await?;
         for _ in 0..ROUNDS_MAX {
             let found = self.children(foreign, values).await?;
             let keys: Vec<Bytes> = found.into_iter().map(|(key, _)| key).collect();
@@ -383,7 +410,7 @@ impl Dml<'_> {
                 yield_point().await?;
                 let Some(value) = locked.value else { continue };
                 let row = self.decode_locked(&decoder, key, value).await?;
-                if refers(foreign, &row, values) {
+                if foreign.refers(&row, values)? {
                     rows.push((key.clone(), row));
                 }
             }
@@ -398,6 +425,7 @@ impl Dml<'_> {
     /// Children with these values as of now, whatever this transaction's snapshot. Only their referencing columns are read.
     async fn children(&mut self, foreign: &ForeignKey, values: &[Datum]) -> SqlResult<Vec<TargetRow>> {
         let child = &foreign.child;
+        self.lock_related(child, ObjectMode::RowShare).await?;
         let (index, spans) = child_spans(foreign, values)?;
         let is_whole = spans == key::index_spans(child, index);
         let counted = if is_whole { Counted::table(child) } else { Counted::index(child, index) };
@@ -419,7 +447,7 @@ impl Dml<'_> {
                 yield_point().await?;
                 let value = expand_beside((&*self.txn, &scanner), &key, value, decoder.columns()).await?;
                 let row = decoder.decode(&value)?;
-                if refers(foreign, row, values) {
+                if foreign.refers(row, values)? {
                     rows.push((key, row.to_vec()));
                 }
             }
@@ -436,11 +464,6 @@ pub(crate) fn same(a: &Datum, b: &Datum) -> bool {
     a.is_null() == b.is_null() && (a.is_null() || compare::equal(a, b))
 }
 
-fn refers(foreign: &ForeignKey, row: &[Datum], values: &[Datum]) -> bool {
-    let pairs = foreign.columns.iter().zip(values);
-    pairs.into_iter().all(|(column, value)| !row[*column].is_null() && compare::equal(&row[*column], value))
-}
-
 /// Where children with these values are: in an index that begins with the referencing columns, or anywhere.
 pub(crate) fn child_spans(foreign: &ForeignKey, values: &[Datum]) -> SqlResult<(catalog::IndexId, Vec<key::KeySpan>)> {
     let child = &foreign.child;
@@ -450,7 +473,7 @@ pub(crate) fn child_spans(foreign: &ForeignKey, values: &[Datum]) -> SqlResult<(
         let leading = index.columns.iter().map_while(|column| {
             let position = child.position(column.column)?;
             let place = foreign.columns.iter().position(|known| *known == position)?;
-            Some(values[place].clone())
+            (column.equality() == foreign.equality(place)).then(|| values[place].clone())
         });
         let equal: Vec<Datum> = leading.collect();
         if equal.is_empty() || equal.len() < narrowed {

@@ -14,14 +14,14 @@ pub struct Stored<'r> {
     /// Its key until now; empty for a new row whose key nobody has kept.
     pub key: &'r Bytes,
     pub row: &'r [Datum],
-    /// ON CONFLICT DO UPDATE found it there.
-    pub was_there: bool,
+    /// What ON CONFLICT DO UPDATE found there.
+    pub found: Option<&'r [Datum]>,
 }
 
 impl<'r> Stored<'r> {
     /// A row that an UPDATE has changed.
     pub fn changed(key: &'r Bytes, row: &'r [Datum]) -> Self {
-        Self { key, row, was_there: false }
+        Self { key, row, found: None }
     }
 }
 
@@ -42,6 +42,6 @@ impl TablePlan {
             return Err(SqlError::unsupported(place));
         }
         let table = self.table().oid;
-        Ok(system.values(&WrittenRow { table, key: &key, writer: eval.writer()?, was_there: stored.was_there }))
+        Ok(system.values(&WrittenRow { table, key: &key, writer: eval.writer()?, was_there: stored.found.is_some() }))
     }
 }

@@ -14,14 +14,17 @@ use access::{
     eval,
     paths::{Answered, Indexed, Path, Paths, Point, Postings},
     relation_counts::Counted,
-    rows::{Latest, PartDecoder, expand_locked, expand_seen, lock_latest, take_batch, try_expand_seen, yield_point},
+    rows::{
+        Latest, PartDecoder, expand_locked, expand_seen, lock_latest, lock_same_row, take_batch, try_expand_seen,
+        yield_point,
+    },
 };
 use bytes::Bytes;
 use catalog::{ColumnId, IndexDescriptor, TableDescriptor, row::RowDecoder};
 use functions::RelationUse;
 use plan::{Expr, TableScan};
 use proto::{
-    SqlResult,
+    SqlResult, Timestamp,
     kv::{LockMode, WaitPolicy},
 };
 use types::Datum;
@@ -156,8 +159,10 @@ impl Dml<'_> {
             let (mut found, mut seen) = (self.txn.lock(keys, at_once).await?.swap_remove(0), Bytes::new());
             if !found.locked && lock.wait != WaitPolicy::Skip {
                 // Only a row that qualifies as it is committed is worth a wait.
-                let Some(value) = Box::pin(self.committed_match(plan, wanted, &entry)).await? else { return Ok(None) };
-                (found, seen) = (Box::pin(self.txn.lock(keys, request)).await?.swap_remove(0), value);
+                let Some((value, seen_at)) = Box::pin(self.committed_match(plan, wanted, &entry)).await? else {
+                    return Ok(None);
+                };
+                (found, seen) = (Box::pin(lock_same_row(self.txn, &entry, seen_at, request)).await?, value);
             }
             let locked = [((entry, seen), found)];
             return Ok(self.qualifying(plan, wanted, locked, plan.residual.as_ref()).await?.pop());
@@ -182,17 +187,18 @@ impl Dml<'_> {
         Ok(self.qualifying(plan, wanted, [((key, value), found)], plan.condition.as_ref()).await?.pop())
     }
 
-    /// The version of a row that the statement sees, if it satisfies what the key leaves of the condition.
+    /// The version of a row that the statement sees, with a time at which it was the newest, if it satisfies what the key leaves of the condition.
     async fn committed_match(
         &mut self,
         plan: &TargetPlan,
         wanted: &[ColumnId],
         key: &Bytes,
-    ) -> SqlResult<Option<Bytes>> {
-        let Some(residual) = &plan.residual else { return Ok(self.txn.get_latest(key).await?) };
+    ) -> SqlResult<Option<(Bytes, Timestamp)>> {
+        let Some(residual) = &plan.residual else { return Ok(self.txn.latest_version(key).await?) };
+        let seen_at = self.txn.snapshot().await?;
         let Some(value) = self.txn.get(std::slice::from_ref(key)).await?.swap_remove(0) else { return Ok(None) };
         let expanded = expand_seen(self.txn, key, value.clone(), wanted).await?;
-        Ok(self.context().condition(residual, &plan.decoder.decode_unread(&expanded)?)?.then_some(value))
+        Ok(self.context().condition(residual, &plan.decoder.decode_unread(&expanded)?)?.then_some((value, seen_at)))
     }
 
     /// Starts a walk over the rows that the snapshot shows.
@@ -366,7 +372,7 @@ impl Dml<'_> {
         kv::RowLock { mode: lock.mode, wait: lock.wait, timeout_ms: self.lock_timeout_ms }
     }
 
-    /// The locked rows that satisfy a condition; the locks of the others are given back. The condition may be volatile, so it is
+    /// The locked rows that satisfy a condition. One that has ceased to stays locked, as in PostgreSQL. The condition may be volatile, so it is
     /// not computed again for a version that has satisfied it.
     async fn qualifying(
         &mut self,
@@ -390,8 +396,11 @@ impl Dml<'_> {
                 None => None,
             };
             match row {
-                Some(row) if found.value == Some(seen) || self.holds(condition, &row)? => rows.push((key, row)),
+                Some(row) if found.value.as_ref() == Some(&seen) || self.holds(condition, &row)? => {
+                    rows.push((key, row))
+                }
                 _ if found.was_held => {}
+                Some(_) if !seen.is_empty() => Box::pin(self.txn.only_lock(&key)).await,
                 _ => self.txn.unlock(&key).await?,
             }
         }

@@ -8,11 +8,14 @@ use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
 use optimizer::expr::is_volatile;
 use plan::{Expr, Returning, TableScan, Update};
-use proto::{SqlResult, kv::LockMode};
+use proto::{
+    SqlResult,
+    kv::{LockMode, WaitPolicy},
+};
 use types::Datum;
 
 use crate::{
-    BATCH_ROWS, Checked, Dml, RowPolicies, TablePlan, Written,
+    BATCH_ROWS, Change, Checked, Dml, RowPolicies, TablePlan, Written,
     target::{Candidate, LockRequest, TargetPlan, TargetRow},
     wanted::{assigned_columns, column_ids, returned_columns},
 };
@@ -133,12 +136,14 @@ impl Dml<'_> {
     }
 
     /// The one row of an UPDATE that may change its keys. If it does, it waits for the stronger lock without holding the weaker
-    /// one: whoever has just checked a child against the row may want to update it too.
+    /// one: whoever has just checked a child against the row may want to update it too. If it need not wait, it keeps its turn.
     async fn point_with_keys(&mut self, plan: &UpdatePlan) -> SqlResult<Option<TargetRow>> {
         let before = self.txn.savepoint();
         let mut row = self.point(&plan.target, &plan.wanted, LockRequest::waiting(plan.lock)).await?;
-        if let Some((_, old)) = &row
+        let at_once = kv::RowLock { mode: LockMode::Update, wait: WaitPolicy::Skip, timeout_ms: 0 };
+        if let Some((key, old)) = &row
             && plan.table.writer.changes_key(old, &self.with_assignments(&plan.table, &plan.key_assignments, old, old)?)
+            && !self.txn.lock(std::slice::from_ref(key), at_once).await?.iter().all(|row| row.locked)
         {
             self.txn.release_locks_since(before, |_| false).await;
             row = self.point(&plan.target, &plan.wanted, LockRequest::waiting(LockMode::Update)).await?;
@@ -178,14 +183,16 @@ impl Dml<'_> {
             }
             changes.push((key, old, new));
         }
-        let news: Vec<Vec<Datum>> = match plan.returning {
-            Some(_) => changes.iter().map(|(_, _, new)| new.clone()).collect(),
+        let returned: Vec<_> = match &plan.returning {
+            Some(returning) => {
+                changes.iter().map(|(_, old, new)| (returning.versions.map(|_| old.clone()), new.clone())).collect()
+            }
             None => Vec::new(),
         };
         written.count += changes.len() as u64;
         self.update_rows(&plan.table, changes).await?;
-        for new in news {
-            self.returned(plan.returning.as_ref(), &new, written)?;
+        for (old, new) in returned {
+            self.returned(plan.returning.as_ref(), &new, Change::Updated(&old.unwrap_or_default()), written)?;
         }
         Ok(())
     }

@@ -25,7 +25,8 @@ pub(crate) fn assigned_columns(assignments: &[(usize, Expr)]) -> Vec<usize> {
 
 /// Positions of the columns that RETURNING reads.
 pub(crate) fn returned_columns(returning: Option<&Returning>) -> Vec<usize> {
-    returning.iter().flat_map(|returning| &returning.exprs).flat_map(binder::columns_of).collect()
+    let Some(Returning { exprs, versions, .. }) = returning else { return Vec::new() };
+    exprs.iter().flat_map(binder::columns_of).map(|at| versions.map_or(at, |versions| versions.column(at))).collect()
 }
 
 impl TablePlan {

@@ -97,6 +97,7 @@ static TABLES: &[&[Function]] = &[
     system::SESSION,
     system::CONTROL,
     uuids::FUNCTIONS,
+    crate::newer::FUNCTIONS,
     system::SIGNALS,
     system::LOCK_WAITS,
     system::INDEX_PROPERTIES,
@@ -164,6 +165,7 @@ static AGGREGATES: &[&[Aggregate]] = &[
     aggregate::LOGIC,
     aggregate::COLLECT,
     aggregate::JSON,
+    aggregate::NEWER_JSON,
     aggregate::VARIANCE,
     aggregate::REGRESSION,
     bits::AGGREGATES,
@@ -186,6 +188,7 @@ static SET_FUNCTIONS: &[&[SetFunction]] = &[
     system::CHANNELS,
     transaction::RUNNING,
     xml::ROWS,
+    crate::sql_json::ROWS,
 ];
 
 /// A strict, immutable function.
@@ -303,11 +306,15 @@ static BY_KEY: LazyLock<HashMap<String, &'static Function>> = LazyLock::new(|| {
         crate::shape_assign(),
         crate::record_assign(),
     ];
-    let all = all_functions().chain(extension::extension_functions()).chain(unnamed);
+    let all = all_functions()
+        .chain(extension::extension_functions())
+        .chain(unnamed)
+        .chain(crate::collation::UNNAMED)
+        .chain(crate::sql_json::FUNCTIONS);
     all.map(|function| (function.key(), function)).collect()
 });
 static AGGREGATES_BY_KEY: LazyLock<HashMap<String, &'static Aggregate>> = LazyLock::new(|| {
-    let all = all_aggregates().chain(aggregate::ORDERED).chain(extension::aggregates());
+    let all = all_aggregates().chain(aggregate::ORDERED).chain(aggregate::COLLATED).chain(extension::aggregates());
     all.map(|aggregate| (aggregate.key(), aggregate)).collect()
 });
 
@@ -315,6 +322,8 @@ static AGGREGATES_BY_KEY: LazyLock<HashMap<String, &'static Aggregate>> = LazyLo
 /// hide the built-in ones.
 pub fn is_newer(name: &str) -> bool {
     matches!(name, "any_value" | "uuid_extract_timestamp" | "uuid_extract_version" | "uuidv4" | "uuidv7")
+        || aggregate::NEWER_JSON.iter().any(|newer| newer.name == name)
+        || crate::newer::FUNCTIONS.iter().any(|newer| newer.name == name)
 }
 
 /// Functions of a name.

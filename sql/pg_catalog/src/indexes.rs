@@ -4,7 +4,7 @@ use catalog::{
     ColumnId, Deferrable, IndexColumn, IndexDescriptor, IndexState, TableDescriptor, tuning::ReplicaIdentity,
 };
 use functions::builtin;
-use types::{Datum, Oid, collation::COLLATIONS};
+use types::{Datum, Oid};
 
 use crate::{
     Rows, Source, array,
@@ -25,12 +25,10 @@ fn operator_class(index: &IndexDescriptor, column: &IndexColumn, key: Oid) -> Da
     oid(class.map_or(Oid::INVALID, |class| class.oid))
 }
 
-fn collation(column: &IndexColumn, key: Oid) -> Datum {
-    let named = column.collation.as_ref().and_then(|name| COLLATIONS.iter().find(|(_, known)| known == name));
-    match named {
-        Some((number, _)) => Datum::Oid(*number),
-        None => oid(builtin::type_facts(key).map_or(Oid::INVALID, |facts| facts.collation)),
-    }
+fn collation(source: &Source<'_>, table: &TableDescriptor, column: &IndexColumn, key: Oid) -> Datum {
+    let own = || source.catalog.collation_of(table.column(column.column)?);
+    let named = column.collation.as_deref().or_else(own).or(types::collation::of_type(key));
+    oid(named.map_or(Oid::INVALID, |name| source.catalog.collation_oid(name)))
 }
 
 /// Expressions of an index, separated by commas as `pg_get_expr` shows them.
@@ -77,7 +75,10 @@ fn add(source: &Source<'_>, table: &TableDescriptor, index: &IndexDescriptor, ro
         ("indislive", Datum::Bool(true)),
         ("indisreplident", Datum::Bool(table.tuning.replica_identity == ReplicaIdentity::Index(index.oid))),
         ("indkey", array(Oid::INT2, 0, columns.map(number).collect())),
-        ("indcollation", array(Oid::OID, 0, keys.iter().map(|(column, key)| collation(column, *key)).collect())),
+        (
+            "indcollation",
+            array(Oid::OID, 0, keys.iter().map(|(column, key)| collation(source, table, column, *key)).collect()),
+        ),
         (
             "indclass",
             array(Oid::OID, 0, keys.iter().map(|(column, key)| operator_class(index, column, *key)).collect()),

@@ -8,6 +8,7 @@
 mod access;
 mod classes;
 pub mod cluster_tables;
+mod collations;
 mod column_statistics;
 mod columns;
 mod constraints;
@@ -27,6 +28,7 @@ mod policies;
 pub mod prepared;
 mod pushdown;
 mod relation_statistics;
+pub mod replication;
 mod roles;
 mod routines;
 pub mod rows;
@@ -96,8 +98,8 @@ pub struct Source<'a> {
 pub const OF_STATEMENTS: &str = "pg_stat_statements";
 
 /// Tables about sessions.
-pub const OF_SESSIONS: [&str; 5] =
-    ["pg_stat_activity", "pg_locks", "pg_stat_ssl", "pg_stat_gssapi", "pg_stat_database"];
+pub const OF_SESSIONS: [&str; 6] =
+    ["pg_replication_slots", "pg_stat_activity", "pg_locks", "pg_stat_ssl", "pg_stat_gssapi", "pg_stat_database"];
 
 impl<'a> Source<'a> {
     /// The objects that rows are made of.
@@ -239,7 +241,7 @@ fn of_server(name: &str, source: &Source<'_>, rows: &mut Rows) -> SqlResult<()> 
         "pg_timezone_names" => zones::fill_names(source, rows),
         "pg_timezone_abbrevs" => zones::fill_abbreviations(source, rows),
         "pg_event_trigger" => own_routines::event_triggers(source, rows),
-        "pg_collation" => types::fill_collations(source, rows),
+        "pg_collation" => collations::fill(source, rows),
         "pg_namespace" => access::namespaces(source, rows),
         "pg_database" => access::databases(source, rows),
         "pg_roles" | "pg_authid" => roles::roles(source, rows, name == "pg_authid"),
@@ -265,7 +267,8 @@ fn of_server(name: &str, source: &Source<'_>, rows: &mut Rows) -> SqlResult<()> 
         "pg_config" => settings::build(rows),
         "pg_backend_memory_contexts" => statistics::memory(source, rows),
         name if name.starts_with("pg_stat") => access_statistics(name, source, rows),
-        // Tables of what does not exist here: publications and so on.
+        name if name.starts_with("pg_publication") => replication::publications(name, source, rows),
+        // Tables of what does not exist here: foreign servers and so on.
         _ => {}
     }
     Ok(())
@@ -290,7 +293,7 @@ fn access_statistics(name: &str, source: &Source<'_>, rows: &mut Rows) {
         _ if name.ends_with("_tables") => of_tables(source, scope, rows),
         _ if name.ends_with("_indexes") && scope != Scope::System => of_indexes(source, rows),
         _ if name.ends_with("_sequences") && scope != Scope::System => of_sequences(source, rows),
-        // Slots, subscriptions, progress of commands: there are none.
+        // Nothing is counted for slots, or for the progress of commands.
         _ => {}
     }
     rows.zero_counters();

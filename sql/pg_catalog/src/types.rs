@@ -1,4 +1,4 @@
-//! `pg_type`, `pg_range`, `pg_cast` and `pg_collation`.
+//! `pg_type`, `pg_range`, `pg_cast`.
 
 use catalog::CastMethod;
 use functions::builtin;
@@ -119,46 +119,5 @@ pub(crate) fn fill_casts(source: &Source<'_>, rows: &mut Rows) {
             ("castcontext", code(cast.context)),
             ("castmethod", code(method)),
         ]);
-    }
-}
-
-/// Collations from this OID on are for UTF-8 alone, whose number as an encoding this is.
-const FIRST_OF_UTF8: u32 = 12_340;
-const UTF8: i32 = 6;
-
-pub(crate) fn fill_collations(source: &Source<'_>, rows: &mut Rows) {
-    for (number, collation) in types::collation::COLLATIONS {
-        let default = collation == "default";
-        let locale = match collation {
-            "default" => Datum::Null,
-            "ucs_basic" => Datum::text("C"),
-            own => Datum::text(own),
-        };
-        rows.add([
-            ("oid", Datum::Oid(number)),
-            ("collname", name(collation)),
-            ("collnamespace", oid(catalog_store::PG_CATALOG)),
-            ("collowner", oid(catalog_store::BOOTSTRAP_ROLE)),
-            ("collprovider", code(if default { 'd' } else { 'c' })),
-            ("collisdeterministic", Datum::Bool(true)),
-            ("collencoding", Datum::Int4(if number < FIRST_OF_UTF8 { -1 } else { UTF8 })),
-            ("collcollate", locale.clone()),
-            ("collctype", locale),
-        ]);
-    }
-    for schema in source.catalog.schemas() {
-        for own in &schema.collations {
-            rows.add([
-                ("oid", oid(own.oid)),
-                ("collname", name(&own.name)),
-                ("collnamespace", oid(schema.oid)),
-                ("collowner", oid(own.owner)),
-                ("collprovider", code('c')),
-                ("collisdeterministic", Datum::Bool(true)),
-                ("collencoding", Datum::Int4(UTF8)),
-                ("collcollate", Datum::text(own.collate.as_str())),
-                ("collctype", Datum::text(own.ctype.as_str())),
-            ]);
-        }
     }
 }

@@ -7,7 +7,7 @@ use functions::{
     builtin,
     builtin::{TypeFacts, type_facts},
 };
-use types::{Datum, Oid, SqlType, UserType, collation::COLLATIONS};
+use types::{Datum, Oid, SqlType, UserType};
 
 use crate::{Rows, Source, code, name, oid, roles::acl};
 
@@ -197,8 +197,7 @@ pub(crate) fn ranges(source: &Source<'_>, rows: &mut Rows) {
         };
         let usual = type_facts(subtype).map_or(NONE, |facts| facts.collation);
         let named = range.collation.as_deref();
-        let collation =
-            COLLATIONS.iter().find(|(_, known)| named == Some(*known)).map_or(usual, |(known, _)| Oid(*known));
+        let collation = named.map_or(usual, |name| source.catalog.collation_oid(name));
         rows.add([
             ("rngtypid", oid(found.oid)),
             ("rngsubtype", oid(subtype)),

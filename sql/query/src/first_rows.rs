@@ -20,7 +20,7 @@ use crate::{
     Rows, RunContext,
     batch_size::batch_rows,
     context::{Statement, View, failed},
-    interpreter::RowPlan,
+    interpreter::{KeptRowPlan, RowPlan},
     lower::schema_of,
     operators::batch_of,
     run::{execute, planned},
@@ -35,7 +35,7 @@ const RERUN_ROWS_MAX: usize = 256;
 type Row = Vec<Datum>;
 
 struct FirstRows {
-    plan: RowPlan,
+    plan: Arc<RowPlan>,
     query: Query,
     params: Vec<Datum>,
     context: RunContext,
@@ -54,7 +54,7 @@ enum Source {
 
 /// Starts such a query; `None` if it is to be vectorized from its first row.
 pub(crate) async fn start(
-    query: &Query,
+    (query, kept): (&Query, &KeptRowPlan),
     params: &[Datum],
     keys: &[usize],
     txn: &mut kv::Txn,
@@ -65,7 +65,9 @@ pub(crate) async fn start(
         return Ok(None);
     };
     let extent = |schema: &str, name: &str| context.virtuals.extent(schema, name);
-    let Some(plan) = RowPlan::of_first_rows(query, keys, &extent) else { return Ok(None) };
+    let Some(plan) = kept.get_or_init(|| RowPlan::of_first_rows(query, keys, &extent).map(Arc::new)).clone() else {
+        return Ok(None);
+    };
     let wanted = wanted.saturating_add(context.skipped_rows);
     let view = View::take(txn, &plan.tables, context.frozen.as_deref()).await?;
     let (keys, schema) = (plan.keys.clone(), schema_of(&plan.columns));

@@ -58,12 +58,14 @@ pub async fn run_with_keys(
     context: &RunContext,
 ) -> SqlResult<Rows> {
     let unkept = KeptRowPlan::new();
-    if let Some(plan) = context.kept_plan.as_deref().unwrap_or(&unkept).get_or_init(|| row_plan(query, keys, context))
+    let kept = context.kept_plan.as_deref().unwrap_or(&unkept);
+    if context.first_rows.is_none()
+        && let Some(plan) = kept.get_or_init(|| row_plan(query, keys, context).map(Arc::new))
         && let Some(rows) = interpreted(plan, params, txn, context).await?
     {
         return Ok(rows);
     }
-    if let Some(rows) = first_rows::start(query, params, keys, txn, context).await? {
+    if let Some(rows) = first_rows::start((query, kept), params, keys, txn, context).await? {
         return Ok(rows);
     }
     let Converted { mut rel, keys, calls_routines } = convert(query, params, keys, &*context.virtuals)?;

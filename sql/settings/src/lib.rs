@@ -21,4 +21,4 @@ pub(crate) use registry::Context;
 pub use registry::{Kind, Parameter, cluster_value, parameter, parameters};
 pub use store::{Mark, ParameterRow, Settings, known_name, unrecognized};
 pub use text::named_configuration;
-pub use value::{invalid_value, normalize, parse_bool, show as show_value};
+pub use value::{invalid_value, normalize, parse_bool, parse_number, show as show_value};

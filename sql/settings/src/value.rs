@@ -82,7 +82,8 @@ fn family(unit: &str) -> Option<(&'static [(&'static str, f64)], f64)> {
     }
 }
 
-fn parse_number(text: &str, unit: &str) -> Option<f64> {
+/// A number with an optional unit, as a multiple of `unit`.
+pub fn parse_number(text: &str, unit: &str) -> Option<f64> {
     let text = text.trim();
     let digits = text.trim_start_matches(['+', '-']);
     if let Some(hex) = digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {

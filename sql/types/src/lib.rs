@@ -24,6 +24,7 @@ pub mod payload;
 pub mod quote;
 mod record;
 pub mod regex;
+pub mod renumbering;
 mod settings;
 mod sql_type;
 pub mod text;

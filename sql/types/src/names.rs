@@ -7,8 +7,7 @@ use std::{any::Any, borrow::Cow, fmt::Debug};
 use proto::{SqlError, SqlResult};
 
 use crate::{
-    Datum, FormatSettings, Oid, SqlType, UserType,
-    collation::COLLATIONS,
+    Datum, FormatSettings, Oid, SqlType, UserType, collation,
     internal_types::kept_type_name,
     quote::quote_identifier,
     textsearch::{Configuration, Dictionary},
@@ -85,8 +84,7 @@ pub fn fixed_name(kind: Oid, oid: u32) -> String {
             known.or_else(|| kept_type_name(Oid(oid))).map(str::to_owned)
         }
         Oid::REGCOLLATION => {
-            let found = COLLATIONS.iter().find(|(number, _)| *number == oid);
-            found.map(|(_, name)| quote_identifier(name).into_owned())
+            collation::builtin_with_oid(Oid(oid)).map(|known| quote_identifier(&known.name).into_owned())
         }
         Oid::REGCONFIG => Configuration::of(Oid(oid)).and_then(|found| found.name()).map(str::to_owned),
         Oid::REGDICTIONARY => Dictionary::of(Oid(oid)).and_then(|found| found.name()).map(str::to_owned),
@@ -105,7 +103,7 @@ pub(crate) fn read_object(settings: &FormatSettings, kind: Oid, text: &str) -> S
         _ if name == "-" => Some(Oid::INVALID),
         Oid::REGTYPE => type_by_name(name),
         Oid::REGCOLLATION => {
-            COLLATIONS.iter().find(|(_, known)| quote_identifier(known) == name).map(|(oid, _)| Oid(*oid))
+            collation::builtin().iter().find(|known| quote_identifier(&known.name) == name).map(|known| known.oid)
         }
         Oid::REGCONFIG => Configuration::named(name).map(|found| found.oid()),
         Oid::REGDICTIONARY => Dictionary::named(name).map(|found| found.oid()),

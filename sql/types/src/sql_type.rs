@@ -7,7 +7,7 @@
 use std::fmt;
 
 /// A PostgreSQL object identifier.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Deserialize)]
 pub struct Oid(pub u32);
 
 impl fmt::Display for Oid {

@@ -98,6 +98,8 @@ impl Oid {
     pub const UPC: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 13 << NUMBER_SHIFT);
     /// vector
     pub const VECTOR: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 14 << NUMBER_SHIFT);
+    /// A value with its sort key, inside plans
+    pub const COLLATED: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 15 << NUMBER_SHIFT);
     /// ltree[]
     pub const LTREE_ARRAY: Oid = Oid(Self::LTREE.0 | ARRAY);
     /// lquery[]
@@ -156,7 +158,7 @@ impl Oid {
     }
 
     /// The number that an enum, domain or range type, or a type of an extension has among those of its kind.
-    const fn user_number(self) -> u32 {
+    pub const fn user_number(self) -> u32 {
         self.0 >> NUMBER_SHIFT & (UserType::NUMBERS - 1)
     }
 

@@ -57,7 +57,7 @@ select `nothing | t.nothing | x.a | id | a | x.* | public.x.a | no.t.a | a.b.c.d
     | ctid` from t `, u | join u on true | z, u | left join u using (a)`
 select 1 from t, u `where 1 = | group by | order by` `nothing | t.nothing | x.a | id | u.b`
 select * from `nothing | no.t | public.nothing | "T" | a.b.c | a.b.c.d | t_pkey | t, t | t x, u x | t join t on true
-    | t (a) | t x (a, b, c, d) | (select 1) | (values (1)) | (select 1) s (a, b) | t, (select t.a) s | nothing()
+    | t (a) | t x (a, b, c, d) | (select 1) s (a, b) | t, (select t.a) s | nothing()
     | abs(1) f (a, b) | abs(1) f (a int) | json_to_record('{}') | json_to_record('{}') r (a int, a int)
     | json_each('{}') e (k text, v json) | t right join lateral (select t.a) s on true
     | t full join lateral (select t.a) s on true | t join u using (b) | t join u using (c) | t join u using (a, a)
@@ -160,7 +160,7 @@ insert into t values (5), (5) `| on conflict (id) do update set a = 1`
 merge into t using u on t.id = u.id `| when matched then insert values (1) | when not matched then delete
     | when not matched then update set a = 1 | when matched then delete when matched then delete
     | when matched then update set a = a | when not matched then insert values (t.id)
-    | when not matched then insert values (1), (2) | when matched then delete returning *
+    | when not matched then insert values (1), (2)
     | when not matched then insert values (1) | when not matched then insert (id) values (1, 2)
     | when matched and 1 then delete`
 `delete from parent | update parent set id = id + 10 | update parent set code = 'c'

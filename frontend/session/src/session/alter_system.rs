@@ -3,6 +3,7 @@
 use std::hash::{BuildHasher, RandomState};
 
 use catalog::rights::Rights;
+use catalog_store::jobs;
 use plan::{AlterSystem, NodeAction};
 use proto::{
     ClusterVersion, Notice, ShardId, SqlError, SqlResult, SqlState,
@@ -56,6 +57,14 @@ impl SessionState {
                 check_change(set, &cluster.nodes().await?.nodes)?;
                 cluster.set_node_state(set).await?;
             }
+            AlterSystem::Place(order) if order.kind() == Kind::Cancel && order.id >= jobs::FIRST_ID => {
+                permit(allowed, || format!("permission denied to cancel job {}", order.id))?;
+                jobs::Job::cancel(self.engine.client(), order.id).await?;
+            }
+            AlterSystem::ReleaseProtection(name) => {
+                permit(allowed, || "permission denied to release a protected timestamp".to_owned())?;
+                release_protection(self.engine.client(), name).await?;
+            }
             AlterSystem::Place(order) => {
                 permit(allowed, || "permission denied to place shards".to_owned())?;
                 self.engine.client().require_version(ClusterVersion::SELF_SHARDING, "placing shards")?;
@@ -85,6 +94,13 @@ impl SessionState {
         }
         Ok(Vec::new())
     }
+}
+
+async fn release_protection(client: &kv::Client, name: &str) -> SqlResult<()> {
+    if client.protections().await?.iter().all(|protection| protection.name != name) {
+        return Err(SqlError::new(SqlState::UndefinedObject, format!("protected timestamp \"{name}\" does not exist")));
+    }
+    Ok(client.release_protection(name).await?)
 }
 
 fn noun(is_volume: bool) -> &'static str {

@@ -184,7 +184,7 @@ impl SessionState {
     }
 
     /// The timestamp that an expression means, a point in time or a negative interval from now, and the present one.
-    async fn point_in_time(&mut self, expression: &str) -> SqlResult<(Timestamp, Timestamp)> {
+    pub(super) async fn point_in_time(&mut self, expression: &str) -> SqlResult<(Timestamp, Timestamp)> {
         let now = self.engine.client().timestamp().await?;
         let text = match self.constant(expression, Oid::TEXT).await? {
             Datum::Text(text) => text.replace('\'', "''"),

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use ddl::online_index::{Build, Patience};
-use functions::EvalContext;
 use plan::{CreateIndex, Ddl, Statement};
 use proto::{SqlError, SqlResult};
 
-use super::{CommandTag, Outcome, Session, prepared::Plan};
+use super::{CommandTag, Outcome, Session, prepared::Plan, statement_retry::stale, triggers::At};
 
 /// How long a statement that has failed waits for its index to be dropped. That goes on without it, behind open transactions.
 const UNDO_TIME: Duration = Duration::from_secs(1);
@@ -55,7 +54,8 @@ impl Session {
     async fn run_with_short_waits(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Outcome> {
         let (eval, _) = self.state.environment(&plan.snapshot);
         let mut patience = Patience::new(self.state.actor(&eval).lock_timeout_ms);
-        while let Err(error) = self.change_catalog(ddl, &eval, Some(patience.timeout_ms())).await {
+        let at = At { snapshot: &plan.snapshot, eval: &eval, params: &[] };
+        while let Err(error) = self.change_catalog(ddl, at, Some(patience.timeout_ms())).await {
             self.roll_back().await?;
             patience.after(error).await?;
         }
@@ -67,7 +67,8 @@ impl Session {
     async fn build_concurrently(&mut self, plan: &Plan, index: (&Ddl, &CreateIndex)) -> SqlResult<Outcome> {
         let (eval, _) = self.state.environment(&plan.snapshot);
         let mut patience = Patience::new(self.state.actor(&eval).lock_timeout_ms);
-        while let Err(error) = self.enter_index(index, &eval, patience.timeout_ms()).await {
+        let at = At { snapshot: &plan.snapshot, eval: &eval, params: &[] };
+        while let Err(error) = self.enter_index(index, at, patience.timeout_ms()).await {
             self.roll_back().await?;
             patience.after(error).await?;
         }
@@ -90,12 +91,15 @@ impl Session {
     }
 
     /// Enters the index. Where there is nothing to be filled, that is all.
-    async fn enter_index(&mut self, index: (&Ddl, &CreateIndex), eval: &EvalContext, wait_ms: u32) -> SqlResult<()> {
+    async fn enter_index(&mut self, index: (&Ddl, &CreateIndex), at: At<'_>, wait_ms: u32) -> SqlResult<()> {
         let is_watched = self.routines.ddl_events.is_watching();
-        let mut changes = self.changes(eval).await?;
+        let mut changes = self.changes(at.eval).await?;
         changes.lock_named(index.0).await?;
         changes.draft.actor.lock_timeout_ms = wait_ms;
         let build = changes.create_unfilled_index(index.0, index.1).await?;
+        if changes.needs_dropped(&at.snapshot.catalog)? {
+            return Err(stale());
+        }
         changes.check_prepared()?;
         let report = is_watched.then(|| changes.event_report(index.0));
         changes.finish().await?;

@@ -5,7 +5,10 @@
 
 use std::{io, path::Path};
 
-use catalog::{Catalog, rights::Rights};
+use catalog::{
+    Catalog,
+    rights::{PredefinedRole, Rights},
+};
 use proto::{SqlError, SqlResult, SqlState};
 use tokio::{
     fs::File,
@@ -17,8 +20,8 @@ use super::{CommandTag, CopyIn, CopyOut, Session};
 
 /// How much of a file is read at once.
 const CHUNK_BYTES: usize = 1 << 18;
-const READERS: (Oid, &str) = (Oid(4569), "pg_read_server_files");
-const WRITERS: (Oid, &str) = (Oid(4570), "pg_write_server_files");
+const READERS: (Oid, &str) = (PredefinedRole::READ_SERVER_FILES, "pg_read_server_files");
+const WRITERS: (Oid, &str) = (PredefinedRole::WRITE_SERVER_FILES, "pg_write_server_files");
 
 /// 42501 for a user who may not name files.
 pub(super) fn may_use_file(catalog: &Catalog, user: &str, to: bool) -> SqlResult<()> {

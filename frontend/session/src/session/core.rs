@@ -26,6 +26,7 @@ use super::{
     routines::Routines,
     temporary::Temporary,
     triggers::TriggerState,
+    walsender::Walsender,
 };
 use crate::{
     Engine,
@@ -53,6 +54,8 @@ pub struct SessionStart {
     pub server: Option<SocketAddr>,
     /// The connection is encrypted.
     pub encrypted: bool,
+    /// It asks for a logical replication connection.
+    pub replication: bool,
 }
 
 /// Where a session stands in its transaction block.
@@ -98,6 +101,7 @@ pub struct Session {
     pub(super) routines: Routines,
     /// Tables with triggers.
     pub(super) trigger_state: TriggerState,
+    pub(super) walsender: Walsender,
 }
 
 /// A session's transaction, with the catalog and the settings that its statements run under. Its methods run no statement,
@@ -169,13 +173,8 @@ impl Session {
         let host = SessionHost::new(engine.clone(), settings, snapshot.clone(), cancelled, identities, advisory, ends);
         let host = Arc::new(host);
         let eval = first_context(&start, &format, &host);
-        let identity = Identity {
-            pid: start.backend_pid,
-            database: database.oid,
-            role: role.oid,
-            client: start.client,
-            encrypted: start.encrypted,
-        };
+        let SessionStart { backend_pid: pid, client, encrypted, .. } = start;
+        let identity = Identity { pid, database: database.oid, role: role.oid, client, encrypted };
         let activity = engine.sessions().enter(Activity::new(&identity, micros_now(), &host, cancel.clone()));
         let environment = Environment {
             generation: u64::MAX,
@@ -213,6 +212,7 @@ impl Session {
             stale_since: Timestamp::ZERO,
             routines: Routines::default(),
             trigger_state: TriggerState::default(),
+            walsender: Walsender::new(start.replication, &role)?,
             activity,
             _connection_slot: slot,
         })
@@ -281,6 +281,7 @@ impl Session {
             tracing::debug!(%error, "could not roll back a session that ended");
         }
         self.state.hear_nothing();
+        self.drop_temporary_slots().await;
         self.state.host.advisory.end().await;
         if let Err(error) = self.drop_temporary(true).await {
             tracing::warn!(%error, "could not drop the temporary relations of a session that ended");

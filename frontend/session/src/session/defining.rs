@@ -5,9 +5,9 @@ use ddl::Changes;
 use functions::EvalContext;
 use plan::Ddl;
 use proto::{SqlError, SqlResult, SqlState};
-use types::{Datum, Oid};
+use types::Oid;
 
-use super::{Block, CommandTag, Session, triggers::At};
+use super::{Block, CommandTag, Session, statement_retry::stale, triggers::At};
 use crate::session::SessionState;
 
 /// How often a statement runs. Each attempt keeps its locks, so the second one hardly fails.
@@ -44,12 +44,13 @@ impl Session {
     ) -> SqlResult<CommandTag> {
         let attended = self.state.truncated(tables, cascade, at);
         self.fire_truncate(&attended, TriggerTiming::Before, at).await?;
-        let tag = self.run_ddl(ddl, at.eval, at.params).await?;
+        let tag = self.run_ddl(ddl, at).await?;
         self.fire_truncate(&attended, TriggerTiming::After, at).await?;
         Ok(tag)
     }
 
-    pub(super) async fn run_ddl(&mut self, ddl: &Ddl, eval: &EvalContext, params: &[Datum]) -> SqlResult<CommandTag> {
+    pub(super) async fn run_ddl(&mut self, ddl: &Ddl, at: At<'_>) -> SqlResult<CommandTag> {
+        let At { eval, params, .. } = at;
         if self.state.block != Block::None {
             check_runs_in_block(ddl)?;
         }
@@ -66,7 +67,7 @@ impl Session {
             Ddl::CreateTableAs { .. } | Ddl::CreateMaterializedView { .. } => Some(self.state.snapshot().await?),
             _ => None,
         };
-        let RemainingWork { existed, schema, left, unfilled } = self.change_catalog(ddl, eval, None).await?;
+        let RemainingWork { existed, schema, left, unfilled } = self.change_catalog(ddl, at, None).await?;
         if !unfilled.is_empty() {
             Box::pin(self.fill_columns(&unfilled)).await?;
         }
@@ -103,13 +104,13 @@ impl Session {
     pub(super) async fn change_catalog(
         &mut self,
         ddl: &Ddl,
-        eval: &EvalContext,
+        at: At<'_>,
         patience_ms: Option<u32>,
     ) -> SqlResult<RemainingWork> {
         for _ in 1..ATTEMPTS_MAX {
             let (notices, host, txn) = (self.notices.len(), self.state.host.mark(), self.state.transaction());
             let (attempt, loads) = (txn.kv.begin_attempt(), txn.own_storage.loads());
-            let changed = self.try_change_catalog(ddl, eval, patience_ms).await;
+            let changed = self.try_change_catalog(ddl, at, patience_ms).await;
             let txn = self.state.transaction();
             let is_outdated = changed.as_ref().is_err_and(ddl::is_outdated);
             if !is_outdated || loads != txn.own_storage.loads() || !txn.kv.undo_attempt(attempt) {
@@ -118,15 +119,16 @@ impl Session {
             self.notices.truncate(notices);
             self.state.host.rollback_to(&host).await;
         }
-        Box::pin(self.try_change_catalog(ddl, eval, patience_ms)).await
+        Box::pin(self.try_change_catalog(ddl, at, patience_ms)).await
     }
 
     async fn try_change_catalog(
         &mut self,
         ddl: &Ddl,
-        eval: &EvalContext,
+        at: At<'_>,
         patience_ms: Option<u32>,
     ) -> SqlResult<RemainingWork> {
+        let At { snapshot: bound, eval, .. } = at;
         let actor = self.state.actor(eval);
         self.state.transaction();
         let Self { state: SessionState { engine, txn, host, .. }, notices, trigger_state, routines, .. } = self;
@@ -139,6 +141,9 @@ impl Session {
         let existed = matches!(ddl, Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. }
             | Ddl::CreateMaterializedView { table, .. } if changes.draft.has_relation(&table.name));
         changes.run(ddl).await?;
+        if changes.needs_dropped(&bound.catalog)? {
+            return Err(stale());
+        }
         changes.check_prepared()?;
         let schema = match ddl {
             Ddl::CreateSchema { name, owner, elements, .. } if !elements.is_empty() => {

@@ -93,9 +93,12 @@ fn bind(domain: Oid, catalog: &Arc<Catalog>, eval: &EvalContext) -> SqlResult<Co
         constraints.not_null |= found.not_null;
         let mut checks: Vec<_> = found.checks.iter().collect();
         checks.sort_by(|a, b| a.name.cmp(&b.name));
-        let bound = checks
-            .into_iter()
-            .map(|check| Ok((check.name.clone(), binder::bind_domain_check(&check.expression, found.base, &context)?)));
+        let bound = checks.into_iter().map(|check| {
+            Ok((
+                check.name.clone(),
+                binder::bind_domain_check(&check.expression, (found.base, found.collation.as_deref()), &context)?,
+            ))
+        });
         let bound: Vec<_> = bound.collect::<SqlResult<_>>()?;
         constraints.checks.splice(0..0, bound);
         next = found.base.domain;

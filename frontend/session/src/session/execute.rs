@@ -121,7 +121,13 @@ impl Session {
             // A COMMIT that fails leaves no block behind, and must not run again as if there had been none.
             let (alone, ended) = (self.owns_transaction(), self.routines.ended);
             let mark = if alone { None } else { self.state.mark_statement(&plan).filter(|_| attempts < REPLANS_MAX) };
-            let outcome = self.run_plan(&plan, &params).await;
+            let mut outcome = self.run_plan(&plan, &params).await;
+            // The check may have waited for DDL, and then read storage that the other table no longer has.
+            if outcome.as_ref().is_err_and(|error| error.state() == SqlState::ForeignKeyViolation)
+                && let Err(stale) = Box::pin(self.state.check_tables(&plan)).await
+            {
+                outcome = Err(stale);
+            }
             if let (Err(error), Some(mark)) = (&outcome, mark)
                 && is_stale(error)
                 && Box::pin(self.undo_statement(mark)).await
@@ -300,7 +306,7 @@ impl Session {
             }
             Statement::Query(query) => {
                 let taken = self.routines.rows_taken.take().unwrap_or(usize::MAX);
-                let rows = self.first_locked_rows(query, taken, eval, params).await?;
+                let rows = self.first_locked_rows((query, Some(&plan.change.rows)), taken, eval, params).await?;
                 self.state.check_tables(plan).await?;
                 Ok(rows_outcome(plan, rows))
             }
@@ -316,7 +322,7 @@ impl Session {
                 }
                 ddl => {
                     let watched = self.begin_ddl_events(plan, ddl).await?;
-                    let tag = self.run_ddl(ddl, eval, params).await;
+                    let tag = self.run_ddl(ddl, At { snapshot: &plan.snapshot, eval, params }).await;
                     self.end_ddl_events(watched, tag).await.map(Outcome::Command)
                 }
             },

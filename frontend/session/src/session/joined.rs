@@ -22,11 +22,12 @@ use super::{
     recheck::{KeptPlans, Locker, Reading, key_in},
 };
 
-/// What the first run of a plan's UPDATE or DELETE prepares for the next ones.
+/// What the first run of a plan's UPDATE, DELETE or locking query prepares for the next ones.
 #[derive(Debug, Default)]
 pub(crate) struct KeptChange {
     target: OnceLock<JoinedTarget>,
-    rows: KeptPlans,
+    pub(super) rows: KeptPlans,
+    pub(super) dequeue: super::writable_cte::KeptDequeue,
 }
 
 impl KeptChange {
@@ -105,19 +106,7 @@ impl Session {
             system: catalog::SystemColumns::default(),
             members: None,
         };
-        let plan = Plan {
-            change: Default::default(),
-            reads_clock: false,
-            of_transaction: false,
-            denied: None,
-            locks: Vec::new(),
-            fingerprint: 0,
-            statement: Statement::Nothing { tag: "" },
-            parameters: Vec::new(),
-            fields: None,
-            work: super::prepared::Work::Statement,
-            snapshot,
-        };
+        let plan = Plan::of_part(Statement::Nothing { tag: "" }, super::prepared::Work::Statement, snapshot);
         self.shown_catalog = before;
         let written = self.insert_from_query(&plan, &insert, eval, params).await;
         self.shown_catalog = None;

@@ -13,7 +13,7 @@ use types::Datum;
 
 use super::{
     Session,
-    recheck::{Locker, Reading, TableLock},
+    recheck::{KeptPlans, Locker, Reading, TableLock},
 };
 
 /// Rows locked with one request when no LIMIT says that fewer will do.
@@ -46,18 +46,18 @@ impl Session {
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Vec<Vec<Datum>>> {
-        self.first_locked_rows(query, usize::MAX, eval, params).await
+        self.first_locked_rows((query, None), usize::MAX, eval, params).await
     }
 
     /// The same for a reader that takes no more than `taken` rows. Only these are locked.
     pub(super) async fn first_locked_rows(
         &mut self,
-        query: &Query,
+        (query, kept): (&Query, Option<&KeptPlans>),
         taken: usize,
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Vec<Vec<Datum>>> {
-        let (mut rows, _) = self.locked_with_keys((query, taken), eval, params).await?;
+        let (mut rows, _) = self.locked_with_keys((query, kept), taken, eval, params).await?;
         rows.iter_mut().for_each(|row| row.truncate(query.fields.len()));
         Ok(rows)
     }
@@ -65,7 +65,8 @@ impl Session {
     /// The same rows with the keys of the locked ones behind them, and the references of their tables.
     pub(super) async fn locked_with_keys(
         &mut self,
-        (query, taken): (&Query, usize),
+        (query, mut kept): (&Query, Option<&KeptPlans>),
+        taken: usize,
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<(Vec<Vec<Datum>>, Vec<usize>)> {
@@ -76,6 +77,7 @@ impl Session {
             for bound in limit.iter_mut().chain(offset).filter(|bound| binder::has_subquery(bound)) {
                 let value = Box::pin(self.scalar(bound.clone(), &query.ctes, params)).await?;
                 *bound = Expr::Constant { value, sql_type: bound.sql_type() };
+                kept = None;
             }
         }
         let window = take_window(&mut stripped.body, &context)?.narrowed(Window { limit: taken, offset: 0 });
@@ -83,8 +85,8 @@ impl Session {
         let wanted = window.limit.saturating_add(window.offset);
         let skips = locks.iter().any(|(_, lock)| lock.wait == WaitPolicy::Skip);
         let reading = match wanted {
-            usize::MAX => Reading::All(None),
-            rows => Reading::First { rows, skipped: if skips { SKIPPED_ROWS } else { 0 } },
+            usize::MAX => Reading::All(kept),
+            rows => Reading::First { kept, rows, skipped: if skips { SKIPPED_ROWS } else { 0 } },
         };
         let mut running = self.start_locking((&stripped, reading), (Locker::Select, locks), params).await?;
         let mut rows = Vec::new();

@@ -30,7 +30,7 @@ impl Session {
         };
         let inserts = merge.actions.iter().map(insert).collect::<SqlResult<_>>()?;
         let policies = MergeChecks::new(&merge.policies);
-        let merging = MergePlan { target: &target, actions: &merge.actions, inserts, policies };
+        let merging = MergePlan { target: &target, merge, inserts, policies };
         let rows = self.locked_merge_rows(merge, params).await?;
         self.dml(plan, eval, params).merge(&merging, rows).await
     }
@@ -49,6 +49,12 @@ impl Session {
                 rows.push(merge_row(merge, row)?);
             }
         }
+        // Another part of the statement's WITH.
+        if let Some(frozen) = self.frozen.clone()
+            && rows.iter().flat_map(|row| &row.key).any(|key| frozen.is_changed(&self.state.transaction().kv, key))
+        {
+            return Err(dml::merged_twice());
+        }
         Ok(rows)
     }
 }
@@ -56,11 +62,12 @@ impl Session {
 /// A row of the query taken apart.
 fn merge_row(merge: &Merge, mut row: Vec<Datum>) -> SqlResult<MergeRow> {
     let key = row.pop().as_ref().and_then(key_in);
+    let found = if merge.returning.is_some() { row.clone() } else { Vec::new() };
     let mut rest = row.split_off(merge.target.table.columns.len());
     let Some(Datum::Int4(number)) = rest.first() else { return Err(SqlError::internal("a row without its action")) };
     let action = usize::try_from(*number).unwrap_or_default();
     let first = 1 + merge.actions[..action].iter().map(MergeAction::width).sum::<usize>();
     let values = rest.drain(first..first + merge.actions[action].width()).collect();
     let key = key.filter(|_| !matches!(merge.actions[action], MergeAction::Insert(_)));
-    Ok(MergeRow { key, old: row, action, values })
+    Ok(MergeRow { key, old: row, action, values, found })
 }

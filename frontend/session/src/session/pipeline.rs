@@ -19,6 +19,7 @@ impl Session {
             Statement::Ddl(ddl) => check_runs_in_block(ddl).is_err(),
             Statement::Discard(what) => *what == "ALL",
             Statement::AlterSystem(_) | Statement::Vacuum { .. } | Statement::EndPrepared { .. } => true,
+            Statement::Operation(_) => true,
             Statement::Commit { .. } | Statement::Rollback { .. } | Statement::LockTable { .. } => true,
             _ => false,
         };

@@ -123,6 +123,24 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
+    /// The plan of a part of a statement, whose own plan has the privileges checked and the relations locked.
+    pub(super) fn of_part(statement: Statement, work: Work, snapshot: Arc<Snapshot>) -> Self {
+        let (reads_clock, of_transaction, denied, fingerprint, locks, parameters, fields, change) = Default::default();
+        Self {
+            snapshot,
+            reads_clock,
+            of_transaction,
+            denied,
+            fingerprint,
+            statement,
+            locks,
+            parameters,
+            fields,
+            work,
+            change,
+        }
+    }
+
     /// 42501 if the user that it was made for may not run it.
     pub(super) fn check_allowed(&self) -> SqlResult<()> {
         self.denied.clone().map_or(Ok(()), Err)

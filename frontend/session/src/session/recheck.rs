@@ -56,12 +56,15 @@ pub(super) enum Reading<'k> {
     /// All of them; where its plans stay if it is to run again.
     All(Option<&'k KeptPlans>),
     /// About so many may be all that are locked, after some that others have.
-    First { rows: usize, skipped: usize },
+    First { kept: Option<&'k KeptPlans>, rows: usize, skipped: usize },
 }
 
-/// The row plans of a locking query: without row marks, and with them.
+/// The row plans of a locking query, each without row marks and with them.
 #[derive(Debug, Default)]
-pub(super) struct KeptPlans([Arc<KeptRowPlan>; 2]);
+pub(super) struct KeptPlans {
+    all: [Arc<KeptRowPlan>; 2],
+    first: [Arc<KeptRowPlan>; 2],
+}
 
 /// The kind of statement that locks, which decides what becomes of a row that was deleted meanwhile.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -140,10 +143,14 @@ impl Session {
         let (marked, recheck) = rechecks.then(|| Recheck::plan(query, &locked)).flatten().unzip();
         let marked = marked.as_ref().unwrap_or(query);
         let mut context = self.run_context().await?;
-        match reading {
-            Reading::All(kept) => context.kept_plan = kept.map(|kept| Arc::clone(&kept.0[usize::from(rechecks)])),
-            Reading::First { rows, skipped } => (context.first_rows, context.skipped_rows) = (Some(rows), skipped),
-        }
+        let kept = match reading {
+            Reading::All(kept) => kept.map(|kept| &kept.all),
+            Reading::First { kept, rows, skipped } => {
+                (context.first_rows, context.skipped_rows) = (Some(rows), skipped);
+                kept.map(|kept| &kept.first)
+            }
+        };
+        context.kept_plan = kept.map(|kept| Arc::clone(&kept[usize::from(rechecks)]));
         let mut served = self.start_hoisted(context, marked, params, &locked).await?;
         let references = std::mem::take(&mut served.keys);
         let columns = marked.fields.iter().map(|field| field.sql_type.oid);

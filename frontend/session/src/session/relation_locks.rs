@@ -142,13 +142,8 @@ impl Session {
 impl SessionState {
     async fn wait_for_relation(&mut self, oid: Oid, mode: ObjectMode, catalog: &Catalog) -> SqlResult<()> {
         let (relation, timeout_ms) = (self.relation(oid), self.host.settings.lock().effective().lock_timeout_ms);
-        let txn = &mut self.transaction().kv;
-        // A foreign key has led it to the table's rows before. The strong locker waits for these, so waiting here would deadlock.
-        let is_inside = catalog.table(oid).is_some_and(|table| txn.locked_tables().any(|id| id == table.storage_id));
-        if !is_inside {
-            txn.lock_objects([(relation, mode.into())], WaitPolicy::Block, timeout_ms).await?;
-        }
-        Ok(())
+        let storage = catalog.table(oid).map(|table| table.storage_id);
+        Ok(self.transaction().kv.lock_weakly((relation, storage), mode.into(), timeout_ms).await?)
     }
 
     /// Locks a table as a relation, and its rows as a whole if the mode conflicts with writers: not every writer of rows has a lock on
@@ -170,7 +165,7 @@ impl SessionState {
             let spans: Vec<_> = key::table_spans(now.storage_id, &now.sharding).into_iter().map(wire_span).collect();
             let txn = &mut self.transaction().kv;
             match mode {
-                ObjectMode::Share => txn.freeze_table(&spans, wait, timeout_ms).await?,
+                ObjectMode::Share | ObjectMode::ShareRowExclusive => txn.freeze_table(&spans, wait, timeout_ms).await?,
                 _ if mode > ObjectMode::Share => txn.shut_table(&spans, wait, timeout_ms).await?,
                 _ if has_modes => return Ok(()),
                 _ => txn.share_table(wire_span(key::own_span(now.storage_id)), wait, timeout_ms).await?,

@@ -95,7 +95,7 @@ impl SessionState {
 
     /// Notes where the block stands, if this statement may have to run again.
     pub(super) fn mark_statement(&mut self, plan: &Plan) -> Option<StatementMark> {
-        if !matches!(self.block, Block::Explicit | Block::Implicit) || !may_lock_rows(plan) {
+        if !matches!(self.block, Block::Explicit | Block::Implicit) || !may_go_stale(plan) {
             return None;
         }
         let host = self.host.mark();
@@ -117,11 +117,11 @@ impl SessionState {
     }
 }
 
-fn may_lock_rows(plan: &Plan) -> bool {
+fn may_go_stale(plan: &Plan) -> bool {
     match &plan.statement {
         Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) | Statement::Merge(_) => true,
         Statement::WithChanges(_) | Statement::Rewritten(_) | Statement::Execute { .. } => true,
-        Statement::Call(_) | Statement::Do { .. } | Statement::CopyFrom(_) => true,
+        Statement::Call(_) | Statement::Do { .. } | Statement::CopyFrom(_) | Statement::Ddl(_) => true,
         Statement::Query(query) => !query.locks.is_empty() || plan.snapshot.catalog.has_routines(),
         _ => false,
     }

@@ -24,6 +24,8 @@ impl Session {
                 return self.state.show(name, &of_cluster, &rights).map(Some);
             }
             Statement::AlterSystem(change) => Box::pin(self.state.alter_system(change, &mut self.notices)).await?,
+            Statement::Operation(operation) => return Box::pin(self.run_operation(operation)).await.map(Some),
+            Statement::SetSnapshot(name) => Box::pin(self.state.import_snapshot(name)).await?,
             Statement::Reset(None) => {
                 self.state.host.settings.lock().reset_all();
                 self.state.settings_changed();

@@ -88,6 +88,8 @@ pub(crate) struct Transaction {
     /// It has left that catalog for the newest one.
     pub(super) follows_catalog: bool,
     pub(super) for_snapshot: Option<ForSnapshot>,
+    /// Snapshots that it has exported.
+    pub(super) exported: Vec<kv::SnapshotPin>,
     /// Tables whose rows are all its own.
     pub(crate) own_storage: OwnStorage,
     /// Checks of deferrable constraints.
@@ -138,6 +140,7 @@ impl Transaction {
             past,
             follows_catalog: false,
             for_snapshot: None,
+            exported: Vec::new(),
             own_storage,
             deferral,
             waiting_triggers,

@@ -273,7 +273,7 @@ fn is_database(item: &Item, applicant: &Applicant<'_>) -> bool {
     if item.is("samerole") || item.is("samegroup") {
         return applicant.roles.iter().any(|role| role == applicant.database);
     }
-    // Connections for replication are refused before anybody looks here.
+    // The keyword stands for physical replication, which is refused before anybody looks here.
     !item.is("replication") && item.text == applicant.database
 }
 

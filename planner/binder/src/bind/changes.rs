@@ -14,8 +14,8 @@ use super::{Binder, nested_locks, rules, scope::Scope, statement, with::VisibleC
 /// A data-modifying statement of a WITH.
 pub(super) struct Change {
     /// Its position in the WITH.
-    at: usize,
-    statement: Statement,
+    pub(super) at: usize,
+    pub(super) statement: Statement,
     /// Somebody reads its rows.
     read: Rc<Cell<bool>>,
 }
@@ -69,7 +69,8 @@ impl Binder<'_> {
             SetExpr::Delete(ast::Statement::Delete(delete)) => {
                 self.change_in_with(&rules::Change::Delete(delete), with)?
             }
-            _ => return Err(SqlError::new(SqlState::FeatureNotSupported, "MERGE not supported in WITH query")),
+            SetExpr::Merge(ast::Statement::Merge(merge)) => Statement::Merge(Box::new(self.merge(merge, with)?)),
+            _ => return Err(SqlError::internal("a WITH query that neither locks nor changes rows")),
         };
         let fields = statement::fields(&statement).unwrap_or_default();
         self.changes.push(Change { at: before.len(), statement, read: Rc::default() });

@@ -9,7 +9,7 @@ use catalog::{
 use parser::{fold, pg_syntax::PgTableFactor};
 use plan::{Expr, Field, Members, Query, Relation, TableScan, fields_of, system_catalog::VirtualTable};
 use proto::{SqlError, SqlResult, SqlState};
-use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
+use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 use types::{Oid, SqlType};
 
 use super::{
@@ -383,12 +383,6 @@ impl Binder<'_> {
         left: Option<&Scope<'_>>,
         parent: Option<&'s Scope<'s>>,
     ) -> SqlResult<Source<'s>> {
-        let Some(alias) = alias else {
-            return Err(self
-                .resolver
-                .at(subquery.span(), SqlError::new(SqlState::SyntaxError, "subquery in FROM must have an alias"))
-                .with_hint("For example, FROM (SELECT ...) [AS] foo."));
-        };
         let left = left.filter(|_| lateral);
         let query = match left {
             Some(left) => self.query(subquery, Some(left))?,
@@ -396,8 +390,9 @@ impl Binder<'_> {
         };
         let (fields, lockable) = (query.fields.clone(), Lockable::behind(&query.body));
         let relation = Relation::Derived { query: Box::new(query), lateral: left.is_some() };
-        let named = ScopeTable { lockable, ..ScopeTable::plain(&fold(&alias.name)) };
-        source(relation, fields, named, Some(alias), parent)
+        let named =
+            ScopeTable { lockable, ..ScopeTable::plain(&alias.map(|alias| fold(&alias.name)).unwrap_or_default()) };
+        source(relation, fields, named, alias, parent)
     }
 
     pub(super) fn function_source<'s>(

@@ -68,6 +68,7 @@ use std::{cell::Cell, rc::Rc, sync::Arc};
 
 use ::types::{Oid, SqlType};
 use catalog::{Catalog, SystemColumns, ViewDescriptor};
+pub use collate::{key_collation, sort_key_of};
 pub use constants::{computes_parameters, fold_constants};
 pub use ddl::{bind_domain_check, check_index_options};
 pub use definition::show_view;

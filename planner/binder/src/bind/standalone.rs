@@ -12,6 +12,7 @@ use types::{CastContext, Category, Oid, SqlType};
 use super::{
     BindContext, Binder,
     clause::refuse_subquery,
+    collate::Over,
     definition::Showing,
     edits::Edits,
     in_place::check_in_place,
@@ -31,7 +32,7 @@ pub fn bind_row_expression(
     let tree = parser::parse_expression(text)?;
     let mut binder = Binder::new(context, text);
     binder.inlines = true;
-    let expr = binder.expr(&tree, &row_scope(table, context))?;
+    let expr = binder.collated_expr(Over::Table(table), |binder| binder.expr(&tree, &row_scope(table, context)))?;
     match expected {
         Some(expected) => binder.coerce(expr, expected, CastContext::Assignment),
         None => Ok(expr),
@@ -173,7 +174,7 @@ pub fn check_row_expression(
     };
     scope.clause.set(clause);
     refuse_subquery(&tree, place)?;
-    let expr = binder.expr(&tree, &scope)?;
+    let expr = binder.collated_expr(Over::Table(table), |binder| binder.expr(&tree, &scope))?;
     binder.check_uses()?;
     let changes = |node: &Expr, _: usize| match node {
         Expr::Call { function, args, .. } => {
@@ -230,7 +231,7 @@ fn concatenates_fixed(name: &str, args: &[Expr]) -> bool {
 pub fn bind_constant_expression(text: &str, expected: SqlType, context: &BindContext<'_>) -> SqlResult<Expr> {
     let tree = parser::parse_expression(text)?;
     let mut binder = Binder::new(context, text);
-    let expr = binder.expr(&tree, &Scope::empty(Clause::Default))?;
+    let expr = binder.collated_expr(Over::Nothing, |binder| binder.expr(&tree, &Scope::empty(Clause::Default)))?;
     binder.coerce(expr, expected, CastContext::Assignment)
 }
 
@@ -241,7 +242,7 @@ pub fn bind_constant_expression(text: &str, expected: SqlType, context: &BindCon
 pub fn bind_users_expression(text: &str, expected: SqlType, context: &BindContext<'_>) -> SqlResult<Expr> {
     let tree = parser::parse_expression(text)?;
     let mut binder = Binder::new(context, text);
-    let expr = binder.expr(&tree, &Scope::empty(Clause::Default))?;
+    let expr = binder.collated_expr(Over::Nothing, |binder| binder.expr(&tree, &Scope::empty(Clause::Default)))?;
     let expr = binder.coerce(expr, expected, CastContext::Assignment)?;
     binder.check_uses().map(|()| expr)
 }
@@ -289,7 +290,9 @@ pub fn bind_conversion(
         Some(using) => {
             let tree = parser::parse_expression(&using.text)?;
             refuse_subquery(&tree, "transform expression")?;
-            binder.expr(&tree, &Scope::of_table(table, &using.table, 0, None))?
+            binder.collated_expr(Over::Table(table), |binder| {
+                binder.expr(&tree, &Scope::of_table(table, &using.table, 0, None))
+            })?
         }
         None => Expr::Column { index: column, sql_type: table.columns[column].sql_type },
     };

@@ -57,19 +57,21 @@ impl Binder<'_> {
                 statement: statement.clone(),
                 text: self.resolver.source.to_owned(),
             },
-            Command::Execute { name, arguments } => {
+            Command::Execute { name, arguments } => self.collated_statement(|binder| {
                 let empty = scope::Scope::empty(scope::Clause::Values);
                 let mut bound = Vec::with_capacity(arguments.len());
                 for (tree, _) in arguments {
                     refuse_subquery(tree, "EXECUTE parameter")?;
-                    bound.push(self.expr(tree, &empty)?);
+                    bound.push(binder.expr(tree, &empty)?);
                 }
                 let texts = arguments.iter().map(|(_, text)| text.clone()).collect();
-                Statement::Execute { name: name.clone(), arguments: bound, texts }
-            }
+                Ok(Statement::Execute { name: name.clone(), arguments: bound, texts })
+            })?,
             Command::Declare { name, options, query } => self.declare(name, options, query)?,
-            Command::Call(call) => Statement::Call(Box::new(self.call_statement(call)?)),
-            Command::Copy(copy) => self.copy(copy)?,
+            Command::Call(call) => {
+                self.collated_statement(|binder| Ok(Statement::Call(Box::new(binder.call_statement(call)?))))?
+            }
+            Command::Copy(copy) => self.collated_statement(|binder| binder.copy(copy))?,
             Command::Explain { options, command } => {
                 let statement = self.command(command)?;
                 check_explainable(&statement)?;
@@ -100,12 +102,19 @@ impl Binder<'_> {
         use ast::Statement as S;
         Ok(match statement {
             S::Query(query) => self.query_statement(query)?,
-            S::Insert(insert) => self.ruled_change(&Change::Insert(insert), None)?,
-            S::Update(update) => self.ruled_change(&Change::Update(update), None)?,
-            S::Delete(delete) => self.ruled_change(&Change::Delete(delete), None)?,
-            S::Merge(merge) => Statement::Merge(Box::new(self.merge(merge, None)?)),
+            S::Insert(_) | S::Update(_) | S::Delete(_) | S::Merge(_) => self.dml(statement, None)?,
             S::CreateExtension(_) | S::DropExtension(_) => return Err(SqlError::unsupported("extensions")),
             other => Statement::Ddl(Box::new(self.ddl(other)?)),
+        })
+    }
+
+    fn dml(&mut self, statement: &ast::Statement, with: Option<&ast::With>) -> SqlResult<Statement> {
+        self.collated_statement(|binder| match statement {
+            ast::Statement::Insert(insert) => binder.ruled_change(&Change::Insert(insert), with),
+            ast::Statement::Update(update) => binder.ruled_change(&Change::Update(update), with),
+            ast::Statement::Delete(delete) => binder.ruled_change(&Change::Delete(delete), with),
+            ast::Statement::Merge(merge) => Ok(Statement::Merge(Box::new(binder.merge(merge, with)?))),
+            _ => Err(SqlError::internal("a statement that changes no rows")),
         })
     }
 
@@ -113,10 +122,9 @@ impl Binder<'_> {
     fn query_statement(&mut self, query: &ast::Query) -> SqlResult<Statement> {
         let with = query.with.as_ref();
         Ok(match &*query.body {
-            SetExpr::Insert(ast::Statement::Insert(insert)) => self.ruled_change(&Change::Insert(insert), with)?,
-            SetExpr::Update(ast::Statement::Update(update)) => self.ruled_change(&Change::Update(update), with)?,
-            SetExpr::Delete(ast::Statement::Delete(delete)) => self.ruled_change(&Change::Delete(delete), with)?,
-            SetExpr::Merge(ast::Statement::Merge(merge)) => Statement::Merge(Box::new(self.merge(merge, with)?)),
+            SetExpr::Insert(dml) | SetExpr::Update(dml) | SetExpr::Delete(dml) | SetExpr::Merge(dml) => {
+                self.dml(dml, with)?
+            }
             SetExpr::Select(select) if select.into.is_some() => {
                 Statement::Ddl(Box::new(self.select_into(query, select)?))
             }
@@ -213,6 +221,7 @@ pub fn fields(statement: &Statement) -> Option<Vec<Field>> {
         Statement::Insert(insert) => insert.returning.as_ref().map(|returning| returning.fields.clone()),
         Statement::Update(update) => update.returning.as_ref().map(|returning| returning.fields.clone()),
         Statement::Delete(delete) => delete.returning.as_ref().map(|returning| returning.fields.clone()),
+        Statement::Merge(merge) => merge.returning.as_ref().map(|returning| returning.fields.clone()),
         Statement::WithChanges(with) => fields(&with.main),
         Statement::Rewritten(rewritten) => fields(&rewritten.parts[rewritten.answers?]),
         Statement::Call(call) if !call.columns.is_empty() => {
@@ -235,6 +244,7 @@ pub fn fields(statement: &Statement) -> Option<Vec<Field>> {
             Some(["name", "setting", "description"].into_iter().flat_map(text).collect())
         }
         Statement::Show(name) => Some(text(name)),
+        Statement::Operation(operation) => operation.fields(),
         _ => None,
     }
 }

@@ -66,7 +66,7 @@ impl Binder<'_> {
                 if with.recursive {
                     recursion::refuse_own_rows(tree, &name)?;
                 }
-                let fields = self.apart_from_collations(|binder| binder.change(tree, &ctes, parent))?;
+                let fields = self.change(tree, &ctes, parent)?;
                 let fields = self.resolver.named_fields(&fields, &tree.alias, &name)?;
                 let silent = fields.is_empty() && tree.query.locks.is_empty();
                 let visible = VisibleCte { silent, ..VisibleCte::plain(&name, fields.clone(), ctes.len()) };

@@ -16,7 +16,7 @@ use plan::Expr;
 use proto::{SqlError, SqlResult};
 pub use routine::{show_default, show_trigger_condition};
 pub(crate) use simple::converts_by_function;
-pub(crate) use syntax::{ask_collation, collated, collation_asked, collation_given, hypothetical, in_words, keyword};
+pub(crate) use syntax::{ask_collation, asks_collation, collated, collation_given, hypothetical, in_words, keyword};
 use types::SqlType;
 
 use crate::bind::{BindContext, bind_shown, bind_value_shown};

@@ -141,19 +141,15 @@ pub(crate) fn collation_given(expr: &Expr) -> Option<(&Expr, &str)> {
     }
 }
 
-/// A question with a number: which collation has this?
-pub(crate) fn ask_collation(expr: Expr, number: i64) -> Expr {
+/// The question which collation a value has.
+pub(crate) fn ask_collation(expr: Expr) -> Expr {
     let Some(function) = KEYWORDS.iter().find(|function| function.name == COLLATION_FOR) else { return expr };
-    let number = Expr::Constant { value: Datum::Int8(number), sql_type: SqlType::new(Oid::INT8) };
-    Expr::Call { function, args: vec![expr, number], sql_type: SqlType::new(Oid::TEXT) }
+    Expr::Call { function, args: vec![expr], sql_type: SqlType::new(Oid::TEXT) }
 }
 
-/// What [`ask_collation`] has asked about, and the number.
-pub(crate) fn collation_asked(expr: &Expr) -> Option<(&Expr, i64)> {
-    match two_of(expr, COLLATION_FOR)? {
-        (inner, Datum::Int8(number)) => Some((inner, *number)),
-        _ => None,
-    }
+/// Whether [`ask_collation`] has made an expression.
+pub(crate) fn asks_collation(expr: &Expr) -> bool {
+    matches!(expr, Expr::Call { function, .. } if function.name == COLLATION_FOR)
 }
 
 fn two_of<'e>(expr: &'e Expr, name: &str) -> Option<(&'e Expr, &'e Datum)> {

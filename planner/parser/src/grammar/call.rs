@@ -127,7 +127,7 @@ impl Cursor<'_> {
         Ok(keys)
     }
 
-    fn filter(&mut self) -> SqlResult<Option<Box<Expr>>> {
+    pub(super) fn filter(&mut self) -> SqlResult<Option<Box<Expr>>> {
         if !self.looking_at(&["filter"]) || self.peek_at(1) != Some(&Token::LParen) {
             return Ok(None);
         }
@@ -139,7 +139,7 @@ impl Cursor<'_> {
         Ok(Some(Box::new(condition)))
     }
 
-    fn over(&mut self) -> SqlResult<WindowType> {
+    pub(super) fn over(&mut self) -> SqlResult<WindowType> {
         if self.peek() == Some(&Token::LParen) {
             return self.window_spec().map(WindowType::WindowSpec);
         }

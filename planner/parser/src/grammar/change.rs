@@ -112,7 +112,24 @@ impl Cursor<'_> {
     }
 
     pub(super) fn returning(&mut self) -> SqlResult<Option<Vec<SelectItem>>> {
-        if self.take("returning") { self.select_items().map(Some) } else { Ok(None) }
+        if !self.take("returning") {
+            return Ok(None);
+        }
+        let mut items = Vec::new();
+        if self.take("with") {
+            self.expect_token(&Token::LParen)?;
+            let mut open = vec![("old", crate::VERSION_ALIASES[0]), ("new", crate::VERSION_ALIASES[1])];
+            items = self.list(|cursor| {
+                let Some(at) = open.iter().position(|(word, _)| cursor.take_all(&[word, "as"])) else {
+                    return cursor.error();
+                };
+                let expr = Expr::Identifier(sqlparser::ast::Ident::with_quote('"', open.remove(at).1));
+                Ok(SelectItem::ExprWithAlias { expr, alias: cursor.ident(Place::Column)? })
+            })?;
+            self.expect_token(&Token::RParen)?;
+        }
+        items.extend(self.select_items()?);
+        Ok(Some(items))
     }
 
     pub(super) fn update(&mut self) -> SqlResult<Statement> {

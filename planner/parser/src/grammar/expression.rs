@@ -267,6 +267,13 @@ impl Cursor<'_> {
         if extent == Extent::Restricted {
             return self.error();
         }
+        if self.take("json") {
+            let found = self.is_json(*left);
+            return Ok((
+                if negated { Expr::UnaryOp { op: UnaryOperator::Not, expr: Box::new(found) } } else { found },
+                false,
+            ));
+        }
         const TESTS: [(&str, Test, Test); 4] = [
             ("null", Expr::IsNull, Expr::IsNotNull),
             ("true", Expr::IsTrue, Expr::IsNotTrue),

@@ -3,7 +3,7 @@
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{
-        Expr, Function, FunctionArg, FunctionArguments, ObjectName, Query, SetExpr, TableAlias, TableAliasColumnDef,
+        Expr, Function, FunctionArg, FunctionArguments, Ident, ObjectName, Query, TableAlias, TableAliasColumnDef,
         TableFactor, TableFunctionArgs, TableSample, TableSampleKind, TableSampleMethod, TableSampleModifier,
         TableSampleQuantity, TableSampleSeed, TableSampleSeedModifier, TableWithJoins,
     },
@@ -74,21 +74,25 @@ impl Cursor<'_> {
 
     fn aliased(&mut self, inside: Inside, lateral: bool) -> SqlResult<TableFactor> {
         Ok(match inside {
-            Inside::Query(subquery) => match self.table_alias()? {
-                None => return Err(self.nameless(&subquery)),
-                alias => TableFactor::Derived { lateral, subquery, alias, sample: None },
-            },
+            Inside::Query(subquery) => {
+                let alias = self.table_alias()?.unwrap_or_else(|| self.unnamed_alias());
+                TableFactor::Derived { lateral, subquery, alias: Some(alias), sample: None }
+            }
             Inside::Join(_) if lateral => return self.error(),
             Inside::Join(table_with_joins) => TableFactor::NestedJoin { table_with_joins, alias: self.table_alias()? },
         })
     }
 
-    /// The error for a subquery without an alias.
-    fn nameless(&self, query: &Query) -> SqlError {
-        let is_values = matches!(&*query.body, SetExpr::Values(_));
-        let (what, example) = if is_values { ("VALUES", "VALUES ...") } else { ("subquery", "SELECT ...") };
-        SqlError::new(SqlState::SyntaxError, format!("{what} in FROM must have an alias"))
-            .with_hint(format!("For example, FROM ({example}) [AS] foo."))
+    /// The name that PostgreSQL shows for a subquery without one.
+    fn unnamed_alias(&mut self) -> TableAlias {
+        let suffix = if self.unnamed == 0 { String::new() } else { format!("_{}", self.unnamed) };
+        self.unnamed += 1;
+        TableAlias {
+            explicit: false,
+            name: Ident::new(format!("unnamed_subquery{suffix}")),
+            columns: Vec::new(),
+            at: None,
+        }
     }
 
     /// A table by name: `t`, `t *`, `ONLY t` or `ONLY (t)`.
@@ -165,6 +169,9 @@ impl Cursor<'_> {
 
     /// A function as a table; `None` when the next token begins no call.
     fn table_function(&mut self, lateral: bool) -> SqlResult<Option<TableFactor>> {
+        if self.begins_json_table() {
+            return self.json_table().map(Some);
+        }
         if self.looking_at(&["xmltable"]) && self.peek_at(1) == Some(&Token::LParen) {
             return self.xml_table().map(Some);
         }

@@ -5,7 +5,7 @@ use proto::SqlResult;
 use sqlparser::{
     ast::{
         Expr, Ident, Merge, MergeAction, MergeClause, MergeClauseKind, MergeInsertExpr, MergeInsertKind,
-        MergeUpdateExpr, Parens, Statement, Values,
+        MergeUpdateExpr, OutputClause, Parens, Statement, Values,
     },
     tokenizer::Token,
 };
@@ -37,6 +37,8 @@ impl Cursor<'_> {
         if clauses.is_empty() {
             return self.error();
         }
+        let returning_token = self.token();
+        let output = self.returning()?.map(|select_items| OutputClause::Returning { returning_token, select_items });
         Ok(Statement::Merge(Merge {
             merge_token,
             optimizer_hints: Vec::new(),
@@ -45,15 +47,23 @@ impl Cursor<'_> {
             source,
             on,
             clauses,
-            output: None,
+            output,
         }))
     }
 
     fn merge_clause(&mut self) -> SqlResult<MergeClause> {
         let when_token = self.token();
         self.next();
-        let clause_kind = if self.take("not") { MergeClauseKind::NotMatched } else { MergeClauseKind::Matched };
+        let is_matched = !self.take("not");
         self.expect("matched")?;
+        let clause_kind = if is_matched {
+            MergeClauseKind::Matched
+        } else if self.take_all(&["by", "source"]) {
+            MergeClauseKind::NotMatchedBySource
+        } else {
+            self.take_all(&["by", "target"]);
+            MergeClauseKind::NotMatched
+        };
         let predicate = if self.take("and") { Some(self.expr()?) } else { None };
         self.expect("then")?;
         let action = self.merge_action(&clause_kind)?;

@@ -30,8 +30,9 @@ impl Bracketed {
 
 impl Cursor<'_> {
     /// An operand without operators.
-    pub(super) fn primary(&mut self) -> SqlResult<Expr> {
+    pub(crate) fn primary(&mut self) -> SqlResult<Expr> {
         match self.peek() {
+            Some(Token::Word(_)) if let Some(form) = self.json_form() => self.json_call(form),
             Some(Token::Word(_)) => self.word_operand(),
             Some(Token::LParen) => {
                 self.next();

@@ -5,17 +5,19 @@
 //! (SELECT CAST(found.cells[1] AS int) AS "a", CAST(found.number AS int) AS "n"
 //!  FROM xmltable_rows('/r', d, …, ARRAY['@a'], ARRAY[false]) WITH ORDINALITY AS found(cells, number)) AS xmltable
 //! ```
-//!
-//! What was written goes into it token by token, so that errors point there.
 
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::{
-    ast::{Ident, TableAlias, TableFactor},
+    ast::TableFactor,
     tokenizer::{Token, TokenWithSpan},
 };
 
-use super::{name::Place, xml::folded};
-use crate::{Positions, cursor::Cursor, lexer};
+use super::{
+    name::Place,
+    template::{Template, quoted},
+    xml::folded,
+};
+use crate::cursor::Cursor;
 
 /// Words that begin an option of a column.
 const OPTIONS: [&str; 4] = ["path", "default", "not", "null"];
@@ -30,45 +32,7 @@ struct Column<'t> {
     not_null: bool,
 }
 
-/// The tokens of a query while it is put together.
-struct Template {
-    tokens: Vec<TokenWithSpan>,
-    span: sqlparser::tokenizer::Span,
-}
-
-impl Template {
-    fn write(&mut self, text: &str) -> SqlResult<()> {
-        let span = self.span;
-        let tokens = lexer::tokens(&Positions::new(text))?;
-        self.tokens.extend(tokens.into_iter().map(|token| TokenWithSpan { token: token.token, span }));
-        Ok(())
-    }
-
-    fn copy(&mut self, tokens: &[TokenWithSpan]) {
-        self.tokens.extend_from_slice(tokens);
-    }
-}
-
 impl<'t> Cursor<'t> {
-    /// An expression up to a comma, a closing bracket or one of these words. It is read once it stands in the query.
-    fn tokens_until(&mut self, words: &[&str]) -> SqlResult<&'t [TokenWithSpan]> {
-        let before = self.rest();
-        let mut brackets = 0_usize;
-        loop {
-            match self.peek() {
-                None => return self.error(),
-                Some(Token::LParen | Token::LBracket) => brackets += 1,
-                Some(Token::RParen | Token::RBracket) if brackets > 0 => brackets -= 1,
-                Some(Token::Comma | Token::RParen) if brackets == 0 => break,
-                Some(_) if brackets == 0 && words.iter().any(|word| self.is_word(0, word)) => break,
-                Some(_) => {}
-            }
-            self.next();
-        }
-        let taken = &before[..before.len() - self.rest().len()];
-        if taken.is_empty() { self.error() } else { Ok(taken) }
-    }
-
     /// `XMLTABLE (…) [alias]`
     pub(super) fn xml_table(&mut self) -> SqlResult<TableFactor> {
         let span = self.span();
@@ -83,22 +47,9 @@ impl<'t> Cursor<'t> {
         self.expect("columns")?;
         let columns = self.list(Self::xml_column)?;
         self.expect_token(&Token::RParen)?;
-        let mut template = Template { tokens: Vec::new(), span };
+        let mut template = Template::new(span);
         template.query(&columns, path, document, &namespaces)?;
-        let subquery = {
-            let mut inner = self.within(&template.tokens);
-            let query = inner.nested(|cursor| cursor.query())?;
-            inner.expect_end()?;
-            Box::new(query)
-        };
-        let alias = self.table_alias()?.unwrap_or_else(|| TableAlias {
-            explicit: false,
-            name: Ident::with_span(span, "xmltable"),
-            columns: Vec::new(),
-            at: None,
-        });
-        // It sees the tables before it whether it says LATERAL or not.
-        Ok(TableFactor::Derived { lateral: true, subquery, alias: Some(alias), sample: None })
+        self.table_of(&template, "xmltable")
     }
 
     /// `XMLNAMESPACES('uri' AS prefix, …),`
@@ -126,9 +77,7 @@ impl<'t> Cursor<'t> {
         if self.take_all(&["for", "ordinality"]) {
             return Ok(column);
         }
-        let before = self.rest();
-        self.type_name()?;
-        column.data_type = Some(&before[..before.len() - self.rest().len()]);
+        column.data_type = Some(self.type_tokens()?);
         let mut is_nullable = false;
         loop {
             let redundant = match () {
@@ -213,8 +162,4 @@ impl Template {
         self.copy(data_type);
         self.write(&format!(") as {name}"))
     }
-}
-
-fn quoted(text: &str, quote: char) -> String {
-    format!("{quote}{}{quote}", text.replace(quote, &format!("{quote}{quote}")))
 }

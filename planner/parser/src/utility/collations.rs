@@ -17,7 +17,8 @@ pub struct RawCollation {
     pub attributes: Vec<(String, String)>,
 }
 
-const ATTRIBUTES: [&str; 7] = ["from", "locale", "lc_collate", "lc_ctype", "provider", "deterministic", "version"];
+const ATTRIBUTES: [&str; 8] =
+    ["from", "rules", "locale", "lc_collate", "lc_ctype", "provider", "deterministic", "version"];
 
 /// The statement, if it is this one.
 pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {

@@ -45,7 +45,7 @@ const OTHERS: [&str; 10] =
     ["aggregate", "cast", "function", "operator", "procedure", "routine", "rule", "text", "transform", "trigger"];
 
 /// Kinds with a name of their own.
-const NAMED: [(&[&str], &str); 19] = [
+const NAMED: [(&[&str], &str); 17] = [
     (&["text", "search", "dictionary"], "text search dictionary"),
     (&["text", "search", "configuration"], "text search configuration"),
     (&["type"], "type"),
@@ -63,8 +63,6 @@ const NAMED: [(&[&str], &str); 19] = [
     (&["conversion"], "conversion"),
     (&["foreign", "data", "wrapper"], "foreign-data wrapper"),
     (&["server"], "server"),
-    (&["publication"], "publication"),
-    (&["subscription"], "subscription"),
 ];
 
 /// COMMENT, of which the first word has been read.

@@ -54,7 +54,7 @@ fn change(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseChange> {
 /// `[WITH] name [=] value …`
 fn options(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseOptions> {
     let mut options = DatabaseOptions::default();
-    let mut given = Vec::new();
+    let (mut given, mut any_locale) = (Vec::new(), None);
     cursor.take("with");
     while !cursor.at_end() {
         let name = match () {
@@ -72,10 +72,8 @@ fn options(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseOptions> {
             "encoding" => encoding(value(cursor)?.as_deref())?,
             "lc_collate" => options.collate = locale(cursor)?.or(options.collate),
             "lc_ctype" => options.ctype = locale(cursor)?.or(options.ctype),
-            "locale" => {
-                let both = locale(cursor)?;
-                (options.collate, options.ctype) = (options.collate.or(both.clone()), options.ctype.or(both));
-            }
+            "locale" => any_locale = locale(cursor)?,
+            "icu_locale" => options.icu_locale = locale(cursor)?,
             "tablespace" => tablespace(cursor)?,
             "allow_connections" => options.allow_connections = Some(cursor.flag()),
             "is_template" => options.is_template = Some(cursor.flag()),
@@ -97,13 +95,8 @@ fn options(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseOptions> {
                         .with_hint("Valid strategies are \"wal_log\", and \"file_copy\"."));
                 }
             }
-            "locale_provider" => {
-                let provider = value(cursor)?.unwrap_or_default();
-                if provider != "libc" {
-                    return Err(SqlError::unsupported(format!("locale provider {provider}")));
-                }
-            }
-            "icu_locale" | "collation_version" | "oid" => {
+            "locale_provider" => options.uses_icu = value(cursor)?.map(|name| is_icu(&name)).transpose()?,
+            "icu_rules" | "builtin_locale" | "collation_version" | "oid" => {
                 return Err(SqlError::unsupported(format!("{} of a database", name.to_uppercase())));
             }
             _ => {
@@ -112,7 +105,17 @@ fn options(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseOptions> {
             }
         }
     }
+    options.icu_locale = options.icu_locale.or_else(|| any_locale.clone().filter(|_| options.uses_icu == Some(true)));
+    (options.collate, options.ctype) = (options.collate.or(any_locale.clone()), options.ctype.or(any_locale));
     Ok(options)
+}
+
+fn is_icu(provider: &str) -> SqlResult<bool> {
+    match provider.to_ascii_lowercase().as_str() {
+        "icu" => Ok(true),
+        "libc" | "builtin" => Ok(false),
+        _ => Err(SqlError::new(SqlState::InvalidObjectDefinition, format!("unrecognized locale provider: {provider}"))),
+    }
 }
 
 /// A name, string or number; `None` for DEFAULT.
@@ -140,14 +143,11 @@ fn encoding(name: Option<&str>) -> SqlResult<()> {
     }
 }
 
-/// Text is ordered by its bytes, as these locales do.
 fn locale(cursor: &mut Cursor<'_>) -> SqlResult<Option<String>> {
     let name = value(cursor)?;
     match name.as_deref() {
         Some("POSIX") => Ok(Some("C".to_owned())),
-        None | Some("C" | "C.UTF-8" | "C.utf8") => Ok(name),
-        Some(name) => {
-            Err(SqlError::unsupported(format!("locale {name}")).with_hint("Text is ordered by its bytes: use C.UTF-8."))
-        }
+        None => Ok(None),
+        Some(given) => types::collation::check_locale(given).map(|()| name),
     }
 }

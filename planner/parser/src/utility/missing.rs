@@ -30,7 +30,7 @@ const fn kind(word: &'static str, tag: &'static str, in_schemas: bool) -> Missin
 }
 
 /// Words behind DROP.
-const KINDS: [(&[&str], MissingKind); 15] = [
+const KINDS: [(&[&str], MissingKind); 13] = [
     (&["access", "method"], kind("access method", "DROP ACCESS METHOD", false)),
     (&["collation"], kind("collation", "DROP COLLATION", true)),
     (&["conversion"], kind("conversion", "DROP CONVERSION", true)),
@@ -40,16 +40,14 @@ const KINDS: [(&[&str], MissingKind); 15] = [
     (&["procedural", "language"], kind("language", "DROP LANGUAGE", false)),
     (&["operator", "class"], kind("operator class", "DROP OPERATOR CLASS", true)),
     (&["operator", "family"], kind("operator family", "DROP OPERATOR FAMILY", true)),
-    (&["publication"], kind("publication", "DROP PUBLICATION", false)),
     (&["server"], kind("server", "DROP SERVER", false)),
-    (&["subscription"], kind("subscription", "DROP SUBSCRIPTION", false)),
     (&["tablespace"], kind("tablespace", "DROP TABLESPACE", false)),
     (&["text", "search", "parser"], kind("text search parser", "DROP TEXT SEARCH PARSER", true)),
     (&["text", "search", "template"], kind("text search template", "DROP TEXT SEARCH TEMPLATE", true)),
 ];
 
 /// Words behind CREATE or CREATE OR REPLACE.
-const CREATED: [(&[&str], &str); 14] = [
+const CREATED: [(&[&str], &str); 12] = [
     (&["access", "method"], "CREATE ACCESS METHOD"),
     (&["conversion"], "CREATE CONVERSION"),
     (&["default", "conversion"], "CREATE CONVERSION"),
@@ -59,9 +57,7 @@ const CREATED: [(&[&str], &str); 14] = [
     (&["trusted"], "CREATE LANGUAGE"),
     (&["operator", "class"], "CREATE OPERATOR CLASS"),
     (&["operator", "family"], "CREATE OPERATOR FAMILY"),
-    (&["publication"], "CREATE PUBLICATION"),
     (&["server"], "CREATE SERVER"),
-    (&["subscription"], "CREATE SUBSCRIPTION"),
     (&["tablespace"], "tablespaces"),
     (&["text", "search"], "CREATE TEXT SEARCH"),
 ];

@@ -2,6 +2,7 @@
 
 mod aggregates;
 mod alter_table;
+pub(crate) mod backups;
 mod collations;
 mod comments;
 mod copy;
@@ -22,6 +23,7 @@ mod operator_classes;
 mod operators;
 mod owners;
 mod policies;
+mod replication;
 mod roles;
 mod routines;
 mod rules;
@@ -262,7 +264,7 @@ pub(crate) fn command(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> Sq
     if cursor.looking_at(&["create", "unlogged", "table"]) {
         return unlogged_table(&[&tokens[..1], &tokens[2..]].concat(), positions);
     }
-    if let Some(command) = own(&mut cursor)? {
+    if let Some(command) = backups::read(&mut cursor)?.map_or_else(|| own(&mut cursor), |command| Ok(Some(command)))? {
         cursor.expect_end()?;
         return Ok(command);
     }
@@ -384,23 +386,18 @@ fn ddl(statement: Ddl) -> Command {
 }
 
 fn define(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
-    if let Some(command) = routines::read(cursor)? {
-        return Ok(Some(command));
-    }
-    if let Some(command) = event_triggers::read(cursor)? {
-        return Ok(Some(command));
-    }
-    if let Some(command) = triggers::read(cursor)? {
-        return Ok(Some(command));
-    }
-    if let Some(command) = collations::read(cursor)? {
-        return Ok(Some(command));
-    }
-    if let Some(command) = operators::read(cursor)? {
-        return Ok(Some(command));
-    }
-    if let Some(command) = rules::read(cursor)? {
-        return Ok(Some(command));
+    for read in [
+        routines::read,
+        event_triggers::read,
+        replication::read,
+        triggers::read,
+        collations::read,
+        operators::read,
+        rules::read,
+    ] {
+        if let Some(command) = read(cursor)? {
+            return Ok(Some(command));
+        }
     }
     for read in [
         owners::read,

@@ -46,6 +46,7 @@ pub enum RawOperatorObject {
     Operator(RawOperator),
     Class { name: RelationName, method: String },
     Family { name: RelationName, method: String },
+    Collation(RelationName),
 }
 
 /// What all of these can be given.
@@ -72,6 +73,14 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<OperatorClassCom
     if cursor.take_all(&["create", "operator", "family"]) {
         let (name, method) = of_method(cursor)?;
         return Ok(Some(OperatorClassCommand::CreateFamily { name, method }));
+    }
+    if cursor.take_all(&["alter", "collation"]) {
+        let object = RawOperatorObject::Collation(cursor.qualified_name()?);
+        // Columns and stored expressions know a collation by its name.
+        if !cursor.take_all(&["owner", "to"]) {
+            return Err(SqlError::unsupported("ALTER COLLATION other than OWNER TO"));
+        }
+        return Ok(Some(OperatorClassCommand::Alter { object, place: RawOperatorPlace::Owner(grants::role(cursor)?) }));
     }
     if !cursor.take_all(&["alter", "operator"]) {
         return Ok(None);

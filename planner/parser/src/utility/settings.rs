@@ -61,7 +61,7 @@ fn set(cursor: &mut Cursor<'_>) -> SqlResult<Statement> {
     let local = !session && cursor.take("local");
     if !session && !local && cursor.take("transaction") {
         if cursor.take("snapshot") {
-            return Err(proto::SqlError::unsupported("SET TRANSACTION SNAPSHOT"));
+            return Ok(Statement::SetSnapshot(cursor.string()?));
         }
         return Ok(Statement::SetTransaction { mode: transaction::modes(cursor)?, session: false });
     }

@@ -25,6 +25,9 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterSystem>> {
     if let Some(order) = order(cursor)? {
         return Ok(Some(AlterSystem::Place(order)));
     }
+    if cursor.take_all(&["release", "protected", "timestamp"]) {
+        return Ok(Some(AlterSystem::ReleaseProtection(cursor.string()?)));
+    }
     if cursor.take_all(&["set", "shard"]) {
         let shard = number(cursor, "shard")?;
         cursor.expect("read")?;

@@ -154,7 +154,7 @@ fn attribute(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<(
     Ok((name, data_type(cursor.rest(), positions)?))
 }
 
-/// A type that takes all of the tokens, of which a collation at the end is checked: text is ordered by its bytes.
+/// A type that takes all of the tokens, but for a collation at the end. Attributes of composite types keep none.
 pub(super) fn data_type(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<ast::DataType> {
     let is_collate = |token: &TokenWithSpan| matches!(&token.token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("collate"));
     let end = tokens.iter().position(is_collate).unwrap_or(tokens.len());
@@ -162,7 +162,10 @@ pub(super) fn data_type(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> 
         let mut cursor = Cursor::new(collation, positions);
         let name = cursor.qualified_name()?.pop().unwrap_or_default();
         cursor.expect_end()?;
-        crate::check_collation_name(&name)?;
+        if name != types::collation::DEFAULT && !types::collation::orders_by_bytes(&name) {
+            return Err(SqlError::unsupported(format!("the collation \"{name}\" for an attribute of a type"))
+                .with_hint("Use a domain with that collation."));
+        }
     }
     with_cursor(&tokens[..end], positions, |cursor| cursor.type_name())
 }

@@ -135,16 +135,14 @@ impl Parser<'_> {
     fn variable(&mut self) -> SqlResult<DeclarationKind> {
         let constant = self.take("constant");
         let of = self.type_name(&["not", "default", "collate", ":=", "=", ";"])?;
-        if self.take("collate") {
-            self.path()?;
-        }
+        let collation = if self.take("collate") { self.path()?.pop() } else { None };
         let not_null = self.take("not");
         if not_null {
             self.expect("null")?;
         }
         let has_default = self.take("default") || self.take_symbol(":=") || self.take_symbol("=");
         let default = if has_default { Some(self.sql_until(&[";"])?) } else { None };
-        Ok(DeclarationKind::Variable { of, constant, not_null, default })
+        Ok(DeclarationKind::Variable { of, collation, constant, not_null, default })
     }
 
     /// `[[NO] SCROLL] CURSOR [(arguments)] FOR query`

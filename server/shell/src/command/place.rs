@@ -1,11 +1,11 @@
 //! Which database this is, and as whom.
 
+use client::{Detail, Target};
+
 use super::plain;
 use crate::{
     ShellError,
     session::{Outcome, Session},
-    target::Target,
-    wire::Detail,
 };
 
 impl Session {

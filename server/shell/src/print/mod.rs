@@ -9,7 +9,6 @@ use std::io::{self, Write};
 use clap::ValueEnum;
 use postgres_protocol::Oid;
 
-pub(crate) use self::cell::width;
 use self::{aligned::Aligned, lines::Lined};
 
 /// A row's values as the server writes them; `None` is NULL.

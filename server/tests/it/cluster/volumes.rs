@@ -83,8 +83,10 @@ async fn the_replicas_of_a_failed_volume_are_rebuilt_while_its_node_serves() {
     until(&sql, "SELECT bool_and(replicas = '{1,3,4}') FROM sharddb.shards").await;
 
     // The first volume, whose client the session uses. Its next flush fails, and every write brings one nearer.
-    fs::remove_dir_all(node.data().join("data")).expect("removed");
-    fs::remove_dir_all(node.data().join("raft")).expect("removed");
+    // Renamed, because removing a directory fails when the server adds a file to it meanwhile.
+    for name in ["data", "raft"] {
+        fs::rename(node.data().join(name), node.data().join(format!("lost-{name}"))).expect("renamed");
+    }
     let _may_fail = sql.batch_execute("CREATE TABLE u (id int PRIMARY KEY) WITH (shards = 4)").await;
     until(&sql, "SELECT state = 'offline' AND error IS NOT NULL FROM sharddb.volumes WHERE volume_id = 1").await;
     until(

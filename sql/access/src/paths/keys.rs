@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use catalog::{IndexDescriptor, IndexState, TableDescriptor};
+use catalog::{IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
 use optimizer::expr::relabelled_column;
 use plan::{Expr, IndexShape, TableScan};
-use types::{Oid, SqlType};
+use types::{Oid, SqlType, collation::Collator};
 
 /// A table with the bound expressions of its indexes.
 #[derive(Clone, Copy)]
@@ -16,7 +16,14 @@ pub struct Indexed<'t> {
 
 /// What an index has a key of.
 #[derive(Clone, Copy)]
-pub(super) enum Key<'e> {
+pub(super) struct Key<'e> {
+    pub(super) value: Value<'e>,
+    /// It is the sort key of that value.
+    pub(super) collator: Option<Collator<'e>>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Value<'e> {
     /// A column by position.
     Column(usize),
     /// An expression over the row.
@@ -26,6 +33,23 @@ pub(super) enum Key<'e> {
 impl<'e> Key<'e> {
     /// The key that has the values of an expression.
     pub(super) fn of(expr: &'e Expr) -> Self {
+        let (sorted, collator) = binder::sort_key_of(expr).unzip();
+        Self { value: Value::of(sorted.unwrap_or(expr)), collator }
+    }
+
+    /// The key of an index that is a column.
+    pub(super) fn of_column(table: &TableDescriptor, column: &'e IndexColumn) -> Option<Self> {
+        let value = Value::Column(table.position(column.column)?);
+        (!column.is_outdated()).then(|| Self { value, collator: column.collator() })
+    }
+
+    pub(super) fn is(self, other: Key<'_>) -> bool {
+        self.value.is(other.value) && self.collator == other.collator
+    }
+}
+
+impl<'e> Value<'e> {
+    fn of(expr: &'e Expr) -> Self {
         let name_as_text = || match expr {
             Expr::Cast { input, sql_type, .. } if sql_type.oid == Oid::TEXT && input.sql_type().oid == Oid::NAME => {
                 relabelled_column(input)
@@ -35,10 +59,10 @@ impl<'e> Key<'e> {
         relabelled_column(expr).or_else(name_as_text).map_or(Self::Expression(expr), Self::Column)
     }
 
-    pub(super) fn is(self, other: Key<'_>) -> bool {
+    pub(super) fn is(self, other: Value<'_>) -> bool {
         match (self, other) {
-            (Key::Column(a), Key::Column(b)) => a == b,
-            (Key::Expression(a), Key::Expression(b)) => binder::same(a, b),
+            (Value::Column(a), Value::Column(b)) => a == b,
+            (Value::Expression(a), Value::Expression(b)) => binder::same(a, b),
             _ => false,
         }
     }
@@ -60,10 +84,16 @@ impl<'t> Indexed<'t> {
     }
 
     /// The keys of an index in order; `None` if one cannot be told.
-    pub(super) fn keys(self, index: &IndexDescriptor) -> Option<Vec<Key<'t>>> {
+    pub(super) fn keys<'i>(self, index: &'i IndexDescriptor) -> Option<Vec<Key<'i>>>
+    where
+        't: 'i,
+    {
         let keys = index.columns.iter().enumerate().map(|(at, column)| match &column.expression {
-            None => self.table.position(column.column).map(Key::Column),
-            Some(_) => self.shape(index)?.keys.get(at)?.as_ref().map(Key::Expression),
+            None => Key::of_column(self.table, column),
+            Some(_) => {
+                let value = Value::Expression(self.shape(index)?.keys.get(at)?.as_ref()?);
+                (!column.is_outdated()).then(|| Key { value, collator: column.collator() })
+            }
         });
         keys.collect()
     }
@@ -81,10 +111,11 @@ impl<'t> Indexed<'t> {
 
     /// The key that an index may have of an expression, and its type.
     pub(super) fn key_of<'e>(self, subject: &'e Expr) -> Option<(Key<'e>, SqlType)> {
-        match Key::of(subject) {
-            Key::Column(at) => Some((Key::Column(at), self.table.columns.get(at)?.sql_type)),
-            Key::Expression(_) if self.shapes.is_empty() || binder::is_constant(subject) => None,
-            key => Some((key, subject.sql_type())),
+        let key = Key::of(subject);
+        match key.value {
+            Value::Column(at) if key.collator.is_none() => Some((key, self.table.columns.get(at)?.sql_type)),
+            Value::Expression(_) if self.shapes.is_empty() || binder::is_constant(subject) => None,
+            _ => Some((key, subject.sql_type())),
         }
     }
 }

@@ -44,7 +44,7 @@ impl Wanted<'_> {
         // Equal entries of an index that is not unique lie in the order of the rows.
         let is_primary = index.id == key::PRIMARY_INDEX;
         let tail: &[IndexColumn] = if index.unique || is_primary { &[] } else { &table.primary().columns };
-        let tail = tail.iter().map_while(|column| Some((column, Key::Column(table.position(column.column)?))));
+        let tail = tail.iter().map_while(|column| Some((column, Key::of_column(table, column)?)));
         let own = index.columns.iter().zip(keys.iter().copied()).skip(skipped).chain(tail);
         let mut own = own.filter(|(_, key)| !self.is_fixed(*key));
         let (mut sorted, mut reverse) = (0, None);
@@ -53,7 +53,10 @@ impl Wanted<'_> {
             if !self.is_fixed(key) && !binder::is_constant(&wanted.expr) {
                 let Some((column, own)) = own.next() else {
                     // No two rows agree in the whole primary key, whatever comes behind it.
-                    let is_total = skipped == 0 && (is_primary || !index.unique) && !table.has_hidden_row_id();
+                    let is_total = skipped == 0
+                        && (is_primary || !index.unique)
+                        && !table.has_hidden_row_id()
+                        && !table.primary().columns.iter().any(IndexColumn::is_outdated);
                     sorted = if is_total { self.keys.len() } else { sorted };
                     break;
                 };
@@ -70,7 +73,7 @@ impl Wanted<'_> {
     }
 
     fn tests(&self, key: Key<'_>) -> impl Iterator<Item = &Test> {
-        self.predicates.iter().filter(move |predicate| predicate.key.is(key)).map(|predicate| &predicate.test)
+        self.predicates.iter().filter(move |predicate| predicate.restricts(key)).map(|predicate| &predicate.test)
     }
 
     /// Whether all rows have the same value of a key.

@@ -23,6 +23,16 @@ pub(super) enum Test {
 }
 
 impl Predicate<'_> {
+    /// Whether it restricts a key. Identical texts are exactly those with one deterministic sort key.
+    pub(super) fn restricts(&self, key: Key<'_>) -> bool {
+        let agrees = match self.test {
+            Test::Equal(Sought::Null) | Test::Within(Limit::NotNull) => true,
+            Test::Equal(_) if self.key.collator.is_none() => key.collator.is_none_or(|collator| collator.deterministic),
+            Test::Equal(_) | Test::Within(_) => self.key.collator == key.collator,
+        };
+        agrees && self.key.value.is(key.value)
+    }
+
     /// Whether the condition holds for every entry that the test leads to.
     pub(super) fn is_exact(&self) -> bool {
         !matches!(self.test, Test::Within(Limit::Around { .. } | Limit::Prefix(..)))

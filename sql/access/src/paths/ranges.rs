@@ -102,7 +102,7 @@ impl Range {
     pub(super) fn of<'p, 'e>(keys: &[Key<'_>], predicates: &[&'p Predicate<'e>]) -> (Self, Vec<&'p Predicate<'e>>) {
         let (mut range, mut used, mut combinations) = (Self::default(), Vec::new(), 1_usize);
         for key in keys {
-            let own = || predicates.iter().copied().filter(|predicate| predicate.key.is(*key));
+            let own = || predicates.iter().copied().filter(|predicate| predicate.restricts(*key));
             let equalities = own().filter_map(|predicate| match &predicate.test {
                 Test::Equal(sought) => Some((predicate, sought, sought.count().unwrap_or(COMBINATIONS_MAX))),
                 Test::Within(_) => None,

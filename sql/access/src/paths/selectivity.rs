@@ -90,7 +90,8 @@ impl<'t> Estimate<'t> {
 
     /// The part of the rows whose key has one of some values.
     fn equal(self, at: usize, values: &[Datum], format: &FormatSettings) -> f64 {
-        let Some((known, sql_type)) = self.statistics(at).filter(|_| values.len() <= COMPARED_MAX) else {
+        let are_comparable = values.len() <= COMPARED_MAX && self.index.columns[at].equality().is_none();
+        let Some((known, sql_type)) = self.statistics(at).filter(|_| are_comparable) else {
             return (values.len() as f64 / self.distinct(at)).min(1.0);
         };
         let other = uncommon(known) / (known.distinct as f64 - known.common.len() as f64).max(1.0);
@@ -110,6 +111,8 @@ impl<'t> Estimate<'t> {
         if !values.is_bounded() {
             return statistics.filter(|_| values.not_null).map_or(1.0, |(known, _)| 1.0 - known.null_fraction);
         }
+        // Histograms are in the order of bytes.
+        let statistics = statistics.filter(|_| self.index.columns[values.equal.len()].sort_keys.is_none());
         let known = statistics.and_then(|(known, sql_type)| Distribution { known, sql_type, format }.within(values));
         let is_open = matches!((&values.lower, &values.upper), (Bound::Unbounded, _) | (_, Bound::Unbounded));
         known.unwrap_or(if is_open { ONE_SIDE } else { BETWEEN })

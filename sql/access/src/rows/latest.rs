@@ -45,18 +45,38 @@ pub fn forward(txn: &mut kv::Txn, row_key: &[u8], fate: Fate<'_>) {
 pub async fn lock_latest(txn: &mut kv::Txn, keys: &[Bytes], lock: kv::RowLock) -> SqlResult<Vec<Latest>> {
     let mut rows: Vec<Latest> = keys.iter().cloned().zip(txn.lock(keys, lock).await?).collect();
     if txn.isolation() == kv::Isolation::ReadCommitted && rows.iter().any(|(_, row)| row.newer_than_snapshot) {
-        Box::pin(follow(txn, &mut rows, lock)).await?;
+        let since = txn.snapshot().await?;
+        Box::pin(follow(txn, &mut rows, (lock, since))).await?;
     }
     Ok(rows)
 }
 
-async fn follow(txn: &mut kv::Txn, rows: &mut [Latest], lock: kv::RowLock) -> SqlResult<()> {
+/// Waits for the row whose version of `seen_at` was the newest at a key. It has no value if it has left the key by then, even if
+/// another row has come there.
+pub async fn lock_same_row(
+    txn: &mut kv::Txn,
+    key: &Bytes,
+    seen_at: Timestamp,
+    lock: kv::RowLock,
+) -> SqlResult<kv::LockedRow> {
+    let found = txn.lock(std::slice::from_ref(key), lock).await?.swap_remove(0);
+    if !found.may_be_replaced || found.value.is_none() || seen_at == Timestamp::ZERO {
+        return Ok(found);
+    }
+    let newer_than_snapshot = found.newer_than_snapshot;
+    let mut rows = [(key.clone(), kv::LockedRow { newer_than_snapshot: true, ..found })];
+    follow(txn, &mut rows, (lock, seen_at)).await?;
+    let [(now_at, found)] = rows;
+    Ok(kv::LockedRow { newer_than_snapshot, value: found.value.filter(|_| now_at == key), ..found })
+}
+
+async fn follow(txn: &mut kv::Txn, rows: &mut [Latest], (lock, since): (kv::RowLock, Timestamp)) -> SqlResult<()> {
     let changed = (0..rows.len()).filter(|at| rows[*at].1.newer_than_snapshot);
     let mut open: Vec<(usize, Moment)> = changed.map(|at| (at, (Timestamp::ZERO, 0))).collect();
     for _ in 0..=MOVES_MAX {
         yield_point().await?;
         let mut passed = Vec::new();
-        let moved = advance(txn, rows, open, &mut passed).await?;
+        let moved = advance(txn, rows, (open, since), &mut passed).await?;
         // Before the next wait: whoever holds the new key may want to move the row back.
         unlock_passed(txn, rows, passed).await?;
         if moved.is_empty() {
@@ -76,12 +96,12 @@ async fn follow(txn: &mut kv::Txn, rows: &mut [Latest], lock: kv::RowLock) -> Sq
 async fn advance(
     txn: &mut kv::Txn,
     rows: &mut [Latest],
-    open: Vec<(usize, Moment)>,
+    (open, since): (Vec<(usize, Moment)>, Timestamp),
     passed: &mut Vec<Bytes>,
 ) -> SqlResult<Vec<(usize, Moment)>> {
     let prefixes = |(at, _): &(usize, Moment)| [forwarding::prefix(&rows[*at].0).into(), rows[*at].0.clone()];
     let prefixes: Vec<Bytes> = open.iter().flat_map(prefixes).collect();
-    let histories = txn.deletions(&prefixes).await?;
+    let histories = txn.deletions(&prefixes, since).await?;
     let mut moved = Vec::new();
     for ((at, since), history) in open.into_iter().zip(histories.chunks_exact(2)) {
         let (key, row) = &mut rows[at];

@@ -28,13 +28,13 @@ pub use expand::{
 };
 pub use guard::admits;
 pub(crate) use guard::key_values;
-pub use latest::{Latest, forward, has_left_partition, lock_latest};
+pub use latest::{Latest, forward, has_left_partition, lock_latest, lock_same_row};
 pub(crate) use messages::{describe_entry, detailed};
 pub use messages::{duplicated, hidden_row, outside_partition};
 pub use out_of_line::StoredRow;
 pub use own_storage::{Filling, LOADED_MIN, OwnStorage};
 pub use references::ForeignKey;
 pub use scan::{TableScanner, wire_span};
-pub use unique::Conflict;
+pub use unique::{Conflict, ConflictSearch};
 pub use waiting::{WaitingEntries, WaitingEntry};
 pub use writer::{NewRow, RowChange, TableWriter, WriteEnv, new_row_id};

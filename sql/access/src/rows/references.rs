@@ -63,6 +63,28 @@ struct Partitions {
 }
 
 impl ForeignKey {
+    /// The nondeterministic collation of one of its columns.
+    pub fn equality(&self, place: usize) -> Option<types::collation::Collator<'_>> {
+        let id = self.parent.columns[self.referenced[place]].id;
+        self.parent.index(self.index)?.columns.iter().find(|key| key.column == id)?.equality()
+    }
+
+    /// Whether a child's row has these values in the referencing columns.
+    pub fn refers(&self, row: &[Datum], values: &[Datum]) -> SqlResult<bool> {
+        for (place, (column, value)) in self.columns.iter().zip(values).enumerate() {
+            let (own, of) = (&row[*column], self.child.columns[*column].sql_type.oid);
+            let is_equal = match self.equality(place) {
+                _ if own.is_null() => false,
+                Some(collator) => collator.sort_key(own, of)? == collator.sort_key(value, of)?,
+                None => compare::equal(own, value),
+            };
+            if !is_equal {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// A constraint of `child` if it is a foreign key.
     pub fn of(
         child: &TableDescriptor,
@@ -352,5 +374,8 @@ fn unique_index(table: &TableDescriptor, columns: &[ColumnId]) -> Option<IndexId
         own.sort_unstable();
         index.is_always_unique() && index.predicate.is_none() && own == wanted
     };
-    table.indexes.iter().find(covers).map(|index| index.id)
+    // One in the columns' own collations has their equality.
+    let has_other_collation =
+        |index: &&catalog::IndexDescriptor| index.columns.iter().any(|key| key.collation.is_some());
+    table.indexes.iter().filter(covers).min_by_key(has_other_collation).map(|index| index.id)
 }

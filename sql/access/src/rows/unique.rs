@@ -3,6 +3,7 @@
 //! A row's own lock protects its index entries, whose keys are locked only by those who want them. So a taken entry is final only
 //! once nobody changes its row. Whoever waits for that row holds no lock on the entry, because the row's writer may need it.
 
+use ahash::AHashSet;
 use bytes::Bytes;
 use catalog::{IndexId, key::PRIMARY_INDEX};
 use proto::{
@@ -18,15 +19,22 @@ pub(super) const CLAIM: LockMode = LockMode::NoKeyUpdate;
 /// How often a key is looked at anew. Each round waits for the transaction in the way.
 const ROUNDS_MAX: usize = 1000;
 
-/// A row in the way of a new one, locked as for an update that leaves its keys alone.
+/// A row in the way of a new one. For DO UPDATE it is locked as for an update that leaves its keys alone.
 #[derive(Debug)]
 pub struct Conflict {
     pub row_key: Bytes,
     /// Its newest version.
     pub value: Bytes,
     pub newer_than_snapshot: bool,
-    /// For whoever leaves the row alone.
-    pub prior: kv::PriorLocks,
+}
+
+/// What ON CONFLICT looks for.
+#[derive(Clone, Copy)]
+pub struct ConflictSearch<'a> {
+    /// The indexes that count; `None` for all.
+    pub arbiters: Option<&'a [IndexId]>,
+    /// The row in the way is to be locked. Otherwise only its writer is waited for.
+    pub locks: bool,
 }
 
 /// What one round of a search has come to.
@@ -39,30 +47,50 @@ enum Found {
     Gone,
 }
 
-/// Whether another row has a key that is locked with [`CLAIM`].
-pub(super) async fn is_taken(
-    index: IndexId,
-    key: &Bytes,
-    mut locked: kv::LockedRow,
-    env: &mut WriteEnv<'_>,
-) -> SqlResult<bool> {
+/// Whether another row has a key; if not, the key is locked with [`CLAIM`]. Waits for writers, but not for one who has only locked
+/// the row in the way.
+pub(super) async fn is_taken(index: IndexId, key: &Bytes, env: &mut WriteEnv<'_>) -> SqlResult<bool> {
+    let keys = std::slice::from_ref(key);
     for _ in 0..ROUNDS_MAX {
-        let Some(row_key) = locked.value.clone().filter(|_| index != PRIMARY_INDEX) else {
-            return Ok(locked.value.is_some());
-        };
-        if !locked.was_held {
-            env.txn.unlock(key).await?;
+        let prior = env.txn.prior_locks(keys, CLAIM);
+        let mut found = try_claim(keys, env).await?.swap_remove(0);
+        if !found.locked {
+            found = env.txn.probe(key, env.lock_timeout_ms).await?;
+            if found.value.is_none() {
+                found = env.lock(keys, CLAIM).await?.swap_remove(0);
+            }
         }
-        let prior = env.txn.prior_locks([&row_key], LockMode::Share);
-        env.lock(std::slice::from_ref(&row_key), LockMode::Share).await?;
-        let stays = env.txn.get_latest(key).await?.as_ref() == Some(&row_key);
+        let Some(row_key) = found.value else { return Ok(false) };
         env.txn.restore_locks(prior).await;
-        if stays {
+        if index == PRIMARY_INDEX {
             return Ok(true);
         }
-        locked = env.lock(std::slice::from_ref(key), CLAIM).await?.swap_remove(0);
+        env.txn.probe(&row_key, env.lock_timeout_ms).await?;
+        if env.txn.get_latest(key).await? == Some(row_key) {
+            return Ok(true);
+        }
     }
     Err(keys_keep_changing())
+}
+
+/// Locks the leading ones of some keys that are free and that nobody else holds, and answers their number. The next one is for
+/// [`is_taken`], which may wait and so must not hold those behind it.
+pub(super) async fn claim_free(keys: &[Bytes], env: &mut WriteEnv<'_>) -> SqlResult<usize> {
+    let prior = env.txn.prior_locks(keys, CLAIM);
+    let free = try_claim(keys, env).await?.iter().take_while(|row| is_free(row)).count();
+    if free < keys.len() {
+        let kept: AHashSet<&Bytes> = keys[..free].iter().collect();
+        Box::pin(env.txn.restore_locks(prior.without(|key| kept.contains(key)))).await;
+    }
+    Ok(free)
+}
+
+fn is_free(row: &kv::LockedRow) -> bool {
+    row.locked && row.value.is_none()
+}
+
+async fn try_claim(keys: &[Bytes], env: &mut WriteEnv<'_>) -> SqlResult<Vec<kv::LockedRow>> {
+    Ok(env.txn.lock(keys, kv::RowLock { mode: CLAIM, wait: WaitPolicy::Skip, timeout_ms: 0 }).await?)
 }
 
 fn keys_keep_changing() -> SqlError {
@@ -79,7 +107,7 @@ impl TableWriter {
     pub async fn find_conflict(
         &self,
         new: &NewRow,
-        arbiters: Option<&[IndexId]>,
+        search @ ConflictSearch { arbiters, .. }: ConflictSearch<'_>,
         env: &mut WriteEnv<'_>,
     ) -> SqlResult<Option<Conflict>> {
         let (indexes, keys): (Vec<IndexId>, Vec<Bytes>) = self
@@ -91,7 +119,7 @@ impl TableWriter {
         let mut awaited = None;
         for _ in 0..ROUNDS_MAX {
             yield_point().await?;
-            match self.look_for_conflict(new, arbiters, (&indexes, &keys), awaited, env).await? {
+            match self.look_for_conflict(new, search, (&indexes, &keys), awaited, env).await? {
                 Found::Free => return Ok(None),
                 Found::InTheWay(conflict) => return Ok(Some(conflict)),
                 Found::Held(at) => awaited = Some(at),
@@ -110,33 +138,34 @@ impl TableWriter {
     async fn look_for_conflict(
         &self,
         new: &NewRow,
-        arbiters: Option<&[IndexId]>,
+        ConflictSearch { arbiters, locks }: ConflictSearch<'_>,
         (indexes, keys): (&[IndexId], &[Bytes]),
         awaited: Option<usize>,
         env: &mut WriteEnv<'_>,
     ) -> SqlResult<Found> {
         let prior = env.txn.prior_locks(keys, CLAIM);
-        let own_row = env.txn.prior_locks([&new.key], CLAIM);
-        let locks = claim(keys, awaited, env).await?;
-        if let Some((at, value)) = locks.iter().enumerate().find_map(|(at, row)| Some((at, row.value.clone()?))) {
-            if indexes[at] != PRIMARY_INDEX {
-                env.txn.restore_locks(prior).await;
-                return row_in_the_way(value, Some(&keys[at]), env).await;
+        let mut claimed = claim(keys, awaited.or((locks && keys.len() == 1).then_some(0)), env).await?;
+        if let Some(at) = claimed.iter().position(|row| !is_free(row)) {
+            let (mut found, is_row) = (claimed.swap_remove(at), indexes[at] == PRIMARY_INDEX);
+            let keeps_row = locks && is_row && found.locked;
+            env.txn.restore_locks(prior.without(|key| keeps_row && *key == new.key)).await;
+            if !found.locked && is_row && !locks {
+                found = env.txn.probe(&new.key, env.lock_timeout_ms).await?;
             }
-            env.txn.restore_locks(prior.without(|key| *key == new.key)).await;
-            let (row_key, newer_than_snapshot) = (new.key.clone(), locks[at].newer_than_snapshot);
-            return Ok(Found::InTheWay(Conflict { row_key, value, newer_than_snapshot, prior: own_row }));
-        }
-        if let Some(at) = locks.iter().position(|row| !row.locked) {
-            env.txn.restore_locks(prior).await;
-            return Ok(Found::Held(at));
+            let kv::LockedRow { value: Some(value), newer_than_snapshot, .. } = found else {
+                return Ok(Found::Held(at));
+            };
+            return match is_row {
+                true => Ok(Found::InTheWay(Conflict { row_key: new.key.clone(), value, newer_than_snapshot })),
+                false => row_in_the_way(value, Some(&keys[at]), locks, env).await,
+            };
         }
         let exclusions = self.indexes.iter().filter(|plan| plan.exclusion.is_some());
         for plan in exclusions.filter(|plan| is_arbiter(plan.index.id, arbiters)) {
             self.check_arbiter(plan.index.id)?;
             if let Some((row_key, _)) = Box::pin(self.excluding(plan, (&new.key, &new.row), env)).await? {
                 env.txn.restore_locks(prior).await;
-                return row_in_the_way(row_key, None, env).await;
+                return row_in_the_way(row_key, None, locks, env).await;
             }
         }
         Ok(Found::Free)
@@ -157,25 +186,33 @@ impl TableWriter {
 
 /// Locks those of some keys that nobody else holds, after a wait for one of them.
 async fn claim(keys: &[Bytes], awaited: Option<usize>, env: &mut WriteEnv<'_>) -> SqlResult<Vec<kv::LockedRow>> {
-    if keys.len() < 2 {
-        return env.lock(keys, CLAIM).await;
-    }
     if let Some(at) = awaited {
-        env.lock(&keys[at..=at], CLAIM).await?;
+        let locked = env.lock(&keys[at..=at], CLAIM).await?;
+        if keys.len() == 1 {
+            return Ok(locked);
+        }
     }
-    Ok(env.txn.lock(keys, kv::RowLock { mode: CLAIM, wait: WaitPolicy::Skip, timeout_ms: 0 }).await?)
+    try_claim(keys, env).await
 }
 
-/// Locks a row that was found in the way, by an index entry or by an exclusion constraint.
-async fn row_in_the_way(row_key: Bytes, entry: Option<&Bytes>, env: &mut WriteEnv<'_>) -> SqlResult<Found> {
-    let prior = env.txn.prior_locks([&row_key], CLAIM);
-    let row = env.lock(std::slice::from_ref(&row_key), CLAIM).await?.swap_remove(0);
+/// Locks or probes a row that was found in the way, by an index entry or by an exclusion constraint.
+async fn row_in_the_way(
+    row_key: Bytes,
+    entry: Option<&Bytes>,
+    locks: bool,
+    env: &mut WriteEnv<'_>,
+) -> SqlResult<Found> {
+    let prior = env.txn.prior_locks(locks.then_some(&row_key), CLAIM);
+    let row = match locks {
+        true => env.lock(std::slice::from_ref(&row_key), CLAIM).await?.swap_remove(0),
+        false => env.txn.probe(&row_key, env.lock_timeout_ms).await?,
+    };
     let stays = match entry {
         Some(entry) => env.txn.get_latest(entry).await?.as_ref() == Some(&row_key),
         None => true,
     };
     if let Some(value) = row.value.filter(|_| stays) {
-        return Ok(Found::InTheWay(Conflict { row_key, value, newer_than_snapshot: row.newer_than_snapshot, prior }));
+        return Ok(Found::InTheWay(Conflict { row_key, value, newer_than_snapshot: row.newer_than_snapshot }));
     }
     env.txn.restore_locks(prior).await;
     Ok(Found::Gone)

@@ -10,10 +10,7 @@ use catalog::{Deferrable, IndexId, key};
 use proto::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use super::{
-    Entry, TableWriter, WriteEnv,
-    unique::{CLAIM, is_taken},
-};
+use super::{Entry, TableWriter, WriteEnv, unique::is_taken};
 
 /// Entries that one transaction may have waiting, some hundred MiB.
 const WAITING_MAX: usize = 4 << 20;
@@ -130,8 +127,7 @@ impl TableWriter {
         if !entry.unique || env.txn.get_newest(std::slice::from_ref(&beside)).await?[0].is_none() {
             return Ok(());
         }
-        let locked = env.lock(std::slice::from_ref(&entry.key), CLAIM).await?.swap_remove(0);
-        if is_taken(index, &entry.key, locked, env).await? {
+        if is_taken(index, &entry.key, env).await? {
             return Err(self.duplicate(index, row, &env.context));
         }
         env.txn.delete_guarded(beside);

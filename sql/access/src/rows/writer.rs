@@ -27,7 +27,7 @@ use super::{
     entries::{is_unchanged, lacking},
     forward, messages,
     out_of_line::{Pointers, delete_values, replace_values},
-    unique::{CLAIM, is_taken},
+    unique::{claim_free, is_taken},
     yield_point,
 };
 use crate::{eval, relation_counts::Counted};
@@ -191,17 +191,18 @@ impl TableWriter {
 
     /// Inserts rows; the first that is there already is 23505.
     pub async fn insert(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        let locks = self.lock_new(rows, env).await?;
-        let mut answers = locks.iter();
-        let mut seen = AHashSet::with_capacity(if rows.len() == 1 { 0 } else { locks.len() });
+        let keys: Vec<Bytes> = rows.iter().flat_map(|new| self.unique_keys(new)).map(|(_, key)| key.clone()).collect();
+        let mut free = match keys.is_empty() {
+            true => self.lock_shared(rows.first(), env).await.map(|()| 0)?,
+            false => claim_free(&keys, env).await?,
+        };
+        let mut seen = AHashSet::with_capacity(if rows.len() == 1 { 0 } else { keys.len() });
         for new in rows {
             yield_point().await?;
             let mut waiting = Vec::new();
             for (index, key) in self.unique_keys(new) {
-                let is_taken = match answers.next().filter(|locked| locked.value.is_some()) {
-                    None => false,
-                    Some(locked) => is_taken(index, key, locked.clone(), env).await?,
-                };
+                let is_taken = free == 0 && Box::pin(is_taken(index, key, env)).await?;
+                free = free.saturating_sub(1);
                 if !is_taken && (rows.len() == 1 || seen.insert(key)) {
                     continue;
                 }
@@ -259,18 +260,14 @@ impl TableWriter {
         let is_new_key = |entry: &&&Entry| entry.unique && !old_entries.iter().any(|old| old.key == entry.key);
         claimed.extend(fresh.iter().filter(is_new_key).map(|entry| (entry.index, entry.key.clone())));
         let mut waiting = Vec::new();
-        if !claimed.is_empty() {
-            let keys: Vec<Bytes> = claimed.iter().map(|(_, key)| key.clone()).collect();
-            let locks = env.lock(&keys, CLAIM).await?;
-            for ((index, key), locked) in claimed.iter().zip(locks) {
-                if !is_taken(*index, key, locked, env).await? {
-                    continue;
-                }
-                if !self.may_wait(*index) {
-                    return Err(self.duplicate(*index, &change.new, &env.context));
-                }
-                waiting.push(*index);
+        for (index, key) in claimed {
+            if !Box::pin(is_taken(index, &key, env)).await? {
+                continue;
             }
+            if !self.may_wait(index) {
+                return Err(self.duplicate(index, &change.new, &env.context));
+            }
+            waiting.push(index);
         }
         let value = replace_values(&self.table, (change, &new_key), pointers, env)?;
         for entry in lacking(&old_entries, if moved { &[] } else { &new_entries }) {
@@ -374,15 +371,6 @@ impl TableWriter {
         let own = (!self.table.has_hidden_row_id()).then_some((key::PRIMARY_INDEX, &new.key));
         let entries = new.entries.iter().filter(|entry| entry.unique).map(|entry| (entry.index, &entry.key));
         own.into_iter().chain(entries)
-    }
-
-    async fn lock_new(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<Vec<kv::LockedRow>> {
-        let keys: Vec<Bytes> = rows.iter().flat_map(|new| self.unique_keys(new)).map(|(_, key)| key.clone()).collect();
-        if keys.is_empty() {
-            self.lock_shared(rows.first(), env).await?;
-            return Ok(Vec::new());
-        }
-        env.lock(&keys, CLAIM).await
     }
 
     /// Keeps the table's layout as it is, where no row lock does: whoever changes it locks all of its spans, so one shard will

@@ -66,7 +66,7 @@ fn known_slot(table: &TableDescriptor, index: &IndexDescriptor, equal: &[Datum])
     for id in columns {
         let at = index.columns.iter().position(|column| column.column == *id);
         let (Some(value), Some(column)) = (at.and_then(|at| equal.get(at)), table.column(*id)) else { return Ok(None) };
-        ordered::write_hashed(column.sql_type, value, &mut bytes)?;
+        super::write_hashed(table, column, value, &mut bytes)?;
     }
     Ok(Some(in_slot(table.storage_id, index.id, group, slot(&bytes, group))))
 }

@@ -57,7 +57,8 @@ impl Covering {
 /// The keys of an index up to the last wanted one. Nothing can be read behind a key whose length is not known.
 fn readable(table: &TableDescriptor, index: &IndexDescriptor, wanted: &[usize]) -> Vec<Key> {
     let key = |column: &IndexColumn| {
-        let position = table.position(column.column).filter(|_| column.expression.is_none())?;
+        let position =
+            table.position(column.column).filter(|_| column.expression.is_none() && column.sort_keys.is_none())?;
         ordered::is_readable(table.columns[position].sql_type.oid)
             .then_some(Key { position, descending: column.descending })
     };

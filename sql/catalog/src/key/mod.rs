@@ -9,6 +9,8 @@
 //! Numbers are big endian. The group's highest bit is set, that of storage ids is not. A column is a marker byte and its ordered
 //! bytes (see `ordered`). A table without a primary key has the hidden row id as its only key column, without a marker.
 //!
+//! Text in a linguistic collation is written as the bytea that is its sort key.
+//!
 //! The slot is a hash of some first columns of the key. So rows with equal such columns lie side by side, also those of several
 //! tables of a group: shards are cut between slots and hold all of them.
 //!
@@ -33,9 +35,12 @@ pub use bounds::prefix_bounds;
 pub use covering::Covering;
 use proto::{SqlError, SqlResult, SqlState};
 pub use terms::{term_key, term_span, terms_prefix, terms_span};
-use types::{Datum, SqlType, ordered};
+use types::{Datum, SqlType, collation::Collator, ordered};
 
-use crate::{ColocationGroup, ColumnId, Deferrable, IndexColumn, IndexDescriptor, IndexId, Sharding, TableDescriptor};
+use crate::{
+    ColocationGroup, ColumnDescriptor, ColumnId, Deferrable, IndexColumn, IndexDescriptor, IndexId, Sharding,
+    TableDescriptor,
+};
 
 /// A half-open range of keys.
 pub type KeySpan = (Vec<u8>, Vec<u8>);
@@ -75,13 +80,50 @@ pub fn entry_spans(storage_id: u32, sharding: &Sharding, index: IndexId) -> Vec<
     places.map(|place| span_of([&place[..], &index.0.to_be_bytes()].concat())).collect()
 }
 
+/// The keys that make up a table's contents, by index: its rows, the values that are stored out of line, and the entries of
+/// complete indexes.
+pub fn stored_spans(table: &TableDescriptor) -> Vec<(IndexId, Vec<KeySpan>)> {
+    if table.family.is_partitioned() {
+        return Vec::new();
+    }
+    let complete = table.indexes.iter().filter(|index| index.state != crate::IndexState::Building);
+    let values = (VALUES_INDEX, entry_spans(table.storage_id, &table.sharding, VALUES_INDEX));
+    complete.map(|index| (index.id, index_spans(table, index.id))).chain([values]).collect()
+}
+
+/// The index that a table's key belongs to.
+pub fn index_of(key: &[u8]) -> Option<IndexId> {
+    key.get(proto::table_part(key).len()..)?.first_chunk().map(|id| IndexId(u32::from_be_bytes(*id)))
+}
+
+/// Whether the values of an index are the keys of rows.
+pub fn points_to_rows(index: IndexId) -> bool {
+    index != PRIMARY_INDEX && index != VALUES_INDEX
+}
+
+/// The same key in a table that has another storage id and colocation group, but is laid out alike.
+pub fn moved_to(table: &TableDescriptor, key: &[u8]) -> Vec<u8> {
+    let (place, rest) = key.split_at(proto::table_part(key).len());
+    let storage = table.storage_id.to_be_bytes();
+    match (&table.sharding, place.get(4..6).filter(|_| place.len() > storage.len())) {
+        (Sharding::Hash { group, .. }, Some(slot)) => {
+            [&proto::group_prefix(group.id)[..], slot, &storage, rest].concat()
+        }
+        _ => [&storage[..], rest].concat(),
+    }
+}
+
 /// The group and the hashed columns, if an index lies in slots: the rows of a table spread by hash, and the entries of a
 /// colocated index that begins with those columns. The answer changes only with the table's storage.
 pub fn slots_of<'t>(table: &'t TableDescriptor, index: &IndexDescriptor) -> Option<(ColocationGroup, &'t [ColumnId])> {
     let Sharding::Hash { group, columns, .. } = &table.sharding else { return None };
     let begins_with_key = || {
         let first = index.columns.get(..columns.len()).unwrap_or_default();
-        let is_first = |id: &ColumnId| first.iter().any(|key| key.column == *id && key.expression.is_none());
+        let is_first = |id: &ColumnId| {
+            first.iter().any(|key| {
+                key.column == *id && key.expression.is_none() && key.equality() == hashed_collator(table, *id)
+            })
+        };
         !columns.is_empty() && columns.iter().all(is_first)
     };
     let is_beside = index.colocated && !index.inverted && !index.excludes() && begins_with_key();
@@ -233,12 +275,26 @@ fn slot_of_row(
     for id in columns {
         let at = table.position(*id).ok_or_else(|| SqlError::internal("hash column is missing"))?;
         let value = row.get(at).ok_or_else(|| SqlError::internal("row is too short for its key"))?;
-        ordered::write_hashed(table.columns[at].sql_type, value, &mut bytes)?;
+        write_hashed(table, &table.columns[at], value, &mut bytes)?;
     }
     if columns.is_empty() {
         bytes.extend_from_slice(&row_id_bytes(hidden_row_id)?);
     }
     Ok(slot(&bytes, group))
+}
+
+/// The nondeterministic collation of a column of the primary key. Its sort keys are hashed, so that equal texts have one slot.
+pub fn hashed_collator(table: &TableDescriptor, column: ColumnId) -> Option<Collator<'_>> {
+    table.primary().columns.iter().find(|key| key.column == column)?.equality()
+}
+
+fn write_hashed(table: &TableDescriptor, column: &ColumnDescriptor, value: &Datum, out: &mut Vec<u8>) -> SqlResult<()> {
+    match hashed_collator(table, column.id).filter(|_| !value.is_null()) {
+        None => ordered::write_hashed(column.sql_type, value, out),
+        Some(collator) => {
+            ordered::write_hashed(column.sql_type, &Datum::Bytes(collator.sort_key(value, column.sql_type.oid)?), out)
+        }
+    }
 }
 
 fn slot(hashed: &[u8], group: ColocationGroup) -> u16 {
@@ -328,7 +384,7 @@ fn row_id_bytes(hidden_row_id: Option<i64>) -> SqlResult<[u8; 8]> {
 #[cfg(test)]
 pub(crate) mod tests;
 
-/// Appends a key column.
+/// Appends a key column. For a linguistic one, the value may be the sort key already.
 fn write_column(column: &IndexColumn, sql_type: SqlType, value: &Datum, out: &mut Vec<u8>) -> SqlResult<()> {
     if value.is_null() {
         out.push(if column.nulls_first { ordered::NULL_FIRST } else { ordered::NULL_LAST });
@@ -336,7 +392,11 @@ fn write_column(column: &IndexColumn, sql_type: SqlType, value: &Datum, out: &mu
     }
     out.push(ordered::VALUE);
     let start = out.len();
-    ordered::write_value(sql_type, value, out)?;
+    column.check_version()?;
+    match column.collator() {
+        None => ordered::write_value(sql_type, value, out)?,
+        Some(collator) => ordered::write_bytes(&collator.sort_key(value, sql_type.oid)?, out),
+    }
     if column.descending {
         out[start..].iter_mut().for_each(|byte| *byte = !*byte);
     }

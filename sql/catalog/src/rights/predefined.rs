@@ -28,6 +28,10 @@ impl PredefinedRole {
     pub const READ_ALL_STATS: Oid = Oid(3375);
     /// `pg_stat_scan_tables`
     pub const STAT_SCAN_TABLES: Oid = Oid(3377);
+    /// `pg_read_server_files`
+    pub const READ_SERVER_FILES: Oid = Oid(4569);
+    /// `pg_write_server_files`
+    pub const WRITE_SERVER_FILES: Oid = Oid(4570);
     /// `pg_signal_backend`
     pub const SIGNAL_BACKEND: Oid = Oid(4200);
     /// `pg_checkpoint`
@@ -51,8 +55,8 @@ const ROLES: [(Oid, &str, &[Oid]); 12] = [
     (PredefinedRole::READ_ALL_SETTINGS, "pg_read_all_settings", &[]),
     (PredefinedRole::READ_ALL_STATS, "pg_read_all_stats", &[]),
     (PredefinedRole::STAT_SCAN_TABLES, "pg_stat_scan_tables", &[]),
-    (Oid(4569), "pg_read_server_files", &[]),
-    (Oid(4570), "pg_write_server_files", &[]),
+    (PredefinedRole::READ_SERVER_FILES, "pg_read_server_files", &[]),
+    (PredefinedRole::WRITE_SERVER_FILES, "pg_write_server_files", &[]),
     (Oid(4571), "pg_execute_server_program", &[]),
     (PredefinedRole::SIGNAL_BACKEND, "pg_signal_backend", &[]),
     (PredefinedRole::CHECKPOINT, "pg_checkpoint", &[]),

@@ -38,6 +38,9 @@ impl Draft {
         number: usize,
         strategy: PartitionStrategy,
     ) -> SqlResult<PartitionKey> {
+        // The key may be of the table's own row type.
+        let mut catalog = self.catalog.clone();
+        catalog.put(Descriptor::Table(Arc::new(table.clone())));
         // What is called as the table is its row, unless a column has the name.
         let is_row = |name: &String| *name == table.name && table.position_by_name(name).is_none();
         let (column, expression, sql_type) = match key.column.as_ref().filter(|name| !is_row(name)) {
@@ -46,15 +49,27 @@ impl Draft {
                 (Some(column.id), None, column.sql_type)
             }
             None => {
-                // The key may be of the table's own row type.
-                let mut catalog = self.catalog.clone();
-                catalog.put(Descriptor::Table(Arc::new(table.clone())));
                 let context = binder::BindContext { catalog: &catalog, eval: &self.eval };
                 let sql_type = binder::check_partition_key(&key.expression, number, table, &context)?;
                 (None, Some(key.expression.clone()), sql_type)
             }
         };
-        check_collation(key, sql_type)?;
+        check_collation(key, sql_type, &self.catalog)?;
+        let context = binder::BindContext { catalog: &catalog, eval: &self.eval };
+        let order = binder::key_collation(
+            table,
+            (column, expression.as_deref()),
+            (sql_type, key.collation.as_deref()),
+            &context,
+        )?;
+        let of_column = column.and_then(|id| self.catalog.collator_of(table.column(id)?));
+        if order.as_ref().is_some_and(|order| !order.deterministic) || of_column.is_some_and(|own| !own.deterministic) {
+            return Err(SqlError::unsupported("a nondeterministic collation in a partition key"));
+        }
+        if order.is_some() && strategy == PartitionStrategy::Range {
+            return Err(SqlError::unsupported("range partitioning in a linguistic collation")
+                .with_hint("Give the key COLLATE \"C\"."));
+        }
         match strategy {
             PartitionStrategy::Hash => check_hashable(sql_type)?,
             PartitionStrategy::List | PartitionStrategy::Range if key.class.is_none() => check_order(sql_type)?,
@@ -130,17 +145,12 @@ fn is_text(sql_type: SqlType) -> bool {
     matches!(sql_type.oid, Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::NAME)
 }
 
-/// Text is compared by its bytes, whatever the collation that means this is called.
-fn check_collation(key: &PartitionKeyDefinition, sql_type: SqlType) -> SqlResult<()> {
+fn check_collation(key: &PartitionKeyDefinition, sql_type: SqlType, catalog: &catalog::Catalog) -> SqlResult<()> {
     let Some(collation) = &key.collation else { return Ok(()) };
     if !is_text(sql_type) {
         let name = sql_type.oid.type_info().map_or("unknown", |info| info.sql_name);
         let message = format!("collations are not supported by type {name}");
         return Err(SqlError::new(SqlState::DatatypeMismatch, message));
     }
-    if matches!(collation.as_str(), "C" | "POSIX" | "default" | "ucs_basic") {
-        return Ok(());
-    }
-    let message = format!("collation \"{collation}\" for encoding \"UTF8\" does not exist");
-    Err(SqlError::new(SqlState::UndefinedObject, message))
+    catalog.check_collation(collation)
 }

@@ -129,7 +129,11 @@ impl Changes<'_> {
         let context = binder::BindContext { catalog: &self.draft.catalog, eval: &self.draft.eval };
         let condition = match demand {
             Demand::NotNull => None,
-            Demand::Check(check) => Some(binder::bind_domain_check(&check.expression, domain.base, &context)?),
+            Demand::Check(check) => Some(binder::bind_domain_check(
+                &check.expression,
+                (domain.base, domain.collation.as_deref()),
+                &context,
+            )?),
         };
         let decoder = row::RowDecoder::new(table, columns.iter().copied())?;
         let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?;
@@ -183,7 +187,8 @@ impl Draft {
             let Descriptor::Type(found) = object else { continue };
             let Some(domain) = found.domain() else { continue };
             for check in domain.checks.iter().filter(|check| check.expression.contains(name)) {
-                let condition = binder::bind_domain_check(&check.expression, domain.base, &context)?;
+                let condition =
+                    binder::bind_domain_check(&check.expression, (domain.base, domain.collation.as_deref()), &context)?;
                 if binder::calls_routine_with(&condition, routine) {
                     calling.push(normal(Target::DomainCheck(found.oid, check.oid)));
                 }

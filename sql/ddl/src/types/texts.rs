@@ -141,7 +141,7 @@ impl Draft {
         match place {
             Place::Default(sql_type) => binder::bind_constant_expression(text, sql_type, &context).map(drop),
             Place::Row(table, expected) => binder::bind_row_expression(text, table, expected, &context).map(drop),
-            Place::Domain(base) => binder::bind_domain_check(text, base, &context).map(drop),
+            Place::Domain(base) => binder::bind_domain_check(text, (base, None), &context).map(drop),
             Place::Query(view) => {
                 let view = ViewDescriptor { query: text.to_owned(), ..view.clone() };
                 binder::bind_view_query(&view, &context).map(drop)

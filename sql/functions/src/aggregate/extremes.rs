@@ -68,3 +68,6 @@ pub(crate) static EXTREMES: &[Aggregate] = extremes! {
 
 /// Those of the extension citext.
 pub(crate) static CITEXT: &[Aggregate] = extremes! { CITEXT };
+
+/// Those of text in a linguistic collation.
+pub(crate) static COLLATED: &[Aggregate] = extremes! { COLLATED };

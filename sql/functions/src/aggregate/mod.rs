@@ -14,11 +14,11 @@ mod variance;
 
 pub(crate) use collect::COLLECT;
 pub(crate) use count::COUNT;
-pub(crate) use extremes::{CITEXT, EXTREMES};
+pub(crate) use extremes::{CITEXT, COLLATED, EXTREMES};
 pub(crate) use first::ANY_VALUE;
 pub use first::FIRST;
-pub(crate) use json::JSON;
-pub use json::ROWS_JSON_AGG;
+pub(crate) use json::{JSON, NEWER_JSON};
+pub use json::{ROWS_JSON_AGG, is_json_aggregate};
 pub(crate) use logic::{Fold, LOGIC};
 pub(crate) use ordered::ORDERED;
 pub(crate) use regression::REGRESSION;

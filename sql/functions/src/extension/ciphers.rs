@@ -1,4 +1,4 @@
-//! pgcrypto's raw encryption: AES and Blowfish in the modes CBC and ECB.
+//! pgcrypto's raw encryption: AES, Blowfish, CAST5 and DES in the modes CBC and ECB.
 
 use aes::{
     Aes128, Aes192, Aes256,
@@ -104,7 +104,9 @@ fn apply(direction: Direction, data: &[u8], key: &[u8], iv: &[u8], kind: &str) -
         // Its key is used in a circle, so a short one can be repeated to the library's least length.
         ("bf" | "blowfish", ..4) => job.with::<Blowfish>(&key.repeat(4)),
         ("bf" | "blowfish", length) => job.with::<Blowfish>(&key[..length.min(BLOWFISH_KEY_MAX)]),
-        ("des" | "3des" | "des3" | "cast5", _) => return Err(SqlError::unsupported(format!("the cipher {algorithm}"))),
+        ("cast5", length) => job.with::<cast5::Cast5>(&fitted(key, length.clamp(5, 16))),
+        ("des", _) => job.with::<des::Des>(&fitted(key, 8)),
+        ("3des" | "des3", _) => job.with::<des::TdesEde3>(&fitted(key, 24)),
         _ => return Err(refused("No such cipher algorithm")),
     };
     let message = match direction {

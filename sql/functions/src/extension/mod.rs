@@ -13,6 +13,7 @@ mod hstore_make;
 mod intarray;
 mod isn;
 mod ltree;
+mod openpgp;
 mod passwords;
 mod statements;
 mod tablefunc;
@@ -126,7 +127,8 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         ..granted("pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams")
     },
     Extension {
-        functions: &[passwords::PASSWORDS, ciphers::CIPHERS],
+        functions: &[passwords::PASSWORDS, ciphers::CIPHERS, openpgp::FUNCTIONS, openpgp::ARMOR],
+        sets: openpgp::HEADERS,
         granted: DIGESTS,
         shared: &["gen_random_uuid"],
         ..granted("pgcrypto", "1.3", "cryptographic functions")

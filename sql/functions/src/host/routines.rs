@@ -37,6 +37,8 @@ pub struct CatalogCall<'c> {
     pub types: &'c [SqlType],
     /// Type of its value.
     pub result: SqlType,
+    /// The collation of its arguments, if that is not the database's.
+    pub collation: Option<&'c str>,
 }
 
 impl CatalogCall<'_> {

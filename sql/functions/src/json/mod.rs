@@ -19,7 +19,7 @@ pub(crate) use contain::CONTAIN;
 pub(crate) use modify::{MODIFY, STRIP};
 pub(crate) use path::{PATH_OPERATORS, PATHS, query as query_path};
 pub use populate::json_record;
-pub(crate) use populate::{RECORDS, objects};
+pub(crate) use populate::{RECORDS, objects, parse_as, populated};
 use proto::{SqlError, SqlResult, SqlState};
 use serde_json::Value;
 use types::text::write_jsonb;

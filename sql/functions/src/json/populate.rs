@@ -106,7 +106,7 @@ fn populate(env: &EvalContext, json: &str, sql_type: SqlType, path: &mut Path<'_
     let value = match sql_type.element() {
         // A string is read as any text is.
         _ if kind == Kind::String && !matches!(sql_type.oid, Oid::JSON | Oid::JSONB) => {
-            return parse(env, &unquote(json), sql_type);
+            return parse_as(env, &unquote(json), sql_type);
         }
         Some(element) => array(env, json, element, path)?,
         None if sql_type.oid.is_row() && sql_type.oid != Oid::RECORD => {
@@ -116,13 +116,19 @@ fn populate(env: &EvalContext, json: &str, sql_type: SqlType, path: &mut Path<'_
             let fields = names.iter().zip(types).map(|(name, sql_type)| Field { name, sql_type });
             Datum::Record(record(env, json, None, &fields.collect::<Vec<_>>())?)
         }
-        None => return parse(env, json, sql_type),
+        None => return parse_as(env, json, sql_type),
     };
     check_domain(sql_type, &value, &env.format)?;
     Ok(value)
 }
 
-fn parse(env: &EvalContext, text: &str, sql_type: SqlType) -> SqlResult<Datum> {
+/// The same for a whole document.
+pub(crate) fn populated(env: &EvalContext, json: &str, sql_type: SqlType) -> SqlResult<Datum> {
+    populate(env, json, sql_type, &mut Path { key: "", places: Vec::new() })
+}
+
+/// Reads a text as an assignment does.
+pub(crate) fn parse_as(env: &EvalContext, text: &str, sql_type: SqlType) -> SqlResult<Datum> {
     parse_datum(sql_type, text, &env.format, Now(env.transaction_time), CastContext::Assignment)
 }
 

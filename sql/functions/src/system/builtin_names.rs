@@ -2,8 +2,7 @@
 
 use proto::{SqlError, SqlResult, SqlState};
 use types::{
-    Oid, SqlType,
-    collation::COLLATIONS,
+    Oid, SqlType, collation,
     quote::quote_identifier,
     textsearch::{Configuration, Dictionary},
     type_names::{format_type, type_by_name},
@@ -97,9 +96,9 @@ pub(super) fn find_builtin(kind: Oid, text: &str) -> SqlResult<Oid> {
         }
         _ => {
             let parts = parts(text)?;
-            let found = system_part(&parts).and_then(|name| COLLATIONS.iter().find(|(_, known)| *known == name));
+            let found = system_part(&parts).and_then(collation::builtin_named);
             let message = format!("collation \"{}\" for encoding \"UTF8\" does not exist", parts.join("."));
-            found.map(|(oid, _)| Oid(*oid)).ok_or_else(|| SqlError::new(SqlState::UndefinedObject, message))
+            found.map(|known| known.oid).ok_or_else(|| SqlError::new(SqlState::UndefinedObject, message))
         }
     }
 }

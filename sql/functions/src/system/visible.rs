@@ -72,17 +72,24 @@ pub(crate) static VISIBLE: &[Function] = &[
         one(args, |oid: ObjectId| is_publishable(env, Oid(oid.0)))
     })
     .stable(),
+    function("pg_get_replica_identity_index", &[Oid::REGCLASS], Oid::REGCLASS, |env, args| {
+        one(args, |oid: ObjectId| identity_index(env, Oid(oid.0)))
+    })
+    .stable(),
 ];
 
 /// Whether a relation is of the kind that a publication can hold: a permanent table that users have made.
 fn is_publishable(env: &EvalContext, oid: Oid) -> Option<bool> {
     let catalog = env.host.as_deref()?.catalog();
     match catalog.table(oid) {
-        Some(table) => {
-            Some(table.materialized.is_none() && !table.tuning.unlogged && temp_schema(env, table.schema.0).is_none())
-        }
+        Some(table) => Some(catalog::is_publishable(table, &catalog)),
         None => super::names::relation_parts(env, oid).map(|_| false),
     }
+}
+
+fn identity_index(env: &EvalContext, table: Oid) -> Option<ObjectId> {
+    let catalog = env.host.as_deref()?.catalog();
+    catalog.table(table)?.identity_index().map(|index| ObjectId(index.oid.0))
 }
 
 /// Whether policies stand between the present user and a relation's rows.

@@ -4,7 +4,7 @@
 //! An object is visible if no schema before its own on the search path has one that the same name would mean.
 
 use catalog::{SchemaDescriptor, temporary::TEMP_SCHEMA_PREFIX};
-use types::{Oid, collation::COLLATIONS, textsearch::Template};
+use types::{Oid, textsearch::Template};
 
 use crate::{
     EvalContext, Function, builtin,
@@ -69,7 +69,12 @@ fn operator_family(env: &EvalContext, oid: Oid) -> Option<bool> {
 
 fn collation(env: &EvalContext, oid: Oid) -> Option<bool> {
     let own: Members = |schema| schema.collations.iter().map(|own| named(own.oid, &own.name, Oid::INVALID)).collect();
-    is_visible(env, oid, own, COLLATIONS.into_iter().map(|(oid, name)| named(Oid(oid), name, Oid::INVALID)))
+    is_visible(
+        env,
+        oid,
+        own,
+        types::collation::builtin().iter().map(|known| named(known.oid, &known.name, Oid::INVALID)),
+    )
 }
 
 fn is_template(oid: Oid) -> bool {

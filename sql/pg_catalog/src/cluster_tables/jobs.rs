@@ -1,4 +1,4 @@
-//! What placement does, would do and has done: `sharddb.jobs`, `sharddb.planned_jobs` and `sharddb.events`.
+//! What the cluster does, would do and has done: `sharddb.jobs`, `sharddb.planned_jobs` and `sharddb.events`.
 
 use proto::meta::{Event, Job};
 use types::Datum;
@@ -20,6 +20,24 @@ pub(super) fn job(job: &Job, owners: &Owners) -> Vec<Datum> {
         ids(&job.other_shards),
         Datum::text(job.reason.as_str()),
     ]
+}
+
+/// A backup, a restore or a subscription. Its description and its error name databases, servers and directories.
+pub(super) fn stored(stored: &catalog_store::jobs::Job, owners: &Owners, is_trusted: bool) -> Vec<Datum> {
+    let shown = |text: &str| if is_trusted { text } else { "<insufficient privilege>" }.to_owned();
+    let row = Job {
+        id: stored.id,
+        what: stored.what.clone(),
+        from: vec![stored.node],
+        state: stored.state.name().to_owned(),
+        bytes: stored.bytes,
+        total_bytes: stored.total_bytes,
+        since_ms: stored.since_ms,
+        error: stored.error.as_ref().map(|(_, message)| shown(message)).unwrap_or_default(),
+        reason: shown(&stored.description),
+        ..Job::default()
+    };
+    job(&row, owners)
 }
 
 /// What is done to which shards, between which nodes.

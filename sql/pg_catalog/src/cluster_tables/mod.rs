@@ -38,7 +38,18 @@ pub async fn rows(name: &str, store: &catalog_store::Store, source: &Source<'_>)
         "hotspots" => {
             hotspots::hotspots(&cluster.range_reports().await?, nodes::live_nodes(&reports), &places, source.catalog)
         }
-        "jobs" => cluster.jobs().await?.iter().map(|job| jobs::job(job, &owners)).collect(),
+        "jobs" => {
+            let (placing, stored) = (cluster.jobs().await?, catalog_store::jobs::Job::all(client).await?);
+            let is_trusted = source.rights().has_role(catalog::rights::PredefinedRole::READ_ALL_STATS);
+            let stored = stored.iter().map(|job| jobs::stored(job, &owners, is_trusted));
+            placing.iter().map(|job| jobs::job(job, &owners)).chain(stored).collect()
+        }
+        "protected_timestamps" => {
+            let row = |one: kv::Protection| {
+                vec![Datum::text(one.name), time(one.timestamp.millis()), Datum::Bool(one.is_expired)]
+            };
+            client.protections().await?.into_iter().map(row).collect()
+        }
         "planned_jobs" => {
             (1..).zip(&cluster.plan().await?).map(|(step, job)| jobs::planned(step, job, &owners)).collect()
         }

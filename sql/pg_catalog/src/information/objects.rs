@@ -62,22 +62,22 @@ pub(super) fn character_sets(source: &Source<'_>, rows: &mut Rows) {
 }
 
 pub(super) fn collations(source: &Source<'_>, rows: &mut Rows) {
-    for (_, collation) in types::collation::COLLATIONS {
+    for collation in types::collation::builtin() {
         rows.add([
             ("collation_catalog", database(source)),
             ("collation_schema", name("pg_catalog")),
-            ("collation_name", name(collation)),
+            ("collation_name", name(&collation.name)),
             ("pad_attribute", Datum::text("NO PAD")),
         ]);
     }
 }
 
 pub(super) fn collation_sets(source: &Source<'_>, rows: &mut Rows) {
-    for (_, collation) in types::collation::COLLATIONS {
+    for collation in types::collation::builtin() {
         rows.add([
             ("collation_catalog", database(source)),
             ("collation_schema", name("pg_catalog")),
-            ("collation_name", name(collation)),
+            ("collation_name", name(&collation.name)),
             ("character_set_name", name("UTF8")),
         ]);
     }

@@ -168,13 +168,13 @@ pub(super) fn usage(source: &Source<'_>, rows: &mut Rows, shown: Shown) {
         }
     }
     if shown == Shown::All || rights.has_role(catalog_store::BOOTSTRAP_ROLE) {
-        for (_, collation) in types::collation::COLLATIONS {
+        for collation in types::collation::builtin() {
             rows.add([
                 ("grantor", role_name(source, catalog_store::BOOTSTRAP_ROLE)),
                 ("grantee", name("PUBLIC")),
                 ("object_catalog", database(source)),
                 ("object_schema", name("pg_catalog")),
-                ("object_name", name(collation)),
+                ("object_name", name(&collation.name)),
                 ("object_type", Datum::text("COLLATION")),
                 ("privilege_type", Datum::text("USAGE")),
                 ("is_grantable", yes_no(false)),

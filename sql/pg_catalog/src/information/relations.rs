@@ -117,6 +117,7 @@ pub(super) struct Column<'a> {
     pub(super) sql_type: SqlType,
     not_null: bool,
     writable: bool,
+    collation: Option<&'a str>,
     /// Of a table that can be written to.
     descriptor: Option<(&'a TableDescriptor, &'a ColumnDescriptor)>,
 }
@@ -134,6 +135,7 @@ pub(super) fn all_columns(source: &Source<'_>, visit: &mut dyn FnMut(&Column<'_>
                 sql_type: column.sql_type,
                 not_null: column.not_null,
                 writable: true,
+                collation: source.catalog.collation_of(column),
                 descriptor: Some((table, column)),
             });
         }
@@ -145,7 +147,8 @@ pub(super) fn all_columns(source: &Source<'_>, visit: &mut dyn FnMut(&Column<'_>
         for ((column, sql_type), number) in columns.filter(|(_, at)| source.sees_column(&rights, view.oid, *at)) {
             let place = schema_name(source, view.schema);
             let plain = plain_column(place, &view.name, i32::from(number), column, *sql_type);
-            visit(&Column { writable: writable.get(usize::from(number) - 1) == Some(&true), ..plain });
+            let collation = source.catalog.column_collation(view.oid, catalog::ColumnId(number));
+            visit(&Column { writable: writable.get(usize::from(number) - 1) == Some(&true), collation, ..plain });
         }
     }
     for table in virtual_tables().filter(|table| source.focus.covers(table.oid, table.name)) {
@@ -158,7 +161,7 @@ pub(super) fn all_columns(source: &Source<'_>, visit: &mut dyn FnMut(&Column<'_>
 
 fn plain_column<'a>(schema: Datum, table: &'a str, number: i32, name: &'a str, sql_type: SqlType) -> Column<'a> {
     let (not_null, writable, descriptor) = (false, false, None);
-    Column { schema, table, number, name, sql_type, not_null, writable, descriptor }
+    Column { schema, table, number, name, sql_type, not_null, writable, collation: None, descriptor }
 }
 
 pub(super) fn columns(source: &Source<'_>, rows: &mut Rows) {
@@ -192,12 +195,12 @@ pub(super) fn columns(source: &Source<'_>, rows: &mut Rows) {
         add_sizes(column.sql_type, rows);
         add_values(source, column, rows);
         add_identity(column.descriptor.map(|(_, descriptor)| descriptor), sequence, rows);
-        let own = column.descriptor.and_then(|(_, descriptor)| descriptor.tuning.collation.as_deref());
         let of_type = builtin::type_facts(column.sql_type.oid).filter(|facts| facts.collation == Oid(950));
-        if let Some(collation) = own.or(of_type.map(|_| "C")).filter(|collation| *collation != "default") {
+        if let Some(collation) = column.collation.or(of_type.map(|_| "C")).filter(|collation| *collation != "default") {
+            let home = source.catalog.collation(collation).map(|(schema, _)| schema_name(source, schema));
             rows.set([
                 ("collation_catalog", database(source)),
-                ("collation_schema", name("pg_catalog")),
+                ("collation_schema", home.unwrap_or_else(|| name("pg_catalog"))),
                 ("collation_name", name(collation)),
             ]);
         }

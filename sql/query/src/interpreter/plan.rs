@@ -59,7 +59,7 @@ pub struct RowPlan {
 }
 
 /// The row plan of a query that runs again and again, or that it has none.
-pub type KeptRowPlan = OnceLock<Option<RowPlan>>;
+pub type KeptRowPlan = OnceLock<Option<Arc<RowPlan>>>;
 
 /// What a row plan reads beside the shards.
 #[derive(Clone, Copy)]

@@ -63,7 +63,8 @@ fn of_scan(scan: &Scan) -> Option<SlotKey> {
     }
     let Sharding::Hash { columns, group, .. } = &scan.table.sharding else { return None };
     let column = |id| {
-        let at = scan.table.position(id)?;
+        // Identical texts of another table may be hashed by their bytes.
+        let at = scan.table.position(id).filter(|_| catalog::key::hashed_collator(&scan.table, id).is_none())?;
         let place = scan.positions.iter().position(|position| *position == at)?;
         Some((place, scan.table.columns[at].sql_type.oid))
     };

@@ -11,6 +11,7 @@
 
 mod bits;
 mod citext;
+mod collated;
 mod fixed;
 mod geometry;
 mod hstore;
@@ -35,6 +36,7 @@ use std::{cmp::Ordering, fmt::Debug};
 pub use bits::BitString;
 use bytes::BytesMut;
 pub use citext::CiText;
+pub use collated::Collated;
 pub use geometry::{Circle, Geometry, Line, Path, Point, Polygon, Rectangle, Segment, fuzzy, hypotenuse, is_inside};
 pub use hstore::{Hstore, Pair, null_key};
 pub use isn::{Article, article_cast};
@@ -218,6 +220,8 @@ extended! {
     Article(Article) = 29;
     /// vector
     Vector(Vector) = 30;
+    /// A value with its sort key
+    Collated(Collated) = 31;
 }
 
 impl Extended {

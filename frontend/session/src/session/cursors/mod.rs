@@ -75,7 +75,7 @@ impl Session {
             (rows, keys)
         } else {
             // All at once: they are locked when the cursor is declared, not when they are fetched.
-            let (rows, references) = self.locked_with_keys((query, usize::MAX), eval, params).await?;
+            let (rows, references) = self.locked_with_keys((query, None), usize::MAX, eval, params).await?;
             (RowStream::ready(rows, CommandTag::Named("DECLARE CURSOR")), references)
         };
         let table = |reference| scans.iter().find(|scan| scan.reference == reference).map(|scan| scan.table.oid);

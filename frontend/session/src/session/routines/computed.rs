@@ -44,6 +44,7 @@ pub(in crate::session) struct ComputedFunctions {
 struct Computed {
     routine: Arc<RoutineDescriptor>,
     types: Vec<SqlType>,
+    collation: Option<String>,
     inner: Arc<Inner>,
     body: Body,
 }
@@ -95,6 +96,7 @@ impl SessionHost {
         let kept = self.computed.take(|known| {
             Arc::ptr_eq(&known.routine, call.routine)
                 && known.types == call.types
+                && known.collation.as_deref() == call.collation
                 && known.inner.is_of(&snapshot, generation)
         });
         match kept {
@@ -122,7 +124,7 @@ impl SessionHost {
         let inner = Arc::new(Inner::apart(snapshot, eval, generation));
         let (routine, types) = (Arc::clone(call.routine), call.types.to_vec());
         let body = Body::of(&RoutineCall::of_value(call), &inner)?;
-        Ok(body.map(|body| Computed { routine, types, inner, body }))
+        Ok(body.map(|body| Computed { routine, types, collation: call.collation.map(str::to_owned), inner, body }))
     }
 }
 

@@ -43,6 +43,7 @@ pub(super) struct BoundCursor {
 pub(super) struct Slot {
     pub(super) name: String,
     pub(super) kind: Kind,
+    pub(super) collation: Option<String>,
     pub(super) constant: bool,
     pub(super) not_null: bool,
     pub(super) cursor: Option<Arc<BoundCursor>>,
@@ -84,6 +85,8 @@ pub(super) struct Frame {
     conflict: NameConflict,
     /// A number for the columns of all records.
     signature: u64,
+    /// That of the call, which variables have that declare none.
+    pub(super) collation: Option<String>,
 }
 
 /// Where a frame stands, to go back to.
@@ -102,7 +105,7 @@ impl Frame {
             Conflict::UseColumn => NameConflict::UseColumn,
         };
         let (slots, tables, values, scopes, aliases) = Default::default();
-        Self { slots, tables, values, scopes, aliases, conflict, signature: 0 }
+        Self { slots, tables, values, scopes, aliases, conflict, signature: 0, collation: None }
     }
 
     /// Begins a block.
@@ -142,7 +145,8 @@ impl Frame {
 
     /// Declares a variable without anything special.
     pub(super) fn declare_plain(&mut self, name: &str, kind: Kind, value: Datum) -> usize {
-        let slot = Slot { name: name.to_owned(), kind, constant: false, not_null: false, cursor: None };
+        let slot =
+            Slot { name: name.to_owned(), kind, collation: None, constant: false, not_null: false, cursor: None };
         self.declare(slot, value)
     }
 
@@ -242,6 +246,10 @@ impl Variables for Frame {
 
     fn conflict(&self) -> NameConflict {
         self.conflict
+    }
+
+    fn collation(&self, parameter: usize) -> Option<&str> {
+        self.slots.get(parameter)?.collation.as_deref().or(self.collation.as_deref())
     }
 
     fn table(&self, name: &str) -> Option<(usize, Vec<(String, SqlType)>)> {

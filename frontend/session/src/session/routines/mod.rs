@@ -91,6 +91,7 @@ struct ProgramKey {
     routine: Oid,
     args: Vec<SqlType>,
     columns: Vec<SqlType>,
+    collation: Option<String>,
     /// Whose trigger it is.
     relation: Oid,
 }
@@ -98,7 +99,13 @@ struct ProgramKey {
 impl ProgramKey {
     fn of(call: &RoutineCall) -> Self {
         let columns = call.columns.iter().map(|(_, sql_type)| *sql_type).collect();
-        Self { routine: call.routine.oid, args: call.types.clone(), columns, relation: Oid::INVALID }
+        Self {
+            routine: call.routine.oid,
+            args: call.types.clone(),
+            columns,
+            collation: call.collation.clone(),
+            relation: Oid::INVALID,
+        }
     }
 }
 

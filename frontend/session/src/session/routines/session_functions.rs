@@ -20,6 +20,11 @@ impl Session {
             ("query_to_xml", [Datum::Text(query), Datum::Bool(nulls), Datum::Bool(forest), Datum::Text(namespace)]) => {
                 self.query_to_xml(query, (*nulls, *forest), namespace).await?
             }
+            ("pg_export_snapshot", _) => Datum::text(self.state.export_snapshot().await?),
+            ("pg_get_publication_tables", [Datum::Text(name)]) => {
+                return publication_tables(call, &*self.state.take_snapshot().await?, name);
+            }
+            (name, args) if name.contains("_replication_slot") => Box::pin(self.run_slot_function(call, args)).await?,
             // No log has every commit, but timestamps order them all.
             ("pg_current_wal_lsn" | "pg_current_wal_insert_lsn" | "pg_current_wal_flush_lsn", _) => {
                 Datum::Extended(Extended::Lsn(Lsn(self.state.engine.client().timestamp().await?.0)))
@@ -47,4 +52,15 @@ impl Session {
         }
         Ok(table.finish())
     }
+}
+
+/// Publications have neither column lists nor row filters.
+fn publication_tables(call: &RoutineCall, catalog: &catalog::Catalog, name: &str) -> SqlResult<Vec<Datum>> {
+    let missing = || SqlError::new(SqlState::UndefinedObject, format!("publication \"{name}\" does not exist"));
+    let publication = catalog.publications().iter().find(|publication| publication.name == name).ok_or_else(missing)?;
+    let row = |table: types::Oid| {
+        let values = [Datum::Oid(table.0), Datum::Null, Datum::Null];
+        Datum::Record(call.routine.outputs().map(|output| output.of.oid).zip(values).collect())
+    };
+    Ok(publication.published(catalog).into_keys().map(row).collect())
 }

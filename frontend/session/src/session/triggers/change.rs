@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::rows::yield_point;
 use catalog::{SystemColumns, TriggerEvent};
-use dml::{BATCH_ROWS, Cascade, Checked, Followed, JoinedChange, Replaced, RowPolicies, Stored, Written};
+use dml::{BATCH_ROWS, Cascade, Change, Checked, Followed, JoinedChange, Replaced, RowPolicies, Stored, Written};
 use plan::{Delete, Returning, Update};
 use proto::SqlResult;
 use types::Datum;
@@ -251,7 +251,13 @@ impl Session {
                     whole.extend(holder.plan.system_values(wanted.system, Stored::changed(key, new), at.eval)?);
                     whole.extend_from_slice(&joined[wanted.system.len().min(joined.len())..]);
                 }
-                dml.returned(wanted.returning, &whole, written)?;
+                let old = table.place.named_row(old);
+                dml.returned(
+                    wanted.returning,
+                    &whole,
+                    if is_delete { Change::Deleted } else { Change::Updated(&old) },
+                    written,
+                )?;
             }
         }
         let cascades = dml.end_part().await?;

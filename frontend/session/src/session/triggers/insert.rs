@@ -252,7 +252,7 @@ impl Session {
         }
         stored.sort_by_key(|(number, _)| *number);
         for (_, (table, row)) in &stored {
-            dml.returned_by(&plan, (&table.place, row), false, &mut inserting.written)?;
+            dml.returned_by(&plan, (&table.place, row), None, &mut inserting.written)?;
         }
         let cascades = dml.end_part().await?;
         self.note_cascades(cascades);
@@ -283,7 +283,7 @@ impl Session {
                 return self.resolve_row(inserting, &table, (key, old, proposed), action, at).await;
             }
         };
-        dml.returned_by(&plan, (&table.place, &row), false, &mut inserting.written)?;
+        dml.returned_by(&plan, (&table.place, &row), None, &mut inserting.written)?;
         let cascades = dml.end_part().await?;
         self.note_cascades(cascades);
         inserting.written.count += 1;
@@ -340,7 +340,7 @@ impl Session {
         }
         dml.resolves(&table.plan, &key, &new, &mut inserting.seen)?;
         dml.update_rows(&table.plan, vec![(key, old.clone(), new.clone())]).await?;
-        dml.returned_by(&plan, (place, &new), true, &mut inserting.written)?;
+        dml.returned_by(&plan, (place, &new), Some(&old), &mut inserting.written)?;
         let cascades = dml.end_part().await?;
         self.note_cascades(cascades);
         inserting.written.count += 1;

@@ -88,7 +88,9 @@ impl Session {
             }
             written.count += 1;
             if found.returning.is_some() {
-                self.dml_at(at).returned(found.returning, &[row.as_slice(), joined].concat(), &mut written)?;
+                let change =
+                    if event == TriggerEvent::Update { dml::Change::Updated(old) } else { dml::Change::Deleted };
+                self.dml_at(at).returned(found.returning, &[row.as_slice(), joined].concat(), change, &mut written)?;
             }
         }
         self.end_change(table, occasion);
@@ -129,7 +131,7 @@ impl Session {
         let Some(row) = self.instead_of_row(&table, occasion, (None, Some(row)), at).await? else { return Ok(()) };
         let plan = inserting.plan().clone();
         table.plan.check_shown(&row, &self.dml_at(at).context())?;
-        self.dml_at(at).returned_by(&plan, (&table.place, &row), false, &mut inserting.written)?;
+        self.dml_at(at).returned_by(&plan, (&table.place, &row), None, &mut inserting.written)?;
         inserting.written.count += 1;
         Ok(())
     }

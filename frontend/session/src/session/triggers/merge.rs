@@ -47,17 +47,23 @@ impl Session {
         let mut written = Written::default();
         let policies = MergeChecks::new(&merge.policies);
         let mut touched: AHashSet<Bytes> = AHashSet::new();
-        while let Some(first) = rows.next() {
+        let returning = dml::target_columns(merge);
+        while let Some(mut first) = rows.next() {
+            let found = vec![std::mem::take(&mut first.found)];
             let action = first.action;
             let mut group = vec![first];
-            while let Some(next) = rows.next_if(|row| row.action == action) {
+            // A trigger may leave a row out, and RETURNING must know which.
+            while let Some(next) = rows.next_if(|row| row.action == action && returning.is_none()) {
                 group.push(next);
             }
             if !group.iter().filter_map(|row| row.key.clone()).all(|key| touched.insert(key)) {
                 return Err(merged_twice());
             }
             let (insert, action) = (inserts[action].as_ref(), &merge.actions[action]);
-            self.merge_group(attended, (action, insert), group, (&policies, &mut written), at).await?;
+            let stored = self
+                .merge_group(attended, (action, insert, returning.as_ref()), group, (&policies, &mut written), at)
+                .await?;
+            self.dml_at(at).return_merged((merge, action), found, stored, &mut written)?;
         }
         for (event, columns) in occasions.iter().rev() {
             self.end_change(&attended.table, Occasion { event: *event, columns });
@@ -69,11 +75,11 @@ impl Session {
     async fn merge_group(
         &mut self,
         attended: &Triggered,
-        (action, insert): (&MergeAction, Option<&Arc<InsertPlan>>),
+        (action, insert, returning): (&MergeAction, Option<&Arc<InsertPlan>>, Option<&plan::Returning>),
         rows: Vec<MergeRow>,
         (policies, written): (&MergeChecks, &mut Written),
         at: At<'_>,
-    ) -> SqlResult<()> {
+    ) -> SqlResult<Vec<Vec<types::Datum>>> {
         if let Some(insert) = insert {
             let mut inserting = super::Inserting::new(attended, insert);
             for row in rows {
@@ -82,7 +88,7 @@ impl Session {
             self.write_rows(&mut inserting, at).await?;
             written.count += inserting.written.count;
             written.unchecked.append(&mut inserting.written.unchecked);
-            return Ok(());
+            return Ok(inserting.written.returned);
         }
         written.count += rows.len() as u64;
         let (event, columns) = occasion(action);
@@ -97,12 +103,12 @@ impl Session {
         let checked = if event == TriggerEvent::Delete { &RowPolicies::default() } else { &policies.changed };
         let behind = attended.behind.as_ref();
         let system = catalog::SystemColumns::default();
-        let wanted = Wanted { event, returning: None, policies: checked, system, behind };
+        let wanted = Wanted { event, returning, policies: checked, system, behind };
         let rows = rows.into_iter().map(JoinedRow::from).collect();
         for share in self.shares(attended, rows, columns, at).await? {
             self.change_found(share, wanted, at, &mut changed).await?;
         }
         written.unchecked.extend(changed.unchecked.into_iter().map(|(_, row)| (Checked::Resolved, row)));
-        Ok(())
+        Ok(changed.returned)
     }
 }

@@ -78,7 +78,9 @@ impl TriggeredTable {
             let routine = routine.ok_or_else(|| SqlError::internal("a trigger without a function"))?;
             let condition = descriptor.condition.as_deref();
             let condition = condition
-                .map(|text| binder::bind_trigger_condition(text, columns.clone(), descriptor, &context))
+                .map(|text| {
+                    binder::bind_trigger_condition(text, (columns.clone(), table.oid.row_type()), descriptor, &context)
+                })
                 .transpose()?;
             let places = descriptor.columns.iter().filter_map(|column| table.position(*column)).collect();
             let is_routine = |name: &str| catalog.routines_named(name).next().is_some();

@@ -6,6 +6,7 @@
 //! after it.
 
 mod checks;
+mod dequeue;
 mod found;
 
 use std::sync::Arc;
@@ -22,7 +23,11 @@ use proto::{SqlError, SqlResult};
 use query::Frozen;
 use types::Datum;
 
-use self::found::{Found, ctes_of, fill, values};
+pub(super) use self::dequeue::KeptDequeue;
+use self::{
+    dequeue::Dequeue,
+    found::{Found, ctes_of, fill, values},
+};
 use super::{
     CommandTag, Outcome, RowStream, Session,
     execute::rows_outcome,
@@ -49,6 +54,7 @@ pub(super) fn is_changing(statement: &Statement) -> bool {
         }
         Statement::Update(update) => asks(update.returning.as_ref()) || looked_up(&update.view_checks).next().is_some(),
         Statement::Delete(delete) => asks(delete.returning.as_ref()),
+        Statement::Merge(merge) => asks(merge.returning.as_ref()),
         _ => false,
     }
 }
@@ -101,7 +107,28 @@ impl Session {
     }
 
     async fn run_parts(&mut self, plan: &Plan, eval: &EvalContext, params: &[Datum]) -> SqlResult<Outcome> {
-        let (main, mut later) = self.run_with(plan, plan.statement.clone(), eval, params).await?;
+        let Some(dequeue) = Dequeue::of(&plan.statement) else {
+            let ready = self.run_with(plan, plan.statement.clone(), eval, params).await?;
+            return Box::pin(self.run_main(plan, ready, eval, params)).await;
+        };
+        let rows = self.first_locked_rows((dequeue.locking, Some(&plan.change.rows)), usize::MAX, eval, params).await?;
+        if let [row] = &rows[..]
+            && let Some(for_row) = dequeue.plan_for_row(plan, params.len(), eval)?
+        {
+            return Box::pin(self.run_work(&for_row, &[params, row].concat())).await;
+        }
+        let mut main = dequeue.main.clone();
+        fill(&mut main, &vec![(dequeue.at, rows)], 0)?;
+        Box::pin(self.run_main(plan, (main, Vec::new()), eval, params)).await
+    }
+
+    async fn run_main(
+        &mut self,
+        plan: &Plan,
+        (main, mut later): Ready,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Outcome> {
         if let Some(event) = silenced(&plan.statement) {
             let tag = none_changed(event);
             let answer = match main {
@@ -169,7 +196,7 @@ impl Session {
                         let rows = match (&change, &main) {
                             (Statement::Query(locking), Statement::Query(reader)) if is_read_by_main_only => {
                                 let taken = rows_taken_of(at, reader, &eval::Context { session: eval, params })?;
-                                self.first_locked_rows(locking, taken, eval, params).await?
+                                self.first_locked_rows((locking, None), taken, eval, params).await?
                             }
                             _ => self.run_whole_change(plan, change, eval, params).await?.returned,
                         };
@@ -339,7 +366,8 @@ fn take_returning(statement: &mut Statement, always: bool) -> Option<(Option<Ret
         let more = more.map(fields_of).unwrap_or_default();
         target.fields.iter().cloned().chain(more).collect::<Vec<Field>>()
     };
-    let (returning, fields) = match statement {
+    let (returning, mut fields) = match statement {
+        Statement::Merge(merge) => (&mut merge.returning, merge.rows.fields.clone()),
         Statement::Insert(insert) => {
             let columns = insert.table.columns.iter();
             let field = |column: &catalog::ColumnDescriptor| Field {
@@ -361,7 +389,14 @@ fn take_returning(statement: &mut Statement, always: bool) -> Option<(Option<Ret
     if !always && !asks(returning.as_ref()) {
         return None;
     }
-    let columns = fields.iter().enumerate().map(|(index, field)| Expr::Column { index, sql_type: field.sql_type });
-    let plain = Returning { exprs: columns.collect(), fields: fields.clone() };
+    let versions = returning.as_ref().and_then(|returning| returning.versions);
+    if let Some(versions) = versions {
+        let (own, flag) = (
+            fields.clone(),
+            Field { name: String::new(), sql_type: types::SqlType::new(types::Oid::BOOL), origin: (0, 0) },
+        );
+        versions.append(&mut fields, [Some(&own), Some(&own)], flag.clone(), flag);
+    }
+    let plain = Returning { versions, ..Returning::of_columns(fields.clone()) };
     Some((returning.replace(plain), fields))
 }

@@ -1,33 +1,36 @@
-//! Which collation values have, and whether there is but one.
+//! Which collation values have, and what that makes of comparisons.
 //!
-//! All collations order text by its bytes, so rows are the same whatever it is. But PostgreSQL refuses what two of them claim, and
-//! columns of new tables get that of the query. So collations are followed through a query as soon as one occurs in it that is
-//! not a type's own. Until then COLLATE stands in expressions as a call.
+//! While a statement is bound, COLLATE stands in its expressions as a call. One pass then derives the collations by PostgreSQL's
+//! rules, takes those calls out, and *lowers* whatever compares text in a linguistic collation to a comparison of sort keys. So
+//! nothing below the binder knows collations, but for the keys of indexes. The pass must run once for each tree, and is left out
+//! where neither the statement nor the database has a collation.
 
 mod exprs;
+mod lower;
 mod relations;
 mod state;
+mod statements;
+mod walk;
 
-use std::collections::HashMap;
-
-use catalog::ColumnId;
-use plan::{ColumnDefinition, Expr, Query};
+use catalog::{ColumnId, KeyCollation, TableDescriptor};
+pub use lower::sort_key_of;
+use plan::{ColumnDefinition, Expr, Query, Statement};
 use proto::{SqlError, SqlResult, SqlState};
-use types::{Datum, Oid, SqlType, quote::quote_identifier};
+use types::SqlType;
 
-use self::{relations::Walk, state::State};
-use super::{Binder, visit};
-use crate::show::{collation_asked, collation_given};
+use self::{
+    state::State,
+    walk::{Row, Walk},
+};
+use super::{BindContext, Binder, standalone::row_scope};
 
 /// What a statement's binder notes of collations.
 #[derive(Debug, Default)]
 pub(super) struct Collating {
-    /// A query is being bound.
+    /// What is being bound will be lowered.
     inside: bool,
     /// It has a collation that is not a type's own.
     needed: bool,
-    /// COLLATION FOR was asked so often.
-    questions: i64,
     /// Why the statement cannot run.
     undetermined: Option<SqlError>,
     /// What the columns of the last query have, if anything but their types' own.
@@ -62,16 +65,14 @@ impl Binder<'_> {
         self.collations.needed = true;
     }
 
-    /// Whether the query that was bound last had such a collation.
-    pub(super) fn had_collations(&self) -> bool {
-        !self.collations.columns.is_empty()
+    /// Whether what is being bound has such a collation so far.
+    pub(super) fn has_collations(&self) -> bool {
+        self.collations.needed
     }
 
-    /// A number for a question of COLLATION FOR.
-    pub(super) fn collation_question(&mut self) -> i64 {
-        self.collations.questions += 1;
-        self.note_collation();
-        self.collations.questions
+    /// Leaves lowering to another binder, into whose statement this one's result goes.
+    pub(super) fn collate_with(&mut self, outer: &Binder<'_>) {
+        self.collations.inside = outer.collations.inside;
     }
 
     /// Why a statement cannot run: text has to be compared of which several collations have a claim.
@@ -79,44 +80,70 @@ impl Binder<'_> {
         self.collations.undetermined.take()
     }
 
-    /// Binds a query, and looks at its collations if no other one is around it.
+    /// Binds a query, and lowers it unless it is a part of something.
     pub(super) fn with_collations(&mut self, bind: impl FnOnce(&mut Self) -> SqlResult<Query>) -> SqlResult<Query> {
-        if self.collations.inside || self.keeps_conversions {
-            return bind(self);
-        }
-        self.collations.inside = true;
-        let bound = bind(self);
-        self.collations.inside = false;
-        let needed = std::mem::take(&mut self.collations.needed);
-        self.collations.columns.clear();
-        let mut query = bound?;
-        if needed {
-            self.settle_collations(&mut query)?;
-        }
+        let (query, columns) = self.lowered(bind, |walk, query| {
+            let columns = walk.query(query)?;
+            Ok(columns
+                .iter()
+                .zip(&query.fields)
+                .map(|(state, field)| of_column(state, &walk.of_type(field.sql_type)))
+                .collect())
+        })?;
+        self.collations.columns = columns.unwrap_or_default();
         Ok(query)
     }
 
-    /// Binds what stands inside of a query and does not become a part of it.
-    pub(super) fn apart_from_collations<T>(&mut self, bind: impl FnOnce(&mut Self) -> T) -> T {
-        let around = std::mem::take(&mut self.collations.inside);
-        let needed = std::mem::take(&mut self.collations.needed);
-        let bound = bind(self);
-        (self.collations.inside, self.collations.needed) = (around, needed);
-        bound
+    /// The same for a statement.
+    pub(super) fn collated_statement(
+        &mut self,
+        bind: impl FnOnce(&mut Self) -> SqlResult<Statement>,
+    ) -> SqlResult<Statement> {
+        Ok(self.lowered(bind, |walk, statement| walk.statement(statement))?.0)
     }
 
-    /// Finds conflicts, and leaves no COLLATE in the query.
-    fn settle_collations(&mut self, query: &mut Query) -> SqlResult<()> {
-        let mut walk = Walk::new(self.resolver.catalog());
-        let columns = walk.query(query)?;
-        let Walk { answers, undetermined, .. } = walk;
-        self.collations.undetermined = self.collations.undetermined.take().or(undetermined);
-        let columns = columns.iter().zip(&query.fields);
-        self.collations.columns = columns.map(|(state, field)| of_column(state, field.sql_type)).collect();
-        visit::query_exprs_mut(query, 0, &mut |expr, depth| {
-            visit::walk_mut(expr, depth, &mut |node, _| leave_out(node, &answers));
-        });
-        Ok(())
+    /// Binds and lowers an expression that stands by itself.
+    pub(super) fn collated_expr(
+        &mut self,
+        over: Over<'_>,
+        bind: impl FnOnce(&mut Self) -> SqlResult<Expr>,
+    ) -> SqlResult<Expr> {
+        let around = std::mem::take(&mut self.collations);
+        self.collations.needed = over.names_collation();
+        let bound = self.lowered(bind, |walk, expr| walk.expr(expr, &over.row(walk)));
+        let undetermined = std::mem::replace(&mut self.collations, around).undetermined;
+        // Stored expressions may mix collations that all order by bytes.
+        match undetermined.filter(|_| over.is_linguistic(self.resolver.catalog())) {
+            Some(error) => Err(error),
+            None => Ok(bound?.0),
+        }
+    }
+
+    fn lowered<T, R>(
+        &mut self,
+        bind: impl FnOnce(&mut Self) -> SqlResult<T>,
+        lower: impl FnOnce(&mut Walk<'_>, &mut T) -> SqlResult<R>,
+    ) -> SqlResult<(T, Option<R>)> {
+        if self.collations.inside || self.keeps_conversions {
+            return Ok((bind(self)?, None));
+        }
+        let earlier_changes = self.changes.len();
+        self.collations.inside = true;
+        let bound = bind(self);
+        self.collations.inside = false;
+        let needed = std::mem::take(&mut self.collations.needed) || self.resolver.catalog().has_collations();
+        let mut bound = bound?;
+        if !needed {
+            return Ok((bound, None));
+        }
+        let mut walk = Walk::new(self.resolver.catalog(), self.variables);
+        self.changes
+            .iter_mut()
+            .skip(earlier_changes)
+            .try_for_each(|change| walk.change(change.at, &mut change.statement))?;
+        let found = lower(&mut walk, &mut bound)?;
+        self.collations.undetermined = self.collations.undetermined.take().or(walk.undetermined);
+        Ok((bound, Some(found)))
     }
 
     /// Gives the columns of a new table the collations of the query that was bound last.
@@ -152,8 +179,7 @@ impl Binder<'_> {
     }
 }
 
-fn of_column(state: &State, sql_type: SqlType) -> ColumnCollation {
-    let own = State::of_type(sql_type);
+fn of_column(state: &State, own: &State) -> ColumnCollation {
     match (own.name(), state.name()) {
         (None, _) => ColumnCollation::Own,
         (Some(_), None) => ColumnCollation::Undetermined,
@@ -162,17 +188,64 @@ fn of_column(state: &State, sql_type: SqlType) -> ColumnCollation {
     }
 }
 
-/// Puts what COLLATE and COLLATION FOR mean in their places.
-fn leave_out(node: &mut Expr, answers: &HashMap<i64, Option<String>>) {
-    if let Some(number) = collation_asked(node).map(|(_, number)| number) {
-        let name = answers.get(&number).and_then(Option::as_deref);
-        let value = name.map_or(Datum::Null, |name| Datum::text(quote_identifier(name)));
-        *node = Expr::Constant { value, sql_type: SqlType::new(Oid::TEXT) };
-        return;
+/// The row that an expression reads.
+#[derive(Clone, Copy)]
+pub(super) enum Over<'t> {
+    Nothing,
+    Table(&'t TableDescriptor),
+    /// The value of a domain that names this collation.
+    Value(&'t str),
+}
+
+impl<'t> Over<'t> {
+    fn names(self) -> Vec<&'t str> {
+        match self {
+            Self::Nothing => Vec::new(),
+            Self::Table(table) => {
+                table.columns.iter().filter_map(|column| column.tuning.collation.as_deref()).collect()
+            }
+            Self::Value(name) => vec![name],
+        }
     }
-    if collation_given(node).is_some()
-        && let Expr::Call { args, .. } = node
-    {
-        *node = args.swap_remove(0);
+
+    fn names_collation(self) -> bool {
+        !self.names().is_empty()
     }
+
+    fn is_linguistic(self, catalog: &catalog::Catalog) -> bool {
+        self.names().iter().any(|name| catalog.collator(name).is_some())
+    }
+
+    fn row(self, walk: &Walk<'_>) -> Row {
+        match self {
+            Self::Nothing => Row::new(),
+            Self::Table(table) => walk.table(table),
+            Self::Value(name) => vec![State::implicit(name)],
+        }
+    }
+}
+
+/// How a key of an index or a partitioning is ordered; `None` for by bytes. It is a column, or else an expression's text, and may
+/// name a collation.
+pub fn key_collation(
+    table: &TableDescriptor,
+    (column, expression): (Option<ColumnId>, Option<&str>),
+    (sql_type, named): (SqlType, Option<&str>),
+    context: &BindContext<'_>,
+) -> SqlResult<Option<KeyCollation>> {
+    let mut walk = Walk::new(context.catalog, None);
+    let state = match (named, expression) {
+        (Some(name), _) => State::explicit(name),
+        (None, None) => State::named(column.and_then(|id| context.catalog.collation_of(table.column(id)?))),
+        (None, Some(text)) => {
+            let mut binder = Binder::new(context, text);
+            (binder.collations.inside, binder.inlines) = (true, true);
+            let mut expr = binder.expr(&parser::parse_expression(text)?, &row_scope(table, context))?;
+            walk.expr(&mut expr, &walk.table(table))?
+        }
+    };
+    if state.check().is_err() && Over::Table(table).is_linguistic(context.catalog) {
+        return Err(undetermined("could not determine which collation to use for index expression"));
+    }
+    Ok(walk.collator(&state, sql_type, false)?.map(KeyCollation::from))
 }

@@ -1,44 +1,51 @@
-//! Collations of the columns of relations.
+//! Collations of the columns of relations, and of what rows are sorted and grouped by.
 
-use std::{collections::HashMap, rc::Rc};
+use std::rc::Rc;
 
-use catalog::{Catalog, ColumnId};
-use plan::{AggregateCall, Cte, Expr, Field, Query, Relation, SetOperator, SortKey, WindowCall};
+use plan::{
+    AggregateCall, Cte, Expr, Field, FrameBound, Query, Relation, SetOperator, SortKey, WindowCall, WindowFunction,
+    fields_of,
+};
 use proto::{SqlError, SqlResult, SqlState};
-use types::{Oid, SqlType};
+use types::collation::Collator;
 
-use super::{state::State, undetermined};
+use super::{
+    lower,
+    state::State,
+    walk::{Row, Walk, seen},
+};
 
-/// The columns of a row.
-pub(super) type Row = Vec<State>;
-
-/// Follows collations through a query.
-pub(super) struct Walk<'a> {
-    catalog: &'a Catalog,
-    /// The rows that columns of outer rows are of, innermost last.
-    pub(super) rows: Vec<Rc<Row>>,
-    /// Columns of WITH queries: a frame for each query around the present place.
-    ctes: Vec<Vec<Row>>,
-    /// Answers to COLLATION FOR, by the numbers of the questions.
-    pub(super) answers: HashMap<i64, Option<String>>,
-    /// What can only fail when it runs.
-    pub(super) undetermined: Option<SqlError>,
+/// What rows are compared for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Order,
+    Equality,
+    /// Equality of a value that is also a column of the result.
+    Group,
 }
 
 impl<'a> Walk<'a> {
-    pub(super) fn new(catalog: &'a Catalog) -> Self {
-        let (rows, ctes, answers) = Default::default();
-        Self { catalog, rows, ctes, answers, undetermined: None }
+    /// The columns of a query; whoever reads them sees less ([`State::seen`]).
+    pub(super) fn query(&mut self, query: &mut Query) -> SqlResult<Row> {
+        self.under_with(&mut query.ctes, |walk| walk.relation(&mut query.body, None))
     }
 
-    /// The columns of a query; whoever reads them sees less ([`State::seen`]).
-    pub(super) fn query(&mut self, query: &Query) -> SqlResult<Row> {
+    /// Walks WITH queries, and then what reads them.
+    pub(super) fn under_with(
+        &mut self,
+        ctes: &mut [Cte],
+        body: impl FnOnce(&mut Self) -> SqlResult<Row>,
+    ) -> SqlResult<Row> {
         self.ctes.push(Vec::new());
-        for cte in &query.ctes {
-            let columns = self.cte(cte)?;
+        for (at, cte) in ctes.iter_mut().enumerate() {
+            let is_placeholder = matches!(&cte.query.body, Relation::Values { rows, .. } if rows.is_empty());
+            let columns = match self.changes.get(&at).filter(|_| is_placeholder) {
+                Some(returned) => seen(returned),
+                None => self.cte(cte)?,
+            };
             self.add_cte(columns);
         }
-        let columns = self.relation(&query.body, None)?;
+        let columns = body(self)?;
         self.ctes.pop();
         Ok(columns)
     }
@@ -49,10 +56,10 @@ impl<'a> Walk<'a> {
         }
     }
 
-    fn cte(&mut self, cte: &Cte) -> SqlResult<Row> {
-        let first = self.query(&cte.query)?;
+    fn cte(&mut self, cte: &mut Cte) -> SqlResult<Row> {
+        let first = self.query(&mut cte.query)?;
         let seen = seen(&first);
-        let Some(recursive) = &cte.recursive else { return Ok(seen) };
+        let Some(recursive) = &mut cte.recursive else { return Ok(seen) };
         self.add_cte(seen.clone());
         let second = self.query(recursive)?;
         if let Some(frame) = self.ctes.last_mut() {
@@ -72,21 +79,29 @@ impl<'a> Walk<'a> {
                     .with_hint("Use the COLLATE clause to set the collation of the non-recursive term."));
             }
         }
+        if cte.recursive_distinct && self.equalities(&seen, &cte.fields)?.iter().any(Option::is_some) {
+            return Err(lower::nondeterministic("a recursive UNION"));
+        }
         Ok(seen)
     }
 
     /// The columns of a relation; `left` is the row that a lateral one sees.
-    fn relation(&mut self, relation: &Relation, left: Option<&Row>) -> SqlResult<Row> {
+    pub(super) fn relation(&mut self, relation: &mut Relation, left: Option<&Row>) -> SqlResult<Row> {
         Ok(match relation {
             Relation::Unit => Row::new(),
             Relation::Scan(scan) => self.columns(&scan.fields),
-            Relation::Sample { table, .. } => self.columns(&table.fields),
-            Relation::Virtual { fields, .. } => fields.iter().map(|field| State::of_type(field.sql_type)).collect(),
+            Relation::Sample { table, percent, seed } => {
+                self.each(seed.iter_mut().chain([percent]), &[])?;
+                self.columns(&table.fields)
+            }
+            Relation::Virtual { fields, .. } => self.columns(fields),
             Relation::Values { rows, fields } => self.values(rows, fields)?,
-            Relation::CteScan { depth, index, fields, .. } => self.with_query(*depth, *index, fields),
-            Relation::Function { args, fields, .. } => {
-                self.beside(left, |walk| args.iter().try_for_each(|arg| walk.expr(arg, &[]).map(drop)))?;
-                fields.iter().map(|field| State::of_type(field.sql_type)).collect()
+            Relation::CteScan { depth, index, fields, .. } => {
+                let frame = self.ctes.iter().rev().nth(*depth);
+                frame.and_then(|frame| frame.get(*index)).cloned().unwrap_or_else(|| self.columns(fields))
+            }
+            Relation::Function { name, args, fields, .. } => {
+                self.beside(left, |walk| walk.set_function((name, args), fields, &[]))?
             }
             Relation::Derived { query, lateral: true } => seen(&self.beside(left, |walk| walk.query(query))?),
             Relation::Derived { query, lateral: false } => seen(&self.query(query)?),
@@ -94,59 +109,87 @@ impl<'a> Walk<'a> {
                 let mut row = self.relation(first, left)?;
                 let right = self.relation(right, Some(&row))?;
                 row.extend(right);
-                on.iter().try_for_each(|on| self.expr(on, &row).map(drop))?;
+                self.each(on, &row)?;
                 row
             }
-            Relation::SetOperation { operator, all, left, right, .. } => {
-                let (left, right) = (self.relation(left, None)?, self.relation(right, None)?);
+            Relation::SetOperation { operator, all, left, right, fields } => {
+                let (ours, theirs) = (self.relation(left, None)?, self.relation(right, None)?);
                 let keeps_all = *all && *operator == SetOperator::Union;
-                left.iter()
-                    .zip(&right)
+                let row = ours
+                    .iter()
+                    .zip(&theirs)
                     .map(|(ours, theirs)| united(ours, theirs, keeps_all))
-                    .collect::<SqlResult<_>>()?
+                    .collect::<SqlResult<Row>>()?;
+                let collators = if keeps_all { Vec::new() } else { self.equalities(&row, fields)? };
+                if collators.iter().any(Option::is_some) {
+                    let add_key = |at: usize, column: &mut Expr| {
+                        collators[at].into_iter().for_each(|own| lower::add_key(column, own))
+                    };
+                    lower::project(right, add_key);
+                    let former = std::mem::replace(fields, lower::project(left, add_key));
+                    lower::restore(relation, &former);
+                }
+                row
             }
-            _ => self.step(relation, left)?,
+            Relation::Filter { input, .. }
+            | Relation::Project { input, .. }
+            | Relation::ProjectSet { input, .. }
+            | Relation::Aggregate { input, .. }
+            | Relation::Window { input, .. }
+            | Relation::Distinct { input, .. }
+            | Relation::Sort { input, .. }
+            | Relation::Limit { input, .. } => {
+                let row = self.relation(input, left)?;
+                self.step(relation, row)?
+            }
         })
     }
 
-    /// The columns of a relation with one input.
-    fn step(&mut self, relation: &Relation, left: Option<&Row>) -> SqlResult<Row> {
-        let (Relation::Filter { input, .. }
-        | Relation::Project { input, .. }
-        | Relation::ProjectSet { input, .. }
-        | Relation::Aggregate { input, .. }
-        | Relation::Window { input, .. }
-        | Relation::Distinct { input, .. }
-        | Relation::Sort { input, .. }
-        | Relation::Limit { input, .. }) = relation
-        else {
-            return Ok(Row::new());
-        };
-        let mut row = self.relation(input, left)?;
+    /// The columns of a relation with one input, which has these.
+    fn step(&mut self, relation: &mut Relation, mut row: Row) -> SqlResult<Row> {
+        let former =
+            matches!(relation, Relation::Aggregate { .. } | Relation::Window { .. }).then(|| fields_of(relation));
         match relation {
             Relation::Filter { condition, .. } => drop(self.expr(condition, &row)?),
-            Relation::Project { exprs, .. } => {
-                row = exprs.iter().map(|expr| self.expr(expr, &row)).collect::<SqlResult<_>>()?;
-            }
+            Relation::Project { exprs, .. } => row = self.each(exprs, &row)?,
             Relation::ProjectSet { functions, .. } => {
-                let mut args = functions.iter().flat_map(|(_, args, _)| args);
-                args.try_for_each(|arg| self.expr(arg, &row).map(drop))?;
-                row.extend(functions.iter().map(|(_, _, field)| State::of_type(field.sql_type)));
+                for (name, args, field) in functions {
+                    row.extend(self.set_function((name, args), std::slice::from_ref(field), &row)?);
+                }
             }
-            Relation::Aggregate { group_by, aggregates, groupings, .. } => {
-                let groups = group_by.iter().map(|expr| self.key(expr, &row)).collect::<SqlResult<Row>>()?;
-                let calls = aggregates.iter().map(|call| self.aggregate(call, &row)).collect::<SqlResult<Row>>()?;
+            Relation::Aggregate { group_by, aggregates, groupings, fields, .. } => {
+                let groups = self.keys(&mut *group_by, &row, Purpose::Group)?;
+                let calls = aggregates.iter_mut().map(|call| self.aggregate(call, &row)).collect::<SqlResult<Row>>()?;
+                let types = group_by.iter().map(Expr::sql_type).chain(aggregates.iter().map(|call| call.sql_type));
+                fields
+                    .iter_mut()
+                    .zip(types)
+                    .filter(|(_, of)| lower::has_key(*of))
+                    .for_each(|(field, of)| field.sql_type = of);
                 row = groups.into_iter().chain(calls).chain(groupings.iter().map(|_| State::none())).collect();
             }
             Relation::Window { calls, .. } => {
-                let results = calls.iter().map(|call| self.window(call, &row)).collect::<SqlResult<Row>>()?;
+                let results = calls.iter_mut().map(|call| self.window(call, &row)).collect::<SqlResult<Row>>()?;
                 row.extend(results);
             }
-            Relation::Distinct { on, .. } if on.is_empty() => row.iter().try_for_each(State::check)?,
-            Relation::Distinct { on, .. } => on.iter().try_for_each(|expr| self.key(expr, &row).map(drop))?,
-            Relation::Sort { keys, .. } => self.keys(keys, &row)?,
+            Relation::Distinct { input, on } => {
+                if on.is_empty() {
+                    row.iter().try_for_each(State::check)?;
+                    let fields = fields_of(input);
+                    if self.equalities(&row, &fields)?.iter().any(Option::is_some) {
+                        *on = lower::columns(&fields);
+                    }
+                }
+                self.keys(on, &row, Purpose::Equality)?;
+            }
+            Relation::Sort { keys, .. } => self.order(keys, &row)?,
+            Relation::Limit { limit, offset, with_ties, .. } => {
+                self.each(limit.iter_mut().chain(offset), &[])?;
+                self.order(with_ties.as_deref_mut().unwrap_or_default(), &row)?;
+            }
             _ => {}
         }
+        former.iter().for_each(|former| lower::restore(relation, former));
         Ok(row)
     }
 
@@ -158,23 +201,21 @@ impl<'a> Walk<'a> {
         done
     }
 
-    fn columns(&self, fields: &[Field]) -> Row {
-        let column = |field: &Field| {
-            let (relation, number) = field.origin;
-            let named = self.catalog.column_collation(Oid(relation), ColumnId(number));
-            named.map_or_else(|| State::of_type(field.sql_type), State::implicit)
+    fn set_function(&mut self, (name, args): (&str, &mut [Expr]), fields: &[Field], row: &[State]) -> SqlResult<Row> {
+        let inputs = self.each(args, row)?;
+        let column = |(at, field): (usize, &Field)| {
+            let given = match name {
+                functions::ROUTINE_ROWS => inputs.first().and_then(|rows| Some(&rows.fields()?.get(at)?.0)),
+                "unnest" => inputs.get(at),
+                _ => inputs.first(),
+            };
+            self.result(given.map_or_else(State::none, State::seen), field.sql_type)
         };
-        fields.iter().map(column).collect()
+        Ok(fields.iter().enumerate().map(column).collect())
     }
 
-    fn with_query(&self, depth: usize, index: usize, fields: &[Field]) -> Row {
-        let frame = self.ctes.iter().rev().nth(depth);
-        let known = frame.and_then(|frame| frame.get(index)).cloned();
-        known.unwrap_or_else(|| fields.iter().map(|field| State::of_type(field.sql_type)).collect())
-    }
-
-    fn values(&mut self, rows: &[Vec<Expr>], fields: &[Field]) -> SqlResult<Row> {
-        let mut columns = vec![State::none(); fields.len()];
+    fn values(&mut self, rows: &mut [Vec<Expr>], fields: &[Field]) -> SqlResult<Row> {
+        let mut columns = if rows.is_empty() { self.columns(fields) } else { vec![State::none(); fields.len()] };
         for row in rows {
             for (column, value) in columns.iter_mut().zip(row) {
                 column.add(&self.expr(value, &[])?)?;
@@ -183,48 +224,68 @@ impl<'a> Walk<'a> {
         Ok(seen(&columns))
     }
 
+    /// The nondeterministic collation of each column.
+    fn equalities(&self, row: &[State], fields: &[Field]) -> SqlResult<Vec<Option<Collator<'a>>>> {
+        row.iter().zip(fields).map(|(state, field)| self.collator(state, field.sql_type, true)).collect()
+    }
+
     /// What rows are put in order or grouped by.
-    fn key(&mut self, expr: &Expr, row: &[State]) -> SqlResult<State> {
-        let state = self.expr(expr, row)?;
-        state.check()?;
-        self.need(&state, expr.sql_type(), "string comparison");
-        Ok(state)
+    fn keys<'e>(
+        &mut self,
+        exprs: impl IntoIterator<Item = &'e mut Expr>,
+        row: &[State],
+        purpose: Purpose,
+    ) -> SqlResult<Row> {
+        let key = |expr: &mut Expr| {
+            let state = self.expr(expr, row)?;
+            state.check()?;
+            self.need(&state, expr.sql_type(), "string comparison");
+            match self.collator(&state, expr.sql_type(), purpose != Purpose::Order)? {
+                Some(collator) if purpose == Purpose::Group => lower::add_key(expr, collator),
+                Some(collator) => lower::to_key(expr, collator),
+                None => {}
+            }
+            Ok(state)
+        };
+        exprs.into_iter().map(key).collect()
     }
 
-    fn keys(&mut self, keys: &[SortKey], row: &[State]) -> SqlResult<()> {
-        keys.iter().try_for_each(|key| self.key(&key.expr, row).map(drop))
+    fn order(&mut self, keys: &mut [SortKey], row: &[State]) -> SqlResult<()> {
+        self.keys(keys.iter_mut().map(|key| &mut key.expr), row, Purpose::Order).map(drop)
     }
 
-    /// Notes that text has to be compared whose collation nobody can tell.
-    pub(super) fn need(&mut self, state: &State, sql_type: SqlType, what: &str) {
-        if state.name().is_none() && !State::of_type(sql_type).is_none() && self.undetermined.is_none() {
-            let message = format!("could not determine which collation to use for {what}");
-            self.undetermined = Some(undetermined(message));
+    fn aggregate(&mut self, call: &mut AggregateCall, row: &[State]) -> SqlResult<State> {
+        let (inputs, sql_type, name) = (self.operands(&mut call.args, row)?, call.sql_type, call.function.name);
+        self.order(&mut call.order_by, row)?;
+        self.each(&mut call.filter, row)?;
+        let compares = call.distinct || matches!(name, "min" | "max" | "mode");
+        if let Some(of) = call.args.first().map(Expr::sql_type).filter(|_| compares) {
+            self.need(&inputs, of, "string comparison");
+            if let Some(collator) = self.collator(&inputs, of, name == "count")? {
+                lower::aggregate(call, collator)?;
+            }
         }
+        Ok(self.result(inputs, sql_type))
     }
 
-    fn aggregate(&mut self, call: &AggregateCall, row: &[State]) -> SqlResult<State> {
-        let inputs = self.operands(&call.args, row)?;
-        self.keys(&call.order_by, row)?;
-        call.filter.iter().try_for_each(|filter| self.expr(filter, row).map(drop))?;
-        if let (Some(first), "min" | "max") = (call.args.first(), call.function.name) {
-            self.need(&inputs, first.sql_type(), "string comparison");
+    fn window(&mut self, call: &mut WindowCall, row: &[State]) -> SqlResult<State> {
+        let (inputs, sql_type) = (self.operands(&mut call.args, row)?, call.sql_type);
+        self.each(&mut call.filter, row)?;
+        self.keys(&mut call.partition_by, row, Purpose::Equality)?;
+        self.order(&mut call.order_by, row)?;
+        for bound in [&mut call.frame.start, &mut call.frame.end] {
+            if let FrameBound::Preceding(offset) | FrameBound::Following(offset) = bound {
+                self.expr(offset, row)?;
+            }
         }
-        Ok(inputs.result(call.sql_type))
+        if let WindowFunction::Aggregate(function) = &mut call.function
+            && matches!(function.name, "min" | "max")
+            && let Some(collator) = self.collator(&inputs, sql_type, false)?
+        {
+            lower::extremum((function, &mut call.args, &mut call.sql_type), collator);
+        }
+        Ok(self.result(inputs, sql_type))
     }
-
-    fn window(&mut self, call: &WindowCall, row: &[State]) -> SqlResult<State> {
-        let inputs = self.operands(&call.args, row)?;
-        call.filter.iter().try_for_each(|filter| self.expr(filter, row).map(drop))?;
-        call.partition_by.iter().try_for_each(|expr| self.key(expr, row).map(drop))?;
-        self.keys(&call.order_by, row)?;
-        Ok(inputs.result(call.sql_type))
-    }
-}
-
-/// Columns as whoever reads a query sees them.
-pub(super) fn seen(columns: &[State]) -> Row {
-    columns.iter().map(State::seen).collect()
 }
 
 /// A column of two queries put together. Only where all rows are kept, and none compared, there may be several collations.

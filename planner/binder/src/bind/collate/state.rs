@@ -2,12 +2,8 @@
 
 use std::rc::Rc;
 
-use functions::builtin;
 use proto::{SqlError, SqlResult, SqlState};
-use types::{Oid, SqlType, collation::COLLATIONS};
-
-/// What columns and types that do not say have.
-const DEFAULT: &str = "default";
+use types::{SqlType, collation::DEFAULT};
 
 /// Where a collation comes from; a stronger source decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,11 +25,13 @@ pub(super) struct State {
     name: Rc<str>,
     /// The other one of a conflict.
     other: Rc<str>,
+    /// Of a row value, which has none itself.
+    fields: Option<Rc<[(State, SqlType)]>>,
 }
 
 impl State {
     fn new(strength: Strength, name: &str) -> Self {
-        Self { strength, name: name.into(), other: "".into() }
+        Self { strength, name: name.into(), other: Rc::default(), fields: None }
     }
 
     pub(super) fn none() -> Self {
@@ -50,16 +48,22 @@ impl State {
         Self::new(Strength::Explicit, name)
     }
 
-    /// What values of a type have if nothing else is said.
-    pub(super) fn of_type(sql_type: SqlType) -> Self {
-        let element = sql_type.oid.element_type().unwrap_or(sql_type.oid);
-        let name = match element {
-            Oid::CITEXT => Some(DEFAULT),
-            element => builtin::type_facts(element)
-                .and_then(|facts| COLLATIONS.iter().find(|(known, _)| *known == facts.collation.0))
-                .map(|(_, name)| *name),
-        };
+    /// That of a column or type that may have none.
+    pub(super) fn named(name: Option<&str>) -> Self {
         name.map_or_else(Self::none, Self::implicit)
+    }
+
+    /// That of a row value, or of a list of them.
+    pub(super) fn row(fields: impl IntoIterator<Item = (Self, SqlType)>) -> Self {
+        Self { fields: Some(fields.into_iter().map(|(field, of)| (field.seen(), of)).collect()), ..Self::none() }
+    }
+
+    pub(super) fn fields(&self) -> Option<&[(Self, SqlType)]> {
+        self.fields.as_deref()
+    }
+
+    pub(super) fn is_explicit(&self) -> bool {
+        self.strength == Strength::Explicit
     }
 
     /// The name, if there is one and no other.
@@ -74,7 +78,7 @@ impl State {
 
     /// What whoever reads the column of a query knows of it.
     pub(super) fn seen(&self) -> Self {
-        self.name().map_or_else(Self::none, Self::implicit)
+        Self { fields: self.fields.clone(), ..Self::named(self.name()) }
     }
 
     /// Adds what another operand has.
@@ -82,6 +86,7 @@ impl State {
     /// # Errors
     /// 42P21 if both were given by COLLATE and differ.
     pub(super) fn add(&mut self, other: &Self) -> SqlResult<()> {
+        self.fields = self.fields.take().or_else(|| other.fields.clone());
         if other.strength != self.strength {
             if other.strength > self.strength {
                 *self = other.clone();

@@ -42,7 +42,7 @@ impl Resolver<'_> {
                         CommentObject::Type { domain: *kind == "domain", name: self.existing_type_parts(name)? }
                     }
                     "collation" => {
-                        return Err(self.check_collation(&only()).err().unwrap_or_else(|| unsupported(kind)));
+                        return Err(self.catalog().check_collation(&only()).err().unwrap_or_else(|| unsupported(kind)));
                     }
                     kind if super::missing::is_builtin(kind, &only()) || kind == "conversion" => {
                         return Err(unsupported(kind));

@@ -195,7 +195,7 @@ impl Resolver<'_> {
         }
         let last = |name: &Vec<String>| name.last().cloned().unwrap_or_default();
         let collation = key.collation.as_ref().map(last);
-        collation.iter().try_for_each(|name| self.check_collation(name))?;
+        collation.iter().try_for_each(|name| self.catalog().check_collation(name))?;
         Ok(IndexKey {
             what,
             collation,

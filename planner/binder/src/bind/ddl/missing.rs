@@ -82,7 +82,7 @@ impl Resolver<'_> {
 pub(super) fn is_builtin(word: &str, name: &str) -> bool {
     match word {
         "access method" => name == "heap" || IndexMethod::of_name(name).is_some(),
-        "collation" => types::collation::COLLATIONS.iter().any(|collation| collation.1 == name),
+        "collation" => types::collation::builtin_named(name).is_some(),
         "language" => ["internal", "c", "sql", "plpgsql"].contains(&name),
         "operator class" => builtin::operator_classes().any(|class| class.name == name),
         "operator family" => builtin::operator_families().any(|family| family.name == name),

@@ -145,6 +145,13 @@ impl Resolver<'_> {
                 let found = found.map_err(|(state, message)| SqlError::new(state, message))?;
                 return Ok((OperatorKind::Operator, found));
             }
+            RawOperatorObject::Collation(name) => {
+                let name = name.last().map_or("", String::as_str);
+                self.catalog().check_collation(name)?;
+                let own =
+                    self.catalog().collation(name).map(|(schema, own)| (OperatorKind::Collation, (schema, own.oid)));
+                return own.ok_or_else(|| SqlError::unsupported("altering a built-in collation"));
+            }
             RawOperatorObject::Class { name, method } => (OperatorKind::Class, "class", name, method),
             RawOperatorObject::Family { name, method } => (OperatorKind::Family, "family", name, method),
         };

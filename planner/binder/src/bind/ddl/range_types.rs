@@ -32,7 +32,7 @@ impl Resolver<'_> {
             match parameter.as_str() {
                 "multirange_type_name" => definition.multirange = last,
                 "subtype_diff" => definition.subtype_diff = Some(self.distance(value, subtype)?),
-                "collation" => definition.collation = Some(collation(last, subtype)?),
+                "collation" => definition.collation = Some(collation(last, subtype, self.catalog())?),
                 "subtype_opclass" => definition.operator_class = Some(operator_class(last, subtype)?),
                 // Only functions in C could be one: others do not take a type that does not exist yet.
                 "canonical" => return Err(SqlError::unsupported("canonical functions of range types")),
@@ -41,6 +41,12 @@ impl Resolver<'_> {
                     return Err(SqlError::new(SqlState::SyntaxError, message));
                 }
             }
+        }
+        let collation = definition.collation.as_deref().or_else(|| self.catalog().type_collation(subtype));
+        if collation.is_some_and(|name| self.catalog().collator(name).is_some()) {
+            return Err(
+                SqlError::unsupported("a range type in a linguistic collation").with_hint("Give it COLLATION = \"C\".")
+            );
         }
         if definition.operator_class.is_none()
             && builtin::default_operator_class(IndexMethod::Btree, subtype.oid).is_none()
@@ -67,16 +73,12 @@ impl Resolver<'_> {
     }
 }
 
-fn collation(name: String, subtype: SqlType) -> SqlResult<String> {
+fn collation(name: String, subtype: SqlType, catalog: &catalog::Catalog) -> SqlResult<String> {
     if builtin::type_facts(subtype.oid).is_none_or(|facts| facts.collation == Oid::INVALID) {
         let message = "range collation specified but subtype does not support collation";
         return Err(SqlError::new(SqlState::WrongObjectType, message));
     }
-    if types::collation::COLLATIONS.iter().any(|(_, known)| *known == name) {
-        return Ok(name);
-    }
-    let message = format!("collation \"{name}\" for encoding \"UTF8\" does not exist");
-    Err(SqlError::new(SqlState::UndefinedObject, message))
+    catalog.check_collation(&name).map(|()| name)
 }
 
 fn operator_class(name: String, subtype: SqlType) -> SqlResult<String> {

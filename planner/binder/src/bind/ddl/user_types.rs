@@ -10,7 +10,7 @@ use sqlparser::{
 use types::{CastContext, Category, Oid, SqlType};
 
 use super::super::{Binder, clause::refuse_subquery, in_place::check_in_place, scope::Scope, types::type_name};
-use crate::bind::Resolver;
+use crate::bind::{Resolver, collate::Over};
 
 impl Binder<'_> {
     pub(in crate::bind) fn type_ddl(&mut self, command: &TypeCommand) -> SqlResult<Ddl> {
@@ -209,10 +209,15 @@ impl Resolver<'_> {
 }
 
 /// Binds the condition of a domain's CHECK over a row whose only column is the value.
-pub fn bind_domain_check(text: &str, base: SqlType, context: &super::super::BindContext<'_>) -> SqlResult<Expr> {
+pub fn bind_domain_check(
+    text: &str,
+    (base, collation): (SqlType, Option<&str>),
+    context: &super::super::BindContext<'_>,
+) -> SqlResult<Expr> {
     let tree = parser::parse_expression(text)?;
     let mut binder = Binder::new(context, text);
-    let condition = binder.expr(&tree, &Scope::of_value(base))?;
+    let over = collation.map_or(Over::Nothing, Over::Value);
+    let condition = binder.collated_expr(over, |binder| binder.expr(&tree, &Scope::of_value(base)))?;
     binder.coerce(condition, SqlType::new(Oid::BOOL), CastContext::Implicit)
 }
 

@@ -123,10 +123,14 @@ impl Binder<'_> {
     ) -> SqlResult<ConflictTarget> {
         let table = &*written.shown.table;
         let scope = written.shown.scope(self, None, alias, &[]);
-        let given = condition.map(|tree| self.boolean(tree, "WHERE", &scope)).transpose()?;
+        // Lowered at once, like the expressions of the indexes.
+        let over = crate::bind::collate::Over::Table(table);
+        let given = condition
+            .map(|tree| self.collated_expr(over, |binder| binder.boolean(tree, "WHERE", &scope)))
+            .transpose()?;
         let mut wanted: Vec<Expr> = Vec::with_capacity(keys.len());
         for key in keys {
-            let key = self.expr(key, &scope)?;
+            let key = self.collated_expr(over, |binder| binder.expr(key, &scope))?;
             if !wanted.iter().any(|known| same(known, &key)) {
                 wanted.push(key);
             }

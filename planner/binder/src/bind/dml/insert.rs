@@ -66,7 +66,7 @@ impl Binder<'_> {
             }
             Some(_) => return Err(SqlError::new(SqlState::SyntaxError, "syntax error at or near \"DUPLICATE\"")),
         };
-        let returning = self.returning(insert.returning.as_ref(), &scope)?;
+        let returning = self.returning(insert.returning.as_ref(), scope, table.columns.len())?;
         self.ctes.pop();
         Ok(Insert {
             ctes,

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use catalog::{Descriptor, PolicyCommand, TableDescriptor, rights::Privileges};
 use parser::pg_syntax::PgTableFactor;
 use plan::{
-    Expr, Field, Insert, InsertSource, JoinKind, Merge, MergeAction, MergePolicies, Query, Relation as Rows, TableScan,
-    fields_of,
+    Expr, Field, Insert, InsertSource, JoinKind, Merge, MergeAction, MergePolicies, Query, Relation as Rows, Returning,
+    TableScan, fields_of,
 };
 use proto::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, MergeClauseKind};
 use types::{Datum, Oid, SqlType};
 
 use super::super::{
-    Binder, joins,
+    Binder, columns_of, joins,
     names::{Relation, Wanted},
-    policies,
+    policies, remap_columns,
     scope::{Clause, Scope, table_fields},
     uses::Uses,
 };
@@ -41,6 +41,10 @@ impl Bound {
     }
 }
 
+/// The kinds of rows, in the order of their choices.
+const KINDS: [MergeClauseKind; 3] =
+    [MergeClauseKind::Matched, MergeClauseKind::NotMatched, MergeClauseKind::NotMatchedBySource];
+
 /// Conditions and numbers of the actions for one kind of rows; NULL for DO NOTHING.
 type Choices = Vec<(Expr, Expr)>;
 
@@ -63,23 +67,60 @@ impl Binder<'_> {
         scope.width += 1;
         let source = ast::TableWithJoins { relation: merge.source.clone(), joins: Vec::new() };
         let source = self.from(std::slice::from_ref(&source), None)?;
-        let adds = merge.clauses.iter().any(|clause| clause.clause_kind == MergeClauseKind::NotMatched);
-        let kind = if adds { JoinKind::Right } else { JoinKind::Inner };
+        let [_, adds, keeps_unmatched] =
+            KINDS.map(|kind| merge.clauses.iter().any(|clause| clause.clause_kind == kind));
+        let kind = match (keeps_unmatched, adds) {
+            (false, false) => JoinKind::Inner,
+            (false, true) => JoinKind::Right,
+            (true, false) => JoinKind::Left,
+            (true, true) => JoinKind::Full,
+        };
         let mut scope = joins::merge(scope, source.scope, kind).map_err(named_twice)?;
         scope.clause.set(Clause::JoinOn);
         let on = Some(self.boolean(&merge.on, "ON", &scope)?);
-        let (mut matched, mut unmatched) = (Choices::new(), Choices::new());
-        let mut actions = Vec::new();
-        for clause in &merge.clauses {
-            let of_target = clause.clause_kind == MergeClauseKind::Matched;
-            let hidden = if of_target { Vec::new() } else { hide_target(&mut scope) };
+        let (choices, actions) = self.merge_clauses(&merge.clauses, (&target, uses.as_deref()), &mut scope)?;
+        let source_flag = keeps_unmatched.then_some(scope.width);
+        let mut returning = self.merge_returning(merge.output.as_ref(), scope, &target)?;
+        self.ctes.pop();
+        let reads = uses.is_some_and(|uses| uses.reads());
+        let visible = if reads { self.visible_rows(&target.table, &[PolicyCommand::Select])? } else { None };
+        let mut left = Rows::Scan(target.clone());
+        if let Some(condition) = visible {
+            left = Rows::Filter { input: Box::new(left), condition: policies::barrier(condition) };
+        }
+        let right = if keeps_unmatched { with_flag(source.relation) } else { source.relation };
+        let joined = Rows::Join { left: Box::new(with_flag(left)), right: Box::new(right), kind, on };
+        let mut body = self.merge_rows(joined, &target, choose((flag, source_flag), choices), &actions)?;
+        returning.iter_mut().try_for_each(|returning| carry_source(&mut body, returning, &target))?;
+        let rows = Query { ctes, fields: fields_of(&body), body, locks: Vec::new(), shown: None };
+        let mut actions: Vec<MergeAction> = actions.into_iter().map(|bound| bound.action).collect();
+        for action in &mut actions {
+            if let MergeAction::Insert(insert) = action {
+                insert.row_checks = self.row_checks(&target.table, PolicyCommand::Insert, reads)?;
+                insert.returning = returning.as_ref().map(|_| Returning::of_columns(table_fields(&target.table)));
+            }
+        }
+        Ok(Merge { policies: self.merge_policies(&target.table, reads)?, target, rows, actions, returning })
+    }
+
+    /// The choices for each of the [`KINDS`], and the actions that they number.
+    fn merge_clauses(
+        &mut self,
+        clauses: &[ast::MergeClause],
+        (target, uses): (&TableScan, Option<&Uses>),
+        scope: &mut Scope<'_>,
+    ) -> SqlResult<([Choices; 3], Vec<Bound>)> {
+        let (mut choices, mut actions): ([Choices; 3], Vec<Bound>) = Default::default();
+        let all = (scope.tables.clone(), scope.columns.clone());
+        for clause in clauses {
+            hide_missing(scope, clause.clause_kind);
             scope.clause.set(Clause::MergeWhen);
             let condition = match &clause.predicate {
-                Some(predicate) => self.boolean(predicate, "WHEN", &scope)?,
+                Some(predicate) => self.boolean(predicate, "WHEN", scope)?,
                 None => truth(),
             };
-            let action = self.merge_action(&clause.action, &target, &scope)?;
-            match (&uses, &action) {
+            let action = self.merge_action(&clause.action, target, scope)?;
+            match (uses, &action) {
                 (Some(uses), Some(bound)) => bound.note(uses, &target.table),
                 // Who does nothing with the rows has looked at them.
                 (Some(uses), None) => uses.want(Privileges::SELECT),
@@ -87,26 +128,25 @@ impl Binder<'_> {
             }
             let number = action.as_ref().map_or(Datum::Null, |_| Datum::Int4(actions.len() as i32));
             actions.extend(action);
-            hidden.into_iter().for_each(|column: usize| scope.columns[column].bare = true);
-            scope.tables[0].hidden = false;
-            let choice = (condition, Expr::Constant { value: number, sql_type: SqlType::new(Oid::INT4) });
-            if of_target { matched.push(choice) } else { unmatched.push(choice) }
+            (scope.tables, scope.columns) = all.clone();
+            let kind = KINDS.iter().position(|kind| *kind == clause.clause_kind).unwrap_or_default();
+            choices[kind].push((condition, Expr::Constant { value: number, sql_type: SqlType::new(Oid::INT4) }));
         }
-        self.ctes.pop();
-        let reads = uses.is_some_and(|uses| uses.reads());
-        let visible = if reads { self.visible_rows(&target.table, &[PolicyCommand::Select])? } else { None };
-        let left = Box::new(with_flag(&target, visible));
-        let joined = Rows::Join { left, right: Box::new(source.relation), kind, on };
-        let number = choose(flag, matched, unmatched);
-        let body = self.merge_rows(joined, &target, number, &actions)?;
-        let rows = Query { ctes, fields: fields_of(&body), body, locks: Vec::new(), shown: None };
-        let mut actions: Vec<MergeAction> = actions.into_iter().map(|bound| bound.action).collect();
-        for action in &mut actions {
-            if let MergeAction::Insert(insert) = action {
-                insert.row_checks = self.row_checks(&target.table, PolicyCommand::Insert, reads)?;
-            }
-        }
-        Ok(Merge { policies: self.merge_policies(&target.table, reads)?, target, rows, actions })
+        Ok((choices, actions))
+    }
+
+    fn merge_returning(
+        &mut self,
+        clause: Option<&ast::OutputClause>,
+        mut scope: Scope<'_>,
+        target: &TableScan,
+    ) -> SqlResult<Option<Returning>> {
+        let Some(ast::OutputClause::Returning { select_items, .. }) = clause else { return Ok(None) };
+        let width = target.table.columns.len();
+        // `*` begins with the source.
+        scope.columns.sort_by_key(|column| column.table == Some(0));
+        super::returning::add_merge_action(&mut scope, width);
+        self.returning(Some(select_items), scope, width)
     }
 
     fn merge_policies(&mut self, table: &Arc<TableDescriptor>, reads: bool) -> SqlResult<MergePolicies> {
@@ -259,40 +299,62 @@ fn truth() -> Expr {
     Expr::Constant { value: Datum::Bool(true), sql_type: SqlType::new(Oid::BOOL) }
 }
 
-/// The target's rows that exist for whoever asks, with a column that is true in each, and NULL where a join found none.
-fn with_flag(target: &TableScan, visible: Option<Expr>) -> Rows {
-    let mut fields = target.fields.clone();
+/// Appends to the rows what RETURNING reads of the source, and has it read that there.
+fn carry_source(rows: &mut Rows, returning: &mut Returning, target: &TableScan) -> SqlResult<()> {
+    let Rows::Project { input, exprs, fields } = rows else {
+        return Err(SqlError::internal("MERGE without its values"));
+    };
+    let (width, first, joined) = (target.table.columns.len(), exprs.len(), fields_of(input));
+    let versions_at = returning.versions.map_or(usize::MAX, |versions| versions.at);
+    let read = returning.exprs.iter().flat_map(columns_of).filter(|at| (width..versions_at).contains(at));
+    let read = Vec::from_iter(read.collect::<std::collections::BTreeSet<_>>());
+    if read.first().is_some_and(|at| *at < target.fields.len()) {
+        return Err(SqlError::unsupported("a system column in RETURNING of MERGE"));
+    }
+    exprs.extend(read.iter().map(|at| Expr::Column { index: *at, sql_type: joined[*at].sql_type }));
+    fields.extend(read.iter().map(|at| joined[*at].clone()));
+    let position = |at: usize| match read.binary_search(&at) {
+        Ok(carried) => first + carried,
+        Err(_) => at.checked_sub(versions_at).map_or(at, |within| exprs.len() + within),
+    };
+    returning.exprs.iter_mut().for_each(|expr| remap_columns(expr, &position));
+    returning.versions.iter_mut().for_each(|versions| versions.at = exprs.len());
+    Ok(())
+}
+
+/// Rows with a column that is true in each, and NULL where a join found none.
+fn with_flag(rows: Rows) -> Rows {
+    let mut fields = fields_of(&rows);
     let columns = fields.iter().enumerate().map(|(index, field)| Expr::Column { index, sql_type: field.sql_type });
     let exprs = columns.chain([truth()]).collect();
     fields.push(Field { name: "matched".to_owned(), sql_type: SqlType::new(Oid::BOOL), origin: (0, 0) });
-    let scan = Box::new(Rows::Scan(target.clone()));
-    let input = match visible {
-        None => scan,
-        Some(condition) => Box::new(Rows::Filter { input: scan, condition: policies::barrier(condition) }),
-    };
-    Rows::Project { input, exprs, fields }
+    Rows::Project { input: Box::new(rows), exprs, fields }
 }
 
 /// The number of the action for a row: of the first clause of its kind whose condition holds.
-fn choose(flag: usize, matched: Choices, unmatched: Choices) -> Expr {
+fn choose((target, source): (usize, Option<usize>), [matched, unmatched, without_source]: [Choices; 3]) -> Expr {
     let sql_type = SqlType::new(Oid::INT4);
     let first = |branches: Choices| match branches.is_empty() {
         true => Expr::null(sql_type),
         false => Expr::Case { branches, otherwise: Box::new(Expr::null(sql_type)), sql_type },
     };
-    let flag = Expr::Column { index: flag, sql_type: SqlType::new(Oid::BOOL) };
-    Expr::Case { branches: vec![(flag, first(matched))], otherwise: Box::new(first(unmatched)), sql_type }
+    let flag = |index| Expr::Column { index, sql_type: SqlType::new(Oid::BOOL) };
+    let without_source =
+        source.map(|at| (Expr::IsNull { input: Box::new(flag(at)), negated: false }, first(without_source)));
+    Expr::Case {
+        branches: without_source.into_iter().chain([(flag(target), first(matched))]).collect(),
+        otherwise: Box::new(first(unmatched)),
+        sql_type,
+    }
 }
 
-/// WHEN NOT MATCHED sees no row of the target. Answers the columns that were found by their names alone.
-fn hide_target(scope: &mut Scope<'_>) -> Vec<usize> {
-    scope.tables[0].hidden = true;
-    let own = scope.columns.iter_mut().enumerate().filter(|(_, column)| column.table == Some(0) && column.bare);
-    own.map(|(at, column)| {
-        column.bare = false;
-        at
-    })
-    .collect()
+/// WHEN NOT MATCHED sees no row of the target, and BY SOURCE none of the source.
+fn hide_missing(scope: &mut Scope<'_>, kind: MergeClauseKind) {
+    let is_missing = |table: Option<usize>| {
+        kind != MergeClauseKind::Matched && (table == Some(0)) == (kind == MergeClauseKind::NotMatched)
+    };
+    scope.tables.iter_mut().enumerate().for_each(|(at, table)| table.hidden |= is_missing(Some(at)));
+    scope.columns.iter_mut().for_each(|column| column.bare &= !is_missing(column.table));
 }
 
 /// The error for an alias that both the target and the source have.

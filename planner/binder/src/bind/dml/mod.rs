@@ -6,6 +6,7 @@ mod insert_parts;
 mod instead;
 mod merge;
 mod parts;
+mod returning;
 mod simple_view;
 mod through_view;
 mod update;
@@ -18,8 +19,9 @@ use catalog::{ColumnId, ConstraintDescriptor, ConstraintKind, Descriptor, TableD
 pub use conflict::implied_indexes;
 pub(super) use instead::replaces;
 use parser::{fold, pg_syntax::PgTableFactor};
-use plan::{Expr, Field, Returning};
+use plan::Expr;
 use proto::{SqlError, SqlResult, SqlState};
+pub(super) use returning::merge_action;
 use sqlparser::ast::{self, TableFactor};
 pub(super) use through_view::{Event, Shown, cannot as not_updatable};
 use types::SqlType;
@@ -27,7 +29,7 @@ use types::SqlType;
 use super::{
     Binder, Resolver, bind_constant_expression, bind_default, bind_row_expression,
     names::{Name, Relation, Wanted},
-    scope::{Clause, Scope},
+    scope::Scope,
 };
 
 /// What a statement writes to.
@@ -70,21 +72,6 @@ impl Binder<'_> {
         self.note_target(name, table.oid, table.schema, columns.collect());
         let uses = self.using(table.oid, event.privilege());
         Ok(Target { shown: Shown::table(&table).of_only(name.only).used(uses), names: table })
-    }
-
-    /// RETURNING over the rows that a scope describes.
-    fn returning(&mut self, items: Option<&Vec<ast::SelectItem>>, scope: &Scope<'_>) -> SqlResult<Option<Returning>> {
-        let Some(items) = items else { return Ok(None) };
-        scope.clause.set(Clause::Returning);
-        let items = self.select_items(items, scope)?;
-        let mut exprs = Vec::with_capacity(items.len());
-        let mut fields = Vec::with_capacity(items.len());
-        for item in items {
-            let expr = self.known_type(item.expr)?;
-            fields.push(Field { sql_type: expr.sql_type(), ..item.field });
-            exprs.push(expr);
-        }
-        Ok(Some(Returning { exprs, fields }))
     }
 
     /// The value of a column: converted, or DEFAULT.

@@ -53,7 +53,7 @@ impl Binder<'_> {
         scope.clause.set(Clause::Where);
         let (mut condition, cursor) = self.which_rows(update.selection.as_ref(), &written, &scope)?;
         self.compare_target_keys_for_ctids(condition.as_mut(), &target);
-        let returning = self.returning(update.returning.as_ref(), &scope)?;
+        let returning = self.returning(update.returning.as_ref(), scope, target.table.columns.len())?;
         self.ctes.pop();
         let condition = self.narrowed(condition, &written.shown, PolicyCommand::Update)?;
         Ok(Update {
@@ -94,7 +94,7 @@ impl Binder<'_> {
         scope.clause.set(Clause::Where);
         let (mut condition, cursor) = self.which_rows(delete.selection.as_ref(), &written, &scope)?;
         self.compare_target_keys_for_ctids(condition.as_mut(), &target);
-        let returning = self.returning(delete.returning.as_ref(), &scope)?;
+        let returning = self.returning(delete.returning.as_ref(), scope, target.table.columns.len())?;
         self.ctes.pop();
         let condition = self.narrowed(condition, &written.shown, PolicyCommand::Delete)?;
         Ok(Delete { ctes, target, view, using, condition, cursor, returning })

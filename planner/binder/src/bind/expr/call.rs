@@ -219,6 +219,7 @@ impl Binder<'_> {
             "nullif" => self.null_if(&args, scope),
             "greatest" | "least" => self.extreme(name, args, scope),
             "grouping" => self.grouping(args, scope),
+            "merge_action" if args.is_empty() => crate::bind::dml::merge_action(scope),
             "pg_collation_for" if args.len() == 1 => self.collation_for(args[0], scope),
             _ if functions::is_set_returning(name) => self.set_function(name, args, scope),
 
@@ -264,6 +265,9 @@ impl Binder<'_> {
 
     /// Calls a scalar function. A type's name called with one argument is a cast.
     pub(in crate::bind) fn call(&mut self, name: &str, args: Vec<Expr>) -> SqlResult<Expr> {
+        if let Some(form) = super::sql_json::form_of(name, args.len()) {
+            return self.sql_json(name, form, args);
+        }
         let args = self.shown_arguments(name, args)?;
         let mut args = self.named_json(name, args)?;
         if let ("row_to_json", [object]) = (name, args.as_slice())

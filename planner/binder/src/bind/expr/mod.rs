@@ -17,6 +17,7 @@ mod places;
 mod predicate;
 mod similar;
 mod special;
+mod sql_json;
 mod subquery;
 mod whole_row;
 
@@ -170,18 +171,11 @@ impl Binder<'_> {
     fn collate(&mut self, tree: &ast::Expr, collation: &ast::ObjectName, scope: &Scope<'_>) -> SqlResult<Expr> {
         let name = collation.0.last().and_then(|part| part.as_ident()).map(fold).unwrap_or_default();
         let expr = self.expr(tree, scope)?;
-        // Text is ordered by its bytes, as these do.
-        if self.resolver.check_collation(&name).is_ok() {
-            let expr = self.known_type(expr)?;
-            check_collatable(expr.sql_type())?;
-            if self.keeps_conversions {
-                return Ok(collated(expr, &name));
-            }
-            self.note_collation();
-            return Ok(if self.keeps_collations() { collated(expr, &name) } else { expr });
-        }
-        let message = format!("collation \"{name}\" for encoding \"UTF8\" does not exist");
-        Err(SqlError::new(SqlState::UndefinedObject, message))
+        self.resolver.catalog().check_collation(&name)?;
+        let expr = self.known_type(expr)?;
+        check_collatable(expr.sql_type())?;
+        self.note_collation();
+        Ok(if self.keeps_conversions || self.keeps_collations() { collated(expr, &name) } else { expr })
     }
 
     /// Converts to a type implicitly.

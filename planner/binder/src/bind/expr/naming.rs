@@ -31,7 +31,13 @@ fn name(tree: &ast::Expr) -> Option<String> {
         E::Nested(inner) | E::Collate { expr: inner, .. } => name(inner),
         // IS DOCUMENT is an operator to whoever writes it.
         E::Function(function) => {
-            let name = function.name.0.last()?.as_ident().map(fold).filter(|name| name != "xmldocument");
+            let name = function
+                .name
+                .0
+                .last()?
+                .as_ident()
+                .map(fold)
+                .filter(|name| name != "xmldocument" && name != "sql_json_is");
             name.map(|name| called(&name))
         }
         E::Cast { expr, data_type, .. } => own_name(expr).or_else(|| type_name(data_type)),
@@ -86,9 +92,10 @@ fn own_name(tree: &ast::Expr) -> Option<String> {
 
 /// Names that the grammar gives some calls.
 fn called(name: &str) -> String {
-    match name {
-        "user" => "user".to_owned(),
-        other => other.to_owned(),
+    match name.strip_prefix(parser::SQL_JSON) {
+        Some("parse") => "json".to_owned(),
+        Some(form) => format!("json_{form}"),
+        None => name.to_owned(),
     }
 }
 

@@ -161,20 +161,17 @@ impl Binder<'_> {
 
     /// Arguments of a JSON function: rows with named fields become JSON objects here, where the names are known.
     pub(in crate::bind) fn named_json(&mut self, function: &str, args: Vec<Expr>) -> SqlResult<Vec<Expr>> {
-        let shows_rows = matches!(
-            function,
-            "row_to_json"
-                | "to_json"
-                | "to_jsonb"
-                | "json_agg"
-                | "jsonb_agg"
-                | "json_object_agg"
-                | "jsonb_object_agg"
-                | "json_build_array"
-                | "jsonb_build_array"
-                | "json_build_object"
-                | "jsonb_build_object"
-        );
+        let shows_rows = functions::is_json_aggregate(function)
+            || matches!(
+                function,
+                "row_to_json"
+                    | "to_json"
+                    | "to_jsonb"
+                    | "json_build_array"
+                    | "jsonb_build_array"
+                    | "json_build_object"
+                    | "jsonb_build_object"
+            );
         if !shows_rows || !args.iter().any(|arg| self.has_names(arg)) {
             return Ok(args);
         }
@@ -191,7 +188,7 @@ impl Binder<'_> {
 
     /// What a JSON aggregate is called with: it has no session to ask for names, time zone and styles, so what needs them is JSON before.
     pub(super) fn json_aggregate<'n>(&mut self, name: &'n str, args: Vec<Expr>) -> SqlResult<(&'n str, Vec<Expr>)> {
-        if !matches!(name, "json_agg" | "jsonb_agg" | "json_object_agg" | "jsonb_object_agg") {
+        if !functions::is_json_aggregate(name) {
             return Ok((name, args));
         }
         let needs_session = |arg: &Expr| {

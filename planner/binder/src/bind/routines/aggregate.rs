@@ -519,6 +519,7 @@ pub(super) fn of(routine: Arc<RoutineDescriptor>, result: SqlType) -> RoutineCal
         sql_type: result,
         fold: None,
         locking_query: None,
+        collation: None,
     }
 }
 

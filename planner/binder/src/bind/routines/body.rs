@@ -15,6 +15,7 @@ use super::{
 /// Names of a SQL routine's arguments; columns of the same names hide them.
 pub(super) struct ArgumentNames<'r> {
     function: &'r str,
+    collation: Option<&'r str>,
     /// Name and type of each input.
     inputs: Vec<(String, VariableType)>,
 }
@@ -29,7 +30,7 @@ impl<'r> ArgumentNames<'r> {
             let of = VariableType::Value(types.and_then(|types| types.get(at)).copied().unwrap_or(input.of));
             (input.name.clone(), of)
         };
-        Self { function, inputs: inputs.enumerate().map(input).collect() }
+        Self { collation: None, function, inputs: inputs.enumerate().map(input).collect() }
     }
 
     fn variable(&self, at: usize, parts: usize) -> Option<Variable> {
@@ -59,6 +60,10 @@ impl Variables for ArgumentNames<'_> {
     fn conflict(&self) -> NameConflict {
         NameConflict::UseColumn
     }
+
+    fn collation(&self, _: usize) -> Option<&str> {
+        self.collation
+    }
 }
 
 /// The statements of a body in SQL.
@@ -85,7 +90,7 @@ pub(super) fn statements(routine: &RoutineDescriptor) -> SqlResult<Vec<Parsed>> 
 /// What binding answers, and 42P13 when the last statement does not answer what the routine is declared to.
 pub fn bind_sql_body(call: &RoutineCall, context: &BindContext<'_>) -> SqlResult<Vec<(Parsed, Bound)>> {
     let columns: Vec<SqlType> = call.row_columns().iter().map(|(_, sql_type)| *sql_type).collect();
-    bind_body(&call.routine, Some(&call.types), Some(&columns), context)
+    bind_body(&call.routine, Some(call), Some(&columns), context)
 }
 
 /// Checks the body of a routine in SQL before the catalog keeps it.
@@ -105,13 +110,14 @@ pub fn check_sql_body(routine: &RoutineDescriptor, context: &BindContext<'_>) ->
 
 fn bind_body(
     routine: &RoutineDescriptor,
-    types: Option<&[SqlType]>,
+    call: Option<&RoutineCall>,
     columns: Option<&[SqlType]>,
     context: &BindContext<'_>,
 ) -> SqlResult<Vec<(Parsed, Bound)>> {
     let statements = statements(routine)?;
     let mut bound = Vec::with_capacity(statements.len());
-    let names = ArgumentNames::new(&routine.name, routine.inputs(), types);
+    let mut names = ArgumentNames::new(&routine.name, routine.inputs(), call.map(|call| &call.types[..]));
+    names.collation = call.and_then(|call| call.collation.as_deref());
     let last = statements.len().saturating_sub(1);
     let returns = routine.result.oid != Oid::VOID;
     for (at, parsed) in statements.into_iter().enumerate() {
@@ -219,12 +225,13 @@ impl Binder<'_> {
             Statement::Insert(insert) => self.convert_returning(insert.returning.as_mut(), targets),
             Statement::Update(update) => self.convert_returning(update.returning.as_mut(), targets),
             Statement::Delete(delete) => self.convert_returning(delete.returning.as_mut(), targets),
+            Statement::Merge(merge) => self.convert_returning(merge.returning.as_mut(), targets),
             _ => Ok(()),
         }
     }
 
     fn convert_returning(&mut self, returning: Option<&mut Returning>, targets: &[SqlType]) -> SqlResult<()> {
-        let Some(Returning { exprs, fields }) = returning else { return Ok(()) };
+        let Some(Returning { exprs, fields, .. }) = returning else { return Ok(()) };
         for ((expr, field), target) in exprs.iter_mut().zip(fields).zip(targets) {
             *expr = self.coerce(std::mem::replace(expr, Expr::Default), *target, CastContext::Assignment)?;
             field.sql_type = *target;

@@ -200,6 +200,7 @@ impl Binder<'_> {
             sql_type,
             fold: None,
             locking_query: None,
+            collation: None,
         };
         Ok(Ok(Found { call, columns }))
     }

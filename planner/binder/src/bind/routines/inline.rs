@@ -76,7 +76,7 @@ impl Binder<'_> {
     }
 
     /// The one expression of a function that consists of nothing else, over its arguments as parameters.
-    fn simple_body(&self, call: &RoutineCall, result: SqlType) -> Option<Body> {
+    fn simple_body(&mut self, call: &RoutineCall, result: SqlType) -> Option<Body> {
         let routine = &call.routine;
         let statements = statements(routine).ok()?;
         let [parsed] = statements.as_slice() else { return None };
@@ -88,7 +88,11 @@ impl Binder<'_> {
             inner.budget = Rc::clone(&self.budget);
             inner.depth.set(self.depth.get());
             inner.inlining = self.inlining.iter().copied().chain([routine.oid]).collect();
+            inner.collate_with(self);
             let mut statement = inner.command(parsed.command())?;
+            if inner.has_collations() {
+                self.note_collation();
+            }
             inner.convert_result(&mut statement, routine, Some(&[result]))?;
             let Statement::Query(query) = &statement else { return Ok(None) };
             let found = plain(query).filter(|_| !inner.reads_clock.get() && inner.changes.is_empty()).cloned();

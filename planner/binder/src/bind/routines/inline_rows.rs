@@ -74,6 +74,7 @@ impl Binder<'_> {
             let mut inner = Binder::new(self.resolver.context, parsed.source());
             inner.variables = Some(&names);
             inner.inlines = true;
+            inner.collate_with(self);
             inner.budget = Rc::clone(&self.budget);
             inner.depth.set(self.depth.get());
             inner.query_depth.set(self.query_depth.get());
@@ -85,7 +86,7 @@ impl Binder<'_> {
             let Statement::Query(query) = statement else { return None };
             // Collations inside of a function are none of its result's.
             let stays =
-                inner.locks_rows || !inner.changes.is_empty() || inner.reads_clock.get() || inner.had_collations();
+                inner.locks_rows || !inner.changes.is_empty() || inner.reads_clock.get() || inner.has_collations();
             let (next_reference, of_transaction) = (inner.next_reference, inner.of_transaction);
             (!stays).then_some(Body { query, uses: std::mem::take(&mut inner.uses), next_reference, of_transaction })
         })

@@ -32,9 +32,6 @@ impl Binder<'_> {
         }
         let mut query = self.query_with_locks(tree, parent)?;
         self.close_types(&mut query)?;
-        if self.had_collations() {
-            return Err(refused("a correlated subquery of a statement with COLLATE"));
-        }
         let args = take_outer_values(&mut query);
         let fields = query.fields.clone();
         let routine = plain("locking subquery", RoutineKind::Function, Vec::new(), SqlType::new(Oid::RECORD));

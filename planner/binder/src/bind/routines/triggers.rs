@@ -21,6 +21,8 @@ use crate::bind::Resolver;
 
 /// The rows that a trigger's condition looks at: OLD is the first parameter, NEW the second.
 struct Rows {
+    /// Of the table, where the condition is to run.
+    row_type: Option<Oid>,
     columns: Vec<(String, SqlType)>,
 }
 
@@ -49,6 +51,10 @@ impl Variables for Rows {
     fn conflict(&self) -> NameConflict {
         NameConflict::UseVariable
     }
+
+    fn row_type(&self, _: usize) -> Option<Oid> {
+        self.row_type
+    }
 }
 
 /// Binds the WHEN of a trigger over a relation with these columns. OLD is the first parameter, NEW the second.
@@ -57,11 +63,11 @@ impl Variables for Rows {
 /// What binding answers; 42P17 for what the trigger's event or level does not have.
 pub fn bind_trigger_condition(
     text: &str,
-    columns: Vec<(String, SqlType)>,
+    (columns, row_type): (Vec<(String, SqlType)>, Option<Oid>),
     trigger: &TriggerDescriptor,
     context: &BindContext<'_>,
 ) -> SqlResult<Expr> {
-    let condition = bind_condition(text, columns, false, context)?;
+    let condition = bind_condition(text, &Rows { row_type, columns }, false, context)?;
 
     let reads =
         |row: usize| visit::any(&condition, &|node, _| matches!(node, Expr::Parameter { index, .. } if *index == row));
@@ -84,23 +90,21 @@ pub(crate) fn bind_shown_condition(
     columns: Vec<(String, SqlType)>,
     context: &BindContext<'_>,
 ) -> SqlResult<Expr> {
-    bind_condition(text, columns, true, context)
+    bind_condition(text, &Rows { row_type: None, columns }, true, context)
 }
 
-fn bind_condition(
-    text: &str,
-    columns: Vec<(String, SqlType)>,
-    keeps_conversions: bool,
-    context: &BindContext<'_>,
-) -> SqlResult<Expr> {
+fn bind_condition(text: &str, rows: &Rows, keeps_conversions: bool, context: &BindContext<'_>) -> SqlResult<Expr> {
     let tree = parser::parse_expression(text)?;
     refuse_subquery(&tree, "trigger WHEN condition")?;
-    let rows = Rows { columns };
     let mut binder = Binder::new(context, text);
     binder.keeps_conversions = keeps_conversions;
-    binder.variables = Some(&rows);
+    binder.variables = Some(rows);
     binder.resolver.resolved = true;
-    let condition = binder.expr(&tree, &Scope::empty(Clause::TriggerCondition)).map_err(|error| rows.of_both(error))?;
+    let condition = binder
+        .collated_expr(crate::bind::collate::Over::Nothing, |binder| {
+            binder.expr(&tree, &Scope::empty(Clause::TriggerCondition))
+        })
+        .map_err(|error| rows.of_both(error))?;
     let condition = binder.condition(condition, "WHEN")?;
     if !keeps_conversions {
         binder.check_uses()?;

@@ -19,6 +19,16 @@ pub trait Variables {
     /// What a name means that is a column's, too.
     fn conflict(&self) -> NameConflict;
 
+    /// The collation of a variable, if its declaration or the routine's call gives one.
+    fn collation(&self, _parameter: usize) -> Option<&str> {
+        None
+    }
+
+    /// For a trigger's rows, which are records: the row type of the table, whose collations their fields have.
+    fn row_type(&self, _parameter: usize) -> Option<Oid> {
+        None
+    }
+
     /// The parameter that holds the rows of a relation that only the routine knows, and their columns.
     fn table(&self, name: &str) -> Option<(usize, Vec<(String, SqlType)>)> {
         let _ = name;
@@ -133,6 +143,10 @@ impl Binder<'_> {
                     .with_detail("The tuple structure of a not-yet-assigned record is indeterminate."));
             }
         };
+        if let Some(name) = self.variables.and_then(|variables| variables.collation(variable.parameter)) {
+            self.resolver.catalog().check_collation(name)?;
+            self.note_collation();
+        }
         let mut expr = Expr::Parameter { index: variable.parameter, sql_type };
         for field in &names[variable.parts..] {
             let record = &names[variable.parts - 1];

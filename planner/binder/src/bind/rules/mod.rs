@@ -397,10 +397,10 @@ fn answer(parts: &mut [Statement], wanted: &Returning, ruled: &Ruled) -> SqlResu
                 Ok(true)
             })?;
         }
-        if beyond {
-            return Err(SqlError::unsupported("RETURNING of columns of FROM where a rule applies"));
+        if beyond || wanted.versions.is_some() {
+            return Err(SqlError::unsupported("RETURNING of OLD, NEW or columns of FROM where a rule applies"));
         }
-        *own = Some(Returning { exprs, fields: wanted.fields.clone() });
+        *own = Some(Returning { exprs, fields: wanted.fields.clone(), versions: rows.versions });
         return Ok(at);
     }
     Err(cannot_return(ruled))

@@ -79,6 +79,7 @@ impl Answers {
 impl Run {
     /// Arguments are variables: inputs with their values, outputs NULL.
     pub(super) fn declare_arguments(&mut self, inner: &Inner, call: &RoutineCall, args: Vec<Datum>) -> SqlResult<()> {
+        self.frame.collation.clone_from(&call.collation);
         let mut inputs = args.into_iter().zip(call.types.iter().copied());
         let mut outputs = call.columns.iter();
         for (at, argument) in call.routine.arguments.iter().enumerate() {
@@ -132,17 +133,25 @@ impl Run {
                     kind: Kind::Value(SqlType::new(Oid::TEXT)),
                     constant: false,
                     not_null: false,
+                    collation: None,
                     cursor: Some(Arc::new(cursor)),
                 };
                 self.frame.declare(slot, Datum::text(name.as_str()));
                 Ok(())
             }
-            DeclarationKind::Variable { of, constant, not_null, default } => {
+            DeclarationKind::Variable { of, collation, constant, not_null, default } => {
                 let inner = session.inner().await?;
                 let kind = self.kind_of(of, &inner)?;
                 let value = self.default(session, default.as_ref(), &kind).await?;
                 let declared = kind.sql_type();
-                let slot = Slot { name: name.clone(), kind, constant: *constant, not_null: *not_null, cursor: None };
+                let slot = Slot {
+                    name: name.clone(),
+                    kind,
+                    collation: collation.clone(),
+                    constant: *constant,
+                    not_null: *not_null,
+                    cursor: None,
+                };
                 let at = self.frame.declare(slot, Datum::Null);
                 match value {
                     Some(value) => self.frame.initialize(at, value, &inner.eval),

@@ -53,7 +53,11 @@ pub(in crate::session::routines) struct ReadyCall {
 impl Session {
     /// Whether a call can be made at once.
     pub(in crate::session::routines) fn ready_call(&self, call: &RoutineCall) -> Option<ReadyCall> {
-        let fits = |ready: &Ready| Arc::ptr_eq(&ready.routine, &call.routine) && ready.types == call.types;
+        let fits = |ready: &Ready| {
+            Arc::ptr_eq(&ready.routine, &call.routine)
+                && ready.types == call.types
+                && ready.run.frame.collation == call.collation
+        };
         let at = self.routines.ready.iter().position(fits)?;
         let inner = self.present_inner()?;
         let is_good = may_be_ready(call) && self.routines.ready[at].inner.plans_as(&inner);
@@ -116,7 +120,9 @@ impl Run {
         self.frame.open(function.block.label.as_deref());
         let mut locals = Vec::with_capacity(function.block.declarations.len());
         for Declaration { name, kind, .. } in &function.block.declarations {
-            let DeclarationKind::Variable { of, constant, not_null, default } = kind else { return Ok(None) };
+            let DeclarationKind::Variable { of, collation, constant, not_null, default } = kind else {
+                return Ok(None);
+            };
             let kind = self.kind_of(of, inner)?;
             let Kind::Value(sql_type) = kind else { return Ok(None) };
             if let Some(default) = default
@@ -124,7 +130,14 @@ impl Run {
             {
                 return Ok(None);
             }
-            let slot = Slot { name: name.clone(), kind, constant: *constant, not_null: *not_null, cursor: None };
+            let slot = Slot {
+                name: name.clone(),
+                kind,
+                collation: collation.clone(),
+                constant: *constant,
+                not_null: *not_null,
+                cursor: None,
+            };
             locals.push(self.frame.declare(slot, Datum::Null));
             // A domain may refuse NULL.
             if sql_type.domain != Oid::INVALID {

@@ -63,8 +63,13 @@ impl Session {
     ) -> Link<'s, SqlResult<Datum>> {
         let chain = Arc::clone(&self.routines.chain);
         Link::new(&chain, async move {
-            let key =
-                ProgramKey { routine: function.oid, args: Vec::new(), columns: Vec::new(), relation: Oid::INVALID };
+            let key = ProgramKey {
+                routine: function.oid,
+                args: Vec::new(),
+                columns: Vec::new(),
+                collation: None,
+                relation: Oid::INVALID,
+            };
             let mut run = Run::new(self.program(key, function)?, Answers::nothing());
             for (name, value) in [("tg_event", event.name()), ("tg_tag", tag)] {
                 run.frame.declare_plain(name, Kind::Value(SqlType::new(Oid::TEXT)), Datum::text(value));
@@ -101,7 +106,13 @@ impl Session {
 impl ProgramKey {
     /// Each relation has a program of its own, since its rows are OLD and NEW.
     fn of_trigger(firing: &Firing<'_>) -> Self {
-        Self { routine: firing.routine.oid, args: Vec::new(), columns: Vec::new(), relation: firing.relation.oid }
+        Self {
+            routine: firing.routine.oid,
+            args: Vec::new(),
+            columns: Vec::new(),
+            collation: None,
+            relation: firing.relation.oid,
+        }
     }
 }
 

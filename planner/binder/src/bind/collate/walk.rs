@@ -1,0 +1,116 @@
+//! The state of one pass over a statement, and what it asks the catalog.
+
+use std::{collections::HashMap, rc::Rc};
+
+use catalog::{Catalog, ColumnId, TableDescriptor};
+use plan::Field;
+use proto::{SqlError, SqlResult};
+use types::{
+    Oid, SqlType,
+    collation::{Collator, DEFAULT, of_type},
+};
+
+use super::{state::State, undetermined};
+use crate::bind::Variables;
+
+/// The columns of a row.
+pub(super) type Row = Vec<State>;
+
+/// Derives collations from the leaves up, and lowers each operation as it leaves it.
+pub(super) struct Walk<'a> {
+    pub(super) catalog: &'a Catalog,
+    pub(super) variables: Option<&'a dyn Variables>,
+    /// The parameters of the locking subquery around the present place.
+    pub(super) parameters: Row,
+    /// The rows that columns of outer rows are of, innermost last.
+    pub(super) rows: Vec<Rc<Row>>,
+    /// Columns of WITH queries: a frame for each query around the present place.
+    pub(super) ctes: Vec<Vec<Row>>,
+    /// What the changes in the statement's WITH return, by their positions there.
+    pub(super) changes: HashMap<usize, Row>,
+    /// What can only fail when it runs.
+    pub(super) undetermined: Option<SqlError>,
+}
+
+impl<'a> Walk<'a> {
+    pub(super) fn new(catalog: &'a Catalog, variables: Option<&'a dyn Variables>) -> Self {
+        let (parameters, rows, ctes, changes) = Default::default();
+        Self { catalog, variables, parameters, rows, ctes, changes, undetermined: None }
+    }
+
+    /// What values of a type have if nothing else is said.
+    pub(super) fn of_type(&self, sql_type: SqlType) -> State {
+        State::named(self.catalog.type_collation(sql_type))
+    }
+
+    /// The collation of a result whose operands have this one.
+    pub(super) fn result(&self, operands: State, sql_type: SqlType) -> State {
+        let own = self.of_type(sql_type);
+        let is_of_domain = own.name() != of_type(sql_type.oid) && !operands.is_explicit();
+        if own.is_none() || operands.is_none() || is_of_domain { own } else { operands }
+    }
+
+    pub(super) fn table(&self, table: &TableDescriptor) -> Row {
+        table.columns.iter().map(|column| State::named(self.catalog.collation_of(column))).collect()
+    }
+
+    pub(super) fn columns(&self, fields: &[Field]) -> Row {
+        fields.iter().map(|field| self.column(field.origin, field.sql_type)).collect()
+    }
+
+    fn column(&self, (relation, number): (u32, u16), sql_type: SqlType) -> State {
+        let named = self.catalog.column_collation(Oid(relation), ColumnId(number));
+        named.map_or_else(|| self.of_type(sql_type), State::implicit)
+    }
+
+    /// The fields of a row value, as far as they are known.
+    pub(super) fn fields(&self, row: &State, of: Oid) -> Option<Vec<(State, SqlType)>> {
+        let Some(relation) = of.row_relation() else { return row.fields().map(<[_]>::to_vec) };
+        let types = self.catalog.row_fields(of)?.into_iter().map(|(_, sql_type)| sql_type);
+        Some(match self.catalog.table(relation) {
+            Some(table) => self.table(table).into_iter().zip(types).collect(),
+            None => (1..).zip(types).map(|(number, of)| (self.column((relation.0, number), of), of)).collect(),
+        })
+    }
+
+    /// How values are compared; `None` for by bytes. For `equality`, only a nondeterministic collation counts.
+    ///
+    /// # Errors
+    /// 0A000 for rows whose fields differ in that.
+    pub(super) fn collator(&self, state: &State, sql_type: SqlType, equality: bool) -> SqlResult<Option<Collator<'a>>> {
+        let mut found = Vec::new();
+        self.add_collators(state, sql_type, &mut found);
+        let mut found = found.into_iter().map(|collator| collator.filter(|own| !(equality && own.deterministic)));
+        let first = found.next().flatten();
+        if found.any(|other| other != first) {
+            return Err(SqlError::unsupported("comparing whole rows whose fields have different collations")
+                .with_hint("Compare the fields."));
+        }
+        Ok(first)
+    }
+
+    fn add_collators(&self, state: &State, sql_type: SqlType, found: &mut Vec<Option<Collator<'a>>>) {
+        let of = sql_type.oid.element_type().unwrap_or(sql_type.oid);
+        if !of.is_row() {
+            return found
+                .extend(state.name().filter(|_| of_type(of).is_some()).map(|name| self.catalog.collator(name)));
+        }
+        match self.fields(state, of) {
+            Some(fields) => fields.iter().for_each(|(field, of)| self.add_collators(field, *of, found)),
+            None => found.push(self.catalog.collator(DEFAULT)),
+        }
+    }
+
+    /// Notes that text has to be compared whose collation nobody can tell.
+    pub(super) fn need(&mut self, state: &State, sql_type: SqlType, what: &str) {
+        if state.name().is_none() && of_type(sql_type.oid).is_some() && self.undetermined.is_none() {
+            let message = format!("could not determine which collation to use for {what}");
+            self.undetermined = Some(undetermined(message));
+        }
+    }
+}
+
+/// Columns as whoever reads a query sees them.
+pub(super) fn seen(columns: &[State]) -> Row {
+    columns.iter().map(State::seen).collect()
+}

@@ -1,0 +1,36 @@
+//! A client of PostgreSQL's protocol, message by message: for `sharddb sql`, `sharddb import` and subscriptions.
+//!
+//! tokio-postgres has neither the replication protocol nor the messages that a terminal shows. Only its reader of connection
+//! strings is used.
+
+mod connection;
+mod login;
+mod query;
+mod report;
+mod target;
+mod tls;
+
+use std::io;
+
+pub use connection::Connection;
+pub use query::Row;
+pub use report::{Detail, Report};
+pub use target::{Encryption, Place, Target};
+
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    /// The address cannot be read.
+    #[error("\"{0}\" is neither an address (HOST:PORT) nor a connection URL (postgresql://…)")]
+    Address(String),
+    /// No connection, or none any more.
+    #[error("{0}")]
+    Connection(String),
+    /// The server wants a password and there is none.
+    #[error("the server asks for a password: set PGPASSWORD or write it to ~/.pgpass")]
+    NoPassword,
+    /// A statement has failed.
+    #[error("{}", .0.message)]
+    Server(Box<Report>),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}

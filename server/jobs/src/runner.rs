@@ -1,0 +1,130 @@
+//! One job on this node: claiming it, telling its progress, and what becomes of its failures.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use backup::Progress;
+use catalog_store::{
+    jobs::{BackupTask, Job, JobState, Task},
+    records::{self, Claim, Record},
+};
+use proto::{SqlError, SqlResult, SqlState};
+use session::Engine;
+
+use crate::{backups, restores, subscription};
+
+/// How often a runner stores its progress, and so learns that it is to stop.
+const REPORT_INTERVAL: Duration = Duration::from_millis(500);
+/// Starts after which a backup or a restore fails for good, whether they ended in transient errors or with their node.
+const ATTEMPTS_MAX: u64 = 8;
+/// The pause before a schedule or a subscription goes on after an error. They never give up.
+const RETRY_PAUSE: Duration = Duration::from_secs(3);
+
+/// A job that this node has started.
+pub(crate) struct Running {
+    pub(crate) engine: Engine,
+    /// As it was at the start.
+    pub(crate) job: Job,
+    pub(crate) progress: Arc<Progress>,
+}
+
+fn superseded() -> SqlError {
+    SqlError::new(SqlState::QueryCanceled, "the job was cancelled, changed or taken over")
+}
+
+pub(crate) async fn run(engine: Engine, id: u64) {
+    let claimed = async {
+        let (client, name) = (engine.client(), id.to_string());
+        let Some(claim) = Claim::take::<Job>(client, &name, 0).await? else { return Ok(()) };
+        let start = |job: Option<Job>| match job.filter(|job| job.state.needs_runner()) {
+            Some(job) => Ok(Some(Job { attempt: job.attempt + 1, node: client.node(), ..job })),
+            None => Err(superseded()),
+        };
+        let job = records::update(client, &name, start).await?.ok_or_else(superseded)?;
+        let ended = Running { engine: engine.clone(), job, progress: Arc::default() }.supervise().await;
+        claim.release().await;
+        ended
+    };
+    if let Err(error) = claimed.await {
+        tracing::debug!(job = id, %error, "a job has stopped on this node");
+    }
+}
+
+impl Running {
+    async fn supervise(&self) -> SqlResult<()> {
+        let Some(task) = &self.job.task else { return Ok(()) };
+        let recurs = matches!(task, Task::Subscription(_) | Task::Backup(BackupTask { schedule: Some(_), .. }));
+        let work = async {
+            match task {
+                _ if !recurs && self.job.attempt > ATTEMPTS_MAX => Err(SqlError::new(
+                    SqlState::ConnectionFailure,
+                    format!("the job was interrupted {ATTEMPTS_MAX} times"),
+                )),
+                Task::Backup(task) => Box::pin(backups::run(self, task)).await,
+                Task::Restore(task) => Box::pin(restores::run(self, task)).await,
+                Task::Subscription(subscription) => Box::pin(subscription::run(self, subscription)).await,
+            }
+        };
+        let Err(error) = self.watched(work).await? else { return Ok(()) };
+        tracing::warn!(job = self.job.id, what = self.job.what, %error, "a job has met an error");
+        let now_ms = self.engine.client().timestamp().await?.millis();
+        let goes_on = recurs || (error.state().is_transient() && self.job.attempt < ATTEMPTS_MAX);
+        let fail = |job: &mut Job| {
+            job.error = Some((error.code().to_owned(), error.message().to_owned()));
+            if !goes_on {
+                job.end(JobState::Failed, now_ms);
+            }
+        };
+        self.update(fail).await?;
+        if recurs {
+            self.watched(tokio::time::sleep(RETRY_PAUSE)).await?;
+        }
+        Ok(())
+    }
+
+    /// Drops the work as soon as the job is no longer this runner's.
+    async fn watched<T>(&self, work: impl Future<Output = T>) -> SqlResult<T> {
+        let watch = async {
+            loop {
+                tokio::time::sleep(REPORT_INTERVAL).await;
+                match self.report().await {
+                    Err(error) if !error.state().is_transient() => return error,
+                    _ => {}
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            done = work => Ok(done),
+            error = watch => Err(error),
+        }
+    }
+
+    async fn report(&self) -> SqlResult<()> {
+        let stored = Job::get(self.engine.client(), self.job.id).await?;
+        // A restore ends its job itself, and then has the other nodes to tell.
+        let stored = stored
+            .filter(|job| job.attempt == self.job.attempt || job.state == JobState::Done)
+            .ok_or_else(superseded)?;
+        let (bytes, total) =
+            (self.progress.bytes.load(Ordering::Relaxed), self.progress.total_bytes.load(Ordering::Relaxed));
+        if stored.state != JobState::Running || stored.bytes == bytes {
+            return Ok(());
+        }
+        let reported =
+            self.update(|job| (job.bytes, job.total_bytes) = (bytes, if total == 0 { 0 } else { total.max(bytes) }));
+        // The next look tells why the job is no longer this runner's.
+        reported.await.or_else(|error| if error.state() == SqlState::QueryCanceled { Ok(()) } else { Err(error) })
+    }
+
+    pub(crate) async fn update(&self, change: impl FnOnce(&mut Job)) -> SqlResult<()> {
+        let checked = |job: Option<Job>| {
+            let mut job = job.filter(|job| job.attempt == self.job.attempt).ok_or_else(superseded)?;
+            change(&mut job);
+            Ok(Some(job))
+        };
+        records::update(self.engine.client(), &self.job.name(), checked).await.map(drop)
+    }
+}

@@ -1,0 +1,165 @@
+//! Applying the publisher's transactions, one or more of them in each transaction here.
+
+use std::{collections::HashMap, sync::Arc};
+
+use catalog::{Descriptor, TableDescriptor};
+use catalog_store::replication::{Origin, Subscription};
+use proto::{SqlError, SqlResult, SqlState};
+use replication::{
+    pgoutput::{Message, Relation},
+    show_lsn,
+};
+use session::{Engine, Session};
+use types::{CastContext, Datum, Oid, SqlType, datetime::Now, text::parse_datum};
+
+use super::{
+    execute,
+    statements::{Statement, Target},
+};
+
+pub(super) struct Applier<'s> {
+    session: Session,
+    subscription: &'s Subscription,
+    /// The LSN from which each of its tables takes changes.
+    tables: HashMap<Oid, u64>,
+    relations: HashMap<u32, Arc<Relation>>,
+    /// The stream's origin as it is stored.
+    committed: Option<u64>,
+    /// The end of the last transaction that is applied but not committed.
+    applied: Option<u64>,
+    /// The commit LSN of the transaction that is arriving.
+    arriving: Option<u64>,
+}
+
+impl<'s> Applier<'s> {
+    pub(super) async fn new(
+        engine: &Engine,
+        subscription: &'s Subscription,
+        origins: HashMap<Oid, u64>,
+    ) -> SqlResult<Self> {
+        let from = |oid: Oid, copies| origins.get(&oid).copied().unwrap_or(if copies { u64::MAX } else { 0 });
+        Ok(Self {
+            session: Session::for_subscription(engine, subscription).await?,
+            subscription,
+            tables: subscription.tables.iter().map(|table| (table.oid, from(table.oid, table.copies))).collect(),
+            relations: HashMap::new(),
+            committed: origins.get(&Oid::INVALID).copied(),
+            applied: None,
+            arriving: None,
+        })
+    }
+
+    pub(super) fn committed(&self) -> u64 {
+        self.committed.unwrap_or(0)
+    }
+
+    pub(super) fn may_commit(&self) -> bool {
+        self.applied.is_some() && self.arriving.is_none()
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.applied.is_none() && self.arriving.is_none()
+    }
+
+    pub(super) async fn commit(&mut self) -> SqlResult<()> {
+        let Some(lsn) = self.applied.take() else { return Ok(()) };
+        let origin = Origin { subscription: self.subscription.oid, table: Oid::INVALID, lsn };
+        self.session.advance_origin(self.committed, origin).await?;
+        execute(&mut self.session, "COMMIT").await?;
+        self.committed = Some(lsn);
+        Ok(())
+    }
+
+    pub(super) async fn apply(&mut self, message: Message) -> SqlResult<()> {
+        match message {
+            Message::Begin(lsn) => {
+                if self.is_idle() {
+                    execute(&mut self.session, "BEGIN").await?;
+                }
+                self.arriving = Some(lsn);
+            }
+            Message::Commit { end, .. } => (self.applied, self.arriving) = (Some(end), None),
+            Message::Relation(relation) => drop(self.relations.insert(relation.oid, Arc::new(relation))),
+            Message::Type { .. } | Message::Origin => {}
+            change => {
+                let lsn = self.arriving.ok_or_else(|| violation("a change outside of a transaction"))?;
+                if lsn != self.subscription.skip {
+                    self.change(&change, lsn).await.map_err(|error| {
+                        let message =
+                            format!("could not apply the transaction at {}: {}", show_lsn(lsn), error.message());
+                        error.with_message(message)
+                    })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn change(&mut self, change: &Message, lsn: u64) -> SqlResult<()> {
+        let relations = match change {
+            Message::Insert { relation, .. } | Message::Update { relation, .. } | Message::Delete { relation, .. } => {
+                std::slice::from_ref(relation)
+            }
+            Message::Truncate { relations, .. } => relations,
+            _ => &[],
+        };
+        let mut truncated = Vec::new();
+        for relation in relations {
+            let Some((relation, table)) = self.table(*relation, lsn).await? else { continue };
+            let target = Target::new(&relation, &table)?;
+            let statement = match change {
+                Message::Insert { new, .. } => Some(target.insert(new)?),
+                Message::Update { old, new, .. } => target.update(old.as_ref(), new)?,
+                Message::Delete { old, .. } => Some(target.delete(old)?),
+                _ => {
+                    truncated.push(target.only());
+                    None
+                }
+            };
+            if let Some(statement) = statement {
+                self.run(statement).await?;
+            }
+        }
+        if let (Message::Truncate { restarts_identity, .. }, false) = (change, truncated.is_empty()) {
+            let restart = if *restarts_identity { " RESTART IDENTITY" } else { "" };
+            execute(&mut self.session, &format!("TRUNCATE {}{restart}", truncated.join(", "))).await?;
+        }
+        Ok(())
+    }
+
+    /// The table here, if it takes the changes of a transaction. One that was published after the last refresh does not.
+    async fn table(&self, relation: u32, lsn: u64) -> SqlResult<Option<(Arc<Relation>, Arc<TableDescriptor>)>> {
+        let relation =
+            self.relations.get(&relation).ok_or_else(|| violation("a change of a table that it has not described"))?;
+        let snapshot = self.session.engine().store().catalog().get(self.subscription.database).await?;
+        let Some(Descriptor::Table(table)) = snapshot.catalog.relation(&relation.schema, &relation.name) else {
+            let message =
+                format!("logical replication target relation \"{}.{}\" does not exist", relation.schema, relation.name);
+            return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
+        };
+        Ok(self
+            .tables
+            .get(&table.oid)
+            .is_some_and(|from| lsn >= *from)
+            .then(|| (Arc::clone(relation), Arc::clone(table))))
+    }
+
+    /// A row that is missing for an update or a deletion is no error, as in PostgreSQL.
+    async fn run(&mut self, statement: Statement<'_>) -> SqlResult<()> {
+        let types: Vec<Oid> = statement.parameters.iter().map(|(oid, _)| *oid).collect();
+        let prepared = Box::pin(self.session.prepare(&statement.text, &types)).await?;
+        self.session.look_up().await?;
+        let (format, now) = (self.session.format(), Now(self.session.transaction_time()));
+        let read = |(oid, text): &(Oid, Option<&str>)| {
+            text.map_or(Ok(Datum::Null), |text| {
+                parse_datum(SqlType::new(*oid), text, format, now, CastContext::Assignment)
+            })
+        };
+        let parameters = statement.parameters.iter().map(read).collect::<SqlResult<_>>()?;
+        Box::pin(self.session.execute(&prepared, parameters)).await.map(drop)
+    }
+}
+
+fn violation(what: &str) -> SqlError {
+    SqlError::new(SqlState::ProtocolViolation, format!("the publisher has sent {what}"))
+}

@@ -1,0 +1,188 @@
+//! Making one backup.
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use catalog_store::history::{DescriptorChange, descriptor_spans, image_spans};
+use futures::TryStreamExt;
+use kv::{Client, ExportOf, SnapshotPin};
+use proto::{SqlError, SqlResult, SqlState, Timestamp, kv::Span};
+use types::Oid;
+
+use crate::{
+    Manifest, Progress, Repository,
+    manifest::{Chain, Part},
+    units::Units,
+    writer::Writer,
+};
+
+/// Shards that are read at once.
+const SHARDS_AT_ONCE: usize = 4;
+
+pub struct Request<'a> {
+    /// OID and name; `None` is the whole cluster.
+    pub database: Option<(Oid, String)>,
+    /// The newest backup at the location.
+    pub previous: Option<&'a Manifest>,
+    /// See [`timestamp`].
+    pub at: &'a SnapshotPin,
+    /// Begins a new chain even if the last one could go on.
+    pub full: bool,
+    /// Keeps no history for a later incremental backup.
+    pub standalone: bool,
+    /// Writes no incremental backup if nothing has changed.
+    pub skips_empty: bool,
+    /// Bytes a second that are read from the shards.
+    pub rate: u64,
+}
+
+/// The time for a backup: after every commit so far, and a whole millisecond, so that AS OF SYSTEM TIME can name it.
+pub async fn timestamp(client: &Client) -> SqlResult<SnapshotPin> {
+    let next = Timestamp::from_millis(client.timestamp().await?.millis() + 1);
+    while client.timestamp().await? < next {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    Ok(client.pin_past(next).await?)
+}
+
+/// Writes a backup: an incremental one if the cluster still has the history since the previous one. `None` if it was skipped.
+pub async fn create(
+    client: &Client,
+    repository: &Repository,
+    request: Request<'_>,
+    progress: &Progress,
+) -> SqlResult<Option<Manifest>> {
+    let since = match request.previous {
+        Some(previous) => continued(client, repository, previous, &request).await?,
+        None => None,
+    };
+    let manifest = new_manifest(client, repository, &request, since.is_some()).await?;
+    let mut writer = Writer::new(repository, manifest, request.rate, progress);
+    let scope = request.database.as_ref().map(|(oid, _)| *oid);
+    export(client, scope, (since.as_ref().map(SnapshotPin::timestamp), request.at.timestamp()), &mut writer, progress)
+        .await?;
+    let manifest = writer.finish().await?;
+    if request.skips_empty && manifest.files.is_empty() {
+        return Ok(None);
+    }
+    repository.put_manifest(&manifest).await?;
+    match request.standalone {
+        true => client.release_protection(&manifest.chain.protection()).await?,
+        false => client.protect(&manifest.chain.protection(), request.at).await?,
+    }
+    if let Some(previous) = request.previous.filter(|_| manifest.is_full()) {
+        client.release_protection(&previous.chain.protection()).await?;
+    }
+    Ok(Some(manifest))
+}
+
+/// The timestamp of the previous backup, pinned, if the new one can follow it.
+async fn continued(
+    client: &Client,
+    repository: &Repository,
+    previous: &Manifest,
+    request: &Request<'_>,
+) -> SqlResult<Option<SnapshotPin>> {
+    let scope = |database: &Option<(Oid, String)>| match database {
+        Some((_, name)) => format!("database \"{name}\""),
+        None => "the whole cluster".to_owned(),
+    };
+    let oid = |database: &Option<(Oid, String)>| database.as_ref().map(|(oid, _)| *oid);
+    let is_same = oid(&previous.database) == oid(&request.database);
+    if !is_same && scope(&previous.database) != scope(&request.database) {
+        let (has, asked) = (scope(&previous.database), scope(&request.database));
+        let message = format!("\"{}\" holds backups of {has}, not of {asked}", repository.location().shown);
+        return Err(SqlError::new(SqlState::InvalidParameterValue, message));
+    }
+    // Only the cluster that has made a chain has its protection.
+    let is_own = client.protections().await?.iter().any(|protection| protection.name == previous.chain.protection());
+    if request.full || !is_same || !is_own {
+        return Ok(None);
+    }
+    if previous.until > request.at.timestamp().0 {
+        return Err(SqlError::new(SqlState::SerializationFailure, "another backup was written meanwhile"));
+    }
+    match client.pin_past(Timestamp(previous.until)).await.map_err(SqlError::from) {
+        Err(error) if error.state() == SqlState::ObjectNotInPrerequisiteState => Ok(None),
+        pinned => pinned.map(Some),
+    }
+}
+
+async fn new_manifest(
+    client: &Client,
+    repository: &Repository,
+    request: &Request<'_>,
+    follows: bool,
+) -> SqlResult<Manifest> {
+    let (number, until) = (request.previous.map_or(0, |previous| previous.number) + 1, request.at.timestamp().0);
+    let followed = request.previous.filter(|_| follows);
+    let key = repository.key(request.previous.and_then(|previous| previous.salt.as_deref())).await?;
+    Ok(Manifest {
+        number,
+        chain: followed
+            .map_or_else(|| Chain { id: rand::random(), first: number, start: until }, |previous| previous.chain),
+        since: followed.map_or(0, |previous| previous.until),
+        until,
+        database: request.database.clone(),
+        cluster_version: client.cluster_version().0,
+        salt: key.map(|key| key.salt.clone()),
+        attempt: rand::random(),
+        files: Vec::new(),
+    })
+}
+
+async fn export(
+    client: &Client,
+    scope: Option<Oid>,
+    (since, until): (Option<Timestamp>, Timestamp),
+    writer: &mut Writer<'_>,
+    progress: &Progress,
+) -> SqlResult<()> {
+    let of_catalog = since.map_or(ExportOf::Snapshot(until), |since| ExportOf::History(since, until));
+    let written = descriptors(client.export(image_spans(scope), of_catalog), Some(writer)).await?;
+    let exports = match since {
+        None => Units::exports(scope, (&written, until, false), Vec::new(), until)?,
+        Some(since) => {
+            let initial = descriptors(client.export(descriptor_spans(scope), ExportOf::Snapshot(since)), None).await?;
+            Units::exports(scope, (&initial, since, true), written, until)?
+        }
+    };
+    for (of, spans) in exports {
+        if since.is_none() {
+            progress.total_bytes.fetch_add(estimate(client, &spans).await?, Ordering::Relaxed);
+        }
+        let part = if matches!(of, ExportOf::Snapshot(_)) { Part::Base } else { Part::History };
+        let mut pages = client.export(spans, of).in_parallel(SHARDS_AT_ONCE);
+        while let Some(page) = pages.try_next().await? {
+            writer.add(part, page).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The descriptors in an export of the catalog.
+async fn descriptors(mut export: kv::Export, mut writer: Option<&mut Writer<'_>>) -> SqlResult<Vec<DescriptorChange>> {
+    let mut found = Vec::new();
+    while let Some(page) = export.next_page().await? {
+        for revision in &page {
+            found.extend(DescriptorChange::of(revision)?);
+        }
+        if let Some(writer) = &mut writer {
+            writer.add(Part::Catalog, page).await?;
+        }
+    }
+    Ok(found)
+}
+
+/// The size of the shards that have some of the spans.
+async fn estimate(client: &Client, spans: &[Span]) -> SqlResult<u64> {
+    let reports = client.meta().cluster().range_reports().await?;
+    let map = client.ranges();
+    let shards: std::collections::HashSet<u64> =
+        spans.iter().flat_map(|span| map.routes(span)).map(|(route, _)| route.shard.0).collect();
+    Ok(reports
+        .iter()
+        .filter(|range| shards.contains(&range.shard))
+        .filter_map(|range| range.load)
+        .map(|load| load.bytes)
+        .sum())
+}

@@ -1,0 +1,110 @@
+//! What logical replication stores: slots at a publisher, subscriptions and their origins at a subscriber.
+
+use serde::{Deserialize, Serialize};
+use types::Oid;
+
+use crate::{
+    jobs::{Job, Task},
+    keys,
+    records::Record,
+};
+
+/// A replication slot.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Slot {
+    pub name: String,
+    pub database: Oid,
+    /// Its consumer has every commit below this timestamp.
+    pub confirmed: u64,
+    /// It goes with the session that has made it.
+    pub temporary: bool,
+    /// The session that has used it last. It is active only for as long as that holds its claim.
+    pub holder: i32,
+}
+
+impl Record for Slot {
+    const KIND: u32 = keys::SLOTS;
+
+    fn name(&self) -> String {
+        self.name.clone()
+    }
+}
+
+impl Slot {
+    /// The name of the protected timestamp that keeps the history which a slot's consumer has yet to read.
+    pub fn protection(name: &str) -> String {
+        format!("slot {name}")
+    }
+
+    pub async fn remove(client: &kv::Client, name: &str) -> proto::SqlResult<()> {
+        crate::records::update::<Self>(client, name, |_| Ok(None)).await?;
+        Ok(client.release_protection(&Self::protection(name)).await?)
+    }
+}
+
+/// CREATE SUBSCRIPTION, as the task of a job.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Subscription {
+    pub oid: Oid,
+    pub name: String,
+    pub database: Oid,
+    pub owner: Oid,
+    /// With the password.
+    pub connection: String,
+    /// Without it.
+    pub shown_connection: String,
+    pub publications: Vec<String>,
+    pub slot: Option<String>,
+    pub tables: Vec<SubscribedTable>,
+    /// The LSN of a transaction that is not to be applied; 0 if there is none.
+    pub skip: u64,
+}
+
+impl std::fmt::Debug for Subscription {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Subscription").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SubscribedTable {
+    /// The local table.
+    pub oid: Oid,
+    /// Its rows are copied before its changes are applied.
+    pub copies: bool,
+}
+
+impl Job {
+    pub fn subscription(&self) -> Option<&Subscription> {
+        match &self.task {
+            Some(Task::Subscription(subscription)) => Some(subscription),
+            _ => None,
+        }
+    }
+}
+
+/// How far a subscription has come. It is written in the transaction that applies the changes, so each is applied once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    pub subscription: Oid,
+    /// The table whose copy it is about; invalid for the stream of changes.
+    pub table: Oid,
+    /// Everything that the publisher has committed below this LSN is here.
+    pub lsn: u64,
+}
+
+impl Origin {
+    /// The LSNs of a subscription, by table.
+    pub async fn of(client: &kv::Client, subscription: Oid) -> proto::SqlResult<std::collections::HashMap<Oid, u64>> {
+        let all = crate::records::all::<Self>(client).await?.into_iter();
+        Ok(all.filter(|origin| origin.subscription == subscription).map(|origin| (origin.table, origin.lsn)).collect())
+    }
+}
+
+impl Record for Origin {
+    const KIND: u32 = keys::ORIGINS;
+
+    fn name(&self) -> String {
+        format!("{}.{}", self.subscription, self.table)
+    }
+}

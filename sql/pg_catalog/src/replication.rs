@@ -1,0 +1,134 @@
+//! Publications, replication slots and subscriptions.
+
+use catalog::Descriptor;
+use catalog_store::{
+    jobs::{Job, JobState},
+    records,
+    replication::{Origin, Slot, Subscription},
+};
+use proto::{SqlResult, kv::SessionReport};
+use types::{Datum, Extended, Oid, extended::Lsn};
+
+use crate::{Source, array, code, name, oid, rows::Rows};
+
+/// Tables whose rows are not in the catalog.
+pub const OF_RECORDS: [&str; 4] =
+    ["pg_replication_slots", "pg_subscription", "pg_subscription_rel", "pg_stat_subscription"];
+
+pub(crate) fn publications(table: &str, source: &Source<'_>, rows: &mut Rows) {
+    let catalog = source.catalog;
+    let exists = |(_, member): &&(Oid, Oid)| catalog.get(*member).is_some();
+    for publication in catalog.publications() {
+        let (own, actions) = (oid(publication.oid), publication.actions);
+        match table {
+            "pg_publication" => rows.add([
+                ("oid", own),
+                ("pubname", name(&publication.name)),
+                ("pubowner", oid(publication.owner)),
+                ("puballtables", Datum::Bool(publication.all_tables)),
+                ("pubinsert", Datum::Bool(actions.insert)),
+                ("pubupdate", Datum::Bool(actions.update)),
+                ("pubdelete", Datum::Bool(actions.delete)),
+                ("pubtruncate", Datum::Bool(actions.truncate)),
+            ]),
+            "pg_publication_rel" => publication.tables.iter().filter(exists).for_each(|(member, table)| {
+                rows.add([("oid", oid(*member)), ("prpubid", own.clone()), ("prrelid", oid(*table))]);
+            }),
+            "pg_publication_namespace" => publication.schemas.iter().filter(exists).for_each(|(member, schema)| {
+                rows.add([("oid", oid(*member)), ("pnpubid", own.clone()), ("pnnspid", oid(*schema))]);
+            }),
+            _ => publication.published(catalog).into_values().for_each(|table| {
+                rows.add([
+                    ("pubname", name(&publication.name)),
+                    ("schemaname", name(catalog.schema_name(table.schema).unwrap_or_default())),
+                    ("tablename", name(&table.name)),
+                    ("attnames", array(Oid::NAME, 1, table.columns.iter().map(|column| name(&column.name)).collect())),
+                ]);
+            }),
+        }
+    }
+}
+
+/// NULL for 0.
+fn lsn(value: u64) -> Datum {
+    if value == 0 { Datum::Null } else { Datum::Extended(Extended::Lsn(Lsn(value))) }
+}
+
+/// The whole rows of one of [`OF_RECORDS`].
+pub async fn rows(table: &str, client: &kv::Client, source: &Source<'_>) -> SqlResult<Vec<Vec<Datum>>> {
+    if table == "pg_replication_slots" {
+        return slots(client, source).await;
+    }
+    let mut rows = Vec::new();
+    for job in Job::all(client).await? {
+        let Some(subscription) = job.subscription() else { continue };
+        let origins = Origin::of(client, subscription.oid).await?;
+        let applied = lsn(origins.get(&Oid::INVALID).copied().unwrap_or(0));
+        match table {
+            "pg_subscription" => rows.push(subscription_row(subscription, job.state != JobState::Paused)),
+            "pg_stat_subscription" => {
+                let mut row = vec![Datum::Null; 9];
+                (row[0], row[1], row[4], row[7]) =
+                    (oid(subscription.oid), name(&subscription.name), applied.clone(), applied);
+                rows.push(row);
+            }
+            _ if subscription.database != source.database => {}
+            _ => rows.extend(subscription.tables.iter().filter(|table| source.catalog.get(table.oid).is_some()).map(
+                |table| {
+                    let copied = origins.get(&table.oid).copied();
+                    let state = code(if table.copies && copied.is_none() { 'd' } else { 'r' });
+                    vec![oid(subscription.oid), oid(table.oid), state, lsn(copied.unwrap_or(0))]
+                },
+            )),
+        }
+    }
+    Ok(rows)
+}
+
+fn subscription_row(subscription: &Subscription, is_enabled: bool) -> Vec<Datum> {
+    let no = || Datum::Bool(false);
+    vec![
+        oid(subscription.oid),
+        oid(subscription.database),
+        Datum::Extended(Extended::Lsn(Lsn(subscription.skip))),
+        name(&subscription.name),
+        oid(subscription.owner),
+        Datum::Bool(is_enabled),
+        no(),
+        no(),
+        code('d'),
+        no(),
+        name(&subscription.shown_connection),
+        subscription.slot.as_deref().map_or(Datum::Null, name),
+        name("off"),
+        array(Oid::TEXT, 1, subscription.publications.iter().map(|publication| name(publication)).collect()),
+    ]
+}
+
+async fn slots(client: &kv::Client, source: &Source<'_>) -> SqlResult<Vec<Vec<Datum>>> {
+    let protections = client.protections().await?;
+    let row = |slot: &Slot| {
+        let protection = protections.iter().find(|protection| protection.name == Slot::protection(&slot.name));
+        let holds = |session: &SessionReport| session.pid == slot.holder && session.database == slot.database.0;
+        let is_active = source.sessions.iter().any(holds);
+        let kept = protection.filter(|protection| is_active || !protection.is_expired);
+        vec![
+            name(&slot.name),
+            name("pgoutput"),
+            name("logical"),
+            oid(slot.database),
+            source.catalog.get(slot.database).map(Descriptor::name).map_or(Datum::Null, name),
+            Datum::Bool(slot.temporary),
+            Datum::Bool(is_active),
+            if is_active { Datum::Int4(slot.holder) } else { Datum::Null },
+            Datum::Null,
+            Datum::Null,
+            lsn(kept.map_or(0, |protection| protection.timestamp.0)),
+            lsn(slot.confirmed),
+            name(if kept.is_some() { "reserved" } else { "lost" }),
+            Datum::Null,
+            Datum::Bool(false),
+        ]
+    };
+    Ok(records::all::<Slot>(client).await?.iter().map(row).collect())
+}

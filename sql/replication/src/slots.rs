@@ -1,0 +1,170 @@
+//! Replication slots: a position, and a protected timestamp that keeps the history from there on.
+
+use catalog_store::{
+    records::{self, Claim},
+    replication::Slot,
+};
+use kv::{Client, SnapshotPin};
+use proto::{ClusterVersion, SqlError, SqlResult, SqlState, Timestamp};
+use types::Oid;
+
+const SLOTS_MAX: usize = 64;
+const NAME_BYTES_MAX: usize = 63;
+/// How long a slot's last user gets to let go of it: a client may come back before its former connection has ended.
+const RELEASE_MS: u32 = 1000;
+
+pub fn check_name(name: &str) -> SqlResult<()> {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
+    if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed) {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::InvalidName, format!("invalid replication slot name \"{name}\"")).with_hint(
+        "Replication slot names may only contain lower case letters, numbers, and the underscore character.",
+    ))
+}
+
+fn missing(name: &str) -> SqlError {
+    SqlError::new(SqlState::UndefinedObject, format!("replication slot \"{name}\" does not exist"))
+}
+
+/// Makes a slot that sends what is committed after the snapshot that it answers. `temporary_for` is a session.
+pub async fn create(
+    client: &Client,
+    name: &str,
+    (database, plugin): (Oid, &str),
+    temporary_for: Option<i32>,
+) -> SqlResult<SnapshotPin> {
+    client.require_version(ClusterVersion::EXPORTS, "a replication slot")?;
+    check_name(name)?;
+    if plugin != "pgoutput" {
+        return Err(SqlError::unsupported(format!("the output plugin \"{plugin}\"")).with_hint("Use pgoutput."));
+    }
+    if records::all::<Slot>(client).await?.len() >= SLOTS_MAX {
+        return Err(SqlError::new(
+            SqlState::ConfigurationLimitExceeded,
+            format!("all {SLOTS_MAX} replication slots are in use"),
+        ));
+    }
+    let pin = client.pin_past(client.timestamp().await?).await?;
+    let (confirmed, temporary, holder) =
+        (pin.timestamp().next().0, temporary_for.is_some(), temporary_for.unwrap_or(0));
+    let create = |existing: Option<Slot>| match existing {
+        Some(_) => Err(SqlError::new(SqlState::DuplicateObject, format!("replication slot \"{name}\" already exists"))),
+        None => Ok(Some(Slot { name: name.to_owned(), database, confirmed, temporary, holder })),
+    };
+    records::update(client, name, create).await?;
+    client.protect(&Slot::protection(name), &pin).await?;
+    Ok(pin)
+}
+
+/// `wait` is for as long as somebody reads it.
+pub async fn remove(client: &Client, name: &str, wait: bool) -> SqlResult<()> {
+    let claim = loop {
+        match claim(client, name).await {
+            Err(error) if wait && error.state() == SqlState::ObjectInUse => {}
+            taken => break taken?.0,
+        }
+    };
+    Slot::remove(client, name).await?;
+    claim.release().await;
+    Ok(())
+}
+
+/// Removes the temporary slots of some sessions.
+pub async fn remove_temporary(client: &Client, has_ended: impl Fn(i32) -> bool) -> SqlResult<()> {
+    for slot in records::all::<Slot>(client).await?.iter().filter(|slot| slot.temporary && has_ended(slot.holder)) {
+        Slot::remove(client, &slot.name).await?;
+    }
+    Ok(())
+}
+
+async fn claim(client: &Client, name: &str) -> SqlResult<(Claim, Slot)> {
+    check_name(name).map_err(|_| missing(name))?;
+    let claim = Claim::take::<Slot>(client, name, RELEASE_MS).await?;
+    let slot = records::get::<Slot>(client, name).await?.ok_or_else(|| missing(name))?;
+    let holder = slot.holder;
+    claim.map(|claim| (claim, slot)).ok_or_else(|| active(name, holder))
+}
+
+fn active(name: &str, holder: i32) -> SqlError {
+    SqlError::new(SqlState::ObjectInUse, format!("replication slot \"{name}\" is active for PID {holder}"))
+}
+
+/// A slot that a session has to itself.
+pub struct ActiveSlot {
+    client: Client,
+    claim: Claim,
+    slot: Slot,
+    /// At or below the slot's position.
+    pin: SnapshotPin,
+}
+
+impl ActiveSlot {
+    pub async fn acquire(client: &Client, name: &str, database: Oid, session: i32) -> SqlResult<Self> {
+        let (claim, slot) = claim(client, name).await?;
+        if slot.temporary && slot.holder != session {
+            return Err(active(name, slot.holder));
+        }
+        if slot.database != database {
+            let message = format!("replication slot \"{name}\" was not created in this database");
+            return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
+        }
+        let pin =
+            client.pin_past(Timestamp(slot.confirmed).prev()).await.map_err(|error| match SqlError::from(error) {
+                error if error.state() == SqlState::ObjectNotInPrerequisiteState => {
+                    error.with_message(format!("cannot read from logical replication slot \"{name}\"")).with_detail(
+                        "The history that it needs is gone: it was older than protected_history_max, or released.",
+                    )
+                }
+                error => error,
+            })?;
+        let slot = Slot { holder: session, ..slot };
+        records::update(client, name, |known: Option<Slot>| {
+            known.map(|_| Some(slot.clone())).ok_or_else(|| missing(name))
+        })
+        .await?;
+        Ok(Self { client: client.clone(), claim, slot, pin })
+    }
+
+    pub fn confirmed(&self) -> u64 {
+        self.slot.confirmed
+    }
+
+    /// Moves it on, and never back.
+    pub async fn confirm(&mut self, lsn: u64) -> SqlResult<()> {
+        if lsn <= self.slot.confirmed {
+            return Ok(());
+        }
+        self.store(Slot { confirmed: lsn, ..self.slot.clone() }).await
+    }
+
+    async fn store(&mut self, slot: Slot) -> SqlResult<()> {
+        let store = |known: Option<Slot>| match known {
+            Some(known) if known.holder == self.slot.holder => Ok(Some(slot.clone())),
+            // The claim was lost with a leader.
+            Some(known) => Err(active(&slot.name, known.holder)),
+            None => Err(missing(&slot.name)),
+        };
+        records::update(&self.client, &slot.name, store).await?;
+        self.slot = slot;
+        Ok(())
+    }
+
+    /// Lets go of the history that it has passed.
+    pub async fn release_history(&mut self) -> SqlResult<()> {
+        let needed = Timestamp(self.slot.confirmed).prev();
+        if needed > self.pin.timestamp() {
+            self.pin = self.client.pin_past(needed).await?;
+            self.client.protect(&Slot::protection(&self.slot.name), &self.pin).await?;
+        }
+        Ok(())
+    }
+
+    pub async fn release(mut self) -> SqlResult<()> {
+        let holder = if self.slot.temporary { self.slot.holder } else { 0 };
+        self.store(Slot { holder, ..self.slot.clone() }).await?;
+        self.release_history().await?;
+        self.claim.release().await;
+        Ok(())
+    }
+}

@@ -1,0 +1,10 @@
+CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+CREATE DOMAIN title AS text COLLATE "de-x-icu" CHECK (VALUE <> '');
+CREATE TYPE state AS ENUM ('new', 'used');
+CREATE TABLE books (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, title title, code text COLLATE caseless UNIQUE, state state);
+CREATE INDEX ON books (title COLLATE "sv-x-icu");
+CREATE TABLE loans (book int REFERENCES books, day date) PARTITION BY RANGE (day);
+CREATE TABLE other_loans PARTITION OF loans DEFAULT;
+CREATE VIEW first_title AS SELECT min(title) FROM books;
+CREATE FUNCTION stock() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM books';
+INSERT INTO books (title, code) VALUES ('Zug', 'z'), ('Äpfel', 'a');

@@ -1,0 +1,175 @@
+"""The processes of these tests, each on free ports of the loopback interface."""
+
+import glob
+import json
+import os
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import psycopg
+
+BINARY = os.environ["SHARDDB_BINARY"]
+POSTGRESQL = Path(max(glob.glob("/usr/lib/postgresql/*/bin")))
+# What has not come by then will not.
+PATIENCE_SECONDS = 180
+
+
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return int(listener.getsockname()[1])
+
+
+def eventually(what: str, is_so: Callable[[], object]) -> object:
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not (answer := is_so()):
+        assert time.monotonic() < deadline, f"this did not come: {what}"
+        time.sleep(0.1)
+    return answer
+
+
+class Server:
+    port: int
+
+    def url(self, database: str = "postgres", user: str = "postgres") -> str:
+        return f"postgresql://{user}@127.0.0.1:{self.port}/{database}"
+
+    def connect(self, database: str = "postgres", user: str = "postgres") -> psycopg.Connection:
+        return psycopg.connect(self.url(database, user), autocommit=True)
+
+    def sql(self, text: str, database: str = "postgres", user: str = "postgres") -> list[Any]:
+        """The rows of the last statement."""
+        with self.connect(database, user) as connection:
+            cursor = connection.execute(text.encode())
+            while cursor.nextset():
+                pass
+            return cursor.fetchall() if cursor.description else []
+
+    def value(self, text: str, database: str = "postgres") -> Any:
+        return self.sql(text, database)[0][0]
+
+    def error(self, text: str, database: str = "postgres", user: str = "postgres") -> str:
+        try:
+            self.sql(text, database, user)
+        except psycopg.Error as error:
+            return f"{error.sqlstate}: {error}"
+        raise AssertionError(f"this has not failed: {text}")
+
+    def now(self) -> str:
+        """A time after every commit so far, and before every later one."""
+        time.sleep(0.005)
+        now = self.value("SELECT date_trunc('milliseconds', clock_timestamp())::text")
+        time.sleep(0.005)
+        return str(now)
+
+    def tool(self, name: str, database: str, *arguments: str) -> str:
+        done = subprocess.run(self.command(name, database, *arguments), capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def command(self, name: str, database: str, *arguments: str) -> list[str]:
+        return [str(POSTGRESQL / name), *arguments, *["-d"] * (name != "pgbench"), self.url(database)]
+
+    def dump(self, database: str) -> list[str]:
+        """The sorted lines of schema and rows, without the positions of sequences, which may skip ahead."""
+        lines = self.tool("pg_dump", database).splitlines()
+        return sorted(line for line in lines if not line.startswith(("\\restrict", "\\unrestrict", "SELECT pg_catalog.setval")))
+
+    def checksums(self, database: str, at: str | None = None) -> dict[str, Any]:
+        with self.connect(database) as connection:
+            connection.execute(f"BEGIN AS OF SYSTEM TIME '{at}'".encode() if at else b"BEGIN")
+            tables = connection.execute("SELECT tablename FROM pg_tables WHERE schemaname = 'public'").fetchall()
+            query = "SELECT count(*), sum(('x' || left(md5(ROW(t.*)::text), 8))::bit(32)::bigint) FROM {} t"
+            return {name: connection.execute(query.format(name).encode()).fetchone() for (name,) in tables}
+
+
+class Node(Server):
+    def __init__(self, folder: Path, join: "Node | None" = None) -> None:
+        self.port, self.rpc, self.log = free_port(), f"127.0.0.1:{free_port()}", folder.with_suffix(".log")
+        self.arguments = [BINARY, "start", "--data", str(folder), "--sql-addr", f"127.0.0.1:{self.port}", "--rpc-addr", self.rpc]
+        self.arguments += ["--http-addr", "127.0.0.1:0", "--cache-mb", "64", "--auth", "trust", *(["--join", join.rpc] if join else [])]
+        self.start()
+
+    def start(self) -> None:
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen(self.arguments, stdout=log, stderr=log)
+        eventually("a start", lambda: "ready" in self.log.read_text().splitlines() or self.process.poll() is not None)
+        assert self.process.poll() is None, self.log.read_text()
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        command = [BINARY, *arguments, "--sql-addr", f"127.0.0.1:{self.port}"]
+        return subprocess.run(command, capture_output=True, text=True, check=False, timeout=3 * PATIENCE_SECONDS)
+
+    def json(self, *arguments: str) -> Any:
+        done = self.run(*arguments, "--json")
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout)
+
+    def number(self) -> int:
+        return int(self.value(f"SELECT node_id FROM sharddb.nodes WHERE sql_address = '127.0.0.1:{self.port}'"))
+
+    def job(self, job: int, column: str = "state") -> Any:
+        return self.value(f"SELECT {column} FROM sharddb.jobs WHERE job_id = {job}")
+
+    def memory(self, field: str) -> int:
+        lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
+        return next(int(line.split()[1]) << 10 for line in lines if line.startswith(field))
+
+
+@contextmanager
+def cluster(size: int) -> Iterator[list[Node]]:
+    nodes: list[Node] = []
+    with tempfile.TemporaryDirectory() as folder:
+        try:
+            for number in range(size):
+                nodes.append(Node(Path(folder, str(number)), nodes[0] if nodes else None))
+            eventually("all replicas", lambda: size == 1 or "healthy" in nodes[0].run("cluster", "status").stdout)
+            yield nodes
+        finally:
+            for node in nodes:
+                node.kill()
+                # pytest shows it if a test has failed.
+                print(node.log.read_text()[-2000:])
+
+
+@contextmanager
+def postgresql() -> Iterator[Server]:
+    server = Server()
+    server.port = free_port()
+    with tempfile.TemporaryDirectory() as folder:
+        user = "postgres" if os.geteuid() == 0 else None
+        if user:
+            shutil.chown(folder, user)
+
+        def run(name: str, *arguments: str) -> None:
+            command = [str(POSTGRESQL / name), "-D", f"{folder}/data", *arguments]
+            subprocess.run(command, user=user, cwd=folder, check=True, stdout=subprocess.DEVNULL)
+
+        run("initdb", "-U", "postgres", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C")
+        options = f"-p {server.port} -c listen_addresses=127.0.0.1 -k {folder} -c wal_level=logical -c wal_retrieve_retry_interval=200"
+        run("pg_ctl", "-w", "-l", f"{folder}/log", "-o", options, "start")
+        try:
+            yield server
+        finally:
+            run("pg_ctl", "-m", "immediate", "stop")
+            print(Path(folder, "log").read_text()[-1500:])
+
+
+@contextmanager
+def background(command: list[str]) -> Iterator[subprocess.Popen[bytes]]:
+    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        yield process
+    finally:
+        process.kill()
+        process.wait()

@@ -1,0 +1,158 @@
+"""PostgreSQL and its tools as consumers of the change feed and of exported snapshots."""
+
+import subprocess
+
+import psycopg
+from servers import POSTGRESQL, background, cluster, eventually
+
+SUMS = """SELECT (SELECT sum(abalance) FROM pgbench_accounts), (SELECT sum(tbalance) FROM pgbench_tellers),
+    (SELECT sum(bbalance) FROM pgbench_branches), (SELECT coalesce(sum(delta), 0) FROM pgbench_history)"""
+TABLES = """
+    CREATE TYPE mood AS ENUM ('sad');
+    CREATE TABLE parent (id int PRIMARY KEY, code text UNIQUE, feels mood, big text, twice int GENERATED ALWAYS AS (id * 2) STORED);
+    CREATE TABLE child (id int GENERATED ALWAYS AS IDENTITY, parent int REFERENCES parent, doc json);
+    ALTER TABLE child REPLICA IDENTITY FULL;
+    CREATE TABLE coded (id int PRIMARY KEY, code int NOT NULL UNIQUE);
+    ALTER TABLE coded REPLICA IDENTITY USING INDEX coded_code_key;
+    CREATE TABLE twins (n int, at timestamptz);
+    ALTER TABLE twins REPLICA IDENTITY FULL"""
+CHANGES = [
+    "INSERT INTO parent VALUES (1, 'a', 'sad', repeat('ü', 100000)), (2, NULL, NULL, ''); INSERT INTO child (parent) VALUES (1)",
+    "ALTER TYPE mood ADD VALUE 'glad'",
+    "UPDATE parent SET feels = 'glad', code = E'b\\t\\\\' WHERE id = 1",
+    "UPDATE parent SET id = 3 WHERE id = 2; UPDATE child SET parent = 3",
+    "INSERT INTO coded VALUES (1, 1), (2, 2)",
+    "UPDATE coded SET code = 9 WHERE id = 1; DELETE FROM coded WHERE id = 2",
+    "INSERT INTO twins VALUES (1, NULL), (1, NULL), (1, NULL), (2, '2020-01-01')",
+    "DELETE FROM twins WHERE ctid = (SELECT ctid FROM twins WHERE n = 1 LIMIT 1); UPDATE twins SET n = 5 WHERE n = 2",
+    "TRUNCATE coded; INSERT INTO coded SELECT n, n FROM generate_series(1, 2500) n",
+    "ALTER TABLE parent ALTER big TYPE varchar(200000); UPDATE parent SET code = 'c' WHERE id = 3",
+]
+
+
+def is_ready(subscriber, database="postgres"):
+    return subscriber.value("SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel", database)
+
+
+def test_every_kind_of_change_goes_there_and_back(node, database, postgresql):
+    """From ShardDB to PostgreSQL, and from there to another database of ShardDB."""
+    node.sql("CREATE DATABASE back")
+    for server, name in [(node, database), (postgresql, "postgres"), (node, "back")]:
+        server.sql(f"{TABLES}; CREATE PUBLICATION everything FOR ALL TABLES", name)
+    node.sql("INSERT INTO twins VALUES (0, now())", database)
+    postgresql.sql(f"CREATE SUBSCRIPTION there CONNECTION '{node.url(database)}' PUBLICATION everything")
+    node.sql(f"CREATE SUBSCRIPTION back CONNECTION '{postgresql.url()}?password=hush' PUBLICATION everything", "back")
+    eventually("the copies", lambda: is_ready(postgresql) and is_ready(node, "back"))
+    for server, name in [(postgresql, "postgres"), (node, "back")]:
+        server.sql(CHANGES[1], name)
+    for change in CHANGES:
+        node.sql(change, database)
+    expected = node.checksums(database)
+    eventually("equal tables there", lambda: postgresql.checksums("postgres") == expected)
+    eventually("equal tables back", lambda: node.checksums("back") == expected)
+    assert node.sql("SELECT slot_name, active, wal_status FROM pg_replication_slots") == [("there", True, "reserved")]
+    assert node.error("SELECT pg_drop_replication_slot('there')").startswith("55006")
+    assert "hush" not in str(node.sql("SELECT s::text FROM pg_subscription s UNION ALL SELECT j::text FROM sharddb.jobs j"))
+
+    node.sql("INSERT INTO coded VALUES (-1, -1)", "back")
+    postgresql.sql("INSERT INTO coded VALUES (-1, -2)")
+    postgresql.sql("INSERT INTO coded VALUES (-3, -3)")
+    failure = "SELECT max(error) FROM sharddb.jobs WHERE what = 'subscription'"
+    eventually("a conflict", lambda: node.value(failure))
+    lsn = node.value(failure).split(" at ")[1].split(":")[0]
+    node.sql(f"ALTER SUBSCRIPTION back SKIP (lsn = '{lsn}')", "back")
+    eventually("the next transaction", lambda: node.value("SELECT min(code) FROM coded", "back") == -3)
+    assert node.error("DROP DATABASE back").startswith("55006")
+    node.sql("DROP SUBSCRIPTION back", "back")
+    postgresql.sql("DROP SUBSCRIPTION there")
+    assert node.sql("TABLE pg_replication_slots") == postgresql.sql("TABLE pg_replication_slots") == []
+
+
+def test_pg_recvlogical_resumes_until_its_slot_is_lost(node, database, tmp_path):
+    node.sql("CREATE TABLE t (v text); CREATE TABLE other (v text); CREATE PUBLICATION p FOR TABLE t", database)
+    node.tool("pg_recvlogical", database, "--slot", "s", "--plugin", "pgoutput", "--create-slot")
+
+    def receive(value):
+        node.sql(f"INSERT INTO t VALUES ('{value}'); INSERT INTO other VALUES ('hidden')", database)
+        end, file = node.value("SELECT pg_current_wal_lsn()::text"), tmp_path / value
+        options = ["-o", "proto_version=1", "-o", "publication_names=p", "--endpos", end, "--no-loop", "--file", str(file)]
+        node.tool("pg_recvlogical", database, "--slot", "s", "--start", *options)
+        return [word for word in ["first", "second", "hidden"] if word.encode() in file.read_bytes()]
+
+    assert (receive("first"), receive("second")) == (["first"], ["second"])
+    node.sql("ALTER SYSTEM RELEASE PROTECTED TIMESTAMP 'slot s'")
+    assert node.value("SELECT wal_status FROM pg_replication_slots WHERE slot_name = 's'") == "lost"
+    node.tool("pg_recvlogical", database, "--slot", "s", "--drop-slot")
+
+
+def test_postgresql_follows_tpc_b_across_a_kill_and_a_split(postgresql, full, tmp_path):
+    with cluster(3) as nodes:
+        source = nodes[0]
+        postgresql.tool("pgbench", "postgres", "-i", "-I", "dtp")
+        source.tool("pgbench", "postgres", "-i", *([] if full else ["-I", "dtp"]))
+        if not full:
+            source.sql("""INSERT INTO pgbench_branches VALUES (1, 0); INSERT INTO pgbench_tellers SELECT generate_series(1, 10), 1, 0;
+                INSERT INTO pgbench_accounts SELECT generate_series(1, 2000), 1, 0""")
+        script = tmp_path / "tpcb.sql"
+        accounts = 100000 if full else 2000
+        builtin = subprocess.run([POSTGRESQL / "pgbench", "--show-script", "tpcb-like"], capture_output=True, text=True, check=True).stderr
+        script.write_text(builtin.replace("100000 * :scale", str(accounts)))
+        source.sql("CREATE PUBLICATION bench FOR ALL TABLES; ALTER TABLE pgbench_accounts SPLIT AT VALUES (1000)")
+        leaders = "SELECT max(leader) FROM sharddb.ranges WHERE table_name = 'pgbench_accounts'"
+        leader = eventually("a leader", lambda: source.value(leaders))
+        victim = next(node for node in nodes if node.number() == leader)
+        survivor = next(node for node in nodes if node is not victim)
+        load = survivor.command("pgbench", "postgres", "-n", "-c", "2", "-T", "600", "-R", "300" if full else "20", "-f", str(script))
+
+        def follow(transactions):
+            """Looks at the subscriber's snapshots until it has so many more."""
+            goal = postgresql.value("SELECT count(*) FROM pgbench_history") + transactions
+
+            def has_them():
+                assert len(set(postgresql.sql(SUMS)[0])) == 1
+                return postgresql.value("SELECT count(*) FROM pgbench_history") >= goal
+
+            eventually("more transactions", has_them)
+
+        with background(load):
+            # The feed comes from the node that is killed, and then from another.
+            hosts = f"host=127.0.0.1,127.0.0.1 port={victim.port},{survivor.port} user=postgres"
+            postgresql.sql(f"CREATE SUBSCRIPTION bench CONNECTION '{hosts}' PUBLICATION bench")
+            eventually("the copies", lambda: is_ready(postgresql))
+            follow(2000 if full else 20)
+            victim.kill()
+        with background(load):
+            follow(2000 if full else 20)
+            survivor.sql("ALTER TABLE pgbench_accounts SPLIT AT VALUES (500), (1500)")
+            follow(2000 if full else 20)
+        eventually("equal tables", lambda: postgresql.checksums("postgres") == survivor.checksums("postgres"))
+        postgresql.sql("DROP SUBSCRIPTION bench")
+
+        with psycopg.connect(survivor.url()) as exporter:
+            exporter.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+            snapshot, before = exporter.execute("SELECT pg_export_snapshot()").fetchall()[0][0], survivor.sql(SUMS)
+            survivor.sql("UPDATE pgbench_branches SET bbalance = 1; DROP TABLE pgbench_tellers")
+            third = next(node for node in nodes if node not in (victim, survivor))
+            third.tool("pg_dump", "postgres", "-Fd", "-j2", "--snapshot", snapshot, "-f", str(tmp_path / "dump"))
+        postgresql.sql("CREATE DATABASE dumped")
+        postgresql.tool("pg_restore", "dumped", "--no-publications", str(tmp_path / "dump"))
+        assert postgresql.sql(SUMS, "dumped") == before
+
+
+def test_a_transaction_larger_than_the_feeds_memory_arrives_whole(node, database, postgresql):
+    for server, name in [(node, database), (postgresql, "postgres")]:
+        server.sql("CREATE TABLE t (id int PRIMARY KEY, v text)", name)
+    node.sql("CREATE PUBLICATION p FOR TABLE t", database)
+    postgresql.sql(f"CREATE SUBSCRIPTION large CONNECTION '{node.url(database)}' PUBLICATION p WITH (copy_data = false, enabled = false)")
+    node.sql("INSERT INTO t VALUES (0, 'before'), (-1, 'gone')", database)
+    node.sql("INSERT INTO t SELECT n, repeat(md5(n::text), 900) FROM generate_series(1, 1300) n; DELETE FROM t WHERE id = -1", database)
+    node.sql("UPDATE t SET v = 'after' WHERE id < 2", database)
+    postgresql.sql("ALTER SUBSCRIPTION large ENABLE")
+
+    def has_all():
+        assert postgresql.value("SELECT count(*) FROM t") in (0, 2, 1301)
+        return postgresql.value("SELECT count(*) FROM t WHERE v = 'after'") == 2
+
+    eventually("all transactions", has_all)
+    assert postgresql.checksums("postgres") == node.checksums(database)
+    postgresql.sql("DROP SUBSCRIPTION large")
