@@ -29,6 +29,14 @@ pub struct RowLock {
     pub timeout_ms: u32,
 }
 
+/// How far a list of keys is locked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Until {
+    End,
+    /// No further than the first wait after a key without a value.
+    Missing,
+}
+
 /// Answer for one key.
 #[derive(Clone, Debug, Default)]
 pub struct LockedRow {
@@ -77,7 +85,21 @@ impl Grant {
 impl Txn {
     /// Locks rows and answers their newest values, one for each key. It never waits for a key while it holds a later one, so
     /// transactions that lock in the same order do not deadlock.
-    pub async fn lock(&mut self, keys: &[Bytes], mut lock: RowLock) -> Result<Vec<LockedRow>> {
+    pub fn lock(&mut self, keys: &[Bytes], lock: RowLock) -> impl Future<Output = Result<Vec<LockedRow>>> {
+        self.lock_until(keys, lock, Until::End)
+    }
+
+    /// The same, but it never waits after it has found a key without a value: it answers the rows so far, at least one, so that
+    /// the caller can unlock that key first.
+    pub fn lock_until_missing(
+        &mut self,
+        keys: &[Bytes],
+        lock: RowLock,
+    ) -> impl Future<Output = Result<Vec<LockedRow>>> {
+        self.lock_until(keys, lock, if lock.wait == WaitPolicy::Block { Until::Missing } else { Until::End })
+    }
+
+    async fn lock_until(&mut self, keys: &[Bytes], mut lock: RowLock, until: Until) -> Result<Vec<LockedRow>> {
         if lock.mode != lock.mode.strength() && self.client.cluster_version() < ClusterVersion::LOCK_ONLY_MODES {
             lock.mode = lock.mode.strength();
         }
@@ -86,7 +108,7 @@ impl Txn {
             Box::pin(self.client.inner.releasing.wait(Some(keys))).await;
         }
         let beginning = self.beginning();
-        let (rows, beginning) = tokio::join!(self.lock_in_order(keys, lock), beginning);
+        let (rows, beginning) = tokio::join!(self.lock_in_order(keys, lock, until), beginning);
         self.begin_at(beginning?);
         rows
     }
@@ -103,24 +125,27 @@ impl Txn {
     }
 
     /// One request for each shard would lock out of order. That is harmless as long as none of them waits.
-    async fn lock_in_order(&mut self, keys: &[Bytes], lock: RowLock) -> Result<Vec<LockedRow>> {
+    async fn lock_in_order(&mut self, keys: &[Bytes], lock: RowLock, until: Until) -> Result<Vec<LockedRow>> {
         if lock.wait != WaitPolicy::Block || keys.len() < 3 || self.is_grouped(keys) {
-            return self.lock_rows(keys, lock).await;
+            return self.lock_rows(keys, lock, until).await;
         }
-        let (mut rows, mut left) = (Vec::with_capacity(keys.len()), keys);
+        let (mut rows, mut left) = (Vec::<LockedRow>::with_capacity(keys.len()), keys);
         // A try is undone from the first key that is held, so tries begin small again after each wait.
         let mut count = keys.len();
         while !left.is_empty() {
             let tried = &left[..count.min(left.len())];
             let prior = self.prior_locks(tried, lock.mode);
-            let found = self.lock_rows(tried, RowLock { wait: WaitPolicy::Skip, ..lock }).await?;
+            let found = self.lock_rows(tried, RowLock { wait: WaitPolicy::Skip, ..lock }, Until::End).await?;
             let free = found.iter().take_while(|row| row.locked).count();
             rows.extend(found.into_iter().take(free));
             (left, count) = (&left[free..], count.saturating_mul(2));
             if free < tried.len() {
                 let kept: AHashSet<&Bytes> = tried[..free].iter().collect();
                 Box::pin(self.restore_locks(prior.without(|key| kept.contains(key)))).await;
-                rows.extend(self.lock_rows(&left[..1], lock).await?);
+                if until == Until::Missing && rows.iter().any(|row| row.value.is_none()) {
+                    break;
+                }
+                rows.extend(self.lock_rows(&left[..1], lock, Until::End).await?);
                 (left, count) = (&left[1..], 1);
             }
         }
@@ -136,21 +161,30 @@ impl Txn {
             .all(|shard| last.replace(shard) == Some(shard) || passed.insert(shard))
     }
 
-    async fn lock_rows(&mut self, keys: &[Bytes], lock: RowLock) -> Result<Vec<LockedRow>> {
+    async fn lock_rows(&mut self, keys: &[Bytes], lock: RowLock, until: Until) -> Result<Vec<LockedRow>> {
         let mut rows: Vec<Option<LockedRow>> = vec![None; keys.len()];
         let mut attempts = Attempts::default();
         loop {
             let missing = keys.iter().enumerate().filter(|(i, _)| rows[*i].is_none());
             let mut stale = None;
-            for (route, positions) in group_by_route(&self.client, missing) {
+            'routes: for (route, positions) in group_by_route(&self.client, missing) {
                 self.holdings.note(&self.client, self.id, route.node);
                 for chunk in positions.chunks(LOCK_KEYS_MAX) {
                     let beside = self.beside.load(Ordering::Relaxed);
-                    let body = lock_request(chunk.iter().map(|i| keys[*i].clone()).collect(), lock, beside);
+                    let body = lock_request(chunk.iter().map(|i| keys[*i].clone()).collect(), lock, until, beside);
+                    let least = if until == Until::Missing { 1 } else { chunk.len() };
                     match self.client.send(&route, self.id, body).await? {
-                        Routed::Done(response::Body::Lock(answer)) if answer.rows.len() == chunk.len() => {
+                        Routed::Done(response::Body::Lock(answer))
+                            if (least..=chunk.len()).contains(&answer.rows.len()) =>
+                        {
+                            let is_missing = |row: &kv::LockedRow| row.newest.as_ref().is_some_and(|it| !it.present);
+                            let stops = until == Until::Missing && answer.rows.iter().any(is_missing);
+                            let tenures = (answer.tenure, &answer.unbroken_tenures[..]);
                             for (i, row) in chunk.iter().zip(answer.rows) {
-                                rows[*i] = Some(self.granted(&keys[*i], row, lock.mode, answer.tenure)?);
+                                rows[*i] = Some(self.granted(&keys[*i], row, lock.mode, tenures)?);
+                            }
+                            if stops {
+                                break 'routes;
                             }
                         }
                         Routed::Done(_) => return Err(unexpected("Lock")),
@@ -166,7 +200,7 @@ impl Txn {
                         .zip(&rows)
                         .filter(|(_, row)| is_locked(row))
                         .for_each(|(key, _)| self.guard(key, lock.mode.table_mode()));
-                    return Ok(rows.into_iter().map(Option::unwrap_or_default).collect());
+                    return Ok(rows.into_iter().map_while(|row| row).collect());
                 }
                 Some(reason) => self.client.reroute(&mut attempts, reason).await?,
             }
@@ -297,8 +331,14 @@ impl Txn {
     }
 
     /// Records a grant. The version seen at the first grant is the one the commit checks against. Granted again in another
-    /// tenure, the lock was lost meanwhile: nobody may have written the key.
-    fn granted(&mut self, key: &Bytes, row: kv::LockedRow, mode: LockMode, tenure: u64) -> Result<LockedRow> {
+    /// tenure, the lock may have been lost meanwhile, unless the shard knows better: nobody may have written the key.
+    fn granted(
+        &mut self,
+        key: &Bytes,
+        row: kv::LockedRow,
+        mode: LockMode,
+        (tenure, unbroken): (u64, &[u64]),
+    ) -> Result<LockedRow> {
         if !row.locked {
             return Ok(LockedRow::default());
         }
@@ -313,7 +353,7 @@ impl Txn {
             }
             Entry::Occupied(held) => {
                 let grant = held.into_mut();
-                if grant.tenure != tenure && grant.is_outdated(newest.commit_ts) {
+                if grant.tenure != tenure && !unbroken.contains(&grant.tenure) && grant.is_outdated(newest.commit_ts) {
                     return Err(Error::Conflict { key: key.clone() });
                 }
                 (grant.tenure, grant.format, grant.mode) = (tenure, format, grant.mode.with(mode));
@@ -333,7 +373,15 @@ fn format_of(value: &[u8]) -> u8 {
     value.first().copied().unwrap_or(0)
 }
 
-fn lock_request(keys: Vec<Bytes>, lock: RowLock, beside: u64) -> request::Body {
-    let (mode, wait) = (lock.mode.into(), lock.wait.into());
-    request::Body::Lock(kv::Lock { keys, mode, wait, timeout_ms: lock.timeout_ms, only_look: false, beside })
+fn lock_request(keys: Vec<Bytes>, lock: RowLock, until: Until, beside: u64) -> request::Body {
+    let (mode, wait, until_missing) = (lock.mode.into(), lock.wait.into(), until == Until::Missing);
+    request::Body::Lock(kv::Lock {
+        keys,
+        mode,
+        wait,
+        timeout_ms: lock.timeout_ms,
+        only_look: false,
+        beside,
+        until_missing,
+    })
 }

@@ -45,8 +45,8 @@ impl<'a> From<&'a kv::LockedKey> for Checked<'a> {
 }
 
 impl Replica {
-    /// Every write must still be protected by its lock, and whatever else was locked still be as it was. A lock granted in
-    /// another tenure, even if it has been taken again since, is made up for by the version that the transaction saw when it
+    /// Every write must still be protected by its lock, and whatever else was locked still be as it was. A lock that may
+    /// have been lost, even if it has been taken again since, is made up for by the version that the transaction saw when it
     /// was granted first. Nobody else may hold it by now, or get it before the writes can be read: it is taken again, into
     /// `relocked`.
     pub(crate) async fn check_locks<'k>(
@@ -61,7 +61,10 @@ impl Replica {
         // The table of the last key, which nobody keeps others from.
         let mut open = None;
         for checked in keys {
-            let is_locked = checked.tenure == tenure && self.shared.locks.holds(txn, checked.key, checked.least());
+            let is_unbroken = || self.shared.locks.unbroken_tenures(txn, tenure).contains(&checked.tenure);
+            let is_locked = checked.tenure != 0
+                && self.shared.locks.holds(txn, checked.key, checked.least())
+                && (checked.tenure == tenure || is_unbroken());
             // Another writer's intent may stand beside a shared lock. Where this transaction writes, it must be gone.
             if is_locked && !checked.mode.writes() {
                 continue;

@@ -36,15 +36,15 @@ impl Replica {
         let policy =
             WaitPolicy::try_from(lock.wait).map_err(|_| Failure::Internal("an unknown wait policy".to_owned()))?;
         let wait = Wait::new(policy, lock.timeout_ms);
-        let tenure = at.tenure(self.shared.shard, self.shared.locks.seizures());
         if lock.only_look {
             let row =
                 |key: &Bytes| kv::LockedRow { locked: self.shared.locks.holds(txn, key, mode), ..Default::default() };
-            return Ok(kv::LockResult { rows: lock.keys.iter().map(row).collect(), tenure });
+            return Ok(kv::LockResult { rows: lock.keys.iter().map(row).collect(), ..Default::default() });
         }
         if mode.strength().writes() {
             self.check_writable(lock.keys.iter())?;
         }
+        let tenure = self.shared.locks.enter_tenure(txn, mode, |seizures| at.tenure(self.shared.shard, seizures));
         let mut rows = Vec::with_capacity(lock.keys.len());
         let mut left = &lock.keys[..];
         let mut still = None;
@@ -52,6 +52,9 @@ impl Replica {
             let free = self.shared.locks.grant_rows(txn, left, mode, |key| !self.shared.intents.may_have(key));
             rows.extend(self.newest_of_free(&left[..free]).await?);
             let Some((key, others)) = left[free..].split_first() else { break };
+            if lock.until_missing && rows.iter().any(is_missing) {
+                break;
+            }
             still = still.or_else(|| self.shared.locks.stand_beside(TxnId(lock.beside), txn));
             match self.lock_key(txn, key, mode, wait).await {
                 Ok(newest) => {
@@ -65,7 +68,7 @@ impl Replica {
         }
         // A split while waiting: the lock stands, but the row may belong to another shard now.
         self.check_still(at)?;
-        Ok(kv::LockResult { rows, tenure })
+        Ok(kv::LockResult { rows, tenure, unbroken_tenures: self.shared.locks.unbroken_tenures(txn, tenure) })
     }
 
     /// The newest versions of keys on which no intent stood when they were locked.
@@ -108,8 +111,7 @@ impl Replica {
             }
         }
         let rows = self.newest_of_free(keys).await?;
-        let has_value = |row: &kv::LockedRow| row.newest.as_ref().is_some_and(|newest| newest.present);
-        let is_taken = |at: &usize| has_value(&rows[*at]) && deleted.binary_search(at).is_err();
+        let is_taken = |at: &usize| !is_missing(&rows[*at]) && deleted.binary_search(at).is_err();
         Ok((0..rows.len()).find(is_taken).map(|at| &keys[at]))
     }
 
@@ -195,4 +197,8 @@ impl Replica {
         }
         self.check_still(at)
     }
+}
+
+fn is_missing(row: &kv::LockedRow) -> bool {
+    row.newest.as_ref().is_some_and(|newest| !newest.present)
 }

@@ -4,6 +4,7 @@ On both servers it replaces the schema sharddb_interleavings, and drops it at th
 """
 
 import argparse
+import random
 import sys
 from collections import Counter
 from contextlib import closing
@@ -12,7 +13,7 @@ from player import Played, Player
 from schedules import schedule
 
 # Sessions that one commit wakes go on in any order, so a difference counts only if the servers never agree in this many plays.
-PLAYS_MAX = 8
+PLAYS_MAX = 16
 SAME, CYCLE = "same final state", "deadlock in PostgreSQL, not compared"
 ABORTS = {"40001": "serialization failure", "40P01": "deadlock"}
 
@@ -29,9 +30,9 @@ def difference(expected: Played, played: Played) -> str:
     return SAME if played.state == expected.state else "other final state"
 
 
-def compare(seed: int, postgresql: Player, sharddb: Player) -> tuple[str, Played, Played]:
-    for _ in range(PLAYS_MAX):
-        expected = postgresql.play(schedule(seed))
+def compare(seed: int, postgresql: Player, sharddb: Player, may_pause: bool) -> tuple[str, Played, Played]:
+    for play in range(PLAYS_MAX):
+        expected = postgresql.play(schedule(seed), random.Random(play) if play and may_pause else None)
         played = Played() if expected.has_cycle else sharddb.play(expected.steps)
         verdict = difference(expected, played)
         if verdict in (SAME, CYCLE):
@@ -46,6 +47,8 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument("--schedules", type=int, default=200, help="consecutive seeds to play")
     parser.add_argument("--verbose", action="store_true", help="print both plays of each schedule that differs")
+    # Set by `run` for the server that it has started.
+    parser.add_argument("--own-postgresql", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
 
     verdicts: Counter[str] = Counter()
@@ -56,7 +59,7 @@ def main() -> int:
                 for seed in range(options.first, options.first + options.schedules):
                     if seed % 2 != parity:
                         continue
-                    verdict, expected, played = compare(seed, postgresql, sharddb)
+                    verdict, expected, played = compare(seed, postgresql, sharddb, options.own_postgresql)
                     verdicts[verdict] += 1
                     if verdict not in (SAME, CYCLE):
                         plays = ["PostgreSQL:", *expected.lines(), "ShardDB:", *played.lines()]

@@ -1,6 +1,9 @@
 """Plays a schedule on one server. A step begins only when each earlier one has ended or waits for a lock."""
 
+import os
+import random
 import select
+import signal
 import time
 from dataclasses import dataclass, field
 
@@ -12,6 +15,8 @@ from schedules import Step
 SCHEMA = "sharddb_interleavings"
 # Between two looks at who waits.
 POLL_SECONDS = 0.002
+# What a woken session needs to run to its next wait.
+HEAD_START_SECONDS = 0.02
 # A step that neither ends nor waits for another session by then has hung.
 PATIENCE_SECONDS = 60
 
@@ -54,7 +59,8 @@ class Player:
         self.admin.execute(f"DROP SCHEMA {SCHEMA} CASCADE")
         self.admin.close()
 
-    def play(self, steps: list[Step]) -> Played:
+    def play(self, steps: list[Step], dice: random.Random | None = None) -> Played:
+        """With dice, waiting sessions wake in a random order. That takes a PostgreSQL whose processes are ours to signal."""
         self.admin.execute(schedules.TABLES if self.has_changed_tables else schedules.RESET)
         self.has_changed_tables = any(schedules.is_ddl(step) for step in steps)
         played, left = Played(), list(steps)
@@ -65,12 +71,24 @@ class Player:
                 self.abandon()
                 return played
             left.remove(step)
+            paused = dice.sample(list(self.running), len(self.running)) if dice and len(self.running) > 1 else []
             self.running[step.session] = len(played.steps)
             played.steps.append(step)
-            self.sessions[step.session].pgconn.send_query(step.sql.encode())
+            self.send(step, paused)
             self.settle(played)
         played.state = self.admin.execute(schedules.STATE).fetchall()
         return played
+
+    def send(self, step: Step, paused: list[int]) -> None:
+        pids = [self.sessions[session].info.backend_pid for session in paused]
+        try:
+            for pid in pids:
+                os.kill(pid, signal.SIGSTOP)
+            self.sessions[step.session].pgconn.send_query(step.sql.encode())
+        finally:
+            for pid in pids:
+                time.sleep(HEAD_START_SECONDS)
+                os.kill(pid, signal.SIGCONT)
 
     def settle(self, played: Played) -> None:
         deadline = time.monotonic() + PATIENCE_SECONDS

@@ -27,3 +27,22 @@ fn deleting_a_parent_waits_for_whoever_deletes_its_child() {
     assert_eq!(state(&delete_beside("update child set id = 2", "commit")), "23503");
     assert_eq!(completed(&delete_beside("delete from child", "commit")), ["DELETE 1"]);
 }
+
+#[test]
+fn a_parent_that_is_updated_stays_locked_through_a_split_and_a_merge() {
+    let process = Process::start();
+    let [mut of_child, mut other] = [(); 2].map(|()| Raw::session(process.sql));
+    done(&other.query(
+        "create table parent (id int primary key, n int); create table child (id int primary key, parent int references parent);
+         insert into parent values (1, 0), (2, 0)",
+    ));
+    done(&of_child.query("begin; insert into child values (1, 2)"));
+    done(&other.query("update parent set n = 1"));
+    done(&other.query("alter table parent split at values (2)"));
+    done(&of_child.query("insert into child values (2, 2)"));
+    let shards = "from sharddb.ranges where table_name = 'parent'";
+    let left = ask(&mut other, &format!("select shard_id {shards} order by start_key limit 1"));
+    done(&other.query(&format!("alter system merge shard {left}")));
+    eventually("the merge", || ask(&mut other, &format!("select count(*) {shards}")) == "1");
+    assert_eq!(completed(&of_child.query("commit")), ["COMMIT"]);
+}

@@ -25,6 +25,7 @@ mod lent;
 mod passing;
 mod state;
 mod table;
+mod tenures;
 mod transfer;
 mod wait;
 

@@ -26,6 +26,8 @@ pub(super) struct State {
     pub(super) behind_intents: AHashMap<TxnId, IntentWait>,
     /// Transactions that stand still while another one of their session waits.
     pub(super) beside: AHashMap<TxnId, Standstill>,
+    /// See [`tenures`](super::tenures).
+    pub(super) tenures: AHashMap<TxnId, SmallVec<[u64; 2]>>,
     pub(super) next_ticket: u64,
 }
 
@@ -204,8 +206,9 @@ impl State {
                 self.stop_waiting(waiter.txn, waiter.ticket);
             }
         }
-        let Self { held, keys, .. } = self;
+        let Self { held, keys, tenures, .. } = self;
         for holder in holders {
+            tenures.remove(&holder);
             if let Some(held) = held.get_mut(&holder) {
                 held.retain(|key| keys.contains_key(key));
             }
@@ -237,6 +240,13 @@ impl State {
             held.retain(|held| held != key);
         }
         self.held.entry(heir).or_default().push(key.clone());
+    }
+
+    pub(super) fn release_all(&mut self, txn: TxnId) {
+        self.tenures.remove(&txn);
+        for key in self.held.remove(&txn).unwrap_or_default() {
+            self.drop_holder(txn, &key);
+        }
     }
 
     pub(super) fn drop_holder(&mut self, txn: TxnId, key: &Bytes) {

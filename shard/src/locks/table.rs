@@ -231,10 +231,7 @@ impl LockTable {
 
     /// Releases every lock of a transaction.
     pub(crate) fn release_all(&self, txn: TxnId) {
-        let mut state = self.state.lock();
-        for key in state.held.remove(&txn).unwrap_or_default() {
-            state.drop_holder(txn, &key);
-        }
+        self.state.lock().release_all(txn);
     }
 
     /// Forgets the row locks of a span, granted or not: this node does not lead there any more. Who waits for one is told
@@ -243,6 +240,7 @@ impl LockTable {
         let mut state = self.state.lock();
         let concerned = |key: &Bytes| is_in_table(key) && span.contains(key);
         let doomed = sorted(state.keys.keys().filter(|key| concerned(key)).cloned().collect());
+        self.seizures.fetch_add(u64::from(!doomed.is_empty()), Ordering::SeqCst);
         state.forget(&doomed);
     }
 
@@ -267,11 +265,7 @@ impl LockTable {
         let mut state = self.state.lock();
         let over = sorted(state.held.keys().copied().filter(|txn| is_over(*txn)).collect());
         self.seizures.fetch_add(u64::from(!over.is_empty()), Ordering::SeqCst);
-        for txn in &over {
-            for key in state.held.remove(txn).unwrap_or_default() {
-                state.drop_holder(*txn, &key);
-            }
-        }
+        over.iter().for_each(|txn| state.release_all(*txn));
         over.len()
     }
 

@@ -29,7 +29,7 @@ use proto::{
 };
 use types::Datum;
 
-use crate::{BATCH_ROWS, Dml, wanted::column_ids};
+use crate::{BATCH_ROWS, Dml, UpdatePlan, wanted::column_ids};
 
 /// The rows of one table that satisfy a condition.
 #[derive(Clone, Debug)]
@@ -131,14 +131,26 @@ fn keys_of(rows: &[Candidate]) -> Vec<Bytes> {
 
 impl Dml<'_> {
     /// The one row of a point access, locked; `None` if there is none or the condition does not hold.
-    pub(crate) async fn point(
+    pub(crate) fn point(
         &mut self,
         plan: &TargetPlan,
         wanted: &[ColumnId],
         lock: LockRequest,
+    ) -> impl Future<Output = SqlResult<Option<TargetRow>>> {
+        self.point_for(plan, wanted, lock, None)
+    }
+
+    /// The same for an UPDATE that may change keys. If it has to wait, and changes those of the committed version, it queues for the
+    /// stronger lock: otherwise checks of children that came later would be let in together with it.
+    pub(crate) async fn point_for(
+        &mut self,
+        plan: &TargetPlan,
+        wanted: &[ColumnId],
+        lock: LockRequest,
+        update: Option<&UpdatePlan>,
     ) -> SqlResult<Option<TargetRow>> {
         let point = plan.point.as_ref().ok_or_else(|| proto::SqlError::internal("the condition names no key"))?;
-        let found = self.find_point(plan, wanted, point, lock).await?;
+        let found = self.find_point(plan, wanted, point, lock, update).await?;
         point.count(&plan.table, self.eval, usize::from(found.is_some()));
         Ok(found)
     }
@@ -149,12 +161,13 @@ impl Dml<'_> {
         wanted: &[ColumnId],
         point: &Point,
         lock: LockRequest,
+        update: Option<&UpdatePlan>,
     ) -> SqlResult<Option<TargetRow>> {
         let Some(entry) = point.key(&plan.table, &self.context())? else { return Ok(None) };
         let newest_counts = self.txn.isolation() == kv::Isolation::ReadCommitted;
         if newest_counts && point.reads_rows() {
             // The condition names the key, so a row that has left it would not qualify.
-            let (request, keys) = (self.row_lock(lock), std::slice::from_ref(&entry));
+            let (mut request, keys) = (self.row_lock(lock), std::slice::from_ref(&entry));
             let at_once = kv::RowLock { wait: WaitPolicy::Skip, ..request };
             let (mut found, mut seen) = (self.txn.lock(keys, at_once).await?.swap_remove(0), Bytes::new());
             if !found.locked && lock.wait != WaitPolicy::Skip {
@@ -162,6 +175,12 @@ impl Dml<'_> {
                 let Some((value, seen_at)) = Box::pin(self.committed_match(plan, wanted, &entry)).await? else {
                     return Ok(None);
                 };
+                if let Some(update) = update
+                    && let Some(expanded) = Box::pin(try_expand_seen(self.txn, &entry, value.clone(), wanted)).await?
+                    && self.changes_key(update, &plan.decoder.decode_unread(&expanded)?)?
+                {
+                    request.mode = LockMode::Update;
+                }
                 (found, seen) = (Box::pin(lock_same_row(self.txn, &entry, seen_at, request)).await?, value);
             }
             let locked = [((entry, seen), found)];

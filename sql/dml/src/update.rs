@@ -139,10 +139,10 @@ impl Dml<'_> {
     /// one: whoever has just checked a child against the row may want to update it too. If it need not wait, it keeps its turn.
     async fn point_with_keys(&mut self, plan: &UpdatePlan) -> SqlResult<Option<TargetRow>> {
         let before = self.txn.savepoint();
-        let mut row = self.point(&plan.target, &plan.wanted, LockRequest::waiting(plan.lock)).await?;
+        let mut row = self.point_for(&plan.target, &plan.wanted, LockRequest::waiting(plan.lock), Some(plan)).await?;
         let at_once = kv::RowLock { mode: LockMode::Update, wait: WaitPolicy::Skip, timeout_ms: 0 };
         if let Some((key, old)) = &row
-            && plan.table.writer.changes_key(old, &self.with_assignments(&plan.table, &plan.key_assignments, old, old)?)
+            && self.changes_key(plan, old)?
             && !self.txn.lock(std::slice::from_ref(key), at_once).await?.iter().all(|row| row.locked)
         {
             self.txn.release_locks_since(before, |_| false).await;
@@ -150,6 +150,11 @@ impl Dml<'_> {
         }
         self.txn.release(before);
         Ok(row)
+    }
+
+    /// Whether it changes a column of this row that a foreign key could refer to.
+    pub(crate) fn changes_key(&self, plan: &UpdatePlan, old: &[Datum]) -> SqlResult<bool> {
+        Ok(plan.table.writer.changes_key(old, &self.with_assignments(&plan.table, &plan.key_assignments, old, old)?))
     }
 
     /// Locks candidates and changes them, but for those that it puts to `later`.

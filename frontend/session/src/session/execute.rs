@@ -120,7 +120,7 @@ impl Session {
             }
             // A COMMIT that fails leaves no block behind, and must not run again as if there had been none.
             let (alone, ended) = (self.owns_transaction(), self.routines.ended);
-            let mark = if alone { None } else { self.state.mark_statement(&plan).filter(|_| attempts < REPLANS_MAX) };
+            let mark = self.state.mark_statement(&plan, alone).filter(|_| attempts < REPLANS_MAX);
             let mut outcome = self.run_plan(&plan, &params).await;
             // The check may have waited for DDL, and then read storage that the other table no longer has.
             if outcome.as_ref().is_err_and(|error| error.state() == SqlState::ForeignKeyViolation)

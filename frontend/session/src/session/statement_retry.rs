@@ -1,7 +1,7 @@
 //! Running a statement again whose table was changed while it waited for its locks.
 //!
 //! It has written rows as the table was before. At READ COMMITTED no client expects to hear of that: what it has done is undone,
-//! a block keeps its locks, and the statement is planned anew.
+//! the transaction keeps its locks, and the statement is planned anew.
 
 use std::sync::Arc;
 
@@ -93,9 +93,10 @@ impl SessionState {
         self.check_tables(plan).await
     }
 
-    /// Notes where the block stands, if this statement may have to run again.
-    pub(super) fn mark_statement(&mut self, plan: &Plan) -> Option<StatementMark> {
-        if !matches!(self.block, Block::Explicit | Block::Implicit) || !may_go_stale(plan) {
+    /// Notes where the transaction stands, if this statement may have to run again. One that is `alone` could also begin a new
+    /// transaction, but then those who wait for its locks would overtake it.
+    pub(super) fn mark_statement(&mut self, plan: &Plan, alone: bool) -> Option<StatementMark> {
+        if self.block == Block::Failed || !(changes_rows(&plan.statement) || (!alone && may_go_stale(plan))) {
             return None;
         }
         let host = self.host.mark();
@@ -117,9 +118,13 @@ impl SessionState {
     }
 }
 
+fn changes_rows(statement: &Statement) -> bool {
+    matches!(statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) | Statement::Merge(_))
+}
+
+/// Of the other statements.
 fn may_go_stale(plan: &Plan) -> bool {
     match &plan.statement {
-        Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) | Statement::Merge(_) => true,
         Statement::WithChanges(_) | Statement::Rewritten(_) | Statement::Execute { .. } => true,
         Statement::Call(_) | Statement::Do { .. } | Statement::CopyFrom(_) | Statement::Ddl(_) => true,
         Statement::Query(query) => !query.locks.is_empty() || plan.snapshot.catalog.has_routines(),

@@ -43,10 +43,17 @@ pub fn forward(txn: &mut kv::Txn, row_key: &[u8], fate: Fate<'_>) {
 /// Locks the rows that had these keys at the statement's snapshot; one answer for each, in order. Only READ COMMITTED follows
 /// them: the other levels fail on any row that is `newer_than_snapshot`.
 pub async fn lock_latest(txn: &mut kv::Txn, keys: &[Bytes], lock: kv::RowLock) -> SqlResult<Vec<Latest>> {
-    let mut rows: Vec<Latest> = keys.iter().cloned().zip(txn.lock(keys, lock).await?).collect();
-    if txn.isolation() == kv::Isolation::ReadCommitted && rows.iter().any(|(_, row)| row.newer_than_snapshot) {
-        let since = txn.snapshot().await?;
-        Box::pin(follow(txn, &mut rows, (lock, since))).await?;
+    let mut rows: Vec<Latest> = Vec::with_capacity(keys.len());
+    // In parts, so that a deleted row's key is unlocked before the wait for a later row. PostgreSQL holds nothing of such a row.
+    while let left @ [_, ..] = &keys[rows.len()..] {
+        let done = rows.len();
+        let locked = txn.lock_until_missing(left, lock).await?;
+        rows.extend(left.iter().cloned().zip(locked));
+        let part = &mut rows[done..];
+        if txn.isolation() == kv::Isolation::ReadCommitted && part.iter().any(|(_, row)| row.newer_than_snapshot) {
+            let since = txn.snapshot().await?;
+            Box::pin(follow(txn, part, (lock, since))).await?;
+        }
     }
     Ok(rows)
 }
