@@ -52,3 +52,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is upgraded, but a node that is down or older holds the cluster version back."
+      - alert: ShardDBSlowDisk
+        expr: histogram_quantile(0.99, rate(sharddb_raft_log_sync_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Syncs on {{ $labels.instance }} are slow, and every commit waits for one."
+      - alert: ShardDBSlowCommits
+        expr: histogram_quantile(0.99, sum by (job, le) (rate(sharddb_commit_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "One commit in a hundred on {{ $labels.job }} takes more than a second."
+      - alert: ShardDBCertificateExpires
+        expr: (sharddb_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within two weeks. See sharddb.certificates."

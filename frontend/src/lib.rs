@@ -30,8 +30,8 @@ mod startup;
 mod tls;
 pub mod wire;
 
-pub use auth::{AuthMode, RuleFile, RulesError};
+pub use auth::{AuthMode, Relayed, RuleFile, RulesError};
 pub use local::{LocalSocket, SocketError};
 pub use metrics::{Metrics, metrics};
-pub use server::{Options, Server};
-pub use tls::{Tls, TlsError, load_tls};
+pub use server::{Options, Relay, Server};
+pub use tls::{Tls, TlsError, expiry_of, load_tls};

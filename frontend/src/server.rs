@@ -6,11 +6,17 @@ use futures::FutureExt;
 use proto::{SqlError, SqlState};
 use rustix::process::{Resource, getrlimit};
 use session::Engine;
-use tokio::{net::TcpListener, sync::Semaphore, task::AbortHandle, time::timeout};
+use telemetry::trace;
+use tokio::{
+    net::{TcpListener, UnixStream},
+    sync::Semaphore,
+    task::AbortHandle,
+    time::timeout,
+};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    auth::{AuthMode, CountingRules, Peer, RuleFile},
+    auth::{AuthMode, CountingRules, Peer, Relayed, RuleFile},
     connection::{Connection, End},
     control::{Order, Registry},
     liveness,
@@ -57,6 +63,8 @@ pub struct Options {
     pub tls: Option<Tls>,
     /// Where the owner of the data directory connects.
     pub socket: Option<Arc<LocalSocket>>,
+    /// Everybody else is sent away.
+    pub only_owner: bool,
     /// Parameters that tell how the layers below run, with the values that sessions show.
     pub settings: Vec<(&'static str, String)>,
 }
@@ -69,6 +77,7 @@ impl Default for Options {
             rules: None,
             tls: None,
             socket: None,
+            only_owner: false,
             settings: Vec::new(),
         }
     }
@@ -81,6 +90,7 @@ pub(crate) struct Shared {
     pub(crate) auth: AuthMode,
     pub(crate) rules: Option<Arc<RuleFile>>,
     pub(crate) tls: Option<Tls>,
+    pub(crate) only_owner: bool,
     /// Parameters that tell how the server runs.
     pub(crate) settings: Arc<[(&'static str, String)]>,
     max_connections: usize,
@@ -104,13 +114,14 @@ impl Server {
         let address = listener.local_addr()?;
         let max_connections = within_open_files(options.max_connections);
         let settings = shown_settings(&options, address, max_connections);
-        let Options { auth, rules, tls, socket, .. } = options;
+        let Options { auth, rules, tls, socket, only_owner, .. } = options;
         let registry = Arc::new(Registry::new(engine.client().node()));
         let stopping = CancellationToken::new();
         if let Some(rules) = &rules {
             engine.set_access_file(Arc::new(CountingRules { file: Arc::clone(rules), mode: auth, tls: tls.clone() }));
         }
-        let shared = Arc::new(Shared { engine, registry, auth, rules, tls, settings, max_connections, stopping });
+        let shared =
+            Arc::new(Shared { engine, registry, auth, rules, tls, only_owner, settings, max_connections, stopping });
         let registry = Arc::clone(&shared.registry);
         shared.engine.set_signals(Box::new(move |pid, signal| registry.signal(pid, signal)));
         let connections = TaskTracker::new();
@@ -129,6 +140,11 @@ impl Server {
     /// The directory of its Unix-domain socket.
     pub fn socket_directory(&self) -> Option<&std::path::Path> {
         self.socket.as_deref().map(LocalSocket::directory)
+    }
+
+    /// The way in for clients that reach this process by another protocol.
+    pub fn relay(&self) -> Relay {
+        Relay { shared: Arc::clone(&self.shared), connections: self.connections.clone() }
     }
 
     /// Stops: no new connections, idle sessions end, running statements have `grace` to finish and are cancelled then.
@@ -152,6 +168,23 @@ impl Drop for Server {
         self.accepting.iter().for_each(AbortHandle::abort);
         self.monitoring.abort();
         self.socket.iter().for_each(|socket| socket.unlink());
+    }
+}
+
+/// Opens connections within the process. They pass the same authentication and limits as all others.
+#[derive(Clone)]
+pub struct Relay {
+    shared: Arc<Shared>,
+    connections: TaskTracker,
+}
+
+impl Relay {
+    /// The client's end of a new connection.
+    pub fn connect(&self, client: Relayed) -> io::Result<UnixStream> {
+        let ((ours, theirs), shared) = (UnixStream::pair()?, Arc::clone(&self.shared));
+        let (stream, peer) = (Stream::Local(ours), Peer::Relayed(client));
+        self.connections.spawn(async move { trace::scope(Box::pin(serve(&shared, stream, peer))).await });
+        Ok(theirs)
     }
 }
 
@@ -245,7 +278,7 @@ async fn accept(listener: Listener, shared: Arc<Shared>, connections: TaskTracke
         };
         let shared = Arc::clone(&shared);
         connections.spawn(async move {
-            Box::pin(serve(&shared, stream, peer)).await;
+            trace::scope(Box::pin(serve(&shared, stream, peer))).await;
             drop(permit);
         });
     }

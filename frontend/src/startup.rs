@@ -155,6 +155,33 @@ pub(crate) async fn admit(
     peer: Peer,
     mut parameters: StartupParameters,
 ) -> Result<Session, Refusal> {
+    if parameters.database.is_empty() {
+        parameters.database.clone_from(&parameters.user);
+    }
+    let (user, database) = (parameters.user.clone(), parameters.database.clone());
+    let admitted = log_in(socket, shared, control, peer, parameters).await;
+    let (event, reason) = match &admitted {
+        Ok(_) => ("login", None),
+        Err(Refusal::Sql(error)) => ("login_failed", Some(error.message())),
+        // psql hangs up in this way to ask its user for the password.
+        Err(Refusal::Io(_)) => return admitted,
+    };
+    let client = peer.address().map_or_else(|| "local".to_owned(), |address| address.to_string());
+    tracing::info!(target: telemetry::AUDIT, event, pid = control.pid, user, database, client, reason);
+    admitted
+}
+
+async fn log_in(
+    socket: &mut Socket,
+    shared: &Shared,
+    control: &Control,
+    peer: Peer,
+    mut parameters: StartupParameters,
+) -> Result<Session, Refusal> {
+    if shared.only_owner && !matches!(peer, Peer::Owner) {
+        let error = SqlError::new(SqlState::CannotConnectNow, "this node only stores shards");
+        return Err(error.with_hint("Connect to a gateway.").into());
+    }
     if control.order() != Order::GoOn {
         return Err(SqlError::new(SqlState::CannotConnectNow, "the database system is shutting down").into());
     }
@@ -167,9 +194,6 @@ pub(crate) async fn admit(
     }
     if parameters.physical_replication {
         return Err(SqlError::unsupported("physical replication").into());
-    }
-    if parameters.database.is_empty() {
-        parameters.database.clone_from(&parameters.user);
     }
     auth::authenticate(socket, shared, peer, &parameters).await?;
 
@@ -188,9 +212,9 @@ pub(crate) async fn admit(
         settings: parameters.settings,
         backend_pid: control.pid,
         server_settings: Arc::clone(&shared.settings),
-        client: if let Peer::Tcp(address) = peer { Some(address) } else { None },
+        client: peer.address(),
         server: socket.local_address(),
-        encrypted: socket.is_tls(),
+        encrypted: socket.is_tls() || matches!(peer, Peer::Relayed(relayed) if relayed.encrypted),
         replication: parameters.replication,
     };
     let session = Session::new(shared.engine.clone(), start).await?;

@@ -22,7 +22,7 @@ use tokio::{
     net::TcpStream,
 };
 
-use crate::auth::{ChannelBinding, is_version_1};
+use crate::auth::{ChannelBinding, expiry, is_version_1};
 
 /// The protocol name by which a client may start TLS without asking first.
 pub(crate) const ALPN: &[u8] = b"postgresql";
@@ -80,6 +80,16 @@ impl Tls {
         self.loaded.read().clone()
     }
 
+    /// The same certificate for HTTPS, which asks browsers for none.
+    pub fn for_https(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.loaded.read().https)
+    }
+
+    /// When the first certificate of the chain in use expires, in seconds since 1970.
+    pub fn expires(&self) -> Option<i64> {
+        self.loaded.read().expires
+    }
+
     /// Reads the files again. If they cannot be used, what was read before stays.
     pub(crate) fn reload(&self) {
         match load(&self.certificate, &self.key, self.authorities.as_deref()) {
@@ -110,6 +120,8 @@ impl Tls {
 #[derive(Clone, Debug)]
 pub(crate) struct Loaded {
     pub(crate) config: Arc<ServerConfig>,
+    https: Arc<ServerConfig>,
+    expires: Option<i64>,
     /// What clients bind their passwords' proofs to.
     pub(crate) channel_binding: Option<ChannelBinding>,
 }
@@ -135,9 +147,20 @@ fn load(certificate: &Path, key: &Path, authorities: Option<&Path>) -> Result<Lo
         None => WebPkiClientVerifier::no_client_auth(),
     };
     let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-    let mut config = builder.with_client_cert_verifier(clients).with_single_cert(chain, private)?;
+    let expires = first_expiry(&chain);
+    let mut config = builder.clone().with_client_cert_verifier(clients).with_single_cert(chain, private)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
-    Ok(Loaded { config: Arc::new(config), channel_binding })
+    let https = Arc::new(builder.with_no_client_auth().with_cert_resolver(Arc::clone(&config.cert_resolver)));
+    Ok(Loaded { config: Arc::new(config), https, expires, channel_binding })
+}
+
+/// When the first of the certificates in a PEM file expires, in seconds since 1970.
+pub fn expiry_of(path: &Path) -> Option<i64> {
+    first_expiry(&certificates(path).ok()?)
+}
+
+fn first_expiry(chain: &[CertificateDer<'_>]) -> Option<i64> {
+    chain.iter().filter_map(|certificate| expiry(certificate)).min()
 }
 
 fn verifier(authorities: &Path, provider: Arc<CryptoProvider>) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {

@@ -261,6 +261,9 @@ impl Client {
         mut header: kv::Header,
         body: request::Body,
     ) -> Option<response::Body> {
+        if let Some(parent) = telemetry::trace::current() {
+            header.trace_parent = parent.encode();
+        }
         // Within a process everybody knows already.
         if !self.is_near(node) {
             header.catalog_version = self.catalog_version().0;

@@ -6,6 +6,7 @@
 use ahash::AHashMap;
 use bytes::Bytes;
 use proto::{Timestamp, TxnId, kv};
+use telemetry::{metrics::CommitKind, trace};
 use tokio::sync::{oneshot, watch};
 
 use crate::{
@@ -50,7 +51,9 @@ impl Txn {
             self.undo().await;
             return Err(error);
         }
-        let result = match self.single_route() {
+        let route = self.single_route();
+        let _timer = if route.is_some() { CommitKind::OnePhase } else { CommitKind::Distributed }.histogram().time();
+        let result = match route {
             Some(route) => self.commit_one_phase(route).await,
             None => self.commit_two_phase().await,
         };
@@ -164,10 +167,10 @@ impl Txn {
         let keys = task.writes.iter().map(|write| &write.key).chain(task.locked.iter().map(|locked| &locked.key));
         let (keys, has_tables) = (keys.cloned().collect(), !task.shut_tables.is_empty());
         let ((answer, answered), (holding, released)) = (oneshot::channel(), watch::channel(()));
-        tokio::spawn(async move {
+        tokio::spawn(trace::scope(async move {
             task.run(answer).await;
             drop((permit, holding));
-        });
+        }));
         let outcome = answered.await;
         self.client.inner.releasing.add(keys, has_tables, released);
         outcome.unwrap_or_else(|_| Err(Error::CommitUnknown { reason: "the commit task ended".to_owned() }))

@@ -76,9 +76,35 @@ impl Client {
         self.ask_others(Wish::ForgetRelationsOf(database)).await;
     }
 
+    /// The recent load of every other node that answers.
+    pub async fn other_histories(&self) -> Vec<(NodeId, Vec<kv::LoadSample>)> {
+        if self.cluster_version() < ClusterVersion::MONITORING {
+            return Vec::new();
+        }
+        self.ask_each(Wish::History(kv::Done {}))
+            .await
+            .into_iter()
+            .map(|(node, answer)| (node, answer.history))
+            .collect()
+    }
+
+    /// The certificates of every node that answers, this one included.
+    pub async fn certificates(&self) -> Vec<(NodeId, kv::CertificateReport)> {
+        let wish = Wish::Certificates(kv::Done {});
+        let mut answers = vec![(NodeId(self.node()), self.answer_for_sessions(kv::AskSessions { wish: Some(wish) }))];
+        if self.cluster_version() >= ClusterVersion::MONITORING {
+            answers.extend(self.ask_each(wish).await);
+        }
+        answers.into_iter().flat_map(|(node, answer)| std::iter::repeat(node).zip(answer.certificates)).collect()
+    }
+
     async fn ask_others(&self, wish: Wish) -> Vec<kv::Sessions> {
+        self.ask_each(wish).await.into_iter().map(|(_, answer)| answer).collect()
+    }
+
+    async fn ask_each(&self, wish: Wish) -> Vec<(NodeId, kv::Sessions)> {
         let others = self.inner.transport.others();
-        let asking = others.into_iter().map(|node| self.ask_sessions(node, wish));
+        let asking = others.into_iter().map(|node| async move { Some((node, self.ask_sessions(node, wish).await?)) });
         join_all(asking).await.into_iter().flatten().collect()
     }
 

@@ -110,7 +110,7 @@ impl State {
 
     /// The locality of each of these nodes. A node counts once, however many volumes it has.
     pub(crate) fn member_localities(&self) -> BTreeMap<u64, &str> {
-        let volumes = self.nodes.values().filter(|volume| counts(volume.state()));
+        let volumes = self.nodes.values().filter(|volume| counts(volume.state()) && !volume.gateway);
         volumes.map(|volume| (volume.owner(), volume.locality.as_str())).collect()
     }
 

@@ -50,6 +50,12 @@ impl ClusterVersion {
     /// The request that exports versions, and jobs, publications, replication slots and subscriptions.
     pub const EXPORTS: Self = Self(2);
 
+    /// The requests for a node's load history and certificates.
+    pub const MONITORING: Self = Self(2);
+
+    /// Nodes that get no replicas.
+    pub const GATEWAYS: Self = Self(2);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

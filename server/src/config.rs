@@ -8,6 +8,8 @@ use clap::Args;
 use frontend::AuthMode;
 use serde::{Deserialize, Deserializer};
 
+use crate::monitoring::{LogFormat, LogOptions, TraceOptions};
+
 /// Data directories of one node. Each has connections to every volume of the cluster.
 const VOLUMES_MAX: usize = 32;
 
@@ -59,9 +61,18 @@ struct Settings {
     /// Let nodes talk without certificates on other networks than loopback
     #[arg(long, env = "SHARDDB_INSECURE_RPC", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     insecure_rpc: Option<bool>,
-    /// Where /healthz, /readyz and /metrics are served [default: 127.0.0.1:8433]
+    /// What this node does [default: all]
+    #[arg(long, env = "SHARDDB_ROLE", value_name = "ROLE")]
+    role: Option<Role>,
+    /// Where the console, /healthz, /readyz and /metrics are served [default: 127.0.0.1:8433]
     #[arg(long, env = "SHARDDB_HTTP_ADDR", value_name = "ADDR")]
     http_addr: Option<String>,
+    /// Further host names under which browsers may reach the console, separated by commas
+    #[arg(long, env = "SHARDDB_HTTP_HOST", value_name = "NAME,…", value_delimiter = ',')]
+    http_host: Option<Vec<String>>,
+    /// Serve no web console
+    #[arg(long, env = "SHARDDB_NO_CONSOLE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    no_console: Option<bool>,
     /// How clients prove who they are [default: auto]
     #[arg(long, env = "SHARDDB_AUTH", value_name = "MODE")]
     auth: Option<Auth>,
@@ -93,6 +104,21 @@ struct Settings {
     /// What is logged to stderr: error, warn, info, debug, trace, or rules such as info,sharddb_kv=debug [default: info]
     #[arg(long, env = "SHARDDB_LOG", value_name = "LEVEL")]
     log: Option<String>,
+    /// The form of the log's lines [default: text]
+    #[arg(long, env = "SHARDDB_LOG_FORMAT", value_name = "FORMAT")]
+    log_format: Option<LogFormat>,
+    /// Log statements that take at least this long; the default of log_min_duration_statement
+    #[arg(long, env = "SHARDDB_SLOW_STATEMENT_MS", value_name = "MS")]
+    slow_statement_ms: Option<u32>,
+    /// File to which logins, DDL, grants and refusals are appended as JSON; opened again on SIGHUP
+    #[arg(long, env = "SHARDDB_AUDIT_LOG", value_name = "FILE")]
+    audit_log: Option<PathBuf>,
+    /// OpenTelemetry receiver to send traces to, by OTLP over HTTP, as in http://127.0.0.1:4318
+    #[arg(long, env = "SHARDDB_OTLP_ENDPOINT", value_name = "URL")]
+    otlp_endpoint: Option<String>,
+    /// Fraction of this node's statements that are traced, from 0 to 1 [default: 0.01]
+    #[arg(long, env = "SHARDDB_TRACE_SAMPLE", value_name = "FRACTION")]
+    trace_sample: Option<f64>,
 }
 
 fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<PathBuf>>, D::Error> {
@@ -128,6 +154,19 @@ impl From<Auth> for AuthMode {
             Auth::Trust => Self::Trust,
         }
     }
+}
+
+/// What a node does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Role {
+    /// Serves clients and stores shards
+    #[default]
+    All,
+    /// Serves clients and stores no shards
+    Gateway,
+    /// Stores shards and refuses clients, except on the owner's socket
+    Shards,
 }
 
 /// Settings of a server, all decided.
@@ -174,7 +213,17 @@ pub struct Config {
     /// Time that running statements have to finish when the server stops.
     pub stop_grace: Duration,
     /// What is logged.
-    pub log: String,
+    pub log: LogOptions,
+    /// The default of `log_min_duration_statement`.
+    pub slow_statement_ms: Option<u32>,
+    /// Where traces go, if anywhere.
+    pub traces: Option<TraceOptions>,
+    /// What this node does.
+    pub role: Role,
+    /// Whether the web console is served.
+    pub console: bool,
+    /// Further names under which it is.
+    pub http_hosts: Vec<String>,
 }
 
 /// Why there are no settings to start with.
@@ -227,6 +276,14 @@ impl Settings {
             query_mb: self.query_mb.or(lower.query_mb),
             stop_grace: self.stop_grace.or(lower.stop_grace),
             log: self.log.or(lower.log),
+            log_format: self.log_format.or(lower.log_format),
+            slow_statement_ms: self.slow_statement_ms.or(lower.slow_statement_ms),
+            audit_log: self.audit_log.or(lower.audit_log),
+            otlp_endpoint: self.otlp_endpoint.or(lower.otlp_endpoint),
+            trace_sample: self.trace_sample.or(lower.trace_sample),
+            role: self.role.or(lower.role),
+            http_host: self.http_host.or(lower.http_host),
+            no_console: self.no_console.or(lower.no_console),
         }
     }
 
@@ -250,6 +307,9 @@ impl Settings {
         if (1..data.len()).any(|at| data[..at].contains(&data[at])) {
             return Err(ConfigError::Invalid("data names a directory twice"));
         }
+        if self.role == Some(Role::Gateway) && data.len() > 1 {
+            return Err(ConfigError::Invalid("a gateway has one data directory"));
+        }
         Ok(Config {
             data: data.remove(0),
             further_data: data,
@@ -271,7 +331,17 @@ impl Settings {
             query_bytes: self.query_mb.unwrap_or(1024).saturating_mul(1 << 20),
             cache_bytes: self.cache_mb.unwrap_or(512).saturating_mul(1 << 20),
             stop_grace: Duration::from_secs(self.stop_grace.unwrap_or(10)),
-            log: self.log.unwrap_or_else(|| "info".to_owned()),
+            log: LogOptions {
+                rules: self.log.unwrap_or_else(|| "info".to_owned()),
+                format: self.log_format.unwrap_or_default(),
+                audit: self.audit_log,
+            },
+            slow_statement_ms: self.slow_statement_ms,
+            traces: TraceOptions::new(self.otlp_endpoint.as_deref(), self.trace_sample)
+                .map_err(ConfigError::Invalid)?,
+            role: self.role.unwrap_or_default(),
+            console: self.no_console != Some(true),
+            http_hosts: self.http_host.unwrap_or_default(),
         })
     }
 }
@@ -339,6 +409,10 @@ mod tests {
         assert!(file("max-connections = -1").is_err());
         assert!(file("tls-cert = \"x\"").expect("good settings").decide().is_err());
         assert!(file("tls-client-ca = \"x\"").expect("good settings").decide().is_err());
+        for text in ["trace-sample = 0.5", "otlp-endpoint = 'a:4318'", "otlp-endpoint = 'http://a'\ntrace-sample = 2.0"]
+        {
+            assert!(file(text).expect("good settings").decide().is_err(), "{text}");
+        }
         assert!(file("max-active-queries = 0").is_err());
         assert!(file("max-connections = 0").expect("good settings").decide().is_err());
     }

@@ -25,6 +25,9 @@ pub(crate) struct NodeIdentity {
     /// The node of which this directory is a further volume, or 0. `node` is then the volume's id.
     #[serde(skip_serializing_if = "is_zero")]
     pub(crate) volume_of: u64,
+    /// It has joined as a gateway.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) gateway: bool,
     /// Random; made with the data directory.
     pub(crate) store: String,
     /// Starts so far.

@@ -16,14 +16,14 @@ use raft::log::LogError;
 use session::{Engine, EngineOptions};
 use tokio::{
     net::{TcpListener, TcpSocket},
-    task::JoinHandle,
+    task::{JoinHandle, JoinSet},
 };
-use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Config, DataDirectory, DirectoryError, IdentityError, StartError, TokenError, VolumesError,
+    Config, DataDirectory, DirectoryError, IdentityError, Role, StartError, TokenError, VolumesError,
     cluster::Addresses,
     http::{self, Status},
+    monitoring::{Certificates, sampler},
     system,
     volumes::{Claimed, Volumes},
 };
@@ -55,6 +55,9 @@ pub enum InstanceError {
     /// Who this node is.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    /// The role does not fit the data directory.
+    #[error("{0}")]
+    Role(&'static str),
     /// The join token.
     #[error(transparent)]
     Token(#[from] TokenError),
@@ -103,11 +106,9 @@ pub struct Instance {
     sql: frontend::Server,
     rpc_addr: SocketAddr,
     http_addr: SocketAddr,
-    http: JoinHandle<io::Result<()>>,
-    reclaim: JoinHandle<()>,
-    auto_analyze: JoinHandle<()>,
-    jobs: JoinHandle<()>,
-    stop_http: CancellationToken,
+    http: JoinHandle<()>,
+    background: JoinSet<()>,
+    certificates: Arc<Certificates>,
     stop_grace: Duration,
 }
 
@@ -127,47 +128,42 @@ impl Instance {
         let addresses = Addresses { sql: sql_addr, rpc: rpc_addr, http: http_addr };
         let volumes = Arc::new(Volumes::start(claimed, &config, rpc, &addresses).await?);
         let directory = volumes.first_directory();
-        let (engine, ready) = Default::default();
-        let status = Arc::new(Status { volumes: Arc::clone(&volumes), engine, ready });
-        let stop_http = CancellationToken::new();
-        let http = tokio::spawn(http::serve(http, Arc::clone(&status), stop_http.clone().cancelled_owned()));
+        let (engine, relay, ready) = Default::default();
+        let status = Arc::new(Status { volumes: Arc::clone(&volumes), engine, relay, ready });
+        let console = config.console.then(|| http::console(&status, &config, sql_addr));
+        let http = tokio::spawn(http::serve(http, Arc::clone(&status), console, tls.clone()));
         let engine = open_engine(&volumes, &config).await?;
         volumes.admit_by_roles(&engine);
+        let certificates = Arc::new(Certificates::new(tls.clone(), config.certs_dir.clone()));
+        let listed = Arc::clone(&certificates);
+        engine.set_certificates(Box::new(move || listed.reports()));
+        let only_owner = config.role == Role::Shards;
         let rules = Arc::new(frontend::RuleFile::open(&directory.path().join(RULES_FILE))?);
         let has_rules = rules.is_used() || engine.cluster_rules().await.is_some();
         let guarded = config.auth != AuthMode::Auto || has_rules || tls.is_some() || engine.has_passwords().await?;
-        if !sql_addr.ip().to_canonical().is_loopback() && !guarded {
+        if !sql_addr.ip().to_canonical().is_loopback() && !guarded && !only_owner {
             return Err(InstanceError::Open(sql_addr));
         }
         let (max_connections, auth, rules) = (config.max_connections, config.auth, Some(rules));
         let socket = local_socket(directory, &config, sql_addr.port())?;
         let settings = shown_settings(directory, &config);
-        let options = frontend::Options { max_connections, auth, rules, tls, socket, settings };
+        let options = frontend::Options { max_connections, auth, rules, tls, socket, only_owner, settings };
         let sql = frontend::Server::start(engine.clone(), sql, options).map_err(|source| InstanceError::Listen {
             setting: "sql-addr",
             address: config.sql_addr,
             source,
         })?;
         // Set once, here.
-        let _ = status.engine.set(engine.clone());
+        let _ = (status.engine.set(engine.clone()), status.relay.set(sql.relay()));
         status.ready.store(true, Ordering::Release);
-        let reclaim = tokio::spawn(reclaim(engine.clone(), Arc::clone(&volumes)));
+        let mut background = JoinSet::new();
+        background.spawn(reclaim(engine.clone(), Arc::clone(&volumes)));
+        background.spawn(sampler::run(engine.clone(), Arc::clone(&volumes)));
         // Statistics would take room that is needed for more urgent writes.
-        let auto_analyze = tokio::spawn(engine.clone().auto_analyze(move || volumes.is_short()));
-        let jobs = tokio::spawn(jobs::run(engine.clone()));
-        Ok(Self {
-            status,
-            engine,
-            sql,
-            rpc_addr,
-            http_addr,
-            http,
-            reclaim,
-            auto_analyze,
-            jobs,
-            stop_http,
-            stop_grace: config.stop_grace,
-        })
+        background.spawn(engine.clone().auto_analyze(move || volumes.is_short()));
+        background.spawn(jobs::run(engine.clone()));
+        let stop_grace = config.stop_grace;
+        Ok(Self { status, engine, sql, rpc_addr, http_addr, http, background, certificates, stop_grace })
     }
 
     /// Where clients connect.
@@ -198,8 +194,9 @@ impl Instance {
     /// Reads the access rules and all certificates again.
     pub fn reload(&self) {
         self.engine.reload();
-        if let Err(error) = self.status.volumes.reload_certificates() {
-            tracing::warn!(%error, "the certificates for other nodes stay as they were");
+        match self.status.volumes.reload_certificates() {
+            Ok(()) => self.certificates.note_loaded(),
+            Err(error) => tracing::warn!(%error, "the certificates for other nodes stay as they were"),
         }
     }
 
@@ -211,11 +208,8 @@ impl Instance {
     /// Stops in order: clients first, storage last.
     pub async fn stop(self) {
         self.status.ready.store(false, Ordering::Release);
-        self.reclaim.abort();
-        self.auto_analyze.abort();
-        self.jobs.abort();
+        drop(self.background);
         self.sql.shutdown(self.stop_grace).await;
-        self.stop_http.cancel();
         self.http.abort();
         self.status.volumes.shutdown().await;
     }
@@ -314,6 +308,7 @@ fn shown_settings(directory: &DataDirectory, config: &Config) -> Vec<(&'static s
         // Every block of the storage and every record of the log has one.
         ("data_checksums", "on".to_owned()),
     ];
+    settings.extend(config.slow_statement_ms.map(|millis| ("log_min_duration_statement", millis.to_string())));
     settings.extend(mode.map(|mode| ("data_directory_mode", mode.to_string())));
     settings.extend(files.map(|files| ("max_files_per_process", files.to_string())));
     settings

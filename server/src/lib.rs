@@ -16,11 +16,11 @@ mod command;
 mod config;
 mod demo;
 mod directory;
-mod exposition;
 mod http;
 mod identity;
 mod instance;
 mod local;
+mod monitoring;
 mod space;
 mod system;
 mod time_zones;
@@ -29,12 +29,16 @@ mod volumes;
 
 pub use cert::Cert;
 pub use cluster::{DoubleError, JoinError, TokenError};
-pub use command::{BackupCommand, ClusterCommand, CommandError, Import, NodeCommand, Rebalance, Restore, ShardCommand};
-pub use config::{Config, ConfigError, Flags};
+pub use command::{
+    BackupCommand, Bench, ClusterCommand, CommandError, DebugCommand, Import, NodeCommand, Rebalance, Restore,
+    ShardCommand,
+};
+pub use config::{Config, ConfigError, Flags, Role};
 pub use demo::{Demo, DemoError};
 pub use directory::{DataDirectory, DirectoryError};
 pub use identity::IdentityError;
 pub use instance::{Instance, InstanceError};
+pub use monitoring::{LogFormat, LogOptions, Logs, TraceOptions, Traces};
 pub use system::{end_with, raise_file_limit};
 pub use time_zones::load_time_zones;
 pub use volume::{StartError, Volume, VolumeOptions};

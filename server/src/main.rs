@@ -1,23 +1,22 @@
 //! The `sharddb` binary.
 
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, Write},
     process::ExitCode,
     time::Duration,
 };
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 use plan::limits::THREAD_STACK_BYTES;
 use sharddb_server::{
-    BackupCommand, Cert, ClusterCommand, Config, Demo, Flags, Import, Instance, NodeCommand, Rebalance, Restore,
-    ShardCommand,
+    BackupCommand, Bench, Cert, ClusterCommand, Config, DebugCommand, Demo, Flags, Import, Instance, Logs, NodeCommand,
+    Rebalance, Restore, ShardCommand, Traces,
 };
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     task::JoinHandle,
 };
 use tokio_util::sync::CancellationToken;
-use tracing_subscriber::EnvFilter;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -69,6 +68,13 @@ enum Command {
     Demo(Demo),
     /// Asks a database from the terminal
     Sql(Box<shell::Sql>),
+    /// Runs a workload against ShardDB, PostgreSQL or another server with its protocol
+    Bench(Bench),
+    /// Gathers what a bug report needs
+    #[command(subcommand)]
+    Debug(DebugCommand),
+    /// Prints a script that completes these commands in a shell
+    Completions { shell: clap_complete::Shell },
 }
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -84,6 +90,9 @@ fn main() -> ExitCode {
         Command::Backup(backup) => ask(async move { Ok(backup.run().await?) }),
         Command::Restore(restore) => ask(async move { Ok(restore.run().await?) }),
         Command::Import(import) => ask(async move { Ok(import.run().await?) }),
+        Command::Bench(bench) => run_bench(&bench),
+        Command::Debug(debug) => ask(async move { Ok(debug.run().await?) }),
+        Command::Completions { shell } => print_completions(shell),
         Command::Demo(demo) => ask(async move {
             let mut signals = Signals::new()?;
             Ok(demo.run(signals.next()).await?)
@@ -113,6 +122,18 @@ fn ask<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> 
     outcome
 }
 
+/// On all cores, so that the client does not limit a large server.
+fn run_bench(bench: &Bench) -> Result<(), Failure> {
+    Ok(tokio::runtime::Runtime::new()?.block_on(bench.run())?)
+}
+
+fn print_completions(shell: clap_complete::Shell) -> Result<(), Failure> {
+    // The generator would panic at a closed pipe.
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Cli::command(), "sharddb", &mut script);
+    Ok(io::stdout().write_all(&script)?)
+}
+
 /// Makes certificates and names the files.
 fn make(cert: &Cert) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
@@ -128,7 +149,7 @@ fn start(flags: Flags) -> Result<(), Failure> {
         sharddb_server::end_with(parent)?;
     }
     let config = Config::read(flags)?;
-    start_logging(&config.log)?;
+    let logs = Logs::start(&config.log)?;
     sharddb_server::raise_file_limit();
     sharddb_server::load_time_zones();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
@@ -136,7 +157,7 @@ fn start(flags: Flags) -> Result<(), Failure> {
     let lifecycle = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let stop = CancellationToken::new();
     let stop_time = config.stop_grace + STOP_TIME;
-    let serving = workers.spawn(serve(config, stop.clone()));
+    let serving = workers.spawn(serve(config, logs, stop.clone()));
     lifecycle.spawn(keep_polling(workers.handle().clone()));
     let outcome = lifecycle.block_on(supervise(serving, stop, stop_time));
     workers.shutdown_timeout(RUNTIME_TIME);
@@ -173,19 +194,10 @@ async fn supervise(
     }
 }
 
-/// Logs to stderr. A plain level does not mean the consensus library, which tells of each of its steps.
-fn start_logging(rules: &str) -> Result<(), Failure> {
-    let plain = !rules.contains(['=', ',']);
-    let rules = if plain { format!("{rules},openraft=error") } else { rules.to_owned() };
-    let filter = EnvFilter::builder().parse(&rules).map_err(|error| format!("log: {error}"))?;
-    let colors = io::stderr().is_terminal();
-    tracing_subscriber::fmt().with_env_filter(filter).with_ansi(colors).with_writer(io::stderr).init();
-    Ok(())
-}
-
 /// Serves until it is told to stop or the storage fails.
-async fn serve(config: Config, stop: CancellationToken) -> Result<(), Failure> {
+async fn serve(config: Config, logs: Logs, stop: CancellationToken) -> Result<(), Failure> {
     let data = [std::slice::from_ref(&config.data), &config.further_data].concat();
+    let traces = config.traces.clone();
     let instance = tokio::select! {
         started = Instance::start(config) => started?,
         // Nothing was served yet that would have to end in order. A node may wait long for the others of its cluster.
@@ -194,12 +206,16 @@ async fn serve(config: Config, stop: CancellationToken) -> Result<(), Failure> {
             return Ok(());
         }
     };
+    let traces = traces.map(|options| Traces::start(options, instance.engine().client().node())).transpose()?;
     let mut hangups = signal(SignalKind::hangup())?;
     say_ready(&instance, &data)?;
     let outcome = loop {
         tokio::select! {
             () = stop.cancelled() => break Ok(()),
-            Some(()) = hangups.recv() => instance.reload(),
+            Some(()) = hangups.recv() => {
+                logs.reopen();
+                instance.reload();
+            }
             failure = instance.failed() => break Err(format!(
                 "storage has failed and nothing more can be written; every acknowledged commit is kept ({}): {failure}",
                 failure.sqlstate()
@@ -211,6 +227,9 @@ async fn serve(config: Config, stop: CancellationToken) -> Result<(), Failure> {
         Err(failure) => tracing::error!("{failure}"),
     }
     instance.stop().await;
+    if let Some(traces) = traces {
+        traces.stop().await;
+    }
     tracing::info!("stopped");
     Ok(outcome?)
 }

@@ -203,6 +203,7 @@ impl Volumes {
         listener: TcpListener,
         addresses: &Addresses,
     ) -> Result<Self, InstanceError> {
+        let is_new = first.is_new();
         let membership = Membership::establish(&first.directory, first.identity, config, addresses).await?;
         let opened = open(&first.directory, config, membership)?;
         let served = Arc::clone(&opened.served);
@@ -215,6 +216,9 @@ impl Volumes {
             starting.extend(start.open(&claimed).await?.map(|opened| Starting::new(opened, claimed.directory)));
         }
         let volume = opened.start().await?;
+        if is_new {
+            start.served[0].peers.await_introduction().await;
+        }
         for claimed in new {
             await_version(&volume).await?;
             starting.extend(start.open(&claimed).await?.map(|opened| Starting::new(opened, claimed.directory)));

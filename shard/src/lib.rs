@@ -52,6 +52,7 @@ mod scan_spans;
 mod serving;
 mod split;
 mod split_keys;
+mod traced;
 mod traffic;
 mod usage;
 mod write;

@@ -209,6 +209,7 @@ impl Replica {
             return Err(Failure::Refused(kv::Refused { sqlstate: "54000".to_owned(), message }));
         }
         let command = storage::blocking_if_large(bytes, || command.encode_to_vec()).into();
+        let _timer = telemetry::metrics::RAFT_PROPOSALS.time();
         let outcome = self.group.propose_in(at.term, command).await.map_err(|error| serving::refusal(self, &error))?;
         let response = kv::Response::decode(outcome).map_err(|error| Failure::Internal(error.to_string()))?;
         match response.body {

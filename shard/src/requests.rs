@@ -13,6 +13,7 @@ use crate::{
     locks::Mode,
     node::Node,
     replica::{Failure, Replica},
+    traced,
 };
 
 impl Node {
@@ -32,6 +33,7 @@ impl Node {
     async fn dispatch(&self, request: kv::Request) -> Result<response::Body, Failure> {
         let header = request.header.unwrap_or_default();
         let body = request.body.ok_or_else(|| Failure::Internal("an empty request".to_owned()))?;
+        let _span = traced::span(&header, || traced::name(&body));
         let node = self.clone();
         match body {
             Body::ReleaseLocks(release) => {

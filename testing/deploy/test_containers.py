@@ -33,13 +33,13 @@ def start_all(nodes, command, check):
 
 def check_cluster(nodes, command, check):
     """Through a first start, a full stop, and the loss of the first node's volume."""
-    (first_host, first), _, (last_host, last) = nodes.items()
+    (first_host, first), *_, (last_host, last) = nodes.items()
     start_all(nodes, command, check)
     assert "password authentication failed" in sql(first, last_host, "SELECT", "wrong")
     assert sql(first, last_host, "CREATE TABLE t AS SELECT 7 AS n") == ""
     status = ["env", f"PGPASSWORD={PASSWORD}", "sharddb", "cluster", "status"]
     eventually("all replicas", lambda: "healthy" in first.run(*status).stdout)
-    assert [node.stop() for node in nodes.values()] == [0, 0, 0]
+    assert [node.stop() for node in nodes.values()] == [0] * len(nodes)
     start_all(nodes, command, check)
     assert sql(last, first_host, "TABLE t") == "7"
     first.stop()
@@ -72,8 +72,23 @@ def test_the_compose_file_makes_a_cluster(containers):
 
     certificates = create("certificates").run(*services.pop("certificates")["command"])
     assert certificates.returncode == 0, certificates.stderr
-    nodes = {name: create(name) for name in services}
+    nodes = {name: create(name) for name in ["node1", "node2", "node3", "gateway"]}
+    assert nodes.keys() == services.keys()
     check_cluster(nodes, services["node1"]["command"], services["node1"]["healthcheck"]["test"][1:])
+    assert sql(nodes["node1"], "gateway", "SELECT rpc_address, replicas FROM sharddb.nodes WHERE gateway") == "gateway:7433|0"
+    login = ["curl", "-s", "http://gateway:8433/api/v1/login", "--json"]
+    for password, answer in [(PASSWORD, "token"), ("", "28P01")]:
+        assert answer in nodes["node1"].run(*login, json.dumps({"user": "postgres", "password": password})).stdout
+
+
+def test_an_open_http_port_does_not_open_the_database(containers):
+    client = containers.create("client", {}, {})
+    for name, sql_addr, refusal in [("closed", "127.0.0.1:5433", "only to its own machine"), ("open", "0.0.0.0:5433", "28P01")]:
+        node = containers.create(name, {"/var/lib/sharddb": containers.volume(name)}, {})
+        command = f"sharddb start --data /var/lib/sharddb/data --auth trust --http-addr 0.0.0.0:8433 --sql-addr {sql_addr}"
+        start_all({name: node}, command.split(), ["curl", "-fs", "http://127.0.0.1:8433/readyz"])
+        login = ["curl", "-s", f"http://{name}:8433/api/v1/login", "--header", "Host: localhost", "--json", '{"user": "postgres"}']
+        assert refusal in client.run(*login).stdout
 
 
 def test_the_chart_makes_a_cluster(containers):

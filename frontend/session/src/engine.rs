@@ -17,12 +17,12 @@ use catalog_store::sequence::Sequences;
 use ddl::temporary::drop_left_behind;
 use fragment::FragmentTransport;
 use pg_catalog::statement_counts::StatementCounts;
-use proto::SqlResult;
+use proto::{SqlResult, kv::CertificateReport};
 use query::{QueryEngine, QueryOptions};
 use settings::AccessFile;
 
 use crate::{
-    access_file::ClusterRules, activity::Sessions, mock_secret::MockSecret, notify, plan_cache::PlanCache,
+    LoadHistory, access_file::ClusterRules, activity::Sessions, mock_secret::MockSecret, notify, plan_cache::PlanCache,
     transaction_numbers::TransactionNumbers,
 };
 
@@ -57,6 +57,8 @@ struct Inner {
     sessions: Arc<Sessions>,
     statements: StatementCounts,
     relations: RelationCounts,
+    load_history: LoadHistory,
+    certificates: OnceLock<Box<Certificates>>,
     /// Changed rows have been counted since auto-analyze last looked.
     has_changes: AtomicBool,
     /// When the process began: microseconds since 1970.
@@ -84,6 +86,9 @@ pub enum Signal {
 /// Reaches the session of this process with this process id; answers whether there is one.
 pub type Signals = dyn Fn(i32, Signal) -> bool + Send + Sync;
 
+/// Lists the certificates that this process uses now.
+type Certificates = dyn Fn() -> Vec<CertificateReport> + Send + Sync;
+
 impl Engine {
     /// Opens the catalog, which a fresh cluster gets now.
     pub async fn open(
@@ -110,6 +115,8 @@ impl Engine {
             sessions,
             statements,
             relations: RelationCounts::default(),
+            load_history: LoadHistory::default(),
+            certificates: OnceLock::new(),
             has_changes: AtomicBool::new(false),
             began,
             reloaded: AtomicI64::new(began),
@@ -182,6 +189,21 @@ impl Engine {
     /// What statements have cost.
     pub(crate) fn statements(&self) -> &StatementCounts {
         &self.inner.statements
+    }
+
+    /// The recent load, which the server records.
+    pub fn load_history(&self) -> &LoadHistory {
+        &self.inner.load_history
+    }
+
+    /// Says who knows this process's certificates. The first word counts.
+    pub fn set_certificates(&self, certificates: Box<Certificates>) {
+        let _ = self.inner.certificates.set(certificates);
+    }
+
+    /// The certificates in use.
+    pub fn certificates(&self) -> Vec<CertificateReport> {
+        self.inner.certificates.get().map_or_else(Vec::new, |list| list())
     }
 
     /// How tables and indexes were used.

@@ -45,6 +45,8 @@ impl Engine {
                 };
                 Sessions { found: self.signal_own(pid, signal), ..Sessions::default() }
             }
+            Some(Wish::History(_)) => Sessions { history: self.load_history().own(), ..Sessions::default() },
+            Some(Wish::Certificates(_)) => Sessions { certificates: self.certificates(), ..Sessions::default() },
             // The shards answer for their waits.
             Some(Wish::Waits(_)) | None => Sessions::default(),
         }

@@ -20,6 +20,7 @@ mod auto_parameterize;
 mod copy_writer;
 mod engine;
 mod fan_out;
+mod load_history;
 mod mock_secret;
 mod normalize;
 mod notify;
@@ -31,8 +32,9 @@ mod transaction_numbers;
 mod virtuals;
 
 pub use engine::{Engine, EngineOptions, Signal, Signals};
+pub use load_history::LoadHistory;
 pub use notify::Notification;
 pub use session::{
-    Columns, CommandTag, CopyIn, CopyOut, NoticeStream, Outcome, Parsed, Prepared, Replicated, RowBatch, RowStream,
-    Session, SessionStart, TransactionStatus,
+    Columns, CommandTag, CopyIn, CopyOut, NoticeStream, Observation, Outcome, Parsed, Prepared, Replicated, RowBatch,
+    RowStream, Session, SessionStart, TransactionStatus,
 };

@@ -86,6 +86,11 @@ impl VirtualTables for Virtuals {
                 "pg_catalog" if pg_catalog::replication::OF_RECORDS.contains(&name) => {
                     Some(pg_catalog::replication::rows(name, self.engine.client(), &source).await?)
                 }
+                "sharddb" if name == "load_history" => {
+                    let client = self.engine.client();
+                    let samples = self.engine.load_history().of_cluster(client.other_histories().await);
+                    Some(cluster_tables::load_history(&samples, &client.meta().cluster().range_reports().await?))
+                }
                 "sharddb" => cluster_tables::rows(name, ddl::Env::store(&self.engine), &source).await?,
                 _ => None,
             };

@@ -1,4 +1,4 @@
-//! What authentication reads from X.509 certificates, with x509-parser: the subject's name, the version and the
+//! What authentication reads from X.509 certificates, with x509-parser: the subject's name, the version, the expiry and the
 //! signature algorithm.
 //!
 //! Does not: verify them; TLS has done that.
@@ -31,6 +31,11 @@ pub(super) fn common_name(der: &[u8]) -> String {
     let name = certificate.subject().iter_common_name().next();
     // The raw bytes, as in PostgreSQL: `as_str` refuses string types such as TeletexString.
     name.and_then(|name| std::str::from_utf8(name.as_slice()).ok()).unwrap_or_default().to_owned()
+}
+
+/// When a certificate (DER) expires, in seconds since 1970.
+pub(crate) fn expiry(der: &[u8]) -> Option<i64> {
+    Some(parse(der)?.validity().not_after.timestamp())
 }
 
 /// Whether a certificate (DER) is of X.509 version 1: its signed part does not begin with the tagged version field. The

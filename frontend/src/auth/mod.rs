@@ -23,7 +23,11 @@ use proto::{SqlError, SqlResult, SqlState};
 use session::Engine;
 
 pub use self::rules::{RuleFile, RulesError};
-pub(crate) use self::{certificate::is_version_1, rules::CountingRules, scram::ChannelBinding};
+pub(crate) use self::{
+    certificate::{expiry, is_version_1},
+    rules::CountingRules,
+    scram::ChannelBinding,
+};
 use self::{
     rules::{Applicant, Method},
     scram::{Exchange, Verifier},
@@ -55,10 +59,31 @@ const MECHANISMS: [&str; 2] = [SCRAM_SHA_256_PLUS_METHOD, SCRAM_SHA_256_METHOD];
 pub(crate) enum Peer {
     /// At an address.
     Tcp(SocketAddr),
+    /// At the web console, which relays its session.
+    Relayed(Relayed),
     /// On the Unix-domain socket, as the owner of the data directory.
     Owner,
     /// There, as another user.
     OtherUser,
+}
+
+impl Peer {
+    pub(crate) fn address(self) -> Option<SocketAddr> {
+        match self {
+            Self::Tcp(client) | Self::Relayed(Relayed { client, .. }) => Some(client),
+            Self::Owner | Self::OtherUser => None,
+        }
+    }
+}
+
+/// The connection over which a client has reached the relay. Access rules judge this one.
+#[derive(Clone, Copy, Debug)]
+pub struct Relayed {
+    pub client: SocketAddr,
+    pub server: SocketAddr,
+    pub encrypted: bool,
+    /// A password is asked for even where a direct client would be trusted.
+    pub needs_password: bool,
 }
 
 /// Lets the client prove who it is and makes sure that the role may log in.
@@ -71,7 +96,16 @@ pub(crate) async fn authenticate(
     let user = parameters.user.as_str();
     let role = shared.engine.role(user).await?;
     match peer {
-        Peer::Tcp(address) => prove(socket, shared, address, parameters, role.as_deref()).await?,
+        Peer::Tcp(client) => {
+            let certified = socket.client_certificate().map(certificate::common_name);
+            let (server, encrypted) = (socket.local_address(), socket.is_tls());
+            let ends = Ends { client, server, encrypted, certified, needs_password: false };
+            prove(socket, shared, ends, parameters, role.as_deref()).await?;
+        }
+        Peer::Relayed(Relayed { client, server, encrypted, needs_password }) => {
+            let ends = Ends { client, server: Some(server), encrypted, certified: None, needs_password };
+            prove(socket, shared, ends, parameters, role.as_deref()).await?;
+        }
         Peer::Owner => {}
         Peer::OtherUser => {
             let error = refused(format!("Peer authentication failed for user \"{user}\""));
@@ -90,18 +124,16 @@ pub(crate) async fn authenticate(
 async fn prove(
     socket: &mut Socket,
     shared: &Shared,
-    peer: SocketAddr,
+    ends: Ends,
     parameters: &StartupParameters,
     role: Option<&RoleDescriptor>,
 ) -> Result<(), Refusal> {
     let (engine, user) = (&shared.engine, parameters.user.as_str());
-    let certified = socket.client_certificate().map(certificate::common_name);
-    let ends = Ends { client: peer, server: socket.local_address(), encrypted: socket.is_tls(), certified };
-    let asks = match judge(ends, shared, parameters, role).await? {
+    let asks = match judge(&ends, shared, parameters, role).await? {
         Some(method) => method != Method::Trust,
-        None => asks_for_password(engine, shared.auth, peer).await?,
+        None => asks_for_password(engine, shared.auth, ends.client).await?,
     };
-    if asks {
+    if asks || ends.needs_password {
         let good = role.filter(|role| !engine.has_expired(role));
         let verifier = good.and_then(|role| role.password.as_deref()).and_then(Verifier::parse);
         if role.is_some() && good.is_none() {
@@ -124,11 +156,12 @@ struct Ends {
     encrypted: bool,
     /// Whom the client's certificate names.
     certified: Option<String>,
+    needs_password: bool,
 }
 
 /// What the access rules ask of a client, if there are any and nothing else was said.
 async fn judge(
-    ends: Ends,
+    ends: &Ends,
     shared: &Shared,
     StartupParameters { user, database, .. }: &StartupParameters,
     role: Option<&RoleDescriptor>,

@@ -126,7 +126,12 @@ impl Connection {
         let mut portal = self.portals.take(name)?;
         let state = std::mem::replace(&mut portal.state, PortalState::Done);
         let reached = match state {
-            PortalState::Bound(parameters) => self.start_portal(&portal, parameters, limit).await,
+            PortalState::Bound(parameters) => {
+                let observation = session::Observation::begin();
+                let reached = self.start_portal(&portal, parameters, limit).await;
+                observation.end(&self.session, &portal.prepared, reached.as_ref().err().map(Stop::sqlstate));
+                reached
+            }
             PortalState::Running(mut rows) => {
                 rows.stream.resume(self.session.statement_deadline());
                 self.run_portal(rows, &portal.formats, limit).await

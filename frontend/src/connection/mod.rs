@@ -63,6 +63,15 @@ enum Stop {
     Connection(End),
 }
 
+impl Stop {
+    fn sqlstate(&self) -> &str {
+        match self {
+            Self::Statement(error) | Self::Connection(End::Fatal(error)) => error.code(),
+            Self::Connection(End::Gone) => SqlState::ConnectionFailure.code(),
+        }
+    }
+}
+
 impl From<SqlError> for Stop {
     fn from(error: SqlError) -> Self {
         Self::Statement(error)
@@ -251,6 +260,7 @@ impl Connection {
     /// A statement has failed: tells the session and the client.
     async fn fail(&mut self, error: &SqlError) {
         metrics().errors.add(1);
+        self.session.audit_error(error);
         if error.state() == SqlState::InternalError {
             tracing::error!(message = error.message(), "internal error");
         }

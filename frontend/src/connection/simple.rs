@@ -3,7 +3,7 @@
 use std::{pin::pin, sync::Arc};
 
 use pgwire::messages::response::EmptyQueryResponse;
-use session::{CommandTag, Outcome, Parsed};
+use session::{CommandTag, Observation, Outcome, Parsed};
 
 use super::{Connection, End, Stop, wait::watch};
 use crate::{metrics::metrics, wire};
@@ -73,9 +73,14 @@ impl Connection {
 
     async fn run_parsed(&mut self, statement: &Parsed) -> Result<Option<CommandTag>, Stop> {
         metrics().statements.add(1);
+        let observation = Observation::begin();
         let prepared = watch(&mut self.socket, &self.control, pin!(self.session.prepare_parsed(statement))).await??;
-        let outcome = self.run_prepared(&prepared, Vec::new(), session::Columns::WithRows).await?;
-        self.answer(outcome).await
+        let answered = match self.run_prepared(&prepared, Vec::new(), session::Columns::WithRows).await {
+            Ok(outcome) => self.answer(outcome).await,
+            Err(stop) => Err(stop),
+        };
+        observation.end(&self.session, &prepared, answered.as_ref().err().map(Stop::sqlstate));
+        answered
     }
 
     /// Runs a statement with its parameters.

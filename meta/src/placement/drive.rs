@@ -14,6 +14,7 @@ use proto::{
     ClusterVersion, SqlState,
     meta::{Event, Events, Job, NodeState, Order, SetNodeState, command, order::Kind},
 };
+use telemetry::metrics::JobKind;
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 
 use super::{
@@ -293,8 +294,19 @@ impl Steps {
             }
             Outcome::Cancelled => {}
         }
+        let is_done = matches!(outcome, Outcome::Done(_));
         let job = meta.inner.jobs.lock().end(job, outcome);
-        self.events.push(Event { id: 0, at_ms: meta.inner.clock.now_ms(), job });
+        let at_ms = meta.inner.clock.now_ms();
+        if let Some(job) = job.as_ref().filter(|_| is_done) {
+            let kind = match action {
+                Action::Split { .. } => JobKind::Split,
+                Action::Merge { .. } => JobKind::Merge,
+                Action::Change { .. } => JobKind::MoveReplica,
+                Action::MoveLeader { .. } => JobKind::MoveLeader,
+            };
+            kind.histogram().observe(Duration::from_millis(at_ms.saturating_sub(job.since_ms)));
+        }
+        self.events.push(Event { id: 0, at_ms, job });
     }
 
     /// Another member leads and decides what becomes of steps under way.

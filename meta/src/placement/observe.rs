@@ -138,7 +138,10 @@ fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap<u64, Node>
         let is_silent = registry.silent_ms(node.id, now_ms) > SILENCE_MS;
         let young = is_silent || (said.starts > 1 && said.uptime_ms < YOUNG_MS);
         let (volume_of, locality) = (Some(node.volume_of).filter(|owner| *owner != 0), parse_locality(&node.locality));
-        (node.id, Node { volume_of, state: node.state(), liveness, locality, full, spare, young })
+        (
+            node.id,
+            Node { volume_of, state: node.state(), liveness, locality, full, spare, young, gateway: node.gateway },
+        )
     });
     seen.collect()
 }

@@ -93,6 +93,7 @@ fn moving(group: &Group, from: u64, to: u64, view: &View) -> Result<Action, Erro
             format!("node {to} has a replica of it already")
         }
         () if node.state != NodeState::Active => format!("node {to} is {}", node.state.as_str_name().to_lowercase()),
+        () if node.gateway => format!("node {to} is a gateway"),
         () if !node.is_live() => format!("node {to} does not answer"),
         () if node.full => format!("the disk of node {to} is nearly full"),
         () if group.rule.as_ref().is_some_and(|rule| !rule.allows(&node.locality)) => {

@@ -42,13 +42,24 @@ pub struct Node {
     pub spare: u64,
     /// Whether it has started again a moment ago: its replicas have to catch up.
     pub young: bool,
+    /// Whether it only serves SQL.
+    pub gateway: bool,
 }
 
 impl Default for Node {
     /// A live node with an empty disk.
     fn default() -> Self {
         let (state, liveness) = (NodeState::Active, Liveness::Live);
-        Self { volume_of: None, state, liveness, locality: Vec::new(), full: false, spare: u64::MAX, young: false }
+        Self {
+            volume_of: None,
+            state,
+            liveness,
+            locality: Vec::new(),
+            full: false,
+            spare: u64::MAX,
+            young: false,
+            gateway: false,
+        }
     }
 }
 
@@ -64,7 +75,7 @@ impl Node {
 
     /// Whether it may lead.
     pub(super) fn may_lead(&self) -> bool {
-        self.is_live() && self.state == NodeState::Active
+        self.is_live() && self.state == NodeState::Active && !self.gateway
     }
 
     /// Whether it may get new replicas.

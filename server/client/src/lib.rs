@@ -1,12 +1,14 @@
-//! A client of PostgreSQL's protocol, message by message: for `sharddb sql`, `sharddb import` and subscriptions.
+//! A client of PostgreSQL's protocol, message by message: for `sharddb sql`, other commands, the console and subscriptions.
 //!
 //! tokio-postgres has neither the replication protocol nor the messages that a terminal shows. Only its reader of connection
 //! strings is used.
 
 mod connection;
 mod login;
+mod prepared;
 mod query;
 mod report;
+mod results;
 mod target;
 mod tls;
 
@@ -15,6 +17,7 @@ use std::io;
 pub use connection::Connection;
 pub use query::Row;
 pub use report::{Detail, Report};
+pub use results::{Answer, Limits, ResultSet};
 pub use target::{Encryption, Place, Target};
 
 #[derive(Debug, thiserror::Error)]

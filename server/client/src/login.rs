@@ -17,7 +17,7 @@ use postgres_protocol::{
 
 use crate::{
     ClientError, Connection, Report, Target,
-    connection::{Key, failed},
+    connection::{Key, Transport, failed},
     tls,
 };
 
@@ -25,6 +25,18 @@ impl Connection {
     /// Connects and goes through the server's questions.
     pub(crate) async fn log_in(target: Target) -> Result<Self, ClientError> {
         let stream = tls::connect(&target).await?;
+        Self::start(stream, target.clone()).await.map_err(|error| match error {
+            ClientError::Server(report) => failed(&target, format_args!("{}:  {}", report.severity, report.message)),
+            other => other,
+        })
+    }
+
+    /// Logs in over a stream that is already connected. A refusal is a [`ClientError::Server`].
+    pub async fn over(stream: tokio::net::UnixStream, target: Target) -> Result<Self, ClientError> {
+        Self::start(Box::new(stream), target).await
+    }
+
+    async fn start(stream: Box<dyn Transport>, target: Target) -> Result<Self, ClientError> {
         let mut connection = Self {
             stream,
             received: BytesMut::new(),
@@ -73,10 +85,7 @@ impl Connection {
                 Message::BackendKeyData(body) => {
                     self.key = Some(Key { process: body.process_id(), secret: body.secret_key() });
                 }
-                Message::ErrorResponse(body) => {
-                    let report = Report::read(body.fields())?;
-                    return Err(failed(&self.target, format_args!("{}:  {}", report.severity, report.message)));
-                }
+                Message::ErrorResponse(body) => return Err(ClientError::Server(Report::read(body.fields())?.into())),
                 Message::ReadyForQuery(_) => return Ok(()),
                 Message::AuthenticationOk | Message::NoticeResponse(_) => {}
                 _ => return Err(self.unexpected()),

@@ -52,7 +52,7 @@ impl Connection {
     }
 }
 
-fn values(row: &DataRowBody) -> std::io::Result<Row> {
+pub(crate) fn values(row: &DataRowBody) -> std::io::Result<Row> {
     row.ranges()
         .map(|range| Ok(range.map(|range| String::from_utf8_lossy(&row.buffer()[range]).into_owned())))
         .collect()

@@ -55,6 +55,11 @@ pub struct Report {
 }
 
 impl Report {
+    /// An error that the client raises itself.
+    pub fn error(state: &str, message: &str) -> Self {
+        Self { severity: "ERROR".to_owned(), state: state.to_owned(), message: message.to_owned(), ..Self::default() }
+    }
+
     pub fn read(mut fields: ErrorFields<'_>) -> io::Result<Self> {
         let mut report = Self::default();
         let mut place = (String::new(), String::new(), String::new());

@@ -49,7 +49,9 @@ impl Backups<'_> {
         [&progress.bytes, &progress.total_bytes].into_iter().for_each(|count| count.store(0, Ordering::Relaxed));
         let BackupTask { standalone, rate, .. } = *self.task;
         let request = Request { database, previous: self.newest.as_ref(), at, full, standalone, skips_empty, rate };
+        let began = std::time::Instant::now();
         if let Some(created) = Box::pin(backup::create(engine.client(), &self.repository, request, progress)).await? {
+            telemetry::metrics::JobKind::Backup.histogram().observe(began.elapsed());
             self.newest = Some(created);
         }
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{Arc, atomic::Ordering},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use backup::Progress;
@@ -63,7 +63,12 @@ impl Running {
                     format!("the job was interrupted {ATTEMPTS_MAX} times"),
                 )),
                 Task::Backup(task) => Box::pin(backups::run(self, task)).await,
-                Task::Restore(task) => Box::pin(restores::run(self, task)).await,
+                Task::Restore(task) => {
+                    let began = Instant::now();
+                    Box::pin(restores::run(self, task)).await?;
+                    telemetry::metrics::JobKind::Restore.histogram().observe(began.elapsed());
+                    Ok(())
+                }
                 Task::Subscription(subscription) => Box::pin(subscription::run(self, subscription)).await,
             }
         };

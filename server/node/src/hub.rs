@@ -195,6 +195,10 @@ async fn admit(meta: &RemoteMeta, request: JoinRequest) -> ::kv::Result<Joined> 
             format!("the cluster is at version {version}, and the binary knows only version {binary}: upgrade it");
         return Err(::kv::Error::Refused { state: SqlState::ObjectNotInPrerequisiteState, message });
     }
+    if request.node.as_ref().is_some_and(|node| node.gateway) && version < ClusterVersion::GATEWAYS {
+        let message = "a gateway can join once every node of the cluster is upgraded".to_owned();
+        return Err(::kv::Error::Refused { state: SqlState::ObjectNotInPrerequisiteState, message });
+    }
     let joined = meta.join(request.node.unwrap_or_default()).await?;
     let nodes = meta.nodes().await?;
     Ok(Joined {

@@ -12,7 +12,7 @@ use rpc::{JoinToken, Nodes, Security, Timing};
 
 use super::{Peers, doubles::refuse_doubles, join::join, token};
 use crate::{
-    Config, DataDirectory, InstanceError, StartError,
+    Config, DataDirectory, InstanceError, Role, StartError,
     directory::record_version,
     identity::{KnownNode, NodeIdentity},
 };
@@ -44,6 +44,7 @@ impl Membership {
         config: &Config,
         addresses: &Addresses,
     ) -> Result<Self, InstanceError> {
+        settle_role(&mut identity, config)?;
         let (security, timing) = (security(config)?, Timing::default());
         let record = NodeRecord {
             sql_addr: addresses.sql.to_string(),
@@ -112,6 +113,20 @@ impl Membership {
     }
 }
 
+/// A member stays a gateway or a holder of shards: replication factors were checked against the number of the latter.
+fn settle_role(identity: &mut NodeIdentity, config: &Config) -> Result<(), InstanceError> {
+    let gateway = config.role == Role::Gateway;
+    Err(InstanceError::Role(match identity.node {
+        0 if gateway && config.join.is_empty() => "a gateway cannot found a cluster: name one with --join",
+        1.. if gateway && !identity.gateway => "this node holds shards; start a gateway with an empty data directory",
+        1.. if !gateway && identity.gateway => "this node has joined as a gateway; start it with --role gateway",
+        _ => {
+            identity.gateway = gateway;
+            return Ok(());
+        }
+    }))
+}
+
 pub(crate) fn random_id() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
@@ -121,6 +136,7 @@ fn record(directory: &DataDirectory, identity: &NodeIdentity, config: &Config, a
     NodeRecord {
         id: identity.node,
         volume_of: identity.volume_of,
+        gateway: identity.gateway,
         directory: path.display().to_string(),
         rpc_addr: config.advertise_rpc.clone().unwrap_or_else(|| addresses.rpc.to_string()),
         locality: config.locality.clone(),

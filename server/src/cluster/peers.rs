@@ -1,6 +1,6 @@
 //! Where the other nodes are.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use parking_lot::Mutex;
 use proto::{ClusterVersion, NodeId, meta::Node as NodeRecord, rpc::Place};
@@ -12,6 +12,10 @@ use crate::{
     identity::{KnownNode, NodeIdentity},
     system,
 };
+
+/// How long a new node waits for members that do not let it in: a few of their heartbeats, after which they must be down.
+const INTRODUCTION_TIME: Duration = Duration::from_secs(3);
+const INTRODUCTION_PAUSE: Duration = Duration::from_millis(50);
 
 /// The address book, in memory and in the file NODE.
 pub(crate) struct Peers {
@@ -88,6 +92,19 @@ impl Peers {
         self.nodes.set_members(identity.nodes.iter().map(|known| (NodeId(known.id), known.rpc_addr.clone())));
         if let Err(error) = identity.save(&self.directory) {
             tracing::warn!(%error, "could not note where the other nodes are");
+        }
+    }
+
+    /// Waits until the other members know this new one, which they show by letting it in. Until then they would not tell it of
+    /// their DDL, and its clients would miss tables that others have been told exist.
+    pub(crate) async fn await_introduction(&self) {
+        let reaching = self.nodes.known().into_iter().map(|node| async move {
+            while self.nodes.reach(node).await.is_err() {
+                tokio::time::sleep(INTRODUCTION_PAUSE).await;
+            }
+        });
+        if tokio::time::timeout(INTRODUCTION_TIME, futures::future::join_all(reaching)).await.is_err() {
+            tracing::info!("not every member can be reached yet");
         }
     }
 

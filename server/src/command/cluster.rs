@@ -74,7 +74,8 @@ impl ClusterStatus {
         let nodes: Vec<NodeRow> = nodes(client).await?.into_iter().filter(|node| node.state != "gone").collect();
         let setting: String =
             client.query_one("SELECT current_setting('replication_factor')", &[]).await?.try_get(0)?;
-        let members = nodes.iter().filter(|node| matches!(node.state.as_str(), "active" | "draining")).count();
+        let members =
+            nodes.iter().filter(|node| !node.gateway && matches!(node.state.as_str(), "active" | "draining")).count();
         let default = factor::cluster_factor(Some(&setting), members);
         let shards = shards(client).await?;
         let lives = |id: &i64| nodes.iter().any(|node| node.node_id == *id && node.live);

@@ -73,13 +73,7 @@ pub struct Target {
 impl Target {
     /// A connection that can be encrypted and has the server's notices, to the URL's database unless another one is named.
     pub(super) async fn open(&self, database: Option<&str>) -> Result<client::Connection, CommandError> {
-        let is_url = self.sql_addr.contains("://");
-        let url =
-            if is_url { self.sql_addr.clone() } else { format!("postgresql://postgres@{}/postgres", self.sql_addr) };
-        let mut target = client::Target { application_name: "sharddb".to_owned(), ..client::Target::parse(&url)? };
-        target.database = database.map_or(target.database, str::to_owned);
-        target.find_password();
-        Ok(client::Connection::open(target).await?)
+        Ok(client::Connection::open(target_of(&self.sql_addr, database)?).await?)
     }
 
     /// Whether the address names a database.
@@ -96,6 +90,16 @@ impl Target {
             Err(error) => Err(error.into()),
         }
     }
+}
+
+/// What an address or URL names, with the password for it if one can be found.
+pub(crate) fn target_of(address: &str, database: Option<&str>) -> Result<client::Target, CommandError> {
+    let url =
+        if address.contains("://") { address.to_owned() } else { format!("postgresql://postgres@{address}/postgres") };
+    let mut target = client::Target { application_name: "sharddb".to_owned(), ..client::Target::parse(&url)? };
+    target.database = database.map_or(target.database, str::to_owned);
+    target.find_password();
+    Ok(target)
 }
 
 /// Connects to a node.

@@ -1,8 +1,10 @@
-//! Commands that talk to a running cluster: `sharddb node`, `cluster`, `shard`, `rebalance`, `backup`, `restore` and `import`.
+//! Commands that talk to a running cluster, such as `sharddb node`, `backup` and `bench`.
 //!
 //! They connect to any node as a client does and use the tables of the schema `sharddb` and SQL statements.
 
 mod backup;
+mod bench;
+mod bundle;
 mod cluster;
 mod connection;
 mod import;
@@ -14,10 +16,12 @@ mod shards;
 mod table;
 
 pub use backup::{BackupCommand, Restore};
+pub use bench::Bench;
+pub use bundle::DebugCommand;
 pub use cluster::ClusterCommand;
 pub(crate) use cluster::ClusterStatus;
 pub use connection::CommandError;
-pub(crate) use connection::connect;
+pub(crate) use connection::{connect, target_of};
 pub use import::Import;
 pub use nodes::NodeCommand;
 pub use rebalance::Rebalance;

@@ -67,6 +67,7 @@ pub(super) struct NodeRow {
     pub(super) meta: Option<String>,
     pub(super) disk_free: Option<i64>,
     pub(super) disk_total: Option<i64>,
+    pub(super) gateway: bool,
 }
 
 impl NodeRow {
@@ -105,9 +106,8 @@ impl Change {
 
 /// Every node.
 pub(super) async fn nodes(client: &Client) -> Result<Vec<NodeRow>, CommandError> {
-    const QUERY: &str = "SELECT node_id, sql_address, rpc_address, http_address, locality, state, live, silent_ms, \
-                         replicas, leaders, meta, disk_free, disk_total FROM sharddb.nodes ORDER BY node_id";
-    let rows = client.query(QUERY, &[]).await?;
+    // Columns are only added at the end, and an older node lacks the last ones.
+    let rows = client.query("SELECT * FROM sharddb.nodes ORDER BY node_id", &[]).await?;
     let row = |row: &tokio_postgres::Row| {
         Ok(NodeRow {
             node_id: row.try_get(0)?,
@@ -123,6 +123,7 @@ pub(super) async fn nodes(client: &Client) -> Result<Vec<NodeRow>, CommandError>
             meta: row.try_get(10)?,
             disk_free: row.try_get(11)?,
             disk_total: row.try_get(12)?,
+            gateway: row.try_get("gateway").unwrap_or(false),
         })
     };
     rows.iter().map(row).collect()
@@ -154,7 +155,7 @@ fn status(nodes: &[NodeRow], json: bool) -> Result<(), CommandError> {
             node.node_id.to_string(),
             node.state.clone(),
             live(node),
-            node.replicas.to_string(),
+            if node.gateway { "gateway".to_owned() } else { node.replicas.to_string() },
             node.leaders.to_string(),
             node.meta.clone().unwrap_or_default(),
             disk(node),

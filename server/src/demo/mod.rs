@@ -12,10 +12,9 @@ use std::{
 };
 
 use clap::Args;
-use futures::future::try_join_all;
 
 use crate::command::{ClusterStatus, CommandError, connect};
-use node::DemoNode;
+use node::{ANY_PORTS, DEFAULT_PORTS, DemoNode};
 
 /// Pause between looks at the nodes.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -29,6 +28,9 @@ pub struct Demo {
     /// Leave the sample data out
     #[arg(long)]
     empty: bool,
+    /// Keep a light load of reads and writes running, to watch in the console
+    #[arg(long)]
+    load: bool,
 }
 
 /// Why there is no demo.
@@ -88,15 +90,19 @@ impl Demo {
 
     async fn serve(&self, directory: &Path, nodes: &mut Vec<DemoNode>) -> Result<(), DemoError> {
         say(&format!("Starting {} in {} …", count(self.nodes), directory.display()))?;
-        let mut first = DemoNode::spawn(directory, 1, None)?;
-        first.await_ready().await?;
+        let first = DemoNode::first(directory).await?;
         let join = first.rpc.clone();
         let sql = first.sql.clone();
         nodes.push(first);
-        for number in 2..=self.nodes {
-            nodes.push(DemoNode::spawn(directory, number, Some(&join))?);
-        }
-        let others = try_join_all(nodes.iter_mut().skip(1).map(DemoNode::await_ready));
+        // One by one, so that the cluster numbers them as the demo does.
+        let others = async {
+            for number in 2..=self.nodes {
+                let mut node = DemoNode::spawn(directory, number, Some(&join), ANY_PORTS)?;
+                node.await_ready().await?;
+                nodes.push(node);
+            }
+            Ok::<_, DemoError>(())
+        };
         let data = async {
             if !self.empty {
                 sample::load(&sql).await?;
@@ -105,7 +111,16 @@ impl Demo {
         };
         tokio::try_join!(others, data)?;
         self.introduce(nodes)?;
-        self.watch(&sql, nodes).await
+        let addresses: Vec<String> = nodes.iter().map(|node| node.sql.clone()).collect();
+        let load = async {
+            if self.load
+                && let Err(error) = sample::keep_busy(&addresses).await
+            {
+                say(&format!("The load has stopped: {error}"))?;
+            }
+            Ok(())
+        };
+        tokio::try_join!(self.watch(&sql, nodes), load).map(drop)
     }
 
     fn introduce(&self, nodes: &[DemoNode]) -> io::Result<()> {
@@ -115,7 +130,12 @@ impl Demo {
             writeln!(out, "  node {}  {}  (process {})", node.number, node.url(), node.process())?;
         }
         let (first, last) = (&nodes[0], &nodes[nodes.len() - 1]);
+        writeln!(out, "\nConsole: {}  (role postgres, no password)", first.http)?;
         writeln!(out, "\nTry:")?;
+        match first.sql.ends_with(&format!(":{}", DEFAULT_PORTS[0])) {
+            true => writeln!(out, "  sharddb sql")?,
+            false => writeln!(out, "  sharddb sql {}", first.sql)?,
+        }
         writeln!(out, "  psql {}", first.url())?;
         if !self.empty {
             writeln!(out, "    {};", sample::QUERY)?;

@@ -3,6 +3,7 @@
 use std::{
     fs::File,
     io::{self, BufRead, BufReader},
+    net::TcpListener,
     os::unix::process::CommandExt,
     path::Path,
     process::{Child, ChildStdout, Command, Stdio},
@@ -13,6 +14,11 @@ use super::DemoError;
 /// Megabytes of cached blocks for each node.
 const CACHE_MB: &str = "64";
 
+/// For SQL, RPC and HTTP.
+type Ports = [u16; 3];
+pub(super) const ANY_PORTS: Ports = [0; 3];
+pub(super) const DEFAULT_PORTS: Ports = [5433, 7433, 8433];
+
 /// A running process.
 pub(super) struct DemoNode {
     pub(super) number: u8,
@@ -22,11 +28,26 @@ pub(super) struct DemoNode {
     /// Addresses, once it is ready.
     pub(super) sql: String,
     pub(super) rpc: String,
+    /// The console's URL.
+    pub(super) http: String,
 }
 
 impl DemoNode {
+    /// Starts the node that founds the cluster, on those of the default ports that are free.
+    pub(super) async fn first(directory: &Path) -> Result<Self, DemoError> {
+        let ports = DEFAULT_PORTS.map(|port| TcpListener::bind(("127.0.0.1", port)).map_or(0, |_| port));
+        let mut node = Self::spawn(directory, 1, None, ports)?;
+        if node.await_ready().await.is_err() {
+            // Another process may have taken one of them since.
+            drop(node);
+            node = Self::spawn(directory, 1, None, ANY_PORTS)?;
+            node.await_ready().await?;
+        }
+        Ok(node)
+    }
+
     /// Starts a process. Signals of the terminal do not reach it: the demo ends it.
-    pub(super) fn spawn(directory: &Path, number: u8, join: Option<&str>) -> Result<Self, DemoError> {
+    pub(super) fn spawn(directory: &Path, number: u8, join: Option<&str>, ports: Ports) -> Result<Self, DemoError> {
         let failed = |error: io::Error| DemoError::Node(number, error.to_string());
         let log = directory.join(format!("node{number}.log"));
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
@@ -36,9 +57,10 @@ impl DemoNode {
             }
         }
         command.arg("start").arg("--data").arg(directory.join(format!("node{number}")));
-        for setting in ["--sql-addr", "--rpc-addr", "--http-addr"] {
-            command.args([setting, "127.0.0.1:0"]);
+        for (setting, port) in ["--sql-addr", "--rpc-addr", "--http-addr"].into_iter().zip(ports) {
+            command.args([setting, &format!("127.0.0.1:{port}")]);
         }
+        command.args(["--locality", &format!("region=demo,zone={}", char::from(b'a' + (number - 1) % 3))]);
         command.args(["--cache-mb", CACHE_MB, "--ends-with", &std::process::id().to_string()]);
         if let Some(join) = join {
             command.args(["--join", join]);
@@ -47,7 +69,7 @@ impl DemoNode {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(stderr).process_group(0);
         let mut child = command.spawn().map_err(failed)?;
         let out = child.stdout.take();
-        Ok(Self { number, child, out, log, sql: String::new(), rpc: String::new() })
+        Ok(Self { number, child, out, log, sql: String::new(), rpc: String::new(), http: String::new() })
     }
 
     /// Waits until it serves clients, and notes where.
@@ -59,6 +81,7 @@ impl DemoNode {
         let value = |name: &str| lines.iter().find_map(|line| line.trim().strip_prefix(name)).map(str::trim);
         let sql = value("sql").and_then(|url| url.split('@').nth(1)?.split('/').next());
         (self.sql, self.rpc) = (sql.unwrap_or_default().to_owned(), value("rpc").unwrap_or_default().to_owned());
+        value("http").unwrap_or_default().clone_into(&mut self.http);
         Ok(())
     }
 

@@ -1,6 +1,8 @@
-//! The sample data: a small shop.
+//! The sample data: a small shop. And a sample load.
 
-use crate::command::{CommandError, connect};
+use workloads::{Kind, Workload};
+
+use crate::command::{CommandError, connect, target_of};
 
 /// A query worth trying.
 pub(super) const QUERY: &str = "SELECT c.city, count(*) AS orders, sum(i.quantity * p.price) AS turnover \
@@ -42,5 +44,16 @@ pub(super) async fn load(address: &str) -> Result<(), CommandError> {
     for rows in ROWS {
         client.batch_execute(rows).await?;
     }
+    Ok(())
+}
+
+/// Sends reads and writes to all nodes, few enough to leave a laptop quiet. Returns only if that fails.
+pub(super) async fn keep_busy(addresses: &[String]) -> Result<(), CommandError> {
+    let targets = addresses.iter().map(|address| target_of(address, None)).collect::<Result<Vec<_>, _>>()?;
+    let (shards, rate, read_percent) = (Some(6), Some(100), Some(80));
+    let workload =
+        Workload { kind: Kind::Kv, scale: 1, small: true, shards, concurrency: 6, rate, read_percent, isolation: None };
+    workload.load(&targets).await?;
+    workload.run(&targets, None).await?;
     Ok(())
 }

@@ -211,7 +211,9 @@ impl<'a> Run<'a> {
         }
         if !self.batch.is_empty() {
             let batch = std::mem::take(&mut self.batch);
+            let timer = telemetry::metrics::STORAGE_WRITES.time();
             self.shared.empty_spans.write(&batch).map_err(fatal)?;
+            drop(timer);
             self.shared.histogram.note(batch.operations().filter_map(|operation| match operation {
                 Operation::Put(Cf::Data, key, value) => {
                     split_version(key).map(|(_, ts)| (key, ts, key.len() + value.len()))

@@ -87,7 +87,7 @@ async fn start(
     request: kv::Fragment,
     context: SqlResult<Arc<TaskContext>>,
 ) -> Result<FragmentStream, FragmentError> {
-    let since = Instant::now();
+    let (since, span) = (Instant::now(), crate::traced::span(&header, || "fragment"));
     let (sender, receiver) = mpsc::channel(BATCHES_AHEAD);
     let source = ShardSource::new(sender.clone());
     let plan = decode_fragment(&request.plan, Arc::new(source.clone()))?;
@@ -98,7 +98,10 @@ async fn start(
         source.fill(leaf, reader, run::is_resumable(&plan));
     }
     let run = Run { plan, context: context?, source, sender, time: since.elapsed() };
-    pooled::spawn(run.run());
+    pooled::spawn(async move {
+        run.run().await;
+        drop(span);
+    });
     Ok(stream::unfold(Some(receiver), |receiver| async move {
         let mut receiver = receiver?;
         match receiver.recv().await {

@@ -7,6 +7,7 @@ use proto::{
     TxnId,
     kv::{LockMode, WaitPolicy},
 };
+use telemetry::metrics::LockKind;
 use tokio::{
     sync::oneshot::{self, error::RecvError},
     time::timeout,
@@ -63,6 +64,7 @@ impl LockTable {
             Answer::Deadlock(cycle) => return Err(Refusal::Deadlock(cycle)),
             Answer::Wait { ticket, verdict } => (ticket, verdict),
         };
+        let _timer = if matches!(mode, Mode::Row(_)) { LockKind::Row } else { LockKind::Table }.histogram().time();
         let mut withdrawal = Withdrawal { table: self, txn, key, ticket, armed: true };
         let outcome = match wait.timeout {
             None => judge(verdict.await),

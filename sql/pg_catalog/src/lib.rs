@@ -289,7 +289,7 @@ fn access_statistics(name: &str, source: &Source<'_>, rows: &mut Rows) {
         "pg_stat_slru" => statistics::caches(rows),
         "pg_stat_statements" => statements::fill(source, rows),
         "pg_stat_statements_info" => statements::about(source, rows),
-        "pg_stat_bgwriter" | "pg_stat_archiver" | "pg_stat_wal" => statistics::nothing_counted(rows),
+        "pg_stat_bgwriter" | "pg_stat_archiver" | "pg_stat_wal" => statistics::nothing_counted(source, rows),
         _ if name.ends_with("_tables") => of_tables(source, scope, rows),
         _ if name.ends_with("_indexes") && scope != Scope::System => of_indexes(source, rows),
         _ if name.ends_with("_sequences") && scope != Scope::System => of_sequences(source, rows),

@@ -47,6 +47,8 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
             ("name", Datum::text(parameter.name)),
             ("setting", Datum::text(row.value.as_str())),
             ("unit", unit),
+            ("category", Datum::text(parameter.category)),
+            ("short_desc", Datum::text(parameter.description)),
             ("context", Datum::text(parameter.context.name())),
             ("vartype", Datum::text(kind)),
             ("source", Datum::text(origin(row))),

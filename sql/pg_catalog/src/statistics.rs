@@ -164,7 +164,8 @@ pub(crate) fn memory(source: &Source<'_>, rows: &mut Rows) {
     ]);
 }
 
-/// One row in which nothing was counted.
-pub(crate) fn nothing_counted(rows: &mut Rows) {
-    rows.add([("stats_reset", Datum::Null)]);
+/// One row in which nothing was counted since the process began.
+pub(crate) fn nothing_counted(source: &Source<'_>, rows: &mut Rows) {
+    let began = source.eval.host.as_deref().and_then(|host| host.process_start());
+    rows.add([("stats_reset", began.map_or(Datum::Null, Datum::TimestampTz))]);
 }

@@ -244,6 +244,8 @@ pub(crate) struct Statement {
     pub virtuals: Arc<dyn VirtualTables>,
     pub task: Arc<TaskContext>,
     pub view: View,
+    /// For the headers of its fragments, which other tasks send.
+    pub trace_parent: Bytes,
     traffic: Traffic,
     routines: Option<mpsc::Sender<RoutineRequest>>,
 }
@@ -319,6 +321,7 @@ impl Statement {
             virtuals: Arc::clone(&context.virtuals),
             task,
             view,
+            trace_parent: telemetry::trace::current().map(|parent| parent.encode()).unwrap_or_default(),
             traffic: Traffic::default(),
             routines: context.routines.clone(),
         })

@@ -1,8 +1,9 @@
 //! The parameters PostgreSQL 15 has, read once from a table.
 //!
-//! Columns of `parameters.tsv`: name, type, unit, context, default, minimum, maximum, enum values, flag. The flag
+//! Columns of `parameters.tsv`: name, type, unit, context, default, minimum, maximum, enum values, flag, description. The flag
 //! `fixed` marks parameters whose other values would change what statements mean: those are refused with 0A000
 //! instead of being ignored. `hidden` ones are left out of SHOW ALL. `cluster` ones have one value for all nodes.
+//! Only parameters that take effect or tell of the server have a description.
 
 use std::{collections::HashMap, sync::OnceLock};
 
@@ -75,6 +76,9 @@ pub struct Parameter {
     pub hidden: bool,
     /// One value for the whole cluster, kept by the meta group.
     pub cluster: bool,
+    /// As `pg_settings` has them.
+    pub category: &'static str,
+    pub description: &'static str,
 }
 
 impl Parameter {
@@ -128,7 +132,14 @@ fn parse_line(line: &'static str) -> Option<Parameter> {
     };
     let context = Context::parse(context);
     let [fixed, hidden, cluster] = ["fixed", "hidden", "cluster"].map(|name| flag.split(',').any(|flag| flag == name));
-    Some(Parameter { name, kind, unit, context, default, fixed, hidden, cluster })
+    let (category, description) = match (next(), context) {
+        ("", _) if fixed => ("Compatibility", "A parameter of PostgreSQL that can only have its default here."),
+        ("", _) => ("Compatibility", "A parameter of PostgreSQL that has no effect here."),
+        (text, _) if cluster => ("Cluster", text),
+        (text, Context::User | Context::Superuser) => ("Session", text),
+        (text, _) => ("Node", text),
+    };
+    Some(Parameter { name, kind, unit, context, default, fixed, hidden, cluster, category, description })
 }
 
 /// Every parameter, sorted by name.

@@ -385,6 +385,11 @@ impl SessionState {
         self.environment.role
     }
 
+    /// The evaluation context of the last statement, for who and where the session is.
+    pub(super) fn last_environment(&self) -> &EvalContext {
+        &self.environment.eval
+    }
+
     /// The evaluation context for a statement against a catalog, with the session's fingerprint.
     pub(super) fn environment(&mut self, snapshot: &Arc<Snapshot>) -> (EvalContext, u64) {
         let environment = &mut self.environment;

@@ -57,6 +57,9 @@ impl Session {
         let (began, deadline) = (Instant::now(), self.statement_deadline());
         let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params, columns))).await;
         self.leads_pipeline = false;
+        if let Some(text) = &prepared.shared.plan.load().audited {
+            self.audit(text, &result, false);
+        }
         match result.map(|outcome| self.state.counted(outcome, prepared, began)) {
             Ok(Outcome::Rows { fields, rows }) => {
                 self.note_end();

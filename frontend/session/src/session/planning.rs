@@ -202,19 +202,7 @@ impl SessionState {
 
     async fn empty_statement(&mut self) -> SqlResult<Arc<Prepared>> {
         let snapshot = self.snapshot().await?;
-        let plan = Plan {
-            change: Default::default(),
-            snapshot,
-            reads_clock: false,
-            of_transaction: false,
-            denied: None,
-            fingerprint: 0,
-            statement: Statement::Nothing { tag: "" },
-            parameters: Vec::new(),
-            fields: None,
-            locks: Vec::new(),
-            work: Work::Empty,
-        };
+        let plan = Plan::of_part(Statement::Nothing { tag: "" }, Work::Empty, snapshot);
         let shared = Shared { tree: None, plan: ArcSwap::from_pointee(plan), shape: OnceLock::new() };
         Ok(Arc::new(Prepared {
             parameters: Vec::new(),
@@ -238,6 +226,7 @@ impl SessionState {
         let fields = fields.map(Into::into);
         let locks = super::relation_locks::locks_of(&statement, &accesses, &snapshot.catalog);
         Ok(Plan {
+            audited: super::observed::audited_text(&statement, tree.text()),
             change: Default::default(),
             fingerprint,
             statement,

@@ -120,6 +120,8 @@ pub(crate) struct Plan {
     pub(crate) fields: Option<Arc<[Field]>>,
     pub(crate) work: Work,
     pub(crate) change: super::joined::KeptChange,
+    /// Its text for the audit log, if it goes there.
+    pub(crate) audited: Option<Arc<str>>,
 }
 
 impl Plan {
@@ -138,6 +140,7 @@ impl Plan {
             fields,
             work,
             change,
+            audited: None,
         }
     }
 

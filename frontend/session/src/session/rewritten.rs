@@ -54,6 +54,7 @@ pub(super) fn none_changed(event: TriggerEvent) -> CommandTag {
 /// A plan for one of the statements.
 pub(super) fn part_of(plan: &Plan, part: &Statement, eval: &EvalContext) -> SqlResult<Plan> {
     Ok(Plan {
+        audited: None,
         change: Default::default(),
         snapshot: Arc::clone(&plan.snapshot),
         reads_clock: plan.reads_clock,

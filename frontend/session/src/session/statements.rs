@@ -248,7 +248,7 @@ impl SessionState {
                         true => show_value(parameter, &cluster_value(parameter, of_cluster)),
                         false => settings.shown(at),
                     };
-                    vec![Datum::text(parameter.name), Datum::text(value), Datum::text("")]
+                    vec![Datum::text(parameter.name), Datum::text(value), Datum::text(parameter.description)]
                 })
                 .collect();
             return Ok(Outcome::Rows { fields, rows: RowStream::ready(rows, CommandTag::Named("SHOW")) });

@@ -6,6 +6,7 @@
 mod conforming;
 mod escape;
 mod operator;
+mod redact;
 mod shape;
 mod string;
 mod unicode;
@@ -13,6 +14,7 @@ mod unicode;
 pub use conforming::conforming_text;
 use plan::limits::TOKENS_MAX;
 use proto::{SqlError, SqlResult, SqlState};
+pub use redact::redact;
 pub use shape::{Shape, shape};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 use types::interrupt;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Page, code};
+use super::{Page, code, title};
 use crate::{
     cluster::client,
     http::get,
@@ -46,11 +46,12 @@ fn options(help: &str) -> Names {
 fn every_command_flag_and_variable_is_listed() {
     let mut documented = Names::new();
     for (page, columns) in [("docs/commands.md", 1), ("docs/settings.md", 2)] {
-        for (heading, cells) in Page::read(page).rows() {
+        let page = Page::read(page);
+        documented.extend(page.prose.iter().filter_map(|line| title(line)).flat_map(code).map(str::to_owned));
+        for (heading, cells) in page.rows() {
             for name in code(heading) {
                 let options = cells.iter().take(columns).flat_map(|cell| code(cell));
                 documented.extend(options.map(|option| format!("{name} {option}")));
-                documented.insert(name.to_owned());
             }
         }
     }

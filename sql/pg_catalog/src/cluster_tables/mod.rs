@@ -1,6 +1,7 @@
 //! The tables of the schema `sharddb`: the cluster as its meta group sees it, and whether the replicas of each shard hold the same.
 
 mod borders;
+mod history;
 mod hotspots;
 mod jobs;
 mod nodes;
@@ -14,6 +15,7 @@ use kv::ReplicaChecksum;
 use proto::SqlResult;
 use types::{Datum, Oid};
 
+pub use self::history::load_history;
 use self::{nodes::Owners, places::Places};
 use crate::{Source, array};
 
@@ -35,6 +37,7 @@ pub async fn rows(name: &str, store: &catalog_store::Store, source: &Source<'_>)
             shards::shards(&ranges, &owners, &databases, &places, source)
         }
         "ranges" => shards::ranges(&cluster.range_reports().await?, &owners, &places, source),
+        "sharding" => shards::sharding(source.catalog),
         "hotspots" => {
             hotspots::hotspots(&cluster.range_reports().await?, nodes::live_nodes(&reports), &places, source.catalog)
         }
@@ -49,6 +52,12 @@ pub async fn rows(name: &str, store: &catalog_store::Store, source: &Source<'_>)
                 vec![Datum::text(one.name), time(one.timestamp.millis()), Datum::Bool(one.is_expired)]
             };
             client.protections().await?.into_iter().map(row).collect()
+        }
+        "certificates" => {
+            let row = |(node, report): (proto::NodeId, proto::kv::CertificateReport)| {
+                vec![owners.node(node.0), Datum::text(report.purpose), time(report.expires.unsigned_abs() * 1000)]
+            };
+            client.certificates().await.into_iter().map(row).collect()
         }
         "planned_jobs" => {
             (1..).zip(&cluster.plan().await?).map(|(step, job)| jobs::planned(step, job, &owners)).collect()

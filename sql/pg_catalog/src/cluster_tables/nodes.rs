@@ -45,7 +45,10 @@ fn by_node(answer: &Nodes) -> BTreeMap<u64, Vec<Volume<'_>>> {
 }
 
 pub(super) fn live_nodes(answer: &Nodes) -> usize {
-    by_node(answer).values().filter(|volumes| volumes.iter().any(|(_, report)| report.live)).count()
+    by_node(answer)
+        .values()
+        .filter(|volumes| volumes.iter().any(|(volume, report)| report.live && !volume.gateway))
+        .count()
 }
 
 fn state_name(state: NodeState) -> &'static str {
@@ -105,6 +108,7 @@ fn node(id: u64, mut volumes: Vec<Volume<'_>>, answer: &Nodes) -> Option<Vec<Dat
         disk_free,
         disk_total,
         sum(|report| report.bytes),
+        Datum::Bool(serving.gateway),
     ])
 }
 

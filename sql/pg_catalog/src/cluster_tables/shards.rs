@@ -1,11 +1,11 @@
-//! `sharddb.shards` and `sharddb.ranges`.
+//! `sharddb.shards`, `sharddb.ranges` and `sharddb.sharding`.
 
 use std::{cell::LazyCell, sync::Arc};
 
-use catalog::TableDescriptor;
+use catalog::{Catalog, Descriptor, Sharding, TableDescriptor};
 use catalog_store::Snapshot;
 use proto::meta::RangeDescriptor;
-use types::Datum;
+use types::{Datum, quote::quote_identifier};
 
 use super::{Rows, borders::Borders, ids, nodes::Owners, number, optional, places::Places, table_name};
 use crate::Source;
@@ -74,4 +74,19 @@ pub(super) fn ranges(ranges: &[RangeDescriptor], owners: &Owners, places: &Place
         found => found.iter().map(|((from, to), table)| row(range, Some(table), from, to)).collect(),
     };
     ranges.iter().flat_map(parts).collect()
+}
+
+/// How the rows of each table are spread.
+pub(super) fn sharding(catalog: &Catalog) -> Rows {
+    let row = |object: &Descriptor| {
+        let Descriptor::Table(table) = object else { return None };
+        table.file()?;
+        let (method, columns) = match &table.sharding {
+            Sharding::Hash { columns, .. } => ("hash", &columns[..]),
+            Sharding::Range { .. } => ("range", &[][..]),
+        };
+        let names: Vec<_> = columns.iter().filter_map(|id| Some(quote_identifier(&table.column(*id)?.name))).collect();
+        Some(vec![Datum::Oid(table.oid.0), Datum::text(method), optional(&names.join(", "))])
+    };
+    catalog.objects().filter_map(row).collect()
 }

@@ -61,6 +61,9 @@ impl Note {
                 put("Actual Rows", json!(rows));
                 put("Actual Loops", json!(1));
             }
+            if let Some(scan) = self.scan().filter(|_| showing.verbose) {
+                put("Shard Fragments", scan.figures().json().into());
+            }
         }
         for (name, value) in self.details.iter().filter_map(|detail| detail.trim().split_once(": ")) {
             put(name, json!(value));

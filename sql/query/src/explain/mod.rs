@@ -221,8 +221,11 @@ impl Note {
 
     /// What the operator's fragments have cost, if it is a scan.
     fn fragments(&self) -> Vec<String> {
-        let scan = self.plan.as_ref().and_then(|plan| plan.downcast_ref::<ShardScanExec>());
-        scan.map(|scan| scan.figures().lines()).unwrap_or_default()
+        self.scan().map(|scan| scan.figures().lines()).unwrap_or_default()
+    }
+
+    fn scan(&self) -> Option<&ShardScanExec> {
+        self.plan.as_ref()?.downcast_ref()
     }
 
     /// Milliseconds and rows that were counted.

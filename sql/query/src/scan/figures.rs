@@ -5,6 +5,7 @@ use std::{fmt, sync::Arc};
 use fragment::FragmentEnd;
 use parking_lot::Mutex;
 use proto::{NodeId, ShardId};
+use serde_json::{Value, json};
 
 /// What all fragments of a scan have cost. Cheap to clone.
 #[derive(Clone, Debug, Default)]
@@ -58,10 +59,27 @@ impl Figures {
 
     /// A line for each fragment that a shard began to answer, by shard.
     pub(crate) fn lines(&self) -> Vec<String> {
+        self.answered().iter().map(Sent::to_string).collect()
+    }
+
+    /// The same as objects.
+    pub(crate) fn json(&self) -> Vec<Value> {
+        let object = |Sent { shard, node, rows, bytes, end }| {
+            let mut object = json!({"Shard": shard.0, "Node": node.0, "Rows": rows, "Bytes": bytes});
+            if let End::Done(end) = end {
+                object["Rows Scanned"] = json!(end.rows_scanned);
+                object["Time"] = json!(end.time.as_micros() as f64 / 1e3);
+            }
+            object
+        };
+        self.answered().into_iter().map(object).collect()
+    }
+
+    fn answered(&self) -> Vec<Sent> {
         let mut all = self.0.lock().clone();
         all.retain(|sent| sent.rows > 0 || !matches!(sent.end, End::Lost));
         all.sort_by_key(|sent| sent.shard);
-        all.iter().map(Sent::to_string).collect()
+        all
     }
 }
 

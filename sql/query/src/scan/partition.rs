@@ -197,6 +197,7 @@ impl PartitionReader {
                 epoch: route.epoch.0,
                 txn: statement.view.txn.0,
                 catalog_version: statement.queries.client.catalog_version().0,
+                trace_parent: statement.trace_parent.clone(),
                 past_index,
                 past: statement.view.past,
                 ..wire::Header::default()

@@ -159,8 +159,8 @@ impl Body {
         }
         let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
         let mut statements = binder::bind_sql_body(call, &context)?;
-        let Some((_, only)) = statements.pop().filter(|_| statements.is_empty()) else { return Ok(None) };
-        let plan = plan_of(only, inner)?;
+        let Some((tree, only)) = statements.pop().filter(|_| statements.is_empty()) else { return Ok(None) };
+        let plan = plan_of(only, tree.text(), inner)?;
         plan.check_allowed()?;
         Ok(match (plan.work, &plan.statement) {
             (Work::Computed(mut values), _) if values.len() == 1 && only_computes(&values[0], &inner.eval) => {

@@ -18,6 +18,14 @@ use crate::session::SessionState;
 impl Session {
     /// Runs a statement inside of the one that is running.
     pub(super) async fn run_inside(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
+        let outcome = self.run_nested(plan, params).await;
+        if let Some(text) = &plan.audited {
+            self.audit(text, &outcome, true);
+        }
+        outcome
+    }
+
+    async fn run_nested(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
         let statement = &plan.statement;
         refuse_transaction(statement)?;
         if self.routines.volatility.is_some_and(|volatility| volatility != Volatility::Volatile)

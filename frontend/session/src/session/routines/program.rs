@@ -241,7 +241,7 @@ fn plan_value(text: &str, inner: &Inner, target: Option<SqlType>, frame: &Frame)
 fn plan_statement(text: &str, inner: &Inner, frame: &Frame) -> SqlResult<Plan> {
     let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
     let bound = binder::bind_inside(&single(text)?, &context, &[], Some(frame))?;
-    plan_of(bound, inner)
+    plan_of(bound, text, inner)
 }
 
 /// The only statement of a text.
@@ -256,7 +256,7 @@ fn single(text: &str) -> SqlResult<parser::Parsed> {
 }
 
 /// The plan of a bound statement.
-pub(super) fn plan_of(bound: Bound, inner: &Inner) -> SqlResult<Plan> {
+pub(super) fn plan_of(bound: Bound, text: &str, inner: &Inner) -> SqlResult<Plan> {
     let Bound { statement, parameters, fields, reads_clock, accesses, of_transaction, fails } = bound;
     let denied = denial(&statement, &accesses, &inner.eval.user, &inner.snapshot.catalog).or(fails);
     let work = work_of(&statement, &inner.snapshot.catalog, &inner.eval)?;
@@ -264,6 +264,7 @@ pub(super) fn plan_of(bound: Bound, inner: &Inner) -> SqlResult<Plan> {
     let fields = fields.map(Into::into);
     let locks = crate::session::relation_locks::locks_of(&statement, &accesses, &snapshot.catalog);
     Ok(Plan {
+        audited: crate::session::observed::audited_text(&statement, text),
         fingerprint,
         statement,
         locks,

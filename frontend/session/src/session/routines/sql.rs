@@ -66,7 +66,7 @@ impl Session {
         }
         let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
         let bound = binder::bind_sql_body(call, &context)?;
-        let statements = bound.into_iter().map(|(_, bound)| plan_of(bound, &inner).map(Arc::new));
+        let statements = bound.into_iter().map(|(tree, bound)| plan_of(bound, tree.text(), &inner).map(Arc::new));
         let statements: Vec<Arc<Plan>> = statements.collect::<SqlResult<_>>()?;
         let reads_clock = statements.iter().any(|plan| plan.reads_clock);
         let program = Arc::new(SqlProgram { inner, statements, reads_clock });

@@ -90,7 +90,7 @@ impl Session {
                 _ if !known.tables.is_empty() => {
                     let inner = self.inner().await?;
                     let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
-                    Arc::new(plan_of(binder::bind_inside(&tree, &context, &[], Some(known))?, &inner)?)
+                    Arc::new(plan_of(binder::bind_inside(&tree, &context, &[], Some(known))?, tree.text(), &inner)?)
                 }
                 Some(known) if last == 0 => known.shared.plan.load_full(),
                 _ => {

@@ -136,7 +136,9 @@ impl Worker {
             self.tail.allocated = end.next_multiple_of((self.options.segment_bytes / GROWTH_SHARE).max(1));
             buffer.resize((self.tail.allocated - self.tail.end) as usize, 0);
         }
+        let timer = telemetry::metrics::RAFT_LOG_SYNCS.time();
         let outcome = segment.medium.write_at(&buffer, self.tail.end).and_then(|()| segment.medium.sync());
+        drop(timer);
         outcome.map_err(|source| LogError::io("write the Raft log", source))?;
         let Counters { records, bytes, syncs } = &self.state.counters;
         records.fetch_add(sequence - self.tail.next_sequence, Ordering::Relaxed);

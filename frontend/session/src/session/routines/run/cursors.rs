@@ -107,6 +107,7 @@ impl Run {
         let (name, text, query) = (name.to_owned(), sql.text.clone(), plan::Query::clone(query));
         let declare = DeclareCursor { name, text, query, binary: false, scroll, hold: false };
         let declaring = Plan {
+            audited: None,
             change: Default::default(),
             statement: Statement::DeclareCursor(Box::new(declare)),
             work: Work::Statement,

@@ -1,14 +1,15 @@
-"""The processes of these tests, each on free ports of the loopback interface."""
+"""The processes of the tests in recovery/ and operations/, each on free ports of the loopback interface."""
 
 import glob
 import json
 import os
+import re
 import shutil
 import socket
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -90,10 +91,10 @@ class Server:
 
 
 class Node(Server):
-    def __init__(self, folder: Path, join: "Node | None" = None) -> None:
+    def __init__(self, folder: Path, join: "Node | None" = None, more: Sequence[str] = (), auth: str = "trust") -> None:
         self.port, self.rpc, self.log = free_port(), f"127.0.0.1:{free_port()}", folder.with_suffix(".log")
         self.arguments = [BINARY, "start", "--data", str(folder), "--sql-addr", f"127.0.0.1:{self.port}", "--rpc-addr", self.rpc]
-        self.arguments += ["--http-addr", "127.0.0.1:0", "--cache-mb", "64", "--auth", "trust", *(["--join", join.rpc] if join else [])]
+        self.arguments += ["--http-addr", "127.0.0.1:0", "--cache-mb", "64", "--auth", auth, *(["--join", join.rpc] if join else []), *more]
         self.start()
 
     def start(self) -> None:
@@ -101,6 +102,9 @@ class Node(Server):
             self.process = subprocess.Popen(self.arguments, stdout=log, stderr=log)
         eventually("a start", lambda: "ready" in self.log.read_text().splitlines() or self.process.poll() is not None)
         assert self.process.poll() is None, self.log.read_text()
+
+    def http_port(self) -> int:
+        return int(re.findall(r"http  http://.*:(\d+)", self.log.read_text())[0])
 
     def kill(self) -> None:
         self.process.kill()

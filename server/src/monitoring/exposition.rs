@@ -1,7 +1,10 @@
 //! Metrics in Prometheus' text format.
 
-use std::fmt::Write;
-
+use prometheus_client::{
+    encoding::prometheus_text,
+    metrics::{counter::ConstCounter, gauge::ConstGauge},
+    registry::Registry,
+};
 use session::Engine;
 
 use crate::{Volume, volumes::Volumes};
@@ -39,15 +42,21 @@ const SUMS: [Sum; 11] = [
     }),
 ];
 
-/// Text that is being put together.
-#[derive(Debug, Default)]
-pub(crate) struct Exposition {
-    text: String,
+/// Everything this process knows of itself.
+pub(crate) fn text(volumes: &Volumes, engine: Option<&Engine>) -> String {
+    let mut exposition = Exposition(Registry::with_prefix("sharddb"));
+    exposition.collect(volumes, engine);
+    exposition.0.register_collector(Box::new(telemetry::metrics::Latencies));
+    let mut text = String::new();
+    prometheus_text::encode(&mut text, &exposition.0).expect("a string takes any text");
+    text
 }
 
+/// The values of one scrape.
+struct Exposition(Registry);
+
 impl Exposition {
-    /// Everything this process knows of itself.
-    pub(crate) fn collect(&mut self, volumes: &Volumes, engine: Option<&Engine>) {
+    fn collect(&mut self, volumes: &Volumes, engine: Option<&Engine>) {
         for (name, help, value) in frontend::metrics().read() {
             let kind = if matches!(name, "connections" | "portals") { Kind::Gauge } else { Kind::Counter };
             self.number(name, help, kind, value);
@@ -96,6 +105,11 @@ impl Exposition {
                 "How far back the retention and protected timestamps keep history",
                 engine.client().history_seconds(),
             ),
+            (
+                "certificate_expiry_timestamp_seconds",
+                "When the first of this node's certificates expires; 0 without any",
+                engine.certificates().iter().map(|certificate| certificate.expires.unsigned_abs()).min().unwrap_or(0),
+            ),
             ("snapshots", "Snapshots in use", engine.client().snapshots_in_use() as u64),
         ];
         for (name, help, value) in present {
@@ -105,17 +119,10 @@ impl Exposition {
 
     /// One number, named `sharddb_…`, counters `…_total`.
     fn number(&mut self, name: &str, help: &str, kind: Kind, value: u64) {
-        let (kind, suffix) = match kind {
-            Kind::Gauge => ("gauge", ""),
-            Kind::Counter => ("counter", "_total"),
-        };
-        let name = format!("sharddb_{name}{suffix}");
-        // Writing to a string cannot fail.
-        let _ = write!(self.text, "# HELP {name} {}\n# TYPE {name} {kind}\n{name} {value}\n", help.trim());
-    }
-
-    pub(crate) fn into_text(self) -> String {
-        self.text
+        match kind {
+            Kind::Gauge => self.0.register(name, help.trim(), ConstGauge::new(value)),
+            Kind::Counter => self.0.register(name, help.trim(), ConstCounter::new(value)),
+        }
     }
 }
 

@@ -1,0 +1,1 @@
+SELECT /* console */ * FROM sharddb.events ORDER BY event_id DESC LIMIT 100

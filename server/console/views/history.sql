@@ -1,0 +1,1 @@
+SELECT /* console */ * FROM sharddb.load_history

@@ -1,0 +1,1 @@
+SELECT /* console */ * FROM sharddb.jobs ORDER BY state = 'running' DESC, since DESC

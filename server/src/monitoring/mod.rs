@@ -1,0 +1,11 @@
+//! What a node tells operators: logs, metrics, traces and its recent load.
+
+mod certificates;
+pub(crate) mod exposition;
+mod logs;
+pub(crate) mod sampler;
+mod traces;
+
+pub(crate) use certificates::Certificates;
+pub use logs::{LogFormat, LogOptions, Logs};
+pub use traces::{TraceOptions, Traces};

@@ -1,0 +1,59 @@
+//! Records this node's load at the end of each interval, for `sharddb.load_history`.
+
+use std::{sync::Arc, time::Duration};
+
+use meta::Clock;
+use proto::{
+    kv::{LoadSample, SpanLoad},
+    meta::RangeDescriptor,
+};
+use session::{Engine, LoadHistory};
+use telemetry::metrics::StatementKind;
+use tokio::time::{sleep, timeout};
+
+use crate::{Volume, clock::SystemClock, volumes::Volumes};
+
+const SECONDS: u64 = LoadHistory::INTERVAL_SECONDS;
+/// Time for the list of shards. Readers expect a sample within a second of its end.
+const SHARDS_TIME: Duration = Duration::from_millis(500);
+
+/// Runs until it is dropped.
+pub(crate) async fn run(engine: Engine, volumes: Arc<Volumes>) {
+    let (clock, mut before) = (SystemClock::new(), totals(&engine));
+    loop {
+        let now_ms = clock.now_ms();
+        let end = (now_ms / 1000 + 1).next_multiple_of(SECONDS);
+        sleep(Duration::from_millis(end * 1000 - now_ms)).await;
+        let now = totals(&engine);
+        let mut sample = LoadSample {
+            end,
+            seconds: SECONDS,
+            statements: now.statements.iter().zip(&before.statements).map(|(now, before)| now - before).collect(),
+            commits: now.commits - before.commits,
+            errors: now.errors - before.errors,
+            connections: frontend::metrics().connections(),
+            ..LoadSample::default()
+        };
+        before = now;
+        if volumes.iter().any(Volume::leads_meta)
+            && let Ok(Ok(ranges)) = timeout(SHARDS_TIME, engine.client().meta().cluster().range_reports()).await
+        {
+            sample.bytes = ranges.iter().map(|range| Some(range.load?.bytes)).sum();
+            sample.spans = ranges.into_iter().filter_map(load_of).collect();
+        }
+        engine.load_history().record(&sample);
+    }
+}
+
+/// The counts since the start of the process.
+fn totals(engine: &Engine) -> LoadSample {
+    let mut statements = Vec::new();
+    StatementKind::histograms().iter().for_each(|kind| telemetry::add_counts(&mut statements, &kind.counts()));
+    LoadSample { statements, commits: engine.commits(), errors: frontend::metrics().errors(), ..LoadSample::default() }
+}
+
+fn load_of(range: RangeDescriptor) -> Option<SpanLoad> {
+    let rates = range.load?.rates?;
+    let requests = (rates.reads + rates.writes) * SECONDS;
+    (requests > 0).then_some(SpanLoad { start: range.start, end: range.end, requests })
+}
