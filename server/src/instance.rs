@@ -24,6 +24,7 @@ use crate::{
     cluster::Addresses,
     http::{self, Status},
     monitoring::{Certificates, sampler},
+    space::Shortage,
     system,
     volumes::{Claimed, Volumes},
 };
@@ -259,13 +260,14 @@ fn comes_back(state: SqlState) -> bool {
 
 /// Removes indexes that were left half built, old plans, and the rows and shards of dropped tables, now and then.
 async fn reclaim(engine: Engine, volumes: Arc<Volumes>) {
+    let mut shortage = Shortage::default();
     loop {
         if let Err(error) = engine.drop_abandoned_indexes().await {
             tracing::warn!(%error, "could not drop indexes that nobody builds any more");
         }
         for _ in 0..RECLAIM_INTERVAL.as_secs() / URGENT_RECLAIM_INTERVAL.as_secs() {
             tokio::time::sleep(URGENT_RECLAIM_INTERVAL).await;
-            if volumes.is_short() {
+            if shortage.is_recent(volumes.is_short()) {
                 break;
             }
         }

@@ -8,7 +8,10 @@ use raft::{
     log::{Files, Medium},
 };
 use storage::{DiskSpace, RocksEngine};
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
 
 /// Time between measurements; the headroom is for what is written in it.
 const MEASURE_INTERVAL: Duration = Duration::from_millis(250);
@@ -18,6 +21,24 @@ const RELIEF_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Growth of the log from which a flush is worth it before the usual time.
 const RELIEF_LOG_BYTES: u64 = 256 << 10;
+
+/// How long after a shortage dropped tables are still freed at once. Freeing the first one ends the shortage, and those that were
+/// dropped just after it would otherwise keep their room until some later compaction.
+const AFTERMATH: Duration = Duration::from_secs(120);
+
+/// When room was last short.
+#[derive(Default)]
+pub(crate) struct Shortage(Option<Instant>);
+
+impl Shortage {
+    /// Whether room is short now, or was a moment ago.
+    pub(crate) fn is_recent(&mut self, is_short: bool) -> bool {
+        if is_short {
+            self.0 = Some(Instant::now());
+        }
+        self.0.is_some_and(|at| at.elapsed() < AFTERMATH)
+    }
+}
 
 /// Measures and frees room until it is dropped.
 pub(crate) async fn watch(space: Arc<DiskSpace>, engine: Arc<RocksEngine>, raft: Arc<RaftHost>) {
@@ -46,14 +67,14 @@ async fn measure(space: &Arc<DiskSpace>, engine: &Arc<RocksEngine>) {
 
 /// While room is short, truncates the log early and compacts away what was dropped.
 async fn relieve(space: &DiskSpace, engine: &Arc<RocksEngine>, raft: &RaftHost) {
-    let mut truncated_at = None;
+    let (mut truncated_at, mut shortage) = (None, Shortage::default());
     loop {
         sleep(RELIEF_INTERVAL).await;
-        if !space.is_short() {
+        if !shortage.is_recent(space.is_short()) {
             continue;
         }
         let written = raft.log_statistics().bytes;
-        if truncated_at.is_none_or(|at| written - at >= RELIEF_LOG_BYTES) {
+        if space.is_short() && truncated_at.is_none_or(|at| written - at >= RELIEF_LOG_BYTES) {
             truncated_at = Some(written);
             if let Err(error) = raft.compact().await {
                 tracing::warn!(%error, "could not compact the Raft log");

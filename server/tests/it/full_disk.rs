@@ -143,7 +143,7 @@ fn drop_and_truncate_free_a_disk_that_tables_have_filled() {
         rows += insert_until_refused(&mut session, "emptied");
         rows >= 300
     });
-    // A node that is short of room truncates its log within a second. With room again, it is in no hurry to free more.
+    // A node that is short of room truncates its log within a second.
     eventually("no room is left, and none comes back", || {
         disk.fill();
         std::thread::sleep(std::time::Duration::from_secs(2));
@@ -151,8 +151,11 @@ fn drop_and_truncate_free_a_disk_that_tables_have_filled() {
     });
 
     assert_eq!(run_once_available(&mut session, "DROP TABLE dropped"), Ok(()));
+    // So that the shortage is over by the time the second one can be freed.
+    std::thread::sleep(std::time::Duration::from_secs(6));
     assert_eq!(run_once_available(&mut session, "TRUNCATE emptied"), Ok(()));
     // Their rows stay for half a minute, for snapshots.
+    eventually("there is room", || metric(&node, "sharddb_disk_room_bytes") > 0);
     eventually("the room of both is free", || metric(&node, "sharddb_disk_room_bytes") > 20_000_000);
     assert_eq!(run(&mut session, &insert("emptied")), Ok(()));
     check_rows(&mut session, "kept", 1);
