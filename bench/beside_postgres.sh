@@ -1,7 +1,9 @@
 # Starts PostgreSQL and one node of ShardDB side by side on the same disk, with every commit synced. To be sourced.
 # Sets, beside what common.sh does: pg_port, sd_port, server (ShardDB's process id).
+#
+# POSTGRESQL_BIN names the folder of another PostgreSQL than the installed one.
 
-postgres=$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | tail -1)
+postgres=${POSTGRESQL_BIN:-$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | tail -1)}
 [ -n "$postgres" ] || { echo "PostgreSQL's server is not installed (Debian: apt-get install postgresql)" >&2; exit 1; }
 . bench/common.sh
 
@@ -18,7 +20,7 @@ stop_both() {
 trap stop_both EXIT
 
 pg_port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
-"${as_postgres[@]}" "$postgres/initdb" -D "$work/pg/data" -U postgres --auth=trust >/dev/null
+"${as_postgres[@]}" "$postgres/initdb" -D "$work/pg/data" -U postgres --auth=trust --encoding=UTF8 --locale=C >/dev/null
 "${as_postgres[@]}" "$postgres/pg_ctl" -D "$work/pg/data" -w -l "$work/pg/log" -o \
     "-p $pg_port -c listen_addresses=127.0.0.1 -c unix_socket_directories=$work/pg -c fsync=on -c shared_buffers=4GB -c max_connections=200" \
     start >/dev/null

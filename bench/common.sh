@@ -29,7 +29,7 @@ launch_node() {
 }
 # Waits until it serves. Sets: sql_port, rpc_address.
 await_node() {
-    until grep -q '^ready$' "$work/$1.log"; do
+    until grep -qs '^ready$' "$work/$1.log"; do
         kill -0 "$server" 2>/dev/null || { cat "$work/$1.log" >&2; exit 1; }
         sleep 0.1
     done

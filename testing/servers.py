@@ -1,4 +1,4 @@
-"""The processes of the tests in recovery/ and operations/, each on free ports of the loopback interface."""
+"""The processes of the tests in recovery/, operations/ and analytics/, each on free ports of the loopback interface."""
 
 import glob
 import json

@@ -17,7 +17,7 @@ use proto::{
 };
 
 use crate::{
-    Attempts, Client, Error, Isolation, NewKey, RangeMap, Result, Route, Txn,
+    Attempts, Client, Error, Isolation, NewKey, PackedKeys, RangeMap, Result, Route, Txn,
     client::{Routed, unexpected},
     intents::REQUESTS_MAX,
     order::sort_by_key,
@@ -43,51 +43,60 @@ impl Txn {
     /// larger than a load: shards refuse a load that has been long on its way. Otherwise this goes on
     /// beside the caller until it is [settled](Self::settle_claim).
     pub async fn load(&mut self, new: &mut [NewKey]) -> Result<bool> {
+        sort_by_key(new, |new| &new.key[..]);
+        let mut packed = PackedKeys::default();
+        // It would be refused after it was copied.
+        if new.iter().all(|new| new.key.len() + new.value.len() <= LOAD_BYTES) {
+            new.iter().for_each(|new| packed.push(NewEntry { key: &new.key, value: &new.value, alone: !new.guarded }));
+        }
+        self.load_sorted(&mut packed).await
+    }
+
+    /// The same for keys in order, which it takes if it answers true.
+    pub async fn load_sorted(&mut self, new: &mut PackedKeys) -> Result<bool> {
         if !self.settle_claim().await? {
             return Err(Error::Internal("a claim was not settled by who made it".to_owned()));
         }
-        sort_by_key(new, |new| &new.key[..]);
-        let has_large = new.iter().any(|new| new.key.len() + new.value.len() > LOAD_BYTES);
-        if !self.may_load() || has_large || new.is_empty() || new.windows(2).any(|pair| pair[0].key == pair[1].key) {
+        // The first and the last key of each table.
+        let mut ends: Vec<(&[u8], &[u8])> = Vec::new();
+        let mut table: &[u8] = &[];
+        for NewEntry { key, value, .. } in new.iter() {
+            match ends.last_mut() {
+                _ if key.len() + value.len() > LOAD_BYTES => return Ok(false),
+                Some((_, last)) if key <= *last => return Ok(false),
+                Some((_, last)) if key.starts_with(table) => *last = key,
+                _ => {
+                    table = table_part(key);
+                    ends.push((key, key));
+                }
+            }
+        }
+        if !self.may_load() || ends.is_empty() || ends.iter().any(|(first, last)| self.has_written_between(first, last))
+        {
             return Ok(false);
         }
-        let tables: Vec<&[NewKey]> = new.chunk_by(|a, b| table_part(&a.key) == table_part(&b.key)).collect();
-        if tables.iter().any(|keys| self.has_written_among(keys)) {
-            return Ok(false);
-        }
-        let tables = tables.iter().map(|keys| proto::table_prefix(&keys[0].key)).collect();
-        let answer = tokio::spawn(carry_out(self.client.clone(), self.id, written(new)));
+        let tables = ends.iter().map(|(first, _)| Bytes::copy_from_slice(table_part(first))).collect();
+        let answer = tokio::spawn(carry_out(self.client.clone(), self.id, std::mem::take(new).into_bytes()));
         self.claim = Some(Claim { tables, unknown: Vec::new(), answer });
         Ok(true)
     }
 
-    /// Whether it has written something between the first and the last of these keys.
-    fn has_written_among(&self, keys: &[NewKey]) -> bool {
-        let (Some(first), Some(last)) = (keys.first(), keys.last()) else { return false };
-        let end = proto::after_prefix(&last.key);
+    fn has_written_between(&self, first: &[u8], last: &[u8]) -> bool {
+        let end = proto::after_prefix(last);
         let mut flushed = self.flushed.iter().flat_map(|flushed| &flushed.spans);
-        self.buffer.range(&first.key, &end).next().is_some()
-            || flushed.any(|span| span.start < end && (span.end.is_empty() || span.end > first.key))
+        self.buffer.range(first, &end).next().is_some()
+            || flushed.any(|span| span.start < end && (span.end.is_empty() || span.end > first))
     }
-}
-
-fn written(new: &[NewKey]) -> Bytes {
-    let size = new.iter().map(|new| new.key.len() + new.value.len() + 2 * size_of::<u32>()).sum();
-    let mut entries = Vec::with_capacity(size);
-    new.iter().for_each(|new| NewEntry { key: &new.key, value: &new.value, alone: !new.guarded }.write(&mut entries));
-    entries.into()
 }
 
 /// Entries for one shard.
 struct Part {
     route: Route,
     entries: Bytes,
-    begun: Timestamp,
 }
 
 async fn carry_out(client: Client, txn: TxnId, entries: Bytes) -> Result<Settled> {
-    let begun = client.timestamp().await?;
-    let parts = cut(&client.ranges(), &entries, begun);
+    let parts = cut(&client.ranges(), &entries);
     let sending = parts.into_iter().map(|part| send(&client, txn, part));
     let answers: Vec<Result<Sent>> = stream::iter(sending).buffer_unordered(REQUESTS_MAX).collect().await;
     let mut settled = Settled { is_load: true, ..Settled::default() };
@@ -118,10 +127,11 @@ struct Sent {
 
 /// Sends a part until it has arrived, in pieces where its shard was cut meanwhile.
 async fn send(client: &Client, txn: TxnId, part: Part) -> Result<Sent> {
+    let begun = client.timestamp().await?;
     let mut sent = Sent { whole: true, ..Sent::default() };
     let (mut left, mut attempts) = (vec![part], Attempts::default());
     while let Some(part) = left.pop() {
-        let load = kv::Load { entries: part.entries.clone(), begun_ts: part.begun.0 };
+        let load = kv::Load { entries: part.entries.clone(), begun_ts: begun.0 };
         match client.send(&part.route, txn, request::Body::Load(load)).await {
             Ok(Routed::Done(response::Body::Commit(done))) => {
                 sent.loaded_at = sent.loaded_at.max(Timestamp(done.commit_ts));
@@ -131,7 +141,7 @@ async fn send(client: &Client, txn: TxnId, part: Part) -> Result<Sent> {
             Ok(Routed::Done(_)) => return Err(unexpected("Load")),
             Ok(Routed::Stale(stale)) => {
                 client.reroute(&mut attempts, stale).await?;
-                left.extend(cut(&client.ranges(), &part.entries, part.begun));
+                left.extend(cut(&client.ranges(), &part.entries));
             }
             Err(Error::LockNotAvailable { .. }) => sent.whole = false,
             Err(error) => return Err(error),
@@ -141,20 +151,18 @@ async fn send(client: &Client, txn: TxnId, part: Part) -> Result<Sent> {
 }
 
 /// Cuts entries where shards end, and where there are enough for one load.
-fn cut(map: &RangeMap, entries: &Bytes, begun: Timestamp) -> Vec<Part> {
+fn cut(map: &RangeMap, entries: &Bytes) -> Vec<Part> {
     let mut parts: Vec<Part> = Vec::new();
     let mut reader = NewEntries::new(entries);
     let (mut start, mut at) = (0, 0);
     while let Some(Some(entry)) = reader.next() {
         let is_full = at - start >= LOAD_BYTES;
         if is_full || parts.last().is_none_or(|part| !part.route.contains(entry.key)) {
-            parts.push(Part { route: map.route(entry.key).clone(), entries: Bytes::new(), begun });
+            parts.last_mut().into_iter().for_each(|part| part.entries.truncate(at - start));
+            parts.push(Part { route: map.route(entry.key).clone(), entries: entries.slice(at..) });
             start = at;
         }
         at = entries.len() - reader.left();
-        if let Some(part) = parts.last_mut() {
-            part.entries = entries.slice(start..at);
-        }
     }
     parts
 }
@@ -175,9 +183,10 @@ mod tests {
             ..RangeDescriptor::default()
         };
         let map = RangeMap::new(vec![range(1, "", "b"), range(2, "b", "m"), range(3, "m", "")]).expect("a map");
-        let new = |key: &'static str| NewKey { key: key.into(), value: vec![0; LOAD_BYTES / 2].into(), guarded: true };
-        let entries = written(&["a", "c", "d", "e", "z"].map(new));
-        let parts = cut(&map, &entries, Timestamp(1));
+        let (mut packed, value) = (PackedKeys::default(), &vec![0; LOAD_BYTES / 2]);
+        b"acdez".chunks(1).for_each(|key| packed.push(NewEntry { key, value, alone: true }));
+        let entries = packed.into_bytes();
+        let parts = cut(&map, &entries);
         let keys =
             |part: &Part| -> Vec<u8> { NewEntries::new(&part.entries).flatten().map(|entry| entry.key[0]).collect() };
         let found: Vec<_> = parts.iter().map(|part| (part.route.shard.0, keys(part))).collect();

@@ -19,12 +19,12 @@ pub(crate) fn sort_by_key<T>(items: &mut [T], key: impl for<'a> Fn(&'a T) -> &'a
 }
 
 /// How many bytes two keys begin with alike.
-fn common(a: &[u8], b: &[u8]) -> usize {
+pub(crate) fn common(a: &[u8], b: &[u8]) -> usize {
     a.iter().zip(b).take_while(|(a, b)| a == b).count()
 }
 
 /// The next bytes as a number; where there are none, zeros: no other key comes before one that ends.
-fn number_at(key: &[u8], at: usize) -> u64 {
+pub(crate) fn number_at(key: &[u8], at: usize) -> u64 {
     let rest = &key[at..];
     match rest.first_chunk() {
         Some(bytes) => u64::from_be_bytes(*bytes),

@@ -31,6 +31,8 @@ use crate::{
 const DECIDE_ATTEMPTS_MAX: u32 = 64;
 /// Keys that a Resolve names one by one; above this it names the spans around them.
 const RESOLVE_KEYS_MAX: usize = 1024;
+/// Splits that resolving follows.
+const RESOLVE_SPLITS_MAX: usize = 256;
 
 /// What every prepare of a transaction says.
 #[derive(Clone, Copy, Default)]
@@ -302,6 +304,28 @@ pub(crate) async fn resolve_spans(
     spans: Vec<kv::Span>,
     primary: &Bytes,
 ) {
+    // Resolving a load fills its shard, which is split meanwhile. The sweep would take far longer for the rest.
+    for _ in 0..RESOLVE_SPLITS_MAX {
+        let before = client.ranges().clone();
+        if resolve_once(client, id, outcome, &spans, primary).await || Box::pin(client.refresh_ranges()).await.is_err()
+        {
+            return;
+        }
+        let now = client.ranges();
+        if spans.iter().all(|span| now.routes(span).len() <= before.routes(span).len()) {
+            return;
+        }
+    }
+}
+
+/// Answers whether every shard has resolved its part.
+async fn resolve_once(
+    client: &Client,
+    id: TxnId,
+    outcome: Option<Timestamp>,
+    spans: &[kv::Span],
+    primary: &Bytes,
+) -> bool {
     let mut by_shard: Vec<(Route, Vec<kv::Span>)> = Vec::new();
     for (route, part) in spans.iter().flat_map(|span| client.ranges().routes(span)) {
         match by_shard.iter_mut().find(|(known, _)| *known == route) {
@@ -311,10 +335,11 @@ pub(crate) async fn resolve_spans(
     }
     let (last, others): (Vec<_>, Vec<_>) = by_shard.into_iter().partition(|(route, _)| route.contains(primary));
     let others = others.into_iter().map(|(route, parts)| resolve_at(client, id, outcome, route, parts, None));
-    let complete = join_all(others).await.into_iter().all(|complete| complete);
+    let mut complete = join_all(others).await.into_iter().all(|complete| complete);
     for (route, parts) in last {
-        resolve_at(client, id, outcome, route, parts, complete.then_some(primary)).await;
+        complete &= resolve_at(client, id, outcome, route, parts, complete.then_some(primary)).await;
     }
+    complete
 }
 
 async fn resolve_at(

@@ -56,6 +56,9 @@ impl ClusterVersion {
     /// Nodes that get no replicas.
     pub const GATEWAYS: Self = Self(2);
 
+    /// Fragments that read other fragments, and count(DISTINCT) with a hash set for its state.
+    pub const EXCHANGES: Self = Self(2);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -98,6 +98,9 @@ struct Settings {
     /// again [default: 1024]
     #[arg(long, env = "SHARDDB_QUERY_MB", value_name = "MB")]
     query_mb: Option<usize>,
+    /// Megabytes of memory for the columns of large tables that queries scan [default: 1024]
+    #[arg(long, env = "SHARDDB_COLUMNAR_MB", value_name = "MB")]
+    columnar_mb: Option<usize>,
     /// Seconds that running statements have to finish when the server stops [default: 10]
     #[arg(long, env = "SHARDDB_STOP_GRACE", value_name = "SECONDS")]
     stop_grace: Option<u64>,
@@ -210,6 +213,8 @@ pub struct Config {
     pub cache_bytes: usize,
     /// Bytes for sorts, joins and aggregates.
     pub query_bytes: usize,
+    /// Bytes of the columnar cache.
+    pub columnar_bytes: usize,
     /// Time that running statements have to finish when the server stops.
     pub stop_grace: Duration,
     /// What is logged.
@@ -274,6 +279,7 @@ impl Settings {
             max_active_queries: self.max_active_queries.or(lower.max_active_queries),
             cache_mb: self.cache_mb.or(lower.cache_mb),
             query_mb: self.query_mb.or(lower.query_mb),
+            columnar_mb: self.columnar_mb.or(lower.columnar_mb),
             stop_grace: self.stop_grace.or(lower.stop_grace),
             log: self.log.or(lower.log),
             log_format: self.log_format.or(lower.log_format),
@@ -328,6 +334,7 @@ impl Settings {
             tls_client_ca: self.tls_client_ca,
             max_connections,
             max_active_queries: self.max_active_queries,
+            columnar_bytes: self.columnar_mb.unwrap_or(1024).saturating_mul(1 << 20),
             query_bytes: self.query_mb.unwrap_or(1024).saturating_mul(1 << 20),
             cache_bytes: self.cache_mb.unwrap_or(512).saturating_mul(1 << 20),
             stop_grace: Duration::from_secs(self.stop_grace.unwrap_or(10)),

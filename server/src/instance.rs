@@ -223,11 +223,13 @@ async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, Insta
     // Apart from that of statements, so that these cannot starve the fragments that they wait for, here or at other nodes.
     let share = config.query_bytes / 2 / volumes.iter().len();
     for volume in volumes.iter() {
+        volume.node().set_columnar_memory(config.columnar_bytes / volumes.iter().len());
         volume.node().set_fragment_memory(fragment::QueryMemory::new(share, Some(&spill_directory))?);
     }
     let queries = QueryOptions {
         active_queries: config.max_active_queries.map_or(usual.active_queries, usize::from),
         memory_bytes: config.query_bytes,
+        columnar_bytes: config.columnar_bytes,
         spill_directory: Some(spill_directory),
         ..usual
     };
@@ -236,7 +238,10 @@ async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, Insta
     let mut waits = false;
     loop {
         let error = match Engine::open(volume.client().clone(), volume.fragments(), options.clone()).await {
-            Ok(engine) => return Ok(engine),
+            Ok(engine) => {
+                volumes.iter().for_each(|volume| volume.node().set_fragment_threads(engine.queries().threads()));
+                return Ok(engine);
+            }
             Err(error) => error,
         };
         if !comes_back(error.state()) {

@@ -8,6 +8,10 @@ use shard::Node;
 pub(crate) struct LocalFragments(pub(crate) Node);
 
 impl FragmentTransport for LocalFragments {
+    fn range_borders(&self, shard: proto::ShardId, spans: &[proto::kv::Span], ranges: usize) -> Vec<bytes::Bytes> {
+        self.0.range_borders(shard, spans, ranges)
+    }
+
     fn fragment(&self, _node: NodeId, request: Fragment) -> FragmentStream {
         self.0.fragment(request)
     }

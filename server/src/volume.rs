@@ -294,11 +294,13 @@ struct Ways {
 fn ways(node: &Node, peers: Option<&Peers>) -> Ways {
     let near: Arc<dyn kv::Transport> = Arc::new(LocalTransport(node.clone()));
     let fragments: Arc<dyn FragmentTransport> = Arc::new(LocalFragments(node.clone()));
-    match peers {
+    let ways = match peers {
         None => Ways { requests: near, fragments },
         Some(peers) => {
             let both = Arc::new(NearAndFar::new(near, fragments, peers.nodes.clone()));
             Ways { requests: Arc::clone(&both) as Arc<dyn kv::Transport>, fragments: both }
         }
-    }
+    };
+    node.set_exchange(&ways.fragments);
+    ways
 }

@@ -217,6 +217,23 @@ impl Histogram {
         self.0.lock().list.iter().map(|bucket| (bucket.start.clone(), bucket.bytes)).collect()
     }
 
+    /// Keys that divide ascending spans into at most so many ranges of like size.
+    pub(crate) fn borders(&self, spans: &[proto::kv::Span], ranges: usize) -> Vec<Bytes> {
+        let buckets = self.0.lock();
+        let first = |key: &Bytes| buckets.list.partition_point(|bucket| bucket.start < *key);
+        let inside =
+            || spans.iter().filter_map(|span| buckets.list.get(first(&span.start)..first(&span.end))).flatten();
+        let share = inside().map(|bucket| bucket.bytes).sum::<u64>() / ranges.max(1) as u64 + 1;
+        let (mut borders, mut before) = (Vec::new(), 0);
+        for bucket in inside() {
+            if before >= share * (borders.len() as u64 + 1) {
+                borders.push(bucket.start.clone());
+            }
+            before += bucket.bytes;
+        }
+        borders
+    }
+
     /// The parts of a span that may have versions after a timestamp.
     pub(crate) fn written_after(&self, span: &Span, since: Timestamp) -> Vec<Span> {
         let buckets = self.0.lock();

@@ -51,7 +51,7 @@ impl KeyFilter {
 
 /// The same in every run of the program: what is looked up does not depend on chance.
 fn hash(key: &[u8]) -> u64 {
-    RandomState::with_seeds(1, 2, 3, 4).hash_one(key)
+    const { RandomState::with_seeds(1, 2, 3, 4) }.hash_one(key)
 }
 
 /// The bits of a hash within its block, as word and mask.

@@ -18,6 +18,7 @@ mod changes;
 mod checks;
 mod checksum;
 mod closed_timestamp;
+mod columnar;
 mod deletions;
 mod export;
 mod former;

@@ -43,6 +43,7 @@ impl Replica {
             hotspot: hotspot.into(),
             table,
             index,
+            columnar_bytes: self.shared.columnar.bytes() as u64,
         })
     }
 }

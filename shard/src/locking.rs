@@ -5,6 +5,7 @@ use proto::{
     LOCKED_ELSEWHERE, ObjectModes, TableMode, Timestamp, TxnId,
     kv::{self, LockMode, TableStep, WaitPolicy, txn_status},
 };
+use storage::{Cf, Span};
 use tokio::time::{Instant, timeout};
 
 use crate::{
@@ -36,6 +37,10 @@ impl Replica {
         let policy =
             WaitPolicy::try_from(lock.wait).map_err(|_| Failure::Internal("an unknown wait policy".to_owned()))?;
         let wait = Wait::new(policy, lock.timeout_ms);
+        if lock.only_look && policy == WaitPolicy::Skip {
+            let rows = vec![kv::LockedRow::default(); self.shared.locks.count_locked(txn, &lock.keys, mode)];
+            return Ok(kv::LockResult { rows, ..Default::default() });
+        }
         if lock.only_look {
             let row =
                 |key: &Bytes| kv::LockedRow { locked: self.shared.locks.holds(txn, key, mode), ..Default::default() };
@@ -108,6 +113,13 @@ impl Replica {
                 None => {}
                 Some(own) if own.txn == txn.0 && own.value.is_none() => deleted.push(at),
                 Some(_) => return Ok(Some(key)),
+            }
+        }
+        // Rows that come in the order of their keys have no version among them, which one seek tells.
+        if let Some((first, last)) = keys.iter().min().zip(keys.iter().max()) {
+            let versions = self.engine().cursor(Cf::Data, &Span::new(&first[..], proto::after_prefix(last)));
+            if !versions.and_then(|mut versions| versions.first()).map_err(|error| read_failure(&error))? {
+                return Ok(None);
             }
         }
         let rows = self.newest_of_free(keys).await?;

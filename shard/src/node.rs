@@ -102,6 +102,11 @@ pub struct Environment {
     pub(crate) follower_reads: AtomicU64,
     /// Set by the server, or else with the first fragment.
     pub(crate) fragment_memory: parking_lot::Mutex<Option<Arc<crate::fragment::FragmentMemory>>>,
+    pub(crate) columnar_memory: Arc<crate::columnar::ColumnarMemory>,
+    /// Whose blocking threads run fragments, if not the caller's.
+    pub(crate) fragment_threads: OnceLock<tokio::runtime::Handle>,
+    /// How a fragment reaches those that it reads. Weak, because the transport holds the node.
+    pub(crate) exchange: OnceLock<Weak<dyn fragment::FragmentTransport>>,
     /// Told when a split has left replicas to start, or a merge one to end.
     pub(crate) births: Arc<Notify>,
     pub(crate) neighbours: Arc<Neighbours>,
@@ -191,6 +196,9 @@ impl Environment {
             other_shards: OnceLock::new(),
             follower_reads: AtomicU64::default(),
             fragment_memory: parking_lot::Mutex::default(),
+            columnar_memory: Arc::default(),
+            fragment_threads: OnceLock::new(),
+            exchange: OnceLock::new(),
             births: Arc::default(),
             neighbours: Arc::default(),
             max_bytes: AtomicU64::default(),

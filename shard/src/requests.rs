@@ -1,6 +1,6 @@
 //! Carrying out requests: each goes to the part of a shard, or of the node, that serves it.
 
-use std::future::Future;
+use std::{future::Future, pin::Pin, sync::Arc};
 
 use proto::{
     Timestamp, TxnId,
@@ -53,39 +53,51 @@ impl Node {
         replica.usage.note(header.sender);
         replica.traffic.note(header.sender, &body);
         replica.check_collected(&header, &body)?;
+        Self::at_replica(replica, header, body).await
+    }
+
+    async fn at_replica(replica: Arc<Replica>, header: kv::Header, body: Body) -> Result<response::Body, Failure> {
         match body {
-            Body::Get(get) if header.past_index > 0 => replica.get_past(&header, get).await.map(response::Body::Get),
-            Body::Scan(scan) if header.past_index > 0 => {
-                replica.scan_past(&header, scan).await.map(response::Body::Scan)
+            Body::Get(get) if header.past_index > 0 => {
+                pin(replica.get_past(&header, get)).await.map(response::Body::Get)
             }
-            Body::Get(get) if get.deleted_since > 0 => replica.deletions(&header, get).await.map(response::Body::Get),
+            Body::Scan(scan) if header.past_index > 0 => {
+                pin(replica.scan_past(&header, scan)).await.map(response::Body::Scan)
+            }
+            Body::Get(get) if get.deleted_since > 0 => {
+                pin(replica.deletions(&header, get)).await.map(response::Body::Get)
+            }
             Body::Get(get) => replica.get(&header, get).await.map(response::Body::Get),
-            Body::Scan(scan) => replica.scan(&header, scan).await.map(response::Body::Scan),
-            Body::ScanSpans(scans) => replica.scan_spans(&header, scans).await.map(response::Body::ScanSpans),
-            Body::Lock(lock) => replica.lock(&header, lock).await.map(response::Body::Lock),
-            Body::LockTable(lock) => replica.lock_table(&header, lock).await.map(|()| done()),
-            Body::LockObjects(locks) => replica.lock_objects(&header, locks).await.map(|()| done()),
-            Body::Commit(commit) => replica.commit(&header, commit).await.map(response::Body::Commit),
-            Body::Prepare(prepare) => replica.prepare(&header, prepare).await.map(response::Body::Prepare),
-            Body::WriteIntents(intents) => replica.write_intents(&header, intents).await.map(|()| done()),
-            Body::Load(load) => replica.load(&header, load).await.map(response::Body::Commit),
-            Body::Validate(validate) => replica.validate(&header, &validate).await.map(|()| done()),
-            Body::Decide(decide) => replica.decide(&header, decide).await.map(response::Body::TxnStatus),
-            Body::Resolve(resolve) => replica.resolve(&header, resolve).await.map(|()| done()),
-            Body::QueryTxn(query) => replica.query_txn(&header, query).await.map(response::Body::TxnStatus),
-            Body::FindIntents(find) => replica.find_intents(&header, find).await.map(response::Body::FoundIntents),
-            Body::KeepLocks(keep) => replica.keep_locks(&header, keep).await.map(|()| done()),
-            Body::Heartbeat(beat) => replica.heartbeat(&header, beat).await.map(|()| done()),
-            Body::CollectGarbage(collect) => housekeeping::collect_garbage(&replica, Timestamp(collect.safe_ts)).await,
-            Body::DeleteRange(delete) => delete_range(&replica, &header, delete).await,
-            Body::ChooseSplit(choose) => Box::pin(replica.choose_split(choose)).await.map(response::Body::SplitKeys),
-            Body::FindChanges(find) => Box::pin(replica.find_changes(&header, find)).await.map(response::Body::Changes),
-            Body::Export(export) => Box::pin(replica.export(&header, export)).await.map(response::Body::Exported),
+            Body::Scan(scan) => pin(replica.scan(&header, scan)).await.map(response::Body::Scan),
+            Body::ScanSpans(scans) => pin(replica.scan_spans(&header, scans)).await.map(response::Body::ScanSpans),
+            Body::Lock(lock) => pin(replica.lock(&header, lock)).await.map(response::Body::Lock),
+            Body::LockTable(lock) => pin(replica.lock_table(&header, lock)).await.map(|()| done()),
+            Body::LockObjects(locks) => pin(replica.lock_objects(&header, locks)).await.map(|()| done()),
+            Body::Commit(commit) => pin(replica.commit(&header, commit)).await.map(response::Body::Commit),
+            Body::Prepare(prepare) => pin(replica.prepare(&header, prepare)).await.map(response::Body::Prepare),
+            Body::WriteIntents(intents) => pin(replica.write_intents(&header, intents)).await.map(|()| done()),
+            Body::Load(load) => pin(replica.load(&header, load)).await.map(response::Body::Commit),
+            Body::Validate(validate) => pin(replica.validate(&header, &validate)).await.map(|()| done()),
+            Body::Decide(decide) => pin(replica.decide(&header, decide)).await.map(response::Body::TxnStatus),
+            Body::Resolve(resolve) => pin(replica.resolve(&header, resolve)).await.map(|()| done()),
+            Body::QueryTxn(query) => pin(replica.query_txn(&header, query)).await.map(response::Body::TxnStatus),
+            Body::FindIntents(find) => pin(replica.find_intents(&header, find)).await.map(response::Body::FoundIntents),
+            Body::KeepLocks(keep) => pin(replica.keep_locks(&header, keep)).await.map(|()| done()),
+            Body::Heartbeat(beat) => pin(replica.heartbeat(&header, beat)).await.map(|()| done()),
+            Body::CollectGarbage(collect) => {
+                pin(housekeeping::collect_garbage(&replica, Timestamp(collect.safe_ts))).await
+            }
+            Body::DeleteRange(delete) => pin(delete_range(&replica, &header, delete)).await,
+            Body::ChooseSplit(choose) => pin(replica.choose_split(choose)).await.map(response::Body::SplitKeys),
+            Body::FindChanges(find) => pin(replica.find_changes(&header, find)).await.map(response::Body::Changes),
+            Body::Export(export) => pin(replica.export(&header, export)).await.map(response::Body::Exported),
             Body::Describe(_) => Ok(response::Body::Description(replica.describe())),
             Body::ChangeMembers(change) => to_end(async move { replica.change_members(change).await }).await,
-            Body::TransferLeader(transfer) => replica.transfer(&transfer).await,
-            Body::Close(close) => replica.close(&header, &close).await.map(response::Body::Closed),
-            Body::Checksum(checksum) => checksum::part(&replica, &header, checksum).await.map(response::Body::Checksum),
+            Body::TransferLeader(transfer) => pin(replica.transfer(&transfer)).await,
+            Body::Close(close) => pin(replica.close(&header, &close)).await.map(response::Body::Closed),
+            Body::Checksum(checksum) => {
+                pin(checksum::part(&replica, &header, checksum)).await.map(response::Body::Checksum)
+            }
             Body::ReleaseLocks(_)
             | Body::CreateReplica(_)
             | Body::DeleteReplica(_)
@@ -118,6 +130,11 @@ impl Node {
     }
 }
 
+/// A future is as large as the largest one that it awaits, and is copied several times on its way. So all but a point read are boxed.
+fn pin<F: Future>(work: F) -> Pin<Box<F>> {
+    Box::pin(work)
+}
+
 async fn delete_range(
     replica: &Replica,
     header: &kv::Header,
@@ -134,8 +151,9 @@ pub(crate) fn done() -> response::Body {
 }
 
 /// Carries out what must not stop half way, even when whoever asked for it is gone.
-async fn to_end(
+fn to_end(
     work: impl Future<Output = Result<response::Body, Failure>> + Send + 'static,
-) -> Result<response::Body, Failure> {
-    tokio::spawn(work).await.unwrap_or_else(|error| Err(Failure::Internal(error.to_string())))
+) -> impl Future<Output = Result<response::Body, Failure>> {
+    let task = tokio::spawn(work);
+    async { task.await.unwrap_or_else(|error| Err(Failure::Internal(error.to_string()))) }
 }

@@ -1,6 +1,7 @@
 //! The corpus as tests for `cargo test` and nextest: one for each file and placement.
 //!
-//! Every file runs in a database of its own, once with its tables on one shard and once on eight; the answers must be
+//! Every file runs in a database of its own, once with its tables on one shard
+//! and read through the columnar cache, and once on eight; the answers must be
 //! the same. They were recorded from PostgreSQL 15. `skipif` and `onlyif` with `sharddb` or `postgresql` mark records
 //! where the two differ. Failures are expected by SQLSTATE: `statement error 23505`.
 //!
@@ -70,7 +71,11 @@ fn have_reasons(files: &[PathBuf]) -> Result<(), Failed> {
 
 fn check(path: &Path, server: &Server, shards: u16) -> Result<(), Failed> {
     let records = slt::load(path)?;
-    let config: Config = server.address().parse().expect("a connection string");
+    let mut config: Config = server.address().parse().expect("a connection string");
+    // Its tables are too small to be cached by default.
+    if shards == 1 {
+        config.options("-c sharddb.columnar=on");
+    }
     let tally = runtime().block_on(async {
         // The database is not dropped: it goes with the server.
         let database = Database::create(&config, Engine::ShardDb { shards: Some(shards) }).await?;

@@ -170,7 +170,10 @@ def test_an_incremental_is_small_and_memory_is_bounded(full, tmp_path):
             node.sql(f"CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t SELECT n, md5(n::text) || md5((-n)::text) FROM generate_series(1, {rows}) n")
             node.sql("ALTER SYSTEM SET autovacuum = off")
             node.sql("ANALYZE")
-            node.kill()
+            # The load's work must not count: a first backup resolves its intents, and a clean stop leaves no log to replay.
+            node.json("backup", "create", "--to", str(tmp_path / f"before{rows}"))
+            node.process.terminate()
+            node.process.wait()
             node.start()
             place = str(tmp_path / str(rows))
             first = node.json("backup", "create", "--to", place)

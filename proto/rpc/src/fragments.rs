@@ -109,7 +109,7 @@ impl Encoder {
 
 fn end_to_wire(end: FragmentEnd) -> rpc::FragmentEnd {
     let nanoseconds = u64::try_from(end.time.as_nanos()).unwrap_or(u64::MAX);
-    rpc::FragmentEnd { rows_scanned: end.rows_scanned, nanoseconds }
+    rpc::FragmentEnd { rows_scanned: end.rows_scanned, rows_cached: end.rows_cached, nanoseconds }
 }
 
 /// Asks a node for a fragment's rows.
@@ -190,7 +190,7 @@ impl Decoder {
         self.ended = true;
         self.arrow.finish().map_err(|error| from_arrow(&error))?;
         let (rows_scanned, time) = (end.rows_scanned, Duration::from_nanos(end.nanoseconds));
-        Ok(FragmentPart::End(FragmentEnd { rows_scanned, time, bytes: self.bytes }))
+        Ok(FragmentPart::End(FragmentEnd { rows_scanned, rows_cached: end.rows_cached, time, bytes: self.bytes }))
     }
 
     /// Nothing is known of the rest; whoever can go on behind what came may ask elsewhere.

@@ -34,6 +34,10 @@ impl Transport for NearAndFar {
 }
 
 impl FragmentTransport for NearAndFar {
+    fn range_borders(&self, shard: proto::ShardId, spans: &[proto::kv::Span], ranges: usize) -> Vec<bytes::Bytes> {
+        self.near_fragments.range_borders(shard, spans, ranges)
+    }
+
     fn fragment(&self, node: NodeId, request: kv::Fragment) -> FragmentStream {
         if node == self.far.own() {
             self.near_fragments.fragment(node, request)

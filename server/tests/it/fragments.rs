@@ -87,7 +87,14 @@ impl Fixture {
             (column.name.clone(), scan)
         };
         let spans = key::index_spans(&self.table, key::PRIMARY_INDEX);
-        ScanSpec { table: "t".into(), columns: vec![column(1), column(0)], with_key: true, spans, limit }
+        ScanSpec {
+            table: "t".into(),
+            columns: vec![column(1), column(0)],
+            with_key: true,
+            spans,
+            limit,
+            ..ScanSpec::default()
+        }
     }
 
     async fn run(
@@ -99,6 +106,7 @@ impl Fixture {
         let range = self.volume.node().ranges().remove(0);
         let plan: Arc<dyn ExecutionPlan> = Arc::new(ScanLeaf::new(Arc::new(spec)));
         let fragment = kv::Fragment {
+            key_filters: Vec::new(),
             header: Some(kv::Header { shard: range.shard, epoch: range.epoch, ..kv::Header::default() }),
             read_ts,
             plan: encode_fragment(&plan, &context()).expect("a fragment"),

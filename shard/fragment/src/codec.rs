@@ -30,7 +30,7 @@ use types::{
 use crate::{
     aggregate::{AggregateSpec, CallOrder, PgAggregate},
     error::{from_datafusion, to_datafusion},
-    join::HashJoin,
+    join::{HashJoin, InBucket},
     logic::{Logic, LogicKind},
     registry,
     rows::ScanColumn,
@@ -150,6 +150,7 @@ impl PhysicalExtensionCodec for FragmentCodec {
             [0] => LogicKind::And,
             [1] => LogicKind::Or,
             [2] => LogicKind::Coalesce,
+            &[3, bucket, buckets] => return Ok(Arc::new(InBucket { keys: inputs.to_vec(), bucket, buckets })),
             _ => return Err(to_datafusion(malformed())),
         };
         let first = inputs.first().ok_or_else(|| to_datafusion(malformed()))?;
@@ -163,6 +164,10 @@ impl PhysicalExtensionCodec for FragmentCodec {
         buf: &mut Vec<u8>,
         _: &PhysicalExprEncodeCtx<'_>,
     ) -> Result<()> {
+        if let Some(test) = node.downcast_ref::<InBucket>() {
+            buf.extend([3, test.bucket, test.buckets]);
+            return Ok(());
+        }
         let Some(logic) = node.downcast_ref::<Logic>() else {
             return datafusion::common::not_impl_err!("{node} inside a fragment");
         };
@@ -209,6 +214,8 @@ fn encode_scan(spec: &ScanSpec) -> wire::Scan {
         with_key: spec.with_key,
         spans: spec.spans.iter().map(span).collect(),
         limit: spec.limit.map(|limit| limit as u64),
+        columnar: spec.columnar,
+        remote: spec.remote.clone(),
     }
 }
 
@@ -225,6 +232,8 @@ fn decode_scan(buf: &[u8]) -> SqlResult<ScanSpec> {
         with_key: message.with_key,
         spans: message.spans.into_iter().map(|span| (span.start.to_vec(), span.end.to_vec())).collect(),
         limit: message.limit.map(|limit| limit as usize),
+        columnar: message.columnar && !message.with_key && message.limit.is_none(),
+        remote: message.remote,
     })
 }
 
@@ -285,6 +294,7 @@ fn encode_aggregate(spec: &AggregateSpec) -> wire::Aggregate {
         args: wire::types(&spec.args),
         result: Some(spec.result.into()),
         distinct: spec.distinct,
+        may_hash: spec.may_hash,
         order: order.collect(),
     }
 }
@@ -300,6 +310,7 @@ fn decode_aggregate(buf: &[u8]) -> SqlResult<PgAggregate> {
         args: message.args.into_iter().map(SqlType::from).collect(),
         result: message.result.ok_or_else(malformed)?.into(),
         distinct: message.distinct,
+        may_hash: message.may_hash,
         order: message.order.iter().map(order).collect(),
     }))
 }

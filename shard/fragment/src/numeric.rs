@@ -68,6 +68,21 @@ impl Value {
         self.to_numeric().add(&other.to_numeric()).map(Into::into)
     }
 
+    /// Adds in place.
+    #[inline]
+    pub(crate) fn add_digits(&mut self, digits: i64, scale: u16) -> SqlResult<()> {
+        match self {
+            Self::Small(sum, own)
+                if *own == scale
+                    && let Some(new) = sum.checked_add(digits.into()) =>
+            {
+                *sum = new
+            }
+            _ => *self = self.add(&Self::Small(digits.into(), scale))?,
+        }
+        Ok(())
+    }
+
     #[inline]
     pub(crate) fn sub(&self, other: &Self) -> SqlResult<Self> {
         if let (Self::Small(a, s), Self::Small(b, t)) = (self, other)
@@ -113,7 +128,7 @@ impl From<Numeric> for Value {
 }
 
 /// Products beyond this scale are rounded, which the general form does.
-const SCALE_MAX: u32 = 1000;
+pub(crate) const SCALE_MAX: u32 = 1000;
 
 /// 64-bit factors are the rule, and their product needs no check.
 #[inline]
@@ -151,6 +166,9 @@ fn pow10(exponent: u16) -> Option<i128> {
 /// Appends a numeric of 128 bits.
 #[inline]
 pub(crate) fn append_small(digits: i128, scale: u16, builder: &mut BinaryBuilder) {
+    if let Ok(digits) = i64::try_from(digits) {
+        return builder.append_value(crate::decimals::cell(digits, scale));
+    }
     let mut bytes = [0; SMALL_NUMERIC_BYTES];
     let length = encode_small_numeric(digits, scale, &mut bytes);
     builder.append_value(&bytes[..length]);

@@ -29,6 +29,14 @@ pub struct ScanColumn {
     pub missing: Datum,
 }
 
+/// Equal columns give equal values for the same stored rows.
+impl PartialEq for ScanColumn {
+    fn eq(&self, other: &Self) -> bool {
+        let missing = |column: &Self| crate::scalar_value(column.oid, &column.missing);
+        (self.id, self.oid) == (other.id, other.oid) && missing(self) == missing(other)
+    }
+}
+
 /// Looks up a value that is stored out of line.
 pub type FindValue<'f> = &'f dyn Fn(&[u8]) -> SqlResult<Option<Bytes>>;
 
@@ -62,6 +70,12 @@ impl RowsBuilder {
             keys: with_key.then(BinaryBuilder::new),
             rows: 0,
         }
+    }
+
+    /// The same for columns without names.
+    pub fn unnamed(columns: &[ScanColumn], with_key: bool, rows: usize) -> Self {
+        let types = columns.iter().map(|column| column.oid).chain(with_key.then_some(Oid::BYTEA));
+        Self::new(crate::plain_schema(types.map(|oid| (String::new(), oid))), columns, with_key, rows)
     }
 
     /// Rows since the last batch.

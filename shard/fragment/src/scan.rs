@@ -16,10 +16,10 @@ use datafusion::{
     },
 };
 
-use crate::{error::to_datafusion, rows::ScanColumn, types::arrow_type};
+use crate::{Selection, error::to_datafusion, rows::ScanColumn, types::arrow_type};
 
 /// Which rows and columns a leaf reads.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ScanSpec {
     /// Name of the table, for plans that people read.
     pub table: String,
@@ -31,6 +31,21 @@ pub struct ScanSpec {
     pub spans: Vec<KeySpan>,
     /// Rows after which the leaf may stop.
     pub limit: Option<usize>,
+    /// The rows are many, so the shard's columnar cache should hold them. Never with a key or a limit.
+    pub columnar: bool,
+    /// If there are any, the leaf is an exchange: it gives their rows and has no spans.
+    pub remote: Vec<RemoteFragment>,
+}
+
+/// A fragment whose rows another fragment reads.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct RemoteFragment {
+    /// The node to ask.
+    #[prost(uint64, tag = "1")]
+    pub node: u64,
+    /// What to ask it.
+    #[prost(message, required, tag = "2")]
+    pub request: proto::kv::Fragment,
 }
 
 impl ScanSpec {
@@ -47,7 +62,7 @@ impl ScanSpec {
 
 /// Gives a leaf its rows.
 pub trait LeafSource: fmt::Debug + Send + Sync {
-    /// Reads the rows of a leaf in batches of its schema. Dropping the stream ends the scan.
+    /// Reads the rows of a leaf and applies its selection. Dropping the stream ends the scan.
     fn open(&self, leaf: &ScanLeaf, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream>;
 }
 
@@ -56,6 +71,7 @@ pub trait LeafSource: fmt::Debug + Send + Sync {
 pub struct ScanLeaf {
     spec: Arc<ScanSpec>,
     schema: SchemaRef,
+    selection: Selection,
     source: Option<Arc<dyn LeafSource>>,
     properties: Arc<PlanProperties>,
 }
@@ -64,13 +80,22 @@ impl ScanLeaf {
     /// A leaf without rows to run on.
     pub fn new(spec: Arc<ScanSpec>) -> Self {
         let schema = spec.schema();
-        let properties = PlanProperties::new(
-            EquivalenceProperties::new(Arc::clone(&schema)),
-            Partitioning::UnknownPartitioning(1),
-            EmissionType::Incremental,
-            Boundedness::Bounded,
-        );
-        Self { spec, schema, source: None, properties: Arc::new(properties) }
+        let (selection, properties) = (Selection::all(Arc::clone(&schema)), properties(&schema));
+        Self { spec, schema, selection, source: None, properties }
+    }
+
+    pub(crate) fn with_selection(&self, selection: Selection) -> Self {
+        Self { properties: properties(&selection.schema), selection, ..self.clone() }
+    }
+
+    /// What it gives of the rows that it reads: everything, unless it was [fused](crate::fuse).
+    pub fn selection(&self) -> &Selection {
+        &self.selection
+    }
+
+    /// The filters that joins above have for its output.
+    pub fn key_filters(&self) -> &crate::KeyFilters {
+        &self.selection.key_filters
     }
 
     /// The leaf with rows to run on.
@@ -85,10 +110,16 @@ impl ScanLeaf {
         &self.spec
     }
 
-    /// Schema of its batches.
+    /// Schema of the rows that it reads.
     pub fn batch_schema(&self) -> &SchemaRef {
         &self.schema
     }
+}
+
+fn properties(schema: &SchemaRef) -> Arc<PlanProperties> {
+    let (equivalences, partitioning) =
+        (EquivalenceProperties::new(Arc::clone(schema)), Partitioning::UnknownPartitioning(1));
+    Arc::new(PlanProperties::new(equivalences, partitioning, EmissionType::Incremental, Boundedness::Bounded))
 }
 
 impl DisplayAs for ScanLeaf {

@@ -49,6 +49,8 @@ pub struct FragmentRows {
 pub struct FragmentEnd {
     /// Rows of the table that were read.
     pub rows_scanned: u64,
+    /// Those of them that the columnar cache had.
+    pub rows_cached: u64,
     /// Time at the shard, without waiting for the reader.
     pub time: Duration,
     /// Bytes that came behind the last rows.
@@ -62,4 +64,9 @@ pub type FragmentStream = BoxStream<'static, Result<FragmentPart, FragmentError>
 pub trait FragmentTransport: Send + Sync {
     /// Runs a fragment. Errors are told in the stream.
     fn fragment(&self, node: NodeId, request: kv::Fragment) -> FragmentStream;
+
+    /// Ascending keys that divide spans of a shard into at most so many ranges of like size. None if this process cannot tell.
+    fn range_borders(&self, _shard: proto::ShardId, _spans: &[kv::Span], _ranges: usize) -> Vec<Bytes> {
+        Vec::new()
+    }
 }

@@ -75,6 +75,10 @@ pub(crate) struct Scan {
     pub(crate) spans: Vec<proto::kv::Span>,
     #[prost(uint64, optional, tag = "5")]
     pub(crate) limit: Option<u64>,
+    #[prost(bool, tag = "6")]
+    pub(crate) columnar: bool,
+    #[prost(message, repeated, tag = "7")]
+    pub(crate) remote: Vec<crate::RemoteFragment>,
 }
 
 /// A column of a leaf.
@@ -149,6 +153,8 @@ pub(crate) struct Aggregate {
     /// One for each sort key: bit 0 DESC, bit 1 NULLS FIRST.
     #[prost(uint32, repeated, tag = "5")]
     pub(crate) order: Vec<u32>,
+    #[prost(bool, tag = "6")]
+    pub(crate) may_hash: bool,
 }
 
 impl From<SqlType> for Type {

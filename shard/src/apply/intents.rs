@@ -19,6 +19,8 @@ use crate::{local, mvcc};
 
 /// The most that an intent takes beside its key, primary and value: three numbers and two lengths, each with a tag.
 const INTENT_BYTES: usize = 48;
+/// Adjacent intents from which one range deletion removes them. Many small ones would slow the engine's reads.
+const RANGE_DELETION_MIN: usize = 1024;
 
 impl Run<'_> {
     /// Writes intents, and the pending record when this shard holds the primary. Refused once the transaction is aborted.
@@ -143,15 +145,18 @@ impl Run<'_> {
         self.settle()?;
         let commit = command.commit.then_some(Timestamp(command.commit_ts));
         self.shared.marks.note_applied(command.commit_ts);
-        let mut resolved = BTreeSet::new();
-        for key in &command.keys {
+        for key in command.keys.iter().collect::<BTreeSet<_>>() {
             if let Some(intent) = self.read_intent(key)?.filter(|intent| intent.txn == command.txn) {
-                self.resolve_one(key, &intent, commit, &mut resolved);
+                self.commit_intent(key, &intent, commit);
+                self.batch().delete(Cf::Intents, key);
+                self.intents_removed.push(key.clone());
             }
         }
         let mut rest = Bytes::new();
         for span in &command.spans {
-            rest = self.resolve_span(span, &command, commit, &mut resolved)?;
+            // So that no intent is resolved twice.
+            self.settle()?;
+            rest = self.resolve_span(span, &command, commit)?;
         }
         self.forget_kept(&command);
         if command.forget_record {
@@ -167,42 +172,35 @@ impl Run<'_> {
         span: &kv::Span,
         command: &kv::ResolveCommand,
         commit: Option<Timestamp>,
-        resolved: &mut BTreeSet<Bytes>,
     ) -> Result<Bytes, Fatal> {
         let engine = Arc::clone(&self.shared.engine);
         let mut cursor = engine.cursor(Cf::Intents, &self.clip(span)).map_err(fatal)?;
-        let mut seen = 0;
+        let (mut seen, mut own) = (0, Vec::new());
         let mut more = cursor.first().map_err(fatal)?;
-        while more {
-            if command.intents_max > 0 && seen >= command.intents_max {
-                return Ok(Bytes::copy_from_slice(cursor.key()));
-            }
+        while more && (command.intents_max == 0 || seen < command.intents_max as usize) {
             seen += 1;
             let intent = decode_intent(cursor.value())?;
             if intent.txn == command.txn {
-                self.resolve_one(&Bytes::copy_from_slice(cursor.key()), &intent, commit, resolved);
+                self.commit_intent(cursor.key(), &intent, commit);
+                own.push(Bytes::copy_from_slice(cursor.key()));
             }
             more = cursor.next().map_err(fatal)?;
         }
-        Ok(Bytes::new())
+        match &own[..] {
+            [first, .., last] if own.len() == seen && seen >= RANGE_DELETION_MIN => {
+                self.batch().delete_range(Cf::Intents, Span::new(&first[..], [&last[..], &[0]].concat()));
+            }
+            _ => own.iter().for_each(|key| self.batch().delete(Cf::Intents, key)),
+        }
+        self.intents_removed.append(&mut own);
+        Ok(if more { Bytes::copy_from_slice(cursor.key()) } else { Bytes::new() })
     }
 
-    fn resolve_one(
-        &mut self,
-        key: &Bytes,
-        intent: &kv::Intent,
-        commit: Option<Timestamp>,
-        resolved: &mut BTreeSet<Bytes>,
-    ) {
-        if !resolved.insert(key.clone()) {
-            return;
-        }
+    fn commit_intent(&mut self, key: &[u8], intent: &kv::Intent, commit: Option<Timestamp>) {
         // Above its commit timestamp is only what a late copy of a prepare has left after the intent was resolved.
         if let Some(ts) = commit.filter(|ts| ts.0 >= intent.prepare_ts) {
             self.put_version(key, ts, intent.value.as_deref());
         }
-        self.batch().delete(Cf::Intents, &key[..]);
-        self.intents_removed.push(key.clone());
     }
 
     pub(super) fn read_intent(&self, key: &[u8]) -> Result<Option<kv::Intent>, Fatal> {

@@ -46,8 +46,8 @@ impl Run<'_> {
         if newest.is_none_or(|newest| newest.commit_ts.0 <= command.begun_ts) {
             let mut versions = Versions { entries, ts, key: Vec::new(), value: Vec::new() };
             let load = || self.shared.engine.load(Cf::Data, &mut versions);
-            // Entries ascend, and the last one is not known before all are read.
-            self.shared.empty_spans.write_within(&Span::new(key.to_vec(), ""), load).map_err(fatal)?;
+            let last = NewEntries::new(&command.entries).flatten().last().map_or(first.key, |entry| entry.key);
+            self.shared.write_within(&Span::new(first.key, proto::after_prefix(last)), load).map_err(fatal)?;
             let sizes = NewEntries::new(&command.entries).flatten();
             let overhead = Cf::VERSION_SUFFIX + 1;
             self.shared

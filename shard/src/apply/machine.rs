@@ -21,6 +21,7 @@ use storage::{Batch, Cf, Engine, Operation, Span};
 use tokio::sync::Notify;
 
 use crate::{
+    columnar::ColumnarCache,
     histogram::{Buckets, Histogram},
     intent_keys::IntentKeys,
     latches::{Latches, Mark},
@@ -51,6 +52,8 @@ pub(crate) struct Shared {
     pub(crate) intents: IntentKeys,
     /// Spans in which every key is deleted. Whatever adds versions to the range goes through it.
     pub(crate) empty_spans: Arc<EmptySpans>,
+    /// Likewise.
+    pub(crate) columnar: Arc<ColumnarCache>,
     /// The distribution of its versions. Whatever adds some to the range tells it.
     pub(crate) histogram: Histogram,
     /// Locks that outlive their leader.
@@ -121,6 +124,7 @@ impl Shared {
             shard,
             node: environment.raft.node(),
             histogram: Histogram::default(),
+            columnar: ColumnarCache::new(Arc::clone(&environment.columnar_memory)),
             neighbours: Arc::clone(&environment.neighbours),
             fences: RwLock::new(range::read_fences(engine.as_ref(), shard)?),
             swept_ms: AtomicU64::new(range::read_swept(engine.as_ref(), shard)?),
@@ -170,8 +174,14 @@ impl Shared {
         self.changes.load(Ordering::SeqCst)
     }
 
+    /// Runs something other than a batch that changes versions within a span.
+    pub(super) fn write_within<T>(&self, span: &Span, write: impl FnOnce() -> T) -> T {
+        self.columnar.write_within(span, || self.empty_spans.write_within(span, write))
+    }
+
     /// Takes over another range.
     pub(super) fn set_range(&self, range: kv::Range) {
+        self.columnar.keep_within(&self.span(), &span_of(&range));
         self.empty_spans.set_range(span_of(&range));
         *self.range.write() = range;
         self.ranges_version.fetch_add(1, Ordering::SeqCst);
@@ -210,9 +220,9 @@ impl<'a> Run<'a> {
             self.shared.intents.add(std::mem::take(&mut self.intents_added));
         }
         if !self.batch.is_empty() {
-            let batch = std::mem::take(&mut self.batch);
+            let batch = Arc::new(std::mem::take(&mut self.batch));
             let timer = telemetry::metrics::STORAGE_WRITES.time();
-            self.shared.empty_spans.write(&batch).map_err(fatal)?;
+            self.shared.columnar.write(&batch, || self.shared.empty_spans.write(&batch)).map_err(fatal)?;
             drop(timer);
             self.shared.histogram.note(batch.operations().filter_map(|operation| match operation {
                 Operation::Put(Cf::Data, key, value) => {
@@ -389,7 +399,7 @@ impl StateMachine for Machine {
         }
         self.shared.restores.fetch_add(1, Ordering::SeqCst);
         let restore = || snapshot::restore(&self.shared, directory, position);
-        let restored = self.shared.empty_spans.write_within(&Span::default(), restore);
+        let restored = self.shared.write_within(&Span::default(), restore);
         self.shared.restores.fetch_add(1, Ordering::SeqCst);
         self.shared.changes.fetch_add(1, Ordering::SeqCst);
         restored

@@ -69,7 +69,7 @@ impl Run<'_> {
         self.settle()?;
         let span = delete.span.unwrap_or_default();
         let span = Span::new(span.start.to_vec(), span.end.to_vec());
-        self.shared.empty_spans.write_within(&span, || self.shared.engine.discard(Cf::Data, &span)).map_err(fatal)?;
+        self.shared.write_within(&span, || self.shared.engine.discard(Cf::Data, &span)).map_err(fatal)?;
         self.batch().delete_range(Cf::Data, span.clone());
         self.batch().delete_range(Cf::Intents, span.clone());
         self.settle()?;

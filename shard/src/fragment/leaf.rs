@@ -5,7 +5,7 @@
 
 use std::{
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, Weak},
     task::{Context, Poll},
 };
 
@@ -14,8 +14,12 @@ use bytes::Bytes;
 use datafusion::{
     common::Result,
     execution::{RecordBatchStream, SendableRecordBatchStream, TaskContext},
+    physical_plan::ExecutionPlan,
 };
-use fragment::{LeafSource, RowsBuilder, ScanColumn, ScanLeaf, ScanSpec, to_datafusion};
+use fragment::{
+    FragmentTransport, LeafSource, RowsBuilder, ScanColumn, ScanLeaf, ScanSpec, Selection, from_datafusion,
+    to_datafusion,
+};
 use futures::Stream;
 use parking_lot::Mutex;
 use proto::{SqlError, SqlResult};
@@ -24,7 +28,7 @@ use tokio::sync::mpsc;
 use super::{PartResult, spans::SpanReader};
 
 /// Bytes of row values after which a batch is closed although it has few rows.
-const BATCH_BYTES: usize = 4 << 20;
+pub(super) const BATCH_BYTES: usize = 4 << 20;
 
 /// Gives the leaves their rows. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -35,6 +39,7 @@ struct Shared {
     leaves: Mutex<Vec<(Arc<ScanSpec>, State)>>,
     /// Tells whether somebody still waits for rows.
     receiver: mpsc::Sender<PartResult>,
+    exchange: Option<Weak<dyn FragmentTransport>>,
 }
 
 #[derive(Debug, Default)]
@@ -53,6 +58,7 @@ enum State {
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     pub(super) rows_scanned: u64,
+    pub(super) rows_cached: u64,
     /// Where reading goes on in the only one.
     pub(super) resume: Bytes,
     /// Nothing is left.
@@ -60,8 +66,8 @@ pub(super) struct Progress {
 }
 
 impl ShardSource {
-    pub(super) fn new(receiver: mpsc::Sender<PartResult>) -> Self {
-        Self(Arc::new(Shared { leaves: Mutex::default(), receiver }))
+    pub(super) fn new(receiver: mpsc::Sender<PartResult>, exchange: Option<Weak<dyn FragmentTransport>>) -> Self {
+        Self(Arc::new(Shared { leaves: Mutex::default(), receiver, exchange }))
     }
 
     /// Sets what a leaf reads; with `by_batch`, each run of the plan gets one batch of it.
@@ -74,8 +80,9 @@ impl ShardSource {
         for (_, state) in &*self.0.leaves.lock() {
             if let State::Open(rows) = state {
                 progress.rows_scanned += rows.scanned;
+                progress.rows_cached += rows.cached;
                 progress.resume = rows.reader.resume();
-                progress.done &= rows.left == 0;
+                progress.done &= rows.has_ended();
             }
         }
         progress
@@ -84,6 +91,9 @@ impl ShardSource {
 
 impl LeafSource for ShardSource {
     fn open(&self, leaf: &ScanLeaf, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        if !leaf.spec().remote.is_empty() {
+            return super::exchange::open(self.0.exchange.as_ref().and_then(Weak::upgrade), leaf);
+        }
         let mut leaves = self.0.leaves.lock();
         let place = leaves.iter().position(|(spec, _)| Arc::ptr_eq(spec, leaf.spec()));
         let place = place.ok_or_else(|| to_datafusion(SqlError::internal("a leaf has no rows")))?;
@@ -95,7 +105,7 @@ impl LeafSource for ShardSource {
             State::Open(rows) if rows.by_batch => State::Open(rows),
             _ => return Err(to_datafusion(SqlError::internal("a leaf is read once"))),
         };
-        let schema = Arc::clone(leaf.batch_schema());
+        let schema = leaf.schema();
         Ok(Box::pin(LeafStream { schema, shared: Arc::clone(&self.0), place, ended: false }))
     }
 }
@@ -105,6 +115,8 @@ impl LeafSource for ShardSource {
 struct LeafRows {
     reader: SpanReader,
     builder: RowsBuilder,
+    columns: Vec<ScanColumn>,
+    selection: Selection,
     by_batch: bool,
     /// Rows of a full batch.
     rows: usize,
@@ -112,6 +124,8 @@ struct LeafRows {
     left: usize,
     /// Rows read.
     scanned: u64,
+    /// Those of them that the columnar cache had.
+    cached: u64,
 }
 
 impl LeafRows {
@@ -121,22 +135,41 @@ impl LeafRows {
         let left = spec.limit.unwrap_or(usize::MAX);
         let rows = context.session_config().batch_size().min(left).max(1);
         let builder = RowsBuilder::new(Arc::clone(leaf.batch_schema()), &columns, spec.with_key, rows);
-        Self { reader, builder, by_batch, rows, left, scanned: 0 }
+        Self {
+            reader,
+            builder,
+            columns,
+            selection: leaf.selection().clone(),
+            by_batch,
+            rows,
+            left,
+            scanned: 0,
+            cached: 0,
+        }
     }
 
-    fn fill(&mut self) -> SqlResult<Option<RecordBatch>> {
-        let mut bytes = 0;
-        while self.left > 0 && self.builder.rows() < self.rows && bytes < BATCH_BYTES {
-            match self.reader.read_row(&mut self.builder)? {
-                Some(size) => {
-                    bytes += size;
-                    self.scanned += 1;
-                    self.left -= 1;
-                }
-                None => self.left = 0,
-            }
+    /// The selected ones of the next rows, which may be none.
+    fn fill(&mut self) -> SqlResult<RecordBatch> {
+        if let Some(scanned) = self.reader.read_segment(&self.columns, &self.selection)? {
+            self.scanned += scanned.rows as u64;
+            self.cached += if scanned.was_cached { scanned.rows as u64 } else { 0 };
+            return Ok(scanned.batch);
         }
-        if self.builder.rows() == 0 { Ok(None) } else { self.builder.finish().map(Some) }
+        let mut bytes = 0;
+        while self.left > 0
+            && self.builder.rows() < self.rows
+            && bytes < BATCH_BYTES
+            && let Some(size) = self.reader.read_row(&mut self.builder)?
+        {
+            bytes += size;
+            self.scanned += 1;
+            self.left -= 1;
+        }
+        Ok(self.selection.apply_to(&self.builder.finish()?).map_err(|error| from_datafusion(&error))?.1)
+    }
+
+    fn has_ended(&self) -> bool {
+        self.left == 0 || self.reader.has_ended()
     }
 }
 
@@ -154,15 +187,19 @@ impl LeafStream {
     fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
         let mut leaves = self.shared.leaves.lock();
         let (_, State::Open(rows)) = &mut leaves[self.place] else { return Ok(None) };
-        // Asked here and not only when rows are sent: a filter may pass nothing for long.
-        if self.shared.receiver.is_closed() {
-            rows.left = 0;
+        while !self.ended && !rows.has_ended() {
+            // Asked here and not only when rows are sent: a filter may pass nothing for long.
+            if self.shared.receiver.is_closed() {
+                rows.left = 0;
+                break;
+            }
+            let batch = rows.fill()?;
+            if batch.num_rows() > 0 {
+                self.ended = rows.by_batch;
+                return Ok(Some(batch));
+            }
         }
-        if self.ended {
-            return Ok(None);
-        }
-        self.ended = rows.by_batch;
-        rows.fill()
+        Ok(None)
     }
 }
 

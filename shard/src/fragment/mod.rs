@@ -9,11 +9,13 @@
 //! Does not: retry (the executor does); change anything.
 
 mod above;
+mod exchange;
 mod leaf;
 mod memory;
 mod out_of_line;
 mod pooled;
 mod run;
+mod segments;
 mod spans;
 
 use std::sync::Arc;
@@ -25,16 +27,18 @@ use datafusion::{
     physical_plan::ExecutionPlan,
 };
 use fragment::{
-    FragmentError, FragmentPart, FragmentStream, QueryMemory, ScanLeaf, ScanSpec, decode_fragment, from_datafusion,
+    FragmentError, FragmentPart, FragmentStream, FragmentTransport, KeyFilters, QueryMemory, ScanLeaf, ScanSpec,
+    decode_fragment, from_datafusion, fuse,
 };
-use futures::{StreamExt, stream};
-use proto::{SqlError, SqlResult, Timestamp, TxnId, kv};
+use futures::{StreamExt, TryStreamExt, stream};
+use proto::{ShardId, SqlError, SqlResult, Timestamp, TxnId, kv};
 use storage::Span;
-use tokio::{sync::mpsc, time::Instant};
+use tokio::{runtime::Handle, sync::mpsc, time::Instant};
 
 pub(crate) use self::memory::FragmentMemory;
 use self::{leaf::ShardSource, run::Run, spans::SpanReader};
 use crate::{
+    columnar::SEGMENT_ROWS,
     intent_resolution::Standing,
     mvcc::ReadView,
     node::Node,
@@ -52,6 +56,26 @@ impl Node {
         *self.inner.environment.fragment_memory.lock() = Some(Arc::new(FragmentMemory::new(memory)));
     }
 
+    /// Sets the memory of the node's columnar caches.
+    pub fn set_columnar_memory(&self, bytes: usize) {
+        self.inner.environment.columnar_memory.set_limit(bytes);
+    }
+
+    /// Has fragments run on the blocking threads of a runtime.
+    pub fn set_fragment_threads(&self, runtime: Handle) {
+        self.inner.environment.fragment_threads.get_or_init(|| runtime);
+    }
+
+    /// Sets how fragments reach those whose rows they join.
+    pub fn set_exchange(&self, transport: &Arc<dyn FragmentTransport>) {
+        self.inner.environment.exchange.get_or_init(|| Arc::downgrade(transport));
+    }
+
+    /// See [`FragmentTransport::range_borders`].
+    pub fn range_borders(&self, shard: ShardId, spans: &[kv::Span], ranges: usize) -> Vec<bytes::Bytes> {
+        self.replica(shard.0).map(|replica| replica.shared.histogram.borders(spans, ranges)).unwrap_or_default()
+    }
+
     fn fragment_task(&self, batch_rows: usize) -> SqlResult<Arc<TaskContext>> {
         let mut known = self.inner.environment.fragment_memory.lock();
         let memory = match &*known {
@@ -64,41 +88,33 @@ impl Node {
 
     /// Runs a fragment. Errors are told in the stream.
     pub fn fragment(&self, request: kv::Fragment) -> FragmentStream {
-        let header = request.header.clone().unwrap_or_default();
-        let Some(replica) = self.replica(header.shard) else {
-            let refused = FragmentError::Refused(Failure::UnknownShard(kv::Done {}));
-            return stream::once(async { Err(refused) }).boxed();
-        };
-        replica.traffic.note_fragment();
-        let context = self.fragment_task(request.batch_rows as usize);
-        let start = async move {
-            match start(replica, header, request, context).await {
-                Ok(batches) => batches,
-                Err(error) => stream::once(async { Err(error) }).boxed(),
-            }
-        };
-        stream::once(start).flatten().boxed()
+        stream::once(start(self.clone(), request)).try_flatten().boxed()
     }
 }
 
-async fn start(
-    replica: Arc<Replica>,
-    header: kv::Header,
-    request: kv::Fragment,
-    context: SqlResult<Arc<TaskContext>>,
-) -> Result<FragmentStream, FragmentError> {
+async fn start(node: Node, request: kv::Fragment) -> Result<FragmentStream, FragmentError> {
+    let (header, environment) = (request.header.unwrap_or_default(), &node.inner.environment);
+    // A node's part of a shuffle join names no shard.
+    let replica = node.replica(header.shard).ok_or(FragmentError::Refused(Failure::UnknownShard(kv::Done {})));
+    let replica = if header.shard == 0 { None } else { Some(replica?) };
     let (since, span) = (Instant::now(), crate::traced::span(&header, || "fragment"));
     let (sender, receiver) = mpsc::channel(BATCHES_AHEAD);
-    let source = ShardSource::new(sender.clone());
-    let plan = decode_fragment(&request.plan, Arc::new(source.clone()))?;
-    let ts = if request.read_ts == 0 { replica.fresh() } else { Timestamp(request.read_ts) };
-    let leaves = leaves_of(&plan)?;
-    let readers = prepare(&replica, &header, ts, &leaves, &request.overlay).await?;
-    for (leaf, reader) in leaves.into_iter().zip(readers) {
-        source.fill(leaf, reader, run::is_resumable(&plan));
+    let source = ShardSource::new(sender.clone(), environment.exchange.get().cloned());
+    let plan = fuse(decode_fragment(&request.plan, Arc::new(source.clone()))?).map_err(|error| failed(&error))?;
+    KeyFilters::connect(&plan, request.key_filters);
+    let (context, mut leaves) = (node.fragment_task(request.batch_rows as usize)?, leaves_of(&plan)?);
+    leaves.retain(|leaf| leaf.remote.is_empty());
+    if let Some(replica) = replica {
+        replica.traffic.note_fragment();
+        let ts = if request.read_ts == 0 { replica.fresh() } else { Timestamp(request.read_ts) };
+        let takes_segments = context.session_config().batch_size() >= SEGMENT_ROWS;
+        let readers = prepare(&replica, &header, ts, &leaves, &request.overlay, takes_segments).await?;
+        for (leaf, reader) in leaves.into_iter().zip(readers) {
+            source.fill(leaf, reader, run::is_resumable(&plan));
+        }
     }
-    let run = Run { plan, context: context?, source, sender, time: since.elapsed() };
-    pooled::spawn(async move {
+    let run = Run { plan, context, source, sender, time: since.elapsed() };
+    pooled::spawn(environment.fragment_threads.get().cloned().unwrap_or_else(Handle::current), async move {
         run.run().await;
         drop(span);
     });
@@ -140,6 +156,7 @@ async fn prepare(
     ts: Timestamp,
     leaves: &[Arc<ScanSpec>],
     overlay: &[kv::Write],
+    takes_segments: bool,
 ) -> Result<Vec<SpanReader>, FragmentError> {
     let spans_of = |leaf: &Arc<ScanSpec>| -> Vec<kv::Span> {
         let span =
@@ -159,12 +176,15 @@ async fn prepare(
     }
     replica.check_kept(header, ts.0).map_err(FragmentError::Refused)?;
     let at = replica.check(header, std::iter::empty()).map_err(FragmentError::Refused)?;
-    for spans in leaves.iter().map(spans_of) {
+    for leaf in leaves {
         let mut reader = SpanReader::new(overlay);
-        for span in spans {
+        for span in spans_of(leaf) {
             replica.check_span(header, &span).map_err(FragmentError::Refused)?;
             let intents = replica.prepare_span(&span, ts, TxnId(header.txn)).await.map_err(FragmentError::Refused)?;
             reader.add(&span, intents);
+        }
+        if leaf.columnar && takes_segments {
+            reader.read_through(&replica.shared.columnar, &leaf.spans);
         }
         readers.push(reader);
     }

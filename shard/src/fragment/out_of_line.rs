@@ -9,19 +9,18 @@
 use bytes::Bytes;
 use prost::Message;
 use proto::kv;
-use storage::{Cf, Error, Result, Span};
+use storage::{Cf, Error, Result};
 
 use super::above::Values;
-use crate::mvcc::{Direction, ReadView};
+use crate::mvcc::ReadView;
 
 /// The value under a key, if the transaction has sent it along or the engine has it.
 pub(super) fn find(view: &ReadView, own: &Values, key: &[u8]) -> Result<Option<Bytes>> {
     if let Some(value) = own.get(key) {
         return Ok(value.clone());
     }
-    let mut cursor = view.scan(Span::new(key.to_vec(), proto::after_prefix(key).to_vec()), Direction::Forward)?;
-    if cursor.advance()? {
-        return Ok(Some(Bytes::copy_from_slice(cursor.value())));
+    if let Some(value) = view.get(key)? {
+        return Ok(Some(value));
     }
     let Some(intent) = view.snapshot().get(Cf::Intents, key)? else { return Ok(None) };
     let intent = kv::Intent::decode(Bytes::from(intent));

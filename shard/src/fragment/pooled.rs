@@ -1,4 +1,4 @@
-//! Runs a future that blocks on the runtime's blocking threads, and holds one only while the future is being polled.
+//! Runs a future that blocks on a runtime's blocking threads, and holds one only while the future is being polled.
 //!
 //! A fragment reads the engine synchronously, so it must not run on a worker. It also waits for its reader, which may be a cursor
 //! that nobody fetches from: meanwhile it must hold no thread, or idle cursors would use up the pool.
@@ -16,9 +16,9 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 /// Starts a future. It is kept alive by whatever holds its waker.
-pub(super) fn spawn(future: impl Future<Output = ()> + Send + 'static) {
+pub(super) fn spawn(runtime: Handle, future: impl Future<Output = ()> + Send + 'static) {
     let future = Mutex::new(Some(Box::pin(future) as BoxFuture<'static, ()>));
-    Arc::new(Pooled { future, scheduled: AtomicBool::new(false), runtime: Handle::current() }).wake();
+    Arc::new(Pooled { future, scheduled: AtomicBool::new(false), runtime }).wake();
 }
 
 struct Pooled {
@@ -62,7 +62,7 @@ mod tests {
         runtime.block_on(async {
             let start = |_| {
                 let (sender, receiver) = mpsc::channel(1);
-                spawn(async move {
+                spawn(Handle::current(), async move {
                     for number in 0..10 {
                         sender.send(number).await.expect("the reader stays");
                     }

@@ -17,7 +17,10 @@ use fragment::{FragmentEnd, FragmentError, FragmentPart, FragmentRows, from_arro
 use futures::StreamExt;
 use tokio::{sync::mpsc, time::Instant};
 
-use super::{PartResult, leaf::ShardSource};
+use super::{
+    PartResult,
+    leaf::{Progress, ShardSource},
+};
 
 /// Runs of a plan after which it is set back. Each leaves counts behind in it.
 const RUNS_MAX: usize = 1024;
@@ -52,11 +55,18 @@ impl Run {
     /// Runs until the plan ends, fails or nobody listens. Blocks while it reads.
     pub(super) async fn run(mut self) {
         let since = Instant::now();
-        let last = match self.drive().await {
+        let reader = self.sender.clone();
+        // A plan that waits for other nodes would not notice by itself.
+        let outcome = tokio::select! {
+            biased;
+            () = reader.closed() => return,
+            outcome = self.drive() => outcome,
+        };
+        let last = match outcome {
             Ok(waited) => {
                 self.time += since.elapsed().saturating_sub(waited);
-                let rows_scanned = self.source.progress().rows_scanned;
-                Ok(FragmentPart::End(FragmentEnd { rows_scanned, time: self.time, bytes: 0 }))
+                let Progress { rows_scanned, rows_cached, .. } = self.source.progress();
+                Ok(FragmentPart::End(FragmentEnd { rows_scanned, rows_cached, time: self.time, bytes: 0 }))
             }
             Err(Stop::Failed(error)) => Err(error),
             Err(Stop::Abandoned) => return,

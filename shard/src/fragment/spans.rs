@@ -3,18 +3,21 @@
 use std::{
     collections::{HashMap, VecDeque},
     ops::Bound,
+    sync::Arc,
 };
 
 use bytes::Bytes;
-use fragment::{FindValue, RowsBuilder};
+use fragment::{FindValue, RowsBuilder, ScanColumn, Selection};
 use proto::{SqlError, SqlResult, SqlState, Timestamp, kv};
 use storage::Span;
 
 use super::{
     above::{Above, Values},
     out_of_line,
+    segments::{Scanned, Segments},
 };
 use crate::{
+    columnar::{ColumnarCache, Ticket},
     intent_resolution::Standing,
     mvcc::{Direction, ReadView, VersionCursor},
 };
@@ -29,6 +32,9 @@ pub(super) struct SpanReader {
     open: Option<OpenSpan>,
     /// Key of the last row read.
     last: Vec<u8>,
+    /// The end of the last segment read, unless a row was read since.
+    segment_end: Option<Bytes>,
+    columnar: Option<(Arc<ColumnarCache>, Ticket)>,
 }
 
 /// A span in which nothing at or below the snapshot can be committed any more.
@@ -55,7 +61,15 @@ impl std::fmt::Debug for SpanReader {
 impl SpanReader {
     pub(super) fn new(own: &[kv::Write]) -> Self {
         let own = own.iter().map(|write| (write.key.clone(), write.value.clone())).collect();
-        Self { view: None, own, spans: VecDeque::new(), open: None, last: Vec::new() }
+        Self {
+            view: None,
+            own,
+            spans: VecDeque::new(),
+            open: None,
+            last: Vec::new(),
+            segment_end: None,
+            columnar: None,
+        }
     }
 
     /// Adds a span that is ready to be read, with what stands there of intents.
@@ -73,6 +87,11 @@ impl SpanReader {
         self.spans.push_back(ReadySpan { span: Span::new(span.start.to_vec(), span.end.to_vec()), overlay, writers });
     }
 
+    /// Has it use the columnar cache. To be called before the view is taken.
+    pub(super) fn read_through(&mut self, cache: &Arc<ColumnarCache>, spans: &[(Vec<u8>, Vec<u8>)]) {
+        self.columnar = Some((Arc::clone(cache), cache.track(spans)));
+    }
+
     /// Sets what to read, once every span was added.
     pub(super) fn read_from(&mut self, view: ReadView) {
         self.view = Some(view);
@@ -80,27 +99,57 @@ impl SpanReader {
 
     /// Where reading goes on behind the last row.
     pub(super) fn resume(&self) -> Bytes {
-        proto::after_prefix(&self.last)
+        self.segment_end.clone().unwrap_or_else(|| proto::after_prefix(&self.last))
     }
 
-    /// Adds the next row to the builder. Answers its size, `None` at the end.
+    pub(super) fn has_ended(&self) -> bool {
+        self.open.is_none() && self.spans.is_empty()
+    }
+
+    /// The next rows from the columnar cache. `None` if [`Self::read_row`] has to read some first.
+    pub(super) fn read_segment(&mut self, columns: &[ScanColumn], selection: &Selection) -> SqlResult<Option<Scanned>> {
+        let (Some((cache, ticket)), Some(view), None) = (&self.columnar, &self.view, &self.open) else {
+            return Ok(None);
+        };
+        let Some(mut next) = self.spans.pop_front() else { return Ok(None) };
+        if next.writers.is_empty() && next.span.start < next.span.end {
+            let find = |key: &[u8]| out_of_line::find(view, &self.own, key).map_err(failed);
+            let segments = Segments { cache, ticket: *ticket, view, find: &find, columns, selection };
+            let (end, scanned) = segments.read(&next.span, &next.overlay)?;
+            if end < next.span.end {
+                let overlay = next.overlay.split_off(&end[..]);
+                let span = Span::new(end.clone(), std::mem::replace(&mut next.span.end, end));
+                self.spans.push_front(ReadySpan { span, overlay, writers: HashMap::new() });
+            }
+            if scanned.is_some() {
+                self.segment_end = Some(next.span.end.into());
+                return Ok(scanned);
+            }
+        }
+        self.open = Some(OpenSpan::new(view, next).map_err(failed)?);
+        Ok(None)
+    }
+
+    /// Adds the next row to the builder. Answers its size, `None` at the end, or where a segment may follow.
     pub(super) fn read_row(&mut self, builder: &mut RowsBuilder) -> SqlResult<Option<usize>> {
         let view = self.view.as_ref().ok_or_else(|| SqlError::internal("a leaf is read before it is ready"))?;
         let own = &self.own;
-        let find = |key: &[u8]| out_of_line::find(view, own, key).map_err(|error| failed(&error));
+        let find = |key: &[u8]| out_of_line::find(view, own, key).map_err(failed);
         loop {
             if let Some(open) = &mut self.open
                 && let Some(bytes) = open.read_row(builder, &find, &mut self.last)?
             {
+                self.segment_end = None;
                 return Ok(Some(bytes));
             }
-            let Some(next) = self.spans.pop_front() else { return Ok(None) };
-            self.open = Some(OpenSpan::new(view, next).map_err(|error| failed(&error))?);
+            self.open = None;
+            let Some(next) = self.spans.pop_front_if(|_| self.columnar.is_none()) else { return Ok(None) };
+            self.open = Some(OpenSpan::new(view, next).map_err(failed)?);
         }
     }
 }
 
-fn failed(error: &storage::Error) -> SqlError {
+pub(super) fn failed(error: storage::Error) -> SqlError {
     let state = SqlState::from_code(error.sqlstate()).unwrap_or(SqlState::IoError);
     SqlError::new(state, error.to_string())
 }
@@ -133,7 +182,7 @@ impl OpenSpan {
                 self.advance()?;
                 return Ok(Some(bytes));
             }
-            let Some((key, value)) = self.above.next().map_err(|error| failed(&error))? else { return Ok(None) };
+            let Some((key, value)) = self.above.next().map_err(failed)? else { return Ok(None) };
             if self.more && key[..] == *self.cursor.key() {
                 self.advance()?;
             }
@@ -146,7 +195,7 @@ impl OpenSpan {
     }
 
     fn advance(&mut self) -> SqlResult<()> {
-        self.more = self.cursor.advance().map_err(|error| failed(&error))?;
+        self.more = self.cursor.advance().map_err(failed)?;
         Ok(())
     }
 }

@@ -81,6 +81,13 @@ impl LockTable {
         self.mode_of(txn, key).is_some_and(|mode| mode.covers(least.into()))
     }
 
+    /// How many of the first keys other transactions hold against a mode.
+    pub(crate) fn count_locked(&self, txn: TxnId, keys: &[Bytes], mode: LockMode) -> usize {
+        let state = self.state.lock();
+        let keeps_out = |(holder, held): &(TxnId, Mode)| *holder != txn && held.keeps_out(mode.into());
+        keys.iter().map_while(|key| state.keys.get(key)).take_while(|entry| entry.holders.iter().any(keeps_out)).count()
+    }
+
     /// For one who has waited for a row and holds it now: whether a holder before may have deleted it.
     pub(crate) fn had_key_writer(&self, key: &[u8]) -> bool {
         self.state.lock().keys.get(key).is_some_and(|entry| entry.had_key_writer)

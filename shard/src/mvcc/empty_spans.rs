@@ -293,6 +293,16 @@ impl ReadView {
         Self { snapshot: Arc::from(snapshot), ts, empty: Vec::new(), cache: None }
     }
 
+    pub(crate) fn ts(&self) -> Timestamp {
+        self.ts
+    }
+
+    /// The value of one key.
+    pub(crate) fn get(&self, key: &[u8]) -> Result<Option<bytes::Bytes>> {
+        let mut cursor = self.scan(Span::new(key, after_prefix(key)), Direction::Forward)?;
+        Ok(cursor.advance()?.then(|| cursor.detach_value().into()))
+    }
+
     pub(crate) fn snapshot(&self) -> &dyn Snapshot {
         self.snapshot.as_ref()
     }

@@ -2,6 +2,7 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
+use bytes::Bytes;
 use proto::Timestamp;
 use storage::{Cf, Cursor, Engine, Result, Snapshot, Span};
 
@@ -40,6 +41,8 @@ pub struct VersionCursor {
     gaps: Option<GapFinder>,
     /// The part of the inner cursor's span that is being read, if several scans share that cursor.
     window: Option<Span>,
+    /// Keys with a version above the timestamp, if they are asked for, and how many may be noted.
+    newer: Option<(Vec<Bytes>, usize)>,
 }
 
 /// Spans of a snapshot in key order. Each gets a cursor of its own, whose bounds keep the engine from stepping over its
@@ -86,7 +89,7 @@ impl VersionCursor {
 
     fn new(cursor: Box<dyn Cursor>, ts: Timestamp, direction: Direction, more: bool) -> Self {
         let (key, value, commit_ts) = (Vec::new(), Vec::new(), Timestamp::ZERO);
-        Self { cursor, ts, direction, more, key, value, commit_ts, parts: None, gaps: None, window: None }
+        Self { cursor, ts, direction, more, key, value, commit_ts, parts: None, gaps: None, window: None, newer: None }
     }
 
     /// A scan of one or more spans in key order.
@@ -104,6 +107,16 @@ impl VersionCursor {
     /// Has the scan report the gaps that it crosses.
     pub(super) fn reporting(self, gaps: GapFinder) -> Self {
         Self { gaps: Some(gaps), ..self }
+    }
+
+    /// Has a forward scan note up to so many keys that have a version above its timestamp.
+    pub(crate) fn noting_newer(self, keys_max: usize) -> Self {
+        Self { newer: Some((Vec::new(), keys_max)), ..self }
+    }
+
+    /// Those keys so far; `None` if there were too many.
+    pub(crate) fn into_newer(self) -> Option<Vec<Bytes>> {
+        self.newer.map(|(keys, _)| keys)
     }
 
     /// Starts before the first key of a part of the span.
@@ -214,6 +227,10 @@ impl VersionCursor {
         self.key.clear();
         self.key.extend_from_slice(key);
         if ts > self.ts {
+            match &mut self.newer {
+                Some((keys, keys_max)) if keys.len() < *keys_max => keys.push(Bytes::copy_from_slice(&self.key)),
+                _ => self.newer = None,
+            }
             self.more = self.cursor.seek(&version_key(&self.key, self.ts))?;
             match self.same_key()? {
                 Some(at) => ts = at,

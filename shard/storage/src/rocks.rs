@@ -127,6 +127,7 @@ impl RocksEngine {
     }
 
     pub(crate) fn family(&self, cf: Cf) -> &ColumnFamily {
+        stop_counting();
         self.db.cf_handle(name(cf)).expect("every column family is opened with the database")
     }
 
@@ -217,6 +218,11 @@ impl RocksEngine {
         }
         Ok(())
     }
+}
+
+/// By default RocksDB counts every comparison in a thread-local variable, which nobody reads.
+pub(crate) fn stop_counting() {
+    rocksdb::perf::set_perf_stats(rocksdb::PerfStatsLevel::Disable);
 }
 
 pub(crate) fn name(cf: Cf) -> &'static str {

@@ -3,13 +3,13 @@
 //! RocksDB's iterators and snapshots borrow the database. Here each holds a share of it instead, so that a reader can
 //! keep a cursor for as long as it streams rows. The database is closed when the last of them is gone.
 
-use std::{mem::ManuallyDrop, sync::Arc};
+use std::{mem::ManuallyDrop, ptr::from_ref, sync::Arc};
 
 use rocksdb::{DB, DBRawIterator, ReadOptions, SnapshotWithThreadMode};
 
 use crate::{
     Cf, Cursor, Result, Snapshot, Span,
-    rocks::{convert, name},
+    rocks::{convert, name, stop_counting},
 };
 
 fn read_options(span: &Span) -> ReadOptions {
@@ -72,6 +72,8 @@ impl Snapshot for RocksSnapshot {
 pub(crate) struct RocksCursor {
     /// Borrows from the fields below; declared first so that it is dropped first.
     iterator: DBRawIterator<'static>,
+    /// The key and the value here, which the iterator owns until it moves. Asking it for them takes four calls.
+    entry: Option<(&'static [u8], &'static [u8])>,
     /// The snapshot it reads, if it does not read the state of its creation.
     _snapshot: Option<Arc<Pinned>>,
     _db: Arc<DB>,
@@ -85,15 +87,18 @@ impl RocksCursor {
 
     fn new(db: &Arc<DB>, cf: Cf, options: ReadOptions) -> Self {
         let family = db.cf_handle(name(cf)).expect("every column family is opened with the database");
+        stop_counting();
         let iterator = db.raw_iterator_cf_opt(family, options);
         // SAFETY: the iterator borrows the database, which `_db` keeps alive and in place for as long as this struct;
         // fields are dropped in order, the iterator first, and it never leaves the struct.
         let iterator = unsafe { std::mem::transmute::<DBRawIterator<'_>, DBRawIterator<'static>>(iterator) };
-        Self { iterator, _snapshot: None, _db: Arc::clone(db) }
+        Self { iterator, entry: None, _snapshot: None, _db: Arc::clone(db) }
     }
 
-    fn arrived(&self) -> Result<bool> {
-        if self.iterator.valid() {
+    fn arrived(&mut self) -> Result<bool> {
+        // SAFETY: every move takes `&mut self` and ends here, and `key` and `value` lend the slices only as long as `&self`.
+        self.entry = self.iterator.item().map(|(key, value)| unsafe { (&*from_ref(key), &*from_ref(value)) });
+        if self.entry.is_some() {
             return Ok(true);
         }
         self.iterator.status().map(|()| false).map_err(|error| convert(error, "move a cursor"))
@@ -122,24 +127,24 @@ impl Cursor for RocksCursor {
     }
 
     fn next(&mut self) -> Result<bool> {
-        if self.iterator.valid() {
+        if self.entry.take().is_some() {
             self.iterator.next();
         }
         self.arrived()
     }
 
     fn prev(&mut self) -> Result<bool> {
-        if self.iterator.valid() {
+        if self.entry.take().is_some() {
             self.iterator.prev();
         }
         self.arrived()
     }
 
     fn key(&self) -> &[u8] {
-        self.iterator.key().expect("the last move found an entry")
+        self.entry.expect("the last move found an entry").0
     }
 
     fn value(&self) -> &[u8] {
-        self.iterator.value().expect("the last move found an entry")
+        self.entry.expect("the last move found an entry").1
     }
 }

@@ -34,6 +34,8 @@ use crate::{
 
 /// Hashes kept for each column: the estimate's error is about one in the root of this.
 const HASHES_MAX: usize = 1024;
+/// Hashes by which the values of a column with few of them are recognized.
+const RECENT: usize = 32;
 /// Longest value kept as a bound, in characters.
 const BOUND_CHARS_MAX: usize = 256;
 /// Longest value of which the distribution tells, in bytes: others are left out, as in PostgreSQL.
@@ -45,6 +47,9 @@ struct Column {
     /// Bytes of all values.
     bytes: u64,
     hashes: BTreeSet<u64>,
+    /// The least hash that is too great to be kept.
+    dropped: Option<u64>,
+    recent: [Option<u64>; RECENT],
     min: Option<Datum>,
     max: Option<Datum>,
 }
@@ -60,9 +65,16 @@ impl Column {
         self.bytes += u64::from(width.unsigned_abs());
         let mut hasher = state.build_hasher();
         compare::hash(value, &mut hasher);
-        self.hashes.insert(std::hash::Hasher::finish(&hasher));
-        if self.hashes.len() > HASHES_MAX {
-            self.hashes.pop_last();
+        let hash = std::hash::Hasher::finish(&hasher);
+        // The same value again changes nothing.
+        if self.recent[hash as usize % RECENT].replace(hash) == Some(hash) {
+            return width;
+        }
+        if self.dropped.is_none_or(|dropped| hash < dropped)
+            && self.hashes.insert(hash)
+            && self.hashes.len() > HASHES_MAX
+        {
+            self.dropped = self.hashes.pop_last();
         }
         if self.min.as_ref().is_none_or(|min| compare::compare(value, min) == Ordering::Less) {
             self.min = Some(value.clone());

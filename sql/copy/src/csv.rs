@@ -6,47 +6,40 @@ use crate::{CopyOptions, Text};
 
 /// The fields of a line, which should be so many; `None` is NULL. A quoted field is never NULL unless FORCE_NULL says so.
 pub(crate) fn fields<'l>(line: &'l str, columns: usize, options: &CopyOptions) -> Vec<Text<'l>> {
-    let (delimiter, quote) = (char::from(options.delimiter), char::from(options.quote));
-    let escape = char::from(options.escape);
-    let mut fields = Vec::with_capacity(columns);
-    if !line.contains(quote) {
-        let is_null = |at: usize, raw: &str| raw == options.null && !options.force_not_null.contains(&at);
-        let field = |(at, raw): (usize, &'l str)| (!is_null(at, raw)).then_some(Cow::Borrowed(raw));
-        fields.extend(line.split(delimiter).enumerate().map(field));
-        return fields;
-    }
-    let mut chars = line.chars().peekable();
+    let (mut fields, mut rest) = (Vec::with_capacity(columns), line);
     loop {
-        let mut value = String::new();
-        let (mut was_quoted, mut inside) = (false, false);
-        let mut more = false;
-        while let Some(c) = chars.next() {
-            if inside {
-                if c == escape && chars.peek().is_some_and(|next| *next == quote || *next == escape) {
-                    value.extend(chars.next());
-                } else if c == quote {
-                    inside = false;
-                } else {
-                    value.push(c);
-                }
-            } else if c == quote {
-                (inside, was_quoted) = (true, true);
-            } else if c == delimiter {
-                more = true;
-                break;
-            } else {
-                value.push(c);
-            }
-        }
+        let plain =
+            rest.bytes().position(|byte| byte == options.delimiter || byte == options.quote).unwrap_or(rest.len());
+        let is_quoted = rest.as_bytes().get(plain) == Some(&options.quote);
+        let (value, end) = if is_quoted { unquoted(rest, options) } else { (Cow::Borrowed(&rest[..plain]), plain) };
         let column = fields.len();
-        let matches = value == options.null;
-        let null = match was_quoted {
-            true => matches && options.force_null.contains(&column),
-            false => matches && !options.force_not_null.contains(&column),
-        };
-        fields.push((!null).then_some(Cow::Owned(value)));
-        if !more {
-            return fields;
+        let may_be_null =
+            || if is_quoted { options.force_null.contains(&column) } else { !options.force_not_null.contains(&column) };
+        fields.push(Some(value).filter(|value| !(*value == options.null && may_be_null())));
+        match rest.get(end + 1..) {
+            Some(after) => rest = after,
+            None => return fields,
+        }
+    }
+}
+
+/// The first field of a text without its quotes and escapes, and where it ends. It is copied only if it has several pieces.
+fn unquoted<'l>(text: &'l str, options: &CopyOptions) -> (Cow<'l, str>, usize) {
+    let (bytes, quote, escape) = (text.as_bytes(), options.quote, options.escape);
+    let (mut value, mut at, mut inside) = (Cow::Borrowed(""), 0, false);
+    loop {
+        let special = memchr::memchr2(quote, if inside { escape } else { options.delimiter }, &bytes[at..]);
+        let end = special.map_or(bytes.len(), |distance| at + distance);
+        value += &text[at..end];
+        at = end + 1;
+        match bytes[end..] {
+            [byte, next, ..] if inside && byte == escape && (next == quote || next == escape) => {
+                value += &text[at..=at];
+                at += 1;
+            }
+            [byte, ..] if byte == quote => inside = !inside,
+            [_, ..] if inside => value += &text[end..at],
+            _ => return (value, end),
         }
     }
 }

@@ -63,7 +63,10 @@ impl Scanner {
     pub(crate) fn next(&mut self, data: &[u8], is_last: bool) -> Option<Record> {
         let (quote, escape) = (self.quote, self.escape);
         let is_special = |byte: &u8| matches!(byte, b'\n' | b'\r') || *byte == quote || *byte == escape;
-        while let Some(distance) = data[self.position..].iter().position(is_special) {
+        let find = |rest: &[u8]| {
+            if quote == escape { memchr::memchr3(b'\n', b'\r', quote, rest) } else { rest.iter().position(is_special) }
+        };
+        while let Some(distance) = find(&data[self.position..]) {
             self.position += distance;
             let (byte, next) = (data[self.position], data.get(self.position + 1).copied());
             if next.is_none() && !is_last && (byte != b'\n' || self.open_quote.is_some()) {

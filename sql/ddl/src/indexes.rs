@@ -117,7 +117,7 @@ impl Changes<'_> {
         let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             count.add_batch(&batch);
-            let (mut entries, mut of_row) = (Vec::with_capacity(batch.len()), Vec::new());
+            let mut of_row = Vec::new();
             for (row_key, value) in batch {
                 yield_point().await?;
                 let row = decoder.decode(&value)?;
@@ -126,10 +126,10 @@ impl Changes<'_> {
                     if !seen.admits(&entry) {
                         return Err(self.draft.duplicated(table, &plan, row));
                     }
-                    entries.push(kv::NewKey { key: entry.key, value: row_key.clone(), guarded: true });
+                    filling.add(&entry.key, &row_key);
                 }
             }
-            filling.add(entries, self.txn.own_storage, self.txn.kv).await?;
+            filling.relieve(self.txn.own_storage, self.txn.kv).await?;
         }
         filling.finish(self.txn.own_storage, self.txn.kv).await?;
         match self.doubtful(table, id, &seen).await? {

@@ -111,7 +111,8 @@ impl Changes<'_> {
                 let value = StoredRow::new(self.store.client(), &row_key, value, &[])?.add_values(&mut new);
                 new.push(kv::NewKey { key: row_key, value, guarded: true });
             }
-            filling.add(new, self.txn.own_storage, self.txn.kv).await?;
+            new.into_iter().for_each(|new| filling.add(&new.key, &new.value));
+            filling.relieve(self.txn.own_storage, self.txn.kv).await?;
         }
         filling.finish(self.txn.own_storage, self.txn.kv).await?;
         for (plan, seen) in std::iter::once(&primary).chain(&plans).zip(&seen) {

@@ -35,6 +35,7 @@ mod resolve;
 mod search;
 mod send;
 mod set;
+mod specialized;
 mod spread;
 pub mod sql_json;
 mod state;
@@ -68,6 +69,7 @@ pub use resolve::{
     resolve_set_function, resolve_set_function_with, resolve_signature, signatures_of, stands_for,
 };
 pub use set::{ROUTINE_ROWS, ROW_LIST};
+pub use specialized::{Specialized, specialize};
 pub use spread::variadic_spread;
 pub use state::{FunctionState, InTrigger};
 pub use system::{

@@ -16,6 +16,7 @@ use arrow::datatypes::SchemaRef;
 use datafusion::{
     execution::{RecordBatchStream, SendableRecordBatchStream, TaskContext},
     physical_plan::{ExecutionPlan, ExecutionPlanProperties, execute_stream, stream::RecordBatchReceiverStream},
+    prelude::SessionConfig,
 };
 use futures::{Stream, StreamExt, stream};
 use plan::limits::THREAD_STACK_BYTES;
@@ -31,6 +32,8 @@ use crate::context::failed;
 /// What a query may compute before it moves: several times what a short one needs.
 const SHORT: Duration = Duration::from_millis(20);
 
+/// Beside a busy thread of transactions, one of long queries gets a tenth of a core.
+const NICENESS: i32 = 10;
 /// Batches that it gives ahead of its reader from then on.
 const AHEAD: usize = 1;
 
@@ -45,13 +48,21 @@ impl Computing {
         }
         let mut builder = Builder::new_multi_thread();
         builder.enable_all().worker_threads(threads).thread_name("sharddb-query").thread_stack_size(THREAD_STACK_BYTES);
+        // Elsewhere the priority is that of the whole process. If it cannot be lowered, queries only compete as equals.
+        if cfg!(target_os = "linux")
+            && let Ok(usual) = rustix::process::getpriority_process(None)
+        {
+            builder.on_thread_start(move || {
+                rustix::process::setpriority_process(None, usual + NICENESS).unwrap_or_default()
+            });
+        }
         let failed = |error| SqlError::internal(format!("threads for queries cannot be started: {error}"));
         Ok(Self(Some(builder.build().map_err(failed)?)))
     }
 
     /// Where the long work of a task is done.
-    fn of(task: &TaskContext) -> Handle {
-        let computing = task.session_config().get_extension::<Self>();
+    pub(crate) fn of(config: &SessionConfig) -> Handle {
+        let computing = config.get_extension::<Self>();
         let own = computing.and_then(|computing| Some(computing.0.as_ref()?.handle().clone()));
         own.unwrap_or_else(Handle::current)
     }
@@ -72,7 +83,7 @@ pub(crate) fn start(plan: Arc<dyn ExecutionPlan>, task: &Arc<TaskContext>) -> Sq
     if !is_parallel(&plan) {
         return Ok(apart(run(plan)?, task));
     }
-    let computing = Computing::of(task);
+    let computing = Computing::of(task.session_config());
     let _there = computing.enter();
     Ok(Apart::after(Duration::ZERO, run(plan)?, task))
 }
@@ -127,7 +138,7 @@ impl Stream for Apart {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if self.left.take_if(|left| left.is_zero()).is_some() {
-            self.rows = self.rows.take().map(|rows| moved(rows, &Computing::of(&self.task)));
+            self.rows = self.rows.take().map(|rows| moved(rows, &Computing::of(self.task.session_config())));
         }
         let Some(rows) = &mut self.rows else { return Poll::Ready(None) };
         let begun = Instant::now();

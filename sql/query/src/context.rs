@@ -39,7 +39,9 @@ pub struct QueryOptions {
     /// Memory of all statements together for sorts, hash tables and kept rows. Beyond its share of it a statement's sorts,
     /// aggregates and hash joins go to disk, and everything else fails with 53200.
     pub memory_bytes: usize,
-    /// Where they go; the system's place for temporary files if not given.
+    /// Memory of a node's columnar cache. Plans count on it only for tables that fit.
+    pub columnar_bytes: usize,
+    /// Where statements spill; the system's place for temporary files if not given.
     pub spill_directory: Option<PathBuf>,
     /// Partitions that one statement computes at the same time.
     pub parallelism: usize,
@@ -53,7 +55,14 @@ impl Default for QueryOptions {
     fn default() -> Self {
         let parallelism = std::thread::available_parallelism().map_or(1, usize::from);
         let active_queries = QUERIES_OF_PROCESSOR * parallelism;
-        Self { memory_bytes: 1 << 30, spill_directory: None, parallelism, active_queries, near_joins: false }
+        Self {
+            memory_bytes: 1 << 30,
+            columnar_bytes: 0,
+            spill_directory: None,
+            parallelism,
+            active_queries,
+            near_joins: false,
+        }
     }
 }
 
@@ -68,6 +77,7 @@ pub struct QueryEngine {
     traffic: Traffic,
     pub queue: Arc<Queue>,
     pub(crate) near_joins: bool,
+    pub(crate) columnar_bytes: usize,
 }
 
 /// Counts of what crossed between shards and the executor: of a statement, or of all of them.
@@ -131,7 +141,22 @@ impl QueryEngine {
             .with_extension(Arc::new(Computing::start(parallelism)?));
         let (queue, near_joins) = (Queue::new(options.active_queries), options.near_joins);
         let rules = Rules::new();
-        Ok(Self { client, fragments, config, rules, memory, traffic: Traffic::default(), queue, near_joins })
+        Ok(Self {
+            client,
+            fragments,
+            config,
+            rules,
+            memory,
+            traffic: Traffic::default(),
+            queue,
+            near_joins,
+            columnar_bytes: options.columnar_bytes,
+        })
+    }
+
+    /// The runtime for long queries, whose threads yield to all others.
+    pub fn threads(&self) -> tokio::runtime::Handle {
+        Computing::of(&self.config)
     }
 
     /// Queries that wait now until they may run.
@@ -203,6 +228,8 @@ pub struct RunContext {
     /// If it reads tables it waits for a place among the running queries. Those over the system catalog never do: by them
     /// people find out what is going on.
     pub queues: bool,
+    /// Whether all scans use the columnar cache or none. By default large ones do.
+    pub columnar: Option<bool>,
 }
 
 /// Rows for which the session is to compute expressions that call routines. While the query waits for the answer, the
@@ -244,6 +271,7 @@ pub(crate) struct Statement {
     pub virtuals: Arc<dyn VirtualTables>,
     pub task: Arc<TaskContext>,
     pub view: View,
+    pub columnar: Option<bool>,
     /// For the headers of its fragments, which other tasks send.
     pub trace_parent: Bytes,
     traffic: Traffic,
@@ -290,6 +318,11 @@ impl View {
         kv::SnapshotReader::new(client.clone(), self.txn, self.read_ts).of_past(self.past).with_own(self.own.clone())
     }
 
+    /// Whether buffered writes travel with its fragments.
+    pub(crate) fn has_writes(&self) -> bool {
+        self.own.range(&[], &[]).next().is_some()
+    }
+
     /// Own writes within spans.
     pub(crate) fn overlay(&self, spans: &[wire::Span]) -> Vec<wire::Write> {
         let writes = spans.iter().flat_map(|span| self.own.range(&span.start, &span.end));
@@ -321,6 +354,7 @@ impl Statement {
             virtuals: Arc::clone(&context.virtuals),
             task,
             view,
+            columnar: context.columnar,
             trace_parent: telemetry::trace::current().map(|parent| parent.encode()).unwrap_or_default(),
             traffic: Traffic::default(),
             routines: context.routines.clone(),

@@ -41,6 +41,8 @@ pub struct Effective {
     pub warns_of_escapes: bool,
     /// How old what a query reads may be; `None`: not at all.
     pub max_staleness: Option<Duration>,
+    /// `sharddb.columnar`; `None` is `auto`.
+    pub columnar: Option<bool>,
     pub tcp: TcpSettings,
 }
 
@@ -101,6 +103,7 @@ impl Effective {
             stack_kb: value("max_stack_depth").parse().unwrap_or(2048),
             has_escapes: value("standard_conforming_strings") == "off",
             warns_of_escapes: value("escape_string_warning") == "on",
+            columnar: Some(value("sharddb.columnar")).filter(|mode| *mode != "auto").map(|mode| mode == "on"),
             max_staleness: millis("sharddb.max_staleness"),
             default_shards: value("sharddb.default_shards").parse().unwrap_or(1),
             default_placement: catalog::Placement {

@@ -130,17 +130,19 @@ pub fn elements(text: &str) -> Vec<&str> {
 
 /// Keys and texts of an object's members, in the order of the text.
 pub fn members(text: &str) -> Vec<(String, &str)> {
-    let mut scanner = Scanner::inside(text);
-    let mut found = Vec::new();
-    while !matches!(scanner.peek(), None | Some(b'}')) {
-        let key = unquote(scanner.value());
+    quoted_members(text).map(|(key, value)| (unquote(key), value)).collect()
+}
+
+fn quoted_members(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let (mut scanner, mut more) = (Scanner::inside(text), true);
+    std::iter::from_fn(move || {
+        scanner.peek().filter(|next| more && *next != b'}')?;
+        let key = scanner.value();
         scanner.accept(b':');
-        found.push((key, scanner.value()));
-        if !scanner.accept(b',') {
-            break;
-        }
-    }
-    found
+        let value = scanner.value();
+        more = scanner.accept(b',');
+        Some((key, value))
+    })
 }
 
 /// The characters of a JSON string.
@@ -173,7 +175,9 @@ pub fn member<'t>(text: &'t str, key: &str) -> Option<&'t str> {
     if Kind::of(text) != Kind::Object {
         return None;
     }
-    members(text).into_iter().rev().find(|(name, _)| name == key).map(|(_, value)| value)
+    let is_key =
+        |quoted: &str| if quoted.contains('\\') { unquote(quoted) == key } else { quoted.trim_matches('"') == key };
+    quoted_members(text).filter(|(quoted, _)| is_key(quoted)).last().map(|(_, value)| value)
 }
 
 /// The element at a place; negative places count from the end.

@@ -124,11 +124,16 @@ pub const SMALL_NUMERIC_BYTES: usize = 20;
 pub fn encode_small_numeric(digits: i128, scale: u16, out: &mut [u8; SMALL_NUMERIC_BYTES]) -> usize {
     let unused = if digits < 0 { digits.leading_ones() } else { digits.leading_zeros() };
     let length = 16 - (unused.saturating_sub(1) / 8) as usize;
-    out[0] = NUMERIC_SMALL;
-    out[1..3].copy_from_slice(&scale.to_le_bytes());
-    out[3] = length as u8;
+    out[..4].copy_from_slice(&small_numeric_header(scale, length as u8));
     out[4..20].copy_from_slice(&digits.to_le_bytes());
     4 + length
+}
+
+/// What precedes the digits of such a numeric, which take `length` bytes.
+#[inline]
+pub fn small_numeric_header(scale: u16, length: u8) -> [u8; 4] {
+    let [low, high] = scale.to_le_bytes();
+    [NUMERIC_SMALL, low, high, length]
 }
 
 /// Digits and scale of an encoded numeric of 128 bits; `None` for other values.
@@ -138,10 +143,14 @@ pub fn decode_small_numeric(bytes: &[u8]) -> Option<(i128, u16)> {
     if digits.len() != usize::from(length) || digits.len() > 16 {
         return None;
     }
-    let fill = if digits.last().is_some_and(|byte| byte & 0x80 != 0) { u8::MAX } else { 0 };
-    let mut wide = [fill; 16];
-    wide[..digits.len()].copy_from_slice(digits);
-    Some((i128::from_le_bytes(wide), u16::from_le_bytes([low, high])))
+    let digits = match digits.try_into() {
+        Ok(word) => i64::from_le_bytes(word).into(),
+        Err(_) => {
+            let sign = -i128::from(digits.last().is_some_and(|byte| byte & 0x80 != 0));
+            digits.iter().rev().fold(sign, |wide, byte| wide << 8 | i128::from(*byte))
+        }
+    };
+    Some((digits, u16::from_le_bytes([low, high])))
 }
 
 fn encode_numeric(value: &Numeric, out: &mut Vec<u8>) {

@@ -415,6 +415,7 @@ impl Session {
             kept_plan: None,
             one_by_one: false,
             queues: false,
+            columnar: self.state.host.settings.lock().effective().columnar,
         })
     }
 

@@ -18,11 +18,14 @@ use catalog::{
 };
 use dml::{LockRequest, concurrent_change};
 use plan::{Query, TableScan};
-use proto::{SqlError, SqlResult, SqlState};
+use proto::{SqlError, SqlResult, SqlState, kv::WaitPolicy};
 use query::interpreter::{KeptRowPlan, RowPlan};
 use types::{Datum, Oid};
 
 use super::{Session, SessionState, routines::Served};
+
+/// Rows among which SKIP LOCKED looks for the first free one with one request.
+const LOOKED_AT_ROWS: usize = 32;
 
 /// A result row: the query's columns, then a key (bytea or NULL) for each of [`LockingQuery::references`].
 pub(super) type KeyedRow = Vec<Datum>;
@@ -169,6 +172,16 @@ impl Session {
         while running.found.as_slice().is_empty() {
             let Some(batch) = self.next_served(&mut running.served).await? else { return Ok(None) };
             running.found = fragment::batch_rows(&running.types, &batch)?.into_iter();
+        }
+        if let ([(_, LockRequest { mode, wait: WaitPolicy::Skip })], [_]) =
+            (&running.locks[..], &running.references[..])
+            && count < running.found.len().min(LOOKED_AT_ROWS)
+        {
+            // The last one stays, so that there is a row to answer.
+            let rows = running.found.as_slice().iter().take(LOOKED_AT_ROWS.min(running.found.len() - 1));
+            let keys = rows.map_while(|row| key_in(row.last()?)).collect();
+            let skipped = Box::pin(self.state.transaction().kv.count_locked(keys, *mode)).await?;
+            running.found.by_ref().take(skipped).for_each(drop);
         }
         Ok(Some(running.found.by_ref().take(count).collect()))
     }

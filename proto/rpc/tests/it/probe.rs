@@ -218,7 +218,7 @@ pub(crate) fn resume(number: usize) -> Option<Bytes> {
 
 /// What a fragment says at its end.
 pub(crate) fn fragment_end() -> FragmentEnd {
-    FragmentEnd { rows_scanned: 77, time: Duration::from_micros(5), bytes: 0 }
+    FragmentEnd { rows_scanned: 77, rows_cached: 70, time: Duration::from_micros(5), bytes: 0 }
 }
 
 /// A batch of rows that all hold the batch's number.

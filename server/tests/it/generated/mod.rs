@@ -1,4 +1,4 @@
-//! Differential test: generated queries must give PostgreSQL's rows on plain tables, on eight shards, and on three nodes.
+//! Differential test: generated queries must give PostgreSQL's rows on plain tables, from the columnar cache, on eight shards, and on three nodes.
 //!
 //! A seed decides a query and, together with its neighbours, the rows of the tables. The quick run compares with digests of
 //! PostgreSQL's answers in `answers.txt`, which `SHARDDB_RECORD=postgresql://…` writes anew. A longer one asks PostgreSQL itself:
@@ -84,7 +84,10 @@ fn seeds() -> Range<u64> {
 async fn queries_give_the_rows_of_postgresql() {
     let (one, cluster) = (Process::start(), Cluster::start(3));
     client(&one).await.batch_execute("CREATE DATABASE sharded").await.expect("a database");
+    client(&one).await.batch_execute("CREATE DATABASE columnar").await.expect("a database");
+    let columnar = format!("postgresql://postgres@{}/columnar?options=-c%20sharddb.columnar%3Don", one.sql);
     let targets = [
+        ("columnar cache", connect(&columnar).await, false),
         ("plain tables", client(&one).await, false),
         ("eight shards", connect(&format!("postgresql://postgres@{}/sharded", one.sql)).await, true),
         ("three nodes", client(&cluster.nodes[1]).await, true),

@@ -9,7 +9,10 @@ use arrow::{
 use datafusion::common::Result;
 use types::Oid;
 
-use super::{Groups, rowwise::passes};
+use super::{
+    Groups,
+    rowwise::{Held, passes},
+};
 use crate::{error::to_datafusion, types::arrow_type};
 
 /// One slice of one row for each group.
@@ -20,17 +23,19 @@ pub(super) struct First {
     values: Vec<Option<ArrayRef>>,
     bytes: Vec<Option<Option<Box<[u8]>>>>,
     binary: bool,
+    held: Held,
 }
 
 impl First {
     pub(super) fn new(oid: Oid) -> Self {
         let binary = arrow_type(oid) == arrow::datatypes::DataType::Binary;
-        Self { oid, values: Vec::new(), bytes: Vec::new(), binary }
+        Self { oid, values: Vec::new(), bytes: Vec::new(), binary, held: Held::default() }
     }
 
     fn take(&mut self, values: &ArrayRef, row: usize, group: usize) {
         if self.binary {
             let values = values.as_binary::<i32>();
+            self.held.add(group, values.value(row).len());
             self.bytes[group] = Some(values.is_valid(row).then(|| values.value(row).into()));
         } else {
             // A copy of one row: `slice` alone would share the batch.
@@ -95,6 +100,7 @@ impl Groups for First {
     fn drop_first(&mut self, groups: usize) {
         if self.binary {
             self.bytes.drain(..groups);
+            self.held.drop_first(groups);
         } else {
             self.values.drain(..groups);
         }
@@ -105,7 +111,7 @@ impl Groups for First {
     }
 
     fn size(&self) -> usize {
-        self.bytes.iter().flatten().flatten().map(|bytes| bytes.len() + 32).sum::<usize>() + self.values.len() * 128
+        self.held.bytes() + size_of_val(&self.bytes[..]) + self.values.len() * 128
     }
 
     fn fresh(&self) -> Box<dyn Groups> {

@@ -7,9 +7,11 @@
 
 mod adapter;
 mod collected;
+mod distinct;
 mod first;
 mod native;
 mod rowwise;
+mod text;
 mod typed;
 
 use std::{
@@ -79,6 +81,8 @@ pub struct AggregateSpec {
     pub result: SqlType,
     /// DISTINCT.
     pub distinct: bool,
+    /// count(DISTINCT) may keep a hash set, whose state the first release cannot read.
+    pub may_hash: bool,
     /// One for each sort key at the end of the arguments.
     pub order: Vec<CallOrder>,
 }
@@ -91,7 +95,7 @@ impl AggregateSpec {
 
     fn groups(&self) -> Box<dyn Groups> {
         if self.distinct || !self.order.is_empty() {
-            return Box::new(collected::Collected::new(self.clone()));
+            return distinct::find(self).unwrap_or_else(|| Box::new(collected::Collected::new(self.clone())));
         }
         if std::ptr::eq(self.function, &raw const FIRST) {
             return Box::new(first::First::new(self.result.oid));

@@ -12,6 +12,7 @@ use types::{Numeric, Oid};
 
 use super::{AggregateSpec, Groups, rowwise::passes};
 use crate::{
+    decimals::Decimals,
     error::to_datafusion,
     numeric::{Value, value_at},
     types::arrow_type,
@@ -47,6 +48,7 @@ fn extreme(max: bool, oid: Oid) -> Option<Box<dyn Groups>> {
         Oid::INT8 => Extremes::<Int64Type>::boxed(max, oid),
         Oid::DATE => Extremes::<Date32Type>::boxed(max, oid),
         Oid::TIMESTAMP | Oid::TIMESTAMPTZ => Extremes::<TimestampMicrosecondType>::boxed(max, oid),
+        Oid::TEXT => super::text::TextExtremes::boxed(max),
         Oid::NUMERIC => Box::new(NumericExtremes { values: Vec::new(), max }),
         _ => return None,
     })
@@ -127,6 +129,17 @@ impl NumericSums {
 
     fn try_update(&mut self, values: &ArrayRef, groups: &[usize], filter: Option<&BooleanArray>) -> SqlResult<()> {
         let values = values.as_binary::<i32>();
+        if let Some(Decimals { digits, scale }) = Decimals::of(values) {
+            let takes_all = filter.is_none() && values.null_count() == 0;
+            for (row, (digits, group)) in digits.into_iter().zip(groups).enumerate() {
+                if takes_all || (passes(filter, row) && values.is_valid(row)) {
+                    let (rows, total) = &mut self.totals[*group];
+                    *rows += 1;
+                    total.add_digits(digits, scale)?;
+                }
+            }
+            return Ok(());
+        }
         for (row, group) in groups.iter().enumerate() {
             if passes(filter, row)
                 && let Some(value) = value_at(values, row)?

@@ -25,7 +25,7 @@ use datafusion::{
 };
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
-use super::{Plan, over};
+use super::{KeyFilter, Plan, Slot, over};
 use crate::{memory::batch_bytes, source::source};
 
 /// Partitions of one pass; each has a file open while it is written.
@@ -78,7 +78,12 @@ impl Grace {
     }
 
     /// Reads the build side, into memory as long as it fits.
-    pub(super) async fn build(&self, mut rows: SendableRecordBatchStream, probe: Plan) -> Result<Built> {
+    pub(super) async fn build(
+        &self,
+        mut rows: SendableRecordBatchStream,
+        probe: Plan,
+        filters: &[(PhysicalExprRef, Slot)],
+    ) -> Result<Built> {
         let schema = self.join.left().schema();
         let memory = MemoryConsumer::new("Hash Join").with_can_spill(true).register(self.task.memory_pool());
         let (mut batches, mut count) = (Vec::new(), 0);
@@ -93,8 +98,13 @@ impl Grace {
             }
         }
         // DataFusion's join reserves the memory anew.
-        let all = concat_batches(&schema, &batches);
-        let build = source(schema, stream::iter([all.map_err(Into::into)]))?;
+        let all = concat_batches(&schema, &batches)?;
+        for (key, slot) in filters {
+            if let Some(filter) = KeyFilter::of(&key.evaluate(&all)?.into_array(count)?) {
+                slot.get_or_init(|| filter);
+            }
+        }
+        let build = source(schema, stream::iter([Ok(all)]))?;
         Ok(Built::InMemory(Arc::new(over(&self.join, build, probe)?)))
     }
 
@@ -128,7 +138,7 @@ impl Grace {
     ) -> Result<SendableRecordBatchStream> {
         let build = self.read(build, self.join.left().schema())?;
         let probe = source(self.join.right().schema(), self.read(probe, self.join.right().schema())?)?;
-        match self.build(build, Arc::clone(&probe)).await? {
+        match self.build(build, Arc::clone(&probe), &[]).await? {
             Built::InMemory(join) => join.execute(0, self.task),
             Built::Spilled(parts) => {
                 let rows = probe.execute(0, Arc::clone(&self.task))?;

@@ -1,13 +1,16 @@
-//! The hash join of every plan, at the session's node and at shards. DataFusion's does the joining; this node adds three things.
+//! The hash join of every plan, at the session's node and at shards. DataFusion's does the joining; this node adds four things.
 //!
 //! * It spills. The build side is read first; if it does not fit into memory, both sides are partitioned on disk ([`grace`]).
 //! * It claims nothing of its rows. DataFusion takes a column that is constant on the nullable side of an outer join for constant
 //!   above the join, where it is NULL in other rows, and a sort or aggregate there would rely on an order that is none.
+//! * It tells the scans of its probe side which keys it has ([`key_filter`]).
 //! * It gives way by time. DataFusion's does after a number of batches, which takes seconds where conditions are costly.
 //!
 //! A serialized fragment holds DataFusion's join in its place ([`HashJoin::unwrapped`], [`HashJoin::within`]).
 
+mod bucket;
 mod grace;
+mod key_filter;
 
 use std::{
     fmt,
@@ -16,7 +19,7 @@ use std::{
 
 use datafusion::{
     common::{
-        DataFusionError, Result,
+        DataFusionError, JoinType, NullEquality, Result,
         tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion},
     },
     execution::{SendableRecordBatchStream, TaskContext},
@@ -36,7 +39,15 @@ use futures::{
     stream,
 };
 
-use self::grace::{Built, Grace};
+pub(crate) use self::key_filter::unwidened;
+pub use self::{
+    bucket::InBucket,
+    key_filter::{KeyFilter, KeyFilters},
+};
+use self::{
+    grace::{Built, Grace},
+    key_filter::{FiltersOf, Slot, column_of, push_down},
+};
 use crate::cooperative::patient;
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -50,6 +61,8 @@ pub struct HashJoin {
     properties: Arc<PlanProperties>,
     /// The build side, read once for all partitions of the probe side.
     built: OnceLock<Building>,
+    /// Keys of the build side that a scan wants a filter of. A copy of the node has none: it may build other rows.
+    filters: OnceLock<Vec<(Arc<dyn PhysicalExpr>, Slot)>>,
     metrics: ExecutionPlanMetricsSet,
 }
 
@@ -62,8 +75,23 @@ impl HashJoin {
             EmissionType::Incremental,
             Boundedness::Bounded,
         );
-        let (built, metrics) = Default::default();
-        Self { join: Arc::new(join), properties: Arc::new(properties), built, metrics }
+        let (built, filters, metrics) = Default::default();
+        Self { join: Arc::new(join), properties: Arc::new(properties), built, filters, metrics }
+    }
+
+    /// Has the scans of the probe side leave out rows without a partner, unless the join gives these.
+    pub fn filter_probe(&self, filters_of: FiltersOf) {
+        let (join, probe) = (&self.join, self.join.right());
+        let gives_unmatched = matches!(join.join_type(), JoinType::Right | JoinType::Full | JoinType::RightAnti);
+        if gives_unmatched || join.null_equality() == NullEquality::NullEqualsNull {
+            return;
+        }
+        let filters = join.on().iter().filter_map(|(built, probed)| {
+            // A computed key may be volatile.
+            let (column, slot) = (column_of(built).and(column_of(probed))?, Slot::default());
+            push_down(probe, column, &slot, filters_of).map(|()| (Arc::clone(built), slot))
+        });
+        self.filters.get_or_init(|| filters.collect());
     }
 
     /// A plan with each of DataFusion's hash joins replaced.
@@ -137,7 +165,8 @@ impl ExecutionPlan for HashJoin {
         let built = self.built.get_or_init(|| {
             let (grace, build, probe) = (grace.clone(), Arc::clone(self.join.left()), Arc::clone(self.join.right()));
             let rows = build.execute(0, Arc::clone(&task));
-            async move { grace.build(rows?, probe).await.map_err(Arc::new) }.boxed().shared()
+            let filters = self.filters.get().cloned().unwrap_or_default();
+            async move { grace.build(rows?, probe, &filters).await.map_err(Arc::new) }.boxed().shared()
         });
         let (built, probe, schema) = (built.clone(), Arc::clone(self.join.right()), self.schema());
         let rows = stream::once(async move {

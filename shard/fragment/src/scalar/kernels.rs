@@ -8,7 +8,7 @@ use arrow::{
         self,
         kernels::{cmp, comparison},
     },
-    datatypes::{Float32Type, Float64Type, Int16Type, Int32Type, Int64Type},
+    datatypes::{DataType, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type},
     error::ArrowError,
 };
 use datafusion::{
@@ -20,6 +20,7 @@ use types::{Oid, SqlType};
 
 use super::{
     Operation,
+    like::like,
     numeric_kernels::{integer_to_numeric, numeric, times},
 };
 
@@ -37,10 +38,12 @@ pub(super) fn find(operation: &Operation, args: &[SqlType], result: SqlType) -> 
                 .or_else(|| numeric(name))
                 .or_else(|| times(name))
         }
-        (Operation::Cast(_), [from]) if result.oid == Oid::NUMERIC && result.modifier == -1 => match from.oid {
-            Oid::INT2 => Some(integer_to_numeric(2)),
-            Oid::INT4 => Some(integer_to_numeric(4)),
-            Oid::INT8 => Some(integer_to_numeric(8)),
+        (Operation::Cast(_), [from]) if result.modifier == -1 => match (from.oid, result.oid) {
+            (Oid::INT2 | Oid::INT4 | Oid::INT8, Oid::NUMERIC) => Some(integer_to_numeric),
+            (Oid::INT2 | Oid::INT4 | Oid::INT8, Oid::FLOAT8) => {
+                Some(|args| Some(args[0].cast_to(&DataType::Float64, None)))
+            }
+            (Oid::BPCHAR, Oid::TEXT) => Some(|args| Some(crate::keys::key_column(Oid::BPCHAR, &args[0]))),
             _ => None,
         },
         _ => None,
@@ -83,7 +86,8 @@ fn binary<T: ArrowPrimitiveType>(
     args: &[ColumnarValue],
     op: impl Fn(T::Native, T::Native) -> std::result::Result<T::Native, ArrowError>,
 ) -> Option<Result<ColumnarValue>> {
-    let result: std::result::Result<PrimitiveArray<T>, ArrowError> = match operands::<T>(args)? {
+    let widened: Vec<_> = args.iter().map(|arg| arg.cast_to(&T::DATA_TYPE, None).ok()).collect::<Option<_>>()?;
+    let result: std::result::Result<PrimitiveArray<T>, ArrowError> = match operands::<T>(&widened)? {
         Operands::Both(a, b) => compute::try_binary(a, b, op),
         Operands::Left(a, b) => a.try_unary(|a| op(a, b)),
         Operands::Right(a, b) => b.try_unary(|b| op(a, b)),
@@ -129,6 +133,11 @@ macro_rules! integer_kernels {
 }
 
 fn integer(name: &str) -> Option<Kernel> {
+    // Operands of two widths, as in `int24pl`, are computed in the greater one.
+    let name = match name.strip_prefix("int")?.as_bytes() {
+        [a, b, ..] if b.is_ascii_digit() => &format!("int{}{}", char::from(*a.max(b)), &name[5..]),
+        _ => name,
+    };
     integer_kernels! { name,
         Int16Type, "smallint", "int2pl", "int2mi", "int2mul", "int2div", "int2mod";
         Int32Type, "integer", "int4pl", "int4mi", "int4mul", "int4div", "int4mod";
@@ -203,8 +212,10 @@ fn text(name: &str) -> Option<Kernel> {
     Some(match name {
         "texteq" => |args| compare(args, cmp::eq),
         "textne" => |args| compare(args, cmp::neq),
-        "textlike" => |args| compare(args, comparison::like),
-        "textnlike" => |args| compare(args, comparison::nlike),
+        "textlike" | "bpcharlike" => |args| like::<false, false>(args).or_else(|| compare(args, comparison::like)),
+        "textnlike" | "bpcharnlike" => |args| like::<false, true>(args).or_else(|| compare(args, comparison::nlike)),
+        "texticlike" | "bpchariclike" => like::<true, false>,
+        "texticnlike" | "bpcharicnlike" => like::<true, true>,
         "starts_with" => |args| compare(args, comparison::starts_with),
         _ => return None,
     })

@@ -7,17 +7,24 @@
 //! Does not: evaluate subqueries or set-returning functions.
 
 mod array;
+mod decimal_kernels;
 mod kernels;
+mod like;
 mod literal;
 mod numeric_kernels;
 mod operation;
+mod unary;
 
 use std::{
     hash::{Hash, Hasher},
     sync::Arc,
 };
 
-use arrow::{array::ArrayRef, datatypes::DataType};
+use arrow::{
+    array::{ArrayRef, UInt16Array},
+    compute::take,
+    datatypes::DataType,
+};
 use datafusion::{
     common::{Result, ScalarValue},
     logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility},
@@ -28,7 +35,14 @@ pub use self::{
     literal::{scalar_to_datum, scalar_value},
     operation::{Operation, SubscriptKind},
 };
-use crate::{builder::ColumnBuilder, column::Column, error::to_datafusion, keys, types::arrow_type};
+use crate::{
+    builder::ColumnBuilder, column::Column, dictionary::Dictionary, error::to_datafusion, keys, types::arrow_type,
+};
+
+/// Rows from which it pays to look for equal arguments.
+const MEMOIZED_ROWS_MIN: usize = 64;
+/// Bytes of a result up to which it is copied to all rows with its argument.
+const MEMOIZED_BYTES_MAX: usize = 4096;
 
 /// A scalar operation as a DataFusion function.
 #[derive(Debug)]
@@ -90,6 +104,37 @@ impl PgScalar {
     /// Type of its result; for a key the type of the argument.
     pub fn result(&self) -> SqlType {
         self.result
+    }
+
+    /// Evaluates an operation on one column and constants: specialized to these, or else once for each distinct value.
+    fn by_column(&self, args: &[ColumnarValue]) -> Option<Result<ArrayRef>> {
+        let mut columns = args.iter().enumerate().filter(|(_, arg)| matches!(arg, ColumnarValue::Array(_)));
+        let (Some((position, ColumnarValue::Array(column))), None) = (columns.next(), columns.next()) else {
+            return None;
+        };
+        if let Operation::Call(function) = self.operation {
+            let constants = args.iter().zip(&self.args).map(|(arg, sql_type)| match arg {
+                ColumnarValue::Scalar(value) => scalar_to_datum(sql_type.oid, value).map(Some).ok(),
+                ColumnarValue::Array(_) => Some(None),
+            });
+            let constants: Vec<Option<Datum>> = constants.collect::<Option<_>>()?;
+            let specialized = functions::specialize(function, &constants, &self.context);
+            if let Some(array) = specialized.and_then(|function| unary::apply(&function, column, self.result.oid)) {
+                return Some(Ok(array));
+            }
+        }
+        if column.len() < MEMOIZED_ROWS_MIN || self.operation.volatility() == catalog::Volatility::Volatile {
+            return None;
+        }
+        let (Dictionary { values, codes }, mut args) = (Dictionary::of(column)?, args.to_vec());
+        let distinct = values.len();
+        args[position] = values.into();
+        match self.rows_of(&args, distinct) {
+            // Row by row, the size of the column is checked as it grows.
+            Ok(results) if results.get_buffer_memory_size() / distinct > MEMOIZED_BYTES_MAX => None,
+            Ok(results) => take(&results, &UInt16Array::from(codes), None).ok().map(Ok),
+            Err(error) => Some(Err(error)),
+        }
     }
 
     /// Evaluates row by row.
@@ -185,6 +230,9 @@ impl ScalarUDFImpl for PgScalar {
             && let Some(value) = kernel(&args.args)
         {
             return value;
+        }
+        if let Some(array) = self.by_column(&args.args) {
+            return array.map(ColumnarValue::Array);
         }
         self.by_row(&args.args, args.number_rows)
     }

@@ -3,8 +3,8 @@
 use std::{cmp::Ordering, sync::Arc};
 
 use arrow::{
-    array::{Array, ArrayRef, AsArray, BinaryArray, BinaryBuilder, BooleanBuilder, Int64Array, PrimitiveArray},
-    datatypes::{ArrowPrimitiveType, Date32Type, Int16Type, Int32Type, Int64Type, TimestampMicrosecondType},
+    array::{Array, AsArray, BinaryArray, BinaryBuilder, BooleanBuilder, Int64Array},
+    datatypes::{Date32Type, Int64Type, TimestampMicrosecondType},
 };
 use datafusion::{
     common::{Result, ScalarValue},
@@ -12,10 +12,12 @@ use datafusion::{
 };
 use proto::SqlResult;
 
-use super::kernels::Kernel;
+use super::{decimal_kernels as decimals, kernels::Kernel};
 use crate::{
+    decimals::array_of_digits,
     error::to_datafusion,
-    numeric::{Value, append_small, value_at},
+    integers::{Integers, with_integers},
+    numeric::{Value, value_at},
 };
 
 /// A column or a constant of numerics.
@@ -88,6 +90,9 @@ fn arithmetic(
 }
 
 fn comparison(args: &[ColumnarValue], holds: impl Fn(Ordering) -> bool) -> Option<Result<ColumnarValue>> {
+    if let Some(answers) = decimals::comparison(args, &holds) {
+        return Some(Ok(answers));
+    }
     let computed = sides(args)?.and_then(|(left, right, rows)| {
         let mut builder = BooleanBuilder::with_capacity(rows);
         for row in 0..rows {
@@ -102,9 +107,10 @@ fn comparison(args: &[ColumnarValue], holds: impl Fn(Ordering) -> bool) -> Optio
 /// The kernel of a function on numerics.
 pub(super) fn numeric(name: &str) -> Option<Kernel> {
     Some(match name {
-        "numeric_add" => |args| arithmetic(args, Value::add),
-        "numeric_sub" => |args| arithmetic(args, Value::sub),
-        "numeric_mul" => |args| arithmetic(args, Value::mul),
+        "numeric_add" => |args| decimals::sum(args, i64::overflowing_add).or_else(|| arithmetic(args, Value::add)),
+        "numeric_sub" => |args| decimals::sum(args, i64::overflowing_sub).or_else(|| arithmetic(args, Value::sub)),
+        "numeric_mul" => |args| decimals::product(args).or_else(|| arithmetic(args, Value::mul)),
+        "numeric_div" => |args| arithmetic(args, |a, b| a.to_numeric().div(&b.to_numeric()).map(Value::from)),
         "numeric_eq" => |args| comparison(args, Ordering::is_eq),
         "numeric_ne" => |args| comparison(args, Ordering::is_ne),
         "numeric_lt" => |args| comparison(args, Ordering::is_lt),
@@ -115,31 +121,11 @@ pub(super) fn numeric(name: &str) -> Option<Kernel> {
     })
 }
 
-fn widen<T>(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>>
-where
-    T: ArrowPrimitiveType,
-    T::Native: Into<i128>,
-{
-    let [ColumnarValue::Array(array)] = args else { return None };
-    let values: &PrimitiveArray<T> = array.as_primitive_opt()?;
-    let mut builder = BinaryBuilder::with_capacity(values.len(), values.len() * 8);
-    for row in 0..values.len() {
-        if values.is_null(row) {
-            builder.append_null();
-        } else {
-            append_small(values.value(row).into(), 0, &mut builder);
-        }
-    }
-    Some(Ok(ColumnarValue::Array(Arc::new(builder.finish()) as ArrayRef)))
-}
-
 /// The kernel of the cast of an integer to numeric.
-pub(super) fn integer_to_numeric(bytes: usize) -> Kernel {
-    match bytes {
-        2 => widen::<Int16Type>,
-        4 => widen::<Int32Type>,
-        _ => widen::<Int64Type>,
-    }
+pub(super) fn integer_to_numeric(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
+    let [ColumnarValue::Array(array)] = args else { return None };
+    let nulls = array.nulls().cloned();
+    Some(Ok(with_integers!(Integers::of(array)?, at => array_of_digits((0..array.len()).map(at), 0, nulls)).into()))
 }
 
 const DAY_MICROS: i64 = 86_400_000_000;

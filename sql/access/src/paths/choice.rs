@@ -24,7 +24,7 @@ use super::{
 use crate::{eval, relation_counts::Counted, rows::wire_span};
 
 /// A row that is fetched by its key, or a request.
-const FETCH_COST: f64 = 20.0;
+pub const FETCH_COST: f64 = 20.0;
 /// A row that is read in order but filtered by the coordinator instead of its shard.
 const SENT_COST: f64 = 5.0;
 /// Beginning another span of rows.

@@ -20,7 +20,7 @@ mod search;
 mod selectivity;
 
 pub use candidates::{Answered, Paths};
-pub use choice::{Path, Search};
+pub use choice::{FETCH_COST, Path, Search};
 pub use cursor::{Batch, Cursor, Entry, Round, fetch, fill};
 pub use in_place::{computes_in_place, needs_session_over};
 pub use keys::Indexed;

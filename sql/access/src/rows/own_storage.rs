@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use catalog::TableDescriptor;
-use kv::{Isolation, NewKey, RowLock, TxnOptions};
+use kv::{Isolation, NewKey, PackedKeys, RowLock, TxnOptions};
 use proto::{
     SqlError, SqlResult, SqlState,
     kv::{LockMode, WaitPolicy},
@@ -20,10 +20,11 @@ use proto::{
 
 /// Entries below which loading does not pay: a note costs a commit.
 pub const LOADED_MIN: usize = 2048;
-/// Bytes of new entries that are put in order before they are written, with what each takes beside key and value. The more at
-/// once, the less there is for the storage engine to sort later.
+/// Bytes of new entries that are put in order before they are written. The more at once, the less there is for the storage engine
+/// to sort later. Up to four times as many are in memory: one run is sorted while the one before is under way.
 const SORTED_BYTES: usize = 64 << 20;
-const ENTRY_BYTES: usize = 96;
+/// Entries that are written together where they cannot be loaded.
+const WRITTEN_ENTRIES: usize = 1 << 16;
 /// Nobody else knows the note.
 const ALONE: RowLock = RowLock { mode: LockMode::Update, wait: WaitPolicy::Block, timeout_ms: 0 };
 
@@ -89,20 +90,22 @@ impl OwnStorage {
 pub struct Filling {
     /// See [`OwnStorage::note`].
     note: (Bytes, Bytes),
-    gathered: Vec<NewKey>,
-    bytes: usize,
+    gathered: PackedKeys,
 }
 
 impl Filling {
     pub fn new(note: (Bytes, Bytes)) -> Self {
-        Self { note, gathered: Vec::new(), bytes: 0 }
+        Self { note, gathered: PackedKeys::default() }
     }
 
-    /// Takes entries, and writes them once there are enough.
-    pub async fn add(&mut self, new: Vec<NewKey>, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
-        self.bytes += new.iter().map(|new| new.key.len() + new.value.len() + ENTRY_BYTES).sum::<usize>();
-        self.gathered.extend(new);
-        if self.bytes >= SORTED_BYTES { self.write(own, txn).await } else { Ok(()) }
+    /// Takes an entry.
+    pub fn add(&mut self, key: &[u8], value: &[u8]) {
+        self.gathered.push(proto::NewEntry { key, value, alone: false });
+    }
+
+    /// Writes the entries if there are enough. To be called after each batch of rows.
+    pub async fn relieve(&mut self, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
+        if self.gathered.bytes() >= SORTED_BYTES { self.write(own, txn).await } else { Ok(()) }
     }
 
     /// Writes the last of them, and waits until they can be read.
@@ -115,18 +118,22 @@ impl Filling {
     }
 
     async fn write(&mut self, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
-        self.bytes = 0;
         let mut new = std::mem::take(&mut self.gathered);
-        if new.is_empty() {
+        if new.count() == 0 {
             return Ok(());
         }
-        if txn.may_load() && new.len() >= LOADED_MIN {
+        if txn.may_load() && new.count() >= LOADED_MIN {
             own.note(txn, self.note.clone()).await?;
-            if txn.load(&mut new).await? {
+            crate::handover::blocking(|| new.sort());
+            if txn.load_sorted(&mut new).await? {
                 return Ok(());
             }
         }
-        txn.put_unknown(new).await?;
+        let mut keys = new.unpacked().peekable();
+        while keys.peek().is_some() {
+            let some: Vec<NewKey> = keys.by_ref().take(WRITTEN_ENTRIES).collect();
+            txn.put_unknown(some).await?;
+        }
         Ok(())
     }
 }

@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     EvalContext, Function,
+    specialized::OfTime,
     table::function,
     value::{TimeTz, mismatch},
 };
@@ -188,6 +189,20 @@ fn extract(env: &EvalContext, args: &[Datum]) -> SqlResult<Option<Numeric>> {
         _ => return Err(mismatch(args)),
     };
     field.numeric().map(Some).ok_or_else(|| unit_error(&name, of, true))
+}
+
+/// A field of the clock or calendar, for the values where it is a whole number.
+pub(crate) fn whole_field<'a>(name: &str, of: Oid, env: &'a EvalContext) -> Option<OfTime<'a>> {
+    let unit = Unit::parse(&lower(name))?;
+    Some(Box::new(move |value| {
+        let field = match of {
+            Oid::DATE if types::datetime::timestamp_in_range(value.checked_mul(DAY_MICROS)?) => calendar(unit, value),
+            Oid::TIMESTAMP if !is_infinite(value) => timestamp_field(unit, value).ok()?,
+            Oid::TIMESTAMPTZ if !is_infinite(value) => timestamp_field(unit, to_local(env, value)).ok()?,
+            _ => return None,
+        };
+        if let Field::Whole(number) = field { Some(number) } else { None }
+    }))
 }
 
 fn extract_numeric(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {

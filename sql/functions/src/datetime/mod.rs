@@ -2,11 +2,11 @@
 
 mod arithmetic;
 mod compare;
-mod extract;
+pub(crate) mod extract;
 mod make;
 mod now;
 mod overlaps;
-mod truncate;
+pub(crate) mod truncate;
 mod unit;
 mod zones;
 

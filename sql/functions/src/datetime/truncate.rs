@@ -10,7 +10,8 @@ use types::{
 
 use super::{is_infinite, out_of_range, unit::Unit, zones::named_zone};
 use crate::{
-    Function,
+    EvalContext, Function,
+    specialized::OfTime,
     table::function,
     value::{Timestamp, TimestampTz, three, two},
 };
@@ -95,12 +96,26 @@ fn truncate_instant(name: &str, value: TimestampTz, zone: &ZoneName) -> SqlResul
     if is_infinite(value.0) {
         return Ok(value);
     }
-    let offset = i64::from(zone.offset_at(value.0)) * 1_000_000;
-    let local = cut(unit, value.0.saturating_add(offset)).ok_or_else(|| unsupported(&name, TSTZ))?;
+    cut_in_zone(unit, &name, value.0, zone).map(TimestampTz)
+}
+
+fn cut_in_zone(unit: Unit, name: &str, micros: i64, zone: &ZoneName) -> SqlResult<i64> {
+    let offset = i64::from(zone.offset_at(micros)) * 1_000_000;
+    let local = cut(unit, micros.saturating_add(offset)).ok_or_else(|| unsupported(name, TSTZ))?;
     if clock_unit(unit).is_some() {
-        return Ok(TimestampTz(local.saturating_sub(offset)));
+        return Ok(local.saturating_sub(offset));
     }
-    zone.local_to_utc(local).map(TimestampTz).ok_or_else(|| out_of_range("timestamp"))
+    zone.local_to_utc(local).ok_or_else(|| out_of_range("timestamp"))
+}
+
+/// date_trunc of timestamps to one unit.
+pub(crate) fn truncation<'a>(name: &'a str, of: Oid, env: &EvalContext) -> Option<OfTime<'a>> {
+    let (unit, zone) = (find_unit(&lower(name), of).ok()?, ZoneName::Zone(env.time_zone.clone()));
+    Some(Box::new(move |micros| match of {
+        _ if is_infinite(micros) => Some(micros),
+        TS => cut(unit, micros),
+        _ => cut_in_zone(unit, name, micros, &zone).ok(),
+    }))
 }
 
 fn truncate_interval(name: &str, value: Interval) -> SqlResult<Interval> {

@@ -17,7 +17,7 @@ pub(super) fn negative_length() -> SqlError {
     SqlError::new(SqlState::SubstringError, "negative substring length not allowed")
 }
 
-fn count(text: &str) -> i32 {
+pub(crate) fn count(text: &str) -> i32 {
     if text.is_ascii() { text.len() as i32 } else { text.chars().count() as i32 }
 }
 
@@ -27,7 +27,7 @@ fn bare(text: &str) -> &str {
 }
 
 /// Bounds of a substring counted from 0 with the end left out, cut to what exists.
-pub(super) fn window(start: i32, length: Option<i32>) -> SqlResult<(usize, usize)> {
+pub(crate) fn window(start: i32, length: Option<i32>) -> SqlResult<(usize, usize)> {
     let first = i64::from(start) - 1;
     let end = match length {
         Some(length) if length < 0 => return Err(negative_length()),
@@ -38,7 +38,7 @@ pub(super) fn window(start: i32, length: Option<i32>) -> SqlResult<(usize, usize
 }
 
 /// The characters from `from` to before `to`.
-pub(super) fn characters(text: &str, from: usize, to: usize) -> &str {
+pub(crate) fn characters(text: &str, from: usize, to: usize) -> &str {
     if from >= to {
         return "";
     }
@@ -75,7 +75,7 @@ fn right(text: &str, count: i32) -> String {
 }
 
 /// Place of the first occurrence, 0 without one; an empty string is found at once.
-fn position(text: &str, part: &str) -> i32 {
+pub(crate) fn position(text: &str, part: &str) -> i32 {
     text.find(part).map_or(0, |at| count(&text[..at]) + 1)
 }
 
@@ -86,19 +86,21 @@ fn bytes_position(bytes: &[u8], part: &[u8]) -> i32 {
     bytes.windows(part.len()).position(|window| window == part).map_or(0, |at| at as i32 + 1)
 }
 
-fn split_part(text: &str, separator: &str, field: i32) -> SqlResult<String> {
-    if field == 0 {
+fn split_part(text: &str, separator: &str, number: i32) -> SqlResult<String> {
+    field(text, separator, number).map(str::to_owned)
+}
+
+pub(crate) fn field<'t>(text: &'t str, separator: &str, number: i32) -> SqlResult<&'t str> {
+    let Some(at) = (number.unsigned_abs() as usize).checked_sub(1) else {
         return Err(SqlError::new(SqlState::InvalidParameterValue, "field position must not be zero"));
-    }
-    if text.is_empty() {
-        return Ok(String::new());
-    }
-    if separator.is_empty() {
-        return Ok(if matches!(field, 1 | -1) { text.to_owned() } else { String::new() });
-    }
-    let at = field.unsigned_abs() as usize - 1;
-    let part = if field > 0 { text.split(separator).nth(at) } else { text.rsplit(separator).nth(at) };
-    Ok(part.unwrap_or_default().to_owned())
+    };
+    let part = match separator.as_bytes() {
+        [] => (at == 0).then_some(text),
+        _ if number < 0 => text.rsplit(separator).nth(at),
+        [byte] => text.split([char::from(*byte)]).nth(at),
+        _ => text.split(separator).nth(at),
+    };
+    Ok(part.unwrap_or_default())
 }
 
 fn overlay(text: &str, new: &str, start: i32, length: i32) -> SqlResult<String> {

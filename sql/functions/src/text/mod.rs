@@ -5,7 +5,7 @@ mod change;
 mod concat;
 mod convert;
 mod like;
-mod measure;
+pub(crate) mod measure;
 mod normal;
 mod quote;
 mod regex;

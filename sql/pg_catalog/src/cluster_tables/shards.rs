@@ -49,6 +49,7 @@ pub(super) fn shards(
             optional(&rule.replicas_in),
             optional(&rule.leader_in),
             ids(&range.replicas),
+            range.load.map_or(Datum::Null, |load| number(load.columnar_bytes)),
         ]
     };
     ranges.iter().map(row).collect()

@@ -65,7 +65,8 @@ impl Note {
                 put("Shard Fragments", scan.figures().json().into());
             }
         }
-        for (name, value) in self.details.iter().filter_map(|detail| detail.trim().split_once(": ")) {
+        let details: Vec<String> = self.all_details().collect();
+        for (name, value) in details.iter().filter_map(|detail| detail.trim().split_once(": ")) {
             put(name, json!(value));
         }
         if !self.children.is_empty() {

@@ -160,6 +160,12 @@ impl Note {
         Self { label: None, ..fragment }
     }
 
+    /// A scan whose rows go to other fragments, and are not counted here.
+    #[must_use]
+    pub(crate) fn into_exchange(self, title: &str) -> Self {
+        Self { title: title.to_owned(), details: self.all_details().collect(), plan: None, ..self }
+    }
+
     /// Puts an operator above the others of a scan's fragment.
     #[must_use]
     pub(crate) fn wrap_fragment(self, operator: Note) -> Self {
@@ -212,11 +218,15 @@ impl Note {
         let arrow = if root { "" } else { "->  " };
         lines.push(format!("{:indent$}{arrow}{}{counts}", "", self.title));
         let below = if root { 2 } else { indent + 6 };
-        lines.extend(self.details.iter().map(|detail| format!("{:below$}{detail}", "")));
+        lines.extend(self.all_details().map(|detail| format!("{:below$}{detail}", "")));
         if showing.analyze && showing.verbose {
             lines.extend(self.fragments().iter().map(|fragment| format!("{:below$}{fragment}", "")));
         }
         self.children.iter().for_each(|child| child.write(below, showing, lines));
+    }
+
+    fn all_details(&self) -> impl Iterator<Item = String> {
+        self.details.iter().cloned().chain(self.scan().into_iter().flat_map(ShardScanExec::details))
     }
 
     /// What the operator's fragments have cost, if it is a scan.

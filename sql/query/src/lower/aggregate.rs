@@ -9,9 +9,10 @@ use arrow::datatypes::SchemaRef;
 use datafusion::{
     physical_expr::{PhysicalExprRef, aggregate::AggregateExprBuilder, expressions::Column as ColumnExpr},
     physical_plan::{
-        ExecutionPlan,
+        ExecutionPlan, Partitioning,
         aggregates::{AggregateExec, AggregateMode, PhysicalGroupBy},
         projection::ProjectionExec,
+        repartition::RepartitionExec,
         udaf::AggregateFunctionExpr,
     },
 };
@@ -31,6 +32,7 @@ use crate::{
     explain::{Note, deparse, deparse_aggregate},
     lower::expr::{equal_as_they_are, literal},
     operators::{Dedup, at_once},
+    scan::LARGE_ROWS,
 };
 
 /// Group keys and calls of a physical aggregate.
@@ -41,6 +43,8 @@ struct Physical {
     input: SchemaRef,
     /// Where each output column is among the physical aggregate's.
     output: Vec<usize>,
+    /// Partitions that may finish its groups.
+    finishers: usize,
 }
 
 impl Physical {
@@ -50,6 +54,18 @@ impl Physical {
         let filters = if first { self.filters.clone() } else { vec![None; self.filters.len()] };
         let node = AggregateExec::try_new(mode, group_by, self.calls.clone(), filters, input, Arc::clone(&self.input));
         Ok(Arc::new(node.map_err(failed)?))
+    }
+
+    /// The final stage over partial ones.
+    fn merged(&self, partial: Arc<dyn ExecutionPlan>) -> SqlResult<Arc<dyn ExecutionPlan>> {
+        if self.finishers.min(partitions(&partial)) == 1 {
+            return self.node(AggregateMode::Final, single(partial));
+        }
+        let by_keys = Partitioning::Hash(self.group_by.output_exprs(), self.finishers);
+        self.node(
+            AggregateMode::FinalPartitioned,
+            Arc::new(RepartitionExec::try_new(partial, by_keys).map_err(failed)?),
+        )
     }
 
     /// The output columns in order, named.
@@ -71,10 +87,17 @@ impl Lower<'_> {
         over: &[Column],
         (groups, calls): (&[Expr], &[AggregateCall]),
         output: &[Column],
+        estimated_groups: f64,
     ) -> SqlResult<Lowered> {
         // Without calls it is a DISTINCT, whose first rows come before all are read.
         let input = if calls.is_empty() { input } else { Lowered { plan: at_once(input.plan), note: input.note } };
-        let physical = self.physical(&input.plan.schema(), groups, calls)?;
+        // Applications count on `array_agg` and the like to keep the order of a table.
+        let keeps_order = calls.iter().any(|call| call.function.collects() && call.order_by.is_empty());
+        let input = if keeps_order { input } else { self.in_parallel(input) };
+        let has_large_state =
+            estimated_groups >= LARGE_ROWS || (!groups.is_empty() && calls.iter().any(|call| call.distinct));
+        let finishers = if has_large_state { self.statement.task.session_config().target_partitions() } else { 1 };
+        let physical = Physical { finishers, ..self.physical(&input.plan.schema(), groups, calls)? };
         let immutable = groups.iter().all(is_immutable) && calls.iter().all(is_pushable);
         let text = self.note(|| describe(groups, calls, over));
         let grouped = self.aggregate_plan(output, input, &physical, immutable, text)?;
@@ -106,8 +129,7 @@ impl Lower<'_> {
         let partial = |plan| physical.node(AggregateMode::Partial, plan);
         let pushed = if may_push { self.push(&input, partial)? } else { None };
         if let Some(plan) = pushed {
-            let gathered = single(Arc::clone(&plan));
-            let finished = physical.node(AggregateMode::Final, gathered)?;
+            let finished = physical.merged(Arc::clone(&plan))?;
             let note = self.note(|| {
                 let partial = Note { title: format!("Partial {}", text.title), ..text.clone() };
                 let scan = input.note.wrap_fragment(partial).metered(&plan);
@@ -116,7 +138,7 @@ impl Lower<'_> {
             return Ok(Lowered { plan: physical.finish(finished, output)?, note });
         }
         let plan = if partitions(&input.plan) > 1 {
-            physical.node(AggregateMode::Final, single(partial(input.plan)?))?
+            physical.merged(partial(input.plan)?)?
         } else {
             physical.node(AggregateMode::Single, input.plan)?
         };
@@ -144,11 +166,17 @@ impl Lower<'_> {
             output.push(groups.len() + physical_calls.len());
             let keys = call.order_by.iter().map(|key| &key.expr);
             let args = exprs.lower_all(call.args.iter().chain(keys))?;
-            physical_calls.push(call_expr(aggregate_spec(call), args, input, format!("call{at}"))?);
+            let may_hash = self.statement.queries.client.cluster_version() >= proto::ClusterVersion::EXCHANGES;
+            physical_calls.push(call_expr(
+                AggregateSpec { may_hash, ..aggregate_spec(call) },
+                args,
+                input,
+                format!("call{at}"),
+            )?);
             filters.push(call.filter.as_ref().map(|filter| exprs.lower(filter)).transpose()?);
         }
         let group_by = Arc::new(PhysicalGroupBy::new_single(keys));
-        Ok(Physical { group_by, calls: physical_calls, filters, input: Arc::clone(input), output })
+        Ok(Physical { group_by, calls: physical_calls, filters, input: Arc::clone(input), output, finishers: 1 })
     }
 
     /// The first row of each key, in the input's order.
@@ -177,6 +205,7 @@ pub(crate) fn aggregate_spec(call: &AggregateCall) -> AggregateSpec {
         args: call.args.iter().chain(keys).map(sql_type).collect(),
         result: call.sql_type,
         distinct: call.distinct,
+        may_hash: false,
         order: call.order_by.iter().map(order).collect(),
     }
 }
@@ -189,7 +218,14 @@ fn is_pushable(call: &AggregateCall) -> bool {
 
 /// The aggregate that shows a group's first value.
 fn first_of(sql_type: SqlType) -> AggregateSpec {
-    AggregateSpec { function: &FIRST, args: vec![sql_type], result: sql_type, distinct: false, order: Vec::new() }
+    AggregateSpec {
+        function: &FIRST,
+        args: vec![sql_type],
+        result: sql_type,
+        distinct: false,
+        may_hash: false,
+        order: Vec::new(),
+    }
 }
 
 fn call_expr(

@@ -25,7 +25,7 @@ use functions::{EvalContext, Function};
 use optimizer::expr::{columns_of, remap, sql_type};
 use plan::{Expr, walk::children};
 use proto::{SqlError, SqlResult};
-use types::{CastContext, Datum, Oid, SqlType};
+use types::{CastContext, Datum, Oid, SqlType, datetime::DAY_MICROS};
 
 use super::opaque::Opaque;
 use crate::context::failed;
@@ -167,6 +167,14 @@ impl<'a> Exprs<'a> {
             && let Some((left, right)) = self.comparable(left, right)?
         {
             return Ok(Arc::new(BinaryExpr::new(left, operator, right)));
+        }
+        // As in `day < date '2025-01-01' + interval '1 month'`. Compared as dates, zone maps apply.
+        if let [day, Expr::Constant { value: Datum::Timestamp(micros), .. }] = args
+            && let Some(operator) =
+                comparison(function).filter(|_| day.sql_type().oid == Oid::DATE && micros % DAY_MICROS == 0)
+        {
+            let other = literal(Oid::DATE, &Datum::Date((micros / DAY_MICROS) as i32))?;
+            return Ok(Arc::new(BinaryExpr::new(self.lower(day)?, operator, other)));
         }
         self.scalar(Operation::Call(function), args, result)
     }

@@ -24,12 +24,12 @@ use optimizer::{
 use plan::Expr;
 use proto::SqlResult;
 
-use super::{Lower, Lowered, single};
+use super::{Lower, Lowered, single, types_of};
 use crate::{
     context::failed,
     explain::{Note, deparse_all},
     operators::{NestedLoop, OperatorExec},
-    scan::{Meeting, ShardScanExec},
+    scan::{Meeting, ShardScanExec, Side},
 };
 
 /// Estimated rows that a shard may keep in memory for a join: some hundred megabytes.
@@ -82,17 +82,32 @@ impl Lower<'_> {
             Some(equality) if equality.nulls => NullEquality::NullEqualsNull,
             _ => NullEquality::NullEqualsNothing,
         };
-        let sides = Sides { left: left_plan, right: right_plan, keys, nulls, filter, build_right };
+        let sides = Sides {
+            left: self.in_parallel(left_plan),
+            right: self.in_parallel(right_plan),
+            keys,
+            nulls,
+            filter,
+            build_right,
+        };
         let hashed = !sides.keys.is_empty();
         let pushed = if may_push && hashed { sides.push(kind, sizes.colocated, built_rows)? } else { None };
+        let may_exchange = may_push && hashed && pushed.is_none();
+        let pushed = if may_exchange { sides.exchange(kind, sizes, columns)? } else { pushed };
         let is_pushed = pushed.is_some();
         let (plan, mut left_note, mut right_note) = match pushed {
             Some(plan) => (plan, sides.left.note, sides.right.note),
             None => sides.finish(kind)?,
         };
-        let gather = self.note(|| left_note.clone());
+        let mut gather = self.note(|| if may_exchange && !build_right { &right_note } else { &left_note }.clone());
         if is_pushed {
-            (left_note, right_note) = (left_note.into_fragment(), right_note.into_fragment());
+            let is_shuffle = may_exchange && Side::is_shuffled(built_rows);
+            let inside = |note: Note, is_built: bool| match is_shuffle || (may_exchange && is_built) {
+                true => note.into_exchange(if is_shuffle { "Shuffle" } else { "Broadcast" }),
+                false => note.into_fragment(),
+            };
+            (left_note, right_note) = (inside(left_note, !build_right), inside(right_note, build_right));
+            gather.details.retain(|_| !is_shuffle);
         }
         let note = self.note(|| {
             let mut note = Note::titled(title(kind, hashed));
@@ -186,8 +201,27 @@ impl Sides {
         let mode = PartitionMode::CollectLeft;
         let join = HashJoinExec::try_new(build, probe, keys, filter, &join_type, None, mode, self.nulls, false);
         let joined = Arc::new(HashJoin::new(join.map_err(failed)?));
+        joined.filter_probe(|plan| plan.downcast_ref().map(ShardScanExec::key_filters));
         let both = !matches!(kind, Join::Semi | Join::Anti);
         if build_right && both { swap_back(joined, left_width, right_width) } else { Ok(joined) }
+    }
+
+    /// The join as fragments that read one side or both from other shards, if that pays.
+    fn exchange(&self, kind: Join, sizes: JoinSizes, columns: &[Column]) -> SqlResult<Option<Arc<dyn ExecutionPlan>>> {
+        let (Some(left), Some(right)) = (self.left.plan.downcast_ref(), self.right.plan.downcast_ref()) else {
+            return Ok(None);
+        };
+        let (types, keys): (_, (Vec<_>, Vec<_>)) = (types_of(columns), self.keys.iter().cloned().unzip());
+        let types = types.split_at(self.left.plan.schema().fields().len());
+        let left = Side { scan: left, types: types.0, keys: keys.0, rows: sizes.left };
+        let right = Side { scan: right, types: types.1, keys: keys.1, rows: sizes.right };
+        let may_broadcast = kind == Join::Inner
+            || matches!(join_type(kind, self.build_right), JoinType::Right | JoinType::RightSemi | JoinType::RightAnti);
+        let joined = match self.build_right {
+            true => right.joined(&left, may_broadcast, |right, left| self.hash_join(kind, left, right))?,
+            false => left.joined(&right, may_broadcast, |left, right| self.hash_join(kind, left, right))?,
+        };
+        Ok(joined.filter(|joined| is_encodable(joined.fragment())).map(|joined| Arc::new(joined) as Arc<_>))
     }
 
     /// The join as fragments of the shards that hold both sides, if there are such. The leaves are in the order of the plan:

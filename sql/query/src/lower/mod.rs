@@ -28,6 +28,12 @@ pub(crate) use self::{
 };
 use crate::{context::Statement, explain::Note, operators::Shared, scan::ShardScanExec};
 
+/// About what a row takes in the columnar cache, and how many are scanned there in the time of one fetch by key.
+const CACHED_ROW_BYTES: f64 = 64.0;
+const CACHED_ROWS_PER_FETCH: f64 = 1500.0;
+/// Fewer rows are always fetched: that is quick, and the cache may be cold.
+const FETCHED_ROWS_MIN: f64 = 2000.0;
+
 /// Rows of WITH queries by number.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scope(Arc<HashMap<usize, Arc<Shared>>>);
@@ -84,6 +90,20 @@ impl<'a> Lower<'a> {
     /// A note, if notes are wanted.
     fn note(&self, make: impl FnOnce() -> Note) -> Note {
         if self.explain { make() } else { Note::default() }
+    }
+
+    /// The same rows for a reader that takes all of them in any order.
+    fn in_parallel(&self, input: Lowered) -> Lowered {
+        let Some(scan) = input.plan.downcast_ref::<ShardScanExec>() else { return input };
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(scan.in_parallel());
+        Lowered { note: self.note(|| input.note.metered(&plan)), plan }
+    }
+
+    /// Whether scanning so many rows from the columnar cache is faster than fetching some of them by their keys.
+    pub(crate) fn prefers_scan(&self, fetched: f64, scanned: f64) -> bool {
+        let fits = scanned * CACHED_ROW_BYTES <= self.statement.queries.columnar_bytes as f64;
+        fits && self.statement.columnar != Some(false)
+            && fetched >= FETCHED_ROWS_MIN.max(scanned / CACHED_ROWS_PER_FETCH)
     }
 
     /// Puts an operator into the fragment of a scan, if the plan is one and the shard can run the operator.

@@ -52,6 +52,7 @@ impl Lower<'_> {
         // Keeping no row at all is the limit's work.
         let fetch = fetch.filter(|fetch| *fetch <= TOP_ROWS_MAX).map(|fetch| fetch.max(1));
         if fetch.is_some() && keys.iter().all(|key| is_immutable(&key.expr)) {
+            input = self.in_parallel(input);
             let sort = |plan| Ok(Arc::new(SortExec::new(ordering.clone(), plan).with_fetch(fetch)) as Arc<_>);
             if let Some(plan) = self.push(&input, sort)? {
                 let note = self.note(|| {
@@ -87,7 +88,7 @@ impl Lower<'_> {
     pub(crate) fn limit_at_shards(&self, input: Lowered, needed: usize) -> SqlResult<Lowered> {
         let limited = self.push(&input, |fragment| {
             if let Some(leaf) = fragment.downcast_ref::<ScanLeaf>() {
-                let spec = ScanSpec { limit: Some(needed), ..(**leaf.spec()).clone() };
+                let spec = ScanSpec { limit: Some(needed), columnar: false, ..(**leaf.spec()).clone() };
                 return Ok(Arc::new(ScanLeaf::new(Arc::new(spec))) as Arc<_>);
             }
             Ok(Arc::new(GlobalLimitExec::new(fragment, 0, Some(needed))))

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use access::paths::Path;
+use access::paths::{FETCH_COST, Path};
 use arrow::datatypes::Schema;
 use catalog::SystemColumn;
 use datafusion::physical_plan::{ExecutionPlan, empty::EmptyExec};
 use fragment::{ScanColumn, ScanLeaf, ScanSpec};
 use optimizer::{
     ir::{Column, Scan},
+    optimize::estimate::table_rows,
     virtual_tables::VirtualScan,
 };
 use plan::Expr;
@@ -19,7 +20,7 @@ use super::{Lower, Lowered, Scope, schema_of, types_of};
 use crate::{
     explain::Note,
     operators::{OperatorExec, Shared, SharedScan, ValuesRows, VirtualRows, batch_of},
-    scan::{ENTRIES, IndexScan, ShardScan, ShardScanExec, bounds, paths_of},
+    scan::{ENTRIES, IndexScan, LARGE_ROWS, ShardScan, ShardScanExec, bounds, paths_of},
 };
 
 /// Spans that are sent to shards as part of a fragment. The coordinator reads more of them a batch at a time.
@@ -49,7 +50,16 @@ impl Lower<'_> {
         let table = &scan.table;
         // What cannot be computed ahead is left to the rows, and fails if there are any.
         let cheapest = paths_of(scan, conditions, &[]).cheapest(&self.context());
-        let path = cheapest.map_or_else(|_| Path::full(table), |(path, _)| path);
+        let all = table_rows(table);
+        // What an index on an expression or an inverted one has computed may be costly to compute for each row.
+        let is_plain = |path: &Path| {
+            path.narrowed > 0
+                && table.index(path.index).is_some_and(|index| index.columns.iter().all(|key| key.expression.is_none()))
+        };
+        let is_slower = |(path, cost): &(Path, f64)| {
+            !path.reads_rows() && !scan.with_key && is_plain(path) && self.prefers_scan(cost / FETCH_COST, all)
+        };
+        let (path, rows) = cheapest.ok().filter(|found| !is_slower(found)).unwrap_or_else(|| (Path::full(table), all));
         if path.spans.is_empty() {
             return Ok(self.empty(columns));
         }
@@ -59,12 +69,12 @@ impl Lower<'_> {
         }
         self.note_path(scan, &path);
         let (columns, counted) = (self.scan_columns(columns, scan)?, path.counted(table));
+        let columnar = !scan.with_key && !path.names_keys && self.statement.columnar.unwrap_or(rows >= LARGE_ROWS);
         let spec =
-            ScanSpec { table: table.name.clone(), columns, with_key: scan.with_key, spans: Vec::new(), limit: None };
+            ScanSpec { table: table.name.clone(), columns, with_key: scan.with_key, columnar, ..ScanSpec::default() };
         let partitions = bounds::partition(&self.statement.queries.client, &path.spans);
         let shards = partitions.len();
-        let parts = partitions.into_iter().map(|spans| vec![spans]).collect();
-        let shard_scan = ShardScan { leaves: 1, counted: Some(counted), parts };
+        let shard_scan = ShardScan::of_table(partitions, Some(counted), rows);
         let leaf = Arc::new(ScanLeaf::new(Arc::new(spec)));
         let plan: Arc<dyn ExecutionPlan> =
             Arc::new(ShardScanExec::new(Arc::clone(self.statement), Arc::new(shard_scan), leaf));

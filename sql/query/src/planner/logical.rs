@@ -186,7 +186,7 @@ impl<'a> Logical<'a> {
 
     fn join(&mut self, rel: &'a Rel, kind: Join, sides: (&'a Rel, &'a Rel), on: &[Expr]) -> SqlResult<LogicalPlan> {
         let (left, right) = sides;
-        if let Some(spec) = lookup_join(kind, sides, on, &self.lower.context()) {
+        if let Some(spec) = lookup_join(kind, sides, on, self.lower) {
             let kept = self.rel(if spec.kept_left { left } else { right })?;
             return self.extension(rel, Kind::Lookup(Arc::new(spec)), vec![kept]);
         }

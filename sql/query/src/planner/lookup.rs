@@ -12,6 +12,7 @@ use optimizer::{
 use plan::Expr;
 
 use crate::{
+    lower::Lower,
     operators::{KEPT, KEYS_MAX, LookupKey, LookupSpec},
     scan::paths_of,
 };
@@ -20,19 +21,18 @@ use crate::{
 const ADVANTAGE: f64 = 20.0;
 
 /// The join as a lookup, if that promises to be cheaper than reading both sides.
-pub(super) fn lookup_join(
-    kind: Join,
-    sides: (&Rel, &Rel),
-    on: &[Expr],
-    context: &eval::Context<'_>,
-) -> Option<LookupSpec> {
+pub(super) fn lookup_join(kind: Join, sides: (&Rel, &Rel), on: &[Expr], lower: Lower<'_>) -> Option<LookupSpec> {
+    let context = &lower.context();
     let promises = |kept_left: &bool| {
         let (kept, other) = if *kept_left { sides } else { (sides.1, sides.0) };
         if matches!(kept.node, Node::Shared(KEPT)) || matches!(other.node, Node::Shared(_)) {
             return false;
         }
         let few = estimate::rows(kept);
-        let pays = |(_, cost): &(LookupKey, f64)| *cost >= few.max(1.0) * ADVANTAGE;
+        let pays = |(key, cost): &(LookupKey, f64)| {
+            let fetched = few * cost / estimate::Estimator::default().distinct(&key.other, other);
+            *cost >= few.max(1.0) * ADVANTAGE && !lower.prefers_scan(fetched, *cost)
+        };
         few <= (KEYS_MAX / 2) as f64 && keys(sides, on, *kept_left, context).iter().any(pays)
     };
     let choices: &[bool] = match kind {

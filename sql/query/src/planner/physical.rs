@@ -119,7 +119,7 @@ impl Physical<'_> {
         let (lowered, row) = (self.plan(&aggregate.input, scope)?, self.over(&aggregate.input)?);
         let groups = row.values(&aggregate.group_expr)?;
         let calls = aggregate.aggr_expr.iter().map(|call| row.aggregate(call)).collect::<SqlResult<Vec<_>>>()?;
-        self.lower.aggregate(lowered, &row.columns, (&groups, &calls), &self.columns.of(plan)?)
+        self.lower.aggregate(lowered, &row.columns, (&groups, &calls), &self.columns.of(plan)?, rows(plan))
     }
 
     fn sort(&self, sort: &Sort, scope: &Scope) -> SqlResult<Lowered> {

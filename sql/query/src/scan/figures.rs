@@ -68,6 +68,7 @@ impl Figures {
             let mut object = json!({"Shard": shard.0, "Node": node.0, "Rows": rows, "Bytes": bytes});
             if let End::Done(end) = end {
                 object["Rows Scanned"] = json!(end.rows_scanned);
+                object["Rows from Columnar Cache"] = json!(end.rows_cached);
                 object["Time"] = json!(end.time.as_micros() as f64 / 1e3);
             }
             object
@@ -86,11 +87,15 @@ impl Figures {
 impl fmt::Display for Sent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { shard, node, rows, bytes, end } = self;
-        write!(f, "Shard {} on Node {}: ", shard.0, node.0)?;
+        match shard.0 {
+            0 => write!(f, "Node {}: ", node.0)?,
+            shard => write!(f, "Shard {shard} on Node {}: ", node.0)?,
+        }
         match end {
             End::Done(end) => {
                 let time = end.time.as_secs_f64() * 1000.0;
-                write!(f, "scanned={} rows={rows} bytes={bytes} time={time:.3}", end.rows_scanned)
+                write!(f, "scanned={} rows={rows} bytes={bytes} time={time:.3}", end.rows_scanned)?;
+                if end.rows_cached > 0 { write!(f, " columnar={}", end.rows_cached) } else { Ok(()) }
             }
             End::Open => write!(f, "rows={rows} bytes={bytes} (not read to the end)"),
             End::Lost => write!(f, "rows={rows} bytes={bytes} (lost)"),

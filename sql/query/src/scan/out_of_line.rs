@@ -9,6 +9,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use fragment::ScanLeaf;
 use proto::{SqlResult, kv as wire};
 
+use super::{ShardScanExec, parts::one_route};
 use crate::context::Statement;
 
 /// The buffered values that a plan reads of the transaction's buffered rows.
@@ -38,12 +39,20 @@ fn reads(plan: &Arc<dyn ExecutionPlan>, id: ColumnId) -> bool {
 
 /// Whether rows in some spans of a shard may have values in another one. Costs no request unless a split has parted their tables.
 pub(super) async fn has_values_elsewhere(
-    statement: &Statement,
-    route: &kv::Route,
+    exec: &ShardScanExec,
+    route: Option<&kv::Route>,
     part: &[Vec<wire::Span>],
 ) -> SqlResult<bool> {
-    let reader = statement.reader();
-    for span in spans_elsewhere(route, part) {
+    let (reader, map) = (exec.statement().reader(), exec.statement().queries.client.ranges());
+    let mut spans = route.map(|route| spans_elsewhere(route, part)).unwrap_or_default();
+    let mut exchanges: Vec<_> = exec.scan().exchanges().collect();
+    while let Some(scan) = exchanges.pop().map(|exchange| exchange.source.scan()) {
+        spans.extend(
+            scan.parts.iter().filter_map(|part| Some(spans_elsewhere(&one_route(part, &map)?, part))).flatten(),
+        );
+        exchanges.extend(scan.exchanges());
+    }
+    for span in spans {
         let mut rest = Some(span);
         while let Some(span) = rest {
             let (values, left) = reader.scan(&span, kv::ScanOptions { reverse: false, batch_rows: 1 }).await?;

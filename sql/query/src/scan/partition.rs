@@ -1,7 +1,7 @@
 //! Reads the spans of one partition, by one fragment after the other.
 //!
 //! A join of tables that one shard holds is one fragment over the spans of all of them. Where these turn out to lie in
-//! several shards now, it is computed here instead.
+//! several shards now, it is computed here instead. So is a part of a broadcast or shuffle join that loses one of its nodes.
 //!
 //! Where the range map turns out to be old, the spans are routed anew and may take several fragments. A fragment that breaks
 //! off, because its node or the way to it is gone, is sent to the shard's present leader at the same snapshot:
@@ -24,11 +24,9 @@ use datafusion::{
         SendableRecordBatchStream,
         memory_pool::{MemoryConsumer, MemoryReservation},
     },
-    physical_plan::{ExecutionPlan, ReplaceChildrenOptions, execution_plan::ChildrenPropertiesMode, metrics::Count},
+    physical_plan::metrics::Count,
 };
-use fragment::{
-    FragmentEnd, FragmentError, FragmentPart, FragmentRows, FragmentStream, ScanLeaf, ScanSpec, encode_fragment,
-};
+use fragment::{FragmentEnd, FragmentError, FragmentPart, FragmentRows, FragmentStream};
 use futures::StreamExt;
 use proto::{
     NodeId, SqlError, SqlResult, SqlState, Timestamp,
@@ -39,8 +37,9 @@ use super::{
     ShardScanExec,
     figures::Entry,
     local_fragment,
-    out_of_line::{has_values_elsewhere, own_values},
+    out_of_line::has_values_elsewhere,
     parts::{Part, one_route},
+    request::{fragment_of, request},
 };
 use crate::context::failed;
 
@@ -70,7 +69,8 @@ pub(super) struct PartitionReader {
 /// A fragment on its way.
 struct Running {
     stream: FragmentStream,
-    route: kv::Route,
+    /// A part of a shuffle join has none.
+    route: Option<kv::Route>,
     /// It was sent to a replica that need not lead.
     follower: bool,
     part: Part,
@@ -86,9 +86,11 @@ struct Running {
 
 impl PartitionReader {
     pub(super) fn new(exec: ShardScanExec, partition: usize, rows: Count) -> Self {
-        let part = exec.scan().parts[partition].clone();
-        let (joined, pending) =
-            if exec.is_join() { (Some(part), VecDeque::new()) } else { (None, part.into_iter().flatten().collect()) };
+        let (joined, pending) = if exec.is_join() {
+            (Some(exec.scan().parts[partition].clone()), VecDeque::new())
+        } else {
+            (None, exec.spans(partition).to_vec().into())
+        };
         let (running, apart, leader_only) = Default::default();
         let (ready, attempts) = Default::default();
         Self { exec, partition, pending, joined, running, apart, leader_only, ready, attempts, rows }
@@ -115,6 +117,9 @@ impl PartitionReader {
                 Some(Ok(FragmentPart::Rows(rows))) => self.take(rows).await?,
                 Some(Ok(FragmentPart::End(end))) => self.end(end),
                 Some(Err(FragmentError::Failed(error))) if is_unexpanded(&error) => self.take_over()?,
+                Some(Err(FragmentError::Failed(error))) if error.state() == SqlState::ConnectionFailure => {
+                    self.take_over()?
+                }
                 Some(Err(FragmentError::Failed(error))) => return Err(error),
                 Some(Err(FragmentError::Refused(kind))) => self.broken(kind).await?,
                 None => self.broken(failure::Kind::Ambiguous("its answer was cut off".to_owned())).await?,
@@ -143,31 +148,39 @@ impl PartitionReader {
             route = Some(found);
         }
         let Some(route) = route else { return Ok(false) };
-        self.send(route, vec![spans]).await?;
+        self.send(Some(route), vec![spans]).await?;
         Ok(true)
     }
 
     /// The same for a join: as one fragment, or here.
     async fn start_join(&mut self, ranges: &kv::RangeMap) -> SqlResult<bool> {
         let Some(part) = self.joined.take() else { return Ok(false) };
-        if let Some(route) = one_route(&part, ranges) {
-            self.send(route, part).await?;
-        } else {
-            let task = Arc::clone(&self.exec.statement().task);
-            self.apart = Some(self.exec.apart(self.partition)?.execute(0, task).map_err(failed)?);
+        match one_route(&part, ranges) {
+            None if !self.exec.is_shuffled() => self.join_here()?,
+            route => self.send(route, part).await?,
         }
         Ok(true)
     }
 
-    async fn send(&mut self, route: kv::Route, part: Part) -> SqlResult<()> {
-        let (node, past_index) = self.replica(&route).await?;
+    fn join_here(&mut self) -> SqlResult<()> {
+        let task = Arc::clone(&self.exec.statement().task);
+        self.apart = Some(self.exec.apart(self.partition)?.execute(0, task).map_err(failed)?);
+        Ok(())
+    }
+
+    async fn send(&mut self, route: Option<kv::Route>, part: Part) -> SqlResult<()> {
+        let (node, past_index) = match &route {
+            Some(route) => self.replica(route).await?,
+            None => (self.exec.scan().workers[self.partition], 0),
+        };
+        let Some(plan) = fragment_of(&self.exec, self.partition, &part)? else { return self.join_here() };
         let statement = self.exec.statement();
         statement.queries.client.check_snapshot(statement.view.read_ts)?;
-        let request = self.request(&route, past_index, &part)?;
+        let request = request(&self.exec, &plan, &part, route.as_ref(), past_index)?;
         statement.traffic().add_fragment();
         let stream = statement.queries.fragments.fragment(node, request);
         let reservation = MemoryConsumer::new("rows of a fragment").register(statement.task.memory_pool());
-        let entry = self.exec.figures().sent(route.shard, node);
+        let entry = self.exec.figures().sent(route.as_ref().map_or(proto::ShardId(0), |route| route.shard), node);
         let (held, resume) = Default::default();
         let follower = past_index > 0;
         let running = Running { stream, route, follower, part, resume, held, reservation, exposed: false, entry };
@@ -185,30 +198,6 @@ impl PartitionReader {
         Ok(near.unwrap_or((route.node, 0)))
     }
 
-    fn request(&self, route: &kv::Route, past_index: u64, part: &Part) -> SqlResult<wire::Fragment> {
-        let statement = self.exec.statement();
-        let mut overlay: Vec<wire::Write> = part.iter().flat_map(|spans| statement.view.overlay(spans)).collect();
-        let values = own_values(statement, self.exec.fragment(), &overlay);
-        overlay.extend(values);
-        let plan = with_spans(self.exec.fragment(), &mut part.iter().map(Vec::as_slice))?;
-        Ok(wire::Fragment {
-            header: Some(wire::Header {
-                shard: route.shard.0,
-                epoch: route.epoch.0,
-                txn: statement.view.txn.0,
-                catalog_version: statement.queries.client.catalog_version().0,
-                trace_parent: statement.trace_parent.clone(),
-                past_index,
-                past: statement.view.past,
-                ..wire::Header::default()
-            }),
-            read_ts: statement.view.read_ts,
-            plan: encode_fragment(&plan, &statement.eval)?,
-            overlay,
-            batch_rows: statement.task.session_config().batch_size() as u32,
-        })
-    }
-
     async fn take(&mut self, FragmentRows { batch, bytes, resume }: FragmentRows) -> SqlResult<()> {
         let Some(running) = &mut self.running else { return Ok(()) };
         let was_exposed = running.exposed;
@@ -221,7 +210,7 @@ impl PartitionReader {
             self.ready.push_back(batch);
         } else if running.may_hold(bytes) {
             running.held.push(batch);
-        } else if !was_exposed && has_values_elsewhere(self.exec.statement(), &running.route, &running.part).await? {
+        } else if !was_exposed && has_values_elsewhere(&self.exec, running.route.as_ref(), &running.part).await? {
             running.exposed = false;
             return self.take_over();
         } else {
@@ -237,15 +226,20 @@ impl PartitionReader {
         let Some(running) = self.running.take() else { return Ok(()) };
         self.exec.figures().lost(running.entry);
         if running.exposed {
-            let message = "could not read on: a value was not at its shard in the middle of a large partial result";
+            let message =
+                "could not read on: a node or a value was not reached in the middle of a large partial result";
             let error = SqlError::new(SqlState::SerializationFailure, message);
             return Err(error.with_hint("The transaction might succeed if retried."));
+        }
+        if self.exec.is_join() {
+            self.exec.statement().traffic().add_resumed();
+            return self.join_here();
         }
         let part: Part = match &running.resume {
             Some(key) => running.part.into_iter().map(|spans| rest(spans, key)).collect(),
             None => running.part,
         };
-        let plan = with_spans(self.exec.fragment(), &mut part.iter().map(Vec::as_slice))?;
+        let Some(plan) = fragment_of(&self.exec, self.partition, &part)? else { return self.join_here() };
         self.apart = Some(local_fragment::run(self.exec.statement(), &plan, self.exec.scan().counted)?);
         Ok(())
     }
@@ -263,13 +257,16 @@ impl PartitionReader {
 
     /// Finds the shard's new place and puts the rest of the fragment's spans back.
     async fn broken(&mut self, kind: failure::Kind) -> SqlResult<()> {
+        let Some(route) = self.running.as_ref().and_then(|running| running.route.clone()) else {
+            return self.take_over();
+        };
         let Some(running) = self.running.take() else { return Ok(()) };
         self.exec.figures().lost(running.entry);
         let client = &self.exec.statement().queries.client;
         if running.follower && !matches!(kind, failure::Kind::Refused(_)) {
             // It says nothing about the leader, which is asked next.
             self.leader_only = true;
-        } else if !client.reroute_fragment(&mut self.attempts, &running.route, &kind).await? {
+        } else if !client.reroute_fragment(&mut self.attempts, &route, &kind).await? {
             return Err(refusal(kind));
         }
         if running.exposed {
@@ -334,23 +331,6 @@ fn refusal(kind: wire::failure::Kind) -> SqlError {
         Kind::StaleSchema(_) => kv::Error::StaleSchema { table: 0 }.into(),
         _ => SqlError::new(SqlState::ConnectionFailure, "no shard is available for the request: the range moved"),
     }
-}
-
-/// The fragment with its leaves over these spans, one after the other.
-fn with_spans<'s>(
-    plan: &Arc<dyn ExecutionPlan>,
-    leaves: &mut impl Iterator<Item = &'s [wire::Span]>,
-) -> SqlResult<Arc<dyn ExecutionPlan>> {
-    if let Some(leaf) = plan.downcast_ref::<ScanLeaf>() {
-        let spans = leaves.next().ok_or_else(|| SqlError::internal("a leaf has no spans"))?;
-        let spans = spans.iter().map(|span| (span.start.to_vec(), span.end.to_vec())).collect();
-        let spec = ScanSpec { spans, ..(**leaf.spec()).clone() };
-        return Ok(Arc::new(ScanLeaf::new(Arc::new(spec))));
-    }
-    let children = plan.children().into_iter().map(|child| with_spans(child, leaves)).collect::<SqlResult<Vec<_>>>()?;
-    Arc::clone(plan)
-        .replace_children(children, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute))
-        .map_err(|error| fragment::from_datafusion(&error))
 }
 
 /// The batch under the scan's own schema, which names columns as the plan above knows them.

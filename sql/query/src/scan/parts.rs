@@ -1,7 +1,9 @@
 //! What the fragments of a scan read: for each shard the spans of every table in it.
 
 use access::relation_counts::Counted;
-use proto::{cuts_slot, kv as wire};
+use proto::{NodeId, cuts_slot, kv as wire};
+
+use super::exchange::Exchange;
 
 /// What one fragment reads: the spans of each of its leaves.
 pub(crate) type Part = Vec<Vec<wire::Span>>;
@@ -9,8 +11,12 @@ pub(crate) type Part = Vec<Vec<wire::Span>>;
 /// What is scanned.
 #[derive(Clone, Debug)]
 pub(crate) struct ShardScan {
-    /// Tables that the fragment reads.
-    pub leaves: usize,
+    /// For each leaf of the fragment, the scan whose rows it reads if it is an exchange. Such a leaf has no spans.
+    pub leaves: Vec<Option<Exchange>>,
+    /// Estimated rows that all leaves read.
+    pub rows: f64,
+    /// Of a shuffle join, the node that computes each part.
+    pub workers: Vec<NodeId>,
     /// For whom the rows are counted that shards read. Of a join they tell only the sum.
     pub counted: Option<Counted>,
     /// One for each shard.
@@ -36,6 +42,21 @@ pub(super) struct Pair {
 }
 
 impl ShardScan {
+    /// Of one table, with the spans of each shard.
+    pub(crate) fn of_table(spans: Vec<Vec<wire::Span>>, counted: Option<Counted>, rows: f64) -> Self {
+        Self {
+            leaves: vec![None],
+            rows,
+            workers: Vec::new(),
+            counted,
+            parts: spans.into_iter().map(|spans| vec![spans]).collect(),
+        }
+    }
+
+    pub(super) fn exchanges(&self) -> impl Iterator<Item = &Exchange> {
+        self.leaves.iter().flatten()
+    }
+
     /// The parts of a join of two scans such that each lies in one shard. `None` if there are no such parts: rows that match may
     /// be in different shards, unless all of both lie in one.
     pub(super) fn pairs(&self, right: &Self, meeting: Meeting, ranges: &kv::RangeMap) -> Option<Vec<Pair>> {
@@ -68,7 +89,13 @@ impl ShardScan {
     pub(super) fn joined(&self, right: &Self) -> Self {
         let both = |(left, right): (&Part, &Part)| [left.clone(), right.clone()].concat();
         Self {
-            leaves: self.leaves + right.leaves,
+            leaves: [&self.leaves[..], &right.leaves].concat(),
+            rows: self.rows + right.rows,
+            workers: [&self.workers, &right.workers]
+                .into_iter()
+                .max_by_key(|nodes| nodes.len())
+                .cloned()
+                .unwrap_or_default(),
             counted: None,
             parts: self.parts.iter().zip(&right.parts).map(both).collect(),
         }
@@ -76,9 +103,9 @@ impl ShardScan {
 
     /// Parts in another order; `None` stands for one without rows.
     pub(super) fn arranged(&self, places: &[Option<usize>]) -> Self {
-        let nothing = || vec![Vec::new(); self.leaves];
+        let nothing = || vec![Vec::new(); self.leaves.len()];
         let part = |place: &Option<usize>| place.map_or_else(nothing, |at| self.parts[at].clone());
-        Self { leaves: self.leaves, counted: self.counted, parts: places.iter().map(part).collect() }
+        Self { parts: places.iter().map(part).collect(), ..self.clone() }
     }
 }
 

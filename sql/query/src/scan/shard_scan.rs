@@ -1,30 +1,42 @@
 //! Runs one fragment at every shard that holds a part of a scan.
 //!
-//! Each partition is the part of one shard (`PartitionReader`). How far a shard runs ahead of the reader is bounded by the
+//! Each partition is the part of one shard, or of a large scan some `ranges` (`PartitionReader`).
+//! How far a shard runs ahead of the reader is bounded by the
 //! transport.
 
 use std::{fmt, sync::Arc};
 
 use datafusion::{
-    common::{Result, tree_node::TreeNodeRecursion},
+    common::{
+        Result,
+        tree_node::{TreeNode, TreeNodeRecursion},
+    },
     execution::{SendableRecordBatchStream, TaskContext},
     physical_expr::{EquivalenceProperties, PhysicalExpr},
     physical_plan::{
         DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties, ReplaceChildrenOptions,
-        execution_plan::{Boundedness, ChildrenPropertiesMode, EmissionType},
+        execution_plan::{Boundedness, EmissionType},
         metrics::{ExecutionPlanMetricsSet, MetricBuilder, MetricsSet},
+        projection::ProjectionExec,
         stream::RecordBatchStreamAdapter,
     },
 };
-use fragment::to_datafusion;
-use proto::{SqlError, SqlResult};
+use fragment::{KeyFilters, ScanLeaf, row_by_row, to_datafusion};
+use proto::{SqlError, SqlResult, kv as wire};
 
 use super::{
     figures::Figures,
     partition::PartitionReader,
     parts::{Meeting, Pair, ShardScan},
+    ranges,
+    request::replace,
 };
-use crate::context::{Statement, failed};
+use crate::{context::Statement, lower::single};
+
+pub(super) type Plan = Arc<dyn ExecutionPlan>;
+
+/// Estimated rows from which a scan is large: reading them one by one takes milliseconds.
+pub(crate) const LARGE_ROWS: f64 = 10_000.0;
 
 /// A scan with the plan that the shards run over their rows.
 #[derive(Clone, Debug)]
@@ -33,40 +45,68 @@ pub(crate) struct ShardScanExec {
     scan: Arc<ShardScan>,
     /// The plan; its leaf names the columns, its spans are put in for each fragment.
     fragment: Arc<dyn ExecutionPlan>,
-    /// The same of a join, over scans of its sides with the same parts: for parts that turn out not to lie in one shard any more.
-    apart: Option<Arc<dyn ExecutionPlan>>,
+    /// The spans of each partition, if these are not the scan's parts.
+    ranges: Option<Arc<Vec<Vec<wire::Span>>>>,
+    key_filters: KeyFilters,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
     figures: Figures,
 }
 
 impl ShardScanExec {
-    pub(crate) fn new(statement: Arc<Statement>, scan: Arc<ShardScan>, fragment: Arc<dyn ExecutionPlan>) -> Self {
-        let properties = PlanProperties::new(
+    pub(crate) fn new(statement: Arc<Statement>, scan: Arc<ShardScan>, fragment: Plan) -> Self {
+        Self::in_ranges(statement, scan, fragment, None)
+    }
+
+    fn in_ranges(
+        statement: Arc<Statement>,
+        scan: Arc<ShardScan>,
+        fragment: Plan,
+        ranges: Option<Arc<Vec<Vec<wire::Span>>>>,
+    ) -> Self {
+        let properties = Arc::new(PlanProperties::new(
             EquivalenceProperties::new(fragment.schema()),
-            Partitioning::UnknownPartitioning(scan.parts.len()),
+            Partitioning::UnknownPartitioning(ranges.as_ref().map_or(scan.parts.len(), |ranges| ranges.len())),
             EmissionType::Incremental,
             Boundedness::Bounded,
-        );
-        Self {
-            statement,
-            scan,
-            fragment,
-            apart: None,
-            properties: Arc::new(properties),
-            metrics: ExecutionPlanMetricsSet::new(),
-            figures: Figures::default(),
-        }
+        ));
+        let (key_filters, metrics, figures) = Default::default();
+        Self { statement, scan, fragment, ranges, key_filters, properties, metrics, figures }
     }
 
     /// The same scan with one operator more at the shards.
-    pub(crate) fn with_operator(
-        &self,
-        operator: impl Fn(Arc<dyn ExecutionPlan>) -> SqlResult<Arc<dyn ExecutionPlan>>,
-    ) -> SqlResult<Self> {
+    pub(crate) fn with_operator(&self, operator: impl Fn(Plan) -> SqlResult<Plan>) -> SqlResult<Self> {
         let fragment = operator(Arc::clone(&self.fragment))?;
-        let apart = self.apart.clone().map(operator).transpose()?;
-        Ok(Self { apart, ..Self::new(Arc::clone(&self.statement), Arc::clone(&self.scan), fragment) })
+        Ok(Self::in_ranges(Arc::clone(&self.statement), Arc::clone(&self.scan), fragment, self.ranges.clone()))
+    }
+
+    /// The same for a reader that takes all rows in any order: on all cores, if it is large.
+    pub(crate) fn in_parallel(&self) -> Self {
+        let divides = self.scan.rows >= LARGE_ROWS && !self.is_join();
+        let ranges = divides.then(|| ranges::divide(&self.statement, &self.scan.parts)).flatten().map(Arc::new);
+        Self::in_ranges(Arc::clone(&self.statement), Arc::clone(&self.scan), Arc::clone(&self.fragment), ranges)
+    }
+
+    /// Whether its columns are worth caching. Those of a plain export are not: sending the rows costs more than reading them.
+    pub(super) fn is_analytic(&self) -> bool {
+        self.ranges.is_some()
+            || self.statement.columnar == Some(true)
+            || self.has(|node| !node.is::<ScanLeaf>() && !node.is::<ProjectionExec>())
+    }
+
+    fn has(&self, test: impl Fn(&Plan) -> bool) -> bool {
+        self.fragment.exists(|node| Ok(test(node))).unwrap_or_default()
+    }
+
+    /// What EXPLAIN says of how a large scan runs.
+    pub(crate) fn details(&self) -> impl Iterator<Item = String> {
+        let is_columnar = self.is_analytic()
+            && self.has(|node| node.downcast_ref::<ScanLeaf>().is_some_and(|leaf| leaf.spec().columnar));
+        let lines = [
+            (is_columnar && self.scan.rows >= LARGE_ROWS).then(|| "Storage: columnar".to_owned()),
+            self.is_shuffled().then(|| format!("Nodes: {}", self.scan.workers.len())),
+        ];
+        lines.into_iter().flatten()
     }
 
     /// A join of two scans at the shards, if each of them holds all rows that a row of it may meet. Not where all shards are
@@ -78,22 +118,41 @@ impl ShardScanExec {
         join: impl Fn(Arc<dyn ExecutionPlan>, Arc<dyn ExecutionPlan>) -> SqlResult<Arc<dyn ExecutionPlan>>,
     ) -> SqlResult<Option<Self>> {
         let queries = &self.statement.queries;
+        // The rows of an exchange have left their slots.
+        let colocated = meeting.colocated && self.scan.exchanges().chain(right.scan.exchanges()).next().is_none();
+        let meeting = Meeting { colocated, ..meeting };
         let pairs = self.scan.pairs(&right.scan, meeting, &queries.client.ranges());
         let is_far = |pair: &Pair| queries.near_joins || !queries.client.is_near(pair.route.node);
         let Some(pairs) = pairs.filter(|pairs| pairs.iter().any(is_far)) else { return Ok(None) };
-        let left = self.arranged(&pairs.iter().map(|pair| pair.left).collect::<Vec<_>>())?;
-        let right = right.arranged(&pairs.iter().map(|pair| pair.right).collect::<Vec<_>>())?;
-        let scan = left.scan.joined(&right.scan);
-        let fragment = join(Arc::clone(&left.fragment), Arc::clone(&right.fragment))?;
-        let apart = Some(join(Arc::new(left), Arc::new(right))?);
-        Ok(Some(Self { apart, ..Self::new(Arc::clone(&self.statement), Arc::new(scan), fragment) }))
+        let left = self.arranged(&pairs.iter().map(|pair| pair.left).collect::<Vec<_>>());
+        let right = right.arranged(&pairs.iter().map(|pair| pair.right).collect::<Vec<_>>());
+        left.joined_by_part(&right, join).map(Some)
+    }
+
+    /// Joins each part with the same one of another scan.
+    pub(super) fn joined_by_part(&self, right: &Self, join: impl Fn(Plan, Plan) -> SqlResult<Plan>) -> SqlResult<Self> {
+        let fragment = join(Arc::clone(&self.fragment), Arc::clone(&right.fragment))?;
+        Ok(Self::new(Arc::clone(&self.statement), Arc::new(self.scan.joined(&right.scan)), fragment))
     }
 
     /// The same with its parts in another order; `None` stands for one without rows.
-    fn arranged(&self, places: &[Option<usize>]) -> SqlResult<Self> {
-        let apart = self.apart.as_ref().map(|apart| arranged(apart, places)).transpose()?;
-        let scan = Arc::new(self.scan.arranged(places));
-        Ok(Self { apart, ..Self::new(Arc::clone(&self.statement), scan, Arc::clone(&self.fragment)) })
+    fn arranged(&self, places: &[Option<usize>]) -> Self {
+        Self::new(Arc::clone(&self.statement), Arc::new(self.scan.arranged(places)), Arc::clone(&self.fragment))
+    }
+
+    /// The spans of a partition of a scan of one table.
+    pub(super) fn spans(&self, partition: usize) -> &[wire::Span] {
+        self.ranges.as_ref().map_or_else(|| &self.scan.parts[partition][0], |ranges| &ranges[partition])
+    }
+
+    /// The filters that joins above have for its rows.
+    pub(crate) fn key_filters(&self) -> &KeyFilters {
+        &self.key_filters
+    }
+
+    /// Whether it is a shuffle join.
+    pub(crate) fn is_shuffled(&self) -> bool {
+        !self.scan.workers.is_empty()
     }
 
     /// How many shards it reads.
@@ -110,13 +169,24 @@ impl ShardScanExec {
     }
 
     pub(super) fn is_join(&self) -> bool {
-        self.apart.is_some()
+        self.scan.leaves.len() > 1
     }
 
     /// One part of a join, to be computed here.
     pub(super) fn apart(&self, part: usize) -> SqlResult<Arc<dyn ExecutionPlan>> {
-        let apart = self.apart.as_ref().ok_or_else(|| SqlError::internal("a scan of one table is no join"))?;
-        arranged(apart, &[Some(part)])
+        let mut leaves = self.scan.leaves.iter().zip(&self.scan.parts[part]);
+        replace(&self.fragment, &mut |node| {
+            let Some((rows, None)) = row_by_row(node) else { return Ok(None) };
+            let scan = match leaves.next().ok_or_else(|| SqlError::internal("a leaf has no spans"))? {
+                (Some(exchange), _) => exchange.of_part(part, self.shards())?,
+                (None, spans) => Self::new(
+                    Arc::clone(&self.statement),
+                    Arc::new(ShardScan::of_table(vec![spans.clone()], None, 0.0)),
+                    rows,
+                ),
+            };
+            Ok(Some(single(Arc::new(scan))))
+        })
     }
 
     pub(super) fn scan(&self) -> &ShardScan {
@@ -127,17 +197,6 @@ impl ShardScanExec {
     pub(crate) fn figures(&self) -> &Figures {
         &self.figures
     }
-}
-
-/// A plan with its scans' parts in another order.
-fn arranged(plan: &Arc<dyn ExecutionPlan>, places: &[Option<usize>]) -> SqlResult<Arc<dyn ExecutionPlan>> {
-    if let Some(scan) = plan.downcast_ref::<ShardScanExec>() {
-        return Ok(Arc::new(scan.arranged(places)?));
-    }
-    let children = plan.children().into_iter().map(|child| arranged(child, places)).collect::<SqlResult<Vec<_>>>()?;
-    Arc::clone(plan)
-        .replace_children(children, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Recompute))
-        .map_err(failed)
 }
 
 impl DisplayAs for ShardScanExec {

@@ -120,6 +120,7 @@ impl Fixture {
             takes_all: false,
             one_by_one: false,
             queues: false,
+            columnar: None,
         }
     }
 

@@ -107,6 +107,11 @@ impl Numeric {
 
     /// The finite quotient rounded to a scale.
     pub fn div_to_scale(&self, other: &Self, scale: u16) -> SqlResult<Self> {
+        if let (Self::Small { digits: a, scale: s }, Self::Small { digits: b, scale: t }) = (self, other)
+            && let Some(digits) = small_quotient(*a, *b, i32::from(scale) + i32::from(*t) - i32::from(*s))
+        {
+            return Ok(Self::Small { digits, scale });
+        }
         let (dividend, divisor) = (big(self), big(other));
         if divisor.is_zero() {
             return Err(division_by_zero());
@@ -136,6 +141,14 @@ impl Numeric {
 
     /// Weight (in groups of four digits before the decimal point, less one) and value of the first non-zero group.
     pub(super) fn first_group(&self) -> (i32, i32) {
+        if let Self::Small { digits, scale } = self
+            && let Ok(digits @ 1..) = u64::try_from(digits.unsigned_abs())
+        {
+            let weight = (digits.ilog10() as i32 - i32::from(*scale)).div_euclid(GROUP_DIGITS);
+            let behind = weight * GROUP_DIGITS + i32::from(*scale);
+            let power = 10_u64.pow(behind.unsigned_abs());
+            return (weight, if behind < 0 { digits * power } else { digits / power } as i32);
+        }
         let digits = big(self).abs();
         if digits.is_zero() {
             return (0, 0);
@@ -230,6 +243,11 @@ impl Numeric {
     /// Rounded half away from zero to `scale` digits after the point; negative scales round before it.
     #[must_use]
     pub fn round(&self, scale: i32) -> Self {
+        if let (Self::Small { digits, scale: present }, Ok(shown @ ..=SCALE_MAX)) = (self, u16::try_from(scale))
+            && let Some(digits) = small_quotient(*digits, 1, scale - i32::from(*present))
+        {
+            return Self::Small { digits, scale: shown };
+        }
         self.to_scale(scale, divide_rounded)
     }
 
@@ -289,8 +307,12 @@ impl Numeric {
         let rounded = self.round(scale);
         let limit = precision - scale;
         // The limit is below 1 where the scale is greater than the precision.
-        let bound = pow10((limit + i32::from(rounded.scale())).max(0) as u32);
-        if big(&rounded).abs() >= bound {
+        let digits_max = (limit + i32::from(rounded.scale())).max(0) as u32;
+        let fits = match rounded {
+            Self::Small { digits, .. } => digits.unsigned_abs().checked_ilog10().is_none_or(|log| log < digits_max),
+            _ => big(&rounded).abs() < pow10(digits_max),
+        };
+        if !fits {
             let shown = if limit == 0 { "1".to_owned() } else { format!("10^{limit}") };
             return Err(overflow(format!(
                 "A field with precision {precision}, scale {scale} must round to an absolute value less than {shown}."
@@ -310,6 +332,18 @@ fn small_sum(a: i128, s: u16, b: i128, t: u16) -> Option<Numeric> {
     let a = a.checked_mul(small_pow10(u32::from(scale - s))?)?;
     let b = b.checked_mul(small_pow10(u32::from(scale - t))?)?;
     Some(Numeric::Small { digits: a.checked_add(b)?, scale })
+}
+
+/// `a / b × 10^shift`, rounded half away from zero.
+fn small_quotient(a: i128, b: i128, shift: i32) -> Option<i128> {
+    let power = small_pow10(shift.unsigned_abs())?;
+    let (a, b) = if shift < 0 { (a, b.checked_mul(power)?) } else { (a.checked_mul(power)?, b) };
+    if b == 1 {
+        return Some(a);
+    }
+    let quotient = a.checked_div(b)?;
+    let rounds_away = (a - quotient * b).unsigned_abs() * 2 >= b.unsigned_abs();
+    Some(quotient + i128::from(rounds_away) * a.signum() * b.signum())
 }
 
 /// Digits of a finite number.

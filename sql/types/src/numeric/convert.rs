@@ -25,6 +25,10 @@ impl Numeric {
             Self::NaN => f64::NAN,
             Self::Infinity => f64::INFINITY,
             Self::NegInfinity => f64::NEG_INFINITY,
+            // Both operands are exact, so the quotient is rounded once.
+            Self::Small { digits, scale: scale @ ..16 } if digits.unsigned_abs() < 1 << f64::MANTISSA_DIGITS => {
+                *digits as i64 as f64 / 10_i64.pow((*scale).into()) as f64
+            }
             Self::Small { .. } | Self::Big { .. } => self.to_string().parse().expect("a numeric reads as a double"),
         }
     }

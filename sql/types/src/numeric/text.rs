@@ -21,6 +21,9 @@ impl Numeric {
             Some(b'+') => (false, &trimmed[1..]),
             _ => (false, trimmed),
         };
+        if let Some((digits, scale)) = short_decimal(body.as_bytes()) {
+            return Ok(Self::Small { digits: if negative { -digits } else { digits }.into(), scale });
+        }
         match (body.to_ascii_lowercase().as_str(), body.len() == trimmed.len()) {
             ("nan", true) => return Ok(Self::NaN),
             ("infinity" | "inf", _) => return Ok(if negative { Self::NegInfinity } else { Self::Infinity }),
@@ -37,6 +40,19 @@ impl Numeric {
         }
         assemble(integer, fraction, exponent, negative)
     }
+}
+
+/// The digits and scale of the usual input: a few digits with at most a point among them.
+fn short_decimal(text: &[u8]) -> Option<(i64, u16)> {
+    let (mut digits, mut scale) = (0_i64, None);
+    for (at, byte) in text.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' if at < 18 => digits = digits * 10 + i64::from(byte - b'0'),
+            b'.' if at > 0 && scale.is_none() => scale = Some((text.len() - at - 1) as u16),
+            _ => return None,
+        }
+    }
+    (!text.is_empty()).then_some((digits, scale.unwrap_or(0)))
 }
 
 fn parse_exponent(text: &str) -> Option<i64> {

@@ -34,7 +34,7 @@ pub fn fit_length<'t>(text: &'t str, sql_type: SqlType, context: CastContext) ->
         return Ok(Cow::Borrowed(text));
     }
     let limit = (sql_type.modifier - 4) as usize;
-    let fitted = match text.char_indices().nth(limit) {
+    let fitted = match (text.len() > limit).then(|| text.char_indices().nth(limit)).flatten() {
         None => text,
         Some((end, _)) if context == CastContext::Explicit || text[end..].bytes().all(|byte| byte == b' ') => {
             &text[..end]
@@ -51,5 +51,10 @@ pub fn fit_length<'t>(text: &'t str, sql_type: SqlType, context: CastContext) ->
 /// Text filled with spaces to a length in characters.
 pub fn pad_bpchar(text: &str, length: usize) -> Cow<'_, str> {
     let missing = length.saturating_sub(text.chars().count());
-    if missing == 0 { Cow::Borrowed(text) } else { Cow::Owned(format!("{text}{}", " ".repeat(missing))) }
+    if missing == 0 {
+        return Cow::Borrowed(text);
+    }
+    let mut padded = vec![b' '; text.len() + missing];
+    padded[..text.len()].copy_from_slice(text.as_bytes());
+    Cow::Owned(String::from_utf8(padded).expect("text and spaces"))
 }

@@ -1,0 +1,53 @@
+//! Dictionary encoding of arrays with few distinct values.
+
+use std::hash::Hash;
+
+use ahash::AHashMap;
+use arrow::{
+    array::{Array, ArrayRef, AsArray, UInt32Array},
+    compute::take,
+};
+
+use crate::integers::{Integers, with_integers};
+
+/// An array whose first so many values all differ is not read further.
+const SAMPLE_ROWS: usize = 512;
+
+/// An array as its distinct values, NULL among them, and for each row the position of its value.
+#[derive(Debug)]
+pub(crate) struct Dictionary {
+    pub(crate) values: ArrayRef,
+    pub(crate) codes: Vec<u16>,
+}
+
+impl Dictionary {
+    /// `None` if more than half of the values are distinct, or they are neither strings nor integers.
+    pub(crate) fn of(array: &dyn Array) -> Option<Self> {
+        let (firsts, codes) = if let Some(texts) = array.as_string_opt::<i32>() {
+            encode(texts.iter())?
+        } else if let Some(strings) = array.as_binary_opt::<i32>() {
+            encode(strings.iter())?
+        } else {
+            let nulls = array.nulls();
+            let is_valid = |row| nulls.is_none_or(|nulls| nulls.is_valid(row));
+            with_integers!(Integers::of(array)?, at => encode((0..array.len()).map(|row| is_valid(row).then(|| at(row))))?)
+        };
+        Some(Self { values: take(array, &UInt32Array::from(firsts), None).ok()?, codes })
+    }
+}
+
+/// The first row of each value, and the code of each row.
+fn encode<T: Hash + Eq>(values: impl ExactSizeIterator<Item = T>) -> Option<(Vec<u32>, Vec<u16>)> {
+    let distinct_max = (values.len() / 2).min(u16::MAX.into());
+    let (mut known, mut firsts, mut codes) = (AHashMap::new(), Vec::new(), Vec::with_capacity(values.len()));
+    for (row, value) in values.enumerate() {
+        codes.push(*known.entry(value).or_insert_with(|| {
+            firsts.push(row as u32);
+            (firsts.len() - 1) as u16
+        }));
+        if firsts.len() > distinct_max || (row == SAMPLE_ROWS && firsts.len() > row) {
+            return None;
+        }
+    }
+    Some((firsts, codes))
+}

@@ -1,0 +1,75 @@
+//! Arithmetic and comparison of [`Decimals`]. Each function declines where 64 bits or one scale do not suffice.
+
+use std::{cmp::Ordering, sync::Arc};
+
+use arrow::{
+    array::{Array, AsArray, BooleanArray},
+    buffer::{BooleanBuffer, NullBuffer},
+};
+use datafusion::{
+    common::{Result, ScalarValue},
+    logical_expr::ColumnarValue,
+};
+use types::payload::decode_small_numeric;
+
+use crate::{
+    decimals::{Decimals, array_of_digits},
+    numeric::SCALE_MAX,
+};
+
+/// Two operands with a value for each row, and the rows where either is NULL.
+struct Operands(Decimals, Decimals, Option<NullBuffer>);
+
+impl Operands {
+    /// With `aligned`, both are at the greater scale.
+    fn of(args: &[ColumnarValue], aligned: bool) -> Option<Self> {
+        let (mut rows, mut nulls) = (None, None);
+        let mut read = |arg: &ColumnarValue| match arg {
+            ColumnarValue::Array(array) => {
+                (rows, nulls) = (Some(array.len()), NullBuffer::union(nulls.as_ref(), array.nulls()));
+                Decimals::of(array.as_binary_opt()?)
+            }
+            ColumnarValue::Scalar(ScalarValue::Binary(Some(bytes))) => {
+                let (digits, scale) = decode_small_numeric(bytes)?;
+                Some(Decimals { digits: vec![digits.try_into().ok()?], scale })
+            }
+            ColumnarValue::Scalar(_) => None,
+        };
+        let (left, right) = (read(args.first()?)?, read(args.get(1)?)?);
+        let scale = left.scale.max(right.scale);
+        let filled = |side: Decimals| {
+            let mut side = if aligned { side.at_scale(scale)? } else { side };
+            side.digits.resize(rows?, *side.digits.first()?);
+            Some(side)
+        };
+        Some(Self(filled(left)?, filled(right)?, nulls))
+    }
+
+    fn compute(self, scale: u16, op: impl Fn(i64, i64) -> (i64, bool)) -> Option<Result<ColumnarValue>> {
+        let (Self(mut left, right, nulls), mut has_overflown) = (self, false);
+        for (a, b) in left.digits.iter_mut().zip(right.digits) {
+            let (digits, overflows) = op(*a, b);
+            *a = digits;
+            has_overflown |= overflows;
+        }
+        (!has_overflown).then(|| Ok(array_of_digits(left.digits.into_iter(), scale, nulls).into()))
+    }
+}
+
+pub(super) fn sum(args: &[ColumnarValue], op: impl Fn(i64, i64) -> (i64, bool)) -> Option<Result<ColumnarValue>> {
+    let operands = Operands::of(args, true)?;
+    let scale = operands.0.scale;
+    operands.compute(scale, op)
+}
+
+pub(super) fn product(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
+    let operands = Operands::of(args, false)?;
+    let scale = operands.0.scale.checked_add(operands.1.scale).filter(|scale| u32::from(*scale) <= SCALE_MAX)?;
+    operands.compute(scale, i64::overflowing_mul)
+}
+
+pub(super) fn comparison(args: &[ColumnarValue], holds: impl Fn(Ordering) -> bool) -> Option<ColumnarValue> {
+    let Operands(left, right, nulls) = Operands::of(args, true)?;
+    let answers = BooleanBuffer::collect_bool(left.digits.len(), |row| holds(left.digits[row].cmp(&right.digits[row])));
+    Some(ColumnarValue::Array(Arc::new(BooleanArray::new(answers, nulls))))
+}

@@ -1,0 +1,99 @@
+//! The memory that the columnar caches of a node's replicas share.
+//!
+//! When it is full, only segments that have been idle give way. Evicting the least recently used instead would leave nothing
+//! useful of a table that is larger than the cache.
+
+use std::{
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::ColumnarCache;
+
+/// For a node that was told no other number.
+const DEFAULT_BYTES: usize = 256 << 20;
+/// How long a segment must not have been read to give way.
+const IDLE: Duration = Duration::from_secs(30);
+/// Least time between two searches for idle segments.
+const EVICTION_INTERVAL: Duration = Duration::from_secs(1);
+/// One part in so many is left for changes.
+const CHANGES_PART: usize = 8;
+
+pub(crate) struct ColumnarMemory {
+    limit: AtomicUsize,
+    used: AtomicUsize,
+    caches: Mutex<Vec<Weak<ColumnarCache>>>,
+    evicted: Mutex<Option<Instant>>,
+}
+
+/// Bytes that count against the memory until this is dropped.
+pub(super) struct Charge {
+    memory: Arc<ColumnarMemory>,
+    bytes: usize,
+}
+
+impl Default for ColumnarMemory {
+    fn default() -> Self {
+        Self { limit: DEFAULT_BYTES.into(), used: 0.into(), caches: Mutex::default(), evicted: Mutex::default() }
+    }
+}
+
+impl ColumnarMemory {
+    pub(crate) fn set_limit(&self, bytes: usize) {
+        self.limit.store(bytes, Relaxed);
+    }
+
+    /// Notes a cache that is about to hold something.
+    pub(super) fn register(&self, cache: &Arc<ColumnarCache>) {
+        let mut caches = self.caches.lock();
+        caches.retain(|known| known.strong_count() > 0);
+        caches.push(Arc::downgrade(cache));
+    }
+
+    pub(super) fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
+        self.used.fetch_add(bytes, Relaxed);
+        Charge { memory: Arc::clone(self), bytes }
+    }
+
+    pub(super) fn is_exceeded(&self) -> bool {
+        self.used.load(Relaxed) >= self.limit.load(Relaxed)
+    }
+
+    /// Whether another segment may be built. The caller holds the lock of no cache.
+    pub(super) fn make_room(&self) -> bool {
+        let has_room = || self.used.load(Relaxed) < self.limit.load(Relaxed) / CHANGES_PART * (CHANGES_PART - 1);
+        if has_room() {
+            return true;
+        }
+        let mut evicted = self.evicted.lock();
+        if evicted.is_none_or(|at| at.elapsed() > EVICTION_INTERVAL) {
+            *evicted = Some(Instant::now());
+            let caches = self.caches.lock().clone();
+            caches.iter().filter_map(Weak::upgrade).for_each(|cache| cache.evict(IDLE));
+        }
+        has_room()
+    }
+}
+
+impl Charge {
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn resize(&mut self, bytes: usize) {
+        self.memory.used.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+        self.bytes = bytes;
+    }
+}
+
+impl Drop for Charge {
+    fn drop(&mut self) {
+        self.resize(0);
+    }
+}

@@ -1,0 +1,106 @@
+"""The columnar cache gives the rows of the row store, at every snapshot."""
+
+import random
+import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+from servers import Node, eventually
+
+ROWS = 20_000
+TABLE = f"""CREATE TABLE t (id int PRIMARY KEY, n int, price numeric(12,2), kind text, note text);
+    INSERT INTO t SELECT 2 * g, g % 100, g / 7.0, nullif('k' || g % 5, 'k0'), md5(g::text) FROM generate_series(1, {ROWS}) g"""
+QUERIES = [
+    "SELECT count(*), sum(n), sum(id) FROM t",
+    "SELECT kind, sum(price), max(note) FROM t WHERE n < 50 GROUP BY 1 ORDER BY 1",
+    "SELECT * FROM t WHERE n = 7 AND kind <> 'k1'",
+    "SELECT count(*), sum(price) FROM t WHERE id BETWEEN 9001 AND 30001",
+]
+
+
+def cached_rows(node, query="SELECT sum(n) FROM t"):
+    return sum(map(int, re.findall(r"columnar=(\d+)", str(node.sql(f"EXPLAIN (ANALYZE, VERBOSE) {query}")))))
+
+
+def both_ways(connection, query):
+    answers = []
+    for mode in ["on", "off"]:
+        connection.execute(f"SET sharddb.columnar = {mode}")
+        answers.append(repr(connection.execute(query).fetchall()))
+    assert answers[0] == answers[1], query
+
+
+def test_it_is_built_by_scans_and_survives_writes(node):
+    node.sql(f"{TABLE}; ANALYZE t")
+    assert "Storage: columnar" in str(node.sql("EXPLAIN SELECT sum(n) FROM t"))
+    assert "columnar" not in str(node.sql("EXPLAIN SELECT * FROM t"))
+    assert "columnar" not in str(node.sql("SET sharddb.columnar = off; EXPLAIN SELECT sum(n) FROM t"))
+    assert [cached_rows(node), cached_rows(node)] == [0, ROWS]
+    node.sql("DELETE FROM t WHERE id <= 20; INSERT INTO t VALUES (1, 1), (100001, 1); UPDATE t SET n = 0 WHERE n = 9")
+    assert cached_rows(node) == ROWS - 8
+    eventually("its size", lambda: node.value("SELECT sum(columnar_bytes) > 0 FROM sharddb.shards"))
+
+
+def test_old_snapshots_own_writes_and_ddl(node):
+    node.sql(f"{TABLE}; ANALYZE t")
+    dice = random.Random(1)
+    changes = [
+        "UPDATE t SET n = 7, price = price + 1, kind = 'new' WHERE id BETWEEN {0} AND {0} + 40",
+        "DELETE FROM t WHERE id BETWEEN {0} AND {0} + 40",
+        "INSERT INTO t VALUES ({0}, 7, 1.5, 'k2', repeat('x', {0})) ON CONFLICT DO NOTHING",
+    ]
+    ddl = [
+        "ALTER TABLE t ADD more int DEFAULT 5",
+        "ALTER TABLE t ALTER n TYPE bigint",
+        "UPDATE t SET n = n + 1 WHERE id < 6000",
+        "ALTER TABLE t DROP more, ADD more text DEFAULT 'x'",
+        "UPDATE t SET price = 'NaN' WHERE n = 3",
+        "TRUNCATE t",
+    ]
+    for statement in ddl:
+        with node.connect() as old, node.connect() as writer:
+            old.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM t LIMIT 1")
+            for query in dice.sample(QUERIES, 2):
+                writer.execute("; ".join(change.format(dice.randrange(2 * ROWS)) for change in changes))
+                writer.execute("BEGIN; " + dice.choice(changes).format(dice.randrange(2 * ROWS)))
+                for connection in dice.sample([old, writer], 2):
+                    both_ways(connection, query)
+                writer.execute(dice.choice(["COMMIT", "ROLLBACK"]))
+        node.sql(statement)
+    assert node.sql("SET sharddb.columnar = on; SELECT count(*) FROM t") == [(0,)]
+
+
+def test_sums_hold_while_segments_are_built_under_transfers_and_splits(node):
+    node.sql(f"{TABLE}; ANALYZE t")
+    total, stop = node.value("SET sharddb.columnar = off; SELECT sum(n) FROM t"), threading.Event()
+
+    def transfer(seed):
+        dice, count = random.Random(seed), 0
+        with node.connect() as connection:
+            while not stop.is_set():
+                a, b = sorted(dice.sample(range(2, 2 * ROWS, 2), 2))
+                connection.execute(f"UPDATE t SET n = n + 5 WHERE id = {a}; UPDATE t SET n = n - 5 WHERE id = {b}")
+                count += 1
+        return count
+
+    with ThreadPoolExecutor() as pool:
+        writers = [pool.submit(transfer, seed) for seed in range(2)]
+        try:
+            for at, column in enumerate(["n", "id", "price", "kind", "note"], 1):
+                assert {node.value(f"SELECT sum(n), count({column}) FROM t") for _ in range(10)} == {total}
+                node.sql(f"ALTER TABLE t SPLIT AT VALUES ({at * 7001})")
+        finally:
+            stop.set()
+    assert all(writer.result() for writer in writers) and cached_rows(node) > 0
+
+
+def test_a_table_that_does_not_fit_is_cached_in_part(tmp_path):
+    node = Node(tmp_path / "node", more=["--columnar-mb", "1"])
+    try:
+        node.sql("CREATE TABLE t AS SELECT g n, repeat(md5(g::text), 4) note FROM generate_series(1, 30000) g; ANALYZE t")
+        query = "SELECT sum(n), max(note) FROM t"
+        with node.connect() as connection:
+            both_ways(connection, query)
+        assert 0 < cached_rows(node, query) < 30000
+    finally:
+        node.kill()
