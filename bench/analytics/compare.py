@@ -24,7 +24,6 @@ import duckdb
 import psycopg
 
 CLICKS_PER_SCALE = 3_000_000
-WRITES_PER_SECOND = 200
 
 
 class Suite:
@@ -99,8 +98,8 @@ def query(suite: Suite, systems: dict[str, Any]) -> None:
 
 
 @contextmanager
-def writer(suite: Suite, url: str) -> Iterator[None]:
-    options = ["-n", "-T", "3600", f"--rate={WRITES_PER_SECOND}", f"--file={suite.folder}/writer.sql"]
+def writer(suite: Suite, url: str, rate: int) -> Iterator[None]:
+    options = ["-n", "-T", "3600", f"--rate={rate}", f"--file={suite.folder}/writer.sql"]
     with subprocess.Popen(["pgbench", *options, url], stdout=subprocess.DEVNULL) as process:
         try:
             yield
@@ -110,13 +109,13 @@ def writer(suite: Suite, url: str) -> Iterator[None]:
             process.terminate()
 
 
-def fresh(suite: Suite, url: str, postgresql: Any) -> None:
+def fresh(suite: Suite, url: str, postgresql: Any, rate: int) -> None:
     postgresql.execute(suite.text("change"))
     expected = [timed(postgresql, text)[1] for text in suite.queries]
     sharddb = connect(url)
     before = min(sum(timed(sharddb, text)[0] for text in suite.queries) for _ in range(2))
     sharddb.execute(suite.text("change"))
-    with writer(suite, url):
+    with writer(suite, url, rate):
         times, answers = zip(*(timed(sharddb, text) for text in suite.queries), strict=True)
     if wrong := [at + 1 for at, answer in enumerate(answers) if answer != expected[at]]:
         sys.exit(f"after the change, the answers of these queries differ: {wrong}")
@@ -151,6 +150,7 @@ def main() -> None:
     parser.add_argument("suite", choices=["tpch", "clicks"])
     parser.add_argument("--scale", type=float, default=1)
     parser.add_argument("--steps", nargs="+", choices=["load", "query", "fresh", "mixed"], default=["load", "query"])
+    parser.add_argument("--writer-rate", type=int, default=50, help="transactions a second in the step fresh")
     parser.add_argument("--alone", action="store_true", help="without PostgreSQL and DuckDB")
     parser.add_argument("--postgresql", metavar="URL")
     parser.add_argument("--sharddb", metavar="URL", required=True)
@@ -175,7 +175,7 @@ def main() -> None:
     if "query" in options.steps:
         query(suite, systems)
     if "fresh" in options.steps:
-        fresh(suite, options.sharddb, systems["PostgreSQL"])
+        fresh(suite, options.sharddb, systems["PostgreSQL"], options.writer_rate)
     if "mixed" in options.steps:
         mixed(suite, options.sharddb)
 

@@ -114,7 +114,7 @@ impl Client {
             return self.send(route, at.txn, body).await;
         }
         let header = kv::Header { shard: route.shard.0, epoch: route.epoch.0, past: true, ..kv::Header::default() };
-        if let Some((node, past_index)) = self.past_route(route, Timestamp(at.ts)).await? {
+        if let Some((node, past_index)) = Box::pin(self.past_route(route, Timestamp(at.ts))).await? {
             let header = kv::Header { past_index, ..header.clone() };
             let answer = self.exchange(node, header, body.clone()).await.ok_or_else(|| unexpected("a read"))?;
             match failure_of(&answer) {

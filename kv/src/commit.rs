@@ -91,7 +91,7 @@ impl Txn {
     }
 
     pub(crate) async fn undo(&mut self) {
-        self.undoing().await;
+        Box::pin(self.undoing()).await;
     }
 
     fn undoing(&mut self) -> impl Future<Output = ()> + use<> {

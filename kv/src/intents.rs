@@ -77,7 +77,7 @@ impl Txn {
         if self.buffer.has_savepoints() {
             return self.check_buffer_bound();
         }
-        self.flush_buffer().await
+        Box::pin(self.flush_buffer()).await
     }
 
     /// Sends the buffer as intents. Only without open savepoints.

@@ -44,9 +44,11 @@ impl Txn {
     /// beside the caller until it is [settled](Self::settle_claim).
     pub async fn load(&mut self, new: &mut [NewKey]) -> Result<bool> {
         sort_by_key(new, |new| &new.key[..]);
-        let mut packed = PackedKeys::default();
+        let size = |new: &NewKey| new.key.len() + new.value.len();
         // It would be refused after it was copied.
-        if new.iter().all(|new| new.key.len() + new.value.len() <= LOAD_BYTES) {
+        let fits = new.iter().all(|new| size(new) <= LOAD_BYTES);
+        let mut packed = PackedKeys::with_capacity(if fits { new.iter().map(size).sum() } else { 0 });
+        if fits {
             new.iter().for_each(|new| packed.push(NewEntry { key: &new.key, value: &new.value, alone: !new.guarded }));
         }
         self.load_sorted(&mut packed).await
@@ -156,7 +158,8 @@ fn cut(map: &RangeMap, entries: &Bytes) -> Vec<Part> {
     let mut reader = NewEntries::new(entries);
     let (mut start, mut at) = (0, 0);
     while let Some(Some(entry)) = reader.next() {
-        let is_full = at - start >= LOAD_BYTES;
+        // A small rest would make a file of its own.
+        let is_full = at - start >= LOAD_BYTES && entries.len() - at >= LOAD_BYTES / 2;
         if is_full || parts.last().is_none_or(|part| !part.route.contains(entry.key)) {
             parts.last_mut().into_iter().for_each(|part| part.entries.truncate(at - start));
             parts.push(Part { route: map.route(entry.key).clone(), entries: entries.slice(at..) });

@@ -108,7 +108,7 @@ impl<'a> OnePhase<'a> {
     /// Asks how it ended; what has not happened never will.
     async fn settle(&self, lost: String, at: &Route) -> Result<Option<(Timestamp, NodeId)>> {
         let query = kv::QueryTxn { txn: self.txn.0, primary: self.first(), one_phase: true, ..kv::QueryTxn::default() };
-        match self.client.query_txn(query).await {
+        match Box::pin(self.client.query_txn(query)).await {
             Ok(status) if status.state() == txn_status::State::Committed => {
                 Ok(Some((Timestamp(status.commit_ts), at.node)))
             }

@@ -16,7 +16,13 @@ pub struct PackedKeys {
 }
 
 impl PackedKeys {
+    /// With room for so many bytes, and an eighth more for the entries that cross that mark.
+    pub fn with_capacity(bytes: usize) -> Self {
+        Self { entries: Vec::with_capacity(bytes + bytes / 8), count: 0 }
+    }
+
     /// Adds one.
+    #[inline]
     pub fn push(&mut self, entry: NewEntry<'_>) {
         entry.write(&mut self.entries);
         self.count += 1;
@@ -47,7 +53,7 @@ impl PackedKeys {
     }
 
     /// Orders them by key, as [`sort_by_key`](crate::order::sort_by_key) does. Meanwhile they are in memory twice.
-    pub fn sort(&mut self) {
+    pub(crate) fn sort(&mut self) {
         let Some(first) = self.iter().next().filter(|_| !self.iter().is_sorted_by_key(|entry| entry.key)) else {
             return;
         };

@@ -113,7 +113,8 @@ impl Txn {
         let (Some(standing), Some(flushed)) = (standing, &self.flushed) else { return Ok(true) };
         let primary = flushed.primary.clone();
         if !standing.is_empty() {
-            self.flush(standing.into_iter().map(|key| (key, Buffered::default())).collect(), &primary).await?;
+            Box::pin(self.flush(standing.into_iter().map(|key| (key, Buffered::default())).collect(), &primary))
+                .await?;
         }
         if unknown.is_empty() {
             return Ok(false);

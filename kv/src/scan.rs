@@ -2,6 +2,10 @@
 
 use bytes::Bytes;
 use proto::kv::{self, request, response};
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    sync::mpsc,
+};
 
 use crate::{
     Attempts, Client, OwnWrites, Result, SPANS_AT_ONCE_MAX, SnapshotPin, SpanQueue, Txn,
@@ -9,6 +13,9 @@ use crate::{
     client::{Routed, unexpected},
     scan_spans::fetch_each,
 };
+
+/// Batches that are read ahead of their reader.
+const AHEAD_BATCHES_MAX: usize = 8;
 
 /// How a span is scanned.
 #[derive(Clone, Copy, Debug, Default)]
@@ -28,9 +35,21 @@ pub struct Scanner {
     pub(crate) read_ts: u64,
     /// Of a snapshot that is not the transaction's.
     _pin: Option<SnapshotPin>,
+    /// The batches of a thread that has taken over what was left.
+    ahead: Option<mpsc::Receiver<Result<Option<Vec<KeyValue>>>>>,
 }
 
 impl Scanner {
+    async fn fetch(&mut self, client: &Client, view: (ReadAt, &OwnWrites)) -> Result<Option<Vec<KeyValue>>> {
+        if self.rest.is_empty() {
+            return Ok(None);
+        }
+        let scans: Vec<_> = self.rest.next_scans(self.options).collect();
+        let answers = fetch_each(client, view, &scans).await?;
+        let enough = if self.options.batch_rows == 0 { usize::MAX } else { self.options.batch_rows as usize };
+        Ok(Some(self.rest.take(answers, enough)))
+    }
+
     /// The snapshot that it reads.
     pub fn timestamp(&self) -> proto::Timestamp {
         proto::Timestamp(self.read_ts)
@@ -53,7 +72,7 @@ impl Txn {
         options: ScanOptions,
     ) -> Result<Scanner> {
         let read_ts = self.snapshot().await?.0;
-        Ok(Scanner { rest: self.noted(spans), options, read_ts, _pin: None })
+        Ok(Scanner { rest: self.noted(spans), options, read_ts, _pin: None, ahead: None })
     }
 
     fn noted(&mut self, spans: impl IntoIterator<Item = kv::Span>) -> SpanQueue {
@@ -66,7 +85,7 @@ impl Txn {
         self.snapshot_if_validated().await?;
         let pin = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
         let rest = self.noted(spans);
-        Ok(Scanner { rest, options: ScanOptions::default(), read_ts: pin.timestamp().0, _pin: Some(pin) })
+        Ok(Scanner { rest, options: ScanOptions::default(), read_ts: pin.timestamp().0, _pin: Some(pin), ahead: None })
     }
 
     /// The same for one span from its end on, a few rows at a time.
@@ -77,14 +96,37 @@ impl Txn {
 
     /// The next batch of a scan, own writes included; `None` at the end. A batch may be empty.
     pub async fn next_batch(&self, scanner: &mut Scanner) -> Result<Option<Vec<KeyValue>>> {
-        if scanner.rest.is_empty() {
-            return Ok(None);
+        match &mut scanner.ahead {
+            Some(ahead) => {
+                ahead.recv().await.ok_or_else(|| crate::Error::Internal("a scan has panicked".to_owned()))?
+            }
+            None => scanner.fetch(&self.client, (self.read_at(scanner.read_ts), self.buffer.writes())).await,
         }
-        let (at, own) = (self.read_at(scanner.read_ts), self.buffer.writes());
-        let scans: Vec<_> = scanner.rest.next_scans(scanner.options).collect();
-        let answers = fetch_each(&self.client, (at, own), &scans).await?;
-        let enough = if scanner.options.batch_rows == 0 { usize::MAX } else { scanner.options.batch_rows as usize };
-        Ok(Some(scanner.rest.take(answers, enough)))
+    }
+
+    /// Has another thread read the rest of a scan ahead, if the process has threads. The transaction must write nothing there
+    /// meanwhile. A task would not do: it runs on the worker that wakes it, which is the reader's.
+    pub fn read_ahead(&self, scanner: &mut Scanner) {
+        let runtime = Handle::current();
+        if scanner.rest.is_empty() || runtime.runtime_flavor() != RuntimeFlavor::MultiThread {
+            return;
+        }
+        // Its buffered writes may become intents meanwhile.
+        let at = ReadAt { txn: self.id, ..self.read_at(scanner.read_ts) };
+        let (client, own, (batches, ahead)) =
+            (self.client.clone(), self.own_writes(), mpsc::channel(AHEAD_BATCHES_MAX));
+        let rest = std::mem::replace(&mut scanner.rest, SpanQueue::new([], 1));
+        let mut taken = Scanner { rest, _pin: None, ahead: None, ..*scanner };
+        scanner.ahead = Some(ahead);
+        let reading = async move {
+            while let Ok(place) = batches.reserve().await {
+                tokio::select! {
+                    batch = taken.fetch(&client, (at, &own)) => place.send(batch),
+                    () = batches.closed() => {}
+                }
+            }
+        };
+        tokio::task::spawn_blocking(move || runtime.block_on(reading));
     }
 
     /// The first rows of a span at the statement's snapshot, own writes included, and what is left of the span.

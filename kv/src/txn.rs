@@ -386,6 +386,11 @@ impl Txn {
         }
     }
 
+    /// Storage ids of the tables in which its reads will be validated.
+    pub fn tables_read(&self) -> BTreeSet<u32> {
+        self.read_spans.iter().filter_map(|span| table_id(&span.start)).collect()
+    }
+
     /// The id that reads carry: none unless own intents may be met.
     pub(crate) fn read_id(&self) -> TxnId {
         if self.flushed.is_some() { self.id } else { TxnId::default() }

@@ -24,6 +24,7 @@ pub struct NewEntry<'a> {
 
 impl NewEntry<'_> {
     /// Appends the entry.
+    #[inline]
     pub fn write(&self, out: &mut Vec<u8>) {
         write_length((self.key.len() as u64) << 1 | u64::from(self.alone), out);
         write_length(self.value.len() as u64, out);
@@ -49,6 +50,7 @@ impl<'a> NewEntries<'a> {
         self.rest.len()
     }
 
+    #[inline]
     fn take(&mut self) -> Option<NewEntry<'a>> {
         let mut rest = self.rest;
         let (key_length, value_length) = (read_length(&mut rest)?, read_length(&mut rest)?);
@@ -62,6 +64,7 @@ impl<'a> NewEntries<'a> {
 impl<'a> Iterator for NewEntries<'a> {
     type Item = Option<NewEntry<'a>>;
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         if self.rest.is_empty() {
             return None;
@@ -89,6 +92,7 @@ pub fn ends_of_entries(bytes: &Bytes) -> Option<(Bytes, Bytes)> {
     Some((bytes.slice_ref(first), bytes.slice_ref(last)))
 }
 
+#[inline]
 fn write_length(mut length: u64, out: &mut Vec<u8>) {
     while length >> LENGTH_BITS != 0 {
         out.push(length as u8 | 1 << LENGTH_BITS);
@@ -97,6 +101,7 @@ fn write_length(mut length: u64, out: &mut Vec<u8>) {
     out.push(length as u8);
 }
 
+#[inline]
 fn read_length(rest: &mut &[u8]) -> Option<u64> {
     let mut length = 0;
     for shift in (0..u64::BITS).step_by(LENGTH_BITS as usize) {

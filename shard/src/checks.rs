@@ -88,7 +88,7 @@ impl Replica {
             if checked.version != LOCKED_ELSEWHERE {
                 let id = proto::table_id(checked.key);
                 self.check_guards(header.guards.iter().filter(|guard| guard.only_locks && Some(guard.table) == id))?;
-                self.make_up_for_lock(txn, &checked, relocked).await?;
+                Box::pin(self.make_up_for_lock(txn, &checked, relocked)).await?;
             }
         }
         Ok(())
@@ -105,7 +105,7 @@ impl Replica {
         if status.state() == txn_status::State::Pending {
             return Err(conflict(key, "intent"));
         }
-        self.resolve_keys(TxnId(intent.txn), &status, vec![key.clone()]).await?;
+        Box::pin(self.resolve_keys(TxnId(intent.txn), &status, vec![key.clone()])).await?;
         Ok(false)
     }
 

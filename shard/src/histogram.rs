@@ -124,7 +124,9 @@ impl Buckets {
             return position;
         }
         let (bytes, rows) = (bucket.bytes / 2, bucket.rows / 2);
-        *bucket = Bucket { bytes, rows, uncounted: 0, is_guess: true, is_dirty: true, ..bucket.clone() };
+        if bucket.bytes > 0 {
+            *bucket = Bucket { bytes, rows, uncounted: 0, is_guess: true, is_dirty: true, ..bucket.clone() };
+        }
         let second = Bucket { start: Bytes::copy_from_slice(key), ..bucket.clone() };
         self.list.insert(position + 1, second);
         position + 1
@@ -165,13 +167,26 @@ impl Histogram {
 
     /// Notes that every version in a part of the span is gone.
     pub(crate) fn clear(&self, span: &Span) {
+        self.replace(span, vec![Tally::default()]);
+    }
+
+    /// Notes all that a part of the span holds, as one or more tallies.
+    pub(crate) fn replace(&self, span: &Span, mut tallies: Vec<Tally>) {
         self.rearrange(|buckets| {
             let first = buckets.cut(&span.start);
             let is_to_end = span.end.is_empty() || (!buckets.end.is_empty() && span.end[..] >= buckets.end[..]);
             let behind = if is_to_end { buckets.list.len() } else { buckets.cut(&span.end) };
             if first < behind {
-                let empty = Bucket { start: buckets.list[first].start.clone(), ..Bucket::default() };
-                buckets.list.splice(first..behind, [empty]);
+                tallies[0].start = buckets.list[first].start.clone();
+                let counted = |Tally { start, bytes, rows, newest, is_dirty }| Bucket {
+                    start,
+                    bytes,
+                    rows,
+                    newest,
+                    is_dirty,
+                    ..Bucket::default()
+                };
+                buckets.list.splice(first..behind, tallies.into_iter().map(counted));
             }
         });
     }

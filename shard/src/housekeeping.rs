@@ -55,6 +55,7 @@ pub(crate) async fn sweep(node: Weak<Inner>) {
             tracing::debug!(reason, "old intents cannot be told from new ones");
         }
         for replica in replicas {
+            replica.shared.range_cache.sweep();
             let shard = replica.shared.shard;
             match sweep_replica(&replica, rests.remove(&shard)).await {
                 Ok(rest) => rests.extend(rest.map(|rest| (shard, rest))),

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use proto::kv;
 
-use crate::key_filter::KeyFilter;
+use crate::bloom_filter::BloomFilter;
 
 /// Keys kept for one shard: some megabytes.
 const KEYS_MAX: usize = 1 << 16;
@@ -39,7 +39,7 @@ pub(crate) struct IntentKeys {
 pub(crate) enum Known {
     All(BTreeSet<Bytes>),
     /// There were too many: those that have come, gone or not, and a span in which the engine has none.
-    Many(KeyFilter, Option<kv::Span>),
+    Many(BloomFilter, Option<kv::Span>),
 }
 
 impl Default for Known {
@@ -55,7 +55,7 @@ impl Known {
                 keys.insert(key);
             }
             Self::All(keys) => {
-                let mut filter = KeyFilter::default();
+                let mut filter = BloomFilter::default();
                 keys.iter().for_each(|key| filter.insert(key));
                 filter.insert(&key);
                 *self = Self::Many(filter, None);

@@ -14,6 +14,7 @@
 
 mod apply;
 mod as_of;
+mod bloom_filter;
 mod changes;
 mod checks;
 mod checksum;
@@ -27,7 +28,6 @@ mod histogram;
 mod housekeeping;
 mod intent_keys;
 mod intent_resolution;
-mod key_filter;
 mod large;
 mod latches;
 mod liveness;
@@ -42,6 +42,7 @@ mod mvcc;
 mod neighbours;
 mod node;
 mod parallel_commit;
+mod range_cache;
 mod read;
 mod records;
 mod replica;

@@ -48,6 +48,9 @@ impl Replica {
         let txn = TxnId(header.txn);
         let marked = [kv::Write { key: first, ..kv::Write::default() }];
         let (commit_ts, marked) = Marked::enter(self, txn, &marked, self.fresh().max(begun));
+        let (shared, entries) = (Arc::clone(&self.shared), load.entries.clone());
+        let _table =
+            self.environment.raft.blocking().run(move || shared.prepare_load((txn, commit_ts), &entries)).await;
         let command = kv::LoadCommand { txn: txn.0, commit_ts: commit_ts.0, begun_ts: begun.0, entries: load.entries };
         let proposed = marked.propose(at, command::Body::Load(command));
         let (proposed, reached) = tokio::join!(proposed, self.environment.reach(commit_ts));

@@ -61,7 +61,7 @@ impl Replica {
                 break;
             }
             still = still.or_else(|| self.shared.locks.stand_beside(TxnId(lock.beside), txn));
-            match self.lock_key(txn, key, mode, wait).await {
+            match Box::pin(self.lock_key(txn, key, mode, wait)).await {
                 Ok(newest) => {
                     let may_be_replaced = self.shared.locks.had_key_writer(key);
                     rows.push(kv::LockedRow { locked: true, newest: Some(newest), may_be_replaced });

@@ -103,6 +103,7 @@ pub struct Environment {
     /// Set by the server, or else with the first fragment.
     pub(crate) fragment_memory: parking_lot::Mutex<Option<Arc<crate::fragment::FragmentMemory>>>,
     pub(crate) columnar_memory: Arc<crate::columnar::ColumnarMemory>,
+    pub(crate) range_cache_bytes: Arc<std::sync::atomic::AtomicUsize>,
     /// Whose blocking threads run fragments, if not the caller's.
     pub(crate) fragment_threads: OnceLock<tokio::runtime::Handle>,
     /// How a fragment reaches those that it reads. Weak, because the transport holds the node.
@@ -197,6 +198,7 @@ impl Environment {
             follower_reads: AtomicU64::default(),
             fragment_memory: parking_lot::Mutex::default(),
             columnar_memory: Arc::default(),
+            range_cache_bytes: Arc::default(),
             fragment_threads: OnceLock::new(),
             exchange: OnceLock::new(),
             births: Arc::default(),

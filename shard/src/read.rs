@@ -8,12 +8,16 @@ use crate::{
     intent_resolution::{Acquaintances, Met, Overlay},
     mvcc,
     mvcc::{Direction, VersionCursor},
+    range_cache::SHORT_ROWS_MAX,
     replica::{Failure, Replica, read_failure},
 };
 
 /// Rows and bytes of one scan answer when the request sets no lower bound.
 pub(crate) const SCAN_ROWS_MAX: u32 = 4096;
 pub(crate) const SCAN_BYTES_MAX: usize = 4 << 20;
+/// Further rows that a sequential scan reads for the range cache, and the bytes at which it ends.
+const AHEAD_ROWS: usize = 64;
+const AHEAD_BYTES_MAX: usize = 64 << 10;
 
 impl Replica {
     pub(crate) async fn get(&self, header: &kv::Header, get: kv::Get) -> Result<kv::GetResult, Failure> {
@@ -45,7 +49,7 @@ impl Replica {
             if intent.txn == txn.0 {
                 return Ok(own_version(intent));
             }
-            if let Met::Visible(commit_ts) = self.meet(key, &intent, ts).await? {
+            if let Met::Visible(commit_ts) = Box::pin(self.meet(key, &intent, ts)).await? {
                 return Ok(committed_version(commit_ts, intent.value));
             }
         }
@@ -93,11 +97,42 @@ impl Replica {
         self.await_writers(&span, ts).await?;
         let (part, overlay) = self.first_part(&span, ts, TxnId(header.txn), direction).await?;
         let mut rows = Rows::bounded(scan.max_rows, scan.max_bytes as usize);
-        let cursor = self.shared.empty_spans.scan(inner_span(&part), ts, direction);
-        let rest = cursor.and_then(|mut cursor| rows.fill(&mut cursor, &part, direction, overlay));
+        let is_short = (1..=SHORT_ROWS_MAX).contains(&scan.max_rows) && scan.max_bytes == 0 && part.start < part.end;
+        let rest = if is_short && !scan.reverse && overlay.is_empty() {
+            self.scan_cached(&part, ts, &mut rows)
+        } else {
+            let cursor = self.shared.empty_spans.scan(inner_span(&part), ts, direction);
+            cursor.and_then(|mut cursor| rows.fill(&mut cursor, &part, direction, overlay))
+        };
         let rest = rest.map_err(|error| read_failure(&error))?;
         self.check_still(at)?;
         Ok(kv::ScanResult { rows: rows.rows, rest: left_of(&span, &part, rest, direction) })
+    }
+
+    /// A forward scan of versions through the range cache. Answers what is left of the span.
+    fn scan_cached(&self, span: &kv::Span, ts: Timestamp, rows: &mut Rows) -> storage::Result<Option<kv::Span>> {
+        let watch = match self.shared.range_cache.scan(span, ts, rows.rows_max) {
+            Ok(cached) => {
+                rows.rows = cached;
+                return Ok(if rows.rows.len() < rows.rows_max { None } else { rows.rest(span, true) });
+            }
+            Err(watch) => watch,
+        };
+        let wanted = rows.rows_max;
+        if watch.as_ref().is_some_and(|watch| watch.is_sequential) {
+            (rows.rows_max, rows.bytes_max) = (wanted + AHEAD_ROWS, AHEAD_BYTES_MAX);
+        }
+        let mut cursor = self.shared.empty_spans.scan(inner_span(span), ts, Direction::Forward)?.noting_newer(0);
+        let rest = rows.fill(&mut cursor, span, Direction::Forward, Overlay::new())?;
+        if let Some(watch) = watch.filter(|_| cursor.into_newer().is_some()) {
+            let read = kv::Span {
+                start: span.start.clone(),
+                end: rest.as_ref().map_or(&span.end, |rest| &rest.start).clone(),
+            };
+            self.shared.range_cache.keep(&watch, &read, ts, &rows.rows);
+        }
+        rows.rows.truncate(wanted);
+        Ok(if rows.rows.len() < wanted { rest } else { rows.rest(span, true) })
     }
 
     /// The part of a span, from where a scan begins, whose intents one look takes up, and what must be seen of them. A

@@ -3,15 +3,88 @@
 //! They become versions at once, in a table of the engine's own where they are many. A copy of the request that comes late
 //! finds the first of them written since it set out, and changes nothing: the transaction may have changed the rows meanwhile.
 
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
 use proto::{
-    NewEntries, Timestamp, TxnId,
+    NewEntries, ROWS_INDEX, Timestamp, TxnId, index_id,
     kv::{self, response},
 };
 use raft::Fatal;
-use storage::{Cf, Source, Span};
+use storage::{Cf, PreparedLoad, Source, Span};
 
-use super::machine::{Effect, Run, fatal};
-use crate::mvcc;
+use super::machine::{Effect, Run, Shared, fatal};
+use crate::{
+    histogram::BUCKET_BYTES,
+    latches::Mark,
+    mvcc::{self, Tally},
+};
+
+type Prepared = Mutex<Option<PreparedLoad>>;
+
+/// Tables that the leader has written for loads before proposing them. Several are written at once, and other commands of the
+/// shard do not wait behind them.
+#[derive(Default)]
+pub(crate) struct PreparedLoads(Mutex<Vec<(Mark, Weak<Prepared>)>>);
+
+impl Shared {
+    /// Writes the table of a load, which is kept for it while the answer lives. Without one, applying the load writes it.
+    pub(crate) fn prepare_load(&self, mark: Mark, entries: &[u8]) -> Arc<Prepared> {
+        let table = self.engine.prepare_load(Cf::Data, &mut Versions::new(entries, mark.1)).unwrap_or_else(|error| {
+            tracing::debug!(%error, "could not write a table ahead of its load");
+            None
+        });
+        let (table, mut known) = (Arc::new(Mutex::new(table)), self.prepared_loads.0.lock());
+        known.retain(|(_, table)| table.strong_count() > 0);
+        known.push((mark, Arc::downgrade(&table)));
+        table
+    }
+
+    fn take_prepared(&self, mark: Mark) -> Option<PreparedLoad> {
+        self.prepared_loads.0.lock().iter().find(|(known, _)| *known == mark)?.1.upgrade()?.lock().take()
+    }
+
+    fn write_loaded(&self, mark @ (_, ts): Mark, entries: &[u8]) -> storage::Result<()> {
+        let (span, tallies) = tally(entries, ts);
+        let was_empty = !self.engine.cursor(Cf::Data, &span)?.first()?;
+        self.write_within(&span, || match self.take_prepared(mark) {
+            Some(prepared) => self.engine.load_prepared(prepared),
+            None => self.engine.load(Cf::Data, &mut Versions::new(entries, ts)),
+        })?;
+        if was_empty {
+            // Spares the scans that would count the versions, choose split keys among them and look for garbage.
+            self.histogram.replace(&span, tallies);
+        } else {
+            self.histogram.note(NewEntries::new(entries).flatten().map(|entry| (entry.key, ts, stored_bytes(entry))));
+        }
+        Ok(())
+    }
+}
+
+fn stored_bytes(entry: proto::NewEntry<'_>) -> usize {
+    entry.key.len() + Cf::VERSION_SUFFIX + 1 + entry.value.len()
+}
+
+/// The span of one or more entries, and what a scan would find there once they are loaded.
+fn tally(entries: &[u8], ts: Timestamp) -> (Span, Vec<Tally>) {
+    let (mut tallies, mut last) = (Vec::<Tally>::new(), &[][..]);
+    for entry in NewEntries::new(entries).flatten() {
+        let (bytes, rows) = (stored_bytes(entry) as u64, u64::from(index_id(entry.key) == Some(ROWS_INDEX)));
+        match tallies.last_mut().filter(|tally| tally.bytes < BUCKET_BYTES) {
+            Some(tally) => (tally.bytes, tally.rows) = (tally.bytes + bytes, tally.rows + rows),
+            None => tallies.push(Tally {
+                start: Bytes::copy_from_slice(entry.key),
+                bytes,
+                rows,
+                newest: ts,
+                is_dirty: false,
+            }),
+        }
+        last = entry.key;
+    }
+    (Span::new(&tallies[0].start[..], proto::after_prefix(last)), tallies)
+}
 
 /// New entries as versions.
 struct Versions<'a> {
@@ -19,6 +92,12 @@ struct Versions<'a> {
     ts: Timestamp,
     key: Vec<u8>,
     value: Vec<u8>,
+}
+
+impl<'a> Versions<'a> {
+    fn new(entries: &'a [u8], ts: Timestamp) -> Self {
+        Self { entries: NewEntries::new(entries), ts, key: Vec::new(), value: Vec::new() }
+    }
 }
 
 impl Source for Versions<'_> {
@@ -39,20 +118,14 @@ impl Run<'_> {
         self.settle()?;
         let (txn, ts) = (TxnId(command.txn), Timestamp(command.commit_ts));
         self.shared.marks.note_applied(ts.0);
-        let entries = NewEntries::new(&command.entries);
-        let first = entries.clone().next().flatten().ok_or_else(|| Fatal::damaged("a load begins with no entry"))?;
+        let first = NewEntries::new(&command.entries)
+            .next()
+            .flatten()
+            .ok_or_else(|| Fatal::damaged("a load begins with no entry"))?;
         let key = command.entries.slice_ref(first.key);
         let newest = mvcc::newest(self.shared.engine.as_ref(), &key).map_err(fatal)?;
         if newest.is_none_or(|newest| newest.commit_ts.0 <= command.begun_ts) {
-            let mut versions = Versions { entries, ts, key: Vec::new(), value: Vec::new() };
-            let load = || self.shared.engine.load(Cf::Data, &mut versions);
-            let last = NewEntries::new(&command.entries).flatten().last().map_or(first.key, |entry| entry.key);
-            self.shared.write_within(&Span::new(first.key, proto::after_prefix(last)), load).map_err(fatal)?;
-            let sizes = NewEntries::new(&command.entries).flatten();
-            let overhead = Cf::VERSION_SUFFIX + 1;
-            self.shared
-                .histogram
-                .note(sizes.map(|entry| (entry.key, ts, entry.key.len() + entry.value.len() + overhead)));
+            self.shared.write_loaded((txn, ts), &command.entries).map_err(fatal)?;
         }
         // The mark of a load is that of its first key.
         self.after(Effect::Prepared((txn, ts), vec![kv::Write { key, ..kv::Write::default() }]));

@@ -30,6 +30,7 @@ use crate::{
     mvcc::{EmptySpans, encode_signed, split_version, stored_value, version_key, version_suffix},
     neighbours::Neighbours,
     node::Environment,
+    range_cache::RangeCache,
     read::inner_span,
     replica::stale,
     replicated_locks::Kept,
@@ -54,6 +55,9 @@ pub(crate) struct Shared {
     pub(crate) empty_spans: Arc<EmptySpans>,
     /// Likewise.
     pub(crate) columnar: Arc<ColumnarCache>,
+    /// Likewise.
+    pub(crate) range_cache: RangeCache,
+    pub(super) prepared_loads: super::load::PreparedLoads,
     /// The distribution of its versions. Whatever adds some to the range tells it.
     pub(crate) histogram: Histogram,
     /// Locks that outlive their leader.
@@ -124,6 +128,8 @@ impl Shared {
             shard,
             node: environment.raft.node(),
             histogram: Histogram::default(),
+            range_cache: RangeCache::new(Arc::clone(&environment.range_cache_bytes)),
+            prepared_loads: Default::default(),
             columnar: ColumnarCache::new(Arc::clone(&environment.columnar_memory)),
             neighbours: Arc::clone(&environment.neighbours),
             fences: RwLock::new(range::read_fences(engine.as_ref(), shard)?),
@@ -176,14 +182,15 @@ impl Shared {
 
     /// Runs something other than a batch that changes versions within a span.
     pub(super) fn write_within<T>(&self, span: &Span, write: impl FnOnce() -> T) -> T {
-        self.columnar.write_within(span, || self.empty_spans.write_within(span, write))
+        self.range_cache
+            .write_anything(|| self.columnar.write_within(span, || self.empty_spans.write_within(span, write)))
     }
 
     /// Takes over another range.
     pub(super) fn set_range(&self, range: kv::Range) {
         self.columnar.keep_within(&self.span(), &span_of(&range));
         self.empty_spans.set_range(span_of(&range));
-        *self.range.write() = range;
+        self.range_cache.write_anything(|| *self.range.write() = range);
         self.ranges_version.fetch_add(1, Ordering::SeqCst);
     }
 
@@ -222,7 +229,8 @@ impl<'a> Run<'a> {
         if !self.batch.is_empty() {
             let batch = Arc::new(std::mem::take(&mut self.batch));
             let timer = telemetry::metrics::STORAGE_WRITES.time();
-            self.shared.columnar.write(&batch, || self.shared.empty_spans.write(&batch)).map_err(fatal)?;
+            let write = || self.shared.columnar.write(&batch, || self.shared.empty_spans.write(&batch));
+            self.shared.range_cache.write(&batch, write).map_err(fatal)?;
             drop(timer);
             self.shared.histogram.note(batch.operations().filter_map(|operation| match operation {
                 Operation::Put(Cf::Data, key, value) => {

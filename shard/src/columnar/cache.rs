@@ -81,6 +81,8 @@ pub(crate) struct Change {
     /// `Timestamp::MAX` if the version is not known.
     pub(crate) ts: Timestamp,
     pub(crate) value: Option<Bytes>,
+    /// The key's [position](Segment::position) in its region's segment, if there is one, which every scan needs.
+    pub(crate) position: (usize, bool),
     noted: Ticket,
 }
 
@@ -190,9 +192,15 @@ impl ColumnarCache {
         }
         inside.retain(|_, change| change.noted >= ticket);
         for key in newer {
-            inside.entry(key).or_insert(Change { ts: Timestamp::MAX, value: None, noted: Ticket::default() });
+            inside.entry(key).or_insert(Change {
+                ts: Timestamp::MAX,
+                value: None,
+                position: (0, false),
+                noted: Ticket::default(),
+            });
         }
         if inside.len() <= SEGMENT_CHANGES_MAX {
+            inside.iter_mut().for_each(|(key, change)| change.position = segment.position(key));
             let (charge, region) =
                 (self.memory.charge(segment.bytes()), self.region(span.end, inside, (old.tracked_since, ticket)));
             state.regions.insert(span.start, Region { segment: Some((segment, charge)), ..region });
@@ -280,10 +288,11 @@ impl State {
             self.regions.remove(&start);
             return;
         }
+        let position = region.segment.as_ref().map(|(segment, _)| segment.position(key)).unwrap_or_default();
         // The row lock orders the writers of a key, so this version is its newest.
         let change = match stored.filter(|stored| stored.len() <= VALUE_BYTES_MAX).and_then(decode_version) {
-            Some(value) => Change { ts, value: value.map(Bytes::copy_from_slice), noted },
-            None => Change { ts: Timestamp::MAX, value: None, noted },
+            Some(value) => Change { ts, value: value.map(Bytes::copy_from_slice), position, noted },
+            None => Change { ts: Timestamp::MAX, value: None, position, noted },
         };
         let bytes = region.charge.bytes() + change.bytes(key);
         let replaced = Arc::make_mut(&mut region.changes).insert(Bytes::copy_from_slice(key), change);

@@ -5,9 +5,9 @@ use std::{
     sync::Arc,
 };
 
-use arrow::array::RecordBatch;
+use arrow::array::{ArrayRef, RecordBatch, UInt32Array};
 use bytes::Bytes;
-use fragment::{FindValue, RowsBuilder, ScanColumn, Selection, from_arrow, from_datafusion, merge_rows};
+use fragment::{Encoded, FindValue, RowsBuilder, ScanColumn, Selection, from_arrow, from_datafusion, merge_rows};
 use proto::{SqlError, SqlResult, after_prefix};
 use storage::Span;
 
@@ -67,7 +67,8 @@ impl Segments<'_> {
             }
             Some((old, changes)) => self.encode_again(&found.span, old, changes.is_empty()),
         };
-        let Built { segment, span, newer } = built.ok()?;
+        let Built { segment, span, newer } =
+            built.inspect_err(|error| tracing::debug!(sqlstate = error.code(), "could not build a segment")).ok()?;
         let (segment, end) = (Arc::new(segment), span.end.clone());
         if let Some(newer) = newer {
             self.cache.insert(span, Arc::clone(&segment), newer, self.ticket);
@@ -110,22 +111,37 @@ impl Segments<'_> {
         })
     }
 
+    /// Those of some changed rows that pass. Their numerics get the fixed width of a segment's, or kernels would have to parse all.
+    fn select(&self, changed: RecordBatch) -> SqlResult<(UInt32Array, RecordBatch)> {
+        let (_, arrays, rows) = changed.into_parts();
+        let encoded = |(column, array): (&ScanColumn, ArrayRef)| {
+            if array.data_type().is_binary() { Encoded::new(column.oid, array) } else { Encoded::transient(array) }
+        };
+        let columns: Vec<Encoded> = self.columns.iter().zip(arrays).map(encoded).collect();
+        self.selection
+            .apply(&columns.iter().collect::<Vec<_>>(), (0..rows as u32).collect())
+            .map_err(|error| from_datafusion(&error))
+    }
+
     /// A segment's rows within a span, as the changes and then the overlay leave them. `None` if these are too large for a batch.
     fn merge(&self, segment: &Segment, changes: &Changes, overlay: &Values, span: &Span) -> SqlResult<Option<Scanned>> {
         let bounds = (Included(&span.start[..]), Excluded(&span.end[..]));
         let changed = changes
             .range::<[u8], _>(bounds)
-            .map(|(key, change)| (key, (change.ts <= self.view.ts()).then_some(&change.value)));
+            .map(|(key, change)| (key, change.position, (change.ts <= self.view.ts()).then_some(&change.value)));
         let mut delta: Vec<_> =
-            overlay.range::<[u8], _>(bounds).map(|(key, value)| (key, Some(value))).chain(changed).collect();
-        delta.sort_by_key(|(key, _)| *key);
-        delta.dedup_by_key(|(key, _)| *key);
+            overlay.range::<[u8], _>(bounds).map(|(key, value)| (key, segment.position(key), Some(value))).collect();
+        let is_overlaid = !delta.is_empty();
+        delta.extend(changed);
+        if is_overlaid {
+            delta.sort_by_key(|(key, ..)| *key);
+            delta.dedup_by_key(|(key, ..)| *key);
+        }
 
         let (mut added, mut bytes) = (RowsBuilder::unnamed(self.columns, false, delta.len()), 0);
         let (mut rows, mut positions) = (Vec::with_capacity(segment.rows()), Vec::new());
         let mut next = segment.position(&span.start).0 as u32;
-        for (key, known) in delta {
-            let (position, replaces) = segment.position(key);
+        for (key, (position, replaces), known) in delta {
             rows.extend(next..position as u32);
             next = position as u32 + u32::from(replaces);
             let looked_up = if known.is_none() { self.view.get(key).map_err(failed)? } else { None };
@@ -144,7 +160,7 @@ impl Segments<'_> {
         let columns = columns.ok_or_else(|| SqlError::internal("a segment lacks a column"))?;
         let (rows, mut batch) = self.selection.apply(&columns, rows).map_err(|error| from_datafusion(&error))?;
         if !positions.is_empty() {
-            let (passed, added) = self.selection.apply_to(&added.finish()?).map_err(|error| from_datafusion(&error))?;
+            let (passed, added) = self.select(added.finish()?)?;
             let before = |row: &u32| rows.values().partition_point(|kept| *kept < positions[*row as usize]);
             let positions: Vec<usize> = passed.values().iter().map(before).collect();
             batch = merge_rows(batch, &added, &positions).map_err(|error| from_arrow(&error))?;

@@ -2,7 +2,7 @@
 //!
 //! Keys and values of all changes lie in one piece of memory: a large commit has hundreds of thousands.
 
-use crate::{Cf, Entry, Span};
+use crate::{Cf, Entry, Result, Source, Span};
 
 /// One change of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +48,14 @@ impl Batch {
         batch
     }
 
+    pub(crate) fn of_source(cf: Cf, entries: &mut dyn Source) -> Result<Self> {
+        let mut batch = Self::default();
+        while let Some((key, value)) = entries.next()? {
+            batch.put(cf, key, value);
+        }
+        Ok(batch)
+    }
+
     /// Makes room for so many changes and bytes.
     pub fn reserve(&mut self, changes: usize, bytes: usize) {
         self.changes.reserve(changes);
@@ -91,14 +99,6 @@ impl Batch {
                 Kind::Delete => Operation::Delete(*cf, key),
                 Kind::DeleteRange => Operation::DeleteRange(*cf, key, other),
             }
-        })
-    }
-
-    /// Keys that are set, with their values.
-    pub fn puts(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        self.operations().filter_map(|operation| match operation {
-            Operation::Put(_, key, value) => Some((key, value)),
-            Operation::Delete(..) | Operation::DeleteRange(..) => None,
         })
     }
 

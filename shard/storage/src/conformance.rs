@@ -26,6 +26,10 @@ fn loaded_entries_are_there(engine: &impl Engine) {
             self.1 = format!("{number:08}_version").into_bytes();
             Ok(Some((&self.1, b"a value of some length, so that many make more than a small table")))
         }
+
+        fn bytes(&self) -> u64 {
+            80 * self.0.size_hint().0 as u64
+        }
     }
     put(engine, Cf::Data, &[("00000005_older!!", "between"), ("z_______version!", "")]);
     for part in [0..3, 10_000..30_000, 5000..8000] {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::{Batch, Result};
+use crate::{Batch, Error, PreparedLoad, Result};
 
 /// A column family: a key space of its own within an engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -94,11 +94,17 @@ pub trait Engine: Send + Sync + 'static {
     /// Adds many entries, in ascending order, under keys that have none. As those of an ingested file they may be there after a
     /// crash although what was written before them is not; then all of them are.
     fn load(&self, cf: Cf, entries: &mut dyn Source) -> Result<()> {
-        let mut batch = Batch::default();
-        while let Some((key, value)) = entries.next()? {
-            batch.put(cf, key, value);
-        }
-        self.write(&batch)
+        self.write(&Batch::of_source(cf, entries)?)
+    }
+
+    /// Does the costly part of a load ahead of it, and changes nothing. `None` if there is no such part.
+    fn prepare_load(&self, _cf: Cf, _entries: &mut dyn Source) -> Result<Option<PreparedLoad>> {
+        Ok(None)
+    }
+
+    /// The same as [`load`](Self::load) of the entries that this engine has prepared.
+    fn load_prepared(&self, _prepared: PreparedLoad) -> Result<()> {
+        Err(Error::Engine("this engine prepares no loads".to_owned()))
     }
 
     /// Frees at once what it cheaply can of a span that nobody reads any more. Any of its entries may be gone afterwards, also
@@ -119,10 +125,8 @@ pub trait Source {
     /// The next key and its value.
     fn next(&mut self) -> Result<Option<(&[u8], &[u8])>>;
 
-    /// About how many bytes are left, for making room; 0 if that is not known.
-    fn bytes(&self) -> u64 {
-        0
-    }
+    /// About how many bytes are left.
+    fn bytes(&self) -> u64;
 }
 
 /// An engine at one moment. Cheap to take; one that is kept for long keeps old versions on disk.

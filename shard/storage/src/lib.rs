@@ -33,4 +33,5 @@ pub use export::export;
 pub use faulty::{Fault, FaultyEngine};
 pub use memory::MemoryEngine;
 pub use rocks::{RocksEngine, RocksOptions};
+pub use rocks_load::PreparedLoad;
 pub use space::DiskSpace;

@@ -20,7 +20,7 @@ use crate::{
     newest::{Known, Newest, before_all},
     plain_table,
     rocks_compaction::CompactionPause,
-    rocks_load::Loading,
+    rocks_load::{Loading, PreparedLoad},
     rocks_view::{RocksCursor, RocksSnapshot},
     rocks_write::Writes,
 };
@@ -425,11 +425,21 @@ impl Engine for RocksEngine {
     }
 
     fn load(&self, cf: Cf, entries: &mut dyn Source) -> Result<()> {
+        let Some(prepared) = self.prepare_load(cf, entries)? else {
+            return self.write(&Batch::of_source(cf, entries)?);
+        };
+        self.load_prepared(prepared)
+    }
+
+    fn prepare_load(&self, cf: Cf, entries: &mut dyn Source) -> Result<Option<PreparedLoad>> {
         let bytes = entries.bytes();
-        if bytes < SMALL_TABLE_BYTES {
-            return self.load_entries(cf, entries);
-        }
-        blocking(|| self.with_room(bytes, || self.load_entries(cf, entries)))
+        (bytes >= SMALL_TABLE_BYTES)
+            .then(|| blocking(|| self.with_room(bytes, || self.write_new_table(cf, entries))))
+            .transpose()
+    }
+
+    fn load_prepared(&self, prepared: PreparedLoad) -> Result<()> {
+        self.move_in(prepared.cf, &[&prepared.file])
     }
 
     /// Deletes the files that lie wholly within the span: unlike a compaction, that needs no room.

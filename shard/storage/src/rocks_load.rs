@@ -11,10 +11,7 @@ use std::{
 
 use rocksdb::SstFileWriter;
 
-use crate::{
-    Batch, Cf, Engine, Error, Result, RocksEngine, Source,
-    rocks::{SMALL_TABLE_BYTES, convert},
-};
+use crate::{Cf, Error, Result, RocksEngine, Source, rocks::convert};
 
 /// Where tables are written. Below the database's directory, so that they only need another name to belong to it.
 const DIRECTORY: &str = "loading";
@@ -43,35 +40,32 @@ impl Loading {
     }
 }
 
-impl RocksEngine {
-    pub(crate) fn load_entries(&self, cf: Cf, entries: &mut dyn Source) -> Result<()> {
-        let (mut begun, mut bytes) = (Batch::default(), 0);
-        while bytes < SMALL_TABLE_BYTES {
-            let Some((key, value)) = entries.next()? else { return self.write(&begun) };
-            bytes += (key.len() + value.len()) as u64;
-            begun.put(cf, key, value);
-        }
-        let file = self.loading.next_file();
-        let loaded = self.write_new_table(cf, &begun, entries, &file).and_then(|()| self.move_in(cf, &[&file]));
-        // It has another name by now. What stays of one that failed goes at the next start at the latest.
-        if let Err(error) = fs::remove_file(&file)
-            && loaded.is_ok()
-        {
-            return Err(Error::Io { action: "remove a table's first name", source: error });
-        }
-        loaded
-    }
+/// A table that is written and not yet part of the engine. Dropping it removes its file.
+#[derive(Debug)]
+pub struct PreparedLoad {
+    pub(crate) cf: Cf,
+    pub(crate) file: PathBuf,
+}
 
-    fn write_new_table(&self, cf: Cf, begun: &Batch, entries: &mut dyn Source, file: &Path) -> Result<()> {
-        let failed = |error| convert(error, "write a table");
-        let mut writer = SstFileWriter::create(self.table_options(cf));
-        writer.open(file).map_err(failed)?;
-        for (key, value) in begun.puts() {
-            writer.put(key, value).map_err(failed)?;
+impl Drop for PreparedLoad {
+    fn drop(&mut self) {
+        // One that was loaded has another name by now.
+        if let Err(error) = fs::remove_file(&self.file) {
+            tracing::debug!(%error, "a table's first name stays until the next start");
         }
+    }
+}
+
+impl RocksEngine {
+    pub(crate) fn write_new_table(&self, cf: Cf, entries: &mut dyn Source) -> Result<PreparedLoad> {
+        let failed = |error| convert(error, "write a table");
+        let prepared = PreparedLoad { cf, file: self.loading.next_file() };
+        let mut writer = SstFileWriter::create(self.table_options(cf));
+        writer.open(&prepared.file).map_err(failed)?;
         while let Some((key, value)) = entries.next()? {
             writer.put(key, value).map_err(failed)?;
         }
-        writer.finish().map_err(failed)
+        writer.finish().map_err(failed)?;
+        Ok(prepared)
     }
 }

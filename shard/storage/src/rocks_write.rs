@@ -208,7 +208,11 @@ mod tests {
 
     impl Source for AfterAnother {
         fn next(&mut self) -> Result<Option<(&[u8], &[u8])>> {
-            self.0.recv_timeout(PATIENCE).map(|()| None).map_err(|error| Error::Engine(error.to_string()))
+            match self.0.recv_timeout(PATIENCE) {
+                Ok(()) => Ok(Some((b"key_version!", b""))),
+                Err(std::sync::mpsc::RecvTimeoutError::Disconnected) => Ok(None),
+                Err(error) => Err(Error::Engine(error.to_string())),
+            }
         }
 
         fn bytes(&self) -> u64 {

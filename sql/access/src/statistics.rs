@@ -1,23 +1,29 @@
 //! ANALYZE: what a table's columns look like, and keys of its indexes that are no columns.
 //!
 //! Reads every row. Distinct values are estimated from the smallest hashes (k minimum values): exact up to
-//! [`HASHES_MAX`], then within a few percent. How values are spread is found in a sample of rows.
+//! a thousand, then within a few percent. How values are spread is found in a sample of rows. Beyond the first
+//! [`DECODED_ROWS_MAX`] rows, distinct values are told by their stored bytes, and only some rows are decoded for the other figures.
 
+mod distinct;
 mod distribution;
 mod row_count;
 mod sample;
 mod size;
 
-use std::{cmp::Ordering, collections::BTreeSet, hash::BuildHasher};
+use std::{cmp::Ordering, hash::BuildHasher};
 
 use ahash::RandomState;
-use catalog::{ColumnId, ColumnStatistics, IndexStatistics, TableDescriptor, TableStatistics, row::RowDecoder};
+use catalog::{
+    ColumnId, ColumnStatistics, IndexStatistics, TableDescriptor, TableStatistics,
+    row::{RowDecoder, RowReader},
+};
 use functions::{EvalContext, value_size};
 use plan::Expr;
 use proto::SqlResult;
 use types::{Datum, FormatSettings, SqlType, compare};
 
 use self::{
+    distinct::Distinct,
     distribution::{Distribution, Origin},
     sample::Sample,
 };
@@ -32,10 +38,8 @@ use crate::{
     text::datum_text,
 };
 
-/// Hashes kept for each column: the estimate's error is about one in the root of this.
-const HASHES_MAX: usize = 1024;
-/// Hashes by which the values of a column with few of them are recognized.
-const RECENT: usize = 32;
+/// Rows up to which all are decoded.
+const DECODED_ROWS_MAX: u64 = 100_000;
 /// Longest value kept as a bound, in characters.
 const BOUND_CHARS_MAX: usize = 256;
 /// Longest value of which the distribution tells, in bytes: others are left out, as in PostgreSQL.
@@ -43,38 +47,31 @@ const WIDTH_MAX: i32 = 1024;
 
 #[derive(Default)]
 struct Column {
+    /// Values that were decoded, and the NULLs among them, each counted for the rows that it stands for.
+    values: u64,
     nulls: u64,
-    /// Bytes of all values.
+    /// Likewise their bytes.
     bytes: u64,
-    hashes: BTreeSet<u64>,
-    /// The least hash that is too great to be kept.
-    dropped: Option<u64>,
-    recent: [Option<u64>; RECENT],
+    distinct: Distinct,
     min: Option<Datum>,
     max: Option<Datum>,
 }
 
 impl Column {
     /// Returns the value's width in bytes.
-    fn add(&mut self, value: &Datum, state: &RandomState) -> i32 {
+    fn add(&mut self, value: &Datum, weight: u64, state: &RandomState) -> i32 {
+        self.values += weight;
         if value.is_null() {
-            self.nulls += 1;
+            self.nulls += weight;
             return 0;
         }
         let width = value_size(value);
-        self.bytes += u64::from(width.unsigned_abs());
+        self.bytes += weight * u64::from(width.unsigned_abs());
         let mut hasher = state.build_hasher();
         compare::hash(value, &mut hasher);
         let hash = std::hash::Hasher::finish(&hasher);
-        // The same value again changes nothing.
-        if self.recent[hash as usize % RECENT].replace(hash) == Some(hash) {
+        if !self.distinct.add(hash) {
             return width;
-        }
-        if self.dropped.is_none_or(|dropped| hash < dropped)
-            && self.hashes.insert(hash)
-            && self.hashes.len() > HASHES_MAX
-        {
-            self.dropped = self.hashes.pop_last();
         }
         if self.min.as_ref().is_none_or(|min| compare::compare(value, min) == Ordering::Less) {
             self.min = Some(value.clone());
@@ -85,18 +82,6 @@ impl Column {
         width
     }
 
-    fn distinct(&self) -> u64 {
-        match self.hashes.last() {
-            Some(last) if self.hashes.len() == HASHES_MAX => {
-                let fraction = *last as f64 / u64::MAX as f64;
-                ((HASHES_MAX - 1) as f64 / fraction) as u64
-            }
-            _ => self.hashes.len() as u64,
-        }
-    }
-}
-
-impl Column {
     /// What is kept of a column of so many rows, some of whose values are given.
     fn statistics(
         &self,
@@ -110,17 +95,17 @@ impl Column {
             let text = text(value.as_ref()?);
             (text.chars().count() <= BOUND_CHARS_MAX).then_some(text)
         };
-        let origin = Origin { sampled: values.len(), rows, distinct: self.distinct() };
+        let origin = Origin { sampled: values.len(), rows, distinct: self.distinct.estimate() };
         values.retain(|value| !value.is_null());
         let spread = match sql_type.oid.has_order() {
             true => Distribution::of(values, origin),
             false => Distribution::default(),
         };
-        let known = (rows - self.nulls).max(1);
+        let known = (self.values - self.nulls).max(1);
         ColumnStatistics {
             column,
-            null_fraction: if rows == 0 { 0.0 } else { self.nulls as f64 / rows as f64 },
-            distinct: self.distinct(),
+            null_fraction: self.nulls as f64 / self.values.max(1) as f64,
+            distinct: self.distinct.estimate(),
             min: bound(&self.min),
             max: bound(&self.max),
             width: u32::try_from(self.bytes / known).unwrap_or(u32::MAX),
@@ -134,6 +119,8 @@ impl Column {
 /// What is gathered of rows: those of a table, or the keys of an index.
 struct Gathered {
     rows: u64,
+    /// How many there were when the last one was decoded.
+    decoded_at: u64,
     columns: Vec<Column>,
     sample: Sample,
     state: RandomState,
@@ -142,18 +129,27 @@ struct Gathered {
 impl Gathered {
     fn new(width: usize) -> Self {
         let columns = std::iter::repeat_with(Column::default).take(width).collect();
-        Self { rows: 0, columns, sample: Sample::default(), state: RandomState::with_seeds(1, 2, 3, 4) }
+        Self { rows: 0, decoded_at: 0, columns, sample: Sample::default(), state: RandomState::with_seeds(1, 2, 3, 4) }
     }
 
-    fn add(&mut self, mut row: Vec<Datum>) {
+    /// Counts a row, and looks at its values if the sample takes it, or if it `is_wanted`.
+    fn add(&mut self, is_wanted: bool, row: impl FnOnce() -> SqlResult<Vec<Datum>>) -> SqlResult<()> {
         self.rows += 1;
+        let place = self.sample.place(self.columns.len());
+        if place.is_none() && !is_wanted {
+            return Ok(());
+        }
+        let (mut row, weight) = (row()?, self.rows - std::mem::replace(&mut self.decoded_at, self.rows));
         for (column, value) in self.columns.iter_mut().zip(&mut row) {
             // The distribution leaves wide values out as it does NULLs, so the sample need not hold them in memory.
-            if column.add(value, &self.state) > WIDTH_MAX {
+            if column.add(value, weight, &self.state) > WIDTH_MAX {
                 *value = Datum::Null;
             }
         }
-        self.sample.add(row);
+        if let Some(place) = place {
+            *place = row;
+        }
+        Ok(())
     }
 
     fn finish(self, of: &[(ColumnId, SqlType)], format: &FormatSettings) -> Vec<ColumnStatistics> {
@@ -184,7 +180,7 @@ impl Keys {
         let is_covered =
             self.plan.predicate.as_ref().map_or(Ok(true), |predicate| context.condition(predicate, row))?;
         if is_covered {
-            self.gathered.add(self.plan.computed(row, context)?);
+            self.gathered.add(true, || self.plan.computed(row, context))?;
         }
         Ok(())
     }
@@ -210,15 +206,33 @@ pub async fn collect(
     let decoder = RowDecoder::all(table)?;
     let (mut bytes, mut found, mut keys) = (0u64, Gathered::new(table.columns.len()), Keys::all(table, bind)?);
     let context = eval::Context { session: eval, params: &[] };
-    let mut scanner = TableScanner::new(txn, table, decoder.columns()).await?;
+    let mut scanner = TableScanner::new(txn, table, decoder.columns()).await?.reading_ahead();
+    let mut stored = vec![Distinct::default(); decoder.columns().len()];
     while let Some(batch) = scanner.next(txn).await? {
         cancel.check()?;
-        for (_, value) in batch {
+        for (at, (_, value)) in batch.iter().enumerate() {
             yield_point().await?;
-            bytes += catalog::row::full_size(&value);
-            let row = decoder.decode(&value)?;
-            keys.iter_mut().try_for_each(|keys| keys.add(&row, &context))?;
-            found.add(row);
+            bytes += catalog::row::full_size(value);
+            let mut fields = RowReader::new(value)?;
+            for (column, distinct) in decoder.columns().iter().zip(&mut stored) {
+                if let Some(field) = fields.seek(*column)?.filter(|field| !field.is_null()) {
+                    distinct.add(found.state.hash_one(field.bytes));
+                }
+            }
+            // The last row has the greatest value of a column that grows with the key.
+            let is_wanted = found.rows < DECODED_ROWS_MAX || at + 1 == batch.len() || !keys.is_empty();
+            found.add(is_wanted, || {
+                let row = decoder.decode(value)?;
+                keys.iter_mut().try_for_each(|keys| keys.add(&row, &context)).map(|()| row)
+            })?;
+        }
+    }
+    for (column, stored) in decoder.columns().iter().zip(stored).filter(|_| found.rows > DECODED_ROWS_MAX) {
+        // Rows from before a column was added store nothing for it.
+        if let Some(at) = table.position(*column)
+            && stored.estimate() > found.columns[at].distinct.estimate()
+        {
+            found.columns[at].distinct = stored;
         }
     }
     // Whoever reads it may have other settings.

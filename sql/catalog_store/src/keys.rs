@@ -177,7 +177,7 @@ pub fn type_numbers_key() -> Bytes {
 
 /// The note that a storage id is no longer used. It is as long as those on its indexes, which would otherwise lie between its
 /// versions and hide them.
-pub(crate) fn dropped_key(storage: u32) -> Bytes {
+pub fn dropped_key(storage: u32) -> Bytes {
     key(DROPPED, &[storage, WHOLE_TABLE])
 }
 

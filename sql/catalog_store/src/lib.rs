@@ -41,7 +41,7 @@ pub use codec::{decode, encode};
 pub use dropped::{dropped, dropped_index, dropped_spans, given_up, loading};
 pub use footprint::{Footprint, LockClass, defining_oid, descriptor_lock};
 pub use keys::{
-    advisory_key, analyzer_key, builder_key, building_key, building_span, descriptor_key, descriptor_span,
+    advisory_key, analyzer_key, builder_key, building_key, building_span, descriptor_key, descriptor_span, dropped_key,
     dropped_span, mock_secret_key, nothing_key, notification_key, notified_key, parse_building_key,
     parse_descriptor_key, seat_key, sequence_key, sequence_span, type_numbers_key, version_key,
 };

@@ -114,7 +114,7 @@ impl Changes<'_> {
         let mut decoder = PartDecoder::new(table, plan.columns(table))?;
         let (mut seen, mut count) = (Seen::default(), RowCount::default());
         let mut filling = Filling::new(catalog_store::dropped_index(table, id)?);
-        let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?;
+        let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?.reading_ahead();
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             count.add_batch(&batch);
             let mut of_row = Vec::new();

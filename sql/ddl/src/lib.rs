@@ -72,6 +72,7 @@ mod settings;
 mod shard_quota;
 mod sharding;
 mod spare_groups;
+pub mod staging;
 mod statistics;
 mod system_change;
 mod system_grants;

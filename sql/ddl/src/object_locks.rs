@@ -57,7 +57,7 @@ impl Changes<'_> {
     }
 
     /// The locks on a relation and on its descriptor; `None` if no other session can use it.
-    fn locks_on(&self, oid: Oid, mode: ObjectMode) -> Option<[(LockedObject, ObjectModes); 2]> {
+    pub(crate) fn locks_on(&self, oid: Oid, mode: ObjectMode) -> Option<[(LockedObject, ObjectModes); 2]> {
         let (committed, database) = (&self.base.committed().catalog, self.draft.actor.database);
         let object = committed.owner_of(oid)?;
         let schema = object.relation_name().and_then(|(schema, _)| committed.schema_name(schema));

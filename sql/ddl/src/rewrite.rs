@@ -82,7 +82,7 @@ impl Changes<'_> {
         let mut seen: Vec<Seen> = std::iter::repeat_with(Seen::default).take(plans.len() + 1).collect();
         let mut count = RowCount::default();
         let live: Vec<ColumnId> = old.columns.iter().map(|column| column.id).collect();
-        let mut scanner = TableScanner::new(self.txn.kv, old, &live).await?;
+        let mut scanner = TableScanner::new(self.txn.kv, old, &live).await?.reading_ahead();
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             count.add_batch(&batch);
             let (mut new, mut entries) = (Vec::with_capacity(batch.len() * (1 + plans.len())), Vec::new());

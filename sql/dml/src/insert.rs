@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
-use access::rows::{LOADED_MIN, NewRow, yield_point};
+use access::{
+    relation_counts::change_key,
+    rows::{LOADED_MIN, NewRow, TableScanner, yield_point},
+};
 use bytes::Bytes;
-use catalog::{Catalog, SystemColumns};
+use catalog::{Catalog, SystemColumns, TableDescriptor};
 use copy::at_line;
-use functions::EvalContext;
+use functions::{EvalContext, RelationUse};
 use plan::{ConflictAction, ConflictTarget, Cte, Expr, Insert, InsertSource, Returning};
 use proto::SqlResult;
 use types::Datum;
@@ -130,6 +133,10 @@ pub struct Inserter {
     claimed: Vec<(Arc<TablePlan>, Vec<NewRow>)>,
     /// Rows were written without locks, and the next may come in larger batches.
     loads: bool,
+    /// It writes nothing until it is [flushed](Self::flush).
+    holds: bool,
+    /// The statistics have counted its rows already.
+    is_counted: bool,
     /// Checks put off to the end of the statement, and how many there may be before those that hold already are dropped.
     deferred: Vec<Deferred>,
     deferred_max: usize,
@@ -144,7 +151,43 @@ impl Inserter {
 
     pub fn new(plan: Arc<InsertPlan>) -> Self {
         let (rows, lines, seen, claimed, loads, deferred, written) = Default::default();
-        Self { plan, rows, lines, bytes: 0, seen, claimed, loads, deferred, deferred_max: DEFERRED_MAX, written }
+        Self {
+            plan,
+            rows,
+            lines,
+            bytes: 0,
+            holds: false,
+            is_counted: false,
+            seen,
+            claimed,
+            loads,
+            deferred,
+            deferred_max: DEFERRED_MAX,
+            written,
+        }
+    }
+
+    /// One that holds its first batch back, so that the caller can [redirect](Self::redirect) it if there are many rows.
+    pub fn holding(plan: Arc<InsertPlan>) -> Self {
+        Self { holds: true, ..Self::new(plan) }
+    }
+
+    pub fn holds_full_batch(&self) -> bool {
+        self.holds && self.is_full(true)
+    }
+
+    fn is_full(&self, is_large: bool) -> bool {
+        let (rows, bytes) = if is_large { (CLAIMED_ROWS, CLAIMED_BYTES) } else { (BATCH_ROWS, BATCH_BYTES) };
+        self.rows.len() >= rows || self.bytes >= bytes
+    }
+
+    pub fn plan(&self) -> &Arc<InsertPlan> {
+        &self.plan
+    }
+
+    /// Has it write to a table that differs from its plan's only in its storage.
+    pub fn redirect(&mut self, table: Arc<TableDescriptor>) {
+        Arc::make_mut(&mut Arc::make_mut(&mut self.plan).table).writer.table = table;
     }
 
     /// Adds a row of the source: values of `plan.columns`, already converted.
@@ -164,14 +207,14 @@ impl Inserter {
         if line > 0 {
             self.lines.push(line);
         }
+        if self.add(row, dml) { Box::pin(self.flush(dml)).await } else { Ok(()) }
+    }
+
+    /// Answers whether it is time to flush.
+    fn add(&mut self, row: Vec<Datum>, dml: &Dml<'_>) -> bool {
         self.bytes += row.iter().map(Datum::heap_bytes).sum::<usize>();
         self.rows.push(row);
-        let is_large = self.loads || dml.txn.is_large();
-        let (rows, bytes) = if is_large { (CLAIMED_ROWS, CLAIMED_BYTES) } else { (BATCH_ROWS, BATCH_BYTES) };
-        if self.rows.len() >= rows || self.bytes >= bytes {
-            self.flush(dml).await?;
-        }
-        Ok(())
+        !self.holds && self.is_full(self.loads || dml.txn.is_large())
     }
 
     /// Writes what is there.
@@ -181,7 +224,7 @@ impl Inserter {
         }
         dml.cancel.check()?;
         let rows = std::mem::take(&mut self.rows);
-        self.bytes = 0;
+        (self.bytes, self.holds) = (0, false);
         let (policies, table) = (&self.plan.policies[0], &self.plan.table.table().name);
         if !policies.is_empty() {
             for row in &rows {
@@ -196,14 +239,14 @@ impl Inserter {
                 for row in rows {
                     let Some(Share { place, mut rows, .. }) = plan.shares(vec![row], &[], dml)?.pop() else { continue };
                     let row = rows.swap_remove(0);
-                    dml.insert_or_resolve(&plan, &place, row, (&mut self.seen, &mut self.written)).await?;
+                    Box::pin(dml.insert_or_resolve(&plan, &place, row, (&mut self.seen, &mut self.written))).await?;
                 }
             }
         }
         self.deferred.append(&mut dml.deferred);
         if self.deferred.len() > self.deferred_max {
             self.settle(dml).await?;
-            self.deferred = dml.unmet(std::mem::take(&mut self.deferred)).await?;
+            self.deferred = Box::pin(dml.unmet(std::mem::take(&mut self.deferred))).await?;
             self.deferred_max = DEFERRED_MAX.max(2 * self.deferred.len());
         }
         dml.txn.relieve().await?;
@@ -225,7 +268,9 @@ impl Inserter {
             }
             ready.push((Arc::clone(table), rows));
         }
-        ready.iter().for_each(|(table, rows)| table.writer.count_inserted(rows.len(), &dml.context()));
+        if !self.is_counted {
+            ready.iter().for_each(|(table, rows)| table.writer.count_inserted(rows.len(), &dml.context()));
+        }
         // Rows that are compared with others are written one after the other.
         let compares = ready.iter().any(|(table, _)| table.writer.compares_rows());
         let is_claimed = !compares && self.write_ahead(&ready, dml).await?;
@@ -236,8 +281,10 @@ impl Inserter {
             } else {
                 table.writer.insert(rows, &mut dml.write_env()).await?;
             }
-            let values: Vec<&[Datum]> = rows.iter().map(|new| new.row.as_slice()).collect();
-            dml.check_parents(table, &values, None).await?;
+            if !table.outgoing.is_empty() {
+                let values: Vec<&[Datum]> = rows.iter().map(|new| new.row.as_slice()).collect();
+                Box::pin(dml.check_parents(table, &values, None)).await?;
+            }
             self.written.count += rows.len() as u64;
             for (at, new) in rows.iter().enumerate().filter(|_| plan.returning.is_some()) {
                 yield_point().await?;
@@ -274,14 +321,14 @@ impl Inserter {
         self.settle(dml).await?;
         if may_load {
             for (table, _) in ready {
-                dml.own_storage.note(dml.txn, catalog_store::dropped(table.table())?).await?;
+                Box::pin(dml.own_storage.note(dml.txn, catalog_store::dropped(table.table())?)).await?;
             }
-            if dml.txn.load(&mut keys).await? {
+            if Box::pin(dml.txn.load(&mut keys)).await? {
                 self.loads = true;
                 return Ok(true);
             }
         }
-        Ok(may_claim && dml.txn.claim(keys).await?)
+        Ok(may_claim && Box::pin(dml.txn.claim(keys)).await?)
     }
 
     /// Waits for the keys that are being claimed. Where one was not free, the rows are inserted the usual way.
@@ -289,7 +336,7 @@ impl Inserter {
         let claimed = std::mem::take(&mut self.claimed);
         if !dml.txn.settle_claim().await? {
             for (table, rows) in claimed {
-                table.writer.insert(&rows, &mut dml.write_env()).await?;
+                Box::pin(table.writer.insert(&rows, &mut dml.write_env())).await?;
             }
         }
         Ok(())
@@ -311,6 +358,27 @@ impl Dml<'_> {
             inserter.push(values, self).await?;
         }
         self.finish_insert(inserter).await
+    }
+
+    /// Inserts the rows that were [redirected](Inserter::redirect) after all, and gives up the storage that they went to.
+    pub async fn insert_staged(&mut self, plan: Arc<InsertPlan>, staged: &TableDescriptor) -> SqlResult<()> {
+        let table = Arc::clone(&plan.table);
+        let mut inserter = Inserter { is_counted: true, ..Inserter::new(plan) };
+        let mut scanner = TableScanner::new(self.txn, staged, table.decoder.columns()).await?;
+        while let Some(rows) = scanner.next(self.txn).await? {
+            for (_, value) in rows {
+                if inserter.add(table.decoder.decode(&value)?, self) {
+                    inserter.flush(self).await?;
+                }
+            }
+        }
+        let count = self.finish_insert(inserter).await?.count;
+        if let Some(host) = &self.eval.host {
+            host.count_changes(change_key(table.table()), RelationUse::Inserted, count);
+        }
+        let (key, note) = catalog_store::dropped(staged)?;
+        self.txn.put_guarded(key, note);
+        Ok(())
     }
 
     /// The end of an INSERT: what is left, and checks put off to now.

@@ -319,9 +319,9 @@ impl Dml<'_> {
         while let Some(check) = self.deferred.pop() {
             yield_point().await?;
             match check {
-                Deferred::Parent(foreign, row) => self.check_parent(&foreign, &row).await?,
-                Deferred::NoChildren(foreign, old) => self.check_no_children(&foreign, &old).await?,
-                Deferred::Alone(entry) => self.check_alone(&entry).await?,
+                Deferred::Parent(foreign, row) => Box::pin(self.check_parent(&foreign, &row)).await?,
+                Deferred::NoChildren(foreign, old) => Box::pin(self.check_no_children(&foreign, &old)).await?,
+                Deferred::Alone(entry) => Box::pin(self.check_alone(&entry)).await?,
             }
         }
         Ok(())

@@ -202,7 +202,7 @@ impl Dml<'_> {
             }
         }
         let request = self.row_lock(lock);
-        let (key, found) = lock_latest(self.txn, &[row_key], request).await?.swap_remove(0);
+        let (key, found) = Box::pin(lock_latest(self.txn, &[row_key], request)).await?.swap_remove(0);
         Ok(self.qualifying(plan, wanted, [((key, value), found)], plan.condition.as_ref()).await?.pop())
     }
 

@@ -115,6 +115,11 @@ impl Dml<'_> {
             };
             return self.update_batch(plan, row.into_iter().collect(), written).await;
         }
+        Box::pin(self.update_many(plan, written)).await
+    }
+
+    async fn update_many(&mut self, plan: &UpdatePlan, written: &mut Written) -> SqlResult<()> {
+        let lock = LockRequest::waiting(plan.lock);
         let mut walk = self.candidates(&plan.target).await?;
         let (mut batches, mut later) = (Vec::new(), Vec::new());
         while let Some(rows) = self.next_candidates(&plan.target, &plan.wanted, &mut walk).await? {
@@ -250,11 +255,11 @@ impl Dml<'_> {
         if !plan.outgoing.is_empty() {
             let news: Vec<&[Datum]> = changes.iter().map(|change| change.new.as_slice()).collect();
             let olds: Vec<&[Datum]> = changes.iter().map(|change| change.old.as_slice()).collect();
-            self.check_parents(plan, &news, Some(&olds)).await?;
+            Box::pin(self.check_parents(plan, &news, Some(&olds))).await?;
         }
         if !plan.incoming.is_empty() {
             for change in &changes {
-                self.follow_update(&plan.incoming, &change.old, &change.new).await?;
+                Box::pin(self.follow_update(&plan.incoming, &change.old, &change.new)).await?;
             }
         }
         Ok(())

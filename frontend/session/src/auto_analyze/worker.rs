@@ -15,7 +15,7 @@ use catalog::{Descriptor, TableDescriptor, key::PRIMARY_INDEX, temporary::TEMP_S
 use catalog_store::Snapshot;
 use futures::FutureExt;
 use proto::{
-    SqlError, SqlResult,
+    LockedObject, ObjectMode, SqlError, SqlResult,
     kv::{LockMode, WaitPolicy},
 };
 use types::Oid;
@@ -131,7 +131,12 @@ impl Worker {
         let tables = self.due_tables(snapshot, policy).await?;
         let mut batch = Batch::default();
         for due in tables {
-            if self.backoff.contains_key(&due.change_key) {
+            // DDL that keeps writers out, such as an index build, would keep the result out too.
+            let is_open = self
+                .engine
+                .client()
+                .is_open(LockedObject::relation(database.0, due.table.0), ObjectMode::RowExclusive.into());
+            if !is_open || self.backoff.contains_key(&due.change_key) {
                 self.unfinished = true;
                 continue;
             }

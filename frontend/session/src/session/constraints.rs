@@ -58,7 +58,7 @@ impl Session {
         }
         let snapshot = self.state.snapshot().await?;
         let (eval, _) = self.state.environment(&snapshot);
-        self.dml_over(&snapshot.catalog, &eval, &[]).check_waiting(checks).await
+        Box::pin(self.dml_over(&snapshot.catalog, &eval, &[]).check_waiting(checks)).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! Transaction control and the session's transaction.
 
 use access::clock::micros_now;
+use futures::future::BoxFuture;
 use plan::{IsolationLevel, Statement, TransactionMode};
 use proto::{Notice, SqlError, SqlResult, SqlState};
 
@@ -154,9 +155,14 @@ impl Session {
     pub(super) async fn make_ready(&mut self) -> SqlResult<()> {
         self.fire_waiting(true).await?;
         self.check_deferred(true).await?;
-        self.keep_held_cursors().await?;
-        self.end_temporary().await?;
+        if !self.cursors.is_empty() {
+            Box::pin(self.keep_held_cursors()).await?;
+        }
+        if self.temporary.is_touched() {
+            Box::pin(self.end_temporary()).await?;
+        }
         if let Some(txn) = &mut self.state.txn {
+            txn.validate_storage();
             for (sequence, own) in self.state.host.own_sequences.lock().drain() {
                 txn.kv.put(catalog_store::sequence_key(sequence), own.position.encode());
                 self.state.engine.sequences().keep_back(sequence);
@@ -166,49 +172,52 @@ impl Session {
     }
 
     /// Commits what there is. On an error everything was rolled back.
-    pub(super) async fn commit_transaction(&mut self) -> SqlResult<()> {
-        if let Err(error) = self.make_ready().await {
-            Box::pin(self.roll_back()).await?;
-            return Err(error);
-        }
-        let Some(mut txn) = self.state.txn.take() else {
-            self.state.host.settings.lock().commit();
-            return Ok(());
-        };
-        let speech = match self.state.before_commit(&mut txn).await {
-            Ok(speech) => speech,
-            Err(error) => {
-                self.state.txn = Some(txn);
+    #[inline(never)]
+    pub(super) fn commit_transaction(&mut self) -> BoxFuture<'_, SqlResult<()>> {
+        Box::pin(async move {
+            if let Err(error) = self.make_ready().await {
                 Box::pin(self.roll_back()).await?;
                 return Err(error);
             }
-        };
-        self.state.forget_past(&txn);
-        let held = self.cancel.hold();
-        let result = txn.commit(&self.state.engine).await;
-        self.state.host.end_number(result.is_ok());
-        self.state.host.end_changes(result.is_ok()).await;
-        self.state.host.advisory.end_transaction(0).await;
-        match (speech, &result) {
-            (None, _) => {}
-            (Some(speech), Ok(_)) => self.state.end_speech(speech).await,
-            (Some(speech), Err(_)) => self.state.forget_speech(speech),
-        }
-        drop(held);
-        match &result {
-            Ok(committed) => {
+            let Some(mut txn) = self.state.txn.take() else {
                 self.state.host.settings.lock().commit();
-                self.cursors_committed();
-                // What it reads later has what it has written.
-                self.stale_since = self.stale_since.max(committed.unwrap_or_default());
+                return Ok(());
+            };
+            let speech = match self.state.before_commit(&mut txn).await {
+                Ok(speech) => speech,
+                Err(error) => {
+                    self.state.txn = Some(txn);
+                    Box::pin(self.roll_back()).await?;
+                    return Err(error);
+                }
+            };
+            self.state.forget_past(&txn);
+            let held = self.cancel.hold();
+            let result = txn.commit(&self.state.engine).await;
+            self.state.host.end_number(result.is_ok());
+            self.state.host.end_changes(result.is_ok()).await;
+            self.state.host.advisory.end_transaction(0).await;
+            match (speech, &result) {
+                (None, _) => {}
+                (Some(speech), Ok(_)) => Box::pin(self.state.end_speech(speech)).await,
+                (Some(speech), Err(_)) => self.state.forget_speech(speech),
             }
-            Err(_) => {
-                self.state.host.settings.lock().rollback();
-                self.cursors_rolled_back(None);
-                self.state.engine.count_rollback();
+            drop(held);
+            match &result {
+                Ok(committed) => {
+                    self.state.host.settings.lock().commit();
+                    self.cursors_committed();
+                    // What it reads later has what it has written.
+                    self.stale_since = self.stale_since.max(committed.unwrap_or_default());
+                }
+                Err(_) => {
+                    self.state.host.settings.lock().rollback();
+                    self.cursors_rolled_back(None);
+                    self.state.engine.count_rollback();
+                }
             }
-        }
-        result.map(drop)
+            result.map(drop)
+        })
     }
 
     /// Undoes everything.
@@ -217,7 +226,7 @@ impl Session {
         self.state.host.rolled_back().await;
         self.copy_commits = false;
         if let Some(txn) = self.state.txn.take() {
-            self.undo(txn).await;
+            Box::pin(self.undo(txn)).await;
             self.state.engine.count_rollback();
         }
         self.state.host.settings.lock().rollback();
@@ -231,21 +240,24 @@ impl Session {
     }
 
     /// A statement failed.
-    pub(super) async fn fail(&mut self) {
-        self.forget_statement();
-        self.close_pinned_cursors();
-        match self.state.block {
-            Block::None | Block::Implicit => {
-                // An implicit block stays open for the frontend to end; what comes until then starts anew.
-                let _ = self.roll_back().await;
-                Box::pin(self.give_up_building()).await;
+    #[inline(never)]
+    pub(super) fn fail(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.forget_statement();
+            self.close_pinned_cursors();
+            match self.state.block {
+                Block::None | Block::Implicit => {
+                    // An implicit block stays open for the frontend to end; what comes until then starts anew.
+                    let _ = self.roll_back().await;
+                    Box::pin(self.give_up_building()).await;
+                }
+                Block::Explicit => {
+                    self.state.block = Block::Failed;
+                    self.give_up().await;
+                }
+                Block::Failed => {}
             }
-            Block::Explicit => {
-                self.state.block = Block::Failed;
-                self.give_up().await;
-            }
-            Block::Failed => {}
-        }
+        })
     }
 
     /// Drops what a statement has left that did not come to its end.
@@ -265,7 +277,7 @@ impl Session {
             }
         } else if let Some(txn) = self.state.txn.take() {
             self.given_up = Some(txn.mode);
-            self.undo(txn).await;
+            Box::pin(self.undo(txn)).await;
             self.state.host.rolled_back().await;
             self.state.engine.count_rollback();
         }
@@ -354,7 +366,10 @@ impl SessionState {
         if txn.kv.has_writes() {
             self.host.check_advisory().await?;
         }
-        self.speak(txn).await
+        if self.host.said.lock().is_empty() {
+            return Ok(None);
+        }
+        Box::pin(self.speak(txn)).await
     }
 }
 

@@ -8,6 +8,7 @@ use catalog::TableDescriptor;
 use copy::{Column, CopyFormat, Reader, Writer, at_lines, in_table};
 use dml::{InsertPlan, Inserter, Written};
 use functions::EvalContext;
+use futures::future::BoxFuture;
 use pg_catalog::statement_counts::Run;
 use plan::{CopyFrom, CopyTo, Field, Statement, walk::needs_session};
 use proto::{Notice, Severity, SqlError, SqlResult, SqlState};
@@ -18,6 +19,7 @@ use super::{
     copy_files::{copy_to_file, may_use_file},
     prepared::Plan,
     rewritten::part_of,
+    staged_copy::Staged,
     triggers::{At, Inserting, Triggered},
 };
 use crate::copy_writer::write_rows;
@@ -35,6 +37,7 @@ pub struct CopyIn {
     reader: Reader,
     /// `None` once it has failed.
     taker: Option<Taker>,
+    staged: Option<Staged>,
     run: Option<Run>,
     /// Why no row can be taken. Clients send theirs as soon as a COPY begins, so it has to begin.
     refused: Option<SqlError>,
@@ -90,19 +93,25 @@ impl CopyIn {
     }
 
     /// The last rows, and what a statement does at its end.
-    pub(super) async fn end(&mut self, session: &mut Session) -> SqlResult<CommandTag> {
-        self.take(session, &[], true).await?;
-        let written = self.write_last_rows(session).await.map_err(|error| self.placed(error))?;
-        for message in self.reader.remarks() {
-            let severity = if message.state() == SqlState::Warning { Severity::Warning } else { Severity::Notice };
-            session.notices.push(Notice { severity, message });
-        }
-        let count = written.count;
-        session.state.written(&self.plan, written, CommandTag::Copy).await?;
-        if std::mem::take(&mut session.copy_commits) {
-            session.commit_transaction().await?;
-        }
-        Ok(CommandTag::Copy(count))
+    #[inline(never)]
+    pub(super) fn end<'s>(&'s mut self, session: &'s mut Session) -> BoxFuture<'s, SqlResult<CommandTag>> {
+        Box::pin(async move {
+            self.take(session, &[], true).await?;
+            let written = self.write_last_rows(session).await.map_err(|error| self.placed(error))?;
+            if let Some(staged) = self.staged.take() {
+                Box::pin(session.end_staging(staged, &self.plan, &self.eval)).await?;
+            }
+            for message in self.reader.remarks() {
+                let severity = if message.state() == SqlState::Warning { Severity::Warning } else { Severity::Notice };
+                session.notices.push(Notice { severity, message });
+            }
+            let count = written.count;
+            session.state.written(&self.plan, written, CommandTag::Copy).await?;
+            if std::mem::take(&mut session.copy_commits) {
+                session.commit_transaction().await?;
+            }
+            Ok(CommandTag::Copy(count))
+        })
     }
 
     async fn write_last_rows(&mut self, session: &mut Session) -> SqlResult<Written> {
@@ -126,18 +135,26 @@ impl CopyIn {
         SqlError::new(SqlState::QueryCanceled, format!("COPY from stdin failed: {message}"))
     }
 
-    pub(super) async fn take(&mut self, session: &mut Session, data: &[u8], last: bool) -> SqlResult<()> {
-        if let Some(error) = self.refused.take() {
-            self.taker = None;
-            return Err(error);
-        }
-        self.take_rows(session, data, last).await.map_err(|error| self.placed(error))
+    #[inline(never)]
+    pub(super) fn take<'s>(
+        &'s mut self,
+        session: &'s mut Session,
+        data: &'s [u8],
+        last: bool,
+    ) -> BoxFuture<'s, SqlResult<()>> {
+        Box::pin(async move {
+            if let Some(error) = self.refused.take() {
+                self.taker = None;
+                return Err(error);
+            }
+            self.take_rows(session, data, last).await.map_err(|error| self.placed(error))
+        })
     }
 
     async fn take_rows(&mut self, session: &mut Session, data: &[u8], last: bool) -> SqlResult<()> {
         // Where a row fails, so does the copy.
         let mut taker = self.taker.take();
-        let Self { reader, plan, eval, .. } = self;
+        let Self { reader, plan, eval, staged, .. } = self;
         reader.feed(data)?;
         if last {
             reader.finish();
@@ -148,6 +165,11 @@ impl CopyIn {
                 let mut dml = session.dml(plan, eval, &[]);
                 while let Some(row) = reader.next_row(&eval.format, now)? {
                     inserter.push_line(row, reader.line(), &mut dml).await?;
+                    if inserter.holds_full_batch() {
+                        *staged = Box::pin(session.stage(inserter, eval)).await?;
+                        dml = session.dml(plan, eval, &[]);
+                        inserter.flush(&mut dml).await?;
+                    }
                 }
             }
             Some(Taker::Triggered(inserting, first)) => {
@@ -280,6 +302,7 @@ impl Session {
         let columns = copy.types.len();
         let asks = copy.condition.as_ref().is_some_and(needs_session);
         let taker = match Triggered::of_insert(&copy.insert, asks, &plan.snapshot.catalog, eval)? {
+            None if self.may_stage(plan, &insert) => Taker::Plain(Inserter::holding(insert)),
             None => Taker::Plain(Inserter::new(insert)),
             Some(attended) => {
                 let attended = attended.with_plan(insert);
@@ -296,6 +319,7 @@ impl Session {
             eval: eval.clone(),
             reader: Reader::new(copy.options.clone(), read, eval.format.encoding),
             taker: Some(taker),
+            staged: None,
             run: None,
             refused,
         });

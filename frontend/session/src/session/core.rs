@@ -10,6 +10,7 @@ use catalog::{
 use catalog_store::Snapshot;
 use ddl::Actor;
 use functions::{EvalContext, ObjectNames};
+use futures::future::BoxFuture;
 use proto::{Notice, SqlError, SqlResult, SqlState, Timestamp};
 use settings::{Gate, Settings, TcpSettings, identity::Identities, named_configuration, parameters};
 use types::{FormatSettings, Oid};
@@ -272,20 +273,23 @@ impl Session {
     }
 
     /// The connection is gone: rolls back and frees everything.
-    pub async fn close(&mut self) {
-        self.state.block = Block::None;
-        // Nothing is left to be held.
-        self.cursors.clear();
-        self.prepared.clear();
-        if let Err(error) = self.roll_back().await {
-            tracing::debug!(%error, "could not roll back a session that ended");
-        }
-        self.state.hear_nothing();
-        self.drop_temporary_slots().await;
-        self.state.host.advisory.end().await;
-        if let Err(error) = self.drop_temporary(true).await {
-            tracing::warn!(%error, "could not drop the temporary relations of a session that ended");
-        }
+    #[inline(never)]
+    pub fn close(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.state.block = Block::None;
+            // Nothing is left to be held.
+            self.cursors.clear();
+            self.prepared.clear();
+            if let Err(error) = self.roll_back().await {
+                tracing::debug!(%error, "could not roll back a session that ended");
+            }
+            self.state.hear_nothing();
+            self.drop_temporary_slots().await;
+            self.state.host.advisory.end().await;
+            if let Err(error) = self.drop_temporary(true).await {
+                tracing::warn!(%error, "could not drop the temporary relations of a session that ended");
+            }
+        })
     }
 
     /// Cancels the running statement from any thread.

@@ -2,6 +2,9 @@
 //!
 //! A future is as large as the largest one that it awaits, and is copied each time it is made. So the steps that every statement
 //! passes through box what only some statements do.
+//!
+//! An `async fn` is compiled again, with all that it awaits, in each crate that awaits it. So the ways into the executor answer a
+//! `BoxFuture` and are never inlined.
 
 use std::{pin::pin, sync::Arc, time::Instant};
 
@@ -9,6 +12,7 @@ use access::{clock::micros_now, eval, point_get::KeyedSelect, rows::has_left_par
 use catalog::Catalog;
 use dml::{Dml, Written};
 use functions::EvalContext;
+use futures::future::BoxFuture;
 use plan::{Ddl, Query, Statement};
 use proto::{SqlError, SqlResult, SqlState};
 use query::RunContext;
@@ -76,7 +80,7 @@ impl Session {
             }
             Err(error) => {
                 cancel.end();
-                Box::pin(self.fail()).await;
+                self.fail().await;
                 self.note_end();
                 Err(error)
             }
@@ -161,50 +165,53 @@ impl Session {
     }
 
     /// Runs a plan inside the session's transaction, which it commits if it began it.
-    async fn run_plan(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
-        if matches!(plan.work, Work::Empty) {
-            return Ok(Outcome::Empty);
-        }
-        if let Some(tag) = self.control(&plan.statement).await? {
-            return Ok(Outcome::Command(tag));
-        }
-        if self.state.block == Block::Failed {
-            return Err(in_failed_block());
-        }
-        if let Some(outcome) = self.run_setting(&plan.statement).await? {
-            return Ok(outcome);
-        }
-        let alone = self.state.block == Block::None;
-        if alone && matches!(&plan.statement, Statement::DeclareCursor(declare) if !declare.hold) {
-            let message = "DECLARE CURSOR can only be used in transaction blocks";
-            return Err(SqlError::new(SqlState::NoActiveSqlTransaction, message));
-        }
-        if alone && matches!(plan.statement, Statement::LockTable { .. }) {
-            self.state.block_transaction("LOCK TABLE")?;
-        }
-        let txn = self.state.transaction();
-        txn.queried = true;
-        txn.kv.start_statement();
-        self.routines.begin_statement();
-        if let Some(ddl) = concurrent_ddl(&plan.statement).filter(|_| alone) {
-            return Box::pin(self.run_concurrently(plan, ddl)).await;
-        }
-        let outcome = self.run_work(plan, params).await?;
-        if !alone {
-            return Ok(outcome);
-        }
-        if matches!(outcome, Outcome::CopyIn(_)) {
-            self.copy_commits = true;
-            return Ok(outcome);
-        }
-        let outcome = match outcome {
-            Outcome::Rows { fields, rows } if plan.of_transaction => {
-                Outcome::Rows { fields, rows: Box::pin(rows.collected()).await? }
+    #[inline(never)]
+    fn run_plan<'s>(&'s mut self, plan: &'s Arc<Plan>, params: &'s [Datum]) -> BoxFuture<'s, SqlResult<Outcome>> {
+        Box::pin(async move {
+            if matches!(plan.work, Work::Empty) {
+                return Ok(Outcome::Empty);
             }
-            outcome => outcome,
-        };
-        Box::pin(self.commit_transaction()).await?;
-        Ok(outcome)
+            if let Some(tag) = self.control(&plan.statement).await? {
+                return Ok(Outcome::Command(tag));
+            }
+            if self.state.block == Block::Failed {
+                return Err(in_failed_block());
+            }
+            if let Some(outcome) = self.run_setting(&plan.statement).await? {
+                return Ok(outcome);
+            }
+            let alone = self.state.block == Block::None;
+            if alone && matches!(&plan.statement, Statement::DeclareCursor(declare) if !declare.hold) {
+                let message = "DECLARE CURSOR can only be used in transaction blocks";
+                return Err(SqlError::new(SqlState::NoActiveSqlTransaction, message));
+            }
+            if alone && matches!(plan.statement, Statement::LockTable { .. }) {
+                self.state.block_transaction("LOCK TABLE")?;
+            }
+            let txn = self.state.transaction();
+            txn.queried = true;
+            txn.kv.start_statement();
+            self.routines.begin_statement();
+            if let Some(ddl) = concurrent_ddl(&plan.statement).filter(|_| alone) {
+                return Box::pin(self.run_concurrently(plan, ddl)).await;
+            }
+            let outcome = self.run_work(plan, params).await?;
+            if !alone {
+                return Ok(outcome);
+            }
+            if matches!(outcome, Outcome::CopyIn(_)) {
+                self.copy_commits = true;
+                return Ok(outcome);
+            }
+            let outcome = match outcome {
+                Outcome::Rows { fields, rows } if plan.of_transaction => {
+                    Outcome::Rows { fields, rows: Box::pin(rows.collected()).await? }
+                }
+                outcome => outcome,
+            };
+            self.commit_transaction().await?;
+            Ok(outcome)
+        })
     }
 
     pub(super) async fn run_work(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
@@ -227,7 +234,11 @@ impl Session {
             }
             Work::Keyed(keyed) => {
                 let context = eval::Context { session: &eval, params };
-                let row = Box::pin(keyed.run(&mut self.state.transaction().kv, &context)).await?;
+                let is_only_read = keyed.point.reads_rows() && self.frozen.is_none() && !self.routines.is_inside();
+                let row = match &mut self.state.transaction().kv {
+                    txn if is_only_read && txn.sees_newest() => Box::pin(keyed.run_newest(txn, &context)).await?,
+                    txn => Box::pin(keyed.run(txn, &context)).await?,
+                };
                 Ok(rows_outcome(plan, row.into_iter().collect()))
             }
             Work::Interpreted(row_plan) => match Box::pin(self.interpret(row_plan, &eval, params)).await? {

@@ -76,9 +76,7 @@ impl SessionState {
     /// session, so that it misses none that is committed after this one.
     pub(super) async fn speak(&self, txn: &mut Transaction) -> SqlResult<Option<Speech>> {
         let said = std::mem::take(&mut *self.host.said.lock());
-        if said.is_empty() {
-            return Ok(None);
-        }
+
         let mut new: Vec<Arc<str>> = Vec::new();
         for wish in &said.wishes {
             if let Wish::Listen(channel) = wish

@@ -49,6 +49,7 @@ mod routines;
 mod schema_elements;
 mod seen_transactions;
 mod sizes;
+mod staged_copy;
 mod statement_retry;
 mod statements;
 mod tag;

@@ -21,6 +21,11 @@ pub(super) struct Temporary {
 }
 
 impl Temporary {
+    /// Whether the commit has anything to do.
+    pub(super) fn is_touched(&self) -> bool {
+        !self.touched.is_empty()
+    }
+
     /// Notes the table that a statement is about to write to.
     pub(super) fn touch(&mut self, statement: &Statement) {
         if self.on_commit.is_empty() {
@@ -68,7 +73,7 @@ impl Session {
     /// Empties and drops temporary tables as they asked for, inside the transaction that is about to commit.
     pub(super) async fn end_temporary(&mut self) -> SqlResult<()> {
         let touched = std::mem::take(&mut self.temporary.touched);
-        if touched.is_empty() || self.state.txn.is_none() {
+        if self.state.txn.is_none() {
             return Ok(());
         }
         let snapshot = self.state.snapshot().await?;

@@ -280,6 +280,16 @@ impl Transaction {
         })
     }
 
+    /// With the catalog of its snapshot it may have read storage that a table has given up, where validation would find no change.
+    /// The note that says so counts as read.
+    pub(super) fn validate_storage(&mut self) {
+        if self.past.is_some() {
+            for start in self.kv.tables_read().into_iter().map(catalog_store::dropped_key) {
+                self.kv.note_read(proto::kv::Span { end: proto::after_prefix(&start), start });
+            }
+        }
+    }
+
     /// Commits, after announcing catalog changes if there are any. Answers when, if anything was written.
     pub(crate) async fn commit(self, engine: &Engine) -> SqlResult<Option<Timestamp>> {
         let committed = match self.changes {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{RoleDescriptor, rights::Rights};
+use futures::future::BoxFuture;
 use plan::{Field, RoutineCall};
 use proto::{SqlError, SqlResult, SqlState, meta::Setting};
 use replication::{
@@ -69,14 +70,17 @@ impl Session {
         self.walsender.is_one
     }
 
-    pub async fn replicate(&mut self, text: &str, command: Command) -> SqlResult<Replicated> {
-        let cancel = self.cancel.clone();
-        self.activity.begin(&Arc::from(text), access::clock::micros_now(), None);
-        let answer = cancel.watch(None, Box::pin(self.run_replication(command))).await;
-        if !matches!(answer, Ok(Replicated::Stream(_))) {
-            self.note_end();
-        }
-        answer
+    #[inline(never)]
+    pub fn replicate<'s>(&'s mut self, text: &'s str, command: Command) -> BoxFuture<'s, SqlResult<Replicated>> {
+        Box::pin(async move {
+            let cancel = self.cancel.clone();
+            self.activity.begin(&Arc::from(text), access::clock::micros_now(), None);
+            let answer = cancel.watch(None, Box::pin(self.run_replication(command))).await;
+            if !matches!(answer, Ok(Replicated::Stream(_))) {
+                self.note_end();
+            }
+            answer
+        })
     }
 
     async fn run_replication(&mut self, command: Command) -> SqlResult<Replicated> {

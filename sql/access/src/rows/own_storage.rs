@@ -12,17 +12,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use catalog::TableDescriptor;
-use kv::{Isolation, NewKey, PackedKeys, RowLock, TxnOptions};
+use kv::{Isolation, NewKey, PackedKeys, RowLock, SortedRuns, TxnOptions};
 use proto::{
     SqlError, SqlResult, SqlState,
     kv::{LockMode, WaitPolicy},
 };
 
+use crate::handover::blocking;
+
 /// Entries below which loading does not pay: a note costs a commit.
 pub const LOADED_MIN: usize = 2048;
-/// Bytes of new entries that are put in order before they are written. The more at once, the less there is for the storage engine
-/// to sort later. Up to four times as many are in memory: one run is sorted while the one before is under way.
-const SORTED_BYTES: usize = 64 << 20;
+/// Bytes of new entries that are sorted at once, which about fit a processor's cache.
+const RUN_BYTES: usize = 4 << 20;
+/// Memory of the sorted runs that are merged: some ten million entries of an index. Beyond that, the storage engine has to merge.
+const SORTED_BYTES: usize = 192 << 20;
+/// Bytes of the loads that are under way while the next are merged.
+const LOADED_BYTES: usize = 24 << 20;
 /// Entries that are written together where they cannot be loaded.
 const WRITTEN_ENTRIES: usize = 1 << 16;
 /// Nobody else knows the note.
@@ -91,11 +96,12 @@ pub struct Filling {
     /// See [`OwnStorage::note`].
     note: (Bytes, Bytes),
     gathered: PackedKeys,
+    sorted: SortedRuns,
 }
 
 impl Filling {
     pub fn new(note: (Bytes, Bytes)) -> Self {
-        Self { note, gathered: PackedKeys::default() }
+        Self { note, gathered: PackedKeys::default(), sorted: SortedRuns::default() }
     }
 
     /// Takes an entry.
@@ -105,35 +111,48 @@ impl Filling {
 
     /// Writes the entries if there are enough. To be called after each batch of rows.
     pub async fn relieve(&mut self, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
-        if self.gathered.bytes() >= SORTED_BYTES { self.write(own, txn).await } else { Ok(()) }
+        if self.gathered.bytes() < RUN_BYTES {
+            return Ok(());
+        }
+        blocking(|| self.sorted.add(std::mem::replace(&mut self.gathered, PackedKeys::with_capacity(RUN_BYTES))));
+        if self.sorted.bytes() >= SORTED_BYTES { self.write_sorted(own, txn).await } else { Ok(()) }
     }
 
     /// Writes the last of them, and waits until they can be read.
     pub async fn finish(mut self, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
-        self.write(own, txn).await?;
+        let last = std::mem::take(&mut self.gathered);
+        if self.sorted.bytes() == 0 && last.count() < LOADED_MIN {
+            put(&last, txn).await?;
+        } else {
+            blocking(|| self.sorted.add(last));
+            self.write_sorted(own, txn).await?;
+        }
         txn.settle_claim().await?;
         // The rest of the statement sees them.
         txn.start_statement();
         Ok(())
     }
 
-    async fn write(&mut self, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
-        let mut new = std::mem::take(&mut self.gathered);
-        if new.count() == 0 {
-            return Ok(());
-        }
-        if txn.may_load() && new.count() >= LOADED_MIN {
+    async fn write_sorted(&mut self, own: &mut OwnStorage, txn: &mut kv::Txn) -> SqlResult<()> {
+        if txn.may_load() {
             own.note(txn, self.note.clone()).await?;
-            crate::handover::blocking(|| new.sort());
-            if txn.load_sorted(&mut new).await? {
-                return Ok(());
-            }
         }
-        let mut keys = new.unpacked().peekable();
-        while keys.peek().is_some() {
-            let some: Vec<NewKey> = keys.by_ref().take(WRITTEN_ENTRIES).collect();
-            txn.put_unknown(some).await?;
+        while self.sorted.bytes() > 0 {
+            let mut new = blocking(|| self.sorted.take(LOADED_BYTES));
+            if !txn.load_sorted(&mut new).await? {
+                put(&new, txn).await?;
+            }
         }
         Ok(())
     }
+}
+
+/// Writes entries that are not loaded.
+async fn put(new: &PackedKeys, txn: &mut kv::Txn) -> SqlResult<()> {
+    let mut keys = new.unpacked().peekable();
+    while keys.peek().is_some() {
+        let some: Vec<NewKey> = keys.by_ref().take(WRITTEN_ENTRIES).collect();
+        txn.put_unknown(some).await?;
+    }
+    Ok(())
 }

@@ -6,6 +6,9 @@ use proto::SqlResult;
 
 use super::{expand, take_batch};
 
+/// Rows of a batch that show a table to be large, and its rows to be small, enough for reading ahead.
+const AHEAD_ROWS_MIN: usize = 2048;
+
 /// A span of keys as requests carry it.
 pub fn wire_span((start, end): KeySpan) -> proto::kv::Span {
     proto::kv::Span { start: start.into(), end: end.into() }
@@ -18,6 +21,7 @@ pub struct TableScanner {
     wanted: Vec<ColumnId>,
     /// Rows that were read and not yet expanded.
     pending: Vec<kv::KeyValue>,
+    reads_ahead: bool,
 }
 
 impl TableScanner {
@@ -25,7 +29,18 @@ impl TableScanner {
     /// rows stands for all of them. The `wanted` columns can be decoded.
     pub async fn new(txn: &mut kv::Txn, table: &TableDescriptor, wanted: &[ColumnId]) -> SqlResult<Self> {
         let spans = key::index_spans(table, key::PRIMARY_INDEX).into_iter().map(wire_span);
-        Ok(Self { scanner: txn.scan_newest(spans).await?, wanted: wanted.to_vec(), pending: Vec::new() })
+        Ok(Self {
+            scanner: txn.scan_newest(spans).await?,
+            wanted: wanted.to_vec(),
+            pending: Vec::new(),
+            reads_ahead: false,
+        })
+    }
+
+    /// Lets it [read ahead](kv::Txn::read_ahead), for a caller that writes no row of the table.
+    #[must_use]
+    pub fn reading_ahead(self) -> Self {
+        Self { reads_ahead: true, ..self }
     }
 
     /// The snapshot that it reads, which stays pinned while it lives.
@@ -44,6 +59,9 @@ impl TableScanner {
         tokio::task::yield_now().await;
         if self.pending.is_empty() {
             let Some(rows) = txn.next_batch(&mut self.scanner).await? else { return Ok(None) };
+            if self.reads_ahead && rows.len() >= AHEAD_ROWS_MIN {
+                txn.read_ahead(&mut self.scanner);
+            }
             self.pending = rows;
         }
         let mut rows = take_batch(&mut self.pending, &self.wanted);

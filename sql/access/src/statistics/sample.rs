@@ -26,17 +26,18 @@ impl Default for Sample {
 }
 
 impl Sample {
-    /// Takes a row, or not.
-    pub(super) fn add(&mut self, row: Vec<Datum>) {
+    /// Where the next row, of so many values, is to be put if it is taken.
+    pub(super) fn place(&mut self, width: usize) -> Option<&mut Vec<Datum>> {
         self.seen += 1;
-        if self.rows.len() < ROWS_MAX.min(VALUES_MAX / row.len().max(1)) {
-            self.rows.push((self.seen, row));
-            return;
-        }
-        let place = self.random() % self.seen;
-        if let Some(known) = usize::try_from(place).ok().and_then(|place| self.rows.get_mut(place)) {
-            *known = (self.seen, row);
-        }
+        let place = if self.rows.len() < ROWS_MAX.min(VALUES_MAX / width.max(1)) {
+            self.rows.push(Row::default());
+            self.rows.len() - 1
+        } else {
+            usize::try_from(self.random() % self.seen).ok()?
+        };
+        let (number, row) = self.rows.get_mut(place)?;
+        *number = self.seen;
+        Some(row)
     }
 
     /// The values of each column, in the order of their rows.
@@ -66,7 +67,7 @@ mod tests {
     #[test]
     fn a_sample_is_bounded_and_in_order() {
         let mut sample = Sample::default();
-        (0..100_000).for_each(|value| sample.add(vec![Datum::Int4(value)]));
+        (0..100_000).for_each(|value| sample.place(1).into_iter().for_each(|row| *row = vec![Datum::Int4(value)]));
         let column = sample.columns(1).swap_remove(0);
         assert_eq!(column.len(), ROWS_MAX);
         let numbers: Vec<i32> = column

@@ -91,14 +91,25 @@ impl Writer {
             | Datum::Array(_)
             | Datum::Record(_)
             | Datum::Extended(_) => {
-                let mut bytes = Vec::with_capacity(24);
-                encode_payload(value, &mut bytes);
-                self.variable(column, &bytes)?;
+                self.tag(column, Kind::Variable)?;
+                // The length of most payloads takes one byte, so they are written in place.
+                let at = self.out.len();
+                self.out.push(0);
+                encode_payload(value, &mut self.out);
+                match self.out.len() - at - 1 {
+                    length @ ..0x80 => self.out[at] = length as u8,
+                    length => {
+                        let payload = self.out.split_off(at);
+                        self.varint(length as u64);
+                        self.out.extend_from_slice(&payload[1..]);
+                    }
+                }
             }
         }
         Ok(())
     }
 
+    #[inline]
     fn fixed(&mut self, column: ColumnId, kind: Kind, payload: &[u8]) -> SqlResult<()> {
         self.tag(column, kind)?;
         self.out.extend_from_slice(payload);
@@ -112,6 +123,7 @@ impl Writer {
         Ok(())
     }
 
+    #[inline]
     fn tag(&mut self, column: ColumnId, kind: Kind) -> SqlResult<()> {
         let distance = column.0.checked_sub(self.last).filter(|distance| *distance > 0);
         let distance = distance.ok_or_else(|| SqlError::internal("column numbers are not ascending"))?;

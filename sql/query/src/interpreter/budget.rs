@@ -85,7 +85,9 @@ impl<'b> Budget<'b> {
     }
 
     pub(super) fn spend(self, units: usize) -> Attempt<()> {
-        let spent = self.spent.units.fetch_add(units, Ordering::Relaxed) + units;
+        // One task spends, so no locked instruction is needed for each row.
+        let spent = self.spent.units.load(Ordering::Relaxed) + units;
+        self.spent.units.store(spent, Ordering::Relaxed);
         if spent > self.end() { Err(Stop::TooMany) } else { Ok(()) }
     }
 

@@ -1,8 +1,7 @@
 //! GROUP BY, aggregates, DISTINCT, INTERSECT and EXCEPT over few rows.
 
-use std::collections::{HashMap, HashSet};
-
 use access::eval;
+use ahash::{AHashMap, AHashSet};
 use functions::Accumulator;
 use plan::{AggregateCall, Expr, SortKey};
 use proto::SqlResult;
@@ -40,7 +39,7 @@ pub(super) fn group(
     let calls: Vec<Call<'_>> = calls.iter().map(Call::of).collect();
     let fresh = || calls.iter().map(Call::begin).collect::<Vec<_>>();
     let mut groups: Vec<Group> = Vec::new();
-    let mut known: HashMap<Vec<u8>, usize> = HashMap::new();
+    let mut known: AHashMap<Vec<u8>, usize> = AHashMap::new();
     if keys.is_empty() {
         groups.push((Vec::new(), fresh()));
     }
@@ -78,10 +77,11 @@ pub(super) fn group(
 pub(super) fn unseen(
     rows: Vec<Row>,
     keys: &[Expr],
-    seen: &mut HashSet<Vec<u8>>,
+    seen: &mut AHashSet<Vec<u8>>,
     context: &eval::Context<'_>,
 ) -> SqlResult<Vec<Row>> {
-    let mut first = Vec::new();
+    let mut first = Vec::with_capacity(rows.len());
+    seen.reserve(rows.len());
     for row in rows {
         let values = keys.iter().map(|key| context.value(key, &row)).collect::<SqlResult<Vec<_>>>()?;
         if seen.insert(identity(keys, &values)?) {
@@ -98,12 +98,12 @@ pub(super) fn combine(
     (except, all): (bool, bool),
     context: &eval::Context<'_>,
 ) -> SqlResult<Vec<Row>> {
-    let mut unmatched: HashMap<Vec<u8>, usize> = HashMap::new();
+    let mut unmatched: AHashMap<Vec<u8>, usize> = AHashMap::new();
     for row in right {
         *unmatched.entry(identity(keys, row)?).or_default() += 1;
     }
     let mut kept = Vec::new();
-    for row in if all { left } else { unseen(left, keys, &mut HashSet::new(), context)? } {
+    for row in if all { left } else { unseen(left, keys, &mut AHashSet::new(), context)? } {
         let partner = unmatched.get_mut(&identity(keys, &row)?).filter(|count| **count > 0);
         if partner.map(|count| *count -= 1).is_some() != except {
             kept.push(row);
@@ -154,7 +154,7 @@ impl<'c> Call<'c> {
 
 /// The same bytes for values that are one group.
 fn identity(keys: &[Expr], values: &[Datum]) -> SqlResult<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(16 * keys.len());
+    let mut bytes = Vec::with_capacity(values.iter().map(|value| 24 + value.heap_bytes()).sum());
     for (key, value) in keys.iter().zip(values) {
         bytes.push(u8::from(value.is_null()));
         let start = bytes.len();

@@ -1,7 +1,6 @@
 //! What runs for each outer row or each round: joins, subqueries and recursion.
 
-use std::collections::HashSet;
-
+use ahash::AHashSet;
 use optimizer::ir::{CallKind, Join};
 use plan::Expr;
 use proto::{SqlError, SqlResult, SqlState};
@@ -134,7 +133,7 @@ impl Run<'_> {
         frames: &[Frame],
         wanted: Option<usize>,
     ) -> Attempt<Vec<Rows>> {
-        let (mut all, mut seen) = (vec![Rows::all(Vec::new()); frames.len()], vec![HashSet::new(); frames.len()]);
+        let (mut all, mut seen) = (vec![Rows::all(Vec::new()); frames.len()], vec![AHashSet::new(); frames.len()]);
         let mut running: Vec<usize> = (0..frames.len()).collect();
         let mut round = self.rows(first, frames, None).await?;
         while !running.is_empty() {

@@ -3,9 +3,10 @@
 //! An operator is asked for the first rows of each frame, or for all. Where filters leave too few, it runs again over a longer
 //! beginning of its input. So no operator keeps a state.
 
-use std::{collections::HashSet, time::Instant};
+use std::time::Instant;
 
 use access::{eval, rows::yield_point};
+use ahash::AHashSet;
 use functions::EvalContext;
 use futures::future::BoxFuture;
 use optimizer::{ir::Join, virtual_tables::VirtualTables};
@@ -222,8 +223,14 @@ impl<'r> Run<'r> {
         }
         let rows = match step {
             Step::Project(exprs) => {
-                let projected = |row: Row| {
-                    let row = self.values(exprs, frame, &row)?;
+                // Each row takes the memory of the one before.
+                let mut spare = Row::new();
+                let projected = |mut row: Row| {
+                    spare.clear();
+                    for expr in exprs {
+                        spare.push(context.value(expr, &row)?);
+                    }
+                    std::mem::swap(&mut row, &mut spare);
                     self.budget.spend_row(&row).map(|()| row)
                 };
                 input.rows.into_iter().map(projected).collect::<Attempt<_>>()?
@@ -232,7 +239,7 @@ impl<'r> Run<'r> {
             Step::Group { keys, calls, presorted } => {
                 group(&with_all_peers(input, presorted, &context)?, (keys, calls), presorted.is_empty(), &context)?
             }
-            Step::Distinct(keys) => unseen(input.rows, keys, &mut HashSet::new(), &context)?,
+            Step::Distinct(keys) => unseen(input.rows, keys, &mut AHashSet::new(), &context)?,
             Step::Sort { keys, presorted } => {
                 sorted(with_all_peers(input, &keys[..*presorted], &context)?, keys, &context)?
             }

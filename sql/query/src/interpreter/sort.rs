@@ -14,11 +14,16 @@ use super::{
 };
 
 /// Rows in an order. Where the keys say nothing, they stay as they are.
-pub(super) fn sorted(rows: Vec<Row>, keys: &[SortKey], context: &eval::Context<'_>) -> SqlResult<Vec<Row>> {
-    let mut keyed =
-        rows.into_iter().map(|row| Ok((key_of(&row, keys, context)?, row))).collect::<SqlResult<Vec<_>>>()?;
-    keyed.sort_by(|a, b| compare_by(keys, &a.0, &b.0));
-    Ok(keyed.into_iter().map(|(_, row)| row).collect())
+pub(super) fn sorted(mut rows: Vec<Row>, keys: &[SortKey], context: &eval::Context<'_>) -> SqlResult<Vec<Row>> {
+    let mut values = Vec::with_capacity(rows.len() * keys.len());
+    for row in &rows {
+        for key in keys {
+            values.push(context.value(&key.expr, row)?);
+        }
+    }
+    let (mut order, of): (Vec<usize>, _) = ((0..rows.len()).collect(), |at: usize| &values[at * keys.len()..]);
+    order.sort_by(|a, b| compare_by(keys, of(*a), of(*b)));
+    Ok(order.into_iter().map(|at| std::mem::take(&mut rows[at])).collect())
 }
 
 fn key_of(row: &[Datum], keys: &[SortKey], context: &eval::Context<'_>) -> SqlResult<Vec<Datum>> {

@@ -304,12 +304,14 @@ impl Numeric {
                 "A field with precision {precision}, scale {scale} cannot hold an infinite value."
             )));
         };
-        let rounded = self.round(scale);
+        let rounded = if i32::from(self.scale()) == scale { self.clone() } else { self.round(scale) };
         let limit = precision - scale;
         // The limit is below 1 where the scale is greater than the precision.
         let digits_max = (limit + i32::from(rounded.scale())).max(0) as u32;
         let fits = match rounded {
-            Self::Small { digits, .. } => digits.unsigned_abs().checked_ilog10().is_none_or(|log| log < digits_max),
+            Self::Small { digits, .. } => {
+                10_u128.checked_pow(digits_max).is_none_or(|bound| digits.unsigned_abs() < bound)
+            }
             _ => big(&rounded).abs() < pow10(digits_max),
         };
         if !fits {

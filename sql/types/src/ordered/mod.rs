@@ -139,7 +139,7 @@ fn write_other(value: &Datum, out: &mut Vec<u8>) -> SqlResult<()> {
 /// Bytes with 0 as (0, 255), ended by (0, 1): prefix-free, and shorter strings sort first.
 pub fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     let mut rest = bytes;
-    while let Some(at) = rest.iter().position(|byte| *byte == 0) {
+    while let Some(at) = rest.contains(&0).then(|| rest.iter().take_while(|byte| **byte != 0).count()) {
         out.extend_from_slice(&rest[..=at]);
         out.push(u8::MAX);
         rest = &rest[at + 1..];

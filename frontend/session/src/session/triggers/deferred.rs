@@ -92,7 +92,7 @@ impl Session {
         let next = |txn: &mut Transaction| txn.waiting_triggers.next(all, &txn.deferral);
         while let Some(row) = self.state.txn.as_mut().and_then(next) {
             yield_point().await?;
-            self.fire_after_row(&row, None).await?;
+            Box::pin(self.fire_after_row(&row, None)).await?;
         }
         Ok(())
     }

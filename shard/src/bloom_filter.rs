@@ -18,7 +18,7 @@ type Block = [u64; 8];
 
 /// The set. Keys cannot be taken out.
 #[derive(Default)]
-pub(crate) struct KeyFilter {
+pub(crate) struct BloomFilter {
     layers: Vec<Layer>,
     is_full: bool,
 }
@@ -28,7 +28,7 @@ struct Layer {
     room: usize,
 }
 
-impl KeyFilter {
+impl BloomFilter {
     pub(crate) fn insert(&mut self, key: &[u8]) {
         if self.layers.last().is_none_or(|layer| layer.room == 0) {
             if self.layers.len() == LAYERS_MAX {
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn every_key_is_found_and_few_others_are() {
-        let mut filter = KeyFilter::default();
+        let mut filter = BloomFilter::default();
         let keys = FIRST_LAYER_KEYS as u64 * 2;
         (0..keys).for_each(|key| filter.insert(&key.to_be_bytes()));
         assert_eq!(filter.layers.len(), 2);
