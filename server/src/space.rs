@@ -58,6 +58,7 @@ async fn measure(space: &Arc<DiskSpace>, engine: &Arc<RocksEngine>) {
         let (space, engine) = (Arc::clone(space), Arc::clone(engine));
         // It fails only when the runtime ends.
         let _ended = spawn_blocking(move || {
+            engine.release_cursors();
             space.measure(engine.unflushed_bytes());
             engine.pace_compactions(space.is_short());
         })

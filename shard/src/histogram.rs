@@ -8,7 +8,7 @@
 //!   scan or leaves its bucket dirty.
 //! * One scan at a time is under way.
 
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -25,6 +25,13 @@ const RUN_BUCKETS_MAX: usize = 8;
 
 /// Bytes that are counted anew whenever writes pause. More are only if an eighth of them is new.
 const CHEAP_BYTES: u64 = 1 << 20;
+
+/// Periodic garbage collection reads a bucket once one in so many of its versions may be dead. Otherwise a few scattered writes
+/// would have it read a whole table in each round.
+const DEAD_SHARE: u64 = 16;
+
+/// Of the other dirty buckets, a round reads one for so many buckets of the shard, and [`CHEAP_BYTES`] at least.
+const ROUNDS_PER_PASS: usize = 64;
 
 /// The histogram of one replica.
 #[derive(Debug, Default)]
@@ -57,8 +64,26 @@ struct Bucket {
     newest: Timestamp,
     /// Its numbers are an estimate.
     is_guess: bool,
-    /// It may hold garbage, now or at a later safe point.
-    is_dirty: bool,
+    /// As of the last scan.
+    versions: u64,
+    /// About how many versions are garbage, now or at a later safe point: what the last scan has left, and one for each write since.
+    dead: u64,
+}
+
+impl Bucket {
+    fn is_dirty(&self) -> bool {
+        self.is_guess || self.dead > 0
+    }
+
+    fn is_worth_collecting(&self) -> bool {
+        self.is_guess || self.dead * DEAD_SHARE > self.versions
+    }
+}
+
+impl From<Tally> for Bucket {
+    fn from(Tally { start, bytes, rows, newest, versions, dead }: Tally) -> Self {
+        Self { start, bytes, rows, newest, versions, dead, ..Self::default() }
+    }
 }
 
 /// The size of a shard.
@@ -73,6 +98,8 @@ pub(crate) struct Size {
 pub(crate) enum Purpose {
     /// Those that may hold garbage.
     Collect,
+    /// Those that may hold much garbage, and a few of the other dirty ones.
+    CollectPaced,
     /// Those whose rows are not known.
     Count,
     /// Those too coarse to choose a split key by.
@@ -91,13 +118,14 @@ pub(crate) struct Run {
     buckets: Range<usize>,
     /// When the scan was planned.
     bytes: u64,
+    /// Likewise.
+    dead: u64,
 }
 
 impl Buckets {
     /// One bucket, of which only a rough size is known.
     pub(crate) fn guess(span: &Span, bytes: u64) -> Self {
-        let bucket =
-            Bucket { start: span.start.clone().into(), bytes, is_guess: true, is_dirty: true, ..Bucket::default() };
+        let bucket = Bucket { start: span.start.clone().into(), bytes, is_guess: true, ..Bucket::default() };
         Self { list: vec![bucket], end: span.end.clone().into(), ..Self::default() }.summed()
     }
 
@@ -116,6 +144,17 @@ impl Buckets {
         self.list.get(position + 1).map_or(&self.end, |next| &next.start)
     }
 
+    /// Positions of the slightly dirty buckets whose turn it is: those written longest ago.
+    fn due(&self) -> BTreeSet<usize> {
+        let is_waiting = |at: &usize| self.list[*at].is_dirty() && !self.list[*at].is_worth_collecting();
+        let mut waiting: Vec<usize> = (0..self.list.len()).filter(is_waiting).collect();
+        waiting.sort_by_key(|at| self.list[*at].newest);
+        waiting
+            .into_iter()
+            .take((self.list.len() / ROUNDS_PER_PASS).max((CHEAP_BYTES / BUCKET_BYTES) as usize))
+            .collect()
+    }
+
     /// Makes a bucket start at a key inside the span; answers its position.
     fn cut(&mut self, key: &[u8]) -> usize {
         let position = self.position(key);
@@ -125,7 +164,7 @@ impl Buckets {
         }
         let (bytes, rows) = (bucket.bytes / 2, bucket.rows / 2);
         if bucket.bytes > 0 {
-            *bucket = Bucket { bytes, rows, uncounted: 0, is_guess: true, is_dirty: true, ..bucket.clone() };
+            *bucket = Bucket { bytes, rows, uncounted: 0, is_guess: true, ..bucket.clone() };
         }
         let second = Bucket { start: Bytes::copy_from_slice(key), ..bucket.clone() };
         self.list.insert(position + 1, second);
@@ -178,15 +217,7 @@ impl Histogram {
             let behind = if is_to_end { buckets.list.len() } else { buckets.cut(&span.end) };
             if first < behind {
                 tallies[0].start = buckets.list[first].start.clone();
-                let counted = |Tally { start, bytes, rows, newest, is_dirty }| Bucket {
-                    start,
-                    bytes,
-                    rows,
-                    newest,
-                    is_dirty,
-                    ..Bucket::default()
-                };
-                buckets.list.splice(first..behind, tallies.into_iter().map(counted));
+                buckets.list.splice(first..behind, tallies.into_iter().map(Bucket::from));
             }
         });
     }
@@ -203,7 +234,7 @@ impl Histogram {
             let bucket = &mut buckets.list[position];
             bucket.bytes += bytes as u64;
             bucket.uncounted += bytes as u64;
-            bucket.is_dirty = true;
+            bucket.dead += 1;
             bucket.newest = bucket.newest.max(ts);
             buckets.size.bytes += bytes as u64;
         }
@@ -269,19 +300,24 @@ impl Histogram {
     /// Plans a scan.
     pub(crate) fn plan(&self, purpose: Purpose) -> Scan {
         let buckets = self.0.lock();
-        let is_wanted = |bucket: &Bucket| match purpose {
-            Purpose::Collect => bucket.is_dirty,
+        let due = if purpose == Purpose::CollectPaced { buckets.due() } else { BTreeSet::new() };
+        let is_wanted = |(position, bucket): &(usize, &Bucket)| match purpose {
+            Purpose::Collect => bucket.is_dirty(),
+            Purpose::CollectPaced => bucket.is_worth_collecting() || due.contains(position),
             Purpose::Count => bucket.is_guess || bucket.uncounted > 0,
             Purpose::Refine => bucket.is_guess || bucket.uncounted > 2 * BUCKET_BYTES,
         };
         let mut runs: Vec<Run> = Vec::new();
-        for (position, bucket) in buckets.list.iter().enumerate().filter(|(_, bucket)| is_wanted(bucket)) {
+        for (position, bucket) in buckets.list.iter().enumerate().filter(is_wanted) {
             let end = buckets.end_of(position).to_vec();
             match runs.last_mut().filter(|run| run.buckets.end == position && run.buckets.len() < RUN_BUCKETS_MAX) {
-                Some(run) => (run.span.end, run.buckets.end, run.bytes) = (end, position + 1, run.bytes + bucket.bytes),
+                Some(run) => {
+                    (run.span.end, run.buckets.end) = (end, position + 1);
+                    (run.bytes, run.dead) = (run.bytes + bucket.bytes, run.dead + bucket.dead);
+                }
                 None => {
                     let span = Span::new(bucket.start.to_vec(), end);
-                    runs.push(Run { span, buckets: position..position + 1, bytes: bucket.bytes });
+                    runs.push(Run { span, buckets: position..position + 1, bytes: bucket.bytes, dead: bucket.dead });
                 }
             }
         }
@@ -303,20 +339,19 @@ impl Histogram {
             let missed = old.iter().map(|bucket| bucket.newest).max().filter(|_| meanwhile > 0).unwrap_or_default();
             // Where those went is not known, and the scan may have seen some of them.
             let share = meanwhile.div_ceil(tallies.len() as u64);
-            list.extend(tallies.into_iter().map(|Tally { start, bytes, rows, newest, is_dirty }| Bucket {
-                newest: newest.max(missed),
-                start,
-                bytes: bytes + share,
-                rows,
+            let written = (old.iter().map(|bucket| bucket.dead).sum::<u64>() - run.dead).div_ceil(tallies.len() as u64);
+            list.extend(tallies.into_iter().map(Bucket::from).map(|counted| Bucket {
+                newest: counted.newest.max(missed),
+                bytes: counted.bytes + share,
                 uncounted: share,
-                is_guess: false,
-                is_dirty: is_dirty || share > 0,
+                dead: counted.dead + written,
+                ..counted
             }));
         }
         list.extend_from_slice(&buckets.list[next..]);
-        list.dedup_by(|bucket, _| bucket.bytes == 0 && !bucket.is_dirty);
+        list.dedup_by(|bucket, _| bucket.bytes == 0 && !bucket.is_dirty());
         *buckets = Buckets { list, ..std::mem::take(&mut *buckets) }.summed();
-        buckets.list.iter().any(|bucket| bucket.is_dirty)
+        buckets.list.iter().any(Bucket::is_dirty)
     }
 }
 
@@ -325,7 +360,7 @@ mod tests {
     use super::*;
 
     fn tally(start: &'static str, bytes: u64) -> Tally {
-        Tally { start: start.into(), bytes, rows: 1, newest: Timestamp(5), is_dirty: false }
+        Tally { start: start.into(), bytes, rows: 1, newest: Timestamp(5), versions: 100, dead: 0 }
     }
 
     /// Clean buckets of 100 bytes at a, g, m and t.
@@ -357,6 +392,22 @@ mod tests {
         assert_eq!(written_after(4), [Span::new("c", "v")]);
         assert_eq!(written_after(5), [Span::new("c", "g"), Span::new("m", "v")]);
         assert_eq!(written_after(9), []);
+    }
+
+    #[test]
+    fn periodic_collection_takes_dense_garbage_at_once_and_sparse_garbage_in_turns() {
+        let histogram = counted();
+        let starts: Vec<_> = "a b c d e f g h i j k l".split(' ').collect();
+        histogram.replace(&Span::new("a", "z"), starts.iter().map(|start| tally(start, 100)).collect());
+        starts.into_iter().chain(["l"; 6]).for_each(|key| write(&histogram, key));
+        let round = || {
+            let scan = histogram.plan(Purpose::CollectPaced);
+            let clean = |run: &Run| vec![Tally { start: run.span.start.clone().into(), ..tally("", 100) }];
+            let is_dirty = histogram.finish(&scan, scan.runs.iter().map(clean).collect());
+            (scan.runs.into_iter().map(|run| run.span).collect::<Vec<_>>(), is_dirty)
+        };
+        assert_eq!(round(), (vec![Span::new("a", "i"), Span::new("l", "z")], true));
+        assert_eq!(round(), (vec![Span::new("i", "l")], false));
     }
 
     #[test]

@@ -102,13 +102,17 @@ async fn sweep_part(replica: &Replica, span: &kv::Span) -> Result<(bool, Option<
 }
 
 /// Drops versions and records that nobody needs any more. Costs nothing where none were left and nothing has changed since.
-pub(crate) async fn collect_garbage(replica: &Arc<Replica>, safe: Timestamp) -> Result<response::Body, Failure> {
+pub(crate) async fn collect_garbage(
+    replica: &Arc<Replica>,
+    purpose: Purpose,
+    safe: Timestamp,
+) -> Result<response::Body, Failure> {
     replica.shared.collected.fetch_max(safe.0, Ordering::SeqCst);
     let changes = replica.shared.changes();
     if replica.shared.clean_at.load(Ordering::SeqCst) == changes {
         return Ok(response::Body::Done(kv::Done {}));
     }
-    let is_dirty = scan_buckets(replica, Purpose::Collect, safe).await?;
+    let is_dirty = scan_buckets(replica, purpose, safe).await?;
     if replica.serving_term().is_ok() {
         sweep_records(replica, safe.millis()).await?;
     }
@@ -140,7 +144,7 @@ pub(crate) async fn scan_buckets(replica: &Replica, purpose: Purpose, safe: Time
         let _turn = turn;
         let scan = shared.histogram.plan(purpose);
         let tally = |run: &Run| {
-            let gaps = (purpose == Purpose::Collect).then(|| {
+            let gaps = matches!(purpose, Purpose::Collect | Purpose::CollectPaced).then(|| {
                 mvcc::GapFinder::new(Arc::clone(&shared.empty_spans), run.span.clone(), mvcc::Direction::Forward)
             });
             mvcc::collect(shared.engine.as_ref(), &run.span, safe, BUCKET_BYTES, gaps).map(|found| found.tallies)

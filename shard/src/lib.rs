@@ -56,6 +56,7 @@ mod split;
 mod split_keys;
 mod traced;
 mod traffic;
+mod uncancellable;
 mod usage;
 mod write;
 

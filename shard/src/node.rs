@@ -24,6 +24,7 @@ use tokio::{
 };
 
 use crate::{
+    histogram::Purpose,
     housekeeping,
     liveness::{CoordinatorLiveness, Known},
     local,
@@ -386,10 +387,10 @@ impl Node {
     }
 
     /// Drops versions that no snapshot at or above `safe` sees from every replica here, and ended records from the shards
-    /// that this node serves.
+    /// that this node serves. Sparse garbage in large shards is left for later calls.
     pub async fn collect_garbage(&self, safe: Timestamp) {
         for replica in self.inner.replicas() {
-            if let Err(failure) = housekeeping::collect_garbage(&replica, safe).await {
+            if let Err(failure) = housekeeping::collect_garbage(&replica, Purpose::CollectPaced, safe).await {
                 tracing::debug!(shard = %replica.shared.shard, ?failure, "could not collect garbage");
             }
         }

@@ -9,7 +9,9 @@ use proto::{
 };
 
 use crate::{
-    checksum, housekeeping, large,
+    checksum,
+    histogram::Purpose,
+    housekeeping, large,
     locks::Mode,
     node::Node,
     replica::{Failure, Replica},
@@ -85,7 +87,7 @@ impl Node {
             Body::KeepLocks(keep) => pin(replica.keep_locks(&header, keep)).await.map(|()| done()),
             Body::Heartbeat(beat) => pin(replica.heartbeat(&header, beat)).await.map(|()| done()),
             Body::CollectGarbage(collect) => {
-                pin(housekeeping::collect_garbage(&replica, Timestamp(collect.safe_ts))).await
+                pin(housekeeping::collect_garbage(&replica, Purpose::Collect, Timestamp(collect.safe_ts))).await
             }
             Body::DeleteRange(delete) => pin(delete_range(&replica, &header, delete)).await,
             Body::ChooseSplit(choose) => pin(replica.choose_split(choose)).await.map(response::Body::SplitKeys),

@@ -15,6 +15,7 @@ use crate::{
     mvcc,
     replica::{Failure, Replica, is_open, read_failure},
     serving::{At, refusal},
+    uncancellable::Uncancellable,
 };
 
 impl Replica {
@@ -202,14 +203,14 @@ impl<'a> Marked<'a> {
         (ts, Self { replica, mark: (txn, ts), keys, relocked: Vec::new(), lent: None })
     }
 
-    /// Proposes in a task of its own, so that the marks are removed whether or not the caller waits for the outcome:
+    /// Proposes. The marks are removed whether or not the caller waits for the outcome:
     /// by applying the command, or here if it is refused. While the outcome is open, here or after a failure of the node,
     /// the marks keep readers from what may be committed.
     pub(crate) async fn propose(mut self, at: At, body: command::Body) -> Result<response::Body, Failure> {
         let (replica, mark) = (Arc::clone(self.replica), self.mark);
         let (keys, relocked) = (std::mem::take(&mut self.keys), std::mem::take(&mut self.relocked));
         let lent = self.lent.take();
-        let proposal = tokio::spawn(async move {
+        let proposal = Uncancellable::new(async move {
             let outcome = replica.propose_to_end(at, body).await;
             match &outcome {
                 Err(failure) if is_open(failure) => lent.into_iter().for_each(Lent::keep),
@@ -223,7 +224,7 @@ impl<'a> Marked<'a> {
         });
         tokio::select! {
             biased;
-            outcome = proposal => outcome.map_err(|error| Failure::Internal(error.to_string()))?,
+            outcome = proposal => outcome,
             () = self.replica.group.deposed(at.term) => Err(Failure::Ambiguous("the leader lost touch".to_owned())),
         }
     }

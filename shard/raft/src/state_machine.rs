@@ -353,6 +353,7 @@ impl RaftStateMachine<Types> for Driver {
         while let Some(run) = runs.next().await {
             let (entries, responders): (Vec<Entry>, Vec<_>) =
                 run.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter().unzip();
+            let is_lone = matches!(responders[..], [Some(_)]);
             let mut responders = responders.into_iter();
             // Others may commit what is not durable here yet.
             if let Some(last) = entries.last() {
@@ -364,6 +365,10 @@ impl RaftStateMachine<Types> for Driver {
                         responder.send(outcome);
                     }
                 }
+            }
+            if is_lone {
+                // The proposer runs next, on this thread. Telling openraft first would push it off to a worker that has to be woken.
+                tokio::task::yield_now().await;
             }
         }
         // The entries of a group that was removed are gone.

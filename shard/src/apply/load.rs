@@ -70,17 +70,13 @@ fn stored_bytes(entry: proto::NewEntry<'_>) -> usize {
 fn tally(entries: &[u8], ts: Timestamp) -> (Span, Vec<Tally>) {
     let (mut tallies, mut last) = (Vec::<Tally>::new(), &[][..]);
     for entry in NewEntries::new(entries).flatten() {
-        let (bytes, rows) = (stored_bytes(entry) as u64, u64::from(index_id(entry.key) == Some(ROWS_INDEX)));
-        match tallies.last_mut().filter(|tally| tally.bytes < BUCKET_BYTES) {
-            Some(tally) => (tally.bytes, tally.rows) = (tally.bytes + bytes, tally.rows + rows),
-            None => tallies.push(Tally {
-                start: Bytes::copy_from_slice(entry.key),
-                bytes,
-                rows,
-                newest: ts,
-                is_dirty: false,
-            }),
+        if tallies.last().is_none_or(|tally| tally.bytes >= BUCKET_BYTES) {
+            tallies.push(Tally { start: Bytes::copy_from_slice(entry.key), newest: ts, ..Tally::default() });
         }
+        let tally = tallies.last_mut().expect("one was begun");
+        tally.bytes += stored_bytes(entry) as u64;
+        tally.rows += u64::from(index_id(entry.key) == Some(ROWS_INDEX));
+        tally.versions += 1;
         last = entry.key;
     }
     (Span::new(&tallies[0].start[..], proto::after_prefix(last)), tallies)

@@ -30,8 +30,9 @@ pub(crate) struct Tally {
     /// Rows of tables whose newest version is no deletion.
     pub(crate) rows: u64,
     pub(crate) newest: Timestamp,
-    /// Whether a later safe point will make garbage of some.
-    pub(crate) is_dirty: bool,
+    pub(crate) versions: u64,
+    /// Those of which a later safe point will make garbage.
+    pub(crate) dead: u64,
 }
 
 /// Drops versions in `span` that no snapshot at or above `safe` sees: all but the newest at or below `safe`, and that one
@@ -84,7 +85,8 @@ pub(crate) fn collect(
         } else {
             tally.bytes += (cursor.key().len() + cursor.value().len()) as u64;
             tally.newest = tally.newest.max(ts);
-            tally.is_dirty |= tombstone || !is_newest;
+            tally.versions += 1;
+            tally.dead += u64::from(tombstone || !is_newest);
         }
         passed |= visible;
         if batch.len() >= BATCH_VERSIONS {
@@ -200,7 +202,7 @@ mod tests {
             let bytes: u64 = again.tallies.iter().map(|tally| tally.bytes).sum();
             prop_assert_eq!(bytes, engine.approximate_size(Cf::Data, &Span::default()));
             let late = collect(engine.as_ref(), &Span::default(), Timestamp::MAX, 20, None).expect("collects");
-            prop_assert!(again.tallies.iter().any(|tally| tally.is_dirty) || late.dropped == 0);
+            prop_assert!(again.tallies.iter().any(|tally| tally.dead > 0) || late.dropped == 0);
         }
     }
 }

@@ -21,6 +21,7 @@ mod plain_table;
 mod rocks;
 mod rocks_compaction;
 mod rocks_load;
+mod rocks_points;
 mod rocks_view;
 mod rocks_write;
 mod space;

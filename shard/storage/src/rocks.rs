@@ -11,8 +11,8 @@ use std::{
 
 use parking_lot::Mutex;
 use rocksdb::{
-    BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBRawIterator, ErrorKind, FlushOptions,
-    IngestExternalFileOptions, Options, ReadOptions, SliceTransform, SstFileWriter, WriteBatch, checkpoint::Checkpoint,
+    BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, ErrorKind, FlushOptions,
+    IngestExternalFileOptions, Options, SliceTransform, SstFileWriter, WriteBatch, checkpoint::Checkpoint,
 };
 
 use crate::{
@@ -21,6 +21,7 @@ use crate::{
     plain_table,
     rocks_compaction::CompactionPause,
     rocks_load::{Loading, PreparedLoad},
+    rocks_points::PointCursors,
     rocks_view::{RocksCursor, RocksSnapshot},
     rocks_write::Writes,
 };
@@ -80,6 +81,7 @@ pub struct RocksEngine {
     /// Spans of versions that were deleted and not compacted since.
     pub(crate) deleted: Mutex<Vec<Span>>,
     newest: Newest,
+    pub(crate) points: PointCursors,
     /// How each family's files are written, in the order of `Cf::ALL`.
     tables: [Options; 3],
     pub(crate) loading: Loading,
@@ -114,11 +116,17 @@ impl RocksEngine {
             space,
             memtable_bytes,
             deleted: Mutex::default(),
+            points: PointCursors::default(),
             newest,
             tables,
             loading,
             compaction_pause,
         })
+    }
+
+    /// Lets go of the memtables and files that past point reads have used. To be called a few times a second; may block.
+    pub fn release_cursors(&self) {
+        self.points.release();
     }
 
     /// How files of a family are written.
@@ -158,13 +166,6 @@ impl RocksEngine {
                 ingested => return ingested.map_err(|error| convert(error, "ingest tables")),
             }
         }
-    }
-
-    /// An iterator that finds versions of the keys that it is sent to, and of no others: filters apply.
-    fn versions(&self) -> DBRawIterator<'_> {
-        let mut options = ReadOptions::default();
-        options.set_prefix_same_as_start(true);
-        self.db.raw_iterator_cf_opt(self.family(Cf::Data), options)
     }
 
     /// A batch in RocksDB's form.
@@ -286,17 +287,10 @@ fn link_anew(file: &Path, link: &Path) -> io::Result<()> {
     fs::hard_link(file, link)
 }
 
-fn seek_version(versions: &mut DBRawIterator<'_>, version_key: &[u8]) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
-    versions.seek(version_key);
-    match versions.item() {
-        Some((key, value))
-            if key.len() == version_key.len() && without_version(key) == without_version(version_key) =>
-        {
-            Ok(Some((key.to_vec(), value.to_vec())))
-        }
-        Some(_) => Ok(None),
-        None => versions.status().map(|()| None).map_err(|error| convert(error, "read a version")),
-    }
+fn seek_version(versions: &mut RocksCursor, version_key: &[u8]) -> Result<Option<Entry>> {
+    let is_same = |key: &[u8]| key.len() == version_key.len() && without_version(key) == without_version(version_key);
+    Ok((versions.seek(version_key)? && is_same(versions.key()))
+        .then(|| (versions.key().to_vec(), versions.value().to_vec())))
 }
 
 fn without_version(key: &[u8]) -> &[u8] {
@@ -339,16 +333,16 @@ impl Engine for RocksEngine {
     }
 
     fn first_version(&self, version_key: &[u8]) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
+        let seek = |key: &[u8]| self.points.with(&self.db, |versions| seek_version(versions, key));
         match self.newest.first_version(version_key) {
             Known::Found(newest) => return Ok(Some(newest)),
-            Known::Newer => return seek_version(&mut self.versions(), version_key),
+            Known::Newer => return seek(version_key),
             Known::Nothing => {}
         }
         // The newest version is nearly always the one that is looked for, and worth keeping.
         let watch = self.newest.watch(version_key);
-        let mut versions = self.versions();
         let before = before_all(version_key);
-        match seek_version(&mut versions, &before)? {
+        match seek(&before)? {
             Some(newest) => {
                 if let Some(watch) = watch {
                     self.newest.keep(&watch, &newest);
@@ -361,7 +355,7 @@ impl Engine for RocksEngine {
             // A longer key may stand before the version.
             None => {}
         }
-        seek_version(&mut versions, version_key)
+        seek(version_key)
     }
 
     fn first_versions(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>> {
@@ -369,8 +363,7 @@ impl Engine for RocksEngine {
             return Ok(vec![self.first_version(version_key)?]);
         }
         // Several are as of one moment, which only an iterator knows.
-        let mut versions = self.versions();
-        version_keys.iter().map(|version_key| seek_version(&mut versions, version_key)).collect()
+        self.points.with(&self.db, |versions| version_keys.iter().map(|key| seek_version(versions, key)).collect())
     }
 
     fn snapshot(&self) -> Box<dyn Snapshot> {
@@ -448,6 +441,7 @@ impl Engine for RocksEngine {
         if self.approximate_size(cf, span) == 0 {
             return Ok(());
         }
+        self.points.release();
         let delete = || self.db.delete_file_in_range_cf(self.family(cf), &span.start[..], end);
         blocking(|| self.until_room(SMALL_TABLE_BYTES, || delete().map_err(|error| convert(error, "delete files"))))
     }

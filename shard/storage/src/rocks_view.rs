@@ -85,6 +85,21 @@ impl RocksCursor {
         Self::new(db, cf, read_options(span))
     }
 
+    /// One that stays among the versions of the key that it is sent to, so that filters apply.
+    pub(crate) fn for_points(db: &Arc<DB>) -> Self {
+        let mut options = ReadOptions::default();
+        options.set_prefix_same_as_start(true);
+        Self::new(db, Cf::Data, options)
+    }
+
+    /// The same cursor over the engine as it is now.
+    pub(crate) fn refreshed(mut self) -> Result<Self> {
+        stop_counting();
+        self.entry = None;
+        self.iterator.refresh().map_err(|error| convert(error, "refresh a cursor"))?;
+        Ok(self)
+    }
+
     fn new(db: &Arc<DB>, cf: Cf, options: ReadOptions) -> Self {
         let family = db.cf_handle(name(cf)).expect("every column family is opened with the database");
         stop_counting();

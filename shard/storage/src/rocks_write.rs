@@ -127,6 +127,7 @@ impl RocksEngine {
             return Ok(());
         }
         self.flush()?;
+        self.points.release();
         let mut options = CompactOptions::default();
         options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
         // The rest of the reserve stays for the log.

@@ -68,3 +68,22 @@ fn older_moments_deletions_and_failed_lookups_are_answered_as_by_the_tree() {
     write(&|batch| batch.delete(Cf::Data, version_key(KEYS[0], 5)));
     assert_eq!(newest(&engine, KEYS[0]), 4);
 }
+
+#[test]
+fn point_reads_follow_range_deletions_and_flushes() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let engine = RocksEngine::open(folder.path(), &crate::small()).expect("opens");
+    for ts in 1..=9_u64 {
+        engine
+            .write(&Batch::of_entries(Cf::Data, [(version_key(KEYS[0], ts), ts.to_be_bytes().into())]))
+            .expect("writes");
+        if ts % 3 == 0 {
+            engine.flush().expect("flushes");
+        }
+        assert_eq!(newest(&engine, KEYS[0]), ts);
+        let mut batch = Batch::default();
+        batch.delete_range(Cf::Data, sharddb_storage::Span::new("a", "z"));
+        engine.write(&batch).expect("writes");
+        assert_eq!(newest(&engine, KEYS[0]), 0);
+    }
+}

@@ -22,6 +22,10 @@ pub(super) const WRITE_BYTES: usize = 4 << 20;
 /// and costs half as much again as one inside the file; zeros written ahead make that one sync in many.
 const GROWTH_SHARE: u64 = 64;
 
+/// A small round writes those zeros in pieces of this size. Linux caches a large write as one folio, and walks all blocks of a folio
+/// for each later write and sync in it.
+const ZEROS_BYTES: usize = 32 << 10;
+
 pub(super) struct Worker {
     files: Arc<dyn Files>,
     options: LogOptions,
@@ -132,12 +136,14 @@ impl Worker {
             }
         }
         let end = self.tail.end + buffer.len() as u64;
+        let piece = if buffer.len() < ZEROS_BYTES { ZEROS_BYTES } else { usize::MAX };
         if end > self.tail.allocated {
             self.tail.allocated = end.next_multiple_of((self.options.segment_bytes / GROWTH_SHARE).max(1));
             buffer.resize((self.tail.allocated - self.tail.end) as usize, 0);
         }
         let timer = telemetry::metrics::RAFT_LOG_SYNCS.time();
-        let outcome = segment.medium.write_at(&buffer, self.tail.end).and_then(|()| segment.medium.sync());
+        let write = |at: u64, piece: &[u8]| segment.medium.write_at(piece, at).map(|()| at + piece.len() as u64);
+        let outcome = buffer.chunks(piece).try_fold(self.tail.end, write).and_then(|_| segment.medium.sync());
         drop(timer);
         outcome.map_err(|source| LogError::io("write the Raft log", source))?;
         let Counters { records, bytes, syncs } = &self.state.counters;
