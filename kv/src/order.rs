@@ -19,11 +19,20 @@ pub(crate) fn sort_by_key<T>(items: &mut [T], key: impl for<'a> Fn(&'a T) -> &'a
 }
 
 /// How many bytes two keys begin with alike.
+#[inline]
 pub(crate) fn common(a: &[u8], b: &[u8]) -> usize {
-    a.iter().zip(b).take_while(|(a, b)| a == b).count()
+    let mut alike = 0;
+    while let (Some(a), Some(b)) = (a[alike..].first_chunk(), b[alike..].first_chunk()) {
+        match u64::from_le_bytes(*a) ^ u64::from_le_bytes(*b) {
+            0 => alike += size_of::<u64>(),
+            unlike => return alike + unlike.trailing_zeros() as usize / 8,
+        }
+    }
+    alike + a[alike..].iter().zip(&b[alike..]).take_while(|(a, b)| a == b).count()
 }
 
 /// The next bytes as a number; where there are none, zeros: no other key comes before one that ends.
+#[inline]
 pub(crate) fn number_at(key: &[u8], at: usize) -> u64 {
     let rest = &key[at..];
     match rest.first_chunk() {

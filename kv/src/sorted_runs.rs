@@ -60,12 +60,16 @@ impl Run {
 
 /// Reversed, since the heap yields its greatest.
 impl Ord for Run {
+    #[inline]
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        other.key.cmp(&self.key)
+        // Without a call, which would cost more than comparing keys this short.
+        let alike = common(&other.key, &self.key);
+        other.key.get(alike).cmp(&self.key.get(alike))
     }
 }
 
 impl PartialOrd for Run {
+    #[inline]
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }

@@ -117,16 +117,16 @@ impl Changes<'_> {
         let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?.reading_ahead();
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             count.add_batch(&batch);
-            let mut of_row = Vec::new();
-            for (row_key, value) in batch {
+            let mut buffer = Vec::new();
+            for (row_key, value) in &batch {
                 yield_point().await?;
-                let row = decoder.decode(&value)?;
-                plan.add_entries(table, (row, &row_key), &self.draft.eval_context(), &mut of_row)?;
-                for entry in of_row.drain(..) {
-                    if !seen.admits(&entry) {
-                        return Err(self.draft.duplicated(table, &plan, row));
-                    }
-                    filling.add(&entry.key, &row_key);
+                let row = decoder.decode(value)?;
+                let mut take = |key: &[u8], is_unique| {
+                    filling.add(key, row_key);
+                    seen.admits(key, is_unique)
+                };
+                if !plan.visit_entries(table, (row, row_key), &self.draft.eval_context(), &mut buffer, &mut take)? {
+                    return Err(self.draft.duplicated(table, &plan, row));
                 }
             }
             filling.relieve(self.txn.own_storage, self.txn.kv).await?;

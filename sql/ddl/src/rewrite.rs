@@ -96,7 +96,7 @@ impl Changes<'_> {
                 for (plan, seen) in plans.iter().zip(&mut seen[1..]) {
                     plan.add_entries(table, (row, &row_key), &self.draft.eval_context(), &mut entries)?;
                     for entry in entries.drain(..) {
-                        if !seen.admits(&entry) {
+                        if !seen.admits(&entry.key, entry.unique) {
                             return Err(self.draft.duplicated(table, plan, row));
                         }
                         new.push(kv::NewKey { key: entry.key, value: row_key.clone(), guarded: true });

@@ -6,9 +6,8 @@
 
 use std::sync::OnceLock;
 
-use access::rows::{Entry, wire_span};
+use access::rows::wire_span;
 use ahash::{AHashSet, RandomState};
-use bytes::Bytes;
 use catalog::{IndexId, TableDescriptor, key};
 use proto::SqlResult;
 
@@ -28,7 +27,7 @@ pub(crate) struct Seen {
 
 impl Seen {
     /// Takes a key that is to be unique. Answers false if it is known that there was the same before.
-    pub(crate) fn insert(&mut self, key: &Bytes) -> bool {
+    pub(crate) fn insert(&mut self, key: &[u8]) -> bool {
         self.keys += 1;
         if self.keys <= KNOWN_MAX {
             return self.fingerprints.insert(fingerprint(key));
@@ -38,9 +37,9 @@ impl Seen {
     }
 
     /// The same for an entry, which may be one that excludes no others.
-    pub(crate) fn admits(&mut self, entry: &Entry) -> bool {
-        self.others += u64::from(!entry.unique);
-        !entry.unique || self.insert(&entry.key)
+    pub(crate) fn admits(&mut self, key: &[u8], is_unique: bool) -> bool {
+        self.others += u64::from(!is_unique);
+        !is_unique || self.insert(key)
     }
 
     fn is_certain(&self) -> bool {
@@ -62,14 +61,14 @@ pub(crate) struct Share {
 
 impl Share {
     /// Whether the key is in this share and was there before.
-    pub(crate) fn repeats(&mut self, key: &Bytes) -> bool {
+    pub(crate) fn repeats(&mut self, key: &[u8]) -> bool {
         let fingerprint = fingerprint(key);
         fingerprint % u128::from(self.of) == u128::from(self.number) && !self.seen.insert(fingerprint)
     }
 }
 
 /// 128 bits make an accidental match as unlikely as a broken disk.
-fn fingerprint(key: &Bytes) -> u128 {
+fn fingerprint(key: &[u8]) -> u128 {
     static STATES: OnceLock<[RandomState; 2]> = OnceLock::new();
     let [first, second] = STATES.get_or_init(Default::default);
     u128::from(first.hash_one(key)) << 64 | u128::from(second.hash_one(key))
@@ -108,7 +107,7 @@ mod tests {
 
     #[test]
     fn duplicates_are_found_at_once_or_in_one_of_the_shares() {
-        let key = |number: u64| Bytes::copy_from_slice(&number.to_be_bytes());
+        let key = |number: u64| bytes::Bytes::copy_from_slice(&number.to_be_bytes());
         let mut seen = Seen::default();
         assert!(seen.insert(&key(1)) && !seen.insert(&key(1)) && seen.is_certain());
         for number in 2..=KNOWN_MAX * 2 {

@@ -73,7 +73,6 @@ pub(super) fn is_unchanged(old: &Datum, new: &Datum) -> bool {
 pub struct PartDecoder {
     positions: Vec<usize>,
     decoder: RowDecoder,
-    decoded: Vec<Datum>,
     row: Vec<Datum>,
 }
 
@@ -82,7 +81,7 @@ impl PartDecoder {
         let positions: BTreeSet<usize> = positions.into_iter().collect();
         let decoder = RowDecoder::new(table, positions.iter().copied())?;
         let row = vec![Datum::Null; table.columns.len()];
-        Ok(Self { positions: positions.into_iter().collect(), decoder, decoded: Vec::new(), row })
+        Ok(Self { positions: positions.into_iter().collect(), decoder, row })
     }
 
     /// Numbers of the columns that are asked for.
@@ -92,8 +91,7 @@ impl PartDecoder {
 
     /// The row in table order, until the next is decoded.
     pub fn decode(&mut self, value: &[u8]) -> SqlResult<&mut [Datum]> {
-        self.decoder.decode_into(value, &mut self.decoded)?;
-        self.positions.iter().zip(self.decoded.drain(..)).for_each(|(at, value)| self.row[*at] = value);
+        self.decoder.decode_into(value, &self.positions, &mut self.row)?;
         Ok(&mut self.row)
     }
 }
@@ -131,8 +129,11 @@ impl IndexPlan {
 
     /// The same if entries take expressions or a search for terms, which may cost far more than comparing the columns.
     pub(super) fn costly_inputs(&self, table: &TableDescriptor) -> Option<Vec<usize>> {
-        let is_costly = self.index.inverted || !self.expressions.is_empty() || self.predicate.is_some();
-        is_costly.then(|| self.columns(table))
+        self.is_costly().then(|| self.columns(table))
+    }
+
+    fn is_costly(&self) -> bool {
+        self.index.inverted || !self.expressions.is_empty() || self.predicate.is_some()
     }
 
     /// Values of the keys that are no columns.
@@ -158,6 +159,26 @@ impl IndexPlan {
             }
         }
         Ok(())
+    }
+
+    /// Hands the same to `take`, each with whether it is unique, until that answers false. Answers whether it has taken all.
+    /// Keys of plain columns are made in `buffer`, without an allocation.
+    pub fn visit_entries(
+        &self,
+        table: &TableDescriptor,
+        (row, row_key): (&[Datum], &[u8]),
+        context: &eval::Context<'_>,
+        buffer: &mut Vec<u8>,
+        take: &mut dyn FnMut(&[u8], bool) -> bool,
+    ) -> SqlResult<bool> {
+        if self.is_costly() {
+            let mut entries = Vec::new();
+            self.add_entries(table, (row, row_key), context, &mut entries)?;
+            return Ok(entries.iter().all(|entry| take(&entry.key, entry.unique)));
+        }
+        buffer.clear();
+        let is_unique = key::write_index_key(table, &self.index, (row, &[]), row_key, buffer)?;
+        Ok(take(buffer, is_unique))
     }
 
     /// Whether a partial index has the row.

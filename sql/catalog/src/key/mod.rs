@@ -57,6 +57,8 @@ const WAITING: u8 = 1;
 
 /// Bytes between a table's id and the columns.
 const INDEX_ID: usize = 4;
+/// Room for a usual key.
+const KEY_BYTES: usize = 40;
 
 /// Every key of a table with this storage id, ascending: its own span, and for rows spread by hash one in each slot.
 pub fn table_spans(storage_id: u32, sharding: &Sharding) -> Vec<KeySpan> {
@@ -145,7 +147,8 @@ pub fn prefix_end(prefix: &[u8]) -> Vec<u8> {
 /// Key of a row. `hidden_row_id` is needed exactly for tables without a primary key.
 pub fn primary_key(table: &TableDescriptor, row: &[Datum], hidden_row_id: Option<i64>) -> SqlResult<Vec<u8>> {
     let index = table.primary();
-    let mut key = prefix_for_row(table, index, row, hidden_row_id)?;
+    let mut key = Vec::with_capacity(KEY_BYTES);
+    write_prefix(table, index, row, hidden_row_id, &mut key)?;
     if index.columns.is_empty() {
         key.extend_from_slice(&row_id_bytes(hidden_row_id)?);
     } else {
@@ -177,13 +180,28 @@ pub fn index_key(
     computed: &[Datum],
     primary_key: &[u8],
 ) -> SqlResult<Vec<u8>> {
-    let mut key = entry_prefix(table, index, row, computed)?;
-    if !is_unique_entry(table, index, row, computed) {
-        append_row(&mut key, primary_key);
+    let mut key = Vec::with_capacity(KEY_BYTES);
+    write_index_key(table, index, (row, computed), primary_key, &mut key)?;
+    Ok(key)
+}
+
+/// Appends the same to a buffer. Answers whether the entry [is unique](is_unique_entry).
+pub fn write_index_key(
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    (row, computed): (&[Datum], &[Datum]),
+    primary_key: &[u8],
+    key: &mut Vec<u8>,
+) -> SqlResult<bool> {
+    write_prefix(table, index, row, None, key)?;
+    write_columns(table, &index.columns, (row, computed), key)?;
+    let is_unique = is_unique_entry(table, index, row, computed);
+    if !is_unique {
+        append_row(key, primary_key);
     } else if index.deferrable != Deferrable::No {
         key.push(IN_PLACE);
     }
-    Ok(key)
+    Ok(is_unique)
 }
 
 /// What the entries of an index begin with for a row: the values of all its keys.
@@ -193,7 +211,8 @@ pub fn entry_prefix(
     row: &[Datum],
     computed: &[Datum],
 ) -> SqlResult<Vec<u8>> {
-    let mut key = prefix_for_row(table, index, row, None)?;
+    let mut key = Vec::with_capacity(KEY_BYTES);
+    write_prefix(table, index, row, None, &mut key)?;
     write_columns(table, &index.columns, (row, computed), &mut key)?;
     Ok(key)
 }
@@ -309,26 +328,31 @@ fn index_prefixes(table: &TableDescriptor, index: IndexId) -> Vec<Vec<u8>> {
     }
 }
 
-/// Of those, the one for a row.
-fn prefix_for_row(
+/// Of those, appends the one for a row.
+fn write_prefix(
     table: &TableDescriptor,
     index: &IndexDescriptor,
     row: &[Datum],
     hidden_row_id: Option<i64>,
-) -> SqlResult<Vec<u8>> {
-    let Some((group, columns)) = slots_of(table, index) else { return Ok(own_prefix(table.storage_id, index.id)) };
-    Ok(in_slot(table.storage_id, index.id, group, slot_of_row(table, columns, group, row, hidden_row_id)?))
+    key: &mut Vec<u8>,
+) -> SqlResult<()> {
+    if let Some((group, columns)) = slots_of(table, index) {
+        key.extend_from_slice(&slot_prefix(group, slot_of_row(table, columns, group, row, hidden_row_id)?));
+    }
+    key.extend_from_slice(&table.storage_id.to_be_bytes());
+    key.extend_from_slice(&index.id.0.to_be_bytes());
+    Ok(())
 }
 
 fn own_prefix(storage_id: u32, index: IndexId) -> Vec<u8> {
-    let mut key = Vec::with_capacity(40);
+    let mut key = Vec::with_capacity(KEY_BYTES);
     key.extend_from_slice(&storage_id.to_be_bytes());
     key.extend_from_slice(&index.0.to_be_bytes());
     key
 }
 
 fn in_slot(storage_id: u32, index: IndexId, group: ColocationGroup, slot: u16) -> Vec<u8> {
-    let mut key = Vec::with_capacity(40);
+    let mut key = Vec::with_capacity(KEY_BYTES);
     key.extend_from_slice(&slot_prefix(group, slot));
     key.extend_from_slice(&storage_id.to_be_bytes());
     key.extend_from_slice(&index.0.to_be_bytes());

@@ -71,12 +71,14 @@ impl Pointer {
 }
 
 /// The pointers of a row. They end where it is damaged, which its decoder reports.
+#[inline]
 pub fn pointers(value: &[u8]) -> impl Iterator<Item = Pointer> {
     let mut reader = if value.first() == Some(&POINTING_FORMAT) { RowReader::new(value).ok() } else { None };
     std::iter::from_fn(move || reader.as_mut()?.next_field().ok()?).filter_map(|field| Pointer::of(&field))
 }
 
 /// Bytes that a row has with all its values in it.
+#[inline]
 pub fn full_size(value: &[u8]) -> u64 {
     let inline = |length: u32| u64::from(length) + u64::from(length.max(1).ilog2() / 7 + 1);
     pointers(value).fold(value.len() as u64, |size, pointer| size + inline(pointer.length) - POINTER_BYTES as u64)

@@ -115,6 +115,7 @@ impl<'a> RowReader<'a> {
     /// ascending columns.
     #[inline]
     pub fn seek(&mut self, column: ColumnId) -> SqlResult<Option<RawField<'a>>> {
+        self.skip_before(column);
         while let Some(field) = self.next_field()? {
             if field.column >= column {
                 if field.column == column {
@@ -125,6 +126,24 @@ impl<'a> RowReader<'a> {
             }
         }
         Ok(None)
+    }
+
+    /// Steps over the usual fields before a column. Others, and damage, are left to [`Self::read`].
+    #[inline]
+    fn skip_before(&mut self, column: ColumnId) {
+        while let [tag, first, ..] = *self.rest {
+            let distance = u16::from(tag >> 3);
+            if self.last.saturating_add(distance) >= column.0 || distance == 0 || distance == LONG_DISTANCE {
+                return;
+            }
+            let length = match tag & 7 {
+                0 if first < 0x80 => 1 + usize::from(first),
+                fixed @ 1..=6 => (1 << fixed) >> 2,
+                _ => return,
+            };
+            let Some(rest) = self.rest.get(1 + length..) else { return };
+            (self.rest, self.last) = (rest, self.last + distance);
+        }
     }
 
     #[inline]
@@ -250,44 +269,52 @@ impl RowDecoder {
 
     /// The chosen columns of a row.
     pub fn decode(&self, value: &[u8]) -> SqlResult<Vec<Datum>> {
-        let mut row = Vec::new();
-        self.decode_into(value, &mut row)?;
-        Ok(row)
+        self.decode_with(value, decode_value)
     }
 
     /// The same with a [placeholder](super::is_unread) for each value that is out of line, for a caller that does not look at these.
     pub fn decode_unread(&self, value: &[u8]) -> SqlResult<Vec<Datum>> {
-        let mut row = Vec::new();
-        self.decode_with(value, &mut row, |sql_type, field| match field.kind {
+        self.decode_with(value, |sql_type, field| match field.kind {
             Kind::OutOfLine => Ok(unread()),
             _ => decode_value(sql_type, field),
-        })?;
-        Ok(row)
+        })
     }
 
-    /// The chosen columns of a row in place of another row.
-    pub fn decode_into(&self, value: &[u8], row: &mut Vec<Datum>) -> SqlResult<()> {
-        self.decode_with(value, row, decode_value)
+    /// Puts the chosen columns of a row at these positions of another row.
+    pub fn decode_into(&self, value: &[u8], positions: &[usize], row: &mut [Datum]) -> SqlResult<()> {
+        self.for_each(value, decode_value, |place, datum| row[positions[place]] = datum)
     }
 
     fn decode_with(
         &self,
         value: &[u8],
-        row: &mut Vec<Datum>,
         decode: impl Fn(SqlType, &RawField<'_>) -> SqlResult<Datum>,
+    ) -> SqlResult<Vec<Datum>> {
+        let mut row: Vec<Datum> = self.columns.iter().map(|_| Datum::Null).collect();
+        self.for_each(value, decode, |place, datum| row[place] = datum)?;
+        Ok(row)
+    }
+
+    #[inline]
+    fn for_each(
+        &self,
+        value: &[u8],
+        decode: impl Fn(SqlType, &RawField<'_>) -> SqlResult<Datum>,
+        mut put: impl FnMut(usize, Datum),
     ) -> SqlResult<()> {
-        row.clone_from(&self.missing);
-        let mut reader = RowReader::new(value)?;
-        let mut field = reader.next_field()?;
+        let (mut reader, mut field) = (RowReader::new(value)?, None::<RawField<'_>>);
         for (id, sql_type, place) in &self.columns {
-            while field.is_some_and(|field| field.column < *id) {
-                field = reader.next_field()?;
+            // A column may be chosen twice.
+            if field.is_none_or(|field| field.column != *id) {
+                field = reader.seek(*id)?;
             }
-            match &field {
-                Some(found) if found.column == *id => row[*place] = decode(*sql_type, found)?,
-                Some(_) => {}
-                None => break,
-            }
+            put(
+                *place,
+                match &field {
+                    Some(field) => decode(*sql_type, field)?,
+                    None => self.missing[*place].clone(),
+                },
+            );
         }
         Ok(())
     }
