@@ -101,6 +101,31 @@ fn random_ddl_leaves_a_consistent_catalog_in_a_cluster() {
 }
 
 #[test]
+fn objects_that_swap_their_names_in_one_transaction_keep_them() {
+    let process = Process::start();
+    let mut session = Raw::session(process.sql);
+    done(&session.query("create table one (n int); create table two (n int)"));
+    let kinds = [
+        ("table", "regclass", ["()"; 2]),
+        ("index", "regclass", ["on one (n)", "on two (n)"]),
+        ("type", "regtype", ["as enum ()"; 2]),
+        ("schema", "regnamespace", [""; 2]),
+        ("role", "regrole", [""; 2]),
+    ];
+    for (kind, cast, [first, second]) in kinds {
+        done(&session.query(&format!("create {kind} a {first}; create {kind} b {second}")));
+        let oids = |one, other| format!("select '{one}'::{cast}::oid || ' ' || '{other}'::{cast}::oid");
+        let before = ask(&mut session, &oids("a", "b"));
+        done(
+            &session
+                .query(&format!("alter {kind} a rename to c; alter {kind} b rename to a; alter {kind} c rename to b")),
+        );
+        assert_eq!(ask(&mut session, &oids("b", "a")), before, "{kind}");
+        done(&session.query(&format!("drop {kind} a, b")));
+    }
+}
+
+#[test]
 fn ddl_waits_for_readers_of_other_nodes_and_they_for_it() {
     let cluster = Cluster::start(3);
     let [mut early, mut changer, mut late] = [0, 1, 2].map(|at| Raw::session(cluster.nodes[at].sql));

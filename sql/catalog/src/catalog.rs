@@ -348,7 +348,6 @@ impl Catalog {
 
     /// Makes the changes that lead from one catalog to another.
     pub fn apply(&mut self, differences: &[Difference<'_>]) {
-        // All go before any comes: a name may have passed from one object to another.
         differences.iter().for_each(|difference| self.remove(difference.oid));
         differences.iter().filter_map(|difference| difference.new).for_each(|object| self.put(object.clone()));
     }
@@ -416,27 +415,26 @@ impl Catalog {
         self.objects.insert(oid, object);
     }
 
-    /// Removes an object; nothing happens if there is none.
+    /// Removes an object; nothing happens if there is none. A name that another object has taken over stays that one's, so the
+    /// changes between two catalogs can be made in any order.
     pub fn remove(&mut self, oid: Oid) {
         let Some(object) = self.objects.remove(&oid) else { return };
         self.collated.remove(&oid);
-        parts(&object, |part| {
-            self.parts.remove(&part);
-        });
+        parts(&object, |part| self.parts.remove_if(&part, oid));
         if let Some((schema, name)) = object.relation_name() {
-            self.relations.remove(&(schema, name.to_owned()));
+            self.relations.remove_if(&(schema, name.to_owned()), oid);
         }
         match &object {
             Descriptor::Schema(schema) => {
-                self.schemas.remove(&schema.name);
+                self.schemas.remove_if(&schema.name, oid);
                 self.extended.remove(&oid);
             }
             Descriptor::Role(role) => {
-                self.roles.remove(&role.name);
+                self.roles.remove_if(&role.name, oid);
             }
             Descriptor::Table(table) => {
                 for index in &table.indexes {
-                    self.index_owners.remove(&(table.schema, index.name.clone()));
+                    self.index_owners.remove_if(&(table.schema, index.name.clone()), oid);
                 }
             }
             Descriptor::Routine(routine) => {
@@ -448,13 +446,13 @@ impl Catalog {
                 }
             }
             Descriptor::Type(found) if object.relation_name().is_none() => {
-                self.types.remove(&(found.schema, found.name.clone()));
-                if let Some(range) = found.range() {
-                    self.types.remove(&(found.schema, range.multirange.clone()));
+                self.types.remove_if(&(found.schema, found.name.clone()), oid);
+                if let (Some(range), Some(multirange)) = (found.range(), oid.multirange_type()) {
+                    self.types.remove_if(&(found.schema, range.multirange.clone()), multirange);
                 }
             }
             Descriptor::Comment(comment) => {
-                self.comments.remove(&(comment.object, comment.class, comment.column));
+                self.comments.remove_if(&(comment.object, comment.class, comment.column), oid);
             }
             Descriptor::Type(_)
             | Descriptor::Database(_)

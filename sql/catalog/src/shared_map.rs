@@ -82,6 +82,16 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         Some(value)
     }
 
+    /// Removes an entry if it has this value.
+    pub(crate) fn remove_if(&mut self, key: &K, value: V)
+    where
+        V: PartialEq,
+    {
+        if self.get(key) == Some(&value) {
+            self.remove(key);
+        }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.chunks.is_empty()
     }

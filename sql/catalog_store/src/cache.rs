@@ -192,9 +192,11 @@ impl Cache {
         let mut txn = self.client.begin(kv::TxnOptions::default());
         let lock =
             kv::RowLock { mode: proto::kv::LockMode::Update, wait: proto::kv::WaitPolicy::Nowait, timeout_ms: 0 };
-        if txn.lock(&[keys::version_key()], lock).await.is_err() {
+        let row = txn.lock(&[keys::version_key()], lock).await.map(|rows| decode_version(rows[0].value.as_deref()));
+        // A later change may have committed since the row was read. Setting the row back would hide that from other nodes.
+        if !row.as_ref().is_ok_and(|row| *row < version) {
             txn.rollback().await;
-            return false;
+            return row.is_ok();
         }
         txn.put(keys::version_key(), encode_version(version));
         match txn.commit().await {
@@ -264,6 +266,6 @@ pub(crate) fn encode_version(version: u64) -> Bytes {
     Bytes::copy_from_slice(&version.to_be_bytes())
 }
 
-fn decode_version(row: Option<&[u8]>) -> u64 {
+pub(crate) fn decode_version(row: Option<&[u8]>) -> u64 {
     row.and_then(|row| row.try_into().ok()).map_or(0, u64::from_be_bytes)
 }

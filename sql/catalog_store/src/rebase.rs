@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use catalog::{Catalog, Difference};
 use proto::{
-    SqlError, SqlResult, SqlState,
+    CatalogVersion, SqlError, SqlResult, SqlState,
     kv::{LockMode, WaitPolicy},
 };
 
 use crate::{
     Cache, Footprint, Snapshot, Store,
+    cache::decode_version,
     footprint::changes_only_statistics,
     prepared_transactions::{self, not_available},
     snapshot::Uncommitted,
@@ -54,7 +55,9 @@ impl Cache {
 impl Store {
     /// Keeps every other change of the catalog from committing until the transaction ends.
     pub async fn lock_version(&self, txn: &mut kv::Txn, wait: WaitPolicy, timeout_ms: u32) -> SqlResult<()> {
-        txn.lock(&[version_key()], kv::RowLock { mode: LockMode::Update, wait, timeout_ms }).await?;
+        let rows = txn.lock(&[version_key()], kv::RowLock { mode: LockMode::Update, wait, timeout_ms }).await?;
+        // A new leader has the row, and may not have been told of its version.
+        self.client().meta().note_catalog_version(CatalogVersion(decode_version(rows[0].value.as_deref())));
         Ok(())
     }
 
