@@ -178,7 +178,8 @@ mod tests {
         let mut flush = rocksdb::FlushOptions::default();
         flush.set_wait(false);
         let is_stopped = || engine.db.property_int_value("rocksdb.is-write-stopped") == Ok(Some(1));
-        while !is_stopped() {
+        // Until a compaction hangs, moving a file to the next level may end the stop.
+        while !(released.is_locked() && is_stopped()) {
             if engine.unflushed_entries() == 0 && !is_stopped() {
                 engine.write(&batch).expect("a write");
                 engine.db.flush_cf_opt(engine.family(Cf::Data), &flush).expect("a flush begins");

@@ -111,18 +111,20 @@ async fn nobody_runs_far_ahead_of_a_slow_reader_who_leaves_in_the_end() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn readers_that_have_enough_do_not_wear_the_connection_out() {
     let (one, two) = pair().await;
-    let waiting = tokio::spawn({
-        let nodes = one.nodes.clone();
-        async move { value(nodes.call(NodeId(2), get("wait")).await) }
-    });
-    // HTTP/2 libraries lose patience after a thousand.
-    for _ in 0..1200 {
-        let mut stream = one.nodes.fragment(NodeId(2), fragment("rows 100", 1000));
-        assert!(matches!(stream.next().await, Some(Ok(_))));
+    // HTTP/2 libraries lose patience after a thousand. In rounds, since a call has a deadline.
+    for _ in 0..12 {
+        let waiting = tokio::spawn({
+            let nodes = one.nodes.clone();
+            async move { value(nodes.call(NodeId(2), get("wait")).await) }
+        });
+        for _ in 0..100 {
+            let mut stream = one.nodes.fragment(NodeId(2), fragment("rows 100", 1000));
+            assert!(matches!(stream.next().await, Some(Ok(_))));
+        }
+        two.probe.permits.add_permits(1);
+        let answer = waiting.await.expect("no panic");
+        assert!(answer.is_ok(), "{answer:?}");
     }
-    two.probe.permits.add_permits(1);
-    let answer = waiting.await.expect("no panic");
-    assert!(answer.is_ok(), "{answer:?}");
 }
 
 #[tokio::test]
