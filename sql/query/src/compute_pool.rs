@@ -32,8 +32,8 @@ use crate::context::failed;
 /// What a query may compute before it moves: several times what a short one needs.
 const SHORT: Duration = Duration::from_millis(20);
 
-/// Beside a busy thread of transactions, one of long queries gets a quarter of a core. Less would let other programs starve it.
-const NICENESS: i32 = 5;
+/// Beside a busy thread of transactions, one of long queries gets a sixth of a core. Less would let other programs starve it.
+const NICENESS: i32 = 7;
 /// Batches that it gives ahead of its reader from then on.
 const AHEAD: usize = 1;
 
