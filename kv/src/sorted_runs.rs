@@ -3,11 +3,18 @@
 //! Runs are front-coded: an entry leaves out what its key and its value share with those before. The value of an index entry also
 //! ends as its key does, in the row's primary key. So an entry of 50 bytes takes about 18.
 
-use std::collections::{BinaryHeap, binary_heap::PeekMut};
+use std::{
+    collections::{BinaryHeap, VecDeque, binary_heap::PeekMut},
+    fs::File,
+    io::{self, Read, Seek, Write},
+};
 
 use proto::{NewEntries, NewEntry};
 
 use crate::{PackedKeys, order::common};
+
+/// Bytes of entries that a spilled run reads back at once.
+const BLOCK_BYTES: usize = 1 << 20;
 
 /// Entries whose keys need not be free, which are taken out in key order.
 #[derive(Default)]
@@ -22,6 +29,8 @@ struct Run {
     value: Vec<u8>,
     coded: Vec<u8>,
     next: usize,
+    /// The file with the blocks that follow, and their lengths.
+    spilled: Option<(File, VecDeque<usize>)>,
 }
 
 impl Run {
@@ -42,9 +51,17 @@ impl Run {
     }
 
     /// Moves to the next entry, if there is one.
-    fn advance(&mut self) -> bool {
+    fn advance(&mut self) -> io::Result<bool> {
+        if self.next == self.coded.len()
+            && let Some((file, lengths)) = &mut self.spilled
+            && let Some(length) = lengths.pop_front()
+        {
+            self.coded.resize(length, 0);
+            file.read_exact(&mut self.coded)?;
+            self.next = 0;
+        }
         let Some((&[of_key, of_value, ending], rest)) = self.coded[self.next..].split_first_chunk() else {
-            return false;
+            return Ok(false);
         };
         let mut rest = NewEntries::new(rest);
         let own = rest.next().flatten().expect("an entry follows its lengths");
@@ -54,7 +71,7 @@ impl Run {
         self.value.extend_from_slice(own.value);
         self.value.extend_from_slice(&self.key[self.key.len() - usize::from(ending)..]);
         self.next = self.coded.len() - rest.left();
-        true
+        Ok(true)
     }
 }
 
@@ -85,10 +102,33 @@ impl Eq for Run {}
 
 impl SortedRuns {
     /// Takes entries in any order.
-    pub fn add(&mut self, mut entries: PackedKeys) {
+    pub fn add(&mut self, mut entries: PackedKeys) -> io::Result<()> {
         entries.sort();
-        let mut run = Box::new(Run::new(&entries));
-        self.runs.extend(run.advance().then_some(run));
+        self.push(Run::new(&entries))
+    }
+
+    fn push(&mut self, mut run: Run) -> io::Result<()> {
+        self.runs.extend(run.advance()?.then(|| Box::new(run)));
+        Ok(())
+    }
+
+    /// Merges the runs that are in memory into an empty file.
+    pub fn spill(&mut self, mut file: File) -> io::Result<()> {
+        let (spilled, runs) = self.runs.drain().partition(|run| run.spilled.is_some());
+        let (mut in_memory, mut lengths) = (Self { runs }, VecDeque::new());
+        self.runs = spilled;
+        while in_memory.bytes() > 0 {
+            let block = Run::new(&in_memory.take(BLOCK_BYTES)?).coded;
+            file.write_all(&block)?;
+            lengths.push_back(block.len());
+        }
+        file.rewind()?;
+        self.push(Run { spilled: Some((file, lengths)), ..Run::default() })
+    }
+
+    /// The files that it holds.
+    pub fn files(&self) -> usize {
+        self.runs.iter().filter(|run| run.spilled.is_some()).count()
     }
 
     /// The memory that it holds; 0 once it is empty.
@@ -97,17 +137,17 @@ impl SortedRuns {
     }
 
     /// Takes out the first entries, until they have so many bytes.
-    pub fn take(&mut self, bytes: usize) -> PackedKeys {
-        let mut first = PackedKeys::with_capacity(bytes.min(4 * self.bytes()));
+    pub fn take(&mut self, bytes: usize) -> io::Result<PackedKeys> {
+        let mut first = PackedKeys::with_capacity(if self.files() == 0 { bytes.min(4 * self.bytes()) } else { bytes });
         while first.bytes() < bytes
             && let Some(mut run) = self.runs.peek_mut()
         {
             first.push(NewEntry { key: &run.key, value: &run.value, alone: false });
-            if !run.advance() {
+            if !run.advance()? {
                 PeekMut::pop(run);
             }
         }
-        first
+        Ok(first)
     }
 }
 
@@ -118,19 +158,26 @@ mod tests {
     #[test]
     fn entries_come_back_whole_and_in_order() {
         let entry = |n: usize| {
-            let key = [vec![7; n % 300], (n * 7919 % 3001).to_be_bytes().to_vec()].concat();
+            let key = [vec![7; n % 300], (n * 7919 % 30_011).to_be_bytes().to_vec()].concat();
             let value = [&vec![1; n % 290][..], &key[n % (key.len() + 1)..]].concat();
             (key, value)
         };
-        let (mut entries, mut runs): (Vec<_>, _) = ((0..3001).map(entry).collect(), SortedRuns::default());
-        for some in entries.chunks(500).chain([&[][..]]) {
+        let (mut entries, mut runs): (Vec<_>, _) = ((0..30_011).map(entry).collect(), SortedRuns::default());
+        for (at, some) in entries.chunks(2000).chain([&[][..]]).enumerate() {
             let mut packed = PackedKeys::default();
             some.iter().for_each(|(key, value)| packed.push(NewEntry { key, value, alone: false }));
-            runs.add(packed);
+            runs.add(packed).expect("a run");
+            if at % 6 == 5 {
+                runs.spill(tempfile::tempfile().expect("a file")).expect("room");
+                assert!(runs.bytes() <= runs.files() * BLOCK_BYTES);
+            }
         }
+        assert_eq!(runs.files(), 2);
         let mut found = Vec::new();
         while runs.bytes() > 0 {
-            found.extend(runs.take(10_000).iter().map(|entry| (entry.key.to_vec(), entry.value.to_vec())));
+            found.extend(
+                runs.take(10_000).expect("entries").iter().map(|entry| (entry.key.to_vec(), entry.value.to_vec())),
+            );
         }
         entries.sort();
         assert_eq!(found, entries);

@@ -46,6 +46,7 @@ pub struct Engine {
 struct Inner {
     store: catalog_store::Store,
     queries: Arc<QueryEngine>,
+    spill_directory: Option<PathBuf>,
     plans: PlanCache,
     transactions: TransactionNumbers,
     signals: OnceLock<Box<Signals>>,
@@ -104,6 +105,7 @@ impl Engine {
         let inner = Inner {
             store,
             queries,
+            spill_directory: options.queries.spill_directory.clone(),
             plans,
             transactions,
             signals,
@@ -335,6 +337,10 @@ impl ddl::Env for Engine {
 
     fn search_files(&self) -> Option<&Path> {
         self.inner.search_files.as_deref()
+    }
+
+    fn spill_directory(&self) -> Option<&Path> {
+        self.inner.spill_directory.as_deref()
     }
 
     fn trusts_until_first_password(&self) -> bool {

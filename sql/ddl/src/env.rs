@@ -15,6 +15,8 @@ pub trait Env: Send + Sync {
     fn store(&self) -> &Store;
     /// The directory of the files of text search dictionaries.
     fn search_files(&self) -> Option<&Path>;
+    /// The directory for temporary files.
+    fn spill_directory(&self) -> Option<&Path>;
     /// Whether clients are trusted only for as long as no role has a password.
     fn trusts_until_first_password(&self) -> bool;
     /// Process ids of the sessions of all nodes that are connected to a database.

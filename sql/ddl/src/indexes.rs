@@ -113,7 +113,7 @@ impl Changes<'_> {
         })?;
         let mut decoder = PartDecoder::new(table, plan.columns(table))?;
         let (mut seen, mut count) = (Seen::default(), RowCount::default());
-        let mut filling = Filling::new(catalog_store::dropped_index(table, id)?);
+        let mut filling = Filling::new(catalog_store::dropped_index(table, id)?, self.env.spill_directory());
         let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?.reading_ahead();
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             count.add_batch(&batch);

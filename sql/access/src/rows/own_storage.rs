@@ -8,7 +8,11 @@
 //! * The transaction keeps the lock on a note for as long as it lasts, and removes the note with its commit. So the storage is
 //!   emptied or committed, and never both.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    path::Path,
+};
 
 use bytes::Bytes;
 use catalog::TableDescriptor;
@@ -24,8 +28,10 @@ use crate::handover::blocking;
 pub const LOADED_MIN: usize = 2048;
 /// Bytes of new entries that are sorted at once, which about fit a processor's cache.
 const RUN_BYTES: usize = 4 << 20;
-/// Memory of the sorted runs that are merged: some ten million entries of an index. Beyond that, the storage engine has to merge.
+/// Memory of the sorted runs that are merged: some ten million entries of an index. Beyond that they are spilled.
 const SORTED_BYTES: usize = 192 << 20;
+/// Spilled runs that are merged at once. Beyond that, the storage engine has to merge.
+const FILES_MAX: usize = 64;
 /// Bytes of the loads that are under way while the next are merged.
 const LOADED_BYTES: usize = 24 << 20;
 /// Entries that are written together where they cannot be loaded.
@@ -92,16 +98,18 @@ impl OwnStorage {
 }
 
 /// Entries on their way into a table or an index that nobody else can find.
-pub struct Filling {
+pub struct Filling<'a> {
     /// See [`OwnStorage::note`].
     note: (Bytes, Bytes),
     gathered: PackedKeys,
     sorted: SortedRuns,
+    spill_directory: Option<&'a Path>,
 }
 
-impl Filling {
-    pub fn new(note: (Bytes, Bytes)) -> Self {
-        Self { note, gathered: PackedKeys::default(), sorted: SortedRuns::default() }
+impl<'a> Filling<'a> {
+    /// Without a directory, entries are written whenever the memory is full. That suits those that come in order.
+    pub fn new(note: (Bytes, Bytes), spill_directory: Option<&'a Path>) -> Self {
+        Self { note, spill_directory, gathered: PackedKeys::default(), sorted: SortedRuns::default() }
     }
 
     /// Takes an entry.
@@ -114,8 +122,13 @@ impl Filling {
         if self.gathered.bytes() < RUN_BYTES {
             return Ok(());
         }
-        blocking(|| self.sorted.add(std::mem::replace(&mut self.gathered, PackedKeys::with_capacity(RUN_BYTES))));
-        if self.sorted.bytes() >= SORTED_BYTES { self.write_sorted(own, txn).await } else { Ok(()) }
+        blocking(|| self.sorted.add(std::mem::replace(&mut self.gathered, PackedKeys::with_capacity(RUN_BYTES))))
+            .map_err(failed)?;
+        match self.spill_directory.filter(|_| self.sorted.files() < FILES_MAX) {
+            _ if self.sorted.bytes() < SORTED_BYTES => Ok(()),
+            Some(directory) => blocking(|| self.sorted.spill(tempfile::tempfile_in(directory)?)).map_err(failed),
+            None => self.write_sorted(own, txn).await,
+        }
     }
 
     /// Writes the last of them, and waits until they can be read.
@@ -124,7 +137,7 @@ impl Filling {
         if self.sorted.bytes() == 0 && last.count() < LOADED_MIN {
             put(&last, txn).await?;
         } else {
-            blocking(|| self.sorted.add(last));
+            blocking(|| self.sorted.add(last)).map_err(failed)?;
             self.write_sorted(own, txn).await?;
         }
         txn.settle_claim().await?;
@@ -138,13 +151,18 @@ impl Filling {
             own.note(txn, self.note.clone()).await?;
         }
         while self.sorted.bytes() > 0 {
-            let mut new = blocking(|| self.sorted.take(LOADED_BYTES));
+            let mut new = blocking(|| self.sorted.take(LOADED_BYTES)).map_err(failed)?;
             if !txn.load_sorted(&mut new).await? {
                 put(&new, txn).await?;
             }
         }
         Ok(())
     }
+}
+
+fn failed(error: io::Error) -> SqlError {
+    let state = if error.kind() == io::ErrorKind::StorageFull { SqlState::DiskFull } else { SqlState::IoError };
+    SqlError::new(state, format!("could not spill the entries of an index: {error}"))
 }
 
 /// Writes entries that are not loaded.
