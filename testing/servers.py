@@ -1,4 +1,4 @@
-"""The processes of the tests in recovery/, operations/ and analytics/, each on free ports of the loopback interface."""
+"""The processes of the tests in recovery/, operations/, analytics/ and storage/, each on free ports of the loopback interface."""
 
 import glob
 import json
@@ -131,12 +131,12 @@ class Node(Server):
 
 
 @contextmanager
-def cluster(size: int) -> Iterator[list[Node]]:
+def cluster(size: int, arguments: Callable[[], Sequence[str]] = tuple) -> Iterator[list[Node]]:
     nodes: list[Node] = []
     with tempfile.TemporaryDirectory() as folder:
         try:
             for number in range(size):
-                nodes.append(Node(Path(folder, str(number)), nodes[0] if nodes else None))
+                nodes.append(Node(Path(folder, str(number)), nodes[0] if nodes else None, arguments()))
             eventually("all replicas", lambda: size == 1 or "healthy" in nodes[0].run("cluster", "status").stdout)
             yield nodes
         finally:

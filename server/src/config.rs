@@ -2,11 +2,16 @@
 //!
 //! Every setting has one name, written `--sql-addr`, `SHARDDB_SQL_ADDR` and `sql-addr = "…"`.
 
-use std::{num::NonZeroUsize, path::PathBuf, time::Duration};
+use std::{
+    num::{NonZeroU32, NonZeroUsize},
+    path::PathBuf,
+    time::Duration,
+};
 
 use clap::Args;
 use frontend::AuthMode;
 use serde::{Deserialize, Deserializer};
+use storage::{Compaction, Compression, RocksTuning};
 
 use crate::monitoring::{LogFormat, LogOptions, TraceOptions};
 
@@ -67,6 +72,9 @@ struct Settings {
     /// Where the console, /healthz, /readyz and /metrics are served [default: 127.0.0.1:8433]
     #[arg(long, env = "SHARDDB_HTTP_ADDR", value_name = "ADDR")]
     http_addr: Option<String>,
+    /// Where the key-value API is served by gRPC; beyond loopback it needs --tls-cert
+    #[arg(long, env = "SHARDDB_KV_ADDR", value_name = "ADDR")]
+    kv_addr: Option<String>,
     /// Further host names under which browsers may reach the console, separated by commas
     #[arg(long, env = "SHARDDB_HTTP_HOST", value_name = "NAME,…", value_delimiter = ',')]
     http_host: Option<Vec<String>>,
@@ -101,6 +109,15 @@ struct Settings {
     /// Megabytes of memory for the columns of large tables that queries scan [default: 1024]
     #[arg(long, env = "SHARDDB_COLUMNAR_MB", value_name = "MB")]
     columnar_mb: Option<usize>,
+    /// How RocksDB merges its files [default: leveled]
+    #[arg(long, env = "SHARDDB_COMPACTION", value_name = "STYLE")]
+    compaction: Option<Compaction>,
+    /// Megabytes a second that the flushes and compactions of each volume may write [default: no limit]
+    #[arg(long, env = "SHARDDB_COMPACTION_RATE_MB", value_name = "MB")]
+    compaction_rate_mb: Option<NonZeroU32>,
+    /// How RocksDB compresses new files [default: lz4]
+    #[arg(long, env = "SHARDDB_COMPRESSION", value_name = "METHOD")]
+    compression: Option<Compression>,
     /// Seconds that running statements have to finish when the server stops [default: 10]
     #[arg(long, env = "SHARDDB_STOP_GRACE", value_name = "SECONDS")]
     stop_grace: Option<u64>,
@@ -199,6 +216,10 @@ pub struct Config {
     pub insecure_rpc: bool,
     /// Where health and metrics are served.
     pub http_addr: String,
+    /// Where the key-value API is served, if at all.
+    pub kv_addr: Option<String>,
+    /// Of every volume's engine.
+    pub engine: RocksTuning,
     /// How clients prove who they are.
     pub auth: AuthMode,
     /// Certificate and key.
@@ -271,6 +292,10 @@ impl Settings {
             certs_dir: self.certs_dir.or(lower.certs_dir),
             insecure_rpc: self.insecure_rpc.or(lower.insecure_rpc),
             http_addr: self.http_addr.or(lower.http_addr),
+            kv_addr: self.kv_addr.or(lower.kv_addr),
+            compaction: self.compaction.or(lower.compaction),
+            compaction_rate_mb: self.compaction_rate_mb.or(lower.compaction_rate_mb),
+            compression: self.compression.or(lower.compression),
             auth: self.auth.or(lower.auth),
             tls_cert: self.tls_cert.or(lower.tls_cert),
             tls_key: self.tls_key.or(lower.tls_key),
@@ -316,6 +341,9 @@ impl Settings {
         if self.role == Some(Role::Gateway) && data.len() > 1 {
             return Err(ConfigError::Invalid("a gateway has one data directory"));
         }
+        if self.role == Some(Role::Shards) && self.kv_addr.is_some() {
+            return Err(ConfigError::Invalid("a node with the role shards serves no clients, so it takes no kv-addr"));
+        }
         Ok(Config {
             data: data.remove(0),
             further_data: data,
@@ -329,6 +357,12 @@ impl Settings {
             certs_dir: self.certs_dir,
             insecure_rpc: self.insecure_rpc.unwrap_or(false),
             http_addr: self.http_addr.unwrap_or_else(|| "127.0.0.1:8433".to_owned()),
+            kv_addr: self.kv_addr,
+            engine: RocksTuning {
+                compaction: self.compaction.unwrap_or_default(),
+                compression: self.compression.unwrap_or_default(),
+                rate_mb: self.compaction_rate_mb,
+            },
             auth: self.auth.map_or(AuthMode::Auto, AuthMode::from),
             tls,
             tls_client_ca: self.tls_client_ca,

@@ -20,7 +20,7 @@ use tokio::{
 };
 
 use crate::{
-    Config, DataDirectory, DirectoryError, IdentityError, Role, StartError, TokenError, VolumesError,
+    Config, DataDirectory, DirectoryError, IdentityError, Role, StartError, TokenError, Volume, VolumesError,
     cluster::Addresses,
     http::{self, Status},
     monitoring::{Certificates, sampler},
@@ -95,6 +95,9 @@ pub enum InstanceError {
          --auth trust to let everybody in"
     )]
     Open(SocketAddr),
+    /// Every call carries a password.
+    #[error("{0} (kv-addr) can be reached from other machines, so it needs --tls-cert and --tls-key")]
+    KvWithoutTls(SocketAddr),
 }
 
 /// Host-based access rules, in the data directory: PostgreSQL's name, since its file will do.
@@ -107,6 +110,7 @@ pub struct Instance {
     sql: frontend::Server,
     rpc_addr: SocketAddr,
     http_addr: SocketAddr,
+    kv_addr: Option<SocketAddr>,
     http: JoinHandle<()>,
     background: JoinSet<()>,
     certificates: Arc<Certificates>,
@@ -124,6 +128,7 @@ impl Instance {
         let sql = listen("sql-addr", &config.sql_addr).await?;
         let rpc = listen("rpc-addr", &config.rpc_addr).await?;
         let http = listen("http-addr", &config.http_addr).await?;
+        let (kv, kv_addr) = listen_for_kv(&config).await?.unzip();
         let [sql_addr, rpc_addr, http_addr] = [local_addr(&sql)?, local_addr(&rpc)?, local_addr(&http)?];
 
         let addresses = Addresses { sql: sql_addr, rpc: rpc_addr, http: http_addr };
@@ -148,7 +153,8 @@ impl Instance {
         let (max_connections, auth, rules) = (config.max_connections, config.auth, Some(rules));
         let socket = local_socket(directory, &config, sql_addr.port())?;
         let settings = shown_settings(directory, &config);
-        let options = frontend::Options { max_connections, auth, rules, tls, socket, only_owner, settings };
+        let options =
+            frontend::Options { max_connections, auth, rules, tls: tls.clone(), socket, only_owner, settings };
         let sql = frontend::Server::start(engine.clone(), sql, options).map_err(|source| InstanceError::Listen {
             setting: "sql-addr",
             address: config.sql_addr,
@@ -160,11 +166,16 @@ impl Instance {
         let mut background = JoinSet::new();
         background.spawn(reclaim(engine.clone(), Arc::clone(&volumes)));
         background.spawn(sampler::run(engine.clone(), Arc::clone(&volumes)));
+        let leading = Arc::clone(&volumes);
+        background.spawn(jobs::expire_rows(engine.clone(), move || leading.iter().any(Volume::leads_meta)));
+        if let Some(listener) = kv {
+            background.spawn(kv_api::serve(listener, tls, sql.relay(), engine.clone()));
+        }
         // Statistics would take room that is needed for more urgent writes.
         background.spawn(engine.clone().auto_analyze(move || volumes.is_short()));
         background.spawn(jobs::run(engine.clone()));
         let stop_grace = config.stop_grace;
-        Ok(Self { status, engine, sql, rpc_addr, http_addr, http, background, certificates, stop_grace })
+        Ok(Self { status, engine, sql, rpc_addr, http_addr, kv_addr, http, background, certificates, stop_grace })
     }
 
     /// Where clients connect.
@@ -185,6 +196,11 @@ impl Instance {
     /// Where health and metrics are served.
     pub fn http_addr(&self) -> SocketAddr {
         self.http_addr
+    }
+
+    /// Where the key-value API is served.
+    pub fn kv_addr(&self) -> Option<SocketAddr> {
+        self.kv_addr
     }
 
     /// The SQL engine, for callers in the same process.
@@ -332,6 +348,16 @@ async fn listen(setting: &'static str, address: &str) -> Result<TcpListener, Ins
         socket.listen(BACKLOG)
     };
     bind().map_err(failed)
+}
+
+async fn listen_for_kv(config: &Config) -> Result<Option<(TcpListener, SocketAddr)>, InstanceError> {
+    let Some(address) = &config.kv_addr else { return Ok(None) };
+    let listener = listen("kv-addr", address).await?;
+    let address = local_addr(&listener)?;
+    if config.tls.is_none() && !address.ip().to_canonical().is_loopback() {
+        return Err(InstanceError::KvWithoutTls(address));
+    }
+    Ok(Some((listener, address)))
 }
 
 fn local_addr(listener: &TcpListener) -> Result<SocketAddr, InstanceError> {

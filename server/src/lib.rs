@@ -30,8 +30,8 @@ mod volumes;
 pub use cert::Cert;
 pub use cluster::{DoubleError, JoinError, TokenError};
 pub use command::{
-    BackupCommand, Bench, ClusterCommand, CommandError, DebugCommand, Import, NodeCommand, Rebalance, Restore,
-    ShardCommand,
+    BackupCommand, Bench, ClusterCommand, CommandError, DebugCommand, Import, KvCommand, NodeCommand, Rebalance,
+    Restore, ShardCommand,
 };
 pub use config::{Config, ConfigError, Flags, Role};
 pub use demo::{Demo, DemoError};

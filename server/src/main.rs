@@ -9,8 +9,8 @@ use std::{
 use clap::{CommandFactory, Parser, Subcommand};
 use plan::limits::THREAD_STACK_BYTES;
 use sharddb_server::{
-    BackupCommand, Bench, Cert, ClusterCommand, Config, DebugCommand, Demo, Flags, Import, Instance, Logs, NodeCommand,
-    Rebalance, Restore, ShardCommand, Traces,
+    BackupCommand, Bench, Cert, ClusterCommand, Config, DebugCommand, Demo, Flags, Import, Instance, KvCommand, Logs,
+    NodeCommand, Rebalance, Restore, ShardCommand, Traces,
 };
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -64,6 +64,9 @@ enum Command {
     Restore(Restore),
     /// Moves a database in from PostgreSQL while it is in use
     Import(Import),
+    /// Copies the entries of a key-value shard to or from a file
+    #[command(subcommand)]
+    Kv(KvCommand),
     /// Runs a cluster with sample data on this machine until Ctrl-C
     Demo(Demo),
     /// Asks a database from the terminal
@@ -90,6 +93,7 @@ fn main() -> ExitCode {
         Command::Backup(backup) => ask(async move { Ok(backup.run().await?) }),
         Command::Restore(restore) => ask(async move { Ok(restore.run().await?) }),
         Command::Import(import) => ask(async move { Ok(import.run().await?) }),
+        Command::Kv(kv) => ask(async move { Ok(kv.run().await?) }),
         Command::Bench(bench) => run_bench(&bench),
         Command::Debug(debug) => ask(async move { Ok(debug.run().await?) }),
         Command::Completions { shell } => print_completions(shell),
@@ -242,6 +246,7 @@ fn say_ready(instance: &Instance, data: &[std::path::PathBuf]) -> io::Result<()>
     writeln!(out, "  sql   postgresql://postgres@{}/postgres", instance.sql_addr())?;
     writeln!(out, "  rpc   {}", instance.rpc_addr())?;
     writeln!(out, "  http  http://{}", instance.http_addr())?;
+    instance.kv_addr().iter().try_for_each(|address| writeln!(out, "  kv    {address}"))?;
     if let Some(directory) = instance.socket_directory() {
         writeln!(out, "  unix  {}", directory.display())?;
     }

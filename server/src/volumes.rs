@@ -292,8 +292,12 @@ impl Volumes {
 fn open(directory: &DataDirectory, config: &Config, membership: Membership) -> Result<Opened, StartError> {
     let cache_bytes = config.cache_bytes / (1 + config.further_data.len());
     let newest_bytes = cache_bytes / 4;
-    let engine =
-        RocksOptions { block_cache_bytes: cache_bytes - newest_bytes, newest_bytes, ..RocksOptions::default() };
+    let engine = RocksOptions {
+        block_cache_bytes: cache_bytes - newest_bytes,
+        newest_bytes,
+        tuning: config.engine,
+        ..RocksOptions::default()
+    };
     let options = VolumeOptions { directory: directory.path().to_owned(), engine, log: LogOptions::default() };
     Opened::new(options, Arc::clone(directory.space()), membership)
 }

@@ -11,6 +11,7 @@ mod report;
 mod results;
 mod target;
 mod tls;
+mod typed;
 
 use std::io;
 
@@ -19,6 +20,7 @@ pub use query::Row;
 pub use report::{Detail, Report};
 pub use results::{Answer, Limits, ResultSet};
 pub use target::{Encryption, Place, Target};
+pub use typed::Parameter;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {

@@ -1,4 +1,4 @@
-//! Runs the jobs that are stored in the cluster: backups, schedules, restores and subscriptions.
+//! Runs the jobs that are stored in the cluster: backups, schedules, restores and subscriptions. Also deletes expired rows.
 //!
 //! Every node looks for jobs that nobody has claimed, so one goes on elsewhere when its node is lost. Each kind can start again
 //! at any moment: a backup's manifest and a restore's catalog are written last, and a subscription commits its position with
@@ -7,6 +7,7 @@
 #![allow(clippy::disallowed_methods, reason = "jobs tell the time; nothing here is applied by a state machine")]
 
 mod backups;
+mod expiry;
 mod restores;
 mod runner;
 mod subscription;
@@ -17,6 +18,7 @@ use catalog_store::{
     jobs::Job,
     records::{self, Record},
 };
+pub use expiry::expire_rows;
 use proto::SqlResult;
 use session::Engine;
 use tokio::task::JoinSet;

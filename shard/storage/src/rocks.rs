@@ -16,7 +16,8 @@ use rocksdb::{
 };
 
 use crate::{
-    Batch, Cf, Cursor, DiskSpace, Engine, Entry, Error, Operation, Result, Snapshot, Source, Span, blocking,
+    Batch, Cf, Cursor, DiskSpace, Engine, Entry, Error, Operation, Result, RocksTuning, Snapshot, Source, Span,
+    blocking,
     newest::{Known, Newest, before_all},
     plain_table,
     rocks_compaction::CompactionPause,
@@ -39,6 +40,7 @@ pub struct RocksOptions {
     pub background_jobs: i32,
     /// The reserve that flushes and compactions draw on when the disk is full.
     pub space: Option<Arc<DiskSpace>>,
+    pub tuning: RocksTuning,
 }
 
 impl Default for RocksOptions {
@@ -49,6 +51,7 @@ impl Default for RocksOptions {
             memtable_bytes: 64 << 20,
             background_jobs: 2,
             space: None,
+            tuning: RocksTuning::default(),
         }
     }
 }
@@ -247,6 +250,7 @@ fn database_options(options: &RocksOptions) -> Options {
     // RocksDB's own choice, 4 MiB, would take the reserve of a small disk at each start.
     database.set_manifest_preallocation_size(64 << 10);
     database.set_paranoid_checks(true);
+    options.tuning.tune_database(&mut database);
     database
 }
 
@@ -263,7 +267,7 @@ fn family_options(cf: Cf, options: &RocksOptions, cache: &Cache) -> Options {
     family.set_max_write_buffer_number(4);
     family.set_target_file_size_base(options.memtable_bytes as u64);
     family.set_max_bytes_for_level_base(4 * options.memtable_bytes as u64);
-    family.set_compression_type(rocksdb::DBCompressionType::Lz4);
+    options.tuning.tune_family(&mut family);
     family.set_level_compaction_dynamic_level_bytes(true);
     if cf == Cf::Data {
         table.set_whole_key_filtering(false);

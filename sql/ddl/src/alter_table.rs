@@ -85,6 +85,9 @@ impl Changes<'_> {
                     ViewChange::Default { column: name.clone(), default: default.clone() }
                 }
                 AlterTable::OwnerTo(role) => ViewChange::Owner(role.clone()),
+                AlterTable::SetOption { name, value: Some(_) } if crate::retention::is_parameter(name) => {
+                    return Err(SqlError::unsupported("ttl on a relation that is no table"));
+                }
                 _ => continue,
             };
             self.alter_view(found.kind(), name, false, &change)?;

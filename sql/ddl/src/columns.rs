@@ -17,6 +17,7 @@ impl Draft {
         }
         self.check_names_noted(table.oid)?;
         new_name.clone_into(&mut table.columns[at].name);
+        crate::retention::rename_column(table, name, new_name);
         let renamed = |text: &mut String| -> SqlResult<()> {
             *text = binder::rename_in_expression(text, name, new_name)?;
             Ok(())

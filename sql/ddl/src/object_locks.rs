@@ -90,6 +90,7 @@ impl Changes<'_> {
     /// # Errors
     /// One that [`is_outdated`], if the statement has to be undone and run again.
     pub async fn finish(mut self) -> SqlResult<()> {
+        self.check_retention()?;
         let mut differences = self.base.catalog.differences(&self.draft.catalog);
         // What is stored again unchanged would undo another transaction's change just as well.
         differences.extend(self.touched.iter().filter_map(|&oid| {

@@ -12,10 +12,7 @@ use replication::{
 use session::{Engine, Session};
 use types::{CastContext, Datum, Oid, SqlType, datetime::Now, text::parse_datum};
 
-use super::{
-    execute,
-    statements::{Statement, Target},
-};
+use super::statements::{Statement, Target};
 
 pub(super) struct Applier<'s> {
     session: Session,
@@ -65,7 +62,7 @@ impl<'s> Applier<'s> {
         let Some(lsn) = self.applied.take() else { return Ok(()) };
         let origin = Origin { subscription: self.subscription.oid, table: Oid::INVALID, lsn };
         self.session.advance_origin(self.committed, origin).await?;
-        execute(&mut self.session, "COMMIT").await?;
+        self.session.execute_text("COMMIT").await?;
         self.committed = Some(lsn);
         Ok(())
     }
@@ -74,7 +71,7 @@ impl<'s> Applier<'s> {
         match message {
             Message::Begin(lsn) => {
                 if self.is_idle() {
-                    execute(&mut self.session, "BEGIN").await?;
+                    self.session.execute_text("BEGIN").await?;
                 }
                 self.arriving = Some(lsn);
             }
@@ -122,7 +119,7 @@ impl<'s> Applier<'s> {
         }
         if let (Message::Truncate { restarts_identity, .. }, false) = (change, truncated.is_empty()) {
             let restart = if *restarts_identity { " RESTART IDENTITY" } else { "" };
-            execute(&mut self.session, &format!("TRUNCATE {}{restart}", truncated.join(", "))).await?;
+            self.session.execute_text(&format!("TRUNCATE {}{restart}", truncated.join(", "))).await?;
         }
         Ok(())
     }

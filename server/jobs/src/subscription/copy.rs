@@ -11,7 +11,6 @@ use replication::{Publisher, RemoteTable};
 use session::{Outcome, Session};
 use types::{Oid, quote::quote_identifier};
 
-use super::execute;
 use crate::runner::Running;
 
 const TABLES_AT_ONCE: usize = 4;
@@ -62,9 +61,9 @@ async fn copy(
         let columns = publisher.begin_copy(remote, &subscription.publications).await?;
         let columns = if columns.is_empty() { columns } else { format!("({columns})") };
         let mut session = Session::for_subscription(&running.engine, subscription).await?;
-        execute(&mut session, "BEGIN").await?;
+        session.execute_text("BEGIN").await?;
         session.advance_origin(None, origin).await?;
-        let Outcome::CopyIn(mut rows) = execute(&mut session, &format!("COPY {name} {columns} FROM STDIN")).await?
+        let Outcome::CopyIn(mut rows) = session.execute_text(&format!("COPY {name} {columns} FROM STDIN")).await?
         else {
             return Err(SqlError::internal("COPY has not begun"));
         };
@@ -82,7 +81,7 @@ async fn copy(
         }
         publisher.close().await;
         Box::pin(rows.finish(&mut session)).await?;
-        execute(&mut session, "COMMIT").await.map(drop)
+        session.execute_text("COMMIT").await.map(drop)
     };
     copied.await.map_err(|error| {
         let message = format!("could not copy {name}: {}", error.message());

@@ -17,7 +17,6 @@ use replication::{
     pgoutput::Message,
     stream::{Sent, Status},
 };
-use session::{Outcome, Session};
 use tokio::time::{Instant, timeout};
 
 use self::apply::Applier;
@@ -78,9 +77,4 @@ pub(crate) async fn run(running: &Running, subscription: &Subscription) -> SqlRe
         }
         heard = Instant::now();
     }
-}
-
-async fn execute(session: &mut Session, statement: &str) -> SqlResult<Outcome> {
-    let prepared = Box::pin(session.prepare(statement, &[])).await?;
-    Box::pin(session.execute(&prepared, Vec::new())).await
 }

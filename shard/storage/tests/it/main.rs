@@ -13,7 +13,7 @@ fn small() -> RocksOptions {
         newest_bytes: 1 << 20,
         memtable_bytes: 1 << 20,
         background_jobs: 1,
-        space: None,
+        ..RocksOptions::default()
     }
 }
 

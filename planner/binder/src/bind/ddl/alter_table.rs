@@ -15,7 +15,7 @@ use super::{
         names::{Name, Relation, Wanted},
     },
     options::{LEADER_IN, REPLICAS_IN, REPLICATION_FACTOR, SHARDING_OPTIONS, replication_factor},
-    storage::{column_parameter, storage_parameter},
+    storage::{column_parameter, table_parameter},
 };
 use crate::bind::Resolver;
 
@@ -254,7 +254,7 @@ fn parameter(name: &str, value: Option<&str>) -> SqlResult<AlterTable> {
     }
     // What nobody knows is not set, so that RESET has nothing to do.
     if value.is_some() {
-        storage_parameter(name, value)?;
+        table_parameter(name, value)?;
     }
     Ok(AlterTable::SetOption { name: name.to_owned(), value: value.map(str::to_owned) })
 }

@@ -10,7 +10,7 @@ use sqlparser::{
 };
 use types::Oid;
 
-use super::storage::{is_false, storage_parameter, unrecognized};
+use super::storage::{is_false, table_parameter, unrecognized};
 use crate::bind::Resolver;
 
 /// Most shards that a table may be created with.
@@ -63,7 +63,7 @@ impl Resolver<'_> {
                     return Err(SqlError::new(SqlState::FeatureNotSupported, message));
                 }
                 _ => {
-                    storage_parameter(&name, Some(&text))?;
+                    table_parameter(&name, Some(&text))?;
                     result.storage.push(format!("{name}={text}"));
                 }
             }

@@ -52,6 +52,11 @@ pub(super) fn storage_parameter(name: &str, value: Option<&str>) -> SqlResult<()
     check(&PARAMETERS, name, plain, value)
 }
 
+/// The same for a table that may have a retention time. Its parameters are checked together, against the table's columns.
+pub(super) fn table_parameter(name: &str, value: Option<&str>) -> SqlResult<()> {
+    if matches!(name, "ttl" | "ttl_column") { Ok(()) } else { storage_parameter(name, value) }
+}
+
 /// The same of a column.
 pub(super) fn column_parameter(name: &str, value: Option<&str>) -> SqlResult<()> {
     check(&COLUMN_PARAMETERS, name, name, value)

@@ -1,0 +1,145 @@
+//! Accepts gRPC connections, and routes their calls to the key-value, health and reflection services.
+
+use std::{convert::Infallible, io, pin::pin, sync::Arc, time::Duration};
+
+use frontend::{Relay, Relayed, Tls};
+use futures::{FutureExt, future::BoxFuture};
+use http::{Request, Response};
+use hyper::{body::Incoming, server::conn::http2, service::service_fn};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use session::Engine;
+use tokio::{
+    net::{TcpListener, TcpStream},
+    sync::Semaphore,
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::either::Either;
+use tonic::{Status, body::Body, codegen::Service, server::NamedService};
+
+use crate::{
+    limits::{MESSAGE_BYTES_MAX, STEP_TIME_MAX, in_time},
+    pool::{Pool, STREAMS_MAX},
+    service::Call,
+    v1::{
+        self,
+        key_value_server::{KeyValueServer, SERVICE_NAME},
+    },
+};
+
+/// Further ones are closed at once, so that storage keeps its file descriptors.
+const CONNECTIONS_MAX: usize = 256;
+/// Calls at once, each of which may hold a few messages.
+const CALLS_MAX: usize = 256;
+/// Of a message to the services that need no login.
+const OPEN_BYTES_MAX: usize = 4096;
+/// Pause when no socket can be accepted, so that the loop does not spin.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const LOOK_INTERVAL: Duration = Duration::from_secs(5);
+/// Looks at a connection without a login until it is asked to go away. After one more it is closed.
+const IDLE_LOOKS_MAX: u32 = 12;
+
+type Answering = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+type Route = (&'static str, Box<dyn Fn(Request<Incoming>) -> Answering + Send + Sync>);
+
+struct Server {
+    tls: Option<Tls>,
+    relay: Relay,
+    engine: Engine,
+    calls: Arc<Semaphore>,
+    /// The services that need no login.
+    open: [Route; 3],
+}
+
+/// Serves until it is dropped. With a certificate, clients must use TLS.
+pub async fn serve(listener: TcpListener, tls: Option<Tls>, relay: Relay, engine: Engine) {
+    let (reporter, health) = tonic_health::server::health_reporter();
+    reporter.set_serving::<KeyValueServer<Call>>().await;
+    let reflection = || {
+        tonic_reflection::server::Builder::configure()
+            .register_encoded_file_descriptor_set(v1::DESCRIPTORS)
+            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+    };
+    let open = [
+        route(health.max_decoding_message_size(OPEN_BYTES_MAX)),
+        route(reflection().build_v1().expect("compiled descriptors").max_decoding_message_size(OPEN_BYTES_MAX)),
+        route(reflection().build_v1alpha().expect("compiled descriptors").max_decoding_message_size(OPEN_BYTES_MAX)),
+    ];
+    let server = Arc::new(Server { tls, relay, engine, calls: Arc::new(Semaphore::new(CALLS_MAX)), open });
+    let mut connections = JoinSet::new();
+    loop {
+        tokio::select! {
+            Some(ended) = connections.join_next() => tracing::debug!(?ended, "a gRPC connection has ended"),
+            accepted = listener.accept() => match accepted {
+                Ok(_) if connections.len() >= CONNECTIONS_MAX => tracing::debug!("too many gRPC connections"),
+                Ok((stream, _)) => drop(connections.spawn(Arc::clone(&server).connection(stream))),
+                Err(error) => {
+                    tracing::warn!(%error, "could not accept a gRPC connection");
+                    sleep(ACCEPT_PAUSE).await;
+                }
+            },
+        }
+    }
+}
+
+fn route<S>(service: S) -> Route
+where
+    S: Service<Request<Incoming>, Future = Answering> + NamedService + Clone + Send + Sync + 'static,
+{
+    (S::NAME, Box::new(move |request| service.clone().call(request)))
+}
+
+impl Server {
+    async fn connection(self: Arc<Self>, stream: TcpStream) -> io::Result<()> {
+        let (client, server) = (stream.peer_addr()?, stream.local_addr()?);
+        let needs_password = !client.ip().to_canonical().is_loopback();
+        let peer = Relayed { client, server, encrypted: self.tls.is_some(), needs_password };
+        stream.set_nodelay(true)?;
+        let stream = match &self.tls {
+            Some(tls) => {
+                let mut config = tls.for_https();
+                Arc::make_mut(&mut config).alpn_protocols = vec![b"h2".to_vec()];
+                Either::Left(timeout(STEP_TIME_MAX, TlsAcceptor::from(config).accept(stream)).await??)
+            }
+            None => Either::Right(stream),
+        };
+        let pool = Arc::new(Pool::new(self.relay.clone(), peer, Arc::clone(&self.calls)));
+        let service = service_fn(|request| self.answer(&pool, request));
+        let mut builder = http2::Builder::new(TokioExecutor::new());
+        builder.max_concurrent_streams(STREAMS_MAX as u32);
+        let (mut connection, mut idle_looks) = (pin!(builder.serve_connection(TokioIo::new(stream), service)), 0);
+        while idle_looks <= IDLE_LOOKS_MAX {
+            if let Ok(ended) = timeout(LOOK_INTERVAL, &mut connection).await {
+                return ended.map_err(io::Error::other);
+            }
+            // Each running call holds the pool.
+            idle_looks = if pool.expire() || Arc::strong_count(&pool) > 1 { 0 } else { idle_looks + 1 };
+            if idle_looks == IDLE_LOOKS_MAX {
+                connection.as_mut().graceful_shutdown();
+            }
+        }
+        Ok(())
+    }
+
+    fn answer(&self, pool: &Arc<Pool>, request: Request<Incoming>) -> Answering {
+        let service = request.uri().path().split('/').nth(1).unwrap_or_default();
+        if service == SERVICE_NAME {
+            let answer = call(self.engine.clone(), Arc::clone(pool), request);
+            return answer.map(|answer| Ok(answer.unwrap_or_else(Status::into_http))).boxed();
+        }
+        match self.open.iter().find(|(name, _)| *name == service) {
+            Some((_, answer)) => answer(request),
+            None => std::future::ready(Ok(Status::unimplemented("no such service").into_http())).boxed(),
+        }
+    }
+}
+
+/// Reads the request's body only after the login, so that strangers cannot fill the memory.
+async fn call(engine: Engine, pool: Arc<Pool>, request: Request<Incoming>) -> Result<Response<Body>, Status> {
+    let lease = in_time(pool.lease(request.headers())).await?;
+    let is_stream = request.uri().path().ends_with("/Ingest");
+    let mut service = KeyValueServer::new(Call::new(engine, lease)).max_decoding_message_size(MESSAGE_BYTES_MAX);
+    let answer = service.call(request).map(|Ok(response)| Ok(response));
+    if is_stream { answer.await } else { in_time(answer).await }
+}
