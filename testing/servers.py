@@ -93,6 +93,7 @@ class Server:
 class Node(Server):
     def __init__(self, folder: Path, join: "Node | None" = None, more: Sequence[str] = (), auth: str = "trust") -> None:
         self.port, self.rpc, self.log = free_port(), f"127.0.0.1:{free_port()}", folder.with_suffix(".log")
+        self.folder = folder
         self.arguments = [BINARY, "start", "--data", str(folder), "--sql-addr", f"127.0.0.1:{self.port}", "--rpc-addr", self.rpc]
         self.arguments += ["--http-addr", "127.0.0.1:0", "--cache-mb", "64", "--auth", auth, *(["--join", join.rpc] if join else []), *more]
         self.start()
@@ -109,6 +110,10 @@ class Node(Server):
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
+
+    def stop(self) -> None:
+        self.process.terminate()
+        assert self.process.wait() == 0
 
     def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         command = [BINARY, *arguments, "--sql-addr", f"127.0.0.1:{self.port}"]

@@ -19,6 +19,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A write or sync has failed on {{ $labels.instance }}. Its log names the volume."
+      - alert: ShardDBStorageDamaged
+        expr: sharddb_storage_damaged == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A volume of {{ $labels.instance }} is damaged and has not been repaired. sharddb.volumes has the reason."
       - alert: ShardDBDiskFull
         expr: sharddb_disk_room_bytes == 0
         labels: {severity: critical}

@@ -34,6 +34,8 @@ const KEPT_MS: u64 = 25_000;
 #[derive(Default)]
 pub(crate) struct Past {
     closed: Mutex<AHashMap<ShardId, Closed>>,
+    /// For each shared volume: a standby in this process, and up to when it can answer.
+    standbys: Mutex<AHashMap<NodeId, (NodeId, Timestamp)>>,
     /// Nodes at the place of this one.
     neighbours: ArcSwap<Vec<NodeId>>,
     /// A timestamp, and when it was asked for.
@@ -67,6 +69,11 @@ impl Client {
         self.inner.past.neighbours.store(Arc::new(nodes));
     }
 
+    /// Has reads of a shared volume up to a timestamp go to a standby.
+    pub fn set_standby(&self, volume: NodeId, standby: NodeId, closed: Timestamp) {
+        self.inner.past.standbys.lock().insert(volume, (standby, closed));
+    }
+
     /// A timestamp that is older than the present by at most `staleness`, mostly without asking for it.
     pub async fn stale_timestamp(&self, staleness: Duration) -> Result<Timestamp> {
         let known = *self.inner.past.sample.lock();
@@ -96,6 +103,10 @@ impl Client {
     /// The replica to ask for a read of the past, and the index up to which it must have applied the log; `None` for the
     /// leader.
     pub async fn past_route(&self, route: &Route, ts: Timestamp) -> Result<Option<(NodeId, u64)>> {
+        if let Some((standby, _)) = self.inner.past.standbys.lock().get(&route.node).filter(|(_, closed)| ts <= *closed)
+        {
+            return Ok(Some((*standby, kv::STANDBY_INDEX)));
+        }
         let Some(node) = self.near(route) else { return Ok(None) };
         Ok(match self.close(route, ts).await? {
             Routed::Done(index) => Some((node, index)),

@@ -62,6 +62,20 @@ impl Client {
         }
     }
 
+    /// The same for the shard that holds a key, with only differences that last. Loads and the removal of dropped tables change
+    /// the past, so replicas may differ for a moment; then a second look finds other sums, and the answer is empty.
+    pub async fn check_replicas_at(&self, key: &Bytes) -> Result<Vec<ReplicaChecksum>> {
+        let ts = self.timestamp().await?;
+        let _kept = SnapshotPin::new(self.clone(), ts);
+        let (first, _) = self.check_shard(key, ts).await?;
+        if first.iter().all(|replica| replica.agrees == Some(true)) {
+            return Ok(first);
+        }
+        let (second, _) = self.check_shard(key, ts).await?;
+        let sum = |replica: &ReplicaChecksum| (replica.node, replica.sum.as_ref().map(|sum| sum.checksum));
+        Ok(if first.iter().map(sum).eq(second.iter().map(sum)) { second } else { Vec::new() })
+    }
+
     /// Checks the shard that holds a key; answers its end, too.
     async fn check_shard(&self, key: &Bytes, ts: Timestamp) -> Result<(Vec<ReplicaChecksum>, Bytes)> {
         let mut attempts = Attempts::default();

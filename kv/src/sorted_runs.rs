@@ -5,10 +5,10 @@
 
 use std::{
     collections::{BinaryHeap, VecDeque, binary_heap::PeekMut},
-    fs::File,
-    io::{self, Read, Seek, Write},
+    io::{self, Read, Write},
 };
 
+use encryption::File;
 use proto::{NewEntries, NewEntry};
 
 use crate::{PackedKeys, order::common};
@@ -122,7 +122,6 @@ impl SortedRuns {
             file.write_all(&block)?;
             lengths.push_back(block.len());
         }
-        file.rewind()?;
         self.push(Run { spilled: Some((file, lengths)), ..Run::default() })
     }
 
@@ -168,7 +167,8 @@ mod tests {
             some.iter().for_each(|(key, value)| packed.push(NewEntry { key, value, alone: false }));
             runs.add(packed).expect("a run");
             if at % 6 == 5 {
-                runs.spill(tempfile::tempfile().expect("a file")).expect("room");
+                let directory = encryption::SpillDirectory { path: std::env::temp_dir(), is_encrypted: at == 5 };
+                runs.spill(directory.create().expect("a file")).expect("room");
                 assert!(runs.bytes() <= runs.files() * BLOCK_BYTES);
             }
         }

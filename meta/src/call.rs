@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use proto::{
-    Timestamp,
+    ClusterVersion, Timestamp,
     meta::{
-        Answer, Call, Empty, Events, HeartbeatAnswer, Jobs, Joined, Node, NodeHeartbeat, NodeReport, NodeState, Nodes,
-        NotLeader, Ranges, ReadRanges, Refused, ReportSafePoint, Setting, Settings, TakeTimestamps, Timestamps,
-        answer::Body, call, command,
+        Answer, Call, Empty, Event, Events, HeartbeatAnswer, Job, Jobs, Joined, Node, NodeHeartbeat, NodeReport,
+        NodeState, Nodes, NotLeader, Ranges, ReadRanges, Refused, ReportSafePoint, Setting, Settings, TakeTimestamps,
+        Timestamps, answer::Body, call, command,
     },
 };
 use tokio::time::{Instant, timeout_at};
@@ -74,7 +74,26 @@ impl Meta {
             call::Body::Order(order) => self.inner.orders.submit(order).await.map(Body::First),
             call::Body::Plan(_) => Ok(Body::Jobs(Jobs { jobs: self.forecast() })),
             call::Body::Jobs(_) => Ok(Body::Jobs(Jobs { jobs: self.inner.jobs.lock().list() })),
+            call::Body::ClaimVolume(claim) => Box::pin(self.claim_volume(claim)).await.map(Body::Claimed),
+            call::Body::Damage(damage) => {
+                Ok(Box::pin(self.note_damage(damage)).await?.map_or(done(0), Body::Successor))
+            }
+            call::Body::PutEvent(job) => Box::pin(self.put_event(job)).await.map(done),
         }
+    }
+
+    pub(crate) fn check_storage_options(&self) -> Result<(), Error> {
+        let is_upgraded = self.inner.shared.read(State::cluster_version) >= ClusterVersion::STORAGE_OPTIONS;
+        is_upgraded.then_some(()).ok_or_else(|| Error::Refused("not every node of the cluster is upgraded".to_owned()))
+    }
+
+    /// Records what has happened outside placement.
+    pub(crate) async fn put_event(&self, job: Job) -> Result<u64, Error> {
+        self.check_storage_options()?;
+        let at_ms = self.inner.clock.now_ms();
+        let since_ms = if job.since_ms == 0 { at_ms } else { job.since_ms };
+        let event = Event { id: 0, at_ms, job: Some(Job { since_ms, ..job }) };
+        self.propose(command::Body::PutEvents(Events { events: vec![event] })).await
     }
 
     async fn take_timestamps(&self, take: TakeTimestamps) -> Result<Body, Error> {
@@ -135,7 +154,11 @@ impl Meta {
         let id = node.id;
         let known = self.inner.shared.read(|state| state.nodes.get(&id).cloned());
         let known = known.ok_or_else(|| Error::Refused(format!("there is no node {id}")))?;
-        if (Node { state: known.state, ..node.clone() }) != known {
+        if let Some(shared) = known.shared.as_ref() {
+            if node.shared.is_none_or(|said| said.epoch != shared.epoch) {
+                return Err(Error::Refused(format!("node {} is the primary of volume {id} by now", shared.primary)));
+            }
+        } else if (Node { state: known.state, ..node.clone() }) != known {
             self.put_node(node).await?;
         }
         let now_ms = self.inner.clock.uptime_ms();
@@ -193,6 +216,7 @@ impl Meta {
             live: registry.is_live(node.id, now_ms),
             statistics: registry.statistics(node.id),
             failure: registry.failure(node.id).unwrap_or_default().to_owned(),
+            damage: registry.damage(node.id, now_ms).unwrap_or_default().to_owned(),
             node: Some(node.clone()),
             ..reports.remove(&node.id).unwrap_or_default()
         };

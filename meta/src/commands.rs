@@ -7,12 +7,14 @@ use proto::meta::{
 };
 
 use crate::{
+    damage,
     placement::{
         Rule,
-        factor::{REPLICATION_FACTOR, cluster_factor, parse, voters},
+        factor::{REPLICATION_FACTOR, cluster_factor, counts, parse, voters},
         parse_locality,
     },
     ranges::RangeTable,
+    shared_volumes,
     state::{Counter, State},
     upgrade,
 };
@@ -50,6 +52,8 @@ pub(crate) fn change(state: &mut State, index: u64, command: Command) -> Result<
         command::Body::PutNode(node) => put_node(state, index, node),
         command::Body::Join(node) => join(state, index, node),
         command::Body::SetNodeState(set) => set_node_state(state, index, set),
+        command::Body::PutSharedVolume(volume) => shared_volumes::put(state, index, volume),
+        command::Body::ReplaceVolume(replace) => damage::replace(state, index, &replace),
         command::Body::Bootstrap(bootstrap) => begin(state, index, bootstrap),
     }
 }
@@ -111,8 +115,11 @@ fn put_replication(state: &mut State, index: u64, put: &PutReplication) -> Resul
         let setting = state.settings.get(REPLICATION_FACTOR).map(String::as_str);
         let factor = Some(put.replication_factor).filter(|factor| *factor != 0);
         let wanted = voters(factor.unwrap_or(cluster_factor(setting, state.members())), state.members());
-        let localities: Vec<Vec<String>> = state.member_localities().into_values().map(parse_locality).collect();
-        Rule::from(rule).check(&localities, wanted)?;
+        let rule = Rule::from(rule);
+        let shared = state.shared_volumes().filter(|volume| counts(volume.state()) && rule.confines_replicas());
+        let localities = state.member_localities().into_values().chain(shared.map(|volume| &volume.locality[..]));
+        let localities: Vec<Vec<String>> = localities.map(parse_locality).collect();
+        rule.check(&localities, wanted)?;
     }
     state.ranges.put_replication(put, index);
     state[Counter::RangesVersion] = state.ranges.version();
@@ -138,7 +145,7 @@ fn enough(factor: u32, members: usize) -> Result<(), String> {
     enough.then_some(()).ok_or_else(reason)
 }
 
-fn insert_node(state: &mut State, index: u64, node: Node) {
+pub(crate) fn insert_node(state: &mut State, index: u64, node: Node) {
     state[Counter::NextNode] = state[Counter::NextNode].max(node.id + 1);
     Arc::make_mut(&mut state.nodes).insert(node.id, node);
     state[Counter::NodesVersion] = index;

@@ -8,6 +8,7 @@
 
 mod call;
 mod commands;
+mod damage;
 pub mod deadlock;
 mod group;
 mod loads;
@@ -20,6 +21,7 @@ mod records;
 mod registry;
 mod remote;
 mod replicated;
+mod shared_volumes;
 mod state;
 mod timestamps;
 mod upgrade;

@@ -99,15 +99,15 @@ impl StateMachine for Machine {
     }
 
     fn snapshot(&self) -> Result<Capture, Fatal> {
-        let state = self.shared.read(State::clone);
-        Ok(Box::new(move |directory| {
+        let (state, encryption) = (self.shared.read(State::clone), self.engine.encryption());
+        Ok(Box::new(move |directory, _| {
             let bytes = Snapshot::from(&state).encode_to_vec();
-            std::fs::write(directory.join(SNAPSHOT), bytes).map_err(|error| Fatal::files(&error))
+            encryption.write(&directory.join(SNAPSHOT), &bytes).map_err(|error| Fatal::files(&error))
         }))
     }
 
     fn restore(&self, directory: &Path, position: Bytes) -> Result<(), Fatal> {
-        let bytes = std::fs::read(directory.join(SNAPSHOT)).map_err(|error| Fatal::files(&error))?;
+        let bytes = self.engine.encryption().read(&directory.join(SNAPSHOT)).map_err(|error| Fatal::files(&error))?;
         let snapshot = Snapshot::decode(&bytes[..])
             .map_err(|error| Fatal::damaged(format!("a meta snapshot is damaged: {error}")))?;
         self.replace(&self.shared.read(State::clone), State::from(snapshot), position)

@@ -16,6 +16,9 @@ pub(crate) const LIVE_MS: u64 = 4000;
 /// A node silent for longer uses no snapshot any more. Nodes report every minute.
 const SNAPSHOT_EXPIRY_MS: u64 = 180_000;
 
+/// A volume counts as sound again when its damage has not been reported for so long.
+const DAMAGE_EXPIRY_MS: u64 = 15_000;
+
 /// What is known of one node.
 #[derive(Clone, Debug, Default)]
 struct Heard {
@@ -36,6 +39,10 @@ struct Heard {
 pub(crate) struct Registry {
     since_ms: u64,
     nodes: BTreeMap<u64, Heard>,
+    /// When each shared volume's lease was renewed.
+    claims: BTreeMap<u64, u64>,
+    /// When each volume was last said to be damaged, and how.
+    damage: BTreeMap<u64, (u64, String)>,
     leaders: BTreeMap<u64, u64>,
     /// Changes whenever a shard is said to have another leader, or to be used elsewhere.
     leaders_version: u64,
@@ -145,6 +152,25 @@ impl Registry {
     /// Why a volume's storage has failed, if its last heartbeat said so.
     pub(crate) fn failure(&self, node: u64) -> Option<&str> {
         Some(self.nodes.get(&node)?.failure.as_str()).filter(|failure| !failure.is_empty())
+    }
+
+    pub(crate) fn note_damage(&mut self, volume: u64, reason: String, now_ms: u64) {
+        self.damage.insert(volume, (now_ms, reason));
+    }
+
+    /// What is wrong with a volume's files.
+    pub(crate) fn damage(&self, volume: u64, now_ms: u64) -> Option<&str> {
+        let (at_ms, reason) = self.damage.get(&volume)?;
+        (now_ms < at_ms + DAMAGE_EXPIRY_MS).then_some(reason)
+    }
+
+    pub(crate) fn note_claim(&mut self, volume: u64, now_ms: u64) {
+        self.claims.insert(volume, now_ms);
+    }
+
+    /// How long ago a shared volume's lease was renewed.
+    pub(crate) fn unclaimed_ms(&self, volume: u64, now_ms: u64) -> u64 {
+        now_ms.saturating_sub(self.claims.get(&volume).copied().unwrap_or(self.since_ms))
     }
 
     pub(crate) fn statistics(&self, node: u64) -> Option<NodeStatistics> {

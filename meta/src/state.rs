@@ -110,8 +110,14 @@ impl State {
 
     /// The locality of each of these nodes. A node counts once, however many volumes it has.
     pub(crate) fn member_localities(&self) -> BTreeMap<u64, &str> {
-        let volumes = self.nodes.values().filter(|volume| counts(volume.state()) && !volume.gateway);
+        let volumes =
+            self.nodes.values().filter(|volume| counts(volume.state()) && !volume.gateway && volume.shared.is_none());
         volumes.map(|volume| (volume.owner(), volume.locality.as_str())).collect()
+    }
+
+    /// The shared volumes that are not gone.
+    pub(crate) fn shared_volumes(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.values().filter(|volume| volume.shared.is_some() && volume.state() != NodeState::Gone)
     }
 
     /// The volumes of a node.

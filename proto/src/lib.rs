@@ -35,6 +35,9 @@ pub use version::ClusterVersion;
 pub mod kv {
     #![allow(missing_docs)]
     include!(concat!(env!("OUT_DIR"), "/sharddb.kv.rs"));
+
+    /// The [`Header::past_index`] of a read from a node's standby of a shared volume.
+    pub const STANDBY_INDEX: u64 = u64::MAX;
 }
 
 /// Records of the meta group: range map, nodes, settings.
@@ -46,6 +49,22 @@ pub mod meta {
         /// The node to which this volume belongs.
         pub fn owner(&self) -> u64 {
             if self.volume_of == 0 { self.id } else { self.volume_of }
+        }
+
+        /// The node that runs this volume: its owner, or the primary of a shared one.
+        pub fn host(&self) -> u64 {
+            self.shared.as_ref().map_or(self.owner(), |shared| shared.primary)
+        }
+
+        /// The oldest version of a cluster that it may join.
+        pub fn version_min(&self) -> crate::ClusterVersion {
+            match () {
+                () if self.gateway => crate::ClusterVersion::GATEWAYS,
+                () if self.encrypted || !matches!(&self.engine[..], "" | "rocksdb") => {
+                    crate::ClusterVersion::STORAGE_OPTIONS
+                }
+                () => crate::ClusterVersion::OLDEST,
+            }
         }
     }
 

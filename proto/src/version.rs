@@ -59,6 +59,9 @@ impl ClusterVersion {
     /// Fragments that read other fragments, and count(DISTINCT) with a hash set for its state.
     pub const EXCHANGES: Self = Self(2);
 
+    /// Volumes that are encrypted, shared or of another engine than RocksDB, and the replacement of damaged ones.
+    pub const STORAGE_OPTIONS: Self = Self(2);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

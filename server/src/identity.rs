@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::directory::write_whole;
 
-const FILE: &str = "NODE";
+pub(crate) const FILE: &str = "NODE";
 
 /// What the file holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,15 +77,25 @@ pub enum IdentityError {
 }
 
 impl NodeIdentity {
+    /// Whether a directory has been started before.
+    pub(crate) fn exists(directory: &Path) -> bool {
+        directory.join(FILE).exists()
+    }
+
+    pub(crate) fn read(directory: &Path) -> Result<Option<Self>, IdentityError> {
+        let path = directory.join(FILE);
+        match fs::read_to_string(&path) {
+            Ok(text) => toml::from_str(&text)
+                .map(Some)
+                .map_err(|error| IdentityError::Damaged { path, reason: error.to_string() }),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(source) => Err(IdentityError::Io { action: "read", path, source }),
+        }
+    }
+
     /// Reads the file, or makes a new identity, and counts this start.
     pub(crate) fn begin(directory: &Path, store: impl FnOnce() -> String) -> Result<Self, IdentityError> {
-        let path = directory.join(FILE);
-        let mut identity = match fs::read_to_string(&path) {
-            Ok(text) => toml::from_str(&text)
-                .map_err(|error| IdentityError::Damaged { path: path.clone(), reason: error.to_string() })?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Self { store: store(), ..Self::default() },
-            Err(source) => return Err(IdentityError::Io { action: "read", path, source }),
-        };
+        let mut identity = Self::read(directory)?.unwrap_or_else(|| Self { store: store(), ..Self::default() });
         identity.incarnation += 1;
         identity.save(directory)?;
         Ok(identity)
@@ -94,6 +104,20 @@ impl NodeIdentity {
     /// The node to which the directory belongs; 0 until it has joined.
     pub(crate) fn owner(&self) -> u64 {
         if self.volume_of == 0 { self.node } else { self.volume_of }
+    }
+
+    /// The identity of another volume of this process, which knows the cluster as this one does.
+    pub(crate) fn of_other(&self, record: &proto::meta::Node, incarnation: u64) -> Self {
+        let own = KnownNode { id: self.node, rpc_addr: self.rpc_addr.clone() };
+        let nodes = self.nodes.iter().filter(|known| known.id != record.id).cloned().chain([own]).collect();
+        Self {
+            node: record.id,
+            volume_of: record.volume_of,
+            store: record.store.clone(),
+            incarnation,
+            nodes,
+            ..self.clone()
+        }
     }
 
     /// Writes the file.

@@ -21,12 +21,16 @@ use tokio::{
 
 use crate::{
     Config, DataDirectory, DirectoryError, IdentityError, Role, StartError, TokenError, Volume, VolumesError,
+    claimed::Claimed,
     cluster::Addresses,
     http::{self, Status},
+    integrity::Integrity,
     monitoring::{Certificates, sampler},
+    setup::{self, SetupError},
+    shared::Attachments,
     space::Shortage,
     system,
-    volumes::{Claimed, Volumes},
+    volumes::Volumes,
 };
 
 /// Files of dictionaries for text search, in the data directory.
@@ -53,6 +57,14 @@ pub enum InstanceError {
     /// The data directories together.
     #[error(transparent)]
     Volumes(#[from] VolumesError),
+    /// A volume's engine or keys.
+    #[error(transparent)]
+    Setup(#[from] SetupError),
+    #[error(transparent)]
+    Shared(#[from] shared_volume::Error),
+    /// Not a failure: the process is to start again.
+    #[error("a damaged volume is replaced at the next start")]
+    Replaced,
     /// Who this node is.
     #[error(transparent)]
     Identity(#[from] IdentityError),
@@ -113,17 +125,29 @@ pub struct Instance {
     kv_addr: Option<SocketAddr>,
     http: JoinHandle<()>,
     background: JoinSet<()>,
+    attachments: Attachments,
     certificates: Arc<Certificates>,
-    stop_grace: Duration,
+    config: Config,
 }
 
 impl Instance {
     /// Starts a server; clients are served when this returns.
     pub async fn start(config: Config) -> Result<Self, InstanceError> {
+        let integrity = Arc::new(Integrity::new(config.storage.clone()));
+        match Box::pin(Self::assemble(config, &integrity)).await {
+            Err(_) if integrity.is_worth_waiting() && integrity.await_replacement().await => {
+                Err(InstanceError::Replaced)
+            }
+            started => started,
+        }
+    }
+
+    async fn assemble(config: Config, integrity: &Arc<Integrity>) -> Result<Self, InstanceError> {
         let load = |(certificate, key): &(PathBuf, PathBuf)| {
             frontend::load_tls(certificate, key, config.tls_client_ca.as_deref())
         };
         let tls = config.tls.as_ref().map(load).transpose()?;
+        let mut attachments = Attachments::check(&config).await?;
         let claimed = Claimed::all(&config)?;
         let sql = listen("sql-addr", &config.sql_addr).await?;
         let rpc = listen("rpc-addr", &config.rpc_addr).await?;
@@ -132,10 +156,11 @@ impl Instance {
         let [sql_addr, rpc_addr, http_addr] = [local_addr(&sql)?, local_addr(&rpc)?, local_addr(&http)?];
 
         let addresses = Addresses { sql: sql_addr, rpc: rpc_addr, http: http_addr };
-        let volumes = Arc::new(Volumes::start(claimed, &config, rpc, &addresses).await?);
+        let volumes = Arc::new(Volumes::start(claimed, &config, rpc, &addresses, integrity).await?);
         let directory = volumes.first_directory();
         let (engine, relay, ready) = Default::default();
         let status = Arc::new(Status { volumes: Arc::clone(&volumes), engine, relay, ready });
+        attachments.start(&volumes, &config)?;
         let console = config.console.then(|| http::console(&status, &config, sql_addr));
         let http = tokio::spawn(http::serve(http, Arc::clone(&status), console, tls.clone()));
         let engine = open_engine(&volumes, &config).await?;
@@ -157,7 +182,7 @@ impl Instance {
             frontend::Options { max_connections, auth, rules, tls: tls.clone(), socket, only_owner, settings };
         let sql = frontend::Server::start(engine.clone(), sql, options).map_err(|source| InstanceError::Listen {
             setting: "sql-addr",
-            address: config.sql_addr,
+            address: config.sql_addr.clone(),
             source,
         })?;
         // Set once, here.
@@ -174,8 +199,19 @@ impl Instance {
         // Statistics would take room that is needed for more urgent writes.
         background.spawn(engine.clone().auto_analyze(move || volumes.is_short()));
         background.spawn(jobs::run(engine.clone()));
-        let stop_grace = config.stop_grace;
-        Ok(Self { status, engine, sql, rpc_addr, http_addr, kv_addr, http, background, certificates, stop_grace })
+        Ok(Self {
+            status,
+            engine,
+            sql,
+            rpc_addr,
+            http_addr,
+            kv_addr,
+            http,
+            background,
+            attachments,
+            certificates,
+            config,
+        })
     }
 
     /// Where clients connect.
@@ -208,13 +244,26 @@ impl Instance {
         &self.engine
     }
 
-    /// Reads the access rules and all certificates again.
+    /// Reads the access rules, all certificates and the key file again.
     pub fn reload(&self) {
         self.engine.reload();
         match self.status.volumes.reload_certificates() {
             Ok(()) => self.certificates.note_loaded(),
             Err(error) => tracing::warn!(%error, "the certificates for other nodes stay as they were"),
         }
+        for volume in self.status.volumes.with_shared() {
+            let rotate =
+                |masters| setup::rotate(&volume.disk().directory, &volume.disk().engine.encryption(), &masters);
+            let masters = setup::master_keys(self.config.storage.key_file.as_deref());
+            if let Err(error) = storage::blocking(|| masters?.map_or(Ok(()), rotate)) {
+                tracing::error!(volume = volume.id(), %error, "the volume keeps its key");
+            }
+        }
+    }
+
+    /// Returns once a damaged volume has a successor, for which the process must start again.
+    pub async fn replaced(&self) {
+        self.status.volumes.integrity.replaced().await;
     }
 
     /// Takes volumes offline as they fail, and says how once all have. The server then acknowledges no write any more.
@@ -226,7 +275,8 @@ impl Instance {
     pub async fn stop(self) {
         self.status.ready.store(false, Ordering::Release);
         drop(self.background);
-        self.sql.shutdown(self.stop_grace).await;
+        self.sql.shutdown(self.config.stop_grace).await;
+        self.attachments.stop().await;
         self.http.abort();
         self.status.volumes.shutdown().await;
     }
@@ -235,18 +285,12 @@ impl Instance {
 /// Opens the SQL engine, however long that takes: after a failure of all nodes the first one to start waits for the others.
 async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, InstanceError> {
     let (volume, directory) = (volumes.first(), volumes.first_directory());
-    let (usual, spill_directory) = (QueryOptions::default(), directory.temporary()?);
-    // Apart from that of statements, so that these cannot starve the fragments that they wait for, here or at other nodes.
-    let share = config.query_bytes / 2 / volumes.iter().len();
-    for volume in volumes.iter() {
-        volume.node().set_columnar_memory(config.columnar_bytes / volumes.iter().len());
-        volume.node().set_fragment_memory(fragment::QueryMemory::new(share, Some(&spill_directory))?);
-    }
+    let usual = QueryOptions::default();
     let queries = QueryOptions {
         active_queries: config.max_active_queries.map_or(usual.active_queries, usize::from),
         memory_bytes: config.query_bytes,
         columnar_bytes: config.columnar_bytes,
-        spill_directory: Some(spill_directory),
+        spill_directory: Some(volumes.spill.clone()),
         ..usual
     };
     let search_files = Some(directory.path().join(SEARCH_FOLDER));
@@ -255,7 +299,10 @@ async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, Insta
     loop {
         let error = match Engine::open(volume.client().clone(), volume.fragments(), options.clone()).await {
             Ok(engine) => {
-                volumes.iter().for_each(|volume| volume.node().set_fragment_threads(engine.queries().threads()));
+                volumes
+                    .with_shared()
+                    .iter()
+                    .for_each(|volume| volume.node().set_fragment_threads(engine.queries().threads()));
                 return Ok(engine);
             }
             Err(error) => error,

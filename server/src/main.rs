@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, Write},
+    os::unix::process::CommandExt,
     process::ExitCode,
     time::Duration,
 };
@@ -9,8 +10,8 @@ use std::{
 use clap::{CommandFactory, Parser, Subcommand};
 use plan::limits::THREAD_STACK_BYTES;
 use sharddb_server::{
-    BackupCommand, Bench, Cert, ClusterCommand, Config, DebugCommand, Demo, Flags, Import, Instance, KvCommand, Logs,
-    NodeCommand, Rebalance, Restore, ShardCommand, Traces,
+    BackupCommand, Bench, Cert, ClusterCommand, Config, DebugCommand, Demo, Flags, Import, Instance, InstanceError,
+    KeyCommand, KvCommand, Logs, NodeCommand, Rebalance, Restore, ShardCommand, Traces, VolumeCommand,
 };
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -46,6 +47,12 @@ enum Command {
     /// Makes certificates for the connections between nodes
     #[command(subcommand)]
     Cert(Cert),
+    /// Makes keys for encryption at rest
+    #[command(subcommand)]
+    Key(KeyCommand),
+    /// Makes, attaches, copies and enlarges shared volumes
+    #[command(subcommand)]
+    Volume(VolumeCommand),
     /// Shows nodes and changes what they do
     #[command(subcommand)]
     Node(NodeCommand),
@@ -86,6 +93,10 @@ fn main() -> ExitCode {
     let outcome = match Cli::parse().command {
         Command::Start(flags) => start(*flags),
         Command::Cert(cert) => make(&cert),
+        Command::Key(key) => key.run().map_err(Failure::from),
+        Command::Volume(volume) => {
+            ask(async move { Ok(volume.run().await?.map_or(Ok(()), |id| writeln!(io::stdout(), "{id}"))?) })
+        }
         Command::Node(node) => ask(async move { Ok(node.run().await?) }),
         Command::Cluster(cluster) => ask(async move { Ok(cluster.run().await?) }),
         Command::Shard(shard) => ask(async move { Ok(shard.run().await?) }),
@@ -163,9 +174,22 @@ fn start(flags: Flags) -> Result<(), Failure> {
     let stop_time = config.stop_grace + STOP_TIME;
     let serving = workers.spawn(serve(config, logs, stop.clone()));
     lifecycle.spawn(keep_polling(workers.handle().clone()));
-    let outcome = lifecycle.block_on(supervise(serving, stop, stop_time));
+    let outcome = lifecycle.block_on(supervise(serving, stop.clone(), stop_time));
     workers.shutdown_timeout(RUNTIME_TIME);
-    outcome
+    outcome.map_err(|error| match error.downcast_ref() {
+        Some(InstanceError::Replaced) if !stop.is_cancelled() => {
+            format!("{error}, and the server could not start itself: {}", restart()).into()
+        }
+        _ => error,
+    })
+}
+
+/// Starts this program again under the same process id. Returns only if that fails.
+fn restart() -> io::Error {
+    match std::env::current_exe() {
+        Ok(program) => std::process::Command::new(program).args(std::env::args_os().skip(1)).exec(),
+        Err(error) => error,
+    }
 }
 
 /// Wakes an idle worker now and then. Only one worker waits for sockets and timers, and it runs what they wake itself: if that
@@ -213,9 +237,11 @@ async fn serve(config: Config, logs: Logs, stop: CancellationToken) -> Result<()
     let traces = traces.map(|options| Traces::start(options, instance.engine().client().node())).transpose()?;
     let mut hangups = signal(SignalKind::hangup())?;
     say_ready(&instance, &data)?;
-    let outcome = loop {
+    let outcome: Result<(), Failure> = loop {
         tokio::select! {
+            biased;
             () = stop.cancelled() => break Ok(()),
+            () = instance.replaced() => break Err(InstanceError::Replaced.into()),
             Some(()) = hangups.recv() => {
                 logs.reopen();
                 instance.reload();
@@ -223,7 +249,7 @@ async fn serve(config: Config, logs: Logs, stop: CancellationToken) -> Result<()
             failure = instance.failed() => break Err(format!(
                 "storage has failed and nothing more can be written; every acknowledged commit is kept ({}): {failure}",
                 failure.sqlstate()
-            )),
+            ).into()),
         }
     };
     match &outcome {
@@ -235,7 +261,7 @@ async fn serve(config: Config, logs: Logs, stop: CancellationToken) -> Result<()
         traces.stop().await;
     }
     tracing::info!("stopped");
-    Ok(outcome?)
+    outcome
 }
 
 /// Tells the user, and scripts that wait for the last line.

@@ -3,11 +3,12 @@
 
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
+use engines::VolumeEngine;
 use raft::{
     RaftHost,
     log::{Files, Medium},
 };
-use storage::{DiskSpace, RocksEngine};
+use storage::DiskSpace;
 use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep},
@@ -41,11 +42,11 @@ impl Shortage {
 }
 
 /// Measures and frees room until it is dropped.
-pub(crate) async fn watch(space: Arc<DiskSpace>, engine: Arc<RocksEngine>, raft: Arc<RaftHost>) {
+pub(crate) async fn watch(space: Arc<DiskSpace>, engine: Arc<dyn VolumeEngine>, raft: Arc<RaftHost>) {
     tokio::join!(measure(&space, &engine), relieve(&space, &engine, &raft));
 }
 
-async fn measure(space: &Arc<DiskSpace>, engine: &Arc<RocksEngine>) {
+async fn measure(space: &Arc<DiskSpace>, engine: &Arc<dyn VolumeEngine>) {
     let mut was_full = false;
     loop {
         match (was_full, space.room() == 0) {
@@ -58,16 +59,15 @@ async fn measure(space: &Arc<DiskSpace>, engine: &Arc<RocksEngine>) {
         let (space, engine) = (Arc::clone(space), Arc::clone(engine));
         // It fails only when the runtime ends.
         let _ended = spawn_blocking(move || {
-            engine.release_cursors();
             space.measure(engine.unflushed_bytes());
-            engine.pace_compactions(space.is_short());
+            engine.maintain(space.is_short());
         })
         .await;
     }
 }
 
 /// While room is short, truncates the log early and compacts away what was dropped.
-async fn relieve(space: &DiskSpace, engine: &Arc<RocksEngine>, raft: &RaftHost) {
+async fn relieve(space: &DiskSpace, engine: &Arc<dyn VolumeEngine>, raft: &RaftHost) {
     let (mut truncated_at, mut shortage) = (None, Shortage::default());
     loop {
         sleep(RELIEF_INTERVAL).await;

@@ -3,10 +3,12 @@
 use std::{
     fs::File,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
 };
 
-use fragment::FragmentTransport;
+use encryption::SpillDirectory;
+use engines::{EngineKind, EngineOptions, VolumeEngine};
+use fragment::{FragmentTransport, QueryMemory};
 use kv::Client;
 use meta::RemoteMeta;
 use node::{FIRST_NODE, Hub, Layers, LocalTransport, NobodyElse, Place};
@@ -16,33 +18,69 @@ use raft::{
     log::{Files, LogError, LogOptions, LogStatistics, RealFiles, SharedLog},
 };
 use rpc::NearAndFar;
-use shard::Node;
-use storage::{DiskSpace, Engine, RocksEngine, RocksOptions};
+use shard::{Node, OpenError};
+use shared_volume::Tenure;
+use storage::{DiskSpace, Engine};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
+    Config,
     clock::{BootClock, SystemClock},
     cluster::{DoubleError, JoinError, Membership, Peers, Search, Served},
     identity::IdentityError,
     local::LocalFragments,
+    setup::Setup,
+    shared::Fenced,
     space::{self, Reserved},
 };
 
 /// Directory of snapshots on their way between nodes.
 const SNAPSHOTS: &str = "snapshots";
+/// The directories that hold the replicas: of engine, log and snapshots.
+pub(crate) const PARTS: [&str; 3] = ["data", "raft", SNAPSHOTS];
 
 /// Smallest memtable and log segment.
 const FILE_BYTES_MIN: u64 = 1 << 20;
 
-/// Where and how a volume is opened.
-#[derive(Clone, Debug)]
-pub struct VolumeOptions {
-    /// Its directory.
-    pub directory: PathBuf,
-    /// Sizes of the engine.
-    pub engine: RocksOptions,
-    /// Sizes of the Raft log.
-    pub log: LogOptions,
+/// How a volume is opened.
+pub(crate) struct VolumeOptions {
+    kind: EngineKind,
+    engine: EngineOptions,
+    pub(crate) log: LogOptions,
+    /// Apart from that of statements, so that these cannot starve the fragments that they wait for, here or at other nodes.
+    fragment_memory: QueryMemory,
+    columnar_bytes: usize,
+    /// With a shared volume.
+    pub(crate) tenure: Option<Tenure>,
+}
+
+impl VolumeOptions {
+    /// With one volume's share of the node's memory.
+    pub(crate) fn new(config: &Config, setup: &Setup, spill: &SpillDirectory) -> proto::SqlResult<Self> {
+        Ok(Self {
+            kind: setup.engine,
+            engine: engine_options(config, setup),
+            log: LogOptions::default(),
+            fragment_memory: QueryMemory::new(share(config, config.query_bytes / 2), Some(spill))?,
+            columnar_bytes: share(config, config.columnar_bytes),
+            tenure: None,
+        })
+    }
+}
+
+fn share(config: &Config, bytes: usize) -> usize {
+    bytes / (1 + config.further_data.len() + config.storage.shared_volumes.len())
+}
+
+pub(crate) fn engine_options(config: &Config, setup: &Setup) -> EngineOptions {
+    let cache_bytes = share(config, config.cache_bytes);
+    EngineOptions {
+        block_cache_bytes: cache_bytes - cache_bytes / 4,
+        newest_bytes: cache_bytes / 4,
+        tuning: config.storage.tuning,
+        encryption: setup.encryption.clone(),
+        ..EngineOptions::default()
+    }
 }
 
 /// Why a volume did not start.
@@ -80,20 +118,44 @@ pub enum StartError {
     Node(#[from] node::StartError),
 }
 
+impl StartError {
+    /// Whether the volume's files are not what was written.
+    pub(crate) fn is_damage(&self) -> bool {
+        use node::StartError::{Meta, Shard};
+        let sqlstate = match self {
+            Self::Storage(error) | Self::Node(Shard(OpenError::Storage(error))) => error.sqlstate(),
+            Self::Log(error) => error.sqlstate(),
+            Self::Node(Meta(meta::Error::Raft(error)) | Shard(OpenError::Raft(error))) => error.sqlstate(),
+            Self::Node(Meta(meta::Error::Fatal(error)) | Shard(OpenError::Fatal(error))) => error.sqlstate(),
+            _ => return false,
+        };
+        crate::integrity::is_damage(sqlstate)
+    }
+}
+
 /// Makes the directories of engine, log and snapshots. What is synced within them is durable only if they are.
 fn make_parts(directory: &Path) -> std::io::Result<[PathBuf; 3]> {
-    let parts = ["data", "raft", SNAPSHOTS].map(|name| directory.join(name));
+    let parts = PARTS.map(|name| directory.join(name));
     parts.iter().try_for_each(std::fs::create_dir_all)?;
     File::open(directory)?.sync_all()?;
     Ok(parts)
 }
 
+/// What a server's volume has beside its layers.
+pub(crate) struct Disk {
+    pub(crate) directory: PathBuf,
+    pub(crate) engine: Arc<dyn VolumeEngine>,
+    pub(crate) space: Arc<DiskSpace>,
+    pub(crate) served: Arc<Served>,
+    /// As the scrubber has found it.
+    pub(crate) is_damaged: AtomicBool,
+}
+
 /// A volume whose files are open, and whose groups do not run yet.
 pub(crate) struct Opened {
-    pub(crate) served: Arc<Served>,
+    pub(crate) disk: Disk,
     place: Place,
-    engine: Arc<RocksEngine>,
-    space: Arc<DiskSpace>,
+    options: VolumeOptions,
     join: Vec<String>,
 }
 
@@ -105,37 +167,49 @@ impl Opened {
         membership: Membership,
     ) -> Result<Self, StartError> {
         let [data, raft, _] =
-            make_parts(&options.directory).map_err(|source| io("create the data directory", source))?;
+            make_parts(&membership.directory).map_err(|source| io("create the data directory", source))?;
         // On a small disk, flushes, compactions and the log's last segment must still fit into the reserve.
         options.engine.memtable_bytes = space.share(64, FILE_BYTES_MIN..=options.engine.memtable_bytes as u64) as usize;
         options.log.segment_bytes = space.share(32, FILE_BYTES_MIN..=options.log.segment_bytes);
         options.engine.space = Some(Arc::clone(&space));
-        let engine = Arc::new(RocksEngine::open(&data, &options.engine)?);
+        let engine = options.kind.open(&data, &options.engine)?;
         let files = RealFiles::open(&raft).map_err(|source| io("open the Raft log", source))?;
-        let files = Arc::new(Reserved { inner: files, space: Arc::clone(&space) });
-        let hub = hub(membership.identity.node, files, options.log, surroundings(&membership))?;
+        let files = Reserved { inner: files, space: Arc::clone(&space) };
+        let files: Arc<dyn Files> = match options.tenure.clone() {
+            Some(tenure) => Arc::new(Fenced { inner: files, tenure }),
+            None => Arc::new(files),
+        };
+        let log = Arc::new(SharedLog::open(files, options.log)?.with_encryption(engine.encryption()));
+        let host = RaftHost::connected(membership.identity.node, log, surroundings(&membership)).with_one_engine();
+        if let Some(tenure) = options.tenure.clone() {
+            host.set_fence(move || tenure.is_fenced());
+        }
+        let hub = Hub::new(Arc::new(host.with_table_format(options.kind.table_format())));
         let Membership { identity, nodes, record, directory, join, token, version } = membership;
-        let peers = Arc::new(Peers::new(nodes, directory, identity, token));
+        let peers = Arc::new(Peers::new(nodes, directory.clone(), identity, token));
         let place = place(record, version, Arc::clone(&engine) as Arc<dyn Engine>, Some(&peers));
-        Ok(Self { served: Arc::new(Served { hub, peers, engine: Arc::default() }), place, engine, space, join })
+        let served = Arc::new(Served { hub, peers, engine: Arc::default() });
+        let disk = Disk { directory, engine, space, served, is_damaged: AtomicBool::new(false) };
+        Ok(Self { disk, place, options, join })
     }
 
     /// Replays the log and starts the layers. In a cluster that waits for a majority, so other nodes must reach the volume by now.
     pub(crate) async fn start(self) -> Result<Volume, StartError> {
-        let Self { served, place, engine, space, join } = self;
+        let Self { disk, place, options, join } = self;
+        let Disk { engine, space, served, .. } = &disk;
         let search = Search::start(Arc::clone(&served.peers), join);
-        let volume = Volume::start(&served.hub, place, Some(&served.peers)).await?;
+        let volume = Volume::start(&served.hub, place, |node| {
+            node.set_columnar_memory(options.columnar_bytes);
+            node.set_fragment_memory(options.fragment_memory);
+            ways(node, Some(&served.peers))
+        });
+        let volume = volume.await?;
         storage::blocking(|| space.measure(engine.unflushed_bytes()));
         let raft = Arc::clone(volume.layers.raft());
-        raft.watch_space(Arc::clone(&space));
-        let watching = AbortOnDropHandle::new(tokio::spawn(space::watch(Arc::clone(&space), engine, raft)));
-        Ok(Volume { _search: Some(search), space: Some((space, watching)), ..volume })
+        raft.watch_space(Arc::clone(space));
+        let watching = AbortOnDropHandle::new(tokio::spawn(space::watch(Arc::clone(space), Arc::clone(engine), raft)));
+        Ok(Volume { _search: Some(search), disk: Some((disk, watching)), ..volume })
     }
-}
-
-fn hub(id: u64, files: Arc<dyn Files>, log: LogOptions, surroundings: Env) -> Result<Hub, LogError> {
-    let log = Arc::new(SharedLog::open(files, log)?);
-    Ok(Hub::new(Arc::new(RaftHost::connected(id, log, surroundings).with_one_engine())))
 }
 
 /// A running volume.
@@ -143,28 +217,29 @@ pub struct Volume {
     layers: Layers,
     fragments: Arc<dyn FragmentTransport>,
     _search: Option<Search>,
-    /// The space on its disk, and the task that watches it.
-    space: Option<(Arc<DiskSpace>, AbortOnDropHandle<()>)>,
+    /// With the task that watches its space.
+    disk: Option<(Disk, AbortOnDropHandle<()>)>,
 }
 
 impl Volume {
     /// Puts the layers of a node that stands alone together over an engine and a log's files.
     pub async fn assemble(engine: Arc<dyn Engine>, files: Arc<dyn Files>, log: LogOptions) -> Result<Self, StartError> {
         let record = NodeRecord { id: FIRST_NODE, ..NodeRecord::default() };
-        let hub = hub(FIRST_NODE, files, log, Env::alone())?;
-        Self::start(&hub, place(record, ClusterVersion::NEWEST, engine, None), None).await
+        let hub =
+            Hub::new(Arc::new(RaftHost::new(FIRST_NODE, Arc::new(SharedLog::open(files, log)?)).with_one_engine()));
+        Self::start(&hub, place(record, ClusterVersion::NEWEST, engine, None), |node| ways(node, None)).await
     }
 
-    async fn start(hub: &Hub, place: Place, peers: Option<&Peers>) -> Result<Self, StartError> {
+    async fn start(hub: &Hub, place: Place, ways: impl FnOnce(&Node) -> Ways) -> Result<Self, StartError> {
         let mut fragments: Option<Arc<dyn FragmentTransport>> = None;
         let layers = Layers::start(hub, place, |node| {
-            let ways = ways(node, peers);
+            let ways = ways(node);
             fragments = Some(ways.fragments);
             ways.requests
         });
         let layers = layers.await?;
         let fragments = fragments.expect("a node that has started was given its ways");
-        Ok(Self { layers, fragments, _search: None, space: None })
+        Ok(Self { layers, fragments, _search: None, disk: None })
     }
 
     /// Its number in the cluster.
@@ -182,9 +257,12 @@ impl Volume {
         Arc::clone(&self.fragments)
     }
 
-    /// The space on its disk, if it is on one.
-    pub(crate) fn space(&self) -> Option<&DiskSpace> {
-        self.space.as_ref().map(|(space, _)| &**space)
+    pub(crate) fn disk(&self) -> &Disk {
+        &self.disk.as_ref().expect("only tests assemble a volume without a disk").0
+    }
+
+    pub(crate) fn raft(&self) -> &RaftHost {
+        self.layers.raft()
     }
 
     /// The meta group.
@@ -224,7 +302,7 @@ impl Volume {
 
     /// Gives up its replicas after it has failed.
     pub(crate) async fn go_offline(&self) {
-        self.space.iter().for_each(|(_, watching)| watching.abort());
+        self.disk.iter().for_each(|(_, watching)| watching.abort());
         self.layers.go_offline().await;
     }
 
@@ -242,7 +320,7 @@ impl Volume {
 
     pub(crate) fn end_tasks(&self) {
         self.layers.end_tasks();
-        self.space.iter().for_each(|(_, watching)| watching.abort());
+        self.disk.iter().for_each(|(_, watching)| watching.abort());
     }
 }
 

@@ -3,24 +3,25 @@
 //! Each is a member of the cluster with an id, an engine and a log of its own, so that Raft never sees a member that has lost only a
 //! part of what it knew. They share the process and its RPC address. Sessions use the client of the first one.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use encryption::SpillDirectory;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use proto::{
     ClusterVersion,
     meta::{Node, NodeState},
 };
-use raft::log::{LogError, LogOptions};
-use storage::RocksOptions;
+use raft::log::LogError;
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
-    Config, DataDirectory, DirectoryError, IdentityError, InstanceError, StartError, Volume, VolumeOptions,
-    cluster::{Addresses, Membership, Served, random_id},
-    identity::NodeIdentity,
-    volume::Opened,
+    Config, DataDirectory, InstanceError, StartError, Volume, VolumesError,
+    claimed::{Claimed, leave_out},
+    cluster::{Addresses, Membership, Served},
+    integrity::{DamageReporter, Integrity, is_damage},
+    volume::{Opened, VolumeOptions},
 };
 
 /// Looks at the cluster version before a new volume is refused. An upgrade raises it within seconds.
@@ -28,124 +29,51 @@ const VERSION_LOOKS: u32 = 40;
 /// Pause between looks at the cluster while volumes start.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// Why data directories do not make one node.
-#[derive(Debug, thiserror::Error)]
-pub enum VolumesError {
-    /// They belong to different nodes, or to the same volume.
-    #[error(
-        "the data directories \"{}\" and \"{}\" are not two volumes of one node; a further --data must be new or this node's own",
-        one.display(),
-        other.display()
-    )]
-    Mismatch {
-        /// One directory.
-        one: PathBuf,
-        /// The other.
-        other: PathBuf,
-    },
-    /// The first one would found or join a cluster as another node.
-    #[error("the first data directory is new, and \"{}\" is not: name that one first", .0.display())]
-    FirstIsNew(PathBuf),
-    /// Older binaries would take a volume for a node.
-    #[error("a node can have several data directories only once every node of the cluster is upgraded")]
-    ClusterTooOld,
-}
-
-/// A locked data directory with the identity that it has so far.
-pub(crate) struct Claimed {
-    pub(crate) directory: DataDirectory,
-    identity: NodeIdentity,
-}
-
-impl Claimed {
-    /// Locks the configured directories. A further one that cannot be read is left out, unless the node is new.
-    pub(crate) fn all(config: &Config) -> Result<(Self, Vec<Self>), InstanceError> {
-        let claim = |path: &PathBuf| -> Result<Self, InstanceError> {
-            let directory = DataDirectory::open(path)?;
-            Ok(Self { identity: NodeIdentity::begin(path, random_id)?, directory })
-        };
-        let (first, mut further) = (claim(&config.data)?, Vec::<Self>::new());
-        for path in &config.further_data {
-            match claim(path) {
-                Ok(claimed) => {
-                    claimed.check_beside(&first)?;
-                    further.iter().filter(|other| !other.is_new()).try_for_each(|other| claimed.check_beside(other))?;
-                    further.push(claimed);
-                }
-                Err(error) if first.is_new() => return Err(error),
-                Err(error) => leave_out(path, error)?,
-            }
-        }
-        Ok((first, further))
-    }
-
-    fn is_new(&self) -> bool {
-        self.identity.node == 0
-    }
-
-    fn check_beside(&self, earlier: &Self) -> Result<(), VolumesError> {
-        let (own, other, path) = (&self.identity, &earlier.identity, self.directory.path().to_owned());
-        match () {
-            () if self.is_new() => Ok(()),
-            () if earlier.is_new() => Err(VolumesError::FirstIsNew(path)),
-            () if own.cluster_id == other.cluster_id && own.owner() == other.owner() && own.node != other.node => {
-                Ok(())
-            }
-            () => Err(VolumesError::Mismatch { one: earlier.directory.path().to_owned(), other: path }),
-        }
-    }
-}
-
-/// Goes on without a further volume whose disk has failed. Any other error is the operator's to mend, and ends the start.
-fn leave_out(path: &std::path::Path, error: InstanceError) -> Result<(), InstanceError> {
-    match error {
-        InstanceError::Directory(DirectoryError::Io { .. })
-        | InstanceError::Identity(IdentityError::Io { .. } | IdentityError::Damaged { .. })
-        | InstanceError::Token(_)
-        | InstanceError::Volume(
-            StartError::Io { .. } | StartError::Storage(_) | StartError::Log(_) | StartError::Node(_),
-        ) => {
-            tracing::error!(path = %path.display(), %error, "a volume is offline, and the node starts without it");
-            Ok(())
-        }
-        error => Err(error),
-    }
-}
-
 /// The running volumes of a node.
 pub(crate) struct Volumes {
     /// With their directories, the first volume first.
-    running: Vec<(Volume, DataDirectory)>,
-    /// What answers the calls of other nodes, in the same order.
-    served: Vec<Arc<Served>>,
-    rpc: Mutex<Option<rpc::Server>>,
+    running: Vec<(Arc<Volume>, DataDirectory)>,
+    /// The shared volumes whose primary this node is now, by id.
+    pub(crate) shared: Mutex<BTreeMap<u64, Arc<Volume>>>,
+    /// Until the node stops.
+    pub(crate) rpc: Mutex<Option<rpc::Server>>,
+    pub(crate) spill: SpillDirectory,
+    pub(crate) integrity: Arc<Integrity>,
 }
 
 /// What the volumes of a node share while they start.
 struct Start<'a> {
     config: &'a Config,
     addresses: &'a Addresses,
+    spill: &'a SpillDirectory,
+    integrity: &'a Integrity,
     rpc: rpc::Server,
     served: Vec<Arc<Served>>,
 }
 
 impl Start<'_> {
-    /// Opens a further volume and lets other nodes reach it; `None` if its disk has failed.
-    async fn open(&mut self, claimed: &Claimed) -> Result<Option<Opened>, InstanceError> {
-        let (Claimed { directory, identity }, first) = (claimed, &self.served[0].peers);
-        let membership = Membership::of_further(directory, identity.clone(), first, self.config, self.addresses).await;
-        let opened = match membership.and_then(|membership| Ok(open(directory, self.config, membership)?)) {
+    /// Opens a further volume, lets other nodes reach it and starts its layers; `None` if its disk has failed.
+    async fn open(&mut self, claimed: Claimed) -> Result<Option<Starting>, InstanceError> {
+        let path = claimed.directory.path();
+        let membership =
+            match Membership::of_further(&claimed, &self.served[0].peers, self.config, self.addresses).await {
+                Ok(membership) => membership,
+                Err(error) => return leave_out(path, error).map(|()| None),
+            };
+        let reporter = DamageReporter::before_start(&membership);
+        let opened = match open(&claimed, self.config, self.spill, membership) {
             Ok(opened) => opened,
-            Err(error) => return leave_out(directory.path(), error).map(|()| None),
+            Err(error) => return leave_out(path, self.integrity.note_failed_start(&reporter, error)).map(|()| None),
         };
-        let new = &opened.served;
+        let new = &Arc::clone(&opened.disk.served);
         for known in &self.served {
             known.peers.add_sibling(new.peers.nodes.own().0);
             new.peers.add_sibling(known.peers.nodes.own().0);
         }
         self.rpc.add(new.peers.nodes.clone(), Arc::clone(new) as Arc<dyn rpc::Service>);
         self.served.push(Arc::clone(new));
-        Ok(Some(opened))
+        let task = AbortOnDropHandle::new(tokio::spawn(opened.start()));
+        Ok(Some(Starting { served: Arc::clone(new), task, directory: claimed.directory, reporter }))
     }
 }
 
@@ -154,20 +82,17 @@ struct Starting {
     served: Arc<Served>,
     task: AbortOnDropHandle<Result<Volume, StartError>>,
     directory: DataDirectory,
+    reporter: Option<DamageReporter>,
 }
 
 impl Starting {
-    fn new(opened: Opened, directory: DataDirectory) -> Self {
-        Self {
-            served: Arc::clone(&opened.served),
-            task: AbortOnDropHandle::new(tokio::spawn(opened.start())),
-            directory,
-        }
-    }
-
     /// Waits for the volume. One that was decommissioned would wait for ever, since no node lets it in. The looks for that
     /// end with the start, which like a node's waits for as long as the meta group has no majority.
-    async fn finish(self, first: &Volume) -> Result<Option<(Volume, DataDirectory)>, InstanceError> {
+    async fn finish(
+        self,
+        first: &Volume,
+        integrity: &Integrity,
+    ) -> Result<Option<(Arc<Volume>, DataDirectory)>, InstanceError> {
         let (id, path) = (self.served.peers.nodes.own().0, self.directory.path());
         let has_left = |node: &Node| node.id == id && node.state() == NodeState::Gone;
         let is_gone = async {
@@ -186,8 +111,8 @@ impl Starting {
             started = self.task => Some(started.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))),
         };
         match started {
-            Some(Ok(volume)) => return Ok(Some((volume, self.directory))),
-            Some(Err(error)) => leave_out(path, error.into())?,
+            Some(Ok(volume)) => return Ok(Some((Arc::new(volume), self.directory))),
+            Some(Err(error)) => leave_out(path, integrity.note_failed_start(&self.reporter, error.into()))?,
             None => tracing::warn!(path = %path.display(), "a volume was decommissioned, and is not used"),
         }
         self.served.hub.raft_host().shutdown().await;
@@ -202,33 +127,47 @@ impl Volumes {
         config: &Config,
         listener: TcpListener,
         addresses: &Addresses,
+        integrity: &Arc<Integrity>,
     ) -> Result<Self, InstanceError> {
         let is_new = first.is_new();
-        let membership = Membership::establish(&first.directory, first.identity, config, addresses).await?;
-        let opened = open(&first.directory, config, membership)?;
-        let served = Arc::clone(&opened.served);
+        let spill =
+            SpillDirectory { path: first.directory.temporary()?, is_encrypted: config.storage.key_file.is_some() };
+        let membership = Membership::establish(&first, config, addresses).await?;
+        let reporter = DamageReporter::before_start(&membership);
+        let failed = |error| integrity.note_failed_start(&reporter, error);
+        let opened = open(&first, config, &spill, membership).map_err(failed)?;
+        let served = Arc::clone(&opened.disk.served);
         let rpc =
             rpc::Server::start(listener, served.peers.nodes.clone(), Arc::clone(&served) as Arc<dyn rpc::Service>);
-        let mut start = Start { config, addresses, rpc: rpc.map_err(StartError::from)?, served: vec![served] };
+        let mut start = Start {
+            config,
+            addresses,
+            spill: &spill,
+            integrity,
+            rpc: rpc.map_err(StartError::from)?,
+            served: vec![served],
+        };
         let (new, known): (Vec<Claimed>, Vec<Claimed>) = further.into_iter().partition(Claimed::is_new);
         let mut starting = Vec::new();
         for claimed in known {
-            starting.extend(start.open(&claimed).await?.map(|opened| Starting::new(opened, claimed.directory)));
+            starting.extend(start.open(claimed).await?);
         }
-        let volume = opened.start().await?;
+        let volume = opened.start().await.map_err(|error| failed(error.into()))?;
         if is_new {
             start.served[0].peers.await_introduction().await;
         }
         for claimed in new {
             await_version(&volume).await?;
-            starting.extend(start.open(&claimed).await?.map(|opened| Starting::new(opened, claimed.directory)));
+            starting.extend(start.open(claimed).await?);
         }
         let mut running = Vec::new();
         for further in starting {
-            running.extend(further.finish(&volume).await?);
+            running.extend(further.finish(&volume, integrity).await?);
         }
-        running.insert(0, (volume, first.directory));
-        Ok(Self { running, served: start.served, rpc: Mutex::new(Some(start.rpc)) })
+        running.insert(0, (Arc::new(volume), first.directory));
+        running.iter().for_each(|(volume, _)| integrity.watch(Arc::clone(volume)));
+        let rpc = Mutex::new(Some(start.rpc));
+        Ok(Self { running, shared: Mutex::default(), rpc, spill, integrity: Arc::clone(integrity) })
     }
 
     /// The volume whose client the sessions use.
@@ -242,21 +181,26 @@ impl Volumes {
     }
 
     pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = &Volume> {
-        self.running.iter().map(|(volume, _)| volume)
+        self.running.iter().map(|(volume, _)| &**volume)
+    }
+
+    /// Its own volumes, and the shared ones that it runs now.
+    pub(crate) fn with_shared(&self) -> Vec<Arc<Volume>> {
+        self.running.iter().map(|(volume, _)| volume).chain(self.shared.lock().values()).cloned().collect()
     }
 
     /// Whether freeing room is urgent on any disk that works.
     pub(crate) fn is_short(&self) -> bool {
-        self.running.iter().any(|(volume, directory)| volume.failure().is_none() && directory.space().is_short())
+        self.with_shared().iter().any(|volume| volume.failure().is_none() && volume.disk().space.is_short())
     }
 
     /// Begins to decide, by the catalog's roles, about nodes that ask to join without a certificate or token.
     pub(crate) fn admit_by_roles(&self, engine: &session::Engine) {
-        self.served[0].engine.get_or_init(|| engine.clone());
+        self.first().disk().served.engine.get_or_init(|| engine.clone());
     }
 
     pub(crate) fn reload_certificates(&self) -> Result<(), rpc::SecurityError> {
-        self.served.iter().try_for_each(|served| served.peers.nodes.reload_certificates())
+        self.with_shared().iter().try_for_each(|volume| volume.disk().served.peers.nodes.reload_certificates())
     }
 
     /// A failure, once every volume has had one.
@@ -271,6 +215,9 @@ impl Volumes {
             if self.failure().is_none() {
                 tracing::error!(volume = volume.id(), %path, %failure, "a volume has failed, and is offline until a restart");
                 volume.go_offline().await;
+            } else if is_damage(failure.sqlstate()) && !volume.disk().served.peers.addresses().is_empty() {
+                volume.go_offline().await;
+                self.integrity.await_replacement().await;
             }
         }))
         .await;
@@ -279,6 +226,7 @@ impl Volumes {
 
     /// Stops in order: log entries are applied and flushed, so that the next start replays nothing.
     pub(crate) async fn shutdown(&self) {
+        self.integrity.stop();
         self.iter().for_each(Volume::end_tasks);
         let server = self.rpc.lock().take();
         if let Some(server) = server {
@@ -288,18 +236,14 @@ impl Volumes {
     }
 }
 
-/// Opens a volume with its share of the cache.
-fn open(directory: &DataDirectory, config: &Config, membership: Membership) -> Result<Opened, StartError> {
-    let cache_bytes = config.cache_bytes / (1 + config.further_data.len());
-    let newest_bytes = cache_bytes / 4;
-    let engine = RocksOptions {
-        block_cache_bytes: cache_bytes - newest_bytes,
-        newest_bytes,
-        tuning: config.engine,
-        ..RocksOptions::default()
-    };
-    let options = VolumeOptions { directory: directory.path().to_owned(), engine, log: LogOptions::default() };
-    Opened::new(options, Arc::clone(directory.space()), membership)
+fn open(
+    claimed: &Claimed,
+    config: &Config,
+    spill: &SpillDirectory,
+    membership: Membership,
+) -> Result<Opened, InstanceError> {
+    let options = VolumeOptions::new(config, &claimed.setup, spill)?;
+    Ok(Opened::new(options, Arc::clone(claimed.directory.space()), membership)?)
 }
 
 async fn await_version(first: &Volume) -> Result<(), VolumesError> {

@@ -14,13 +14,20 @@ use chaos::{
     workload::Isolation,
 };
 
-async fn money_survives(faults: Vec<Fault>) {
+async fn money_survives(faults: Vec<Fault>, arguments: Vec<String>) {
     let binary = std::env::var_os("SHARDDB_TEST_SERVER").unwrap_or_else(|| env!("CARGO_BIN_EXE_sharddb").into());
     let seed = std::env::var("SHARDDB_TEST_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
     let followed = faults.iter().any(|fault| fault.needs_preload());
     let preload = followed.then(|| unsynced::library(None).expect("cargo has built it"));
     let options = RunOptions {
-        cluster: ClusterOptions { binary: binary.into(), nodes: 3, log: "info".to_owned(), disk_mb: None, preload },
+        cluster: ClusterOptions {
+            binary: binary.into(),
+            nodes: 3,
+            log: "info".to_owned(),
+            disk_mb: None,
+            preload,
+            arguments,
+        },
         workload: Workload::Bank,
         clients: 6,
         isolation: Isolation::ReadCommitted,
@@ -38,7 +45,7 @@ async fn money_survives(faults: Vec<Fault>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn money_survives_kills_of_nodes() {
-    money_survives(vec![Fault::Kill]).await;
+    money_survives(vec![Fault::Kill], Vec::new()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -48,10 +55,15 @@ async fn money_survives_lost_disks_and_bad_links() {
     if Network::impairable(1).is_ok() {
         faults.extend([Fault::Delay, Fault::Loss, Fault::Reorder]);
     }
-    money_survives(faults).await;
+    money_survives(faults, Vec::new()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn money_survives_losses_of_power_and_failing_disks() {
-    money_survives(vec![Fault::Power, Fault::IoError]).await;
+    money_survives(vec![Fault::Power, Fault::IoError], Vec::new()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn money_survives_losses_of_power_on_fjall() {
+    money_survives(vec![Fault::Power], vec!["--engine=fjall".to_owned()]).await;
 }

@@ -5,12 +5,13 @@ use std::{sync::atomic::Ordering, time::Duration};
 use bytes::Bytes;
 use proto::{
     Timestamp,
-    kv::{self, request},
+    kv::{self, request, response},
 };
 use storage::{Cf, Snapshot};
 
 use crate::{
     mvcc::{Direction, VersionCursor},
+    node::Node,
     read::{Rows, committed_version, inner_span},
     replica::{Failure, Replica, read_failure},
 };
@@ -37,7 +38,27 @@ impl Replica {
         Err(Failure::Refused(kv::Refused { sqlstate: "55000".to_owned(), message }))
     }
 
-    pub(crate) async fn get_past(&self, header: &kv::Header, get: kv::Get) -> Result<kv::GetResult, Failure> {
+    async fn past_view(
+        &self,
+        header: &kv::Header,
+        spans: &[kv::Span],
+        read_ts: u64,
+    ) -> Result<Box<dyn Snapshot>, Failure> {
+        if read_ts == 0 || !self.applies(header.past_index, LAG_MAX).await {
+            return Err(self.not_leader());
+        }
+        let view = self.view(header, spans, header.past_index)?;
+        // Dropped meanwhile, versions may be missing in the view.
+        self.check_kept(header, read_ts)?;
+        if self.serving_term().is_err() {
+            self.environment.follower_reads.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(view)
+    }
+}
+
+impl Node {
+    async fn get_past(&self, header: &kv::Header, get: kv::Get) -> Result<kv::GetResult, Failure> {
         let (Some(first), Some(last)) = (get.keys.iter().min(), get.keys.iter().max()) else {
             return Ok(kv::GetResult::default());
         };
@@ -48,7 +69,7 @@ impl Replica {
         Ok(kv::GetResult { versions, deletions: Vec::new() })
     }
 
-    pub(crate) async fn scan_past(&self, header: &kv::Header, scan: kv::Scan) -> Result<kv::ScanResult, Failure> {
+    async fn scan_past(&self, header: &kv::Header, scan: kv::Scan) -> Result<kv::ScanResult, Failure> {
         let span = scan.span.clone().unwrap_or_default();
         let view = self.past_view(header, std::slice::from_ref(&span), scan.read_ts).await?;
         let direction = if scan.reverse { Direction::Reverse } else { Direction::Forward };
@@ -66,16 +87,22 @@ impl Replica {
         spans: &[kv::Span],
         read_ts: u64,
     ) -> Result<Box<dyn Snapshot>, Failure> {
-        if read_ts == 0 || !self.applies(header.past_index, LAG_MAX).await {
-            return Err(self.not_leader());
+        if header.past_index != kv::STANDBY_INDEX {
+            let replica = self.replica(header.shard).ok_or(Failure::UnknownShard(kv::Done {}))?;
+            return replica.past_view(header, spans, read_ts).await;
         }
-        let view = self.view(header, spans, header.past_index)?;
-        // Dropped meanwhile, versions may be missing in the view.
-        self.check_kept(header, read_ts)?;
-        if self.serving_term().is_err() {
-            self.environment.follower_reads.fetch_add(1, Ordering::Relaxed);
-        }
+        let view = self.inner.environment.standbys.view(header, read_ts)?;
+        self.inner.environment.follower_reads.fetch_add(1, Ordering::Relaxed);
         Ok(view)
+    }
+
+    /// Answers a read at a closed timestamp.
+    pub(crate) async fn read_past(&self, header: &kv::Header, body: request::Body) -> Result<response::Body, Failure> {
+        match body {
+            request::Body::Get(get) => self.get_past(header, get).await.map(response::Body::Get),
+            request::Body::Scan(scan) => self.scan_past(header, scan).await.map(response::Body::Scan),
+            _ => Err(Failure::UnknownShard(kv::Done {})),
+        }
     }
 }
 

@@ -97,8 +97,9 @@ pub struct Environment {
     pub raft: Arc<RaftHost>,
     /// Source of timestamps.
     pub oracle: Arc<dyn Oracle>,
-    /// Set once the transactional client exists.
-    other_shards: OnceLock<Arc<dyn OtherShards>>,
+    /// Set once the transactional client exists. It holds the node, which is freed only after this is cleared.
+    pub(crate) other_shards: RwLock<Option<Arc<dyn OtherShards>>>,
+    pub(crate) standbys: crate::standby::Standbys,
     /// Reads that replicas answered without leading.
     pub(crate) follower_reads: AtomicU64,
     /// Set by the server, or else with the first fragment.
@@ -195,7 +196,8 @@ impl Environment {
             engine,
             raft,
             oracle,
-            other_shards: OnceLock::new(),
+            other_shards: RwLock::default(),
+            standbys: Default::default(),
             follower_reads: AtomicU64::default(),
             fragment_memory: parking_lot::Mutex::default(),
             columnar_memory: Arc::default(),
@@ -222,7 +224,7 @@ impl Environment {
         met: Instant,
         above: Timestamp,
     ) -> Result<kv::TxnStatus, Failure> {
-        let Some(other_shards) = self.other_shards.get() else {
+        let Some(other_shards) = self.other_shards() else {
             return Err(Failure::Unreachable("the node is starting".to_owned()));
         };
         let push = self.living.is_gone(TxnId(intent.txn)) || self.age_ms(intent) > RECORDLESS_GRACE_MS;
@@ -260,8 +262,8 @@ impl Environment {
     }
 
     /// Whom to ask, once the node has started.
-    pub(crate) fn other_shards(&self) -> Option<&Arc<dyn OtherShards>> {
-        self.other_shards.get()
+    pub(crate) fn other_shards(&self) -> Option<Arc<dyn OtherShards>> {
+        self.other_shards.read().clone()
     }
 }
 
@@ -324,7 +326,7 @@ impl Node {
 
     /// Sets whom to ask about transactions, and starts looking after old intents.
     pub fn set_other_shards(&self, other_shards: Arc<dyn OtherShards>) {
-        if self.inner.environment.other_shards.set(other_shards).is_ok() {
+        if self.inner.environment.other_shards.write().replace(other_shards).is_none() {
             tokio::spawn(housekeeping::sweep(Arc::downgrade(&self.inner)));
         }
     }

@@ -88,6 +88,7 @@ impl Node {
             replica.end();
         }
         self.inner.locks.release_where(|_| true);
+        self.inner.environment.other_shards.write().take();
     }
 
     pub(crate) async fn remove(&self, replica: &Arc<Replica>) -> Result<(), OpenError> {

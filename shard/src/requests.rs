@@ -49,23 +49,24 @@ impl Node {
             Body::Flush(flush) => return Box::pin(self.flush(header.shard, flush)).await,
             Body::Hear(_) => return Ok(done()),
             Body::AskSessions(kv::AskSessions { wish: Some(Wish::Waits(_)) }) => return Ok(self.shown_waits()),
+            _ if header.past_index == kv::STANDBY_INDEX => return pin(self.read_past(&header, body)).await,
             _ => {}
         }
         let replica = self.replica(header.shard).ok_or(Failure::UnknownShard(kv::Done {}))?;
         replica.usage.note(header.sender);
         replica.traffic.note(header.sender, &body);
         replica.check_collected(&header, &body)?;
-        Self::at_replica(replica, header, body).await
+        self.at_replica(replica, header, body).await
     }
 
-    async fn at_replica(replica: Arc<Replica>, header: kv::Header, body: Body) -> Result<response::Body, Failure> {
+    async fn at_replica(
+        &self,
+        replica: Arc<Replica>,
+        header: kv::Header,
+        body: Body,
+    ) -> Result<response::Body, Failure> {
         match body {
-            Body::Get(get) if header.past_index > 0 => {
-                pin(replica.get_past(&header, get)).await.map(response::Body::Get)
-            }
-            Body::Scan(scan) if header.past_index > 0 => {
-                pin(replica.scan_past(&header, scan)).await.map(response::Body::Scan)
-            }
+            Body::Get(_) | Body::Scan(_) if header.past_index > 0 => pin(self.read_past(&header, body)).await,
             Body::Get(get) if get.deleted_since > 0 => {
                 pin(replica.deletions(&header, get)).await.map(response::Body::Get)
             }

@@ -15,6 +15,7 @@ use catalog::{
 };
 use catalog_store::sequence::Sequences;
 use ddl::temporary::drop_left_behind;
+use encryption::SpillDirectory;
 use fragment::FragmentTransport;
 use pg_catalog::statement_counts::StatementCounts;
 use proto::{SqlResult, kv::CertificateReport};
@@ -46,7 +47,7 @@ pub struct Engine {
 struct Inner {
     store: catalog_store::Store,
     queries: Arc<QueryEngine>,
-    spill_directory: Option<PathBuf>,
+    spill_directory: Option<SpillDirectory>,
     plans: PlanCache,
     transactions: TransactionNumbers,
     signals: OnceLock<Box<Signals>>,
@@ -339,8 +340,8 @@ impl ddl::Env for Engine {
         self.inner.search_files.as_deref()
     }
 
-    fn spill_directory(&self) -> Option<&Path> {
-        self.inner.spill_directory.as_deref()
+    fn spill_directory(&self) -> Option<&SpillDirectory> {
+        self.inner.spill_directory.as_ref()
     }
 
     fn trusts_until_first_password(&self) -> bool {

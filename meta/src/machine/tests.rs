@@ -70,7 +70,7 @@ fn a_snapshot_carries_everything_and_leaves_nothing_of_before() {
     let to = Machine::open(Arc::clone(&engine) as Arc<dyn Engine>).expect("a new state");
     apply(&to, 1, bootstrap(vec![range(1, "", "p", 1), range(2, "p", "", 1)])).expect("a cluster");
     let directory = tempfile::tempdir().expect("a directory");
-    from.snapshot().expect("a snapshot")(directory.path()).expect("written");
+    from.snapshot().expect("a snapshot")(directory.path(), storage::TableFormat::Native).expect("written");
     to.restore(directory.path(), Bytes::from_static(b"2")).expect("restored");
     assert_eq!(to.shared.read(State::clone), from.shared.read(State::clone));
     let read_back = Machine::open(Arc::clone(&engine) as Arc<dyn Engine>).expect("the state");

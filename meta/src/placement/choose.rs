@@ -48,7 +48,7 @@ impl<'a> Board<'a> {
                 *leaders.entry(leader).or_default() += Weight::of_leader(group);
             }
         }
-        let leading_nodes = view.nodes.values().filter(|node| node.may_lead()).count();
+        let leading_nodes = view.nodes.values().filter(|node| node.may_lead() && !node.shared).count();
         let mut board = Self {
             view,
             mean_replicas: Weight::mean(replicas.values(), leading_nodes),
@@ -217,6 +217,7 @@ impl<'a> Board<'a> {
     }
 }
 
-fn allows(group: &Group, node: &Node) -> bool {
-    group.rule.as_ref().is_none_or(|rule| rule.allows(&node.locality))
+pub(super) fn allows(group: &Group, node: &Node) -> bool {
+    let rule = group.rule.as_ref().filter(|rule| rule.confines_replicas());
+    rule.map_or(!node.shared, |rule| rule.allows(&node.locality))
 }

@@ -97,7 +97,7 @@ impl Meta {
         let reported = [registry.leaders_version(), registry.loads.version(), now_ms / AGEING_MS];
         let versions = [&[state.ranges.version(), of_nodes, of_settings][..], &reported].concat();
         let versions = [inner.group.voters(), versions, inner.group.learners()].concat();
-        (versions, nodes.map(|(id, node)| (id, node.liveness, node.full, node.young)).collect())
+        (versions, nodes.map(|(id, node)| (id, node.liveness, node.may_grow(), node.young)).collect())
     }
 
     /// Completes ranges for people who look at them.
@@ -138,9 +138,11 @@ fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap<u64, Node>
         let is_silent = registry.silent_ms(node.id, now_ms) > SILENCE_MS;
         let young = is_silent || (said.starts > 1 && said.uptime_ms < YOUNG_MS);
         let (volume_of, locality) = (Some(node.volume_of).filter(|owner| *owner != 0), parse_locality(&node.locality));
+        let (gateway, shared, damaged) =
+            (node.gateway, node.shared.is_some(), registry.damage(node.id, now_ms).is_some());
         (
             node.id,
-            Node { volume_of, state: node.state(), liveness, locality, full, spare, young, gateway: node.gateway },
+            Node { volume_of, state: node.state(), liveness, locality, full, spare, young, gateway, shared, damaged },
         )
     });
     seen.collect()

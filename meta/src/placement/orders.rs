@@ -10,7 +10,7 @@ use proto::{
 };
 use tokio::sync::{Notify, oneshot};
 
-use super::{Action, Group, META, View, observe::are_alike, resize::merging};
+use super::{Action, Group, META, View, choose::allows, observe::are_alike, resize::merging};
 use crate::{Error, RangeTable};
 
 /// The reason of a job that an order has started.
@@ -95,8 +95,9 @@ fn moving(group: &Group, from: u64, to: u64, view: &View) -> Result<Action, Erro
         () if node.state != NodeState::Active => format!("node {to} is {}", node.state.as_str_name().to_lowercase()),
         () if node.gateway => format!("node {to} is a gateway"),
         () if !node.is_live() => format!("node {to} does not answer"),
+        () if node.damaged => format!("the volume of node {to} is damaged"),
         () if node.full => format!("the disk of node {to} is nearly full"),
-        () if group.rule.as_ref().is_some_and(|rule| !rule.allows(&node.locality)) => {
+        () if !allows(group, node) => {
             format!("its rule excludes node {to}")
         }
         () => return Ok(Action::Change { shard, add: vec![*target], remove: vec![source] }),

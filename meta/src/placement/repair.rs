@@ -87,7 +87,7 @@ pub(super) fn change(board: &Board<'_>, group: &Group, goal: BTreeSet<u64>) -> O
             let stays = goal.intersection(&group.voters).copied().filter(|node| board.is_live(*node));
             match board.best_to_lead(group, stays.clone()).or(stays.min()) {
                 Some(to) => Some(Action::MoveLeader { shard, from, to }),
-                None => keep_leader(group, from, add),
+                None => keep_leader(board, group, from, add),
             }
         }
         _ => Some(Action::Change { shard, add, remove }),
@@ -96,9 +96,10 @@ pub(super) fn change(board: &Board<'_>, group: &Group, goal: BTreeSet<u64>) -> O
 
 /// The step when every voter is to go: all but the leader are exchanged, and one that is alone gets company. The lead moves
 /// once there is somebody to take it.
-fn keep_leader(group: &Group, leader: u64, mut add: Vec<u64>) -> Option<Action> {
+fn keep_leader(board: &Board<'_>, group: &Group, leader: u64, mut add: Vec<u64>) -> Option<Action> {
     let remove: Vec<u64> = others(&group.voters, leader).collect();
-    if !remove.is_empty() {
+    // A shared volume is as durable as several replicas, which the leader alone is not.
+    if !remove.is_empty() && !add.iter().any(|id| board.node(*id).is_some_and(|node| node.shared)) {
         add.pop();
     }
     let moves = !add.is_empty() || !remove.is_empty();

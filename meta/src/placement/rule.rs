@@ -23,6 +23,10 @@ fn meets(alternatives: &[Vec<String>], locality: &[String]) -> bool {
 }
 
 impl Rule {
+    pub(crate) fn confines_replicas(&self) -> bool {
+        !self.replicas_in.is_empty()
+    }
+
     pub(super) fn allows(&self, locality: &[String]) -> bool {
         meets(&self.replicas_in, locality)
     }

@@ -44,6 +44,10 @@ pub struct Node {
     pub young: bool,
     /// Whether it only serves SQL.
     pub gateway: bool,
+    /// Whether it is a shared volume, which takes only the shards whose rule names it.
+    pub shared: bool,
+    /// Whether some of its files are damaged.
+    pub damaged: bool,
 }
 
 impl Default for Node {
@@ -59,6 +63,8 @@ impl Default for Node {
             spare: u64::MAX,
             young: false,
             gateway: false,
+            shared: false,
+            damaged: false,
         }
     }
 }
@@ -66,7 +72,7 @@ impl Default for Node {
 impl Node {
     /// Whether replicas are to leave it.
     pub(super) fn is_leaving(&self) -> bool {
-        self.liveness == Liveness::Dead || !super::factor::counts(self.state)
+        self.liveness == Liveness::Dead || self.damaged || !super::factor::counts(self.state)
     }
 
     pub(super) fn is_live(&self) -> bool {
@@ -75,7 +81,7 @@ impl Node {
 
     /// Whether it may lead.
     pub(super) fn may_lead(&self) -> bool {
-        self.is_live() && self.state == NodeState::Active && !self.gateway
+        self.is_live() && self.state == NodeState::Active && !self.gateway && !self.damaged
     }
 
     /// Whether it may get new replicas.

@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
     meta::{
-        Empty, Event, Events, HeartbeatAnswer, Job, Joined, Node, NodeHeartbeat, Nodes, Order, PinBorders, PutRanges,
-        PutReplication, RangeDescriptor, ReadRanges, ReportSafePoint, SetNodeState, Setting, Settings, WaitAnswer,
-        WaitReport, answer, call,
+        ClaimVolume, Claimed, Damage, Empty, Event, Events, HeartbeatAnswer, Job, Joined, Node, NodeHeartbeat, Nodes,
+        Order, PinBorders, PutRanges, PutReplication, RangeDescriptor, ReadRanges, ReportSafePoint, SetNodeState,
+        Setting, Settings, WaitAnswer, WaitReport, answer, call,
     },
 };
 use tokio::time::Instant;
@@ -52,6 +52,25 @@ impl RemoteMeta {
     /// Every node, with what the leader knows of it.
     pub async fn nodes(&self) -> kv::Result<Nodes> {
         ask!(self, call::Body::Nodes(Empty {}), Nodes)
+    }
+
+    /// Renews the lease of a shared volume's primary, or asks for a promotion.
+    pub async fn claim_volume(&self, claim: ClaimVolume) -> kv::Result<Claimed> {
+        ask!(self, call::Body::ClaimVolume(claim), Claimed)
+    }
+
+    /// Reports a damaged volume; answers its successor once it has one.
+    pub async fn report_damage(&self, damage: Damage) -> kv::Result<Option<Node>> {
+        match self.call(call::Body::Damage(damage)).await? {
+            answer::Body::Successor(successor) => Ok(Some(successor)),
+            answer::Body::Done(_) => Ok(None),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Adds to the events.
+    pub async fn put_event(&self, job: Job) -> kv::Result<()> {
+        ask!(self, call::Body::PutEvent(job), Done).map(|Empty {}| ())
     }
 
     /// The cluster settings that are set.

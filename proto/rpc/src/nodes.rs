@@ -376,9 +376,8 @@ pub async fn join(
     security: &Security,
     timing: &Timing,
 ) -> Result<JoinAnswer, CallError> {
-    // An older node would enter a gateway as an ordinary member.
-    let oldest = if node.gateway { ClusterVersion::GATEWAYS } else { ClusterVersion::OLDEST };
-    let (version_min, version_max) = (oldest.0, ClusterVersion::NEWEST.0);
+    // An older node would enter it as an ordinary member.
+    let (version_min, version_max) = (node.version_min().0, ClusterVersion::NEWEST.0);
     let mut request = JoinRequest { cluster_id, version_min, version_max, node: Some(node), ..JoinRequest::default() };
     let token = token.filter(|_| !security.is_certified());
     let opening = tokio::time::timeout(timing.connect, dial::open(address, Lane::Main, security, timing)).await;

@@ -125,11 +125,22 @@ impl Peer {
     async fn keep(&self, process: &Arc<Process>, mut link: Arc<Link>) -> std::convert::Infallible {
         let mut failures = 0;
         loop {
-            match self.connect(process).await {
+            // A node that has moved is not waited for at its old address, and its failures there do not count.
+            let connected = tokio::select! {
+                biased;
+                () = self.moved.notified() => {
+                    failures = 0;
+                    continue;
+                }
+                connected = async {
+                    pause(process, failures).await;
+                    self.connect(process).await
+                } => connected,
+            };
+            match connected {
                 Err(reason) => {
                     failures += 1;
                     self.give_up(&link, &format!("{} cannot be reached: {reason}", self.node));
-                    self.pause(process, failures).await;
                 }
                 Ok((channel, driver, version)) => {
                     failures = 0;
@@ -180,14 +191,12 @@ impl Peer {
         }
         news
     }
+}
 
-    /// Waits before the next attempt, unless the node has moved.
-    async fn pause(&self, process: &Process, failures: u32) {
-        let pause = backoff(process.timing.backoff_min, process.timing.backoff_max, failures);
-        tokio::select! {
-            () = tokio::time::sleep(pause) => {}
-            () = self.moved.notified() => {}
-        }
+/// Waits before the next attempt.
+async fn pause(process: &Process, failures: u32) {
+    if failures > 0 {
+        tokio::time::sleep(backoff(process.timing.backoff_min, process.timing.backoff_max, failures)).await;
     }
 }
 

@@ -49,6 +49,12 @@ impl Server {
         self.volumes.further.write().insert(nodes.own().0, Arc::new(Shared { nodes, service }));
     }
 
+    /// Ceases to serve a further volume, and ends its connections.
+    pub fn remove(&self, nodes: &Nodes) {
+        self.volumes.further.write().remove(&nodes.own().0);
+        nodes.set_members([]);
+    }
+
     /// Where it listens.
     pub fn address(&self) -> SocketAddr {
         self.address

@@ -195,8 +195,9 @@ async fn admit(meta: &RemoteMeta, request: JoinRequest) -> ::kv::Result<Joined> 
             format!("the cluster is at version {version}, and the binary knows only version {binary}: upgrade it");
         return Err(::kv::Error::Refused { state: SqlState::ObjectNotInPrerequisiteState, message });
     }
-    if request.node.as_ref().is_some_and(|node| node.gateway) && version < ClusterVersion::GATEWAYS {
-        let message = "a gateway can join once every node of the cluster is upgraded".to_owned();
+    if let Some(node) = request.node.as_ref().filter(|node| version < node.version_min()) {
+        let who = if node.gateway { "a gateway" } else { "an encrypted volume, or one without RocksDB," };
+        let message = format!("{who} can join once every node of the cluster is upgraded");
         return Err(::kv::Error::Refused { state: SqlState::ObjectNotInPrerequisiteState, message });
     }
     let joined = meta.join(request.node.unwrap_or_default()).await?;

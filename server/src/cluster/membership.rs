@@ -12,7 +12,8 @@ use rpc::{JoinToken, Nodes, Security, Timing};
 
 use super::{Peers, doubles::refuse_doubles, join::join, token};
 use crate::{
-    Config, DataDirectory, InstanceError, Role, StartError,
+    Config, DataDirectory, InstanceError, Role, StartError, Volume,
+    claimed::Claimed,
     directory::record_version,
     identity::{KnownNode, NodeIdentity},
 };
@@ -39,17 +40,17 @@ pub(crate) struct Membership {
 impl Membership {
     /// Founds or joins a cluster, unless the directory belongs to one already.
     pub(crate) async fn establish(
-        directory: &DataDirectory,
-        mut identity: NodeIdentity,
+        claimed: &Claimed,
         config: &Config,
         addresses: &Addresses,
     ) -> Result<Self, InstanceError> {
+        let (directory, mut identity) = (&claimed.directory, claimed.identity.clone());
         settle_role(&mut identity, config)?;
         let (security, timing) = (security(config)?, Timing::default());
         let record = NodeRecord {
             sql_addr: addresses.sql.to_string(),
             http_addr: addresses.http.to_string(),
-            ..record(directory, &identity, config, addresses)
+            ..record(claimed, &identity, config, addresses)
         };
         let mut given = config.join_token_file.as_deref().map(token::read).transpose()?;
         let mut version = directory.version();
@@ -71,17 +72,17 @@ impl Membership {
 
     /// The place of a further volume. A new one joins through `first`, which must be running then.
     pub(crate) async fn of_further(
-        directory: &DataDirectory,
-        mut identity: NodeIdentity,
+        claimed: &Claimed,
         first: &Peers,
         config: &Config,
         addresses: &Addresses,
     ) -> Result<Self, InstanceError> {
+        let (directory, mut identity) = (&claimed.directory, claimed.identity.clone());
         let (is_new, token, mut version) = (identity.node == 0, first.token(), directory.version());
         if is_new {
             identity.volume_of = first.identity.lock().owner();
         }
-        let record = record(directory, &identity, config, addresses);
+        let record = record(claimed, &identity, config, addresses);
         if is_new {
             let (through, security) = ([record.rpc_addr.clone()], security(config)?);
             let joined = join(&through, &record, Some(&token), &security, &Timing::default()).await;
@@ -90,6 +91,20 @@ impl Membership {
             enter(&mut identity, joined);
         }
         Self::store(directory, identity, record, Some(token), version, config)
+    }
+
+    /// The place of a shared volume whose primary this node has become. Its epoch is its incarnation, so other nodes refuse the
+    /// old primary's connections.
+    pub(crate) fn of_shared(
+        directory: &DataDirectory,
+        record: NodeRecord,
+        first: &Volume,
+        config: &Config,
+    ) -> Result<Self, InstanceError> {
+        let (peers, epoch) = (&first.disk().served.peers, record.shared.as_ref().map_or(0, |shared| shared.epoch));
+        let identity = peers.identity.lock().of_other(&record, epoch);
+        let version = first.client().cluster_version().max(directory.version()).max(ClusterVersion::STORAGE_OPTIONS);
+        Self::store(directory, identity, record, Some(peers.token()), version, config)
     }
 
     fn store(
@@ -108,6 +123,7 @@ impl Membership {
         identity.save(&path)?;
         let nodes = address_book(&identity, security(config)?, Timing::default());
         nodes.raise_version(version);
+        nodes.set_join_token(token.clone());
         let (record, join) = (NodeRecord { id: identity.node, ..record }, config.join.clone());
         Ok(Self { identity, nodes, record, directory: path, join, version, token })
     }
@@ -131,7 +147,8 @@ pub(crate) fn random_id() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
 
-fn record(directory: &DataDirectory, identity: &NodeIdentity, config: &Config, addresses: &Addresses) -> NodeRecord {
+fn record(claimed: &Claimed, identity: &NodeIdentity, config: &Config, addresses: &Addresses) -> NodeRecord {
+    let Claimed { directory, setup, .. } = claimed;
     let path = std::path::absolute(directory.path()).unwrap_or_else(|_| directory.path().to_owned());
     NodeRecord {
         id: identity.node,
@@ -141,6 +158,8 @@ fn record(directory: &DataDirectory, identity: &NodeIdentity, config: &Config, a
         rpc_addr: config.advertise_rpc.clone().unwrap_or_else(|| addresses.rpc.to_string()),
         locality: config.locality.clone(),
         store: identity.store.clone(),
+        engine: setup.engine.to_string(),
+        encrypted: setup.encryption.keyring().is_some(),
         ..NodeRecord::default()
     }
 }

@@ -38,7 +38,6 @@ struct Said {
 impl Peers {
     pub(crate) fn new(nodes: Nodes, directory: PathBuf, identity: NodeIdentity, token: JoinToken) -> Self {
         suit(&identity);
-        nodes.set_join_token(token.clone());
         Self { nodes, directory, identity: Mutex::new(identity), said: Mutex::default(), token: Mutex::new(token) }
     }
 

@@ -5,7 +5,7 @@ SELECT node_id, sql_address, rpc_address, http_address, locality, state, live, s
        disk_total, bytes
 FROM sharddb.nodes;
 -- volumes.json
-SELECT volume_id, node_id, state, replicas, leaders, bytes, disk_free, disk_total FROM sharddb.volumes;
+SELECT volume_id, node_id, state, replicas, leaders, bytes, disk_free, disk_total, engine, encrypted, epoch FROM sharddb.volumes;
 -- shards.json
 SELECT shard_id, table_name, epoch, leader, replicas, learners, state, replication_factor, bytes, rows, reads_per_second,
        writes_per_second, pinned, replicas_in, leader_in

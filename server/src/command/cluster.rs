@@ -44,6 +44,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) running_jobs: i64,
     /// Of nodes that live; `None` if the role may not know, or the node has no volumes yet.
     pub(crate) offline_volumes: Option<i64>,
+    /// Those that go on working with damaged files; `None` likewise.
+    pub(crate) damaged_volumes: Option<i64>,
 }
 
 impl ClusterCommand {
@@ -102,7 +104,8 @@ impl ClusterStatus {
             unavailable_shards: shards.iter().filter(dead).count(),
             shards: shards.len(),
             running_jobs: jobs.try_get(0)?,
-            offline_volumes: offline_volumes(client).await?,
+            offline_volumes: count_volumes(client, "state = 'offline'").await?,
+            damaged_volumes: count_volumes(client, "state IN ('active', 'draining') AND error IS NOT NULL").await?,
         })
     }
 
@@ -119,6 +122,7 @@ impl ClusterStatus {
             }
             _ if missing > 0 => format!("{missing} of {} nodes do not answer", self.nodes),
             Self { offline_volumes: Some(offline @ 1..), .. } => format!("{offline} volumes are offline"),
+            Self { damaged_volumes: Some(damaged @ 1..), .. } => format!("{damaged} volumes are damaged"),
             _ if self.is_healthy() => "healthy".to_owned(),
             _ => format!("{} shards are being brought to their number of replicas", self.under_replicated_shards),
         }
@@ -140,10 +144,10 @@ impl ClusterStatus {
     }
 }
 
-async fn offline_volumes(client: &Client) -> Result<Option<i64>, CommandError> {
-    const QUERY: &str = "SELECT count(*) FROM sharddb.volumes \
-                         WHERE state = 'offline' AND node_id IN (SELECT node_id FROM sharddb.nodes WHERE live)";
-    match client.query_one(QUERY, &[]).await {
+async fn count_volumes(client: &Client, condition: &str) -> Result<Option<i64>, CommandError> {
+    let lives = "node_id IN (SELECT node_id FROM sharddb.nodes WHERE live)";
+    let query = format!("SELECT count(*) FROM sharddb.volumes WHERE {condition} AND {lives}");
+    match client.query_one(&query, &[]).await {
         Ok(row) => Ok(Some(row.try_get(0)?)),
         Err(error) if matches!(error.code(), Some(&SqlState::INSUFFICIENT_PRIVILEGE | &SqlState::UNDEFINED_TABLE)) => {
             Ok(None)

@@ -64,19 +64,22 @@ impl Exposition {
         if let Some(engine) = engine {
             self.engine(engine);
         }
+        let all = volumes.with_shared();
         for (name, help, kind, of) in SUMS {
-            self.number(name, help, kind, volumes.iter().map(of).sum());
+            self.number(name, help, kind, all.iter().map(|volume| of(volume)).sum());
         }
         let version = volumes.first().client().cluster_version().0;
         self.number("cluster_version", "The cluster version that this node has adopted", Kind::Gauge, version.into());
         let (help, newest) = ("The newest cluster version that this binary knows", proto::ClusterVersion::NEWEST.0);
         self.number("binary_version", help, Kind::Gauge, newest.into());
-        let working = volumes.iter().filter(|volume| volume.failure().is_none());
-        let room = working.filter_map(|volume| Some(volume.space()?.room())).min().unwrap_or(0);
+        let working = all.iter().filter(|volume| volume.failure().is_none());
+        let room = working.map(|volume| volume.disk().space.room()).min().unwrap_or(0);
         let help = "Disk space that writes may still use on the fullest volume; at 0 they are refused";
         self.number("disk_room_bytes", help, Kind::Gauge, room);
         let failed = u64::from(volumes.iter().any(|volume| volume.failure().is_some()));
         self.number("storage_failed", "1 after a write or sync has failed", Kind::Gauge, failed);
+        let damaged = all.iter().any(|volume| volume.disk().is_damaged.load(std::sync::atomic::Ordering::Relaxed));
+        self.number("storage_damaged", "1 while a volume has damaged files", Kind::Gauge, damaged.into());
         if let Some(bytes) = resident_bytes() {
             self.number("resident_bytes", "Memory of the process", Kind::Gauge, bytes);
         }

@@ -23,7 +23,14 @@ async fn transactional_ddl_survives_kills() {
     let binary = asked("SHARDDB_TEST_SERVER").unwrap_or_else(built);
     let minutes: Option<f64> = asked("SHARDDB_TEST_MINUTES");
     let options = DdlOptions {
-        cluster: ClusterOptions { binary, nodes: 1, log: "info".to_owned(), disk_mb: None, preload: None },
+        cluster: ClusterOptions {
+            binary,
+            nodes: 1,
+            log: "info".to_owned(),
+            disk_mb: None,
+            preload: None,
+            arguments: Vec::new(),
+        },
         clients: 4,
         duration: minutes.map_or(SHORT, |minutes| Duration::from_secs_f64(minutes * 60.0)),
         seed: asked("SHARDDB_TEST_SEED").unwrap_or(1),

@@ -27,6 +27,7 @@ mod scalar;
 mod scan;
 mod sort;
 mod source;
+mod spill;
 mod transport;
 mod types;
 mod wire;

@@ -10,7 +10,6 @@
 use std::{
     collections::HashMap,
     fmt,
-    path::Path,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -23,14 +22,15 @@ use datafusion::{
     execution::{
         TaskContext,
         memory_pool::{MemoryConsumer, MemoryPool, MemoryReservation},
-        runtime_env::{RuntimeEnv, RuntimeEnvBuilder},
+        runtime_env::RuntimeEnv,
     },
     prelude::SessionConfig,
 };
+use encryption::SpillDirectory;
 use parking_lot::Mutex;
 use proto::SqlResult;
 
-use crate::error::from_datafusion;
+use crate::{error::from_datafusion, spill};
 
 /// The part of all memory that each account may use in any case: 4 MiB of the default.
 const ALLOWANCE_PART: usize = 256;
@@ -55,10 +55,8 @@ pub struct QueryMemory {
 
 impl QueryMemory {
     /// So many bytes, with spill files in a directory or else in the system's place for temporary files.
-    pub fn new(limit: usize, spill_directory: Option<&Path>) -> SqlResult<Self> {
-        let runtime =
-            spill_directory.into_iter().fold(RuntimeEnvBuilder::new(), RuntimeEnvBuilder::with_temp_file_path);
-        let runtime = runtime.build_arc().map_err(|error| from_datafusion(&error))?;
+    pub fn new(limit: usize, spill_directory: Option<&SpillDirectory>) -> SqlResult<Self> {
+        let runtime = spill::runtime(spill_directory).map_err(|error| from_datafusion(&error))?;
         Ok(Self { limit, used: Arc::default(), runtime })
     }
 

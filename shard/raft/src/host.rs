@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet, btree_map::Entry},
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -13,6 +13,7 @@ use openraft::{Config, Raft, SnapshotPolicy, StepDownPolicy};
 use parking_lot::{Mutex, RwLock};
 use proto::raft::{FetchSnapshot, Message, Refused, Resigned, SnapshotChunk, message::Body, refused::Reason};
 use rand::{RngCore, SeedableRng, rngs::StdRng};
+use storage::TableFormat;
 use tokio::{
     sync::{Notify, oneshot},
     task::AbortHandle,
@@ -56,9 +57,20 @@ pub(crate) struct Host {
     restless: Mutex<BTreeSet<GroupId>>,
     /// Messages that groups have sent.
     messages: AtomicU64,
+    /// Tells whether another process has taken a shared volume over.
+    fence: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
 }
 
 impl Host {
+    /// Whether it has lost its volume, which stops it for good.
+    pub(crate) fn is_fenced(&self) -> bool {
+        let is_fenced = self.fence.get().is_some_and(|is_fenced| is_fenced());
+        if is_fenced {
+            self.log.fail(LogError::Fenced);
+        }
+        is_fenced
+    }
+
     pub(crate) fn random(&self) -> u64 {
         self.random.lock().next_u64()
     }
@@ -108,6 +120,7 @@ pub struct RaftHost {
     pub(crate) flushes: Option<Arc<FlushGate>>,
     /// The task that looks after all groups.
     pulse: Mutex<Option<AbortHandle>>,
+    table_format: TableFormat,
 }
 
 impl RaftHost {
@@ -125,10 +138,11 @@ impl RaftHost {
         let support = Support::new(Arc::clone(&surroundings.clock), random.next_u64().max(1));
         let offers = Offers::default();
         let (random, woken) = (Mutex::new(random), Notify::new());
-        let (room, restless, messages) = Default::default();
-        let host = Arc::new(Host { node, log, surroundings, support, offers, room, random, woken, restless, messages });
+        let (room, restless, messages, fence) = Default::default();
+        let host =
+            Arc::new(Host { node, log, surroundings, support, offers, room, random, woken, restless, messages, fence });
         let (groups, started, pulse) = Default::default();
-        Self { host, groups, started, flushes: None, pulse }
+        Self { host, groups, started, flushes: None, pulse, table_format: TableFormat::Native }
     }
 
     /// Promises that the machines of all groups keep their state in one engine, so that flushing one flushes all.
@@ -136,6 +150,18 @@ impl RaftHost {
     pub fn with_one_engine(mut self) -> Self {
         self.flushes = Some(Arc::default());
         self
+    }
+
+    /// Asks other nodes for snapshots in this format.
+    #[must_use]
+    pub fn with_table_format(mut self, format: TableFormat) -> Self {
+        self.table_format = format;
+        self
+    }
+
+    /// Ends every lease once `is_fenced` says so. That of a group with one voter would otherwise last for ever.
+    pub fn set_fence(&self, is_fenced: impl Fn() -> bool + Send + Sync + 'static) {
+        self.host.fence.get_or_init(|| Box::new(is_fenced));
     }
 
     /// The node's id.
@@ -163,6 +189,7 @@ impl RaftHost {
                 if transport.reaches(from) {
                     let mut answer = self.host.support.promise(from, heartbeat);
                     answer.disk_room = self.host.room.to_tell();
+                    answer.plain_tables = self.table_format == TableFormat::Plain;
                     let body = Some(Body::HeartbeatAnswer(answer));
                     transport.send(from, Message { group: 0, id, body });
                 }
@@ -170,6 +197,7 @@ impl RaftHost {
             }
             Some(Body::HeartbeatAnswer(answer)) => {
                 self.host.room.note(from, answer.disk_room);
+                self.host.support.peer(from).plain_tables.store(answer.plain_tables, Ordering::Release);
                 return self.host.support.count(from, answer);
             }
             _ => {}
@@ -199,7 +227,7 @@ impl RaftHost {
         request: FetchSnapshot,
     ) -> impl Future<Output = Result<SnapshotChunk, TransportError>> + Send + use<> {
         let host = Arc::clone(&self.host);
-        async move { host.offers.serve(&host.surroundings, request).await }
+        async move { host.offers.serve(&host, request).await }
     }
 
     /// Starts a group that this node founds, as its only voter. Returns once it leads. What a former attempt left in the log
@@ -288,7 +316,8 @@ impl RaftHost {
         self.groups.write().remove(&id)
     }
 
-    pub(crate) fn shared_log(&self) -> Arc<SharedLog> {
+    /// The log of all groups.
+    pub fn shared_log(&self) -> Arc<SharedLog> {
         Arc::clone(&self.host.log)
     }
 

@@ -118,7 +118,7 @@ impl Replica {
 
     /// Whether this replica leads and nobody else can.
     pub(crate) fn holds_lease(&self) -> bool {
-        self.leads() && (self.lease().holds(&self.host().support) || self.renew_lease())
+        self.leads() && (self.lease().holds(&self.host().support) || self.renew_lease()) && !self.host().is_fenced()
     }
 
     pub(crate) fn renew_lease(&self) -> bool {

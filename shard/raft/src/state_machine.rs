@@ -100,7 +100,7 @@ pub trait StateMachine: Send + Sync + 'static {
 }
 
 /// A captured state: writes it as files, without folders, into an empty directory. May take long.
-pub type Capture = Box<dyn FnOnce(&Path) -> Result<(), Fatal> + Send>;
+pub type Capture = Box<dyn FnOnce(&Path, storage::TableFormat) -> Result<(), Fatal> + Send>;
 
 /// A snapshot on its way.
 #[derive(Clone)]

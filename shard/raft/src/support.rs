@@ -15,7 +15,7 @@ use std::{
     collections::{BTreeSet, HashMap},
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -79,6 +79,8 @@ pub(crate) struct Peer {
     incarnation: AtomicU64,
     /// Memberships of groups here in which the node is.
     shared: AtomicU64,
+    /// Its engine cannot ingest RocksDB's tables. Known once it supports this node.
+    pub(crate) plain_tables: AtomicBool,
 }
 
 impl Peer {
@@ -208,7 +210,7 @@ impl Support {
         promise.until_ns = now + ns(PROMISE);
         let epoch = Epoch { incarnation: self.incarnation, counter: promise.counter };
         let Heartbeat { sent_ns, incarnation } = *heartbeat;
-        HeartbeatAnswer { sent_ns, incarnation, epoch: Some(epoch.encode()), disk_room: None }
+        HeartbeatAnswer { sent_ns, incarnation, epoch: Some(epoch.encode()), ..HeartbeatAnswer::default() }
     }
 
     /// Counts a promise that this node got.

@@ -40,30 +40,30 @@ fn spans(shared: &Shared) -> [(&'static str, Cf, Span); 6] {
 pub(super) fn capture(shared: &Shared) -> Capture {
     let (engine, snapshot) = (shared.engine.clone(), shared.engine.snapshot());
     let (range, spans) = (shared.range.read().encode_to_vec(), spans(shared));
-    Box::new(move |directory| {
-        fs::write(directory.join(RANGE), range).map_err(|error| Fatal::files(&error))?;
+    Box::new(move |directory, format| {
+        engine.encryption().write(&directory.join(RANGE), &range).map_err(|error| Fatal::files(&error))?;
         for (name, cf, span) in spans {
-            export(engine.as_ref(), snapshot.as_ref(), cf, &span, &directory.join(name)).map_err(fatal)?;
+            export(engine.as_ref(), snapshot.as_ref(), cf, &span, &directory.join(name), format).map_err(fatal)?;
         }
         Ok(())
     })
 }
 
-fn read_range(directory: &Path) -> Result<kv::Range, Fatal> {
-    let range = fs::read(directory.join(RANGE)).map_err(|error| Fatal::files(&error))?;
+fn read_range(shared: &Shared, directory: &Path) -> Result<kv::Range, Fatal> {
+    let range = shared.engine.encryption().read(&directory.join(RANGE)).map_err(|error| Fatal::files(&error))?;
     kv::Range::decode(&range[..]).map_err(|_| Fatal::damaged("a snapshot's descriptor is damaged"))
 }
 
 /// Whether a capture has only keys that no other replica of this node can have. A leader that has just restarted may capture an
 /// older range than a new replica was made for.
 pub(super) fn fits(shared: &Shared, directory: &Path) -> Result<bool, Fatal> {
-    let (captured, own) = (read_range(directory)?, shared.range.read().clone());
+    let (captured, own) = (read_range(shared, directory)?, shared.range.read().clone());
     Ok(captured.epoch >= own.epoch && (captured.merged_epoch <= own.epoch || own.merge.is_some()))
 }
 
 /// Replaces the state by that of a capture. May be repeated at any point.
 pub(super) fn restore(shared: &Shared, directory: &Path, position: Bytes) -> Result<(), Fatal> {
-    let (range, own) = (read_range(directory)?, shared.range.read().clone());
+    let (range, own) = (read_range(shared, directory)?, shared.range.read().clone());
     // No merge commits without this replica's confirmation, so it has missed at most the one that it knows as pending.
     let missed = own.merge.filter(|_| range.merged_epoch > own.epoch);
     if let Some(right) = missed.and_then(|merge| shared.neighbours.state(ShardId(merge.right))) {

@@ -94,9 +94,9 @@ impl Node {
 
 async fn start(node: Node, request: kv::Fragment) -> Result<FragmentStream, FragmentError> {
     let (header, environment) = (request.header.unwrap_or_default(), &node.inner.environment);
-    // A node's part of a shuffle join names no shard.
+    // A node's part of a shuffle join names no shard, and a standby has no replica.
     let replica = node.replica(header.shard).ok_or(FragmentError::Refused(Failure::UnknownShard(kv::Done {})));
-    let replica = if header.shard == 0 { None } else { Some(replica?) };
+    let replica = if header.shard == 0 || header.past_index == kv::STANDBY_INDEX { None } else { Some(replica?) };
     let (since, span) = (Instant::now(), crate::traced::span(&header, || "fragment"));
     let (sender, receiver) = mpsc::channel(BATCHES_AHEAD);
     let source = ShardSource::new(sender.clone(), environment.exchange.get().cloned());
@@ -104,14 +104,20 @@ async fn start(node: Node, request: kv::Fragment) -> Result<FragmentStream, Frag
     KeyFilters::connect(&plan, request.key_filters);
     let (context, mut leaves) = (node.fragment_task(request.batch_rows as usize)?, leaves_of(&plan)?);
     leaves.retain(|leaf| leaf.remote.is_empty());
-    if let Some(replica) = replica {
-        replica.traffic.note_fragment();
-        let ts = if request.read_ts == 0 { replica.fresh() } else { Timestamp(request.read_ts) };
-        let takes_segments = context.session_config().batch_size() >= SEGMENT_ROWS;
-        let readers = prepare(&replica, &header, ts, &leaves, &request.overlay, takes_segments).await?;
-        for (leaf, reader) in leaves.into_iter().zip(readers) {
-            source.fill(leaf, reader, run::is_resumable(&plan));
+    replica.iter().for_each(|replica| replica.traffic.note_fragment());
+    let readers = match replica {
+        _ if header.past_index > 0 => {
+            prepare_past(&node, &header, Timestamp(request.read_ts), &leaves, &request.overlay).await?
         }
+        Some(replica) => {
+            let ts = if request.read_ts == 0 { replica.fresh() } else { Timestamp(request.read_ts) };
+            let takes_segments = context.session_config().batch_size() >= SEGMENT_ROWS;
+            prepare(&replica, &header, ts, &leaves, &request.overlay, takes_segments).await?
+        }
+        None => Vec::new(),
+    };
+    for (leaf, reader) in leaves.into_iter().zip(readers) {
+        source.fill(leaf, reader, run::is_resumable(&plan));
     }
     let run = Run { plan, context, source, sender, time: since.elapsed() };
     pooled::spawn(environment.fragment_threads.get().cloned().unwrap_or_else(Handle::current), async move {
@@ -149,6 +155,29 @@ fn leaves_of(plan: &Arc<dyn ExecutionPlan>) -> Result<Vec<Arc<ScanSpec>>, Fragme
     Ok(leaves)
 }
 
+fn spans_of(leaf: &Arc<ScanSpec>) -> Vec<kv::Span> {
+    leaf.spans.iter().map(|(start, end)| kv::Span { start: start.clone().into(), end: end.clone().into() }).collect()
+}
+
+/// Gives a reader for each leaf at a closed timestamp.
+async fn prepare_past(
+    node: &Node,
+    header: &kv::Header,
+    ts: Timestamp,
+    leaves: &[Arc<ScanSpec>],
+    overlay: &[kv::Write],
+) -> Result<Vec<SpanReader>, FragmentError> {
+    let mut readers = Vec::with_capacity(leaves.len());
+    for spans in leaves.iter().map(spans_of) {
+        let mut reader = SpanReader::new(overlay);
+        let snapshot = node.past_view(header, &spans, ts.0).await.map_err(FragmentError::Refused)?;
+        reader.read_from(ReadView::plain(snapshot, ts));
+        spans.iter().for_each(|span| reader.add(span, Standing::Values(Vec::new())));
+        readers.push(reader);
+    }
+    Ok(readers)
+}
+
 /// Gives a reader for each leaf, once nothing at or below the snapshot can still be committed in its spans.
 async fn prepare(
     replica: &Arc<Replica>,
@@ -158,22 +187,7 @@ async fn prepare(
     overlay: &[kv::Write],
     takes_segments: bool,
 ) -> Result<Vec<SpanReader>, FragmentError> {
-    let spans_of = |leaf: &Arc<ScanSpec>| -> Vec<kv::Span> {
-        let span =
-            |(start, end): &(Vec<u8>, Vec<u8>)| kv::Span { start: start.clone().into(), end: end.clone().into() };
-        leaf.spans.iter().map(span).collect()
-    };
     let mut readers = Vec::with_capacity(leaves.len());
-    if header.past_index > 0 {
-        for spans in leaves.iter().map(spans_of) {
-            let mut reader = SpanReader::new(overlay);
-            let snapshot = replica.past_view(header, &spans, ts.0).await.map_err(FragmentError::Refused)?;
-            reader.read_from(ReadView::plain(snapshot, ts));
-            spans.iter().for_each(|span| reader.add(span, Standing::Values(Vec::new())));
-            readers.push(reader);
-        }
-        return Ok(readers);
-    }
     replica.check_kept(header, ts.0).map_err(FragmentError::Refused)?;
     let at = replica.check(header, std::iter::empty()).map_err(FragmentError::Refused)?;
     for leaf in leaves {

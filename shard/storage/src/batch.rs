@@ -48,7 +48,8 @@ impl Batch {
         batch
     }
 
-    pub(crate) fn of_source(cf: Cf, entries: &mut dyn Source) -> Result<Self> {
+    /// Sets every key of a source.
+    pub fn of_source(cf: Cf, entries: &mut dyn Source) -> Result<Self> {
         let mut batch = Self::default();
         while let Some((key, value)) = entries.next()? {
             batch.put(cf, key, value);
@@ -113,7 +114,7 @@ impl Batch {
     }
 
     /// Bytes of all keys and values.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.bytes.len()
     }
 }

@@ -6,7 +6,7 @@
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Bytes whose copying takes about a millisecond, far more than handing a worker's tasks over.
-pub(crate) const LARGE_BYTES: usize = 2 << 20;
+pub const LARGE_BYTES: usize = 2 << 20;
 
 /// Runs `work` on this thread while another one takes over the runtime's tasks. Outside a multi-threaded runtime, as in the
 /// simulation, it just runs it.

@@ -1,6 +1,6 @@
 //! What every engine must do. Each engine's tests call [`run`] with a maker of fresh engines.
 
-use crate::{Batch, Cf, Engine, Source, Span, export};
+use crate::{Batch, Cf, Engine, Source, Span, TableFormat, export};
 
 /// Runs the whole suite. Panics with a message at the first deviation.
 pub fn run<E: Engine>(make: impl Fn() -> E) {
@@ -14,7 +14,9 @@ pub fn run<E: Engine>(make: impl Fn() -> E) {
     snapshots_hold_one_moment_of_all_families(&make());
     an_open_range_ends_after_every_key_and_covers_the_same_batch(&make());
     a_longer_key_between_versions_hides_what_follows(&make());
-    tables_carry_a_span_to_another_engine(&make(), &make());
+    for format in [TableFormat::Native, TableFormat::Plain] {
+        tables_carry_a_span_to_another_engine(&make(), &make(), format);
+    }
     loaded_entries_are_there(&make());
 }
 
@@ -182,7 +184,7 @@ fn an_open_range_ends_after_every_key_and_covers_the_same_batch(engine: &impl En
     assert_eq!(engine.get(Cf::Local, &last).expect("reads"), None);
 }
 
-fn tables_carry_a_span_to_another_engine(from: &impl Engine, to: &impl Engine) {
+fn tables_carry_a_span_to_another_engine(from: &impl Engine, to: &impl Engine, format: TableFormat) {
     let unique = std::ptr::from_ref(from) as usize;
     let directory = std::env::temp_dir().join(format!("sharddb-tables-{}-{unique}", std::process::id()));
     std::fs::create_dir(&directory).expect("a directory is made");
@@ -190,7 +192,8 @@ fn tables_carry_a_span_to_another_engine(from: &impl Engine, to: &impl Engine) {
     let snapshot = from.snapshot();
     put(from, Cf::Data, &[("b00000000", "later")]);
     let span = Span::new("b", "c");
-    let files = export(from, snapshot.as_ref(), Cf::Data, &span, &directory.join("data")).expect("a span is exported");
+    let files =
+        export(from, snapshot.as_ref(), Cf::Data, &span, &directory.join("data"), format).expect("a span is exported");
     assert_eq!(files.len(), 1);
     put(to, Cf::Data, &[("b00000002", "old"), ("b00000003", "gone"), ("z00000001", "stays")]);
     // Whatever takes files does it again after a crash.
@@ -210,7 +213,7 @@ fn tables_carry_a_span_to_another_engine(from: &impl Engine, to: &impl Engine) {
     let first = directory.join("first");
     assert!(from.write_table(Cf::Data, cursor.as_mut(), &first, 1).expect("a table is written"), "there is more");
     assert_eq!(cursor.key(), b"b00000001", "the next file begins behind the last");
-    let none = export(from, snapshot.as_ref(), Cf::Intents, &Span::default(), &directory.join("none"));
+    let none = export(from, snapshot.as_ref(), Cf::Intents, &Span::default(), &directory.join("none"), format);
     assert!(none.expect("nothing is exported").is_empty());
     to.ingest(Cf::Intents, &[]).expect("nothing is ingested");
     std::fs::remove_dir_all(&directory).expect("the directory is removed");

@@ -1,8 +1,15 @@
 //! What every storage engine does.
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs,
+    ops::Bound,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use crate::{Batch, Error, PreparedLoad, Result};
+use encryption::Encryption;
+
+use crate::{Batch, Error, Result, plain_table};
 
 /// A column family: a key space of its own within an engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -39,7 +46,17 @@ impl Span {
 
     /// Whether the key lies in the range.
     pub fn contains(&self, key: &[u8]) -> bool {
-        key >= &self.start[..] && (self.end.is_empty() || key < &self.end[..])
+        key >= &self.start[..] && !self.ends_before(key)
+    }
+
+    /// Whether the key lies beyond the range.
+    #[inline]
+    pub fn ends_before(&self, key: &[u8]) -> bool {
+        !self.end.is_empty() && key >= &self.end[..]
+    }
+
+    pub fn end_bound(&self) -> Bound<&[u8]> {
+        if self.end.is_empty() { Bound::Unbounded } else { Bound::Excluded(&self.end) }
     }
 }
 
@@ -84,12 +101,22 @@ pub trait Engine: Send + Sync + 'static {
 
     /// Writes entries to a new, durable file that `ingest` of the same kind of engine takes: from where the cursor is on, in
     /// order, until keys and values of `bytes_max` bytes are written. Answers whether the cursor has come to an entry that is not in it.
-    fn write_table(&self, cf: Cf, cursor: &mut dyn Cursor, file: &Path, bytes_max: u64) -> Result<bool>;
+    fn write_table(&self, _cf: Cf, cursor: &mut dyn Cursor, file: &Path, bytes_max: u64) -> Result<bool> {
+        plain_table::write_from(cursor, file, bytes_max, &self.encryption())
+    }
 
     /// Adds the entries of files. They win over everything written before. Some may be there after a crash although what was
     /// written before them is not; all are once the engine was flushed. The files stay as they are. Spans of the files must
     /// not overlap.
-    fn ingest(&self, cf: Cf, files: &[PathBuf]) -> Result<()>;
+    fn ingest(&self, cf: Cf, files: &[PathBuf]) -> Result<()> {
+        let encryption = self.encryption();
+        files.iter().try_for_each(|file| self.write(&Batch::of_entries(cf, plain_table::read(file, &encryption)?)))
+    }
+
+    /// How it stores its files, those of `write_table` and `ingest` among them.
+    fn encryption(&self) -> Encryption {
+        Encryption::default()
+    }
 
     /// Adds many entries, in ascending order, under keys that have none. As those of an ingested file they may be there after a
     /// crash although what was written before them is not; then all of them are.
@@ -120,6 +147,22 @@ pub trait Engine: Send + Sync + 'static {
     fn statistics(&self) -> Vec<(&'static str, u64)>;
 }
 
+/// A table that is written and not yet part of the engine. Dropping it removes its file.
+#[derive(Debug)]
+pub struct PreparedLoad {
+    pub cf: Cf,
+    pub file: PathBuf,
+}
+
+impl Drop for PreparedLoad {
+    fn drop(&mut self) {
+        // One that was loaded has another name by now.
+        if let Err(error) = fs::remove_file(&self.file) {
+            tracing::debug!(%error, "a table's first name stays until the next start");
+        }
+    }
+}
+
 /// Entries that are handed out one after the other.
 pub trait Source {
     /// The next key and its value.
@@ -136,6 +179,16 @@ pub trait Snapshot: Send + Sync {
 
     /// A cursor over a span. It may outlive the snapshot it was opened on.
     fn cursor(&self, cf: Cf, span: &Span) -> Result<Box<dyn Cursor>>;
+}
+
+impl Snapshot for Arc<dyn Snapshot> {
+    fn get(&self, cf: Cf, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        (**self).get(cf, key)
+    }
+
+    fn cursor(&self, cf: Cf, span: &Span) -> Result<Box<dyn Cursor>> {
+        (**self).cursor(cf, span)
+    }
 }
 
 /// A position in a span of an engine.

@@ -40,6 +40,11 @@ pub enum Error {
 }
 
 impl Error {
+    /// The error for a failed read or write.
+    pub fn io(action: &'static str, source: io::Error) -> Self {
+        if source.kind() == io::ErrorKind::StorageFull { Self::DiskFull } else { Self::Io { action, source } }
+    }
+
     /// The SQLSTATE a client sees, as its five characters.
     pub fn sqlstate(&self) -> &'static str {
         match self {

@@ -1,33 +1,28 @@
-//! An engine in memory, for tests and simulation.
-//!
-//! Cursors copy the span they read, so they are snapshots like those of the disk engine. Made for small data.
+//! An engine in memory. Its trees are persistent, so a snapshot or a cursor copies nothing, and a later write only its path.
 
-use std::{
-    collections::BTreeMap,
-    ops::Bound,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{ops::Bound, path::Path, sync::Arc};
 
+use imbl::OrdMap;
 use parking_lot::RwLock;
 
-use crate::{Batch, Cf, Cursor, Engine, Entry, Error, Operation, Result, Snapshot, Span, plain_table};
+use crate::{Batch, Cf, Cursor, Engine, Entry, Error, Operation, Result, Snapshot, Span};
 
-type Tree = BTreeMap<Vec<u8>, Arc<[u8]>>;
+type Bytes = Arc<[u8]>;
+type Tree = OrdMap<Bytes, Bytes>;
 
-/// One tree for each column family, in the order of `Cf::ALL`. A snapshot shares them; the next write copies them then.
+/// One tree for each column family, in the order of `Cf::ALL`.
 type Trees = [Tree; 3];
 
 /// An engine that forgets everything when dropped.
 #[derive(Default)]
 pub struct MemoryEngine {
-    trees: RwLock<Arc<Trees>>,
+    trees: RwLock<Trees>,
 }
 
 impl MemoryEngine {
     /// Every entry of a column family, for comparing engines.
     pub fn contents(&self, cf: Cf) -> Vec<(Vec<u8>, Vec<u8>)> {
-        self.trees.read()[cf as usize].iter().map(|(key, value)| (key.clone(), value.to_vec())).collect()
+        self.trees.read()[cf as usize].iter().map(|(key, value)| (key.to_vec(), value.to_vec())).collect()
     }
 }
 
@@ -46,11 +41,10 @@ impl Engine for MemoryEngine {
 
     fn write(&self, batch: &Batch) -> Result<()> {
         let mut trees = self.trees.write();
-        let trees = Arc::make_mut(&mut trees);
         for operation in batch.operations() {
             match operation {
                 Operation::Put(cf, key, value) => {
-                    trees[cf as usize].insert(key.to_vec(), value.into());
+                    trees[cf as usize].insert(key.into(), value.into());
                 }
                 Operation::Delete(cf, key) => {
                     trees[cf as usize].remove(key);
@@ -58,7 +52,7 @@ impl Engine for MemoryEngine {
                 Operation::DeleteRange(cf, start, end) => {
                     let tree = &mut trees[cf as usize];
                     let doomed: Vec<_> =
-                        tree.range::<[u8], _>(bounds(start, end)).map(|(key, _)| key.clone()).collect();
+                        tree.range::<_, [u8]>(bounds(start, end)).map(|(key, _)| key.clone()).collect();
                     for key in doomed {
                         tree.remove(&key);
                     }
@@ -82,7 +76,7 @@ impl Engine for MemoryEngine {
     }
 
     fn snapshot(&self) -> Box<dyn Snapshot> {
-        Box::new(MemorySnapshot { trees: Arc::clone(&self.trees.read()) })
+        Box::new(MemorySnapshot { trees: self.trees.read().clone() })
     }
 
     fn flush(&self) -> Result<()> {
@@ -93,20 +87,10 @@ impl Engine for MemoryEngine {
         Err(Error::Unsupported("checkpoints in memory"))
     }
 
-    fn write_table(&self, _cf: Cf, cursor: &mut dyn Cursor, file: &Path, bytes_max: u64) -> Result<bool> {
-        let (entries, more) = plain_table::gather(cursor, bytes_max)?;
-        plain_table::write(&entries, file)?;
-        Ok(more)
-    }
-
-    fn ingest(&self, cf: Cf, files: &[PathBuf]) -> Result<()> {
-        files.iter().try_for_each(|file| self.write(&Batch::of_entries(cf, plain_table::read(file)?)))
-    }
-
     fn approximate_size(&self, cf: Cf, span: &Span) -> u64 {
         let trees = self.trees.read();
         trees[cf as usize]
-            .range::<[u8], _>(bounds(&span.start, &span.end))
+            .range::<_, [u8]>(bounds(&span.start, &span.end))
             .map(|(key, value)| (key.len() + value.len()) as u64)
             .sum()
     }
@@ -118,15 +102,15 @@ impl Engine for MemoryEngine {
 
 fn first_version(trees: &Trees, version_key: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     let key = &version_key[..version_key.len() - Cf::VERSION_SUFFIX];
-    let mut range = trees[Cf::Data as usize].range::<[u8], _>((Bound::Included(version_key), Bound::Unbounded));
+    let mut range = trees[Cf::Data as usize].range::<_, [u8]>((Bound::Included(version_key), Bound::Unbounded));
     let found = range
         .next()
         .filter(|(found, _)| found.len() == version_key.len() && &found[..found.len() - Cf::VERSION_SUFFIX] == key);
-    found.map(|(key, value)| (key.clone(), value.to_vec()))
+    found.map(|(key, value)| (key.to_vec(), value.to_vec()))
 }
 
 struct MemorySnapshot {
-    trees: Arc<Trees>,
+    trees: Trees,
 }
 
 impl Snapshot for MemorySnapshot {
@@ -140,53 +124,58 @@ impl Snapshot for MemorySnapshot {
 }
 
 struct MemoryCursor {
-    entries: Vec<(Vec<u8>, Arc<[u8]>)>,
-    /// Index into `entries`; `None` when at no entry.
-    position: Option<usize>,
+    tree: Tree,
+    span: Span,
+    entry: Option<(Bytes, Bytes)>,
 }
 
 impl MemoryCursor {
     fn new(trees: &Trees, cf: Cf, span: &Span) -> Self {
-        let range = trees[cf as usize].range::<[u8], _>(bounds(&span.start, &span.end));
-        let entries = range.map(|(key, value)| (key.clone(), value.clone())).collect();
-        Self { entries, position: None }
+        Self { tree: trees[cf as usize].clone(), span: span.clone(), entry: None }
     }
 
-    fn go_to(&mut self, position: Option<usize>) -> bool {
-        self.position = position.filter(|position| *position < self.entries.len());
-        self.position.is_some()
+    fn forward(&mut self, from: Bound<&[u8]>) -> bool {
+        self.entry = self.within(self.tree.range::<_, [u8]>((from, Bound::Unbounded)).next());
+        self.entry.is_some()
     }
 
-    fn here(&self) -> &(Vec<u8>, Arc<[u8]>) {
-        &self.entries[self.position.expect("the last move found an entry")]
+    fn backward(&mut self, from: Bound<&[u8]>) -> bool {
+        self.entry = self.within(self.tree.range::<_, [u8]>((Bound::Unbounded, from)).next_back());
+        self.entry.is_some()
+    }
+
+    fn within(&self, found: Option<(&Bytes, &Bytes)>) -> Option<(Bytes, Bytes)> {
+        found.filter(|(key, _)| self.span.contains(key)).map(|(key, value)| (Arc::clone(key), Arc::clone(value)))
+    }
+
+    fn here(&self) -> &(Bytes, Bytes) {
+        self.entry.as_ref().expect("the last move found an entry")
     }
 }
 
 impl Cursor for MemoryCursor {
     fn seek(&mut self, key: &[u8]) -> Result<bool> {
-        let position = self.entries.partition_point(|(entry, _)| &entry[..] < key);
-        Ok(self.go_to(Some(position)))
+        if key < &self.span.start[..] { self.first() } else { Ok(self.forward(Bound::Included(key))) }
     }
 
     fn seek_back(&mut self, key: &[u8]) -> Result<bool> {
-        let after = self.entries.partition_point(|(entry, _)| &entry[..] <= key);
-        Ok(self.go_to(after.checked_sub(1)))
+        if self.span.ends_before(key) { self.last() } else { Ok(self.backward(Bound::Included(key))) }
     }
 
     fn first(&mut self) -> Result<bool> {
-        Ok(self.go_to(Some(0)))
+        Ok(self.forward(Bound::Included(&self.span.start.clone())))
     }
 
     fn last(&mut self) -> Result<bool> {
-        Ok(self.go_to(self.entries.len().checked_sub(1)))
+        Ok(self.backward(self.span.clone().end_bound()))
     }
 
     fn next(&mut self) -> Result<bool> {
-        Ok(self.go_to(self.position.map(|position| position + 1)))
+        Ok(self.entry.take().is_some_and(|(key, _)| self.forward(Bound::Excluded(&key))))
     }
 
     fn prev(&mut self) -> Result<bool> {
-        Ok(self.go_to(self.position.and_then(|position| position.checked_sub(1))))
+        Ok(self.entry.take().is_some_and(|(key, _)| self.backward(Bound::Excluded(&key))))
     }
 
     fn key(&self) -> &[u8] {

@@ -57,6 +57,8 @@ pub struct DiskSpace {
     /// Work under way that counts on what was given back for it.
     loans: AtomicU32,
     short_for: AtomicU32,
+    /// What is left of a size that the operator has set.
+    quota: AtomicU64,
 }
 
 impl DiskSpace {
@@ -66,7 +68,8 @@ impl DiskSpace {
         let (resizing, room, unflushed, loans, short_for) = Default::default();
         // A file system that names no size has no bound to keep.
         let total = disk.f_blocks.saturating_mul(disk.f_frsize);
-        let space = Self { directory: directory.to_owned(), total, resizing, room, unflushed, loans, short_for };
+        let (directory, quota) = (directory.to_owned(), AtomicU64::new(u64::MAX));
+        let space = Self { directory, total, resizing, room, unflushed, loans, short_for, quota };
         space.make_room(START_BYTES);
         Ok(space)
     }
@@ -88,6 +91,11 @@ impl DiskSpace {
     /// Bytes that clients may still write.
     pub fn room(&self) -> u64 {
         u64::try_from(self.room.load(Relaxed)).unwrap_or(0)
+    }
+
+    /// Limits the room from the next measurement on, however much the disk has free.
+    pub fn set_quota(&self, bytes_left: u64) {
+        self.quota.store(bytes_left, Relaxed);
     }
 
     /// Whether writes are refused or about to be, so that freeing room is urgent.
@@ -158,7 +166,8 @@ impl DiskSpace {
 
     fn note(&self, free: u64, ballast: u64) {
         let kept = self.reserve() + self.headroom() + self.unflushed.load(Relaxed);
-        self.room.store(signed(free.saturating_add(ballast)) - signed(kept), Relaxed);
+        let room = signed(free.saturating_add(ballast)) - signed(kept);
+        self.room.store(room.min(signed(self.quota.load(Relaxed))), Relaxed);
     }
 
     /// Free bytes. Where the system does not tell, nothing is refused.

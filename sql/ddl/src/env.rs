@@ -5,6 +5,7 @@ use std::{collections::HashMap, path::Path, sync::Arc};
 use access::rows::OwnStorage;
 use arc_swap::ArcSwap;
 use catalog_store::{Snapshot, Store, sequence::OwnSequence};
+use encryption::SpillDirectory;
 use kv::BoxFuture;
 use parking_lot::Mutex;
 use types::Oid;
@@ -16,7 +17,7 @@ pub trait Env: Send + Sync {
     /// The directory of the files of text search dictionaries.
     fn search_files(&self) -> Option<&Path>;
     /// The directory for temporary files.
-    fn spill_directory(&self) -> Option<&Path>;
+    fn spill_directory(&self) -> Option<&SpillDirectory>;
     /// Whether clients are trusted only for as long as no role has a password.
     fn trusts_until_first_password(&self) -> bool;
     /// Process ids of the sessions of all nodes that are connected to a database.

@@ -1,11 +1,8 @@
 //! What a statement on the vectorized path runs with.
 
-use std::{
-    path::PathBuf,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
 };
 
 use access::rows::wire_span;
@@ -18,6 +15,7 @@ use datafusion::{
     },
     prelude::SessionConfig,
 };
+use encryption::SpillDirectory;
 use fragment::{FragmentTransport, QueryMemory};
 use functions::EvalContext;
 use optimizer::virtual_tables::VirtualTables;
@@ -42,7 +40,7 @@ pub struct QueryOptions {
     /// Memory of a node's columnar cache. Plans count on it only for tables that fit.
     pub columnar_bytes: usize,
     /// Where statements spill; the system's place for temporary files if not given.
-    pub spill_directory: Option<PathBuf>,
+    pub spill_directory: Option<SpillDirectory>,
     /// Partitions that one statement computes at the same time.
     pub parallelism: usize,
     /// Queries that run at the same time; further ones wait.
@@ -132,7 +130,7 @@ impl Counting<'_> {
 impl QueryEngine {
     /// Sets up memory, disk and threads.
     pub fn new(client: kv::Client, fragments: Arc<dyn FragmentTransport>, options: &QueryOptions) -> SqlResult<Self> {
-        let memory = QueryMemory::new(options.memory_bytes, options.spill_directory.as_deref())?;
+        let memory = QueryMemory::new(options.memory_bytes, options.spill_directory.as_ref())?;
         let parallelism = options.parallelism.max(1);
         let config = memory
             .config()

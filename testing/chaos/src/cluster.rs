@@ -85,6 +85,8 @@ pub struct ClusterOptions {
     pub disk_mb: Option<usize>,
     /// The library that nodes load so that they can lose their power; they cannot if there is none.
     pub preload: Option<PathBuf>,
+    /// Further arguments of `sharddb start`.
+    pub arguments: Vec<String>,
 }
 
 /// Nodes, numbered from 0.
@@ -212,13 +214,15 @@ impl Cluster {
         command.arg("start").arg("--data").arg(self.data(node));
         command.args(["--sql-addr", &address(SQL_PORT), "--rpc-addr", &address(RPC_PORT)]);
         command.args(["--http-addr", &address(HTTP_PORT), "--cache-mb", "64", "--query-mb", "256"]);
-        command.args(["--auth", "trust", "--insecure-rpc", "--log", &self.options.log]);
+        command.args(["--auth", "trust", "--insecure-rpc", "--log", &self.options.log]).args(&self.options.arguments);
         for other in join {
             command.args(["--join", &SocketAddr::new(self.network.address(*other), RPC_PORT).to_string()]);
         }
         for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SHARDDB_")) {
             command.env_remove(name);
         }
+        // A rebuild from the other nodes would hide that a fault has damaged this one.
+        command.env("SHARDDB_NO_REPAIR", "true");
         if let Some(unsynced) = &self.unsynced {
             unsynced.load_into(&mut command, node, &self.disk(node));
         }

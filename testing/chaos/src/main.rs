@@ -52,6 +52,9 @@ struct Cli {
     /// The library that nodes load for faults of their disks [default: beside this program]
     #[arg(long)]
     preload: Option<PathBuf>,
+    /// A further argument for every node, as in --start-argument=--engine=fjall
+    #[arg(long, value_name = "ARGUMENT")]
+    start_argument: Vec<String>,
     /// Leave data and logs also when nothing is wrong
     #[arg(long)]
     keep: bool,
@@ -145,7 +148,8 @@ async fn work(cli: Cli) -> Result<bool, String> {
     let Common { binary, nodes, log, seed } = cli.common;
     let seed = seed.unwrap_or_else(|| rand::random_range(0..1_000_000));
     let disk_mb = cli.faults.contains(&Fault::DiskFull).then_some(DISK_MB);
-    let mut cluster = ClusterOptions { binary, nodes: nodes.into(), log, disk_mb, preload: None };
+    let mut cluster =
+        ClusterOptions { binary, nodes: nodes.into(), log, disk_mb, preload: None, arguments: cli.start_argument };
     if let Some(command) = cli.command {
         cluster.disk_mb = None;
         let (text, violations) = match command {

@@ -43,6 +43,9 @@ pub enum LogError {
         /// Its SQLSTATE.
         sqlstate: &'static str,
     },
+    /// Another process has taken the volume over.
+    #[error("the shared volume has another primary, and this one is fenced")]
+    Fenced,
     /// The log is being closed.
     #[error("the Raft log is closed")]
     Closed,
@@ -63,7 +66,7 @@ impl LogError {
             Self::Io { .. } => "58030",
             Self::Host { sqlstate, .. } => sqlstate,
             Self::Corrupt { .. } | Self::Mismatch { .. } => "XX001",
-            Self::Closed => "57P01",
+            Self::Closed | Self::Fenced => "57P01",
         }
     }
 }

@@ -152,9 +152,8 @@ impl Reader<'_> {
 
     fn open(&self) -> io::Result<(Segment, Bytes)> {
         let medium = self.files.open(&segment::name(self.number), false)?;
-        let mut bytes = vec![0; usize::try_from(medium.size()?).map_err(io::Error::other)?];
-        medium.read_at(&mut bytes, 0)?;
-        Ok((Segment { number: self.number, medium: medium.into() }, bytes.into()))
+        let segment = Segment { number: self.number, medium: medium.into() };
+        segment.read_whole().map(|bytes| (segment, bytes))
     }
 
     fn remove(&self) -> Result<(), LogError> {

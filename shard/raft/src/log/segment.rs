@@ -5,8 +5,9 @@ use std::{io, sync::Arc};
 use bytes::Bytes;
 
 use super::{
+    error::LogError,
     files::{Files, Medium},
-    record::{SEGMENT_HEADER, segment_header},
+    record::{Record, SEGMENT_HEADER, read_segment_header, segment_header},
 };
 
 /// Where a record's whole bytes are.
@@ -44,6 +45,28 @@ impl Segment {
         medium.sync()?;
         files.sync_directory()?;
         Ok(Self { number, medium: medium.into() })
+    }
+
+    pub(super) fn read_whole(&self) -> io::Result<Bytes> {
+        let mut bytes = vec![0; usize::try_from(self.medium.size()?).map_err(io::Error::other)?];
+        self.medium.read_at(&mut bytes, 0)?;
+        Ok(bytes.into())
+    }
+
+    /// Checks the records below a sequence number; later ones may be half written. Answers the bytes read.
+    pub(super) fn verify(&self, durable: u64) -> Result<u64, LogError> {
+        let bytes = self.read_whole().map_err(|source| LogError::io("read a log segment", source))?;
+        let reason = "a record was changed after it was written";
+        let corrupt = |at: usize| LogError::Corrupt { path: name(self.number).into(), offset: at as u64, reason };
+        let mut at = SEGMENT_HEADER;
+        for expected in read_segment_header(&bytes, self.number).ok_or_else(|| corrupt(0))?..durable {
+            match Record::decode(&bytes.slice(at..)) {
+                Ok((sequence, _, length)) if sequence == expected => at += length,
+                _ if bytes[at..].iter().all(|byte| *byte == 0) => break,
+                _ => return Err(corrupt(at)),
+            }
+        }
+        Ok(bytes.len() as u64)
     }
 
     /// Reads a record's bytes.

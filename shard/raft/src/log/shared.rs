@@ -11,6 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use encryption::Encryption;
 use parking_lot::Mutex;
 
 use super::{
@@ -60,6 +61,8 @@ pub(super) struct State {
     /// Set when the log is closed in order.
     pub(super) closing: AtomicBool,
     pub(super) counters: Counters,
+    /// Records below this sequence number are synced.
+    pub(super) durable: AtomicU64,
 }
 
 /// What the log has done since it was opened.
@@ -91,6 +94,7 @@ pub struct SharedLog {
     /// Held while a submission is applied to the index and queued, so that both see the same order. The writer takes
     /// the index lock only, and so always makes room in the queue.
     order: Mutex<()>,
+    encryption: Encryption,
 }
 
 impl SharedLog {
@@ -108,10 +112,39 @@ impl SharedLog {
             failure: Failure::new(),
             closing: AtomicBool::new(false),
             counters: Counters::default(),
+            durable: AtomicU64::new(next_sequence),
         });
         let writer =
             Writer::start(files, options, execution, Arc::clone(&state), Tail { next_sequence, end, allocated })?;
-        Ok(Self { state, writer, order: Mutex::new(()) })
+        Ok(Self { state, writer, order: Mutex::new(()), encryption: Encryption::default() })
+    }
+
+    /// Has the payloads of entries encrypted, and the host's snapshots. The framing stays readable, since recovery looks for zeros.
+    #[must_use]
+    pub fn with_encryption(self, encryption: Encryption) -> Self {
+        Self { encryption, ..self }
+    }
+
+    pub(crate) fn encryption(&self) -> &Encryption {
+        &self.encryption
+    }
+
+    /// Runs the cipher over a payload.
+    fn ciphering<T>(&self, payload: Bytes, work: impl FnOnce(&Encryption, Bytes) -> T) -> T {
+        let bytes = self.encryption.keyring().map_or(0, |_| payload.len());
+        storage::blocking_if_large(bytes, || work(&self.encryption, payload))
+    }
+
+    /// The numbers of its segments.
+    pub fn segments(&self) -> Vec<u64> {
+        self.state.segments.lock().keys().copied().collect()
+    }
+
+    /// Reads a segment and checks every record that is synced. Answers the bytes read, none of a segment that is gone. Blocks.
+    pub fn verify(&self, number: u64) -> Result<u64, LogError> {
+        let durable = self.state.durable.load(Ordering::Acquire);
+        let segment = self.state.segments.lock().get(&number).cloned();
+        segment.map_or(Ok(0), |segment| segment.verify(durable))
     }
 
     /// Groups the log knows.
@@ -123,7 +156,7 @@ impl SharedLog {
 
     /// Appends entries with consecutive indexes. They can be read at once; `done` is called when they are durable.
     pub fn append(&self, group: GroupId, entries: Vec<(u64, Bytes)>, done: Done) {
-        let entries = entries.into_iter();
+        let entries = entries.into_iter().map(|(index, payload)| (index, self.ciphering(payload, Encryption::seal)));
         let records = entries.map(|(index, payload)| Record::Entry { group, index, payload }).collect();
         self.submit(records, done);
     }
@@ -213,12 +246,16 @@ impl SharedLog {
     /// Entries of `[start, end)` that exist, in order.
     pub fn read(&self, group: GroupId, start: u64, end: u64) -> Result<Vec<(u64, Bytes)>, LogError> {
         let found = self.locate(group, start, end);
-        let read = found.into_iter().map(|(index, place)| match place {
-            Place::Cached(payload) => Ok((index, payload)),
-            Place::Stored(segment, position) => {
-                let read = || read_entry(&segment, position);
-                Ok((index, storage::blocking_if_large(position.length as usize, read)?))
-            }
+        let read = found.into_iter().map(|(index, place)| {
+            let stored = match place {
+                Place::Cached(payload) => payload,
+                Place::Stored(segment, position) => {
+                    storage::blocking_if_large(position.length as usize, || read_entry(&segment, position))?
+                }
+            };
+            let reason = "has an entry in its Raft log that cannot be decrypted";
+            let payload = self.ciphering(stored, Encryption::unseal);
+            payload.map(|payload| (index, payload)).ok_or(LogError::Mismatch { group: group.0, reason })
         });
         read.collect()
     }

@@ -205,7 +205,7 @@ struct Fetch<'a> {
 
 impl Fetch<'_> {
     async fn file(&mut self, directory: &Path, file: &SnapshotFile) -> io::Result<()> {
-        let mut out = File::create(directory.join(&file.name))?;
+        let mut out = self.replica.host().log.encryption().create(&directory.join(&file.name))?;
         let (mut offset, mut crc) = (0, 0);
         while offset < file.bytes {
             let data = self.part(file, offset).await?;

@@ -2,20 +2,22 @@
 
 use std::{
     collections::HashMap,
-    io,
-    os::unix::fs::FileExt,
+    io::{self, Read},
     path::{Path, PathBuf},
-    sync::{Arc, atomic::AtomicU64},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
 use parking_lot::Mutex;
 use proto::raft::{FetchSnapshot, SnapshotChunk, SnapshotFile, SnapshotOffer, message::Body};
+use storage::TableFormat;
 use tokio::{sync::Semaphore, time::Instant};
 
 use super::describe;
 use crate::{
-    env::Env,
     exchange::Lost,
     host::Host,
     link::Link,
@@ -63,11 +65,7 @@ impl Default for Offers {
 
 impl Offers {
     /// Reads a part of what is offered.
-    pub(crate) async fn serve(
-        &self,
-        surroundings: &Env,
-        request: FetchSnapshot,
-    ) -> Result<SnapshotChunk, TransportError> {
+    pub(crate) async fn serve(&self, host: &Host, request: FetchSnapshot) -> Result<SnapshotChunk, TransportError> {
         let path = {
             let mut offered = self.offered.lock();
             let offer = offered.get_mut(&request.snapshot).filter(|offer| offer.group.0 == request.group);
@@ -78,7 +76,8 @@ impl Offers {
             known.then(|| offer.directory.join(&request.file)).ok_or(TransportError::Gone)?
         };
         let bytes = request.bytes.min(SNAPSHOT_CHUNK_BYTES) as usize;
-        let read = surroundings.blocking.run(move || read(&path, request.offset, bytes)).await;
+        let encryption = host.log.encryption().clone();
+        let read = host.surroundings.blocking.run(move || read(encryption.open(&path)?, request.offset, bytes)).await;
         match read {
             Some(Ok(data)) => Ok(SnapshotChunk { data: data.into() }),
             Some(Err(error)) => Err(TransportError::Failed(error.to_string())),
@@ -91,11 +90,9 @@ impl Offers {
     }
 }
 
-fn read(path: &Path, offset: u64, bytes: usize) -> io::Result<Vec<u8>> {
-    let file = std::fs::File::open(path)?;
-    let left = file.metadata()?.len().saturating_sub(offset);
-    let mut data = vec![0; bytes.min(usize::try_from(left).unwrap_or(usize::MAX))];
-    file.read_exact_at(&mut data, offset)?;
+fn read(mut file: encryption::File, offset: u64, bytes: usize) -> io::Result<Vec<u8>> {
+    let mut data = Vec::with_capacity(bytes);
+    file.read_from(offset).take(bytes as u64).read_to_end(&mut data)?;
     Ok(data)
 }
 
@@ -137,7 +134,9 @@ pub(crate) async fn send(link: &Link, vote: RaftVote, machine: &Driver) -> io::R
 
 async fn capture_and_offer(link: &Link, vote: RaftVote, machine: &Driver, standing: &Standing) -> io::Result<RaftVote> {
     let (host, group, snapshot) = (&link.channel.host, link.channel.group, standing.snapshot);
-    let (meta, files) = capture(machine, standing).await?;
+    let is_plain = host.support.peer(link.target).plain_tables.load(Ordering::Acquire);
+    let format = if is_plain { TableFormat::Plain } else { TableFormat::Native };
+    let (meta, files) = capture(machine, standing, format).await?;
     let bytes: u64 = files.iter().map(|file| file.bytes).sum();
     tracing::info!(group = group.0, node = link.target, bytes, "sending a snapshot");
     let (directory, asked) = (Arc::from(standing.directory.as_path()), Instant::now());
@@ -159,13 +158,17 @@ async fn await_sign(link: &Link) -> io::Result<()> {
     Ok(())
 }
 
-async fn capture(machine: &Driver, standing: &Standing) -> io::Result<(SnapshotMeta, Vec<SnapshotFile>)> {
+async fn capture(
+    machine: &Driver,
+    standing: &Standing,
+    format: TableFormat,
+) -> io::Result<(SnapshotMeta, Vec<SnapshotFile>)> {
     let (meta, capture) = machine.capture()?;
-    let directory = standing.directory.clone();
+    let (directory, encryption) = (standing.directory.clone(), standing.host.log.encryption().clone());
     let write = move || {
         std::fs::create_dir_all(&directory)?;
-        capture(&directory).map_err(io::Error::other)?;
-        describe(&directory)
+        capture(&directory, format).map_err(io::Error::other)?;
+        describe(&directory, &encryption)
     };
     let files = standing.host.surroundings.blocking.run(write).await;
     Ok((meta, files.unwrap_or_else(|| Err(invalid("capturing a snapshot panicked")))?))

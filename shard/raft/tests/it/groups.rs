@@ -100,7 +100,7 @@ impl StateMachine for List {
     fn snapshot(&self) -> Result<Capture, Fatal> {
         let commands: Vec<u8> =
             self.commands().iter().flat_map(|command| format!("{command}\n").into_bytes()).collect();
-        Ok(Box::new(move |directory| {
+        Ok(Box::new(move |directory, _| {
             std::fs::write(directory.join("list"), commands).map_err(|error| Fatal::files(&error))
         }))
     }

@@ -11,11 +11,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
-    path::Path,
 };
 
 use bytes::Bytes;
 use catalog::TableDescriptor;
+use encryption::SpillDirectory;
 use kv::{Isolation, NewKey, PackedKeys, RowLock, SortedRuns, TxnOptions};
 use proto::{
     SqlError, SqlResult, SqlState,
@@ -103,12 +103,12 @@ pub struct Filling<'a> {
     note: (Bytes, Bytes),
     gathered: PackedKeys,
     sorted: SortedRuns,
-    spill_directory: Option<&'a Path>,
+    spill_directory: Option<&'a SpillDirectory>,
 }
 
 impl<'a> Filling<'a> {
     /// Without a directory, entries are written whenever the memory is full. That suits those that come in order.
-    pub fn new(note: (Bytes, Bytes), spill_directory: Option<&'a Path>) -> Self {
+    pub fn new(note: (Bytes, Bytes), spill_directory: Option<&'a SpillDirectory>) -> Self {
         Self { note, spill_directory, gathered: PackedKeys::default(), sorted: SortedRuns::default() }
     }
 
@@ -126,7 +126,7 @@ impl<'a> Filling<'a> {
             .map_err(failed)?;
         match self.spill_directory.filter(|_| self.sorted.files() < FILES_MAX) {
             _ if self.sorted.bytes() < SORTED_BYTES => Ok(()),
-            Some(directory) => blocking(|| self.sorted.spill(tempfile::tempfile_in(directory)?)).map_err(failed),
+            Some(directory) => blocking(|| self.sorted.spill(directory.create()?)).map_err(failed),
             None => self.write_sorted(own, txn).await,
         }
     }

@@ -15,7 +15,7 @@ pub(super) struct Owners(BTreeMap<u64, u64>);
 
 impl Owners {
     pub(super) fn new(answer: &Nodes) -> Self {
-        Self(all(answer).map(|(volume, _)| (volume.id, volume.owner())).collect())
+        Self(all(answer).map(|(volume, _)| (volume.id, volume.host())).collect())
     }
 
     fn of(&self, volume: u64) -> u64 {
@@ -40,7 +40,8 @@ fn all(answer: &Nodes) -> impl Iterator<Item = Volume<'_>> {
 
 fn by_node(answer: &Nodes) -> BTreeMap<u64, Vec<Volume<'_>>> {
     let mut nodes: BTreeMap<u64, Vec<Volume<'_>>> = BTreeMap::new();
-    all(answer).for_each(|volume| nodes.entry(volume.0.owner()).or_default().push(volume));
+    let own = all(answer).filter(|(volume, _)| volume.shared.is_none());
+    own.for_each(|volume| nodes.entry(volume.0.owner()).or_default().push(volume));
     nodes
 }
 
@@ -118,7 +119,7 @@ pub(super) fn volumes(answer: &Nodes) -> Rows {
         let [disk_free, disk_total] = disks(&[(volume, report)]);
         vec![
             number(volume.id),
-            number(volume.owner()),
+            number(volume.host()),
             optional(&volume.directory),
             Datum::text(if is_offline { "offline" } else { state_name(volume.state()) }),
             number(report.voters),
@@ -126,7 +127,11 @@ pub(super) fn volumes(answer: &Nodes) -> Rows {
             number(report.bytes),
             disk_free,
             disk_total,
-            optional(&report.failure),
+            optional(if report.failure.is_empty() { &report.damage } else { &report.failure }),
+            Datum::text(if volume.engine.is_empty() { "rocksdb" } else { &volume.engine }),
+            Datum::Bool(volume.encrypted),
+            volume.shared.as_ref().map_or(Datum::Null, |shared| Datum::text(shared.name.as_str())),
+            volume.shared.as_ref().map_or(Datum::Null, |shared| number(shared.epoch)),
         ]
     };
     all(answer).map(row).collect()

@@ -31,8 +31,6 @@ pub(super) struct Worker {
     options: LogOptions,
     pub(super) state: Arc<State>,
     tail: Tail,
-    /// Records below this are synced.
-    durable: u64,
     buffer: Vec<u8>,
     /// The last segment when it was last looked for entries to move; once a segment is often enough.
     looked_at: u64,
@@ -56,8 +54,7 @@ impl Worker {
         state: Arc<State>,
         tail: Tail,
     ) -> Result<Self, LogError> {
-        let durable = tail.next_sequence;
-        let mut worker = Self { files, options, state, tail, durable, buffer: Vec::new(), looked_at: 0, moving: None };
+        let mut worker = Self { files, options, state, tail, buffer: Vec::new(), looked_at: 0, moving: None };
         if worker.state.segments.lock().is_empty() {
             worker.start_segment(1).map_err(|source| LogError::io("create a log segment", source))?;
         }
@@ -124,7 +121,7 @@ impl Worker {
         let mut written = Written::new();
         let mut buffer = std::mem::take(&mut self.buffer);
         let mut sequence = self.tail.next_sequence;
-        Record::Round { durable: self.durable }.encode(sequence, &mut buffer);
+        Record::Round { durable: self.state.durable.load(Ordering::Relaxed) }.encode(sequence, &mut buffer);
         for record in records {
             sequence += 1;
             let offset = self.tail.end + buffer.len() as u64;
@@ -152,7 +149,7 @@ impl Worker {
         syncs.fetch_add(1, Ordering::Relaxed);
         self.tail.end = end;
         self.tail.next_sequence = sequence + 1;
-        self.durable = self.tail.next_sequence;
+        self.state.durable.store(self.tail.next_sequence, Ordering::Release);
         buffer.clear();
         buffer.shrink_to(WRITE_BYTES);
         self.buffer = buffer;

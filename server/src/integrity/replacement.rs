@@ -1,0 +1,146 @@
+//! Replacing a damaged volume by an empty one in the same directory.
+//!
+//! The file SUCCESSOR holds the new identity. The next start moves the old files to `damaged/` and then renames SUCCESSOR to NODE, so
+//! a crash at any point is finished by the start after it. `damaged/` stays until every replica is rebuilt.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use meta::{Clock, RemoteMeta};
+use proto::meta::{Damage, Job, Node, NodeState};
+use tokio::time::sleep;
+
+use crate::{
+    StartError, Volume,
+    clock::SystemClock,
+    cluster::Membership,
+    directory::write_whole,
+    identity::{self, NodeIdentity},
+    volume::PARTS,
+};
+
+const SUCCESSOR_FILE: &str = "SUCCESSOR";
+const DAMAGED_DIRECTORY: &str = "damaged";
+
+/// Between reports of the same damage, and between looks at a rebuild.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// With less room a disk is about to get no more replicas.
+const ROOM_BYTES_MIN: u64 = 1 << 30;
+const REASON_CHARS_MAX: usize = 500;
+
+/// Tells the meta group of a volume's damage.
+#[derive(Clone)]
+pub(crate) struct DamageReporter {
+    meta: RemoteMeta,
+    volume: u64,
+    directory: PathBuf,
+}
+
+impl DamageReporter {
+    pub(super) fn of(volume: &Volume) -> Self {
+        Self { meta: volume.meta().clone(), volume: volume.id(), directory: volume.disk().directory.clone() }
+    }
+
+    /// One that works without the volume's layers; `None` if there is no other node to tell.
+    pub(crate) fn before_start(Membership { identity, nodes, directory, .. }: &Membership) -> Option<Self> {
+        let others: Vec<u64> = identity.nodes.iter().map(|known| known.id).collect();
+        let meta =
+            (!others.is_empty()).then(|| RemoteMeta::new(identity.node, None, others, Arc::new(nodes.clone())))?;
+        Some(Self { meta, volume: identity.node, directory: directory.clone() })
+    }
+
+    /// Reports for as long as the volume has no successor.
+    pub(super) async fn report(self, reason: String, repairs: bool) {
+        let Self { meta, volume, directory } = &self;
+        tracing::error!(volume, reason, "a volume is damaged");
+        // Everybody may read events, and not everybody the names of directories.
+        let reason: String =
+            reason.replace(&*directory.join("").to_string_lossy(), "").chars().take(REASON_CHARS_MAX).collect();
+        let mut is_recorded = false;
+        loop {
+            is_recorded = is_recorded || meta.put_event(damage_event(*volume, &reason)).await.is_ok();
+            // A disk that damages its data during a rebuild is not given a third volume.
+            let replaceable = repairs && !directory.join(DAMAGED_DIRECTORY).exists();
+            match meta.report_damage(Damage { volume: *volume, reason: reason.clone(), replaceable }).await {
+                Ok(Some(successor)) => match storage::blocking(|| self.note(&successor)) {
+                    Ok(()) => return,
+                    Err(error) => tracing::error!(%error, "could not store the successor of a damaged volume"),
+                },
+                Ok(None) => {}
+                Err(error) => tracing::debug!(%error, "a damaged volume is not replaced yet"),
+            }
+            sleep(INTERVAL).await;
+        }
+    }
+
+    fn note(&self, successor: &Node) -> io::Result<()> {
+        let old = NodeIdentity::read(&self.directory).map_err(io::Error::other)?.ok_or(io::ErrorKind::NotFound)?;
+        write_whole(
+            &self.directory,
+            SUCCESSOR_FILE,
+            &toml::to_string(&old.of_other(successor, 0)).map_err(io::Error::other)?,
+        )
+    }
+}
+
+pub(super) fn damage_event(volume: u64, error: &str) -> Job {
+    let (what, state, reason) = ("scrub".to_owned(), "failed".to_owned(), format!("volume {volume} was checked"));
+    Job { what, state, reason, from: vec![volume], error: error.to_owned(), ..Job::default() }
+}
+
+/// Empties a directory for its successor, if it has one.
+pub(crate) fn finish_replacement(directory: &Path) -> Result<(), StartError> {
+    let (successor, damaged) = (directory.join(SUCCESSOR_FILE), directory.join(DAMAGED_DIRECTORY));
+    if !successor.exists() {
+        return Ok(());
+    }
+    tracing::warn!(path = %damaged.display(), "a damaged volume is set aside, and rebuilt from the other replicas");
+    let set_aside = || {
+        fs::create_dir_all(&damaged)?;
+        for name in PARTS.into_iter().chain([identity::FILE]).filter(|name| directory.join(name).exists()) {
+            fs::rename(directory.join(name), damaged.join(name))?;
+        }
+        File::open(&damaged)?.sync_all()?;
+        File::open(directory)?.sync_all()?;
+        fs::rename(successor, directory.join(identity::FILE))
+    };
+    set_aside().map_err(|source| StartError::Io { action: "set a damaged volume aside".to_owned(), source })
+}
+
+/// Removes what was set aside once nothing needs it. Its data goes earlier if the rebuild needs the room.
+pub(super) async fn discard_predecessor(volume: Arc<Volume>) {
+    let (damaged, since_ms) = (volume.disk().directory.join(DAMAGED_DIRECTORY), SystemClock::new().now_ms());
+    let remove = |path: &Path| match storage::blocking(|| fs::remove_dir_all(path)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            tracing::warn!(%error, "could not remove a damaged volume")
+        }
+        _ => {}
+    };
+    if let Ok(Some(old)) = NodeIdentity::read(&damaged) {
+        let is_gone = |node: &Node| node.id == old.node && node.state() == NodeState::Gone;
+        while !volume
+            .meta()
+            .nodes()
+            .await
+            .is_ok_and(|all| all.nodes.iter().flat_map(|report| &report.node).any(is_gone))
+        {
+            if volume.disk().space.room() < ROOM_BYTES_MIN {
+                PARTS.into_iter().for_each(|part| remove(&damaged.join(part)));
+            }
+            sleep(INTERVAL).await;
+        }
+        let (what, state, reason) =
+            ("rebuild volume".to_owned(), "done".to_owned(), format!("volume {} was damaged", old.node));
+        let event =
+            Job { what, state, reason, from: vec![old.node], to: vec![volume.id()], since_ms, ..Job::default() };
+        if let Err(error) = volume.meta().put_event(event).await {
+            tracing::warn!(%error, "could not record that a volume is rebuilt");
+        }
+    }
+    remove(&damaged);
+}

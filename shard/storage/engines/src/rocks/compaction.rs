@@ -1,0 +1,110 @@
+//! Compactions that find the disk full.
+//!
+//! Left alone, RocksDB keeps such a failure as a background error until the disk has room for the whole compaction, and refuses to
+//! flush meanwhile. The node could then not even drop a table. A failed compaction has changed nothing, so the error is cleared, and
+//! automatic compactions pause instead. That also lifts the write stalls which wait for them.
+
+use std::{
+    ffi::{CStr, c_char, c_void},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, Ordering::Relaxed},
+    },
+};
+
+use librocksdb_sys as ffi;
+use rocksdb::{AsRawPtr, Options};
+use storage::Cf;
+
+use super::{NO_SPACE, RocksEngine, SMALL_TABLE_BYTES};
+
+/// Measurements with room on the disk after which compactions try again.
+const PAUSE_MEASUREMENTS: u32 = 120;
+
+/// `BackgroundErrorReason::kCompaction`
+const REASON_COMPACTION: u32 = 1;
+
+#[derive(Default)]
+pub(crate) struct CompactionPause {
+    /// Set by RocksDB's threads.
+    has_failed: Arc<AtomicBool>,
+    /// Measurements until it ends; 0 while compactions run.
+    left: AtomicU32,
+}
+
+impl CompactionPause {
+    /// Has a database with these options report here. The `rocksdb` crate has no event listeners.
+    pub(crate) fn listen(&self, options: &mut Options) {
+        let state = Arc::into_raw(Arc::clone(&self.has_failed)).cast_mut().cast();
+        // SAFETY: the options own the listener from here on, and it owns `state` until it calls `release`. RocksDB calls every
+        // callback without checking for null, so all are given.
+        unsafe {
+            let listener = ffi::rocksdb_eventlistener_create(
+                state,
+                Some(release),
+                Some(ignore_job),
+                Some(ignore_job),
+                Some(ignore_job),
+                Some(ignore_job),
+                Some(ignore),
+                Some(ignore),
+                Some(ignore_job),
+                Some(on_background_error),
+                Some(ignore),
+                Some(ignore),
+            );
+            ffi::rocksdb_options_add_eventlistener(options.as_raw_ptr(), listener);
+        }
+    }
+}
+
+extern "C" fn ignore<Info>(_: *mut c_void, _: *const Info) {}
+
+extern "C" fn ignore_job<Info>(_: *mut c_void, _: *mut ffi::rocksdb_t, _: *const Info) {}
+
+unsafe extern "C" fn release(state: *mut c_void) {
+    // SAFETY: it comes from `Arc::into_raw`, and is released once.
+    drop(unsafe { Arc::from_raw(state.cast::<AtomicBool>()) });
+}
+
+unsafe extern "C" fn on_background_error(state: *mut c_void, reason: u32, status: *mut ffi::rocksdb_status_ptr_t) {
+    let mut text: *mut c_char = std::ptr::null_mut();
+    // SAFETY: `status` is valid during the call and `state` until `release`. The text is a C string that the caller must free.
+    unsafe {
+        ffi::rocksdb_status_ptr_get_error(status, &raw mut text);
+        let is_full = !text.is_null() && CStr::from_ptr(text).to_string_lossy().contains(NO_SPACE);
+        ffi::rocksdb_free(text.cast());
+        if is_full && reason == REASON_COMPACTION {
+            ffi::rocksdb_reset_status(status);
+            (*state.cast::<AtomicBool>()).store(true, Relaxed);
+        }
+    }
+}
+
+impl RocksEngine {
+    /// Pauses compactions after one has found the disk full, and resumes them once it has had room for a while. To be called after
+    /// each measurement of the disk, by one caller; may block.
+    pub(super) fn pace_compactions(&self, is_short: bool) {
+        let CompactionPause { has_failed, left } = &self.compaction_pause;
+        let before = left.load(Relaxed);
+        let after = if has_failed.swap(false, Relaxed) {
+            PAUSE_MEASUREMENTS
+        } else {
+            before.saturating_sub((!is_short).into())
+        };
+        left.store(after, Relaxed);
+        if (before == 0) == (after == 0) {
+            return;
+        }
+        if after > 0 {
+            tracing::warn!("a compaction found the disk full: compactions pause until there is room again");
+        }
+        let option = [("disable_auto_compactions", if after > 0 { "true" } else { "false" })];
+        for cf in Cf::ALL {
+            // The option takes effect even if RocksDB cannot write its file of options, which no start reads.
+            if let Err(error) = self.with_room(SMALL_TABLE_BYTES, || self.db.set_options_cf(self.family(cf), &option)) {
+                tracing::debug!(%error, "could not store the engine's options");
+            }
+        }
+    }
+}

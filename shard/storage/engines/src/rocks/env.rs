@@ -1,0 +1,106 @@
+//! How RocksDB reaches its files: directly, or through the volume's encryption. The other half is `env.cc`.
+
+use std::{
+    ffi::{CStr, CString, c_char, c_void},
+    io,
+    os::unix::ffi::OsStrExt,
+    path::Path,
+    slice,
+    sync::Arc,
+};
+
+use encryption::{Encryption, HEADER_BYTES, Keyring, Keystream};
+use librocksdb_sys as ffi;
+use rocksdb::{AsRawPtr, Env, Options};
+use storage::{Error, Result};
+
+use crate::corrupt;
+
+/// A share of a keyring, and what C++ may do with it.
+#[repr(C)]
+struct Cipher {
+    keyring: *const c_void,
+    header_bytes: usize,
+    release_keyring: unsafe extern "C" fn(*const c_void),
+    new_header: unsafe extern "C" fn(*const c_void, *mut [u8; HEADER_BYTES]),
+    open_keystream: unsafe extern "C" fn(*const c_void, *const u8, usize) -> *mut c_void,
+    apply: unsafe extern "C" fn(*const c_void, u64, *mut u8, usize),
+    release_keystream: unsafe extern "C" fn(*mut c_void),
+}
+
+unsafe extern "C" {
+    fn sharddb_encrypted_env(cipher: Cipher) -> *mut ffi::rocksdb_env_t;
+    fn sharddb_verify_table(
+        options: *const ffi::rocksdb_options_t,
+        file: *const c_char,
+        is_io_error: &mut bool,
+    ) -> *mut c_char;
+}
+
+/// RocksDB's default environment, or an encrypted one.
+pub(super) struct FileEnv(Option<Env>);
+
+impl FileEnv {
+    pub(super) fn new(encryption: &Encryption) -> Self {
+        Self(encryption.keyring().map(|keyring| {
+            let (keyring, header_bytes) = (Arc::into_raw(Arc::clone(keyring)).cast(), HEADER_BYTES);
+            let cipher =
+                Cipher { keyring, header_bytes, release_keyring, new_header, open_keystream, apply, release_keystream };
+            // SAFETY: the environment is new and owned by `Env` alone. It holds the keyring until it calls `release_keyring`.
+            unsafe { Env::from_raw(sharddb_encrypted_env(cipher)) }
+        }))
+    }
+
+    /// Default options with this environment, which they keep alive.
+    pub(super) fn options(&self) -> Options {
+        let mut options = Options::default();
+        self.0.iter().for_each(|env| options.set_env(env));
+        options
+    }
+
+    /// Reads every block of a table and checks its checksum.
+    pub(super) fn verify_table(&self, file: &Path) -> Result<()> {
+        let failed = |source| Error::io("verify a table", source);
+        let name = CString::new(file.as_os_str().as_bytes()).map_err(|error| failed(error.into()))?;
+        let (options, mut is_io_error) = (self.options(), false);
+        // SAFETY: the arguments outlive the call, which answers null or a C string from `malloc`.
+        let reason = unsafe {
+            let text = sharddb_verify_table(options.as_raw_ptr(), name.as_ptr(), &mut is_io_error);
+            if text.is_null() {
+                return Ok(());
+            }
+            let reason = CStr::from_ptr(text).to_string_lossy().into_owned();
+            ffi::rocksdb_free(text.cast());
+            reason
+        };
+        Err(if is_io_error { failed(io::Error::other(reason)) } else { corrupt(reason) })
+    }
+}
+
+unsafe extern "C" fn release_keyring(keyring: *const c_void) {
+    // SAFETY: it comes from `Arc::into_raw`, and is released once.
+    drop(unsafe { Arc::from_raw(keyring.cast::<Keyring>()) });
+}
+
+unsafe extern "C" fn new_header(keyring: *const c_void, header: *mut [u8; HEADER_BYTES]) {
+    // SAFETY: the keyring is not released yet, and RocksDB gives room for `header_bytes`.
+    unsafe { header.write((*keyring.cast::<Keyring>()).new_header()) }
+}
+
+unsafe extern "C" fn open_keystream(keyring: *const c_void, header: *const u8, length: usize) -> *mut c_void {
+    // SAFETY: the keyring is not released yet, and the header is a slice of RocksDB's.
+    let keystream = unsafe { (*keyring.cast::<Keyring>()).keystream(slice::from_raw_parts(header, length)) };
+    keystream.map_or(std::ptr::null_mut(), |keystream| Box::into_raw(Box::new(keystream)).cast())
+}
+
+/// RocksDB counts offsets from the beginning of the header.
+unsafe extern "C" fn apply(keystream: *const c_void, offset: u64, bytes: *mut u8, length: usize) {
+    // SAFETY: the keystream is not released yet, and the bytes are a buffer that RocksDB lends for the call.
+    let (keystream, bytes) = unsafe { (&*keystream.cast::<Keystream>(), slice::from_raw_parts_mut(bytes, length)) };
+    keystream.apply(offset - HEADER_BYTES as u64, bytes);
+}
+
+unsafe extern "C" fn release_keystream(keystream: *mut c_void) {
+    // SAFETY: it comes from `open_keystream`, and is released once.
+    drop(unsafe { Box::from_raw(keystream.cast::<Keystream>()) });
+}
