@@ -19,7 +19,7 @@ use raft::{
 };
 use rpc::NearAndFar;
 use shard::{Node, OpenError};
-use shared_volume::Tenure;
+use shared_volume::EpochLink;
 use storage::{DiskSpace, Engine};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -51,7 +51,7 @@ pub(crate) struct VolumeOptions {
     fragment_memory: QueryMemory,
     columnar_bytes: usize,
     /// With a shared volume.
-    pub(crate) tenure: Option<Tenure>,
+    pub(crate) link: Option<EpochLink>,
 }
 
 impl VolumeOptions {
@@ -63,7 +63,7 @@ impl VolumeOptions {
             log: LogOptions::default(),
             fragment_memory: QueryMemory::new(share(config, config.query_bytes / 2), Some(spill))?,
             columnar_bytes: share(config, config.columnar_bytes),
-            tenure: None,
+            link: None,
         })
     }
 }
@@ -175,14 +175,14 @@ impl Opened {
         let engine = options.kind.open(&data, &options.engine)?;
         let files = RealFiles::open(&raft).map_err(|source| io("open the Raft log", source))?;
         let files = Reserved { inner: files, space: Arc::clone(&space) };
-        let files: Arc<dyn Files> = match options.tenure.clone() {
-            Some(tenure) => Arc::new(Fenced { inner: files, tenure }),
+        let files: Arc<dyn Files> = match options.link.clone() {
+            Some(link) => Arc::new(Fenced { inner: files, link }),
             None => Arc::new(files),
         };
         let log = Arc::new(SharedLog::open(files, options.log)?.with_encryption(engine.encryption()));
         let host = RaftHost::connected(membership.identity.node, log, surroundings(&membership)).with_one_engine();
-        if let Some(tenure) = options.tenure.clone() {
-            host.set_fence(move || tenure.is_fenced());
+        if let Some(link) = options.link.clone() {
+            host.set_fence(move || link.is_fenced());
         }
         let hub = Hub::new(Arc::new(host.with_table_format(options.kind.table_format())));
         let Membership { identity, nodes, record, directory, join, token, version } = membership;

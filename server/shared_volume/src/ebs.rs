@@ -5,7 +5,7 @@ use std::{ops::RangeInclusive, time::Duration};
 use async_trait::async_trait;
 use serde::{Deserialize, de::IgnoredAny};
 
-use crate::{Descriptor, Error, Result, SharedVolume, Tenure, VolumeProvider, ec2::Ec2};
+use crate::{Descriptor, EpochLink, Error, Result, SharedVolume, VolumeProvider, ec2::Ec2};
 
 /// Where an instance on the Nitro System, which Multi-Attach requires, has its id.
 const ASSET_TAG: &str = "/sys/devices/virtual/dmi/id/board_asset_tag";
@@ -148,7 +148,7 @@ impl VolumeProvider for Ebs {
     }
 
     /// Detaches the old primary's instance, whose kernel may still hold blocks to write, and then fences within the file system.
-    async fn fence(&self, volume: &SharedVolume, epoch: u64) -> Result<Tenure> {
+    async fn fence(&self, volume: &SharedVolume, epoch: u64) -> Result<EpochLink> {
         let id =
             volume.descriptor.ebs.as_deref().ok_or_else(|| Error::Refused("the volume is not on EBS".to_owned()))?;
         let (instance, holder) = (own_instance()?, storage::blocking(|| volume.holder())?);
@@ -156,8 +156,8 @@ impl VolumeProvider for Ebs {
         if let Some(holder) = holder.filter(|holder| *holder != instance && volume.stored_epoch(epoch) < epoch) {
             self.detach(id, &holder).await?;
         }
-        let tenure = volume.take_over(epoch)?;
-        tenure.set_holder(&instance).map(|()| tenure)
+        let link = volume.take_over(epoch)?;
+        link.set_holder(&instance).map(|()| link)
     }
 
     async fn snapshot(&self, id: &str) -> Result<String> {

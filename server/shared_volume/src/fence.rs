@@ -31,9 +31,9 @@ const READS_MAX: u32 = 16;
 
 /// A primary's access to a shared volume.
 #[derive(Clone, Debug)]
-pub struct Tenure(PathBuf);
+pub struct EpochLink(PathBuf);
 
-impl Tenure {
+impl EpochLink {
     /// The data directory. The path must not be resolved.
     pub fn directory(&self) -> &Path {
         &self.0
@@ -72,7 +72,7 @@ impl SharedVolume {
         }
     }
 
-    pub(crate) fn take_over(&self, epoch: u64) -> Result<Tenure> {
+    pub(crate) fn take_over(&self, epoch: u64) -> Result<EpochLink> {
         let directory = self.link(epoch);
         let take = || {
             for link in (1..epoch).map(|lower| self.link(lower)).filter(|link| !link.is_file()) {
@@ -83,7 +83,7 @@ impl SharedVolume {
             ["", "data", "raft"].into_iter().try_for_each(|part| renew(&directory.join(part)))
         };
         storage::blocking(take).map_err(failed("take over", &directory))?;
-        Ok(Tenure(directory))
+        Ok(EpochLink(directory))
     }
 }
 

@@ -12,7 +12,7 @@ use std::{io, path::PathBuf};
 
 use async_trait::async_trait;
 pub use ebs::Ebs;
-pub use fence::Tenure;
+pub use fence::EpochLink;
 pub use layout::{Descriptor, SharedVolume};
 pub use local::Local;
 
@@ -49,7 +49,7 @@ pub trait VolumeProvider: Send + Sync {
     async fn attach(&self, id: &str) -> Result<()>;
 
     /// Sees to it that no primary of a lower epoch changes the volume any more. Fails if a higher one has been there.
-    async fn fence(&self, volume: &SharedVolume, epoch: u64) -> Result<Tenure>;
+    async fn fence(&self, volume: &SharedVolume, epoch: u64) -> Result<EpochLink>;
 
     /// Copies a volume as a crash would leave it. Answers the copy's id.
     async fn snapshot(&self, id: &str) -> Result<String>;

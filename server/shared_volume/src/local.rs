@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use rustix::fs::{Access, access};
 
 use crate::{
-    Descriptor, Error, Result, SharedVolume, Tenure, VolumeProvider, failed,
+    Descriptor, EpochLink, Error, Result, SharedVolume, VolumeProvider, failed,
     layout::{names, sync},
 };
 
@@ -37,7 +37,7 @@ impl VolumeProvider for Local {
         access(&store, Access::READ_OK | Access::WRITE_OK).map_err(|error| failed("write to", &store)(error.into()))
     }
 
-    async fn fence(&self, volume: &SharedVolume, epoch: u64) -> Result<Tenure> {
+    async fn fence(&self, volume: &SharedVolume, epoch: u64) -> Result<EpochLink> {
         volume.take_over(epoch)
     }
 

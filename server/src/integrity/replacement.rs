@@ -121,7 +121,11 @@ pub(super) async fn discard_predecessor(volume: Arc<Volume>) {
         }
         _ => {}
     };
-    if let Ok(Some(old)) = NodeIdentity::read(&damaged) {
+    let old = match NodeIdentity::read(&damaged) {
+        Ok(old) => old,
+        Err(error) => return tracing::error!(%error, "a damaged volume is kept, since its rebuild cannot be followed"),
+    };
+    if let Some(old) = old {
         let is_gone = |node: &Node| node.id == old.node && node.state() == NodeState::Gone;
         while !volume
             .meta()

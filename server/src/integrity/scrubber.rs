@@ -45,7 +45,7 @@ pub(crate) async fn scrub(volume: Arc<Volume>, config: StorageConfig) {
         // A task of its own, since a pass blocks this one.
         let reporting = tokio::spawn(DamageReporter::of(&volume).report(reason, repairs));
         tokio::select! {
-            _ = tokio_util::task::AbortOnDropHandle::new(reporting) => return,
+            Ok(()) = tokio_util::task::AbortOnDropHandle::new(reporting) => return,
             () = scrubber.until_sound(soon) => tracing::info!(volume = volume.id(), "the damaged files are no longer in use"),
         }
     }

@@ -3,17 +3,17 @@
 use std::{io, path::PathBuf};
 
 use raft::log::{Files, LogError, Medium};
-use shared_volume::Tenure;
+use shared_volume::EpochLink;
 
 /// Files of the log, or one of them. Operations by path fail by themselves after a fence.
 pub(crate) struct Fenced<T> {
     pub(crate) inner: T,
-    pub(crate) tenure: Tenure,
+    pub(crate) link: EpochLink,
 }
 
 impl<T> Fenced<T> {
     fn check(&self) -> io::Result<()> {
-        if self.tenure.is_fenced() { Err(io::Error::other(LogError::Fenced)) } else { Ok(()) }
+        if self.link.is_fenced() { Err(io::Error::other(LogError::Fenced)) } else { Ok(()) }
     }
 }
 
@@ -23,7 +23,7 @@ impl<F: Files> Files for Fenced<F> {
     }
 
     fn open(&self, name: &str, create: bool) -> io::Result<Box<dyn Medium>> {
-        Ok(Box::new(Fenced { inner: self.inner.open(name, create)?, tenure: self.tenure.clone() }))
+        Ok(Box::new(Fenced { inner: self.inner.open(name, create)?, link: self.link.clone() }))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {

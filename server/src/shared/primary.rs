@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shared_volume::Tenure;
+use shared_volume::EpochLink;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{Attachment, ENGINE, Lease, beside, checkpoints};
@@ -21,15 +21,14 @@ const SEGMENT_BYTES: u64 = 8 << 20;
 pub(super) async fn run(attachment: &Arc<Attachment>, mut lease: Lease) -> Result<(), InstanceError> {
     let mut renewing = beside(lease.clone().keep());
     let fencing = async {
-        let tenure = attachment.provider.fence(&attachment.volume, lease.epoch()).await?;
+        let link = attachment.provider.fence(&attachment.volume, lease.epoch()).await?;
         // The meta group learns of the stored epoch before anything is written in it.
-        Ok::<_, InstanceError>(lease.renew().await.then_some(tenure))
+        Ok::<_, InstanceError>(lease.renew().await.then_some(link))
     };
-    let Some(tenure) = while_held(attachment, &mut renewing, fencing).await.transpose()?.flatten() else {
+    let Some(link) = while_held(attachment, &mut renewing, fencing).await.transpose()?.flatten() else {
         return Ok(());
     };
-    let (opened, _locked) =
-        storage::blocking(|| open(attachment, &lease, &tenure)).inspect_err(|_| tenure.release())?;
+    let (opened, _locked) = storage::blocking(|| open(attachment, &lease, &link)).inspect_err(|_| link.release())?;
     let (served, rpc) = (Arc::clone(&opened.disk.served), &attachment.volumes.rpc);
     rpc.lock().iter().for_each(|rpc| rpc.add(served.peers.nodes.clone(), Arc::clone(&served) as Arc<dyn rpc::Service>));
     attachment.volumes.iter().for_each(|own| own.disk().served.peers.add_sibling(lease.record.id));
@@ -47,7 +46,7 @@ pub(super) async fn run(attachment: &Arc<Attachment>, mut lease: Lease) -> Resul
     };
     rpc.lock().iter().for_each(|rpc| rpc.remove(&served.peers.nodes));
     served.hub.raft_host().shutdown().await;
-    tenure.release();
+    link.release();
     Ok(outcome?)
 }
 
@@ -63,14 +62,14 @@ async fn while_held<T>(
     }
 }
 
-fn open(attachment: &Attachment, lease: &Lease, tenure: &Tenure) -> Result<(Opened, DataDirectory), InstanceError> {
+fn open(attachment: &Attachment, lease: &Lease, link: &EpochLink) -> Result<(Opened, DataDirectory), InstanceError> {
     let Attachment { volumes, config, .. } = attachment;
-    let directory = DataDirectory::open(tenure.directory())?;
+    let directory = DataDirectory::open(link.directory())?;
     let setup =
         Setup::settle(directory.path(), Some(ENGINE), master_keys(config.storage.key_file.as_deref())?.as_ref())?;
     let membership = Membership::of_shared(&directory, lease.record.clone(), volumes.first(), config)?;
     let mut options = VolumeOptions::new(config, &setup, &volumes.spill)?;
-    (options.log.segment_bytes, options.tenure) = (SEGMENT_BYTES, Some(tenure.clone()));
+    (options.log.segment_bytes, options.link) = (SEGMENT_BYTES, Some(link.clone()));
     Ok((Opened::new(options, Arc::clone(directory.space()), membership)?, directory))
 }
 
