@@ -8,6 +8,7 @@ use rustix::process::{Resource, getrlimit};
 use session::Engine;
 use telemetry::trace;
 use tokio::{
+    io::DuplexStream,
     net::{TcpListener, UnixStream},
     sync::Semaphore,
     task::AbortHandle,
@@ -22,7 +23,7 @@ use crate::{
     liveness,
     local::{self, LocalSocket},
     metrics::metrics,
-    socket::{Socket, Stream},
+    socket::{OUTPUT_BYTES, Socket, Stream},
     startup::{self, Refusal},
     tls::Tls,
     wire,
@@ -181,10 +182,22 @@ pub struct Relay {
 impl Relay {
     /// The client's end of a new connection.
     pub fn connect(&self, client: Relayed) -> io::Result<UnixStream> {
-        let ((ours, theirs), shared) = (UnixStream::pair()?, Arc::clone(&self.shared));
-        let (stream, peer) = (Stream::Local(ours), Peer::Relayed(client));
-        self.connections.spawn(async move { trace::scope(Box::pin(serve(&shared, stream, peer))).await });
+        let (ours, theirs) = UnixStream::pair()?;
+        self.spawn(Stream::Local(ours), client);
         Ok(theirs)
+    }
+
+    /// The same without system calls, for short statements. The monitor has no socket to look at, so a statement notices that its
+    /// client has left only when it yields.
+    pub fn connect_in_memory(&self, client: Relayed) -> DuplexStream {
+        let (ours, theirs) = tokio::io::duplex(OUTPUT_BYTES);
+        self.spawn(Stream::Memory(ours), client);
+        theirs
+    }
+
+    fn spawn(&self, stream: Stream, client: Relayed) {
+        let (shared, peer) = (Arc::clone(&self.shared), Peer::Relayed(client));
+        self.connections.spawn(async move { trace::scope(Box::pin(serve(&shared, stream, peer))).await });
     }
 }
 

@@ -15,7 +15,7 @@ use std::{
 
 use bytes::{Buf, BytesMut};
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf},
     net::{TcpStream, UnixStream},
 };
 use tokio_rustls::server::TlsStream;
@@ -34,12 +34,13 @@ pub(crate) const OUTPUT_BYTES: usize = 64 << 10;
 /// Input read ahead while a statement runs. Further bytes stay in the kernel.
 pub(crate) const AHEAD_BYTES: usize = 64 << 10;
 
-/// A connection: TCP with or without TLS, or on the Unix-domain socket.
+/// A connection: TCP with or without TLS, on the Unix-domain socket, or within the process.
 pub(crate) enum Stream {
     Plain(TcpStream),
     /// With the hash of the certificate that this client was shown, to which it binds its password's proof.
     Tls(Box<TlsStream<Replay>>, Option<ChannelBinding>),
     Local(UnixStream),
+    Memory(DuplexStream),
 }
 
 impl AsyncRead for Stream {
@@ -49,6 +50,7 @@ impl AsyncRead for Stream {
             Self::Plain(stream) => Pin::new(stream).poll_read(cx, buf),
             Self::Tls(stream, _) => Pin::new(stream.as_mut()).poll_read(cx, buf),
             Self::Local(stream) => Pin::new(stream).poll_read(cx, buf),
+            Self::Memory(stream) => Pin::new(stream).poll_read(cx, buf),
         }
     }
 }
@@ -98,12 +100,12 @@ impl Socket {
         matches!(self.stream, Stream::Plain(_))
     }
 
-    /// Where the client has found the server; `None` on the Unix-domain socket.
+    /// Where the client has found the server; `None` without TCP.
     pub(crate) fn local_address(&self) -> Option<std::net::SocketAddr> {
         match &self.stream {
             Stream::Plain(stream) => stream.local_addr().ok(),
             Stream::Tls(stream, _) => stream.get_ref().0.tcp().local_addr().ok(),
-            Stream::Local(_) => None,
+            Stream::Local(_) | Stream::Memory(_) => None,
         }
     }
 
@@ -148,6 +150,7 @@ impl Socket {
                 Stream::Plain(stream) => Pin::new(stream).poll_write(cx, &self.output),
                 Stream::Tls(stream, _) => Pin::new(stream.as_mut()).poll_write(cx, &self.output),
                 Stream::Local(stream) => Pin::new(stream).poll_write(cx, &self.output),
+                Stream::Memory(stream) => Pin::new(stream).poll_write(cx, &self.output),
             };
             let sent = ready!(sent)?;
             if sent == 0 {
@@ -177,12 +180,13 @@ impl Socket {
         poll_fn(|cx| self.poll_fill(cx, needs)).await
     }
 
-    /// Another handle of the socket, to look at; `None` when the process has no more of them.
+    /// Another handle of the socket, to look at; `None` in memory, and when the process has no more of them.
     pub(crate) fn look(&self) -> Option<OwnedFd> {
         let socket = match &self.stream {
             Stream::Plain(stream) => stream.as_fd(),
             Stream::Tls(stream, _) => stream.get_ref().0.tcp().as_fd(),
             Stream::Local(stream) => stream.as_fd(),
+            Stream::Memory(_) => return None,
         };
         socket.try_clone_to_owned().ok()
     }
@@ -194,6 +198,7 @@ impl Socket {
             Stream::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
             Stream::Tls(stream, _) => Pin::new(stream.as_mut()).poll_shutdown(cx),
             Stream::Local(stream) => Pin::new(stream).poll_shutdown(cx),
+            Stream::Memory(stream) => Pin::new(stream).poll_shutdown(cx),
         });
         if ended.await.is_err() || !listen {
             return;

@@ -11,7 +11,8 @@ use crate::{ClientError, Target, tls};
 /// Bytes of a COPY that are sent together.
 const COPY_BYTES: usize = 64 << 10;
 
-pub(crate) trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
+/// What a connection can run over.
+pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
 /// What ends another connection's statement.

@@ -15,7 +15,7 @@ mod typed;
 
 use std::io;
 
-pub use connection::Connection;
+pub use connection::{Connection, Transport};
 pub use query::Row;
 pub use report::{Detail, Report};
 pub use results::{Answer, Limits, ResultSet};

@@ -32,7 +32,7 @@ impl Connection {
     }
 
     /// Logs in over a stream that is already connected. A refusal is a [`ClientError::Server`].
-    pub async fn over(stream: tokio::net::UnixStream, target: Target) -> Result<Self, ClientError> {
+    pub async fn over(stream: impl Transport + 'static, target: Target) -> Result<Self, ClientError> {
         Self::start(Box::new(stream), target).await
     }
 

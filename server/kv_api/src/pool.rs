@@ -93,7 +93,7 @@ impl Pool {
             application_name: "sharddb kv".to_owned(),
             ..Target::parse("sslmode=disable").map_err(of_client)?
         };
-        let stream = self.relay.connect(self.peer).map_err(|error| of_client(error.into()))?;
+        let stream = self.relay.connect_in_memory(self.peer);
         let store = Store::new(Connection::over(stream, target).await.map_err(of_client)?).await?;
         Ok(Login { credentials, store, since: Instant::now() })
     }
