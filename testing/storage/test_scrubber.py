@@ -103,3 +103,21 @@ def test_the_only_replica_is_reported_and_kept():
         assert node.sql("SELECT volume_id, state FROM sharddb.volumes") == [(1, "active")]
         assert metric(node, "storage_damaged") == node.json("cluster", "status")["damaged_volumes"] == 1
         assert node.value(f"{RIGHT_ROWS} AND k < 10") == 9
+
+
+def test_a_pass_with_an_unreadable_file_is_reported_and_does_not_count():
+    with cluster(1, lambda: ["--engine=fjall", "--scrub-interval=1"]) as (node,):
+        node.stop()
+        node.start()
+        table, aside, stamp = next(node.folder.glob("data/tables/*")), node.folder / "aside", node.folder / "SCRUBBED"
+        loop = node.folder / "loop"
+        loop.symlink_to(table)
+        aside.hardlink_to(table)
+        loop.replace(table)
+        assert "was not checked" in until(node, FINDING)
+        stamp.unlink(missing_ok=True)
+        events = len(node.sql(FINDING))
+        eventually("two more passes", lambda: len(node.sql(FINDING)) >= events + 2)
+        assert not stamp.exists() and metric(node, "storage_damaged") == 0
+        aside.replace(table)
+        eventually("a whole pass", stamp.exists)

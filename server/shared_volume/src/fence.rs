@@ -50,7 +50,12 @@ impl EpochLink {
 
     /// Tells the successor that this machine need not be cut off.
     pub fn release(&self) {
-        let _fenced_or_never_set = fs::remove_file(self.0.join("..").join(HOLDER));
+        // It is not found if this machine is fenced, or has never set it.
+        if let Err(error) = fs::remove_file(self.0.join("..").join(HOLDER))
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            tracing::warn!(%error, "could not release the shared volume: its next primary will detach this machine");
+        }
     }
 }
 

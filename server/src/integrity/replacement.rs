@@ -58,9 +58,7 @@ impl DamageReporter {
     pub(super) async fn report(self, reason: String, repairs: bool) {
         let Self { meta, volume, directory } = &self;
         tracing::error!(volume, reason, "a volume is damaged");
-        // Everybody may read events, and not everybody the names of directories.
-        let reason: String =
-            reason.replace(&*directory.join("").to_string_lossy(), "").chars().take(REASON_CHARS_MAX).collect();
+        let reason = public_reason(&reason, directory);
         let mut is_recorded = false;
         loop {
             is_recorded = is_recorded || meta.put_event(damage_event(*volume, &reason)).await.is_ok();
@@ -86,6 +84,11 @@ impl DamageReporter {
             &toml::to_string(&old.of_other(successor, 0)).map_err(io::Error::other)?,
         )
     }
+}
+
+/// Everybody may read events, and not everybody the names of directories.
+pub(super) fn public_reason(reason: &str, directory: &Path) -> String {
+    reason.replace(&*directory.join("").to_string_lossy(), "").chars().take(REASON_CHARS_MAX).collect()
 }
 
 pub(super) fn damage_event(volume: u64, error: &str) -> Job {

@@ -1,6 +1,7 @@
 //! The scrubber of a volume: reads its files for their checksums, and compares its replicas with the others.
 
 use std::{
+    fmt::Display,
     fs,
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -12,7 +13,10 @@ use proto::NodeId;
 use storage::blocking;
 use tokio::time::{Instant, sleep};
 
-use super::{DamageReporter, is_damage, replacement::damage_event};
+use super::{
+    DamageReporter, is_damage,
+    replacement::{damage_event, public_reason},
+};
 use crate::{StorageConfig, Volume, clock::SystemClock, directory::write_whole};
 
 /// When the last pass has ended without a finding, in milliseconds since the Unix epoch; 0 after a finding.
@@ -20,14 +24,30 @@ const STAMP_FILE: &str = "SCRUBBED";
 
 /// Between looks at whether a pass is due.
 const TICK: Duration = Duration::from_secs(1);
-/// Until the first pass of a volume, and between passes of a damaged one, unless the interval is shorter.
+/// Until the first pass of a volume, and between passes of a damaged or unreadable one, unless the interval is shorter.
 const SOON: Duration = Duration::from_secs(3600);
 /// After a pass that a failed read has caused, the next such pass waits so many times as long as it took. The read may have been
 /// another volume's.
 const ALARM_REST: u32 = 20;
 
 /// What is damaged.
-type Finding = Result<(), String>;
+type Finding<T = ()> = Result<T, String>;
+
+/// What a pass without a finding has left unchecked: the last error that was no damage, such as too many open files.
+#[derive(Default)]
+struct Unread(Option<String>);
+
+impl Unread {
+    fn judge<T: Default, E: Display>(&mut self, outcome: Result<T, E>, sqlstate: fn(&E) -> &'static str) -> Finding<T> {
+        outcome.or_else(|error| {
+            if is_damage(sqlstate(&error)) {
+                return Err(error.to_string());
+            }
+            self.0 = Some(error.to_string());
+            Ok(T::default())
+        })
+    }
+}
 
 /// Scrubs a volume until it is damaged and has a successor.
 pub(crate) async fn scrub(volume: Arc<Volume>, config: StorageConfig) {
@@ -71,17 +91,18 @@ impl Scrubber<'_> {
             while pause.is_none_or(|pause| since.elapsed() < pause) && !self.is_alarmed() {
                 sleep(TICK).await;
             }
-            if let Err(reason) = self.pass().await {
-                return reason;
-            }
-            pause = self.config.scrub_interval;
+            pause = match self.pass().await {
+                Ok(Unread(None)) => self.config.scrub_interval,
+                Ok(Unread(Some(_))) => Some(soon),
+                Err(reason) => return reason,
+            };
         }
     }
 
     async fn until_sound(&mut self, pause: Duration) {
         loop {
             sleep(pause).await;
-            if self.volume.failure().is_none() && self.pass().await.is_ok() {
+            if self.volume.failure().is_none() && matches!(self.pass().await, Ok(Unread(None))) {
                 return;
             }
         }
@@ -92,32 +113,37 @@ impl Scrubber<'_> {
         engines::corruptions_met() != self.corruptions && Instant::now() >= self.rests_until
     }
 
-    async fn pass(&mut self) -> Finding {
+    async fn pass(&mut self) -> Finding<Unread> {
         let (began, corruptions) = (Instant::now(), engines::corruptions_met());
-        self.verify_files().await?;
+        let unread = self.verify_files().await?;
         if std::mem::replace(&mut self.corruptions, corruptions) != corruptions {
             self.rests_until = Instant::now() + began.elapsed() * ALARM_REST + TICK;
         }
         self.compare_replicas().await?;
+        if let Unread(Some(error)) = &unread {
+            self.record(&format!("a file was not checked: {error}")).await;
+            return Ok(unread);
+        }
         tracing::info!(
             volume = self.volume.id(),
             seconds = began.elapsed().as_secs(),
             "the scrubber has found no damage"
         );
         self.stamp(false);
-        Ok(())
+        Ok(unread)
     }
 
-    async fn verify_files(&self) -> Finding {
+    async fn verify_files(&self) -> Finding<Unread> {
+        let mut unread = Unread::default();
         let (engine, log) = (&self.volume.disk().engine, self.volume.raft().shared_log());
-        for file in judge(engine.files(), storage::Error::sqlstate)? {
-            judge(blocking(|| engine.verify(&file)), storage::Error::sqlstate)?;
+        for file in unread.judge(engine.files(), storage::Error::sqlstate)? {
+            unread.judge(blocking(|| engine.verify(&file)), storage::Error::sqlstate)?;
             self.pace(file.metadata().map_or(0, |file| file.len())).await;
         }
         for segment in log.segments() {
-            self.pace(judge(blocking(|| log.verify(segment)), raft::log::LogError::sqlstate)?).await;
+            self.pace(unread.judge(blocking(|| log.verify(segment)), raft::log::LogError::sqlstate)?).await;
         }
-        Ok(())
+        Ok(unread)
     }
 
     /// Each volume judges only itself, so it is never given up on the word of another.
@@ -133,14 +159,19 @@ impl Scrubber<'_> {
                 Verdict::NoObjection => {}
                 Verdict::Outvoted => return Err(format!("its replica of shard {shard} differs from the majority")),
                 Verdict::NoMajority => {
-                    let reason = format!("the replicas of shard {shard} differ, and no majority agrees");
-                    let recorded = self.volume.meta().put_event(damage_event(own, &reason)).await;
-                    tracing::error!(is_recorded = recorded.is_ok(), "{reason}");
+                    self.record(&format!("the replicas of shard {shard} differ, and no majority agrees")).await;
                 }
             }
             self.pace(replicas.iter().flat_map(|replica| &replica.sum).map(|sum| sum.bytes).sum()).await;
         }
         Ok(())
+    }
+
+    /// Reports what needs an operator, and is no ground for a rebuild.
+    async fn record(&self, reason: &str) {
+        let public = public_reason(reason, &self.volume.disk().directory);
+        let recorded = self.volume.meta().put_event(damage_event(self.volume.id(), &public)).await;
+        tracing::error!(volume = self.volume.id(), is_recorded = recorded.is_ok(), "{reason}");
     }
 
     async fn pace(&self, bytes: u64) {
@@ -158,20 +189,6 @@ impl Scrubber<'_> {
             tracing::debug!(%error, "could not note when the volume was scrubbed");
         }
     }
-}
-
-/// Damage is a finding. Any other error, such as too many open files, only leaves something unchecked.
-fn judge<T: Default, E: std::fmt::Display>(
-    outcome: Result<T, E>,
-    sqlstate: fn(&E) -> &'static str,
-) -> Result<T, String> {
-    outcome.or_else(|error| {
-        if is_damage(sqlstate(&error)) {
-            return Err(error.to_string());
-        }
-        tracing::warn!(%error, "the scrubber could not read a file");
-        Ok(T::default())
-    })
 }
 
 enum Verdict {
