@@ -17,7 +17,7 @@ impl ClusterVersion {
     /// The oldest version that this binary runs at, and that of a cluster that has recorded none.
     pub const OLDEST: Self = Self(1);
     /// The newest version that this binary knows. New clusters start at it.
-    pub const NEWEST: Self = Self(2);
+    pub const NEWEST: Self = Self(3);
 
     /// Log entries and messages above 64 MiB, and the bulk connection that carries them.
     pub const LARGE_VALUES: Self = Self(2);
@@ -61,6 +61,18 @@ impl ClusterVersion {
 
     /// Volumes that are encrypted, shared or of another engine than RocksDB, and the replacement of damaged ones.
     pub const STORAGE_OPTIONS: Self = Self(2);
+
+    /// Repairs that wait for verified copies, and members that have lost their files.
+    pub const VERIFIED_REPAIR: Self = Self(3);
+
+    /// Recovery from a lost majority, and giving up shards that have no replica left.
+    pub const DISASTER_RECOVERY: Self = Self(3);
+
+    /// Jobs and schedules that name their owner.
+    pub const JOB_OWNERS: Self = Self(3);
+
+    /// The record of which indexes have been verified against their tables.
+    pub const INDEX_CHECKS: Self = Self(3);
 
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
