@@ -190,6 +190,20 @@ fn a_build_that_is_cancelled_leaves_no_index() {
 }
 
 #[test]
+fn a_build_that_loses_its_index_can_be_tried_again() {
+    let process = Process::start();
+    let (mut builder, mut holder) = stuck_builder(&process);
+    let (mut dropper, mut watcher) = (Raw::session(process.sql), Raw::session(process.sql));
+    dropper.send(&message(b'Q', &text("drop index t_a")));
+    let waiting = "select count(*) from pg_stat_activity where query like 'drop%' and wait_event_type = 'Lock'";
+    eventually("the drop waits", || ask(&mut watcher, waiting) == "1");
+    done(&holder.query("commit"));
+    done(&dropper.until_ready());
+    assert_eq!(state(&builder.until_ready()), "40001");
+    done(&builder.query(BUILD[0]));
+}
+
+#[test]
 fn a_build_that_a_crash_ends_leaves_no_index() {
     let process = Process::start();
     let _sessions = stuck_builder(&process);

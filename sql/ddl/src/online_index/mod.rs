@@ -147,8 +147,10 @@ impl Patience {
     }
 }
 
+/// The claim is a lock, so it can be lost with a leader, and then the index passes for abandoned. To try again helps.
 fn dropped() -> SqlError {
-    SqlError::new(SqlState::UndefinedObject, "the index was dropped while it was built")
+    SqlError::new(SqlState::SerializationFailure, "the index was dropped while it was built")
+        .with_detail("Another session has dropped it, or the build was interrupted by the failure of a node.")
 }
 
 /// Drops the indexes whose builders are gone.
