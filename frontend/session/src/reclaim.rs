@@ -4,10 +4,15 @@
 //! transaction, the id's key span is emptied on every shard, and then the note goes. A crash in between repeats it.
 //!
 //! Storage that a transaction was loading when it failed is given up first, and emptied when that is as long ago.
+//!
+//! # Invariant
+//! Entries of an index that the catalog has are never removed. Up to cluster version 2, a build that was rolled back left its number
+//! to the table's next index, so a note from then may name one.
 
 use access::rows::wire_span;
 use bytes::Bytes;
-use catalog_store::{dropped_span, dropped_spans, given_up};
+use catalog::Descriptor;
+use catalog_store::{dropped_entries, dropped_span, dropped_spans, given_up};
 use kv::{Isolation, RowLock, SnapshotReader, TxnOptions};
 use proto::{
     SqlResult, Timestamp, TxnId,
@@ -58,11 +63,23 @@ impl Engine {
             txn.commit().await?;
             return Ok(false);
         }
-        for span in dropped_spans(&key, note)? {
-            client.delete_range(wire_span(span)).await?;
+        let is_unused = !names_live_index(self.store().catalog(), &key).await?;
+        if is_unused {
+            for span in dropped_spans(&key, note)? {
+                client.delete_range(wire_span(span)).await?;
+            }
         }
         txn.delete(key);
         txn.commit().await?;
-        Ok(true)
+        Ok(is_unused)
     }
+}
+
+async fn names_live_index(catalog: &catalog_store::Cache, note_key: &[u8]) -> SqlResult<bool> {
+    let Some((storage, index)) = dropped_entries(note_key) else { return Ok(false) };
+    let has_index = |object: &Descriptor| match object {
+        Descriptor::Table(table) => table.storage_id == storage && table.index(index).is_some(),
+        _ => false,
+    };
+    Ok(catalog.all().await?.iter().any(|database| database.catalog.objects().any(has_index)))
 }

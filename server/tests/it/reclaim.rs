@@ -1,11 +1,12 @@
 //! Rows of dropped tables go once no snapshot sees them.
 
+use catalog::Descriptor;
 use frontend::{AuthMode, Options, Server};
 use session::{Engine, EngineOptions};
 use storage::Cf;
 use tokio_postgres::{Client, NoTls};
 
-use crate::transactions::Fixture;
+use crate::{cluster::value, transactions::Fixture};
 
 async fn connect(server: &Server) -> Client {
     let config = format!("host=127.0.0.1 port={} user=postgres dbname=postgres", server.local_addr().port());
@@ -14,15 +15,13 @@ async fn connect(server: &Server) -> Client {
     client
 }
 
-#[test]
-fn rows_of_dropped_tables_are_removed() {
+fn run(test: impl Future<Output = ()>) {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.enable_all().thread_stack_size(plan::limits::THREAD_STACK_BYTES).build().expect("a runtime");
-    runtime.block_on(drop_and_reclaim());
+    runtime.block_on(test);
 }
 
-async fn drop_and_reclaim() {
-    let fixture = Fixture::new().await;
+async fn serve(fixture: &Fixture) -> (Engine, Server) {
     let volume = &fixture.volume;
     let engine = Engine::open(volume.client().clone(), volume.fragments(), EngineOptions::default())
         .await
@@ -30,6 +29,86 @@ async fn drop_and_reclaim() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let options = Options { max_connections: 4, auth: AuthMode::Auto, ..Options::default() };
     let server = Server::start(engine.clone(), listener, options).expect("the server starts");
+    (engine, server)
+}
+
+/// Gives up what failed transactions have loaded, and empties it.
+async fn reclaim_all(fixture: &Fixture, engine: &Engine) {
+    for _ in 0..2 {
+        engine.reclaim(fixture.client().timestamp().await.expect("a timestamp")).await.expect("a round");
+    }
+}
+
+/// Enough rows for the entries of an index to be loaded.
+const TABLE: &str = "CREATE TABLE t (id int PRIMARY KEY, a int, b int);
+    INSERT INTO t SELECT n, n, -n FROM generate_series(1, 2500) n; ANALYZE t";
+
+/// Checks the rows that an index on `b` finds among values of `b` and of `a`.
+async fn check_index(client: &Client, after: &str) {
+    for (b, found) in [(-7, "7"), (7, "")] {
+        assert_eq!(value(client, &format!("SELECT id FROM t WHERE b = {b}")).await, found, "{after}");
+    }
+}
+
+#[test]
+fn an_index_shares_nothing_with_a_build_that_was_rolled_back() {
+    run(async {
+        let fixture = Fixture::new().await;
+        let (engine, server) = serve(&fixture).await;
+        let client = connect(&server).await;
+        let cases = [
+            ("CREATE UNIQUE INDEX ON t (a)", "CREATE UNIQUE INDEX ON t (b)"),
+            ("CREATE UNIQUE INDEX ON t (a)", "CREATE UNIQUE INDEX CONCURRENTLY ON t (b)"),
+            ("ALTER TABLE t ADD UNIQUE (a)", "ALTER TABLE t ADD UNIQUE (b)"),
+            ("REINDEX INDEX by_a", "CREATE UNIQUE INDEX ON t (b)"),
+        ];
+        for (undone, kept) in cases {
+            let undone = format!("BEGIN; {undone}; ROLLBACK");
+            for statement in [TABLE, "CREATE UNIQUE INDEX by_a ON t (a)", &undone, kept] {
+                client.batch_execute(statement).await.expect(statement);
+            }
+            check_index(&client, &undone).await;
+            reclaim_all(&fixture, &engine).await;
+            check_index(&client, &undone).await;
+            client.batch_execute("DROP TABLE t").await.expect("it goes");
+        }
+    });
+}
+
+#[test]
+fn a_note_that_names_an_index_in_use_removes_no_entry() {
+    run(async {
+        let fixture = Fixture::new().await;
+        let (engine, server) = serve(&fixture).await;
+        let client = connect(&server).await;
+        client.batch_execute(&format!("{TABLE}; CREATE UNIQUE INDEX ON t (b)")).await.expect("an index");
+        let databases = engine.store().catalog().all().await.expect("the catalog");
+        let table = databases.iter().flat_map(|database| database.catalog.objects()).find_map(|object| match object {
+            Descriptor::Table(table) if table.name == "t" => Some(table),
+            _ => None,
+        });
+        let table = table.expect("the table");
+        let (key, note) = catalog_store::dropped_index(table, table.indexes[1].id).expect("a note");
+        let mut planting = fixture.client().begin(kv::TxnOptions::default());
+        planting.put_guarded(key.clone(), catalog_store::loading(&note));
+        planting.commit().await.expect("it is stored");
+
+        reclaim_all(&fixture, &engine).await;
+        check_index(&client, "the note").await;
+        let left = fixture.client().begin(kv::TxnOptions::default()).get_latest(&key).await;
+        assert_eq!(left.expect("a read"), None);
+    });
+}
+
+#[test]
+fn rows_of_dropped_tables_are_removed() {
+    run(drop_and_reclaim());
+}
+
+async fn drop_and_reclaim() {
+    let fixture = Fixture::new().await;
+    let volume = &fixture.volume;
+    let (engine, server) = serve(&fixture).await;
     let client = connect(&server).await;
     client
         .batch_execute(

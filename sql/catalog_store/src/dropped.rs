@@ -40,6 +40,11 @@ pub fn dropped_index(table: &TableDescriptor, index: IndexId) -> SqlResult<(Byte
     Ok((keys::dropped_index_key(table.storage_id, index), note))
 }
 
+/// The storage id and the index whose entries a note names; `None` for a note on a whole table.
+pub fn dropped_entries(key: &[u8]) -> Option<(u32, IndexId)> {
+    keys::parse_dropped_key(key).and_then(|(storage, index)| Some((storage, index?)))
+}
+
 /// Every key of the storage that a note names.
 pub fn dropped_spans(key: &[u8], note: &[u8]) -> SqlResult<Vec<KeySpan>> {
     let damaged = || SqlError::new(SqlState::DataCorrupted, "a note of dropped storage cannot be read");

@@ -11,7 +11,7 @@ use proto::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;
-use crate::{Changes, names};
+use crate::{Changes, index_numbers, names};
 
 /// What a key's own index is for.
 struct Kept {
@@ -151,8 +151,7 @@ impl Changes<'_> {
             false => self.draft.key_name(table, name, Some(&joined), "key")?,
         };
         let constraint = self.new_oid().await?;
-        let id = IndexId(table.next_index);
-        table.next_index += 1;
+        let (oid, id) = index_numbers::allocate(self.store, table).await?;
         let colocated = !primary && self.colocates_indexes(table);
         let index = IndexDescriptor {
             colocated,
@@ -161,7 +160,7 @@ impl Changes<'_> {
             include,
             constraint: Some(constraint),
             deferrable,
-            ..IndexDescriptor::new(id, self.new_oid().await?, name.clone(), ascending(&columns))
+            ..IndexDescriptor::new(id, oid, name.clone(), ascending(&columns))
         };
         table.indexes.push(self.draft.collated(table, index)?);
         let kind = match primary {

@@ -13,7 +13,7 @@ use plan::CreateIndex;
 use proto::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
-use crate::{Changes, constraints::Work, indexes::operator_class, names};
+use crate::{Changes, constraints::Work, index_numbers, indexes::operator_class, names};
 
 impl Changes<'_> {
     pub(crate) async fn add_exclusion(
@@ -53,9 +53,9 @@ impl Changes<'_> {
         index.name = self.draft.key_name(table, given, Some(&joined), "excl")?;
         (index.exclusion, index.deferrable) = (exclusion, deferrable);
         let constraint = self.new_oid().await?;
-        (index.oid, index.constraint) = (self.new_oid().await?, Some(constraint));
+        (index.oid, index.id) = index_numbers::allocate(self.store, table).await?;
+        index.constraint = Some(constraint);
         let (id, name) = (index.id, index.name.clone());
-        table.next_index += 1;
         table.indexes.push(self.draft.collated(table, index)?);
         let kind = ConstraintKind::Exclude { index: id, columns: ids };
         table.constraints.push(ConstraintDescriptor::new(constraint, name, kind));

@@ -14,7 +14,7 @@ use proto::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;
-use crate::{Changes, depend::Target, lookup::Found};
+use crate::{Changes, depend::Target, index_numbers, lookup::Found};
 
 impl Changes<'_> {
     /// REINDEX: writes the entries of indexes anew.
@@ -111,12 +111,11 @@ impl Changes<'_> {
             let (old, inverted) = (index.id, self.is_inverted(&table, index));
             let is_kept = index.is_stored() || inverted;
             table.indexes[at].inverted = inverted;
-            table.indexes[at].rebuilt = Some(self.new_oid().await?);
+            let (rebuilt, new) = index_numbers::allocate(self.store, &mut table).await?;
+            table.indexes[at].rebuilt = Some(rebuilt);
             if old == PRIMARY_INDEX || !is_kept {
                 continue;
             }
-            let new = IndexId(table.next_index);
-            table.next_index += 1;
             table.indexes[at].id = new;
             for constraint in &mut table.constraints {
                 if let ConstraintKind::Unique { index, .. } | ConstraintKind::Exclude { index, .. } =

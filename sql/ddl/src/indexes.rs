@@ -15,7 +15,7 @@ use proto::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;
-use crate::{Changes, lookup::Found, names, online_index::Build, rewrite::Change, unique_keys::Seen};
+use crate::{Changes, index_numbers, lookup::Found, names, online_index::Build, rewrite::Change, unique_keys::Seen};
 
 /// PostgreSQL's bound on the columns of an index.
 const INDEX_COLUMNS_MAX: usize = 32;
@@ -84,12 +84,11 @@ impl Changes<'_> {
                 self.draft.choose_relation_name(table.schema, &table.name, Some(&joined), "idx")
             }
         };
-        index.oid = self.new_oid().await?;
+        (index.oid, index.id) = index_numbers::allocate(self.store, &mut table).await?;
         index.inverted = self.is_inverted(&table, &index);
         index.colocated = self.colocates_indexes(&table);
         self.warn_if_unusable(&table, &index);
         let id = index.id;
-        table.next_index += 1;
         table.indexes.push(index);
         Ok(Some((table, id)))
     }
@@ -140,7 +139,7 @@ impl Changes<'_> {
 }
 
 impl Draft {
-    /// A new index of a table with these keys, which has no name yet.
+    /// A new index of a table with these keys, which has no name, OID or number yet.
     pub(crate) fn index_of_definition(
         &self,
         table: &TableDescriptor,

@@ -34,6 +34,7 @@ mod grants;
 mod identity;
 mod index_changes;
 mod index_methods;
+mod index_numbers;
 mod indexes;
 mod inheritance;
 mod languages;

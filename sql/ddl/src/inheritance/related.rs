@@ -1,7 +1,7 @@
 //! Keys, indexes and foreign keys of a partitioned table, which each of its partitions has too.
 
 use catalog::{
-    ColumnId, ConstraintDescriptor, ConstraintKind, Deferrable, IndexColumn, IndexDescriptor, IndexId, IndexState,
+    ColumnId, ConstraintDescriptor, ConstraintKind, Deferrable, IndexColumn, IndexDescriptor, IndexState,
     TableDescriptor, attribute_names, key::PRIMARY_INDEX, partition::Inheritance,
 };
 use plan::{ConstraintDefinition, ConstraintDefinitionKind, QualifiedName};
@@ -98,14 +98,13 @@ impl Changes<'_> {
             index.columns.iter().zip(columns).map(|(order, column)| IndexColumn { column: *column, ..order.clone() });
         let own = IndexDescriptor { columns: columns.collect(), include, ..index.clone() };
         let joined = names::join_columns(attribute_names(table, &own).iter().map(String::as_str));
-        let id = IndexId(table.next_index);
-        table.next_index += 1;
+        let (oid, id) = crate::index_numbers::allocate(self.store, table).await?;
         let name = names::choose(&table.name, Some(&joined), "idx", |name| {
             self.draft.relation_exists(table.schema, name) || names::has_index(table, name)
         });
         table.indexes.push(IndexDescriptor {
             id,
-            oid: self.new_oid().await?,
+            oid,
             name,
             state: IndexState::Ready,
             parent: Some(index.oid),

@@ -1,0 +1,23 @@
+//! The numbers under which indexes store their entries.
+//!
+//! # Invariant
+//! No number is given out twice for a table. A transaction that is rolled back may leave loaded entries behind, and a note that
+//! has them deleted later: another index with the same number would hold the first and lose its own to the second. So the number
+//! is an OID, from the cluster's counter, which no rollback takes back.
+
+use catalog::{IndexId, TableDescriptor};
+use catalog_store::Store;
+use proto::SqlResult;
+use types::Oid;
+
+/// A new OID for an index of a table, or for its rebuilt entries, and the same as their number.
+pub(crate) async fn allocate(store: &Store, table: &mut TableDescriptor) -> SqlResult<(Oid, IndexId)> {
+    let mut number = store.new_object_id().await?;
+    // Another node has a later block of ids, or the table was restored from a cluster with a higher counter.
+    if number < table.next_index {
+        number = store.new_object_id_from(table.next_index).await?;
+    }
+    assert!(table.index(IndexId(number)).is_none(), "the numbers in use are below next_index");
+    table.next_index = number + 1;
+    Ok((Oid(number), IndexId(number)))
+}
