@@ -6,16 +6,17 @@
 //! # Invariants
 //! * A write is noted after the engine has it, and a scan is planned before its cursor opens. So a write is either seen by the
 //!   scan or leaves its bucket dirty.
+//! * Until then, a search for changes looks at the write itself. A reader that has seen an intent go must find its version.
 //! * One scan at a time is under way.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::Timestamp;
-use storage::Span;
+use storage::{Batch, Cf, Operation, Span};
 
-use crate::mvcc::Tally;
+use crate::mvcc::{Tally, split_version};
 
 /// A written key costs garbage collection at most one bucket, and a bucket costs about a thousandth of its size in memory.
 pub(crate) const BUCKET_BYTES: u64 = 128 << 10;
@@ -50,6 +51,8 @@ pub(crate) struct Buckets {
     generation: u64,
     /// The bytes at the last call of `wants_count`, and whether they were considered since they last changed.
     seen: (u64, bool),
+    /// The batch that the engine may have already, and that is not noted yet. Apply writes one at a time.
+    writing: Option<Arc<Batch>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -155,6 +158,28 @@ impl Buckets {
             .collect()
     }
 
+    fn note<'k>(&mut self, versions: impl Iterator<Item = (&'k [u8], Timestamp, usize)>) {
+        let mut position = 0;
+        for (key, ts, bytes) in versions {
+            let end = self.end_of(position);
+            if *key < self.list[position].start[..] || (!end.is_empty() && *key >= end[..]) {
+                position = self.position(key);
+            }
+            let bucket = &mut self.list[position];
+            bucket.bytes += bytes as u64;
+            bucket.uncounted += bytes as u64;
+            bucket.dead += 1;
+            bucket.newest = bucket.newest.max(ts);
+            self.size.bytes += bytes as u64;
+        }
+    }
+
+    /// Positions of the buckets to which the write under way adds a version after a timestamp.
+    fn being_written(&self, since: Timestamp) -> BTreeSet<usize> {
+        let newer = self.writing.iter().flat_map(|batch| versions_of(batch)).filter(|(_, ts, _)| *ts > since);
+        newer.map(|(key, ..)| self.position(key)).collect()
+    }
+
     /// Makes a bucket start at a key inside the span; answers its position.
     fn cut(&mut self, key: &[u8]) -> usize {
         let position = self.position(key);
@@ -170,6 +195,14 @@ impl Buckets {
         self.list.insert(position + 1, second);
         position + 1
     }
+}
+
+/// The key, timestamp and bytes of each version that a batch adds.
+fn versions_of(batch: &Batch) -> impl Iterator<Item = (&[u8], Timestamp, usize)> {
+    batch.operations().filter_map(|operation| match operation {
+        Operation::Put(Cf::Data, key, value) => split_version(key).map(|(_, ts)| (key, ts, key.len() + value.len())),
+        _ => None,
+    })
 }
 
 impl Histogram {
@@ -222,22 +255,20 @@ impl Histogram {
         });
     }
 
-    /// Notes versions that were written: the key, timestamp and bytes of each.
+    /// Notes versions that were loaded, which nobody reads yet: the key, timestamp and bytes of each.
     pub(crate) fn note<'k>(&self, versions: impl Iterator<Item = (&'k [u8], Timestamp, usize)>) {
+        self.0.lock().note(versions);
+    }
+
+    /// Runs the write of a batch to the engine, and notes its versions.
+    pub(crate) fn write<T>(&self, batch: &Arc<Batch>, write: impl FnOnce() -> T) -> T {
+        let before = self.0.lock().writing.replace(Arc::clone(batch));
+        assert!(before.is_none(), "a replica writes one batch at a time");
+        let outcome = write();
         let mut buckets = self.0.lock();
-        let mut position = 0;
-        for (key, ts, bytes) in versions {
-            let end = buckets.end_of(position);
-            if *key < buckets.list[position].start[..] || (!end.is_empty() && *key >= end[..]) {
-                position = buckets.position(key);
-            }
-            let bucket = &mut buckets.list[position];
-            bucket.bytes += bytes as u64;
-            bucket.uncounted += bytes as u64;
-            bucket.dead += 1;
-            bucket.newest = bucket.newest.max(ts);
-            buckets.size.bytes += bytes as u64;
-        }
+        buckets.note(versions_of(batch));
+        buckets.writing = None;
+        outcome
     }
 
     pub(crate) fn size(&self) -> Size {
@@ -286,7 +317,10 @@ impl Histogram {
         let onward = buckets.list.iter().enumerate().skip(buckets.position(&span.start));
         let inside = onward.take_while(|(_, bucket)| span.end.is_empty() || bucket.start[..] < span.end[..]);
         let mut parts: Vec<Span> = Vec::new();
-        for (position, bucket) in inside.filter(|(_, bucket)| bucket.is_guess || bucket.newest > since) {
+        let writing = buckets.being_written(since);
+        let is_newer =
+            |(at, bucket): &(usize, &Bucket)| bucket.is_guess || bucket.newest > since || writing.contains(at);
+        for (position, bucket) in inside.filter(is_newer) {
             let end = &buckets.end_of(position)[..];
             let end = if !end.is_empty() && span.contains(end) { end } else { &span.end };
             match parts.last_mut().filter(|part| part.end == bucket.start) {
@@ -392,6 +426,19 @@ mod tests {
         assert_eq!(written_after(4), [Span::new("c", "v")]);
         assert_eq!(written_after(5), [Span::new("c", "g"), Span::new("m", "v")]);
         assert_eq!(written_after(9), []);
+    }
+
+    #[test]
+    fn a_search_for_changes_finds_a_write_as_soon_as_the_engine_may_have_it() {
+        let (histogram, mut batch) = (counted(), Batch::default());
+        batch.put(Cf::Data, crate::mvcc::version_key(b"h", Timestamp(9)), [2]);
+        let changed = || histogram.written_after(&Span::new("a", "z"), Timestamp(5));
+        histogram.write(&Arc::new(batch), || {
+            assert_eq!(changed(), [Span::new("g", "m")]);
+            histogram.finish(&histogram.plan(Purpose::Collect), Vec::new());
+            assert_eq!(changed(), [Span::new("g", "m")]);
+        });
+        assert_eq!(changed(), [Span::new("g", "m")]);
     }
 
     #[test]

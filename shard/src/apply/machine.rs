@@ -17,7 +17,7 @@ use proto::{
     kv::{self, command, failure, response},
 };
 use raft::{Capture, Committed, Fatal, StateMachine};
-use storage::{Batch, Cf, Engine, Operation, Span};
+use storage::{Batch, Cf, Engine, Span};
 use tokio::sync::Notify;
 
 use crate::{
@@ -27,7 +27,7 @@ use crate::{
     latches::{Latches, Mark},
     local,
     locks::LockTable,
-    mvcc::{EmptySpans, encode_signed, split_version, stored_value, version_key, version_suffix},
+    mvcc::{EmptySpans, encode_signed, stored_value, version_key, version_suffix},
     neighbours::Neighbours,
     node::Environment,
     range_cache::RangeCache,
@@ -230,14 +230,8 @@ impl<'a> Run<'a> {
             let batch = Arc::new(std::mem::take(&mut self.batch));
             let timer = telemetry::metrics::STORAGE_WRITES.time();
             let write = || self.shared.columnar.write(&batch, || self.shared.empty_spans.write(&batch));
-            self.shared.range_cache.write(&batch, write).map_err(fatal)?;
+            self.shared.histogram.write(&batch, || self.shared.range_cache.write(&batch, write)).map_err(fatal)?;
             drop(timer);
-            self.shared.histogram.note(batch.operations().filter_map(|operation| match operation {
-                Operation::Put(Cf::Data, key, value) => {
-                    split_version(key).map(|(_, ts)| (key, ts, key.len() + value.len()))
-                }
-                _ => None,
-            }));
         }
         if adds_intents {
             self.shared.intents.written();
