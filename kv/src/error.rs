@@ -21,6 +21,9 @@ pub enum Error {
         /// The row or span start.
         key: Bytes,
     },
+    /// The lock on a table was lost with a leader, and may have let a writer in.
+    #[error("could not serialize access because the lock on a table was lost")]
+    TableLockLost,
     /// This transaction closed a cycle of waits.
     #[error("deadlock detected")]
     Deadlock {
@@ -102,6 +105,7 @@ impl Error {
         match self {
             Self::Conflict { .. }
             | Self::ReadWriteConflict { .. }
+            | Self::TableLockLost
             | Self::StaleSchema { .. }
             | Self::SnapshotTooOld
             | Self::Expired
@@ -152,7 +156,7 @@ impl From<Error> for SqlError {
             Error::Deadlock { cycle } => {
                 sql.with_detail(deadlock_detail(&cycle)).with_hint("See server log for query details.")
             }
-            Error::ReadWriteConflict { .. } | Error::SnapshotTooOld => {
+            Error::ReadWriteConflict { .. } | Error::TableLockLost | Error::SnapshotTooOld => {
                 sql.with_hint("The transaction might succeed if retried.")
             }
             _ => sql,

@@ -25,6 +25,7 @@ mod cluster_client;
 mod commit;
 mod deletions;
 mod error;
+mod exclusive_locks;
 mod export;
 mod fast_path;
 mod history;

@@ -77,6 +77,7 @@ impl Txn {
         {
             return Ok(false);
         }
+        ends.iter().for_each(|(first, last)| self.shut_tables.note_load(first, last));
         let tables = ends.iter().map(|(first, _)| Bytes::copy_from_slice(table_part(first))).collect();
         let answer = tokio::spawn(carry_out(self.client.clone(), self.id, std::mem::take(new).into_bytes()));
         self.claim = Some(Claim { tables, unknown: Vec::new(), answer });

@@ -10,7 +10,7 @@ use proto::{
 };
 
 use crate::{
-    Attempts, Error, Result, Txn,
+    Attempts, Error, Result, SnapshotPin, Txn,
     client::{Routed, unexpected},
     reads::group_by_route,
 };
@@ -235,7 +235,7 @@ impl Txn {
 
     /// Waits for every writer of a table and keeps new ones out, on each shard of its spans.
     pub async fn shut_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
-        let is_shut = spans.iter().all(|span| self.shut_tables.contains(span));
+        let is_shut = self.shut_tables.covers(spans);
         if wait == WaitPolicy::Block && !is_shut && !self.is_in_one_place(spans) {
             for step in [TableStep::Close, TableStep::Empty] {
                 self.lock_spans(spans, step, wait, timeout_ms).await?;
@@ -243,9 +243,18 @@ impl Txn {
         }
         if !is_shut {
             spans.iter().for_each(|span| self.log_table(&span.start, TableMode::Exclusive));
-            self.shut_tables.extend_from_slice(spans);
+            self.shut_tables.request(spans);
         }
-        self.lock_spans(spans, TableStep::Shut, wait, timeout_ms).await
+        self.lock_spans(spans, TableStep::Shut, wait, timeout_ms).await?;
+        self.note_table_grant(spans).await
+    }
+
+    async fn note_table_grant(&mut self, spans: &[kv::Span]) -> Result<()> {
+        if !self.shut_tables.covers(spans) {
+            let at = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
+            self.shut_tables.grant(spans, at);
+        }
+        Ok(())
     }
 
     fn is_in_one_place(&self, spans: &[kv::Span]) -> bool {
@@ -270,10 +279,7 @@ impl Txn {
                 frozen => frozen?,
             }
         }
-        if !spans.iter().all(|span| self.shut_tables.contains(span)) {
-            self.shut_tables.extend_from_slice(spans);
-        }
-        Ok(())
+        self.note_table_grant(spans).await
     }
 
     /// Keeps a table from being shut.

@@ -128,7 +128,9 @@ impl Txn {
         } else if let Some(table) = table_id(key) {
             self.tables.restore(key, if let Some(HeldMode::Table(mode)) = prior { Some(mode) } else { None });
             let kept = self.tables.strongest(table);
-            self.shut_tables.retain(|span| kept >= Some(TableMode::Frozen) || table_id(&span.start) != Some(table));
+            if kept < Some(TableMode::Frozen) {
+                self.shut_tables.release(table);
+            }
             let least = |guard: &kv::Guard| if guard.only_locks { TableMode::Locking } else { TableMode::Writing };
             self.guards.retain(|guard| guard.table != table || kept >= Some(least(guard)));
         }

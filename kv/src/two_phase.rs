@@ -21,6 +21,7 @@ use tokio::sync::oneshot;
 use crate::{
     Attempts, Client, Error, Result, Route,
     client::{Routed, unexpected},
+    exclusive_locks::ExclusiveLocks,
     intents::{EXPIRY_MS, Flushed, hull},
     lock_spans::LockSpans,
     one_phase::unknown_outcome,
@@ -58,7 +59,7 @@ pub(crate) struct TwoPhase {
     pub(crate) snapshot: Timestamp,
     pub(crate) fences: Vec<kv::Fence>,
     pub(crate) guards: Vec<kv::Guard>,
-    pub(crate) shut_tables: Vec<kv::Span>,
+    pub(crate) shut_tables: ExclusiveLocks,
     pub(crate) flushed: Option<Flushed>,
     pub(crate) holdings: LockSpans,
 }
@@ -180,7 +181,7 @@ impl TwoPhase {
 
     /// Brings the fences to shards of the tables where nothing is written.
     async fn fence_shut_tables(&self) -> Result<()> {
-        let mut left = self.shut_tables.clone();
+        let mut left: Vec<kv::Span> = self.shut_tables.spans().cloned().collect();
         let mut attempts = Attempts::default();
         while !left.is_empty() {
             let parts: Vec<(Route, kv::Span)> =

@@ -13,6 +13,7 @@ use crate::{
     Client, Error, PriorLocks, Result, SnapshotPin,
     as_of::ReadAt,
     buffer::WriteBuffer,
+    exclusive_locks::ExclusiveLocks,
     intents::{FLUSH_BYTES, Flushed},
     lock_spans::LockSpans,
     locks::Grant,
@@ -86,7 +87,7 @@ pub struct Txn {
     pub(crate) guards: Vec<kv::Guard>,
     pub(crate) tables: TableLocks,
     /// Spans of tables that others are kept from.
-    pub(crate) shut_tables: Vec<kv::Span>,
+    pub(crate) shut_tables: ExclusiveLocks,
     /// The id of another transaction of the session, which stands still while this one waits.
     pub(crate) beside: Arc<AtomicU64>,
     /// Set by commit and rollback.
@@ -117,7 +118,7 @@ impl Txn {
             fences: Vec::new(),
             guards: Vec::new(),
             tables: TableLocks::default(),
-            shut_tables: Vec::new(),
+            shut_tables: ExclusiveLocks::default(),
             beside: Arc::default(),
             finished: false,
         }
@@ -177,9 +178,9 @@ impl Txn {
     }
 
     /// Whether a statement that reads one key may see its [newest version](Self::get_latest): every statement has a snapshot of
-    /// its own, and the running one has none yet.
+    /// its own, and the running one has none yet. What is read under a table lock must raise the timestamp cache, which takes one.
     pub fn sees_newest(&self) -> bool {
-        self.options.isolation == Isolation::ReadCommitted && self.snapshot.is_none()
+        self.options.isolation == Isolation::ReadCommitted && self.snapshot.is_none() && self.shut_tables.is_empty()
     }
 
     /// Sets the running statement's snapshot aside for statements that run in the middle of it.
@@ -313,7 +314,7 @@ impl Txn {
     /// Asks that writers that heard of no catalog as new as this be refused at the tables that this transaction keeps
     /// others from: their lock may have been lost with its leader, and the table looks otherwise now.
     pub fn fence_shut_tables(&mut self, version: CatalogVersion) {
-        let tables: BTreeSet<u32> = self.shut_tables.iter().filter_map(|span| table_id(&span.start)).collect();
+        let tables: BTreeSet<u32> = self.shut_tables.spans().filter_map(|span| table_id(&span.start)).collect();
         self.fences = tables.into_iter().map(|table| kv::Fence { table, version: version.0 }).collect();
         // Its own fences are no news to it.
         let fences = &self.fences;

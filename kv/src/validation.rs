@@ -10,7 +10,9 @@ use proto::{
     kv::{self, request},
 };
 
-use crate::{Attempts, Client, Result, Route, client::Routed, two_phase::TwoPhase};
+use crate::{
+    Attempts, Client, Error, Result, Route, client::Routed, exclusive_locks::rows_within, two_phase::TwoPhase,
+};
 
 /// Checks in one request.
 const CHECKS_MAX: usize = 4096;
@@ -20,8 +22,8 @@ const CHECKS_MAX: usize = 4096;
 enum Check {
     /// Nothing in the span has changed since the snapshot.
     Read(kv::Span),
-    /// Everybody else is kept from the table.
-    Shut(kv::Span),
+    /// Everybody else is kept from the table, and nobody has written a row of it after this grant.
+    Shut(kv::Span, Option<Timestamp>),
     /// The key has not changed since it was locked.
     Locked(kv::LockedKey),
 }
@@ -32,8 +34,18 @@ impl Check {
         let map = client.ranges();
         match self {
             Self::Read(span) => map.routes(&span).into_iter().map(|(route, part)| (route, Self::Read(part))).collect(),
-            Self::Shut(span) => map.routes(&span).into_iter().map(|(route, part)| (route, Self::Shut(part))).collect(),
+            Self::Shut(span, at) => {
+                map.routes(&span).into_iter().map(|(route, part)| (route, Self::Shut(part, at))).collect()
+            }
             Self::Locked(locked) => vec![(map.route(&locked.key).clone(), Self::Locked(locked))],
+        }
+    }
+
+    /// What its spans are compared with in place of the snapshot. All checks of a request have the same.
+    fn granted_at(&self) -> Option<Timestamp> {
+        match self {
+            Self::Shut(_, at) => *at,
+            Self::Read(_) | Self::Locked(_) => None,
         }
     }
 }
@@ -51,7 +63,8 @@ impl TwoPhase {
     /// Checks what was read and locked, and that tables that others are kept from still are.
     pub(crate) async fn validate(&self, commit_ts: Timestamp) -> Result<()> {
         let reads = self.read_spans.iter().cloned().map(Check::Read);
-        let mut left: Vec<Check> = reads.chain(self.shut_tables.iter().cloned().map(Check::Shut)).collect();
+        let tables = self.shut_tables.to_validate().map(|(span, at)| Check::Shut(span, at));
+        let mut left: Vec<Check> = reads.chain(tables).collect();
         if !self.has_safe_locks() {
             left.extend(self.locked.iter().cloned().map(Check::Locked));
         }
@@ -63,7 +76,15 @@ impl TwoPhase {
             });
             let mut stale = None;
             for (answer, (_, checks)) in join_all(sending).await.into_iter().zip(&requests) {
-                if let Routed::Stale(reason) = answer? {
+                let granted_at = checks[0].granted_at();
+                let answer = answer.map_err(|error| match error {
+                    Error::Conflict { .. } | Error::ReadWriteConflict { .. } if granted_at.is_some() => {
+                        Error::TableLockLost
+                    }
+                    error => error,
+                })?;
+                granted_at.map_or(Ok(()), |at| self.client.check_snapshot(at.0))?;
+                if let Routed::Stale(reason) = answer {
                     left.extend(checks.iter().cloned());
                     stale = Some(reason);
                 }
@@ -76,12 +97,15 @@ impl TwoPhase {
     }
 
     fn validation(&self, checks: &[Check], commit_ts: Timestamp) -> kv::Validate {
-        let (snapshot_ts, commit_ts) = (self.snapshot.0, commit_ts.0);
+        let (snapshot_ts, commit_ts) = (checks[0].granted_at().unwrap_or(self.snapshot).0, commit_ts.0);
         let mut validate = kv::Validate { snapshot_ts, commit_ts, ..kv::Validate::default() };
         for check in checks {
             match check {
                 Check::Read(span) => validate.spans.push(span.clone()),
-                Check::Shut(span) => validate.shut_tables.push(proto::table_prefix(&span.start)),
+                Check::Shut(span, at) => {
+                    validate.shut_tables.push(proto::table_prefix(&span.start));
+                    validate.spans.extend(rows_within(span).filter(|_| at.is_some()));
+                }
                 Check::Locked(locked) => validate.locked.push(locked.clone()),
             }
         }
@@ -92,7 +116,8 @@ impl TwoPhase {
 fn by_shard(client: &Client, checks: Vec<Check>) -> Vec<(Route, Vec<Check>)> {
     let mut requests: Vec<(Route, Vec<Check>)> = Vec::new();
     for (route, part) in checks.into_iter().flat_map(|check| check.parts(client)) {
-        match requests.iter_mut().rev().find(|(known, parts)| *known == route && parts.len() < CHECKS_MAX) {
+        let has_room = |parts: &[Check]| parts.len() < CHECKS_MAX && parts[0].granted_at() == part.granted_at();
+        match requests.iter_mut().rev().find(|(known, parts)| *known == route && has_room(parts)) {
             Some((_, parts)) => parts.push(part),
             None => requests.push((route, vec![part])),
         }

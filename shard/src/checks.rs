@@ -11,6 +11,7 @@ use storage::Span;
 use crate::{
     locks::Wait,
     mvcc,
+    read::inner_span,
     replica::{Failure, Replica, read_failure},
     serving::At,
 };
@@ -134,27 +135,43 @@ impl Replica {
     /// Nothing read at `snapshot` may have changed since, or be changing.
     pub(crate) async fn check_spans(&self, txn: TxnId, spans: &[kv::Span], snapshot: Timestamp) -> Result<(), Failure> {
         for span in spans {
-            if let Some(key) = self.shared.marks.foreign_in_span(txn, span) {
-                return Err(conflict(&key, "read"));
-            }
-            if !self.shared.intents.is_empty() {
-                self.check_intents(txn, span, snapshot).await?;
-            }
-            let inner = Span::new(span.start.to_vec(), span.end.to_vec());
-            let newer = mvcc::written_since(self.engine(), &inner, snapshot).map_err(|error| read_failure(&error))?;
-            if let Some(key) = newer {
-                return Err(conflict(&key, "read"));
+            self.check_writers(txn, span, snapshot).await?;
+            self.check_versions(&inner_span(span), snapshot)?;
+        }
+        Ok(())
+    }
+
+    /// The same for the rows of a locked table, of which only the parts are read that may have changed.
+    async fn check_table(&self, txn: TxnId, spans: &[kv::Span], granted: Timestamp) -> Result<(), Failure> {
+        for span in spans {
+            self.check_writers(txn, span, granted).await?;
+            for part in self.shared.histogram.written_after(&inner_span(span), granted) {
+                storage::blocking(|| self.check_versions(&part, granted))?;
             }
         }
         Ok(())
     }
 
-    /// An intent that is still to be resolved is no change if its transaction was in the snapshot or is aborted.
-    async fn check_intents(&self, txn: TxnId, span: &kv::Span, snapshot: Timestamp) -> Result<(), Failure> {
-        let mut rest = Some(span.clone());
+    fn check_versions(&self, span: &Span, snapshot: Timestamp) -> Result<(), Failure> {
+        let newer = mvcc::written_since(self.engine(), span, snapshot).map_err(|error| read_failure(&error))?;
+        newer.map_or(Ok(()), |key| Err(conflict(&key, "read")))
+    }
+
+    /// Looks for writes under way. An intent that is still to be resolved is no change if its transaction was in the snapshot or is
+    /// aborted.
+    async fn check_writers(&self, txn: TxnId, span: &kv::Span, snapshot: Timestamp) -> Result<(), Failure> {
+        if let Some(key) = self.shared.marks.foreign_in_span(txn, span) {
+            return Err(conflict(&key, "read"));
+        }
+        let mut rest = (!self.shared.intents.is_empty()).then(|| span.clone());
+        // The last transaction that was found committed in time. A large one may have left millions of intents.
+        let mut harmless = None;
         while let Some(part) = rest {
             let (intents, next) = self.intents_in(&part, |intent| intent.txn != txn.0)?;
             for (key, intent) in intents {
+                if harmless == Some(intent.txn) {
+                    continue;
+                }
                 let status = self.environment.query_to_end(&intent).await?;
                 let unchanged = match status.state() {
                     txn_status::State::Committed => status.commit_ts <= snapshot.0,
@@ -164,6 +181,7 @@ impl Replica {
                 if !unchanged {
                     return Err(conflict(&key, "read"));
                 }
+                harmless = (status.state() == txn_status::State::Committed).then_some(intent.txn);
             }
             rest = next;
         }
@@ -187,7 +205,12 @@ impl Replica {
         self.check_locks(at, header, validate.locked.iter().map(Checked::from), &mut Vec::new()).await?;
         if !validate.spans.is_empty() {
             self.shared.marks.raise_read_ts(Timestamp(validate.commit_ts));
-            self.check_spans(txn, &validate.spans, Timestamp(validate.snapshot_ts)).await?;
+            let since = Timestamp(validate.snapshot_ts);
+            if validate.shut_tables.is_empty() {
+                self.check_spans(txn, &validate.spans, since).await?;
+            } else {
+                self.check_table(txn, &validate.spans, since).await?;
+            }
         }
         self.check_still(at)
     }

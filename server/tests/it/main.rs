@@ -15,6 +15,7 @@ mod generated;
 mod http;
 mod loads;
 mod lock_spans;
+mod lost_table_locks;
 mod manual;
 mod memory;
 mod money;

@@ -1,0 +1,106 @@
+//! A commit that rests on a table lock fails if anybody has written the table meanwhile, even if the lock has come back.
+
+use bytes::Bytes;
+use kv::{Client, Error, NewKey, Txn, TxnOptions};
+use proto::kv::{Span, WaitPolicy};
+
+use crate::transactions::{Fixture, UPDATE};
+
+const TABLE: Bytes = Bytes::from_static(b"tab1");
+const ROW: Bytes = Bytes::from_static(b"tab1\0\0\0\x01row");
+const ENTRY: Bytes = Bytes::from_static(b"tab1\0\0\0\x02entry");
+const ELSEWHERE: Bytes = Bytes::from_static(b"tab2\0\0\0\x01row");
+
+#[derive(Clone, Copy, Debug)]
+enum Lock {
+    Exclusive,
+    Share,
+}
+
+impl Lock {
+    async fn take(self, txn: &mut Txn) {
+        let spans = [Span { start: TABLE, end: proto::after_prefix(&TABLE) }];
+        match self {
+            Self::Exclusive => txn.shut_table(&spans, WaitPolicy::Block, 0).await,
+            Self::Share => txn.freeze_table(&spans, WaitPolicy::Block, 0).await,
+        }
+        .expect("the table is locked");
+    }
+}
+
+async fn writing(client: &Client, key: Bytes, value: Option<&'static str>) -> Txn {
+    let mut txn = client.begin(TxnOptions::default());
+    txn.lock(std::slice::from_ref(&key), UPDATE).await.expect("the key is locked");
+    match value {
+        Some(value) => txn.put(key, value.into()),
+        None => txn.delete(key),
+    }
+    txn
+}
+
+/// Commits a transaction whose lock was gone while something else happened.
+async fn commit_after_gap(client: &Client, lock: Lock, meanwhile: impl AsyncFnOnce()) -> Result<(), Error> {
+    let mut migration = writing(client, ELSEWHERE, Some("made of the rows")).await;
+    lock.take(&mut migration).await;
+    migration.start_statement();
+    migration.get(&[ROW]).await.expect("the table is read");
+    client.release(migration.id(), &TABLE).await.expect("the lock is lost");
+    meanwhile().await;
+    lock.take(&mut migration).await;
+    migration.commit().await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_row_that_was_written_or_deleted_while_the_lock_was_gone_fails_the_commit() {
+    let fixture = Fixture::new().await;
+    let client = fixture.client();
+    for lock in [Lock::Exclusive, Lock::Share] {
+        for value in [Some("inserted"), Some("updated"), None] {
+            let write = async || {
+                writing(client, ROW, value).await.commit().await.expect("nothing keeps it out");
+            };
+            let outcome = commit_after_gap(client, lock, write).await;
+            assert!(matches!(outcome, Err(Error::TableLockLost)), "{lock:?} {value:?}: {outcome:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gap_in_which_no_row_was_written_does_no_harm() {
+    let fixture = Fixture::new().await;
+    let client = fixture.client();
+    writing(client, ROW, Some("before")).await.commit().await.expect("a row");
+    for lock in [Lock::Exclusive, Lock::Share] {
+        let others = async || {
+            client.split_at(&[ROW]).await.expect("a split");
+            writing(client, ROW, Some("undone")).await.rollback().await;
+            writing(client, ENTRY, Some("of an index")).await.commit().await.expect("an entry");
+        };
+        commit_after_gap(client, lock, others).await.expect("the rows are as they were");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_intent_of_a_writer_that_has_lost_its_locks_fails_the_commit() {
+    let fixture = Fixture::new().await;
+    let client = fixture.client();
+    let mut writer = writing(client, ROW, Some("pending")).await;
+    writer.flush_from(1);
+    writer.relieve().await.expect("the intent is written");
+    client.release(writer.id(), &TABLE).await.expect("its lock on the table is lost");
+
+    let mut migration = writing(client, ELSEWHERE, Some("made of the rows")).await;
+    Lock::Exclusive.take(&mut migration).await;
+    assert!(matches!(migration.commit().await, Err(Error::TableLockLost)));
+    writer.commit().await.expect("the writer is not harmed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_that_the_transaction_has_loaded_do_not_count() {
+    let fixture = Fixture::new().await;
+    let mut migration = writing(fixture.client(), ELSEWHERE, Some("its descriptor")).await;
+    Lock::Exclusive.take(&mut migration).await;
+    let mut rows = [NewKey { key: ROW, value: "loaded".into(), guarded: false }];
+    assert!(migration.load(&mut rows).await.expect("a load") && migration.settle_claim().await.expect("its end"));
+    migration.commit().await.expect("nobody else has written");
+}
