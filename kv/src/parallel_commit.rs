@@ -84,6 +84,7 @@ impl TwoPhase {
 
     /// Has the record say that the transaction is committed. Whoever met it may have done so before.
     async fn record_staged(&self, commit_ts: Timestamp) -> Option<Timestamp> {
+        pause::task("parallel commit: before the record").await;
         let decided = decide(&self.client, self.id, &self.primary, Some(commit_ts), self.intent_spans()).await;
         match decided {
             Ok(status) if status.state() == txn_status::State::Committed => return Some(Timestamp(status.commit_ts)),

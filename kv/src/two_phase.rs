@@ -102,10 +102,12 @@ impl TwoPhase {
     /// `sent` tells whether an attempt may have been carried out that had no answer.
     async fn decide(&self, sent: &mut bool) -> Result<Timestamp> {
         let prepared = self.prepare(false).await?;
+        pause::task("two-phase commit: after the intents").await;
         self.fence_shut_tables().await?;
         for _ in 0..DECIDE_ATTEMPTS_MAX {
             let commit_ts = prepared.max(self.client.timestamp().await?);
             self.validate(commit_ts).await?;
+            pause::task("two-phase commit: after the validation").await;
             let status = self.record_commit(commit_ts, sent).await?;
             match status.state() {
                 txn_status::State::Committed => return Ok(Timestamp(status.commit_ts)),
@@ -237,6 +239,7 @@ impl TwoPhase {
 
     /// Resolves every intent, the primary's shard last, and forgets the record.
     pub(crate) async fn resolve(&self, outcome: Option<Timestamp>) {
+        pause::task("commit: before intents are resolved").await;
         let spans = if self.flushed.is_none() && self.writes.len() <= RESOLVE_KEYS_MAX {
             self.writes.iter().map(|write| point_span(&write.key)).collect()
         } else {

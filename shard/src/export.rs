@@ -31,6 +31,7 @@ impl Replica {
             let at = self.check_span(header, span)?;
             served.get_or_insert(at);
             self.settle(span, reader.until).await?;
+            pause::task("export: after the intents").await;
             let parts = match export.mode() {
                 Mode::Snapshot => vec![inner_span(span)],
                 _ => self.shared.histogram.written_after(&inner_span(span), reader.since),

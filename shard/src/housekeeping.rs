@@ -150,6 +150,7 @@ pub(crate) async fn scan_buckets(replica: &Replica, purpose: Purpose, safe: Time
             mvcc::collect(shared.engine.as_ref(), &run.span, safe, BUCKET_BYTES, gaps).map(|found| found.tallies)
         };
         let found = scan.runs.iter().map(tally).collect::<storage::Result<_>>()?;
+        pause::thread("bucket scan: before its result counts");
         Ok(shared.histogram.finish(&scan, found))
     };
     let scanned = replica.environment.raft.blocking().run(work).await;

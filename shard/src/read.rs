@@ -53,6 +53,7 @@ impl Replica {
                 return Ok(committed_version(commit_ts, intent.value));
             }
         }
+        pause::task("get: after the intent").await;
         let found = mvcc::read_at(self.engine(), key, ts).map_err(|error| read_failure(&error))?;
         Ok(found.map_or_else(kv::Version::default, |version| committed_version(version.commit_ts, version.value)))
     }
@@ -96,6 +97,7 @@ impl Replica {
         let direction = if scan.reverse { Direction::Reverse } else { Direction::Forward };
         self.await_writers(&span, ts).await?;
         let (part, overlay) = self.first_part(&span, ts, TxnId(header.txn), direction).await?;
+        pause::task("scan: after the intents").await;
         let mut rows = Rows::bounded(scan.max_rows, scan.max_bytes as usize);
         let is_short = (1..=SHORT_ROWS_MAX).contains(&scan.max_rows) && scan.max_bytes == 0 && part.start < part.end;
         let rest = if is_short && !scan.reverse && overlay.is_empty() {

@@ -75,6 +75,7 @@ impl Replica {
         let checked = commit.writes.iter().map(Checked::from).chain(commit.locked.iter().map(Checked::from));
         self.check_locks(at, header, checked, &mut marked.relocked).await?;
         self.check_spans(txn, &commit.read_spans, Timestamp(commit.snapshot_ts)).await?;
+        pause::task("commit: after the checks").await;
         let command = kv::CommitCommand {
             txn: txn.0,
             commit_ts: commit_ts.0,
@@ -129,6 +130,7 @@ impl Replica {
         let others = prepare.writes.iter().filter(|write| lent.is_none() || write.locked_version == LOCKED_ELSEWHERE);
         self.check_locks(at, header, others.map(Checked::from), &mut marked.relocked).await?;
         marked.lent = lent;
+        pause::task("prepare: after the checks").await;
         let command = kv::IntentCommand {
             txn: txn.0,
             primary: prepare.primary,

@@ -52,6 +52,7 @@ impl Shared {
             Some(prepared) => self.engine.load_prepared(prepared),
             None => self.engine.load(Cf::Data, &mut Versions::new(entries, ts)),
         })?;
+        pause::thread("load: after the engine");
         if was_empty {
             // Spares the scans that would count the versions, choose split keys among them and look for garbage.
             self.histogram.replace(&span, tallies);

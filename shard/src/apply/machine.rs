@@ -229,7 +229,13 @@ impl<'a> Run<'a> {
         if !self.batch.is_empty() {
             let batch = Arc::new(std::mem::take(&mut self.batch));
             let timer = telemetry::metrics::STORAGE_WRITES.time();
-            let write = || self.shared.columnar.write(&batch, || self.shared.empty_spans.write(&batch));
+            let store = || {
+                pause::thread("apply: before the engine");
+                let stored = self.shared.empty_spans.write(&batch);
+                pause::thread("apply: after the engine");
+                stored
+            };
+            let write = || self.shared.columnar.write(&batch, store);
             self.shared.histogram.write(&batch, || self.shared.range_cache.write(&batch, write)).map_err(fatal)?;
             drop(timer);
         }
@@ -239,6 +245,7 @@ impl<'a> Run<'a> {
         if !self.intents_removed.is_empty() {
             self.shared.intents.remove(&std::mem::take(&mut self.intents_removed));
         }
+        pause::thread("apply: before latches and locks go");
         for effect in self.effects.drain(..) {
             match effect {
                 Effect::Committed(mark, writes) => {

@@ -88,6 +88,7 @@ pub(super) fn absorb(left: &Shared, right: &Shared, mut range: kv::Range) -> Res
     *retired = true;
     drop(retired);
     left.neighbours.leave(right.shard);
+    pause::thread("merge: before the range");
 
     *left.fences.write() = fences;
     left.swept_ms.store(swept, Ordering::SeqCst);

@@ -48,6 +48,7 @@ impl Run<'_> {
         let descriptor = local::descriptor(self.shared.shard);
         self.batch().put(Cf::Local, descriptor, own.encode_to_vec());
         self.shared.set_range(own);
+        pause::thread("split: after the range");
         for (start, shard) in split.at.iter().zip(&split.new_shards).rev() {
             self.shared.neighbours.hand_histogram(ShardId(*shard), self.shared.histogram.split_off(start));
         }
