@@ -62,7 +62,7 @@ impl Client {
         let kept = oldest_kept(&self.meta().cluster().settings().await?, now);
         let needed = [pinned, self.oldest_snapshot()].into_iter().flatten().fold(kept, Timestamp::min);
         let safe = self.meta().raise_safe_point(needed).await?;
-        self.inner.snapshots.reported(at, now);
+        self.inner.snapshots.reported((at, now), tokio::time::Instant::now());
         self.inner.past.history_ms.store(now.millis() - kept.millis(), Ordering::Relaxed);
         Ok(safe)
     }

@@ -1,9 +1,12 @@
 //! Snapshots in use by this process, so that garbage collection spares what they can see.
 //!
 //! The process reports its oldest one now and then. One that could not for long is not counted any more: what its older
-//! snapshots see may be gone, and reading at them fails.
+//! snapshots see may be gone, and reading at them fails, also once it reports again.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use parking_lot::{Mutex, RwLock};
 use proto::Timestamp;
@@ -49,8 +52,15 @@ impl Drop for SnapshotPin {
 #[derive(Debug, Default)]
 pub(crate) struct Snapshots {
     live: Mutex<BTreeMap<Timestamp, usize>>,
-    /// When it was last reported, by both clocks.
-    reported: RwLock<Option<(Instant, Timestamp)>>,
+    reported: RwLock<Reported>,
+}
+
+#[derive(Debug, Default)]
+struct Reported {
+    /// When the last report was begun, by both clocks.
+    last: Option<(Instant, Timestamp)>,
+    /// Snapshots in use that a gap between two reports has left unprotected.
+    lapsed: BTreeSet<Timestamp>,
 }
 
 impl Snapshots {
@@ -67,15 +77,23 @@ impl Snapshots {
         }
     }
 
-    /// Notes a report that was begun at these times.
-    pub(crate) fn reported(&self, at: Instant, now: Timestamp) {
-        *self.reported.write() = Some((at, now));
+    /// Notes a report that was begun at `at` and `now`, and has been answered by `present`.
+    pub(crate) fn reported(&self, (at, now): (Instant, Timestamp), present: Instant) {
+        let (live, mut reported) = (self.live.lock(), self.reported.write());
+        reported.lapsed.retain(|snapshot| live.contains_key(snapshot));
+        if let Some((last_at, last_now)) = reported.last.replace((at, now))
+            && present.duration_since(last_at) >= REPORT_AGE_MAX
+        {
+            reported.lapsed.extend(live.range(..=last_now).map(|(snapshot, _)| *snapshot));
+        }
     }
 
     fn is_kept(&self, snapshot: Timestamp, present: Instant) -> bool {
         // Whatever was taken since the report is newer than what the next reports allow to go.
-        let reported = *self.reported.read();
-        reported.is_none_or(|(at, now)| snapshot > now || present.duration_since(at) < REPORT_AGE_MAX)
+        let reported = self.reported.read();
+        let is_counted =
+            |(at, now): (Instant, Timestamp)| snapshot > now || present.duration_since(at) < REPORT_AGE_MAX;
+        reported.last.is_none_or(is_counted) && !reported.lapsed.contains(&snapshot)
     }
 
     /// The oldest snapshot in use.
@@ -106,10 +124,23 @@ mod tests {
         let snapshots = Snapshots::default();
         let now = Instant::now();
         assert!(snapshots.is_kept(Timestamp(5), now), "nothing is collected before every node has reported");
-        snapshots.reported(now, Timestamp(9));
+        snapshots.reported((now, Timestamp(9)), now);
         assert!(snapshots.is_kept(Timestamp(5), now));
         let later = now + REPORT_AGE_MAX;
         assert_eq!([5, 9, 10].map(|ts| snapshots.is_kept(Timestamp(ts), later)), [false, false, true]);
+    }
+
+    #[test]
+    fn a_late_report_does_not_bring_a_snapshot_back() {
+        let (snapshots, first) = (Snapshots::default(), Instant::now());
+        snapshots.register(Timestamp(5));
+        snapshots.reported((first, Timestamp(9)), first);
+        let late = first + REPORT_AGE_MAX;
+        snapshots.reported((late, Timestamp(20)), late);
+        assert_eq!([5, 6].map(|ts| snapshots.is_kept(Timestamp(ts), late)), [false, true]);
+        snapshots.release(Timestamp(5));
+        snapshots.reported((late, Timestamp(21)), late);
+        assert!(snapshots.is_kept(Timestamp(5), late), "a read of the past asks the safe point itself");
     }
 
     #[test]
