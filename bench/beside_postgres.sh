@@ -19,8 +19,8 @@ stop_both() {
 }
 trap stop_both EXIT
 
-pg_port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
 "${as_postgres[@]}" "$postgres/initdb" -D "$work/pg/data" -U postgres --auth=trust --encoding=UTF8 --locale=C >/dev/null
+pg_port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
 "${as_postgres[@]}" "$postgres/pg_ctl" -D "$work/pg/data" -w -l "$work/pg/log" -o \
     "-p $pg_port -c listen_addresses=127.0.0.1 -c unix_socket_directories=$work/pg -c fsync=on -c shared_buffers=4GB -c max_connections=200" \
     start >/dev/null

@@ -1,5 +1,6 @@
 """The processes of the tests in recovery/, operations/, analytics/ and storage/, each on free ports of the loopback interface."""
 
+import fcntl
 import glob
 import json
 import os
@@ -8,9 +9,10 @@ import shutil
 import socket
 import subprocess
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -20,11 +22,35 @@ BINARY = os.environ["SHARDDB_BINARY"]
 POSTGRESQL = Path(max(glob.glob("/usr/lib/postgresql/*/bin")))
 # What has not come by then will not.
 PATIENCE_SECONDS = 180
+# As in server/tests/it/ports.rs, whose lock files these tests share: below the kernel's ephemeral ports, in blocks.
+PORTS, BLOCK_PORTS = range(10_000, 27_000), 250
+
+
+def claimed_ports() -> Iterator[int]:
+    for first in PORTS[::BLOCK_PORTS]:
+        path = Path(tempfile.gettempdir(), f"sharddb-test-ports-{first // BLOCK_PORTS}.lock")
+        # Kept open until the process ends. Another user's file can be locked, but not written.
+        lock = os.open(path, os.O_RDONLY if path.exists() else os.O_RDONLY | os.O_CREAT, 0o644)
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            os.close(lock)
+            continue
+        yield from range(first, first + BLOCK_PORTS)
+
+
+_ports, _choosing = claimed_ports(), threading.Lock()
 
 
 def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return int(listener.getsockname()[1])
+    """A port that no other test and no outgoing connection gets, whether or not a server listens there."""
+    with _choosing:
+        for port in _ports:
+            with socket.socket() as probe, suppress(OSError):
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                probe.bind(("127.0.0.1", port))
+                return port
+    raise AssertionError(f"no port in {PORTS} is free")
 
 
 def eventually(what: str, is_so: Callable[[], object]) -> object:

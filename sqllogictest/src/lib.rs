@@ -15,6 +15,7 @@ mod compare;
 mod database;
 mod error;
 mod files;
+mod pool;
 pub mod raw;
 mod server;
 mod slt;

@@ -41,8 +41,12 @@ impl Server {
         server.port = wait_for_ready(&mut server.process)?;
         copy_search_files(server.data.path())?;
         // Results must not depend on when auto-analyze runs. A release without it refuses this, which is as good.
-        Raw::session(SocketAddr::from((Ipv4Addr::LOCALHOST, server.port))).query("alter system set autovacuum = off");
+        server.session().query("alter system set autovacuum = off");
         Ok(server)
+    }
+
+    pub(crate) fn session(&self) -> Raw {
+        Raw::session(SocketAddr::from((Ipv4Addr::LOCALHOST, self.port)))
     }
 
     /// How tokio-postgres reaches it.

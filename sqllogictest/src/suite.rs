@@ -12,7 +12,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::Arc,
 };
 
 use libtest_mimic::{Arguments, Failed, Trial};
@@ -22,6 +22,7 @@ use crate::{
     Error, Server, compare,
     database::{Database, Engine, runtime},
     files::{self, title},
+    pool::Pool,
     slt,
 };
 
@@ -39,23 +40,17 @@ pub fn test_corpus(binary: &'static Path) {
         files.iter().filter(wanted).for_each(|path| record(path, &oracle));
         return;
     }
-    let server: Arc<OnceLock<Server>> = Arc::default();
-    // Roles belong to the whole cluster: a file that makes some must not run beside itself.
-    let files: Vec<(PathBuf, Arc<Mutex<()>>)> = files.into_iter().map(|path| (path, Arc::default())).collect();
-    let marked = files.iter().map(|(path, _)| path.clone()).collect::<Vec<PathBuf>>();
+    let (servers, marked) = (Arc::new(Pool::new(binary)), files.clone());
     let mut trials = vec![Trial::test("differences_have_reasons", move || have_reasons(&marked))];
     for (placement, shards) in PLACEMENTS {
-        for (path, turn) in &files {
-            let (path, turn, server) = (path.clone(), Arc::clone(turn), Arc::clone(&server));
+        for path in &files {
+            let (path, servers) = (path.clone(), Arc::clone(&servers));
             let title = format!("{placement}/{}", title(&path));
-            trials.push(Trial::test(title, move || {
-                let _turn = turn.lock().unwrap_or_else(PoisonError::into_inner);
-                check(&path, server.get_or_init(|| Server::start(binary).expect("the server starts")), shards)
-            }));
+            trials.push(Trial::test(title, move || servers.run(|server| check(&path, server, shards))));
         }
     }
     let conclusion = libtest_mimic::run(&arguments, trials);
-    drop(server);
+    drop(servers);
     conclusion.exit();
 }
 
@@ -77,9 +72,11 @@ fn check(path: &Path, server: &Server, shards: u16) -> Result<(), Failed> {
         config.options("-c sharddb.columnar=on");
     }
     let tally = runtime().block_on(async {
-        // The database is not dropped: it goes with the server.
         let database = Database::create(&config, Engine::ShardDb { shards: Some(shards) }).await?;
-        Ok::<_, Error>(slt::run(records, &database).await)
+        let tally = slt::run(records, &database).await;
+        // If it stays, as with a prepared transaction in it, the pool sees that and ends the server.
+        let _stays = database.remove().await;
+        Ok::<_, Error>(tally)
     })?;
     if tally.counts.passed() {
         Ok(())

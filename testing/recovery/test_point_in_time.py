@@ -11,6 +11,7 @@ import pytest
 from servers import cluster, eventually
 
 ACCOUNTS = 2000
+DICE = random.Random(1)
 BANK = f"""
     CREATE TABLE accounts (id int PRIMARY KEY, balance int);
     CREATE INDEX ON accounts (balance);
@@ -25,7 +26,7 @@ def transfer(node, stop):
     while not stop.is_set():
         with suppress(psycopg.OperationalError), node.connect("bank") as session:
             while not stop.wait(0.02):
-                one, other = sorted(random.sample(range(1, ACCOUNTS + 1), 2))
+                one, other = sorted(DICE.sample(range(1, ACCOUNTS + 1), 2))
                 session.execute(
                     f"UPDATE accounts SET balance = balance - 3 WHERE id = {one}; UPDATE accounts SET balance = balance + 3 "
                     f"WHERE id = {other}; INSERT INTO transfers VALUES ({one}, {other})".encode()

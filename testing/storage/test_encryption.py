@@ -7,6 +7,7 @@ from servers import Node, cluster, eventually
 from volume_files import FAULTS, contents, refusal, sharddb
 
 MARKER = "Zq7markerXw"
+DICE = random.Random(1)
 
 
 @pytest.fixture
@@ -65,7 +66,7 @@ def test_a_rotation_is_online_and_survives_a_kill(keys):
             node.sql("INSERT INTO t VALUES (1)")
             wrapped = (node.folder / "KEYS").read_text()
             rotate()
-            time.sleep(random.uniform(0, 0.003))
+            time.sleep(DICE.uniform(0, 0.003))
             node.kill()
             was_stored.append((node.folder / "KEYS").read_text() != wrapped)
             node.start()

@@ -13,6 +13,7 @@ from kv_client import Client, entry, listening
 from servers import cluster, eventually
 
 KEYS = [b"a", b"z"]
+DICE = random.Random(1)
 
 
 def is_linearizable(writes, reads):
@@ -42,9 +43,9 @@ def test_registers_stay_linearizable_and_batches_atomic():
     histories: list[tuple[list, list]] = [([(b"", 0, 0)], []) for _ in ("one key", "two keys")]
 
     def operate(client):
-        is_batch, start = random.randrange(2), time.monotonic()
+        is_batch, start = DICE.randrange(2), time.monotonic()
         writes, reads = histories[is_batch]
-        if random.random() < 0.6:
+        if DICE.random() < 0.6:
             found = client.BatchGet(shard, keys=KEYS).entries if is_batch else [client.Get(shard, key=b"k").entry]
             assert len(found) == 1 + is_batch and found[0].value == found[-1].value
             reads.append((found[0].value, start, time.monotonic()))
@@ -76,7 +77,7 @@ def test_registers_stay_linearizable_and_batches_atomic():
     def move():
         number, _, replicas = place()
         free = min(set(numbered) - set(replicas), default=0)
-        return nodes[0].run("shard", "move", str(number), "--from", str(random.choice(replicas)), "--to", str(free)).returncode == 0
+        return nodes[0].run("shard", "move", str(number), "--from", str(DICE.choice(replicas)), "--to", str(free)).returncode == 0
 
     with cluster(4, listening) as nodes, ThreadPoolExecutor(4) as pool:
         clients, numbered = [Client(node) for node in nodes], {node.number(): node for node in nodes}

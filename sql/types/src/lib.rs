@@ -9,6 +9,7 @@ pub mod collation;
 pub mod compare;
 pub mod datetime;
 mod datum;
+pub mod edit_distance;
 mod encoding;
 pub mod extended;
 mod hash;

@@ -4,6 +4,7 @@
 //! puts in the place of compared values and which index entries hold.
 
 mod collator;
+pub mod derivation;
 mod locale;
 
 use std::sync::LazyLock;

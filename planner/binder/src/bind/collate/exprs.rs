@@ -5,11 +5,11 @@ use std::{rc::Rc, sync::Arc};
 use functions::Function;
 use plan::{Expr, Query, RoutineAnswer, RoutineCall, SubqueryKind, walk::children_mut};
 use proto::SqlResult;
+use types::collation::derivation::State;
 use types::{Datum, SqlType, collation::DEFAULT, quote::quote_identifier};
 
 use super::{
     lower::{self, Use},
-    state::State,
     walk::{Row, Walk, seen},
 };
 use crate::show::{asks_collation, collation_given};

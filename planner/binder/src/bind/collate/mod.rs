@@ -8,7 +8,6 @@
 mod exprs;
 mod lower;
 mod relations;
-mod state;
 mod statements;
 mod walk;
 
@@ -17,11 +16,9 @@ pub use lower::sort_key_of;
 use plan::{ColumnDefinition, Expr, Query, Statement};
 use proto::{SqlError, SqlResult, SqlState};
 use types::SqlType;
+use types::collation::derivation::State;
 
-use self::{
-    state::State,
-    walk::{Row, Walk},
-};
+use self::walk::{Row, Walk};
 use super::{BindContext, Binder, standalone::row_scope};
 
 /// What a statement's binder notes of collations.

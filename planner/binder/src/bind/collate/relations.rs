@@ -8,10 +8,10 @@ use plan::{
 };
 use proto::{SqlError, SqlResult, SqlState};
 use types::collation::Collator;
+use types::collation::derivation::State;
 
 use super::{
     lower,
-    state::State,
     walk::{Row, Walk, seen},
 };
 

@@ -7,11 +7,9 @@ use plan::{
     TableScan, Update, ViewCheck,
 };
 use proto::SqlResult;
+use types::collation::derivation::State;
 
-use super::{
-    state::State,
-    walk::{Row, Walk},
-};
+use super::walk::{Row, Walk};
 
 fn policies(checks: &mut [RowCheck]) -> impl Iterator<Item = &mut Expr> {
     checks.iter_mut().map(|check| &mut check.condition)

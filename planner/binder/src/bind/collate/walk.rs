@@ -5,12 +5,13 @@ use std::{collections::HashMap, rc::Rc};
 use catalog::{Catalog, ColumnId, TableDescriptor};
 use plan::Field;
 use proto::{SqlError, SqlResult};
+use types::collation::derivation::State;
 use types::{
     Oid, SqlType,
     collation::{Collator, DEFAULT, of_type},
 };
 
-use super::{state::State, undetermined};
+use super::undetermined;
 use crate::bind::Variables;
 
 /// The columns of a row.

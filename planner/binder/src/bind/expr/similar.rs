@@ -3,6 +3,8 @@
 //! Names count as similar as PostgreSQL takes them: up to three letters may be wrong, and no more than half of the name.
 //! With a table in front its name's mistakes count, too. More than two columns that are equally close are none.
 
+use types::edit_distance::distance;
+
 use super::super::scope::Scope;
 
 /// Mistakes in a name before it is another one.
@@ -50,32 +52,4 @@ pub(super) fn similar_column(table: Option<&str>, name: &str, scope: &Scope<'_>)
     let shown = |(table, column): &(&str, &str)| format!("the column \"{table}.{column}\"");
     let found: Vec<String> = closest.found.iter().map(shown).collect();
     (!found.is_empty()).then(|| format!("Perhaps you meant to reference {}.", found.join(" or ")))
-}
-
-/// Letters to add, drop or change until one name is the other.
-fn distance(one: &str, other: &str) -> usize {
-    let other: Vec<char> = other.chars().collect();
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (at, letter) in one.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], at + 1);
-        for (place, known) in other.iter().enumerate() {
-            let changed = diagonal + usize::from(*known != letter);
-            diagonal = row[place + 1];
-            row[place + 1] = changed.min(diagonal + 1).min(row[place] + 1);
-        }
-    }
-    row[other.len()]
-}
-
-#[cfg(test)]
-mod tests {
-    use super::distance;
-
-    #[test]
-    fn distances_between_names() {
-        assert_eq!(distance("title", "title"), 0);
-        assert_eq!(distance("title", "titel"), 2);
-        assert_eq!(distance("", "abc"), 3);
-        assert_eq!(distance("größe", "grösse"), 2);
-    }
 }

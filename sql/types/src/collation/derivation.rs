@@ -3,7 +3,9 @@
 use std::rc::Rc;
 
 use proto::{SqlError, SqlResult, SqlState};
-use types::{SqlType, collation::DEFAULT};
+
+use super::DEFAULT;
+use crate::SqlType;
 
 /// Where a collation comes from; a stronger source decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,7 +22,7 @@ enum Strength {
 
 /// The collation of a value.
 #[derive(Clone, Debug)]
-pub(super) struct State {
+pub struct State {
     strength: Strength,
     name: Rc<str>,
     /// The other one of a conflict.
@@ -34,50 +36,50 @@ impl State {
         Self { strength, name: name.into(), other: Rc::default(), fields: None }
     }
 
-    pub(super) fn none() -> Self {
+    pub fn none() -> Self {
         Self::new(Strength::None, "")
     }
 
     /// That of a column or type.
-    pub(super) fn implicit(name: &str) -> Self {
+    pub fn implicit(name: &str) -> Self {
         Self::new(Strength::Implicit, name)
     }
 
     /// That of COLLATE.
-    pub(super) fn explicit(name: &str) -> Self {
+    pub fn explicit(name: &str) -> Self {
         Self::new(Strength::Explicit, name)
     }
 
     /// That of a column or type that may have none.
-    pub(super) fn named(name: Option<&str>) -> Self {
+    pub fn named(name: Option<&str>) -> Self {
         name.map_or_else(Self::none, Self::implicit)
     }
 
     /// That of a row value, or of a list of them.
-    pub(super) fn row(fields: impl IntoIterator<Item = (Self, SqlType)>) -> Self {
+    pub fn row(fields: impl IntoIterator<Item = (Self, SqlType)>) -> Self {
         Self { fields: Some(fields.into_iter().map(|(field, of)| (field.seen(), of)).collect()), ..Self::none() }
     }
 
-    pub(super) fn fields(&self) -> Option<&[(Self, SqlType)]> {
+    pub fn fields(&self) -> Option<&[(Self, SqlType)]> {
         self.fields.as_deref()
     }
 
-    pub(super) fn is_explicit(&self) -> bool {
+    pub fn is_explicit(&self) -> bool {
         self.strength == Strength::Explicit
     }
 
     /// The name, if there is one and no other.
-    pub(super) fn name(&self) -> Option<&str> {
+    pub fn name(&self) -> Option<&str> {
         matches!(self.strength, Strength::Implicit | Strength::Explicit).then_some(&*self.name)
     }
 
     /// Whether nothing of it has a collation, or nobody could tell which.
-    pub(super) fn is_none(&self) -> bool {
+    pub fn is_none(&self) -> bool {
         self.strength == Strength::None
     }
 
     /// What whoever reads the column of a query knows of it.
-    pub(super) fn seen(&self) -> Self {
+    pub fn seen(&self) -> Self {
         Self { fields: self.fields.clone(), ..Self::named(self.name()) }
     }
 
@@ -85,7 +87,7 @@ impl State {
     ///
     /// # Errors
     /// 42P21 if both were given by COLLATE and differ.
-    pub(super) fn add(&mut self, other: &Self) -> SqlResult<()> {
+    pub fn add(&mut self, other: &Self) -> SqlResult<()> {
         self.fields = self.fields.take().or_else(|| other.fields.clone());
         if other.strength != self.strength {
             if other.strength > self.strength {
@@ -108,7 +110,7 @@ impl State {
     }
 
     /// 42P21 if two columns have a claim.
-    pub(super) fn check(&self) -> SqlResult<()> {
+    pub fn check(&self) -> SqlResult<()> {
         if self.strength != Strength::Conflict {
             return Ok(());
         }
