@@ -131,7 +131,14 @@ impl Txn {
             flushed.batches += 1;
             (begun_ms, batch) = (flushed.begun_ms, flushed.batches);
         }
-        IntentSender { client: self.client.clone(), txn: self.id, primary, begun_ms, batch }
+        IntentSender {
+            client: self.client.clone(),
+            txn: self.id,
+            guards: self.guards.clone(),
+            primary,
+            begun_ms,
+            batch,
+        }
     }
 }
 
@@ -139,6 +146,8 @@ impl Txn {
 pub(crate) struct IntentSender {
     client: Client,
     txn: TxnId,
+    /// The commit checks fences only at the shards of its last writes.
+    guards: Vec<kv::Guard>,
     primary: Bytes,
     begun_ms: u64,
     batch: u64,
@@ -187,7 +196,9 @@ impl IntentSender {
             claim,
             batch: self.batch,
         };
-        self.client.send(&request.route, self.txn, request::Body::WriteIntents(intents)).await
+        self.client
+            .send_guarded(&request.route, self.txn, self.guards.clone(), request::Body::WriteIntents(intents))
+            .await
     }
 }
 

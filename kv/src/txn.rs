@@ -331,6 +331,12 @@ impl Txn {
         }
     }
 
+    /// Says that its tables were checked against the catalog of this committed version. A later one may have been announced and
+    /// have lost its table locks while it is undecided: its fences must stop this transaction.
+    pub fn limit_guards(&mut self, checked: CatalogVersion) {
+        self.guards.iter_mut().for_each(|guard| guard.version = guard.version.min(checked.0));
+    }
+
     /// Storage ids of the tables of which it has locked or written something.
     pub fn locked_tables(&self) -> impl Iterator<Item = u32> + '_ {
         self.tables.tables()

@@ -72,7 +72,8 @@ impl TwoPhase {
         while !left.is_empty() {
             let requests = by_shard(&self.client, std::mem::take(&mut left));
             let sending = requests.iter().map(|(route, checks)| {
-                self.client.send(route, self.id, request::Body::Validate(self.validation(checks, commit_ts)))
+                let validate = request::Body::Validate(self.validation(checks, commit_ts));
+                self.client.send_guarded(route, self.id, self.guards.clone(), validate)
             });
             let mut stale = None;
             for (answer, (_, checks)) in join_all(sending).await.into_iter().zip(&requests) {

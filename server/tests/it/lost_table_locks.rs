@@ -1,10 +1,15 @@
-//! A commit that rests on a table lock fails if anybody has written the table meanwhile, even if the lock has come back.
+//! A commit that rests on a table lock fails if anybody has written the table meanwhile, even if the lock has come back. A writer
+//! that comes later meets its fence.
 
 use bytes::Bytes;
 use kv::{Client, Error, NewKey, Txn, TxnOptions};
 use proto::kv::{Span, WaitPolicy};
 
-use crate::transactions::{Fixture, UPDATE};
+use crate::{
+    cluster::error,
+    reclaim::{connect, run, serve},
+    transactions::{Fixture, UPDATE},
+};
 
 const TABLE: Bytes = Bytes::from_static(b"tab1");
 const ROW: Bytes = Bytes::from_static(b"tab1\0\0\0\x01row");
@@ -103,4 +108,43 @@ async fn rows_that_the_transaction_has_loaded_do_not_count() {
     let mut rows = [NewKey { key: ROW, value: "loaded".into(), guarded: false }];
     assert!(migration.load(&mut rows).await.expect("a load") && migration.settle_claim().await.expect("its end"));
     migration.commit().await.expect("nobody else has written");
+}
+
+/// Leaves on a table what a schema change does before it is decided: a new catalog version is announced, and is the fence.
+async fn fence(client: &Client, table: Bytes) {
+    let mut migration = writing(client, ELSEWHERE, Some("its descriptor")).await;
+    let spans = [Span { end: proto::after_prefix(&table), start: table }];
+    migration.shut_table(&spans, WaitPolicy::Block, 0).await.expect("the table is locked");
+    migration.fence_shut_tables(client.meta().bump_catalog().await.expect("a version"));
+    migration.commit().await.expect("the fence stands");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_writer_that_has_lost_its_locks_meets_the_fence() {
+    let fixture = Fixture::new().await;
+    let client = fixture.client();
+    let mut writer = writing(client, ROW, Some("as the table was")).await;
+    client.release(writer.id(), &TABLE).await.expect("its lock on the table is lost");
+    fence(client, TABLE).await;
+    writer.flush_from(1);
+    assert!(matches!(writer.relieve().await, Err(Error::StaleSchema { .. })));
+}
+
+#[test]
+fn a_writer_that_has_heard_of_an_undecided_change_but_not_seen_it_meets_the_fence() {
+    run(async {
+        let fixture = Fixture::new().await;
+        let (engine, server) = serve(&fixture).await;
+        let session = connect(&server).await;
+        session.batch_execute("CREATE TABLE t (k int PRIMARY KEY)").await.expect("a table");
+        let storage = crate::reclaim::table(&engine, "t").await.storage_id;
+        let mut undecided = fixture.client().begin(TxnOptions::default());
+        engine.store().lock_version(&mut undecided, WaitPolicy::Block, 0).await.expect("the version row is locked");
+        fence(fixture.client(), Bytes::copy_from_slice(&storage.to_be_bytes())).await;
+
+        assert!(error(&session, "BEGIN; INSERT INTO t VALUES (1); COMMIT").await.starts_with("40001"));
+        undecided.rollback().await;
+        session.batch_execute("CREATE TABLE next (); INSERT INTO next DEFAULT VALUES").await.expect("a later change");
+        session.batch_execute("INSERT INTO t VALUES (1)").await.expect("the change has failed, so the row is right");
+    });
 }

@@ -1,6 +1,8 @@
 //! Rows of dropped tables go once no snapshot sees them.
 
-use catalog::Descriptor;
+use std::sync::Arc;
+
+use catalog::{Descriptor, TableDescriptor};
 use frontend::{AuthMode, Options, Server};
 use session::{Engine, EngineOptions};
 use storage::Cf;
@@ -8,20 +10,20 @@ use tokio_postgres::{Client, NoTls};
 
 use crate::{cluster::value, transactions::Fixture};
 
-async fn connect(server: &Server) -> Client {
+pub(crate) async fn connect(server: &Server) -> Client {
     let config = format!("host=127.0.0.1 port={} user=postgres dbname=postgres", server.local_addr().port());
     let (client, connection) = tokio_postgres::connect(&config, NoTls).await.expect("a connection");
     tokio::spawn(connection);
     client
 }
 
-fn run(test: impl Future<Output = ()>) {
+pub(crate) fn run(test: impl Future<Output = ()>) {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.enable_all().thread_stack_size(plan::limits::THREAD_STACK_BYTES).build().expect("a runtime");
     runtime.block_on(test);
 }
 
-async fn serve(fixture: &Fixture) -> (Engine, Server) {
+pub(crate) async fn serve(fixture: &Fixture) -> (Engine, Server) {
     let volume = &fixture.volume;
     let engine = Engine::open(volume.client().clone(), volume.fragments(), EngineOptions::default())
         .await
@@ -30,6 +32,15 @@ async fn serve(fixture: &Fixture) -> (Engine, Server) {
     let options = Options { max_connections: 4, auth: AuthMode::Auto, ..Options::default() };
     let server = Server::start(engine.clone(), listener, options).expect("the server starts");
     (engine, server)
+}
+
+pub(crate) async fn table(engine: &Engine, name: &str) -> Arc<TableDescriptor> {
+    let databases = engine.store().catalog().all().await.expect("the catalog");
+    let table = databases.iter().flat_map(|database| database.catalog.objects()).find_map(|object| match object {
+        Descriptor::Table(table) if table.name == name => Some(Arc::clone(table)),
+        _ => None,
+    });
+    table.expect("the table")
 }
 
 /// Gives up what failed transactions have loaded, and empties it.
@@ -82,13 +93,8 @@ fn a_note_that_names_an_index_in_use_removes_no_entry() {
         let (engine, server) = serve(&fixture).await;
         let client = connect(&server).await;
         client.batch_execute(&format!("{TABLE}; CREATE UNIQUE INDEX ON t (b)")).await.expect("an index");
-        let databases = engine.store().catalog().all().await.expect("the catalog");
-        let table = databases.iter().flat_map(|database| database.catalog.objects()).find_map(|object| match object {
-            Descriptor::Table(table) if table.name == "t" => Some(table),
-            _ => None,
-        });
-        let table = table.expect("the table");
-        let (key, note) = catalog_store::dropped_index(table, table.indexes[1].id).expect("a note");
+        let table = table(&engine, "t").await;
+        let (key, note) = catalog_store::dropped_index(&table, table.indexes[1].id).expect("a note");
         let mut planting = fixture.client().begin(kv::TxnOptions::default());
         planting.put_guarded(key.clone(), catalog_store::loading(&note));
         planting.commit().await.expect("it is stored");

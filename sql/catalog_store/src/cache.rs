@@ -9,7 +9,7 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use catalog::{DatabaseDescriptor, Descriptor, RoleDescriptor};
 use parking_lot::Mutex;
-use proto::{SqlError, SqlResult, SqlState, Timestamp};
+use proto::{CatalogVersion, SqlError, SqlResult, SqlState, Timestamp};
 use types::Oid;
 
 use crate::{Snapshot, changed, changed::Id, codec, databases::Databases, keys, snapshot::Merged};
@@ -70,6 +70,11 @@ impl Cache {
             Some(snapshot) => Ok(Arc::clone(snapshot)),
             None => Err(SqlError::new(SqlState::InvalidCatalogName, "the database was dropped")),
         }
+    }
+
+    /// The version of the last change that has committed. The one that was announced last may still be on its way.
+    pub async fn committed_version(&self) -> SqlResult<CatalogVersion> {
+        Ok(CatalogVersion(self.newest().await?.row))
     }
 
     /// The newest catalog stands for this timestamp, and for later ones until it changes.

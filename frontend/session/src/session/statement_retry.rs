@@ -45,8 +45,8 @@ impl Session {
 }
 
 impl SessionState {
-    /// Locks are held by now, so a change of a written table's layout has either been seen or waits for this
-    /// transaction.
+    /// Locks are held by now, so a change of a written table's layout has either been seen, or waits for this
+    /// transaction, or has lost its own lock and left a fence.
     pub(super) async fn check_tables(&mut self, plan: &Plan) -> SqlResult<()> {
         self.check_target(plan, &plan.statement).await
     }
@@ -56,6 +56,8 @@ impl SessionState {
         if self.engine.catalog().is_current(&plan.snapshot) {
             return Ok(());
         }
+        let committed = Box::pin(self.engine.catalog().committed_version()).await?;
+        self.txn.iter_mut().for_each(|txn| txn.kv.limit_guards(committed));
         // The transaction's own DDL, in a trigger or a function, leaves the rows that the statement has written right.
         let now = Box::pin(self.newest_catalog()).await?.ok_or_else(changed_concurrently)?;
         if Arc::ptr_eq(now.committed(), plan.snapshot.committed()) {
