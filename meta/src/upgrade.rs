@@ -36,7 +36,11 @@ impl State {
 
 /// What the last heartbeat of each node said about its binary.
 #[derive(Debug, Default)]
-pub(crate) struct Binaries(BTreeMap<u64, Report>);
+pub(crate) struct Binaries {
+    reports: BTreeMap<u64, Report>,
+    /// When the first one came.
+    since_ms: Option<u64>,
+}
 
 #[derive(Debug)]
 struct Report {
@@ -48,14 +52,20 @@ struct Report {
 impl Binaries {
     pub(crate) fn note(&mut self, node: u64, heartbeat: &NodeHeartbeat, now_ms: u64) {
         let version = ClusterVersion::from_wire(heartbeat.binary_version);
-        self.0.insert(node, Report { at_ms: now_ms, version, join_token: heartbeat.join_token.clone() });
+        self.since_ms.get_or_insert(now_ms);
+        self.reports.insert(node, Report { at_ms: now_ms, version, join_token: heartbeat.join_token.clone() });
     }
 
     /// The report of every member in the order of their ids; `None` if one is silent, since it may come back with any binary.
+    /// A silent one that is being decommissioned does not count: it may hold a shard that only a later version can abandon.
     fn of_members(&self, state: &State, now_ms: u64) -> Option<Vec<&Report>> {
         let members = state.nodes.values().filter(|node| node.state() != NodeState::Gone);
         let recent = |report: &&Report| now_ms.saturating_sub(report.at_ms) < LIVE_MS;
-        members.map(|node| self.0.get(&node.id).filter(recent)).collect()
+        let has_heard_all = self.since_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) >= LIVE_MS);
+        let reports = members.map(|node| (node.state(), self.reports.get(&node.id).filter(recent)));
+        let counted =
+            reports.filter(|(is, report)| report.is_some() || !has_heard_all || *is != NodeState::Decommissioning);
+        counted.map(|(_, report)| report).collect()
     }
 
     /// The join token that all nodes are to adopt, while the cluster does not require one yet.
@@ -113,6 +123,18 @@ mod tests {
         assert_eq!(binaries.next_version(&state, 0), Some(newest));
         binaries.note(1, &beat(newest.0, "a"), LIVE_MS);
         assert_eq!(binaries.next_version(&state, LIVE_MS), None, "node 2 may have been downgraded since");
+    }
+
+    #[test]
+    fn a_silent_node_that_is_being_decommissioned_does_not_hold_the_version_back() {
+        let state = cluster(&[NodeState::Active, NodeState::Decommissioning]);
+        let (mut binaries, newest) = (Binaries::default(), ClusterVersion::NEWEST);
+        binaries.note(1, &beat(newest.0, "a"), 0);
+        assert_eq!(binaries.next_version(&state, 0), None, "node 2 had no time to report");
+        binaries.note(1, &beat(newest.0, "a"), LIVE_MS);
+        assert_eq!(binaries.next_version(&state, LIVE_MS), Some(newest));
+        binaries.note(2, &beat(0, "a"), LIVE_MS);
+        assert_eq!(binaries.next_version(&state, LIVE_MS), None, "node 2 runs the old binary");
     }
 
     #[test]
