@@ -37,15 +37,19 @@ impl Engine {
         let reader = SnapshotReader::new(client.clone(), TxnId::default(), safe.0);
         let (start, end) = dropped_span();
         let mut rest = Some(proto::kv::Span { start, end });
-        let mut reclaimed = 0;
+        let (mut reclaimed, mut failure) = (0, None);
         while let Some(span) = rest {
             let (notes, next) = reader.scan(&span, kv::ScanOptions { reverse: false, batch_rows: BATCH }).await?;
             for (key, note) in notes {
-                reclaimed += usize::from(self.empty(key, &note).await?);
+                // A shard that is offline must not keep the rows of other tables.
+                match self.empty(key, &note).await {
+                    Ok(emptied) => reclaimed += usize::from(emptied),
+                    Err(error) => failure = Some(error),
+                }
             }
             rest = next;
         }
-        Ok(reclaimed)
+        failure.map_or(Ok(reclaimed), Err)
     }
 
     async fn empty(&self, key: Bytes, note: &[u8]) -> SqlResult<bool> {
