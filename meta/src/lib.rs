@@ -21,6 +21,7 @@ mod records;
 mod registry;
 mod remote;
 mod replicated;
+pub mod salvage;
 mod shared_volumes;
 mod state;
 mod timestamps;

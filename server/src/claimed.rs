@@ -30,6 +30,8 @@ pub enum VolumesError {
     /// The first one would found or join a cluster as another node.
     #[error("the first data directory is new, and \"{}\" is not: name that one first", .0.display())]
     FirstIsNew(PathBuf),
+    #[error("the recovery of \"{}\" was interrupted: run sharddb recover again", .0.display())]
+    HalfRecovered(PathBuf),
     /// Older binaries would take a volume for a node.
     #[error("a node can have several data directories only once every node of the cluster is upgraded")]
     ClusterTooOld,
@@ -50,6 +52,9 @@ impl Claimed {
         let masters = master_keys(config.storage.key_file.as_deref())?;
         let claim = |position, path: &PathBuf| -> Result<Self, InstanceError> {
             let directory = DataDirectory::open(path)?;
+            if crate::recover::is_pending(path) {
+                return Err(VolumesError::HalfRecovered(path.clone()).into());
+            }
             integrity::finish_replacement(path)?;
             let setup = Setup::settle(path, config.storage.engine(position), masters.as_ref())?;
             Ok(Self { identity: NodeIdentity::begin(path, random_id)?, directory, setup })

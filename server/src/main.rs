@@ -69,6 +69,8 @@ enum Command {
     Backup(BackupCommand),
     /// Restores a cluster, a database or a table from backups
     Restore(Restore),
+    /// Makes a cluster of the stopped nodes that are left after a majority was lost
+    Recover(sharddb_server::Recover),
     /// Moves a database in from PostgreSQL while it is in use
     Import(Import),
     /// Copies the entries of a key-value shard to or from a file
@@ -103,6 +105,7 @@ fn main() -> ExitCode {
         Command::Rebalance(rebalance) => ask(async move { Ok(rebalance.run().await?) }),
         Command::Backup(backup) => ask(async move { Ok(backup.run().await?) }),
         Command::Restore(restore) => ask(async move { Ok(restore.run().await?) }),
+        Command::Recover(recover) => ask(async move { Ok(recover.run().await?) }),
         Command::Import(import) => ask(async move { Ok(import.run().await?) }),
         Command::Kv(kv) => ask(async move { Ok(kv.run().await?) }),
         Command::Bench(bench) => run_bench(&bench),

@@ -9,6 +9,7 @@ mod leaving;
 mod messages;
 mod placing;
 mod prepared;
+mod recovery;
 mod refusals;
 mod replica_gc;
 mod resharding;
