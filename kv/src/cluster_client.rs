@@ -1,6 +1,8 @@
 //! Looking after the cluster: nodes, placement, cluster settings.
 
-use proto::meta::{Event, Job, Nodes, Order, PinBorders, PutReplication, RangeDescriptor, SetNodeState, Setting};
+use proto::meta::{
+    Event, Job, LostShard, Nodes, Order, PinBorders, PutReplication, RangeDescriptor, SetNodeState, Setting,
+};
 
 use crate::{BoxFuture, Result};
 
@@ -32,6 +34,12 @@ pub trait ClusterClient: Send + Sync {
 
     /// Gives placement an order; answers the number of the job that it has started, if any.
     fn order(&self, order: Order) -> BoxFuture<'_, Result<u64>>;
+
+    /// The shards that have no replica left, in key order.
+    fn lost_shards(&self) -> BoxFuture<'_, Result<Vec<LostShard>>>;
+
+    /// Replaces such a shard by an empty one; answers its id.
+    fn abandon_shard(&self, shard: u64) -> BoxFuture<'_, Result<u64>>;
 
     /// What placement would do from now on, if nothing changed.
     fn plan(&self) -> BoxFuture<'_, Result<Vec<Job>>>;

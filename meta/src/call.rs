@@ -72,6 +72,8 @@ impl Meta {
             call::Body::PinBorders(pin) => self.propose(command::Body::PinBorders(pin)).await.map(done),
             call::Body::Events(_) => Ok(Body::Events(Events { events: self.inner.shared.read(State::events) })),
             call::Body::Order(order) => self.inner.orders.submit(order).await.map(Body::First),
+            call::Body::LostShards(_) => Ok(Body::LostShards(proto::meta::LostShards { shards: self.lost_shards() })),
+            call::Body::AbandonShard(shard) => Box::pin(self.abandon_shard(shard)).await.map(Body::First),
             call::Body::Plan(_) => Ok(Body::Jobs(Jobs { jobs: self.forecast() })),
             call::Body::Jobs(_) => Ok(Body::Jobs(Jobs { jobs: self.inner.jobs.lock().list() })),
             call::Body::ClaimVolume(claim) => Box::pin(self.claim_volume(claim)).await.map(Body::Claimed),

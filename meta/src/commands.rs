@@ -47,6 +47,7 @@ pub(crate) fn change(state: &mut State, index: u64, command: Command) -> Result<
             state[Counter::RangesVersion] = state.ranges.version();
             Ok(0)
         }
+        command::Body::AbandonShard(abandon) => crate::placement::abandon(state, index, abandon),
         command::Body::PutEvents(put) => Ok(put_events(state, put.events)),
         command::Body::PutSetting(setting) => put_setting(state, index, setting),
         command::Body::PutNode(node) => put_node(state, index, node),

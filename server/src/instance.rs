@@ -190,6 +190,7 @@ impl Instance {
         status.ready.store(true, Ordering::Release);
         let mut background = JoinSet::new();
         background.spawn(reclaim(engine.clone(), Arc::clone(&volumes)));
+        background.spawn(abandon_unused_shards(engine.clone(), Arc::clone(&volumes)));
         background.spawn(sampler::run(engine.clone(), Arc::clone(&volumes)));
         let leading = Arc::clone(&volumes);
         background.spawn(jobs::expire_rows(engine.clone(), move || leading.iter().any(Volume::leads_meta)));
@@ -346,6 +347,18 @@ async fn reclaim(engine: Engine, volumes: Arc<Volumes>) {
         }
         if let Err(error) = engine.release_unused_shards().await {
             tracing::warn!(%error, "could not release the shards of dropped tables");
+        }
+    }
+}
+
+/// Abandons lost shards that no table needs. The node that leads the meta group does so, since looking costs it no message.
+async fn abandon_unused_shards(engine: Engine, volumes: Arc<Volumes>) {
+    loop {
+        tokio::time::sleep(URGENT_RECLAIM_INTERVAL).await;
+        if volumes.iter().any(Volume::leads_meta)
+            && let Err(error) = engine.abandon_unused_shards().await
+        {
+            tracing::warn!(%error, "could not abandon the lost shards of dropped tables");
         }
     }
 }

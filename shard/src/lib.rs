@@ -23,6 +23,7 @@ mod columnar;
 mod deletions;
 mod export;
 mod former;
+mod founding;
 mod fragment;
 mod histogram;
 mod housekeeping;

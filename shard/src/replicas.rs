@@ -55,7 +55,7 @@ impl Node {
         Ok(done())
     }
 
-    fn overlapping(&self, range: &kv::Range) -> Result<Option<u64>, OpenError> {
+    pub(crate) fn overlapping(&self, range: &kv::Range) -> Result<Option<u64>, OpenError> {
         let descriptors = read_descriptors(self.inner.environment.engine.as_ref())?;
         // One of the same shard was left by an attempt that broke off.
         let others = descriptors.iter().filter(|other| other.shard != range.shard);

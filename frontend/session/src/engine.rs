@@ -325,6 +325,11 @@ impl Engine {
         ddl::online_index::drop_abandoned(self).await
     }
 
+    /// Replaces lost shards in which no table has keys by empty ones.
+    pub async fn abandon_unused_shards(&self) -> SqlResult<()> {
+        ddl::lost_shards::abandon_unused(self).await
+    }
+
     /// Lets the shards of dropped tables be merged away.
     pub async fn release_unused_shards(&self) -> SqlResult<()> {
         ddl::borders::release_unused(self).await

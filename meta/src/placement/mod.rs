@@ -9,6 +9,7 @@ mod balance;
 mod choose;
 mod drive;
 pub mod factor;
+mod lost;
 mod mover;
 mod observe;
 mod orders;
@@ -18,6 +19,8 @@ mod resize;
 mod rule;
 mod view;
 
+pub use lost::EMPTY;
+pub(crate) use lost::abandon;
 pub(crate) use mover::Jobs;
 pub use mover::{Mover, Progress};
 pub use observe::{DEAD_NODE_AFTER, SHARD_MAX_BYTES};

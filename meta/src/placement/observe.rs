@@ -121,7 +121,7 @@ impl Meta {
     }
 }
 
-fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap<u64, Node> {
+pub(super) fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap<u64, Node> {
     let patience = state.settings.get(DEAD_NODE_AFTER).and_then(|seconds| seconds.trim().parse().ok());
     let dead_after_ms = patience.unwrap_or(DEAD_NODE_AFTER_S).saturating_mul(1000);
     let present = state.nodes.values().filter(|node| node.state() != NodeState::Gone);

@@ -128,6 +128,11 @@ impl RemoteMeta {
         ask!(self, call::Body::Order(order), First)
     }
 
+    /// The shards that have no replica left.
+    pub async fn lost_shards(&self) -> kv::Result<proto::meta::LostShards> {
+        ask!(self, call::Body::LostShards(Empty {}), LostShards)
+    }
+
     /// Pins borders between shards, or lets them be merged away.
     pub async fn pin_borders(&self, pin: PinBorders) -> kv::Result<()> {
         ask!(self, call::Body::PinBorders(pin), Done).map(|Empty {}| ())

@@ -4,7 +4,8 @@ use kv::{BoxFuture, ClusterClient, MetaClient};
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
     meta::{
-        Event, Job, Nodes, Order, PinBorders, PutReplication, RangeDescriptor, Ranges, SetNodeState, Setting, call,
+        Event, Job, LostShard, Nodes, Order, PinBorders, PutReplication, RangeDescriptor, Ranges, SetNodeState,
+        Setting, call,
     },
 };
 
@@ -98,6 +99,14 @@ impl ClusterClient for RemoteMeta {
 
     fn order(&self, order: Order) -> BoxFuture<'_, kv::Result<u64>> {
         Box::pin(self.order(order))
+    }
+
+    fn lost_shards(&self) -> BoxFuture<'_, kv::Result<Vec<LostShard>>> {
+        Box::pin(async { Ok(self.lost_shards().await?.shards) })
+    }
+
+    fn abandon_shard(&self, shard: u64) -> BoxFuture<'_, kv::Result<u64>> {
+        Box::pin(self.allocate(call::Body::AbandonShard(shard)))
     }
 
     fn plan(&self) -> BoxFuture<'_, kv::Result<Vec<Job>>> {

@@ -15,6 +15,7 @@ use tokio::{task::AbortHandle, time::Instant};
 
 use crate::{
     Hub, Peers,
+    empty_shards::EmptyShards,
     heartbeat::NodeVitals,
     local::{MetaOracle, ShardsByClient},
     merge_recovery::recover_merges,
@@ -121,6 +122,8 @@ impl Layers {
         });
         let unpublished = peers.as_ref().map(|_| Unpublished { node: node.clone(), client: client.clone() });
         let strays = peers.as_ref().map(|_| ReplicaGc { node: node.clone(), client: client.clone(), own: NodeId(id) });
+        let empty =
+            peers.as_ref().map(|_| EmptyShards { node: node.clone(), client: client.clone(), meta: meta.clone(), own });
         let vitals = NodeVitals {
             record,
             meta: meta.clone(),
@@ -142,6 +145,7 @@ impl Layers {
         replica_tasks.extend(missing.map(|missing| tokio::spawn(missing.make()).abort_handle()));
         replica_tasks.extend(unpublished.map(|unpublished| tokio::spawn(unpublished.publish()).abort_handle()));
         replica_tasks.extend(strays.map(|strays| tokio::spawn(strays.remove()).abort_handle()));
+        replica_tasks.extend(empty.map(|empty| tokio::spawn(empty.found()).abort_handle()));
         Ok(Self { raft, meta, node, client, tasks, replica_tasks })
     }
 

@@ -7,6 +7,7 @@
 //! Does not: open sockets; read clocks; know SQL.
 
 mod debounce;
+mod empty_shards;
 mod heartbeat;
 mod hub;
 mod layers;

@@ -5,9 +5,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use access::{eval, rows::wire_span};
+use access::eval;
 use bytes::Bytes;
-use catalog::{Catalog, ColumnId, Descriptor, IndexId, SchemaDescriptor, SequenceDescriptor, TableDescriptor, key};
+use catalog::{Catalog, ColumnId, Descriptor, IndexId, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
 use catalog_store::{LockClass, home_of, is_system_schema, prepared_catalog::CatalogChange, prepared_transactions};
 use functions::EvalContext;
 use proto::{ClusterVersion, Notice, ObjectMode, SqlError, SqlResult, SqlState, kv::WaitPolicy};
@@ -60,6 +60,7 @@ pub struct Changes<'a> {
     pub(crate) allows_writers: bool,
     /// It leaves their rows where they are, so others may lock them meanwhile.
     pub(crate) allows_lockers: bool,
+    pub(crate) lost: crate::lost_shards::LostShards,
     pub(crate) drops: crate::event_report::DropReasons,
 }
 
@@ -109,6 +110,7 @@ impl<'a> Changes<'a> {
             prepared,
             allows_writers: false,
             allows_lockers: false,
+            lost: Default::default(),
             drops: Default::default(),
         })
     }
@@ -216,8 +218,7 @@ impl<'a> Changes<'a> {
             return Ok(());
         }
         let wait = WaitPolicy::Block;
-        let spans: Vec<proto::kv::Span> =
-            key::table_spans(table.storage_id, &table.sharding).into_iter().map(wire_span).collect();
+        let spans = self.lost.spans_to_lock(table);
         match self.allows_lockers {
             true => self.txn.kv.freeze_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?,
             false => self.txn.kv.shut_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?,

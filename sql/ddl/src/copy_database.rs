@@ -49,6 +49,7 @@ impl Changes<'_> {
             drops: Default::default(),
             allows_writers: false,
             allows_lockers: false,
+            lost: Default::default(),
             env: self.env,
             store: self.store,
             txn: self.txn.reborrow(),

@@ -116,8 +116,10 @@ impl Changes<'_> {
         }
         self.wait_for_others(database.oid, || format!("database \"{name}\"")).await?;
         let snapshot = self.store.catalog().get(database.oid).await?;
+        self.lost = crate::lost_shards::LostShards::for_drop(self.store.client()).await?;
         for object in snapshot.catalog.objects() {
             if let Descriptor::Table(table) = object {
+                self.lost.give_up(table);
                 self.lock_table(table).await?;
                 self.drop_storage(table)?;
             }

@@ -7,7 +7,7 @@ use proto::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;
-use crate::{Changes, depend::Target, errors, lookup::Found, names};
+use crate::{Changes, depend::Target, errors, lookup::Found, lost_shards::LostShards, names};
 
 impl Changes<'_> {
     /// DROP TABLE / VIEW / SEQUENCE / INDEX.
@@ -33,6 +33,14 @@ impl Changes<'_> {
 
     /// Drops what `closure` answered. Parts before wholes, so that each still exists.
     pub(crate) async fn drop_all(&mut self, all: &[Target]) -> SqlResult<()> {
+        let tables: Vec<Oid> =
+            all.iter().filter_map(|target| if let Target::Table(oid) = target { Some(*oid) } else { None }).collect();
+        if !tables.is_empty() {
+            self.lost = LostShards::for_drop(self.store.client()).await?;
+        }
+        for oid in tables {
+            self.lost.give_up(&*self.draft.table(oid)?);
+        }
         for target in all.iter().rev() {
             match *target {
                 Target::Table(oid) => self.drop_table(oid).await?,

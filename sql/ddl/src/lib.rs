@@ -41,6 +41,7 @@ mod languages;
 mod large_objects;
 mod lock_modes;
 mod lookup;
+pub mod lost_shards;
 mod materialized;
 mod memberships;
 pub(crate) mod names;

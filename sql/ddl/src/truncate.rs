@@ -5,7 +5,10 @@ use proto::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;
-use crate::Changes;
+use crate::{
+    Changes,
+    lost_shards::{LostShards, empty_elsewhere},
+};
 
 impl Changes<'_> {
     /// TRUNCATE of tables, each with its children unless it says ONLY.
@@ -15,13 +18,18 @@ impl Changes<'_> {
             self.draft.add_with_children(*table, *only, &mut all)?;
         }
         let tables = self.with_referencing(all, cascade)?;
+        self.lost = LostShards::for_truncate(self.store.client()).await?;
         for oid in &tables {
             let table = self.draft.table(*oid)?;
             self.check_not_waiting(&table, "TRUNCATE")?;
+            let is_lost = self.lost.give_up(&table);
             self.lock_table(&table).await?;
             let mut table = TableDescriptor::clone(&table);
             table.truncated_storage = Some(table.storage_id);
-            self.empty(&mut table).await?;
+            match is_lost {
+                true => Box::pin(empty_elsewhere(self, &mut table)).await?,
+                false => self.empty(&mut table).await?,
+            }
             self.put_table(table)?;
             if restart_identity {
                 self.restart_owned(*oid).await?;

@@ -74,6 +74,10 @@ impl SessionState {
                     notices.push(Notice::plain(format!("job {job} has begun; sharddb.jobs shows how it ends")));
                 }
             }
+            AlterSystem::AbandonShard(shard) => {
+                permit(allowed, || format!("permission denied to abandon shard {shard}"))?;
+                self.engine.client().abandon_shard(ShardId(*shard)).await?;
+            }
             AlterSystem::ShardMode { shard, read_only } => {
                 permit(allowed, || format!("permission denied to change the mode of shard {shard}"))?;
                 let client = self.engine.client();

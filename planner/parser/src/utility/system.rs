@@ -25,6 +25,9 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterSystem>> {
     if let Some(order) = order(cursor)? {
         return Ok(Some(AlterSystem::Place(order)));
     }
+    if cursor.take_all(&["abandon", "shard"]) {
+        return Ok(Some(AlterSystem::AbandonShard(number(cursor, "shard")?)));
+    }
     if cursor.take_all(&["release", "protected", "timestamp"]) {
         return Ok(Some(AlterSystem::ReleaseProtection(cursor.string()?)));
     }

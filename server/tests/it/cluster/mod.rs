@@ -6,6 +6,7 @@ mod demo;
 mod joining;
 mod large_values;
 mod leaving;
+mod lost_shards;
 mod messages;
 mod placing;
 mod prepared;
