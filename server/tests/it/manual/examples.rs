@@ -1,7 +1,8 @@
 //! Runs the examples of each page in order, in a directory of their own and on new servers.
 //!
 //! A line `sharddb start … &` starts a node on free ports, which stand for the ports of the page from then on. A page that
-//! starts none gets one with default settings. Each block of SQL is a session of psql at the first node.
+//! starts none gets one with default settings. Each block of SQL is a session of psql at the first node. A line
+//! `kill [-SIGNAL] %JOB…` stops nodes, which are numbered as a shell numbers its jobs.
 
 use std::{collections::HashMap, fs, process::Output, sync::Arc};
 
@@ -34,8 +35,12 @@ struct Reader {
     directory: Directory,
     /// The real port for each one of the page.
     ports: HashMap<String, String>,
-    /// Nodes that there were when the cluster was last waited for.
-    settled: usize,
+    /// The job number of each node.
+    jobs: Vec<usize>,
+    /// Whether a node has joined since the cluster was last waited for.
+    has_grown: bool,
+    /// Whether a node was stopped while others went on. Such a cluster does not settle by itself.
+    has_lost: bool,
     /// The output of the last example.
     printed: String,
 }
@@ -43,8 +48,8 @@ struct Reader {
 impl Reader {
     fn follow(page: &Page) {
         let cluster = Cluster { nodes: Vec::new() };
-        let mut reader =
-            Self { cluster, directory: directory(), ports: HashMap::new(), settled: 1, printed: String::new() };
+        let (ports, jobs, has_grown, has_lost, printed) = Default::default();
+        let mut reader = Self { cluster, directory: directory(), ports, jobs, has_grown, has_lost, printed };
         for block in &page.blocks {
             reader.take(block);
         }
@@ -71,16 +76,32 @@ impl Reader {
         self.run("psql -X -q -U postgres -v ON_ERROR_STOP=1 -v VERBOSITY=verbose -f example.sql")
     }
 
-    /// Starts the block's nodes, and then runs its other lines.
+    /// Stops and starts the block's nodes, and then runs its other lines.
     fn shell(&mut self, block: &Block) {
         let text = block.text.replace("\\\n", "");
         let (starts, others): (Vec<&str>, Vec<&str>) = text.lines().partition(|line| line.starts_with("sharddb start"));
+        let (kills, others): (Vec<&str>, Vec<&str>) = others.into_iter().partition(|line| line.starts_with("kill "));
+        for line in kills {
+            self.kill(line);
+        }
         for line in starts {
             self.start(line);
         }
         if !others.is_empty() {
             self.printed = printed(block, &self.run(&others.join("\n")));
         }
+    }
+
+    fn kill(&mut self, line: &str) {
+        let signal = line.split_whitespace().find_map(|word| word.strip_prefix('-')).unwrap_or("TERM");
+        for job in line.split_whitespace().filter_map(|word| word.strip_prefix('%')) {
+            let at = self.jobs.iter().position(|known| known.to_string() == job).expect("a job that runs");
+            self.jobs.remove(at);
+            let node = self.cluster.nodes.remove(at);
+            node.signal(signal);
+            node.wait();
+        }
+        self.has_lost = !self.jobs.is_empty();
     }
 
     fn start(&mut self, line: &str) {
@@ -97,17 +118,18 @@ impl Reader {
         let node = Process::spawn(command, Arc::clone(&self.directory));
         let real = [node.sql.to_string(), rpc_address(&node), node.http.to_string()];
         self.ports.extend(named.into_iter().zip(real.iter().map(|address| port(address).to_owned())));
+        self.has_grown |= !self.jobs.is_empty();
+        self.jobs.push(self.jobs.last().map_or(1, |last| last + 1));
         self.cluster.nodes.push(node);
     }
 
     /// Runs a script once the nodes are ready for it.
     fn run(&mut self, script: &str) -> Output {
-        if self.cluster.nodes.is_empty() {
+        if self.ports.is_empty() {
             self.start("sharddb start");
         }
-        if self.settled < self.cluster.nodes.len() {
+        if std::mem::take(&mut self.has_grown) && !self.has_lost {
             self.cluster.settle();
-            self.settled = self.cluster.nodes.len();
         }
         let mut shell = std::process::Command::new("bash");
         for (name, value) in psql().get_envs() {
@@ -117,7 +139,9 @@ impl Reader {
             };
         }
         shell.env("BINARY", command().get_program()).env("PSQLRC", "/dev/null");
-        shell.env("PGHOST", "127.0.0.1").env("PGPORT", self.cluster.nodes[0].sql.port().to_string());
+        // While no node runs, a reserved port keeps an example away from the default one.
+        let address = self.cluster.nodes.first().map_or_else(ports::reserve, |node| node.sql.to_string());
+        shell.env("PGHOST", "127.0.0.1").env("PGPORT", port(&address));
         shell.arg("-ec").arg(format!("{PRELUDE}\n{}", self.with_real_ports(script)));
         shell.current_dir(self.directory.path()).output().expect("bash starts")
     }
@@ -153,8 +177,9 @@ fn trimmed(text: &str) -> Vec<&str> {
     text.trim_end().lines().map(str::trim_end).collect()
 }
 
-/// The slowest page, which has a test of its own.
+/// The slowest pages, which have tests of their own.
 const CLUSTER: &str = "docs/cluster.md";
+const DISASTERS: &str = "docs/disasters.md";
 
 #[test]
 fn the_examples_of_a_cluster_run() {
@@ -162,6 +187,12 @@ fn the_examples_of_a_cluster_run() {
 }
 
 #[test]
+fn the_examples_of_disasters_run() {
+    Reader::follow(&Page::read(DISASTERS));
+}
+
+#[test]
 fn the_examples_of_all_other_pages_run() {
-    Page::all().iter().filter(|page| !page.path.ends_with(CLUSTER)).for_each(Reader::follow);
+    let is_other = |page: &&Page| !page.path.ends_with(CLUSTER) && !page.path.ends_with(DISASTERS);
+    Page::all().iter().filter(is_other).for_each(Reader::follow);
 }
