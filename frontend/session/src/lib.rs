@@ -19,6 +19,7 @@ mod auto_analyze;
 mod auto_parameterize;
 mod copy_writer;
 mod engine;
+mod failure_streak;
 mod fan_out;
 mod load_history;
 mod mock_secret;
@@ -28,13 +29,16 @@ mod plan_cache;
 mod reclaim;
 mod row_changes;
 mod session;
+mod task_pool;
 mod transaction_numbers;
 mod virtuals;
 
 pub use engine::{Engine, EngineOptions, Signal, Signals};
+pub use failure_streak::FailureStreak;
 pub use load_history::LoadHistory;
 pub use notify::Notification;
 pub use session::{
     Columns, CommandTag, CopyIn, CopyOut, NoticeStream, Observation, Outcome, Parsed, Prepared, Replicated, RowBatch,
     RowStream, Session, SessionStart, TransactionStatus,
 };
+pub use task_pool::{Ended, TaskPool};
