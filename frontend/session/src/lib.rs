@@ -34,7 +34,6 @@ mod transaction_numbers;
 mod virtuals;
 
 pub use engine::{Engine, EngineOptions, Signal, Signals};
-pub use failure_streak::FailureStreak;
 pub use load_history::LoadHistory;
 pub use notify::Notification;
 pub use session::{
@@ -42,3 +41,4 @@ pub use session::{
     RowStream, Session, SessionStart, TransactionStatus,
 };
 pub use task_pool::{Ended, TaskPool};
+pub use {failure_streak::FailureStreak, functions::RunAs, session::JobTarget};

@@ -65,13 +65,14 @@ impl Changes<'_> {
     /// 23P01 if rows of a table that nobody else can write exclude each other.
     pub(crate) async fn check_excluded_rows(&mut self, table: &TableDescriptor, id: IndexId) -> SqlResult<()> {
         let Some(index) = table.index(id) else { return Ok(()) };
-        let bind = |text: &str| bind::row_expression(&self.draft.catalog, &self.draft.eval, table, text);
+        let owner = self.draft.as_owner(table)?;
+        let bind = |text: &str| bind::row_expression(&self.draft.catalog, &owner.eval, table, text);
         let plan = IndexPlan::of(table, index, &bind)?;
         let schema = self.draft.catalog.schema_name(table.schema).unwrap_or_default();
         let writer = TableWriter::new(table.clone().into(), schema.into(), vec![plan], Vec::new());
         let decoder = RowDecoder::all(table)?;
         let (client, mut waiting) = (self.store.client(), WaitingEntries::default());
-        let context = eval::Context { session: &self.draft.eval, params: &[] };
+        let context = eval::Context { session: &owner.eval, params: &[] };
         let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?;
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             for (row_key, value) in batch {

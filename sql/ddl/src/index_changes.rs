@@ -132,10 +132,14 @@ impl Changes<'_> {
     }
 
     /// Entries of an index are what the functions in it answered when they were made: when one has changed, they are made anew.
+    /// That shows the function every row and runs it as the table's owner, so it takes that owner's privileges.
     pub(crate) async fn rebuild_indexes_calling(&mut self, routine: Oid) -> SqlResult<()> {
         for dependent in self.draft.dependents_of_routine(routine)? {
             let Target::Index(table, index) = dependent.target else { continue };
             let table = self.draft.table(table)?;
+            self.draft.rights().check_owns(&Descriptor::Table(Arc::clone(&table))).map_err(|error| {
+                error.with_detail("An index of the table calls the function, and would have to be rebuilt.")
+            })?;
             self.draft.check_index_expressions(&table, index)?;
             self.rebuild(&table, |candidate| candidate.id == index).await?;
         }

@@ -1,7 +1,7 @@
 //! CREATE INDEX, and filling an index from rows that exist.
 
 use access::{
-    bind,
+    bind, eval,
     rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, yield_point},
     statistics::RowCount,
 };
@@ -107,9 +107,10 @@ impl Changes<'_> {
         if !index.is_stored() {
             return Ok(None);
         }
-        let plan = IndexPlan::of(table, index, &|text| {
-            bind::row_expression(&self.draft.catalog, &self.draft.eval, table, text)
-        })?;
+        let owner = self.draft.as_owner(table)?;
+        let context = eval::Context { session: &owner.eval, params: &[] };
+        let bind = |text: &str| bind::row_expression(&self.draft.catalog, &owner.eval, table, text);
+        let plan = IndexPlan::of(table, index, &bind)?;
         let mut decoder = PartDecoder::new(table, plan.columns(table))?;
         let (mut seen, mut count) = (Seen::default(), RowCount::default());
         let mut filling = Filling::new(catalog_store::dropped_index(table, id)?, self.env.spill_directory());
@@ -124,8 +125,8 @@ impl Changes<'_> {
                     filling.add(key, row_key);
                     seen.admits(key, is_unique)
                 };
-                if !plan.visit_entries(table, (row, row_key), &self.draft.eval_context(), &mut buffer, &mut take)? {
-                    return Err(self.draft.duplicated(table, &plan, row));
+                if !plan.visit_entries(table, (row, row_key), &context, &mut buffer, &mut take)? {
+                    return Err(duplicated(&self.draft.catalog, (table, &plan), Some(row), &owner.eval));
                 }
             }
             filling.relieve(self.txn.own_storage, self.txn.kv).await?;
@@ -222,11 +223,6 @@ impl Draft {
             descending: key.descending,
             nulls_first: key.nulls_first,
         })
-    }
-
-    /// 23505 for values that rows share already.
-    pub(crate) fn duplicated(&self, table: &TableDescriptor, plan: &IndexPlan, row: &[types::Datum]) -> SqlError {
-        duplicated(&self.catalog, (table, plan), Some(row), &self.eval)
     }
 }
 

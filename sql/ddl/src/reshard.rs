@@ -189,12 +189,14 @@ impl Changes<'_> {
     ) -> SqlResult<Vec<KeyValue>> {
         let (plans, mut entries) = (self.draft.rewrite_plans(&table.new)?, Vec::new());
         let mut decoder = PartDecoder::new(&table.old, 0..table.old.columns.len())?;
+        let owner = self.draft.as_owner(&table.new)?;
+        let context = access::eval::Context { session: &owner.eval, params: &[] };
         for (key, value) in &mut rows {
             yield_point().await?;
             let row = decoder.decode(value)?;
             *key = self.rewritten_key(&table.old, &table.new, row, key).await?;
             for plan in &plans {
-                plan.add_entries(&table.new, (row, key), &self.draft.eval_context(), &mut entries)?;
+                plan.add_entries(&table.new, (row, key), &context, &mut entries)?;
             }
             for entry in entries.drain(..) {
                 if writes {

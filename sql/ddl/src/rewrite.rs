@@ -2,9 +2,12 @@
 //!
 //! Rows are written under a storage id that nobody else knows before this transaction commits, so they need no locks.
 //! The old rows stay for older snapshots until the cleaner removes them.
+//!
+//! As in PostgreSQL, new values of columns are computed as the statement's user, and index entries as the table's owner. So each
+//! batch of rows is passed twice.
 
 use access::{
-    bind,
+    bind, eval,
     relation_counts::change_key,
     rows::{Filling, IndexPlan, PartDecoder, StoredRow, TableScanner, duplicated, new_row_id, yield_point},
     statistics::RowCount,
@@ -85,22 +88,16 @@ impl Changes<'_> {
         let mut scanner = TableScanner::new(self.txn.kv, old, &live).await?.reading_ahead();
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             count.add_batch(&batch);
-            let (mut new, mut entries) = (Vec::with_capacity(batch.len() * (1 + plans.len())), Vec::new());
+            let (mut new, mut indexed) = (Vec::with_capacity(batch.len() * (1 + plans.len())), Vec::new());
             for (old_key, value) in batch {
                 yield_point().await?;
                 let row = self.draft.changed_row(table, change, &mut decoder, &value)?;
                 let row_key = self.rewritten_key(old, table, row, &old_key).await?;
                 if !table.has_hidden_row_id() && !seen[0].insert(&row_key) {
-                    return Err(self.draft.duplicated(table, &primary, row));
+                    return Err(duplicated(&self.draft.catalog, (table, &primary), Some(row), &self.draft.eval));
                 }
-                for (plan, seen) in plans.iter().zip(&mut seen[1..]) {
-                    plan.add_entries(table, (row, &row_key), &self.draft.eval_context(), &mut entries)?;
-                    for entry in entries.drain(..) {
-                        if !seen.admits(&entry.key, entry.unique) {
-                            return Err(self.draft.duplicated(table, plan, row));
-                        }
-                        new.push(kv::NewKey { key: entry.key, value: row_key.clone(), guarded: true });
-                    }
+                if !plans.is_empty() {
+                    indexed.push((row.to_vec(), row_key.clone()));
                 }
                 let value = match change {
                     // What is still out of line belongs to dropped columns, and stays behind.
@@ -111,6 +108,7 @@ impl Changes<'_> {
                 let value = StoredRow::new(self.store.client(), &row_key, value, &[])?.add_values(&mut new);
                 new.push(kv::NewKey { key: row_key, value, guarded: true });
             }
+            self.draft.add_entries(table, (&plans, &mut seen[1..]), &indexed, &mut new).await?;
             new.into_iter().for_each(|new| filling.add(&new.key, &new.value));
             filling.relieve(self.txn.own_storage, self.txn.kv).await?;
         }
@@ -135,19 +133,26 @@ impl Changes<'_> {
         for mut share in shares {
             let mut scanner = TableScanner::new(self.txn.kv, old, decoder.columns()).await?;
             while let Some(batch) = scanner.next(self.txn.kv).await? {
+                let mut rows = Vec::with_capacity(batch.len());
                 for (old_key, value) in batch {
                     yield_point().await?;
                     let row = self.draft.changed_row(table, change, decoder, &value)?;
                     let row_key = self.rewritten_key(old, table, row, &old_key).await?;
+                    rows.push((row.to_vec(), row_key));
+                }
+                let owner = self.draft.as_owner(table)?;
+                let context = eval::Context { session: &owner.eval, params: &[] };
+                for (row, row_key) in rows {
+                    yield_point().await?;
                     let key = match plan.index.id == key::PRIMARY_INDEX {
                         true => Some(row_key),
                         false => {
-                            let entry = plan.entry(table, row, &row_key, &self.draft.eval_context())?;
+                            let entry = plan.entry(table, &row, &row_key, &context)?;
                             entry.filter(|entry| entry.unique).map(|entry| entry.key)
                         }
                     };
                     if key.is_some_and(|key| share.repeats(&key)) {
-                        return Ok(self.draft.duplicated(table, plan, row));
+                        return Ok(duplicated(&self.draft.catalog, (table, plan), Some(&row), &owner.eval));
                     }
                 }
             }
@@ -208,7 +213,33 @@ impl Draft {
     }
 
     pub(crate) fn rewrite_plans(&self, table: &TableDescriptor) -> SqlResult<Vec<IndexPlan>> {
-        access::rows::index_plans(table, |text| bind::row_expression(&self.catalog, &self.eval, table, text))
+        let owner = self.as_owner(table)?;
+        access::rows::index_plans(table, |text| bind::row_expression(&self.catalog, &owner.eval, table, text))
+    }
+
+    /// Adds the index entries of rewritten rows, which come with their keys.
+    async fn add_entries(
+        &self,
+        table: &TableDescriptor,
+        (plans, seen): (&[IndexPlan], &mut [Seen]),
+        rows: &[(Vec<Datum>, Bytes)],
+        new: &mut Vec<kv::NewKey>,
+    ) -> SqlResult<()> {
+        let owner = self.as_owner(table)?;
+        let (context, mut entries) = (eval::Context { session: &owner.eval, params: &[] }, Vec::new());
+        for (row, row_key) in rows {
+            yield_point().await?;
+            for (plan, seen) in plans.iter().zip(&mut *seen) {
+                plan.add_entries(table, (row, row_key), &context, &mut entries)?;
+                for entry in entries.drain(..) {
+                    if !seen.admits(&entry.key, entry.unique) {
+                        return Err(duplicated(&self.catalog, (table, plan), Some(row), &owner.eval));
+                    }
+                    new.push(kv::NewKey { key: entry.key, value: row_key.clone(), guarded: true });
+                }
+            }
+        }
+        Ok(())
     }
 }
 

@@ -55,6 +55,9 @@ fn temp_schemas(catalog: &Catalog, node: i32) -> impl Iterator<Item = &str> {
 impl Changes<'_> {
     /// The session's schema for temporary relations, made now if there is none.
     pub async fn temp_schema(&mut self) -> SqlResult<Arc<SchemaDescriptor>> {
+        if let Some(host) = &self.draft.eval.host {
+            host.restriction().check_may_leave("create temporary table")?;
+        }
         let name = self.draft.actor.temp_schema.clone();
         if let Some(schema) = self.draft.catalog.schema(&name) {
             return Ok(schema.clone());

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use catalog::{
-    RoleDescriptor,
+    RoleDescriptor, TableDescriptor,
     rights::{PUBLIC, Rights},
 };
+use functions::{Acting, RunAs};
 use plan::RoleName;
 use proto::{SqlError, SqlResult, SqlState};
 use types::Oid;
@@ -16,6 +17,11 @@ impl Draft {
     /// What the present user may do.
     pub fn rights(&self) -> Rights<'_> {
         Rights::of_role(&self.catalog, self.actor.role)
+    }
+
+    /// Switches to a table's owner, to bind and evaluate the expressions of its indexes.
+    pub(crate) fn as_owner(&self, table: &TableDescriptor) -> SqlResult<Acting> {
+        RunAs::Maintenance(table.owner).enter(&self.catalog, &self.eval)
     }
 
     /// The role of a name, or 42704.

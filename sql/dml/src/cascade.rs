@@ -2,11 +2,18 @@
 //!
 //! A cascade runs inside the one that caused it, so a chain of rows that refer to each other would take as much stack as it is
 //! long. Beyond [`NESTING_MAX`] cascades are queued instead, and the outermost one works through the queue.
+//!
+//! Here a cascade runs as the statement's user. Where that could be told from the child's owner, the session runs it instead.
 
 use std::sync::Arc;
 
+use access::rows::ForeignKey;
+use catalog::{Catalog, ReferentialAction, Volatility};
+use functions::EvalContext;
 use futures::future::BoxFuture;
+use plan::Expr;
 use proto::SqlResult;
+use types::Oid;
 
 use crate::{Cascade, Dml, Followed, Replaced, TablePlan, target::TargetRow};
 
@@ -25,6 +32,32 @@ impl Nesting {
     pub(crate) fn queue(&mut self) -> Option<&mut Vec<Cascade>> {
         (self.depth >= NESTING_MAX).then_some(&mut self.queued)
     }
+}
+
+/// The role that a key's actions run as: the owner of the table that it was defined for.
+pub(crate) fn owner_of(key: &ForeignKey, catalog: &Catalog) -> Oid {
+    catalog.table(key.defined_for()).unwrap_or(&key.child).owner
+}
+
+/// Whether a key's actions evaluate something of another owner's that depends on who evaluates it.
+pub fn needs_role_switch(key: &ForeignKey, catalog: &Catalog, eval: &EvalContext) -> SqlResult<bool> {
+    if catalog.role(&eval.user).is_some_and(|user| user.oid == owner_of(key, catalog)) {
+        return Ok(false);
+    }
+    let has_domain = key.columns.iter().any(|column| key.child.columns[*column].sql_type.domain != Oid::INVALID);
+    let sets_default = [key.on_delete, key.on_update].contains(&ReferentialAction::SetDefault);
+    Ok(has_domain || sets_default || TablePlan::new(&key.child, catalog, eval)?.depends_on_role)
+}
+
+/// Whether an expression may answer or do something else for another user.
+pub(crate) fn depends_on_role(expr: &Expr) -> bool {
+    plan::walk::any(expr, &mut |node| match node {
+        Expr::Routine(_) => true,
+        Expr::Call { function, .. } => function.volatility != Volatility::Immutable,
+        // Its elements or fields may be of domains.
+        Expr::Cast { sql_type, .. } => sql_type.declared().is_user_defined(),
+        _ => false,
+    })
 }
 
 /// What becomes of locked child rows.

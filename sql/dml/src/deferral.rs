@@ -5,6 +5,7 @@
 
 use access::rows::{ForeignKey, WaitingEntries, WaitingEntry, yield_point};
 use catalog::Deferrable;
+use functions::RunAs;
 use proto::SqlResult;
 use types::{Datum, Oid};
 
@@ -164,7 +165,8 @@ impl Dml<'_> {
     /// Has the entries checked that the statement has left waiting for their place.
     pub(crate) fn defer_entries(&mut self) {
         for entry in self.deferral.entries.take() {
-            self.defer(Deferred::Alone(entry));
+            let queuer = self.catalog.role(&self.eval.user).map_or(Oid::INVALID, |role| role.oid);
+            self.defer(Deferred::Alone(entry, queuer));
         }
     }
 
@@ -175,20 +177,36 @@ impl Dml<'_> {
 
     /// Makes checks that have waited.
     pub async fn check_waiting(&mut self, waiting: Waiting) -> SqlResult<()> {
-        for check in waiting.0 {
+        for checks in waiting.0.chunk_by(|one, next| one.queuer() == next.queuer()) {
+            let user = self.catalog.role(&self.eval.user).map(|role| role.oid);
+            let Some(queuer) = checks[0].queuer().filter(|queuer| Some(*queuer) != user) else {
+                self.make_checks(checks).await?;
+                continue;
+            };
+            let queuer = RunAs::Queuer(queuer).enter(self.catalog, self.eval)?;
+            let Self { txn, client, catalog, lock_timeout_ms, cancel, deferral, own_storage, .. } = self;
+            let (eval, timeout) = (&queuer.eval, *lock_timeout_ms);
+            let mut dml = Dml::new(txn, client, catalog, eval, &[], timeout, cancel, deferral, own_storage);
+            Box::pin(dml.make_checks(checks)).await?;
+        }
+        Ok(())
+    }
+
+    async fn make_checks(&mut self, checks: &[Deferred]) -> SqlResult<()> {
+        for check in checks {
             yield_point().await?;
             match check {
                 Deferred::Parent(foreign, row) => {
-                    let Some(now) = self.present(&foreign)? else { continue };
-                    let row = moved(&row, (&foreign.columns, &now.columns), now.child.columns.len());
+                    let Some(now) = self.present(foreign)? else { continue };
+                    let row = moved(row, (&foreign.columns, &now.columns), now.child.columns.len());
                     self.check_parent_of_present(&now, &row).await?;
                 }
                 Deferred::NoChildren(foreign, old) => {
-                    let Some(now) = self.present(&foreign)? else { continue };
-                    let old = moved(&old, (&foreign.referenced, &now.referenced), now.parent.columns.len());
+                    let Some(now) = self.present(foreign)? else { continue };
+                    let old = moved(old, (&foreign.referenced, &now.referenced), now.parent.columns.len());
                     self.check_no_children(&now, &old).await?;
                 }
-                Deferred::Alone(entry) => self.check_alone(&entry).await?,
+                Deferred::Alone(entry, _) => self.check_alone(entry).await?,
             }
         }
         Ok(())

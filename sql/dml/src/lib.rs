@@ -30,6 +30,7 @@ use access::{
     rows::{ForeignKey, OwnStorage, TableWriter, WriteEnv, admits, expand_locked, index_plans, outside_partition},
 };
 use bytes::Bytes;
+pub use cascade::needs_role_switch;
 use catalog::{Catalog, ConstraintDescriptor, ConstraintKind, TableDescriptor, row::RowDecoder};
 pub use conflict::{Proposed, would_move};
 pub use deferral::{Deferral, DeferralMark, Interrupted};
@@ -117,6 +118,8 @@ pub struct TablePlan {
     guards: Vec<Guard>,
     /// CHECK constraints that call routines, which the writer cannot check.
     pub asked: Vec<(ConstraintDescriptor, Expr)>,
+    /// It matters who evaluates what is computed over each row.
+    depends_on_role: bool,
 }
 
 impl TablePlan {
@@ -136,6 +139,15 @@ impl TablePlan {
             }
         }
         let schema: Arc<str> = Arc::from(catalog.schema_name(table.schema).unwrap_or_default());
+        let guards = binder::guards_of(table, &binder::BindContext { catalog, eval })?;
+        let mut computed = indexes
+            .iter()
+            .flat_map(|index| index.expressions.iter().chain(&index.predicate))
+            .chain(checks.iter().map(|(_, condition)| condition))
+            .chain(generated.iter().map(|(_, value)| value))
+            .chain(guards.iter().flat_map(|guard| &guard.keys));
+        let depends_on_role =
+            computed.any(cascade::depends_on_role) || indexes.iter().any(|index| index.exclusion.is_some());
         let (asked, checks) = checks.into_iter().partition(|(_, condition)| needs_session(condition));
         let (mut outgoing, mut incoming) = match eval.is_replica() {
             true => Default::default(),
@@ -152,7 +164,8 @@ impl TablePlan {
             incoming,
             generated,
             defaults,
-            guards: binder::guards_of(table, &binder::BindContext { catalog, eval })?,
+            guards,
+            depends_on_role,
         })
     }
 

@@ -15,7 +15,7 @@ use proto::{
     LockedObject, ObjectMode, SqlError, SqlResult, SqlState,
     kv::{LockMode, WaitPolicy},
 };
-use types::{Datum, Oid, compare};
+use types::{Datum, Oid, compare, text::check_domain};
 
 use crate::{Dml, TablePlan, cascade::ChildChange, target::TargetRow};
 
@@ -29,8 +29,8 @@ pub(crate) enum Deferred {
     Parent(ForeignKey, Vec<Datum>),
     /// A parent's row that is gone may have no children left (NO ACTION).
     NoChildren(ForeignKey, Vec<Datum>),
-    /// A row has to be alone with its values.
-    Alone(WaitingEntry),
+    /// A row has to be alone with its values, which are computed as the role that has written it.
+    Alone(WaitingEntry, Oid),
 }
 
 impl Deferred {
@@ -38,7 +38,7 @@ impl Deferred {
     pub(crate) fn constraint(&self) -> (Oid, Deferrable) {
         match self {
             Self::Parent(foreign, _) | Self::NoChildren(foreign, _) => (foreign.oid, foreign.deferrable),
-            Self::Alone(entry) => entry.constraint,
+            Self::Alone(entry, _) => entry.constraint,
         }
     }
 
@@ -47,8 +47,13 @@ impl Deferred {
         match self {
             Self::Parent(foreign, _) => foreign.child.oid,
             Self::NoChildren(foreign, _) => foreign.parent.oid,
-            Self::Alone(entry) => entry.table,
+            Self::Alone(entry, _) => entry.table,
         }
+    }
+
+    /// The role that has queued it, if it evaluates anybody's code.
+    pub(crate) fn queuer(&self) -> Option<Oid> {
+        if let Self::Alone(_, role) = self { Some(*role) } else { None }
     }
 }
 
@@ -59,6 +64,13 @@ pub struct Cascade {
     old: Vec<Datum>,
     /// `None` when the row has gone.
     new: Option<Vec<Datum>>,
+}
+
+impl Cascade {
+    /// The role that it runs as.
+    pub fn owner(&self, catalog: &catalog::Catalog) -> Oid {
+        crate::cascade::owner_of(&self.foreign, catalog)
+    }
 }
 
 /// The rows that a cascade reaches, locked.
@@ -145,7 +157,7 @@ impl Dml<'_> {
             yield_point().await?;
             let met = match &check {
                 Deferred::Parent(foreign, row) => self.check_parent(foreign, row).await,
-                Deferred::NoChildren(..) | Deferred::Alone(_) => {
+                Deferred::NoChildren(..) | Deferred::Alone(..) => {
                     unmet.push(check);
                     continue;
                 }
@@ -321,7 +333,7 @@ impl Dml<'_> {
             match check {
                 Deferred::Parent(foreign, row) => Box::pin(self.check_parent(&foreign, &row)).await?,
                 Deferred::NoChildren(foreign, old) => Box::pin(self.check_no_children(&foreign, &old)).await?,
-                Deferred::Alone(entry) => Box::pin(self.check_alone(&entry)).await?,
+                Deferred::Alone(entry, _) => Box::pin(self.check_alone(&entry)).await?,
             }
         }
         Ok(())
@@ -382,6 +394,7 @@ impl Dml<'_> {
             let mut new = old.clone();
             for column in columns {
                 new[*column] = value(self, child, *column)?;
+                check_domain(child.table().columns[*column].sql_type, &new[*column], &self.eval.format)?;
             }
             child.generate(&mut new, &self.context())?;
             if foreign.columns.iter().all(|column| same(&old[*column], &new[*column])) {

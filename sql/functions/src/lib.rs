@@ -32,6 +32,7 @@ mod number;
 mod order;
 mod range;
 mod resolve;
+mod run_as;
 mod search;
 mod send;
 mod set;
@@ -68,6 +69,7 @@ pub use resolve::{
     resolve_function, resolve_function_with, resolve_operator, resolve_operator_with, resolve_ordered_set,
     resolve_set_function, resolve_set_function_with, resolve_signature, signatures_of, stands_for,
 };
+pub use run_as::{Acting, Restriction, RunAs, Terms};
 pub use set::{ROUTINE_ROWS, ROW_LIST};
 pub use specialized::{Specialized, specialize};
 pub use spread::variadic_spread;

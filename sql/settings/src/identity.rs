@@ -6,6 +6,7 @@
 use std::{collections::HashMap, sync::Arc};
 
 use catalog::{Catalog, Descriptor, RoleDescriptor, rights::Rights};
+use functions::Restriction;
 use parking_lot::Mutex;
 use proto::{SqlError, SqlResult, SqlState};
 use types::Oid;
@@ -15,15 +16,14 @@ use crate::Settings;
 /// What `role` is as long as a session acts as itself.
 const NONE: &str = "none";
 
-/// The parameter that names whoever a function runs as that is not run as its caller (SECURITY DEFINER); empty outside of one.
-pub const DEFINER: &str = "sharddb.definer";
-
-/// 42501 for who would take on another role inside of a function that runs as its owner.
+/// 42501 for code that would take on another role while a [`RoleSwitch`](crate::RoleSwitch) is in force.
 fn check_own(settings: &Settings, parameter: &str) -> SqlResult<()> {
-    if settings.shown_value(DEFINER).is_empty() {
+    if settings.switched_role().is_none() {
         return Ok(());
     }
-    let message = format!("cannot set parameter \"{parameter}\" within security-definer function");
+    let is_restricted = settings.restriction() != Restriction::None;
+    let place = if is_restricted { "security-restricted operation" } else { "security-definer function" };
+    let message = format!("cannot set parameter \"{parameter}\" within {place}");
     Err(SqlError::new(SqlState::InsufficientPrivilege, message))
 }
 
@@ -34,11 +34,23 @@ pub struct Identities {
     authenticated: Oid,
     /// OIDs behind the names in the parameters.
     known: Mutex<HashMap<String, Oid>>,
+    is_of_job: bool,
 }
 
 impl Identities {
     pub fn new(role: &RoleDescriptor) -> Self {
-        Self { authenticated: role.oid, known: Mutex::new(HashMap::from([(role.name.clone(), role.oid)])) }
+        let known = Mutex::new(HashMap::from([(role.name.clone(), role.oid)]));
+        Self { authenticated: role.oid, known, is_of_job: false }
+    }
+
+    /// Those of a session without a client.
+    pub fn of_job(owner: &RoleDescriptor) -> Self {
+        Self { is_of_job: true, ..Self::new(owner) }
+    }
+
+    /// Whether the session has no client.
+    pub fn is_of_job(&self) -> bool {
+        self.is_of_job
     }
 
     /// SET SESSION AUTHORIZATION; without a name the role that has logged in. It ends SET ROLE.
@@ -102,11 +114,23 @@ impl Identities {
             None => Arc::from(name),
         };
         let session = shown(settings.shown_value("session_authorization"));
-        match (settings.shown_value(DEFINER), settings.shown_value("role")) {
-            ("", NONE) => (Arc::clone(&session), session),
-            ("", name) => (session, shown(name)),
-            (definer, _) => (session, Arc::from(definer)),
-        }
+        let current = match (settings.switched_role(), settings.shown_value("role")) {
+            (None, NONE) => Arc::clone(&session),
+            (None, name) => shown(name),
+            (Some(oid), _) => match role_with(catalog, oid) {
+                Some(role) => Arc::from(role.name.as_str()),
+                None => Arc::from(format!("pg_dropped_{oid}")),
+            },
+        };
+        (session, current)
+    }
+
+    /// The role whose privileges count now.
+    pub fn current_role(&self, settings: &Settings, catalog: &Catalog) -> Oid {
+        settings.switched_role().unwrap_or_else(|| match settings.shown_value("role") {
+            NONE => self.oid_of(catalog, settings.shown_value("session_authorization")),
+            name => self.oid_of(catalog, name),
+        })
     }
 
     fn oid_of(&self, catalog: &Catalog, name: &str) -> Oid {

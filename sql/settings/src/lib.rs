@@ -1,13 +1,15 @@
 //! Run-time parameters: SET, SHOW and RESET with PostgreSQL's names, values and errors.
 //!
 //! [`registry`] knows the parameters, [`value`] their syntax, [`store`] the session's values with their transaction
-//! semantics, [`effective`] the typed forms that statements read, [`gate`] who may set what.
+//! semantics, [`effective`] the typed forms that statements read, [`gate`] who may set what, [`role_switch`] the roles
+//! that code runs as for a while.
 
 mod effective;
 mod gate;
 mod hba;
 pub mod identity;
 mod registry;
+mod role_switch;
 mod store;
 mod text;
 mod time_zone;
@@ -19,6 +21,7 @@ pub use gate::{Gate, Saved, check_stored, check_value};
 pub use hba::{AccessFile, FileRule};
 pub(crate) use registry::Context;
 pub use registry::{Kind, Parameter, cluster_value, parameter, parameters};
+pub use role_switch::RoleSwitch;
 pub use store::{Mark, ParameterRow, Settings, known_name, unrecognized};
 pub use text::named_configuration;
 pub use value::{invalid_value, normalize, parse_bool, parse_number, show as show_value};

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use proto::{SqlError, SqlResult, SqlState};
 
-use crate::{Context, Effective, Parameter, parameters, registry, text, time_zone, value};
+use crate::{Context, Effective, Parameter, parameters, registry, role_switch::Switches, text, time_zone, value};
 
 /// A parameter with its values in a session.
 #[derive(Debug)]
@@ -57,6 +57,7 @@ pub struct Settings {
     effective: Effective,
     /// Grows with each change of what is derived.
     generation: u64,
+    pub(crate) switches: Switches,
 }
 
 impl Default for Settings {
@@ -65,7 +66,8 @@ impl Default for Settings {
         let reset: Vec<String> = parameters().iter().map(|parameter| parameter.default.to_owned()).collect();
         let slots: Vec<Slot> = reset.iter().map(|value| Slot { session: value.clone(), local: None }).collect();
         let effective = derive(&slots);
-        Self { slots, reset, custom: BTreeMap::new(), undo: Vec::new(), changed: Vec::new(), effective, generation: 0 }
+        let (custom, undo, changed, switches) = Default::default();
+        Self { slots, reset, custom, undo, changed, effective, generation: 0, switches }
     }
 }
 
@@ -75,9 +77,13 @@ impl Settings {
         &self.effective
     }
 
-    /// Another number whenever typed forms may have changed.
+    /// Another number whenever typed forms or the current user may have changed.
     pub fn generation(&self) -> u64 {
         self.generation
+    }
+
+    pub(crate) fn next_generation(&mut self) {
+        self.generation += 1;
     }
 
     /// Makes a parameter's present value the one that RESET goes back to; only while the session begins.
@@ -296,7 +302,7 @@ impl Settings {
             self.changed.push(position);
         }
         self.effective = derive(&self.slots);
-        self.generation += 1;
+        self.next_generation();
     }
 }
 

@@ -1,38 +1,48 @@
-//! ANALYZE's scan for a background task, which has no session.
+//! What a background task, which has no session, evaluates a table's expressions with.
 //!
-//! Expressions of indexes may call functions, so the scan gets a host of its own, as if the table's owner had connected with the
+//! Expressions of indexes may call functions, so the task gets a host of its own, as if the table's owner had connected with the
 //! default settings. It is not among the node's sessions: it takes no connection slot, and DROP DATABASE does not wait for it.
 
-use std::{sync::Arc, time::Instant};
+use std::sync::Arc;
 
-use access::{CancelHandle, bind, clock::micros_now, statistics};
-use catalog::{Descriptor, RoleDescriptor, TableDescriptor, TableStatistics};
+use access::{CancelHandle, clock::micros_now};
+use catalog::{Descriptor, RoleDescriptor, TableDescriptor};
 use catalog_store::Snapshot;
-use functions::EvalContext;
+use functions::{Acting, EvalContext, RunAs};
 use proto::{SqlError, SqlResult};
 use settings::{Settings, identity::Identities};
 
 use super::{SessionHost, advisory::AdvisoryLocks, core::apply_settings};
 use crate::Engine;
 
-/// Reads the committed rows of a table for its statistics, with no more privileges than its owner has.
-pub(crate) async fn collect_as_owner(
-    engine: &Engine,
-    snapshot: &Arc<Snapshot>,
-    table: &TableDescriptor,
-    deadline: Instant,
-) -> SqlResult<TableStatistics> {
-    let Some(Descriptor::Role(owner)) = snapshot.catalog.get(table.owner) else {
-        return Err(SqlError::internal("a table's owner does not exist"));
-    };
-    let host = host_of(owner, engine, snapshot);
-    let eval = context_of(owner, &host, snapshot);
-    let mut txn = engine.client().begin(kv::TxnOptions { read_only: true, ..kv::TxnOptions::default() });
-    let bind = |text: &str| bind::row_expression(&snapshot.catalog, &eval, table, text);
-    let collecting = statistics::collect(&mut txn, table, bind, &eval, &host.cancel);
-    let collected = host.cancel.watch(Some(deadline), collecting).await;
-    host.advisory.end().await;
-    collected
+/// Maintenance of one table as its owner.
+pub(crate) struct OwnerContext {
+    host: Arc<SessionHost>,
+    owner: Acting,
+}
+
+impl OwnerContext {
+    pub(crate) fn new(engine: &Engine, snapshot: &Arc<Snapshot>, table: &TableDescriptor) -> SqlResult<Self> {
+        let Some(Descriptor::Role(role)) = snapshot.catalog.get(table.owner) else {
+            return Err(SqlError::internal("a table's owner does not exist"));
+        };
+        let host = host_of(role, engine, snapshot);
+        let owner = RunAs::Maintenance(role.oid).enter(&snapshot.catalog, &context_of(role, &host, snapshot))?;
+        Ok(Self { host, owner })
+    }
+
+    pub(crate) fn eval(&self) -> &EvalContext {
+        &self.owner.eval
+    }
+
+    pub(crate) fn cancel(&self) -> &CancelHandle {
+        &self.host.cancel
+    }
+
+    /// Releases the advisory locks that the owner's code has taken.
+    pub(crate) async fn end(self) {
+        self.host.advisory.end().await;
+    }
 }
 
 fn host_of(owner: &RoleDescriptor, engine: &Engine, snapshot: &Arc<Snapshot>) -> Arc<SessionHost> {
@@ -44,7 +54,7 @@ fn host_of(owner: &RoleDescriptor, engine: &Engine, snapshot: &Arc<Snapshot>) ->
         settings,
         Arc::clone(snapshot),
         CancelHandle::default(),
-        Identities::new(owner),
+        Identities::of_job(owner),
         AdvisoryLocks::new(snapshot.database.oid, 0),
         [None, None],
     ))
@@ -61,7 +71,7 @@ fn context_of(owner: &RoleDescriptor, host: &Arc<SessionHost>, snapshot: &Snapsh
         host: Some(host.weak()),
         ..EvalContext::without_session()
     };
-    apply_settings(&mut eval, &host.settings.lock(), snapshot);
+    apply_settings(&mut eval, &host.settings.lock(), &snapshot.catalog);
     host.eval.store(Some(Arc::new(eval.clone())));
     eval
 }

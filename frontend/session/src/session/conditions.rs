@@ -23,7 +23,9 @@ impl Session {
             let mut plain =
                 TableDescriptor { triggers: Vec::new(), rules: Vec::new(), ..TableDescriptor::clone(table) };
             plain.access.rows.enabled = false;
-            plain.constraints.retain(|constraint| constraint.validated);
+            // Their entries stay as they are, and only the table's owner may compute them in DDL.
+            plain.indexes.retain(|index| !index.excludes());
+            plain.constraints.retain(|known| known.validated && !matches!(known.kind, ConstraintKind::Exclude { .. }));
             let mut catalog = Catalog::clone(&snapshot.catalog);
             catalog.put(Descriptor::Table(Arc::new(plain)));
             let tree = parser::parse(&text)?.pop().ok_or_else(|| SqlError::internal("a statement without text"))?;

@@ -4,7 +4,7 @@ use std::{collections::HashMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use access::{CancelHandle, clock::micros_now};
 use catalog::{
-    DatabaseDescriptor, Descriptor, RoleDescriptor, SchemaDescriptor,
+    Catalog, DatabaseDescriptor, Descriptor, RoleDescriptor, SchemaDescriptor,
     rights::{Privileges, Rights},
 };
 use catalog_store::Snapshot;
@@ -28,6 +28,7 @@ use super::{
     temporary::Temporary,
     triggers::TriggerState,
     walsender::Walsender,
+    worker::Worker,
 };
 use crate::{
     Engine,
@@ -103,6 +104,8 @@ pub struct Session {
     /// Tables with triggers.
     pub(super) trigger_state: TriggerState,
     pub(super) walsender: Walsender,
+    /// Of a session without a client.
+    pub(super) worker: Option<Worker>,
 }
 
 /// A session's transaction, with the catalog and the settings that its statements run under. Its methods run no statement,
@@ -132,6 +135,17 @@ struct Environment {
     has_domains: bool,
     /// The session has a schema of temporary relations.
     has_temporary: bool,
+    /// It is that of code which ran as another role than its statement.
+    is_switched: bool,
+}
+
+impl Environment {
+    /// One that is outdated already.
+    fn first(snapshot: Arc<Snapshot>, eval: EvalContext) -> Self {
+        let (fingerprint, has_domains, has_temporary, is_switched) = Default::default();
+        let (generation, role) = (u64::MAX, Oid::INVALID);
+        Self { generation, snapshot, eval, fingerprint, role, has_domains, has_temporary, is_switched }
+    }
 }
 
 /// What expressions are computed with before the first statement.
@@ -154,16 +168,24 @@ impl Session {
     /// Starts a session. Fails when the role or database is unknown or a setting is bad; the client was authenticated
     /// before.
     pub async fn new(engine: Engine, start: SessionStart) -> SqlResult<Self> {
+        Self::start(engine, start, None).await
+    }
+
+    /// The same, or for a job. That is no connection: it needs neither CONNECT nor a place among the role's sessions.
+    pub(super) async fn start(engine: Engine, start: SessionStart, worker: Option<Worker>) -> SqlResult<Self> {
         let role = engine.role(&start.user).await?.ok_or_else(|| {
             let message = format!("role \"{}\" does not exist", start.user);
             SqlError::new(SqlState::InvalidAuthorizationSpecification, message)
         })?;
-        let slot = take_connection_slot(&engine, &role).await?;
+        let has_client = worker.is_none();
+        let slot = if has_client { take_connection_slot(&engine, &role).await? } else { None };
         let database = open_database(&engine, &start.database).await?;
         let snapshot = engine.catalog().get(database.oid).await?;
-        check_may_connect(&role, &database.name, &snapshot.catalog)?;
+        if has_client {
+            check_may_connect(&role, &database.name, &snapshot.catalog)?;
+        }
         let mut notices = Vec::new();
-        let identities = Identities::new(&role);
+        let identities = if has_client { Identities::new(&role) } else { Identities::of_job(&role) };
         let gate = Gate { catalog: &snapshot.catalog, identities: &identities };
         let settings = initial_settings(&start, &role, &database, gate, &mut notices)?;
         let cancel = CancelHandle::default();
@@ -177,15 +199,7 @@ impl Session {
         let SessionStart { backend_pid: pid, client, encrypted, .. } = start;
         let identity = Identity { pid, database: database.oid, role: role.oid, client, encrypted };
         let activity = engine.sessions().enter(Activity::new(&identity, micros_now(), &host, cancel.clone()));
-        let environment = Environment {
-            generation: u64::MAX,
-            snapshot,
-            eval,
-            fingerprint: 0,
-            role: Oid::INVALID,
-            has_domains: false,
-            has_temporary: false,
-        };
+        let environment = Environment::first(snapshot, eval);
         let (prepared, cursors) = Default::default();
         let (block, present) = (Block::None, Arc::clone(&environment.snapshot));
         Ok(Self {
@@ -214,6 +228,7 @@ impl Session {
             routines: Routines::default(),
             trigger_state: TriggerState::default(),
             walsender: Walsender::new(start.replication, &role)?,
+            worker,
             activity,
             _connection_slot: slot,
         })
@@ -351,7 +366,7 @@ impl Session {
     /// When the catalog cannot be read.
     pub async fn look_up(&mut self) -> SqlResult<()> {
         let snapshot = self.state.snapshot().await?;
-        self.state.environment(&snapshot);
+        self.state.format = self.state.environment(&snapshot).0.format;
         Ok(())
     }
 }
@@ -409,9 +424,14 @@ impl SessionState {
                     self.host.identities.names(&settings, &snapshot.catalog);
                 let role = snapshot.catalog.role(&environment.eval.user);
                 environment.role = role.map_or(Oid::INVALID, |role| role.oid);
-                apply_settings(&mut environment.eval, &settings, snapshot);
+                apply_settings(&mut environment.eval, &settings, &snapshot.catalog);
                 let effective = settings.effective();
-                self.format = environment.eval.format.clone();
+                environment.is_switched = settings.is_switched();
+                let before = std::mem::replace(&mut self.format, environment.eval.format.clone());
+                if environment.is_switched {
+                    // Domains of the client's next parameters are checked by these, as their user.
+                    self.format.names = before.names;
+                }
                 let restricted = settings.show("restrict_nonsystem_relation_kind").map(|(_, value)| value);
                 let is_replica = settings.shown_value("session_replication_role") == "replica";
                 let limits = (effective.row_security, is_replica, restricted.unwrap_or_default());
@@ -426,6 +446,13 @@ impl SessionState {
             self.host.eval.store(Some(Arc::new(eval.clone())));
         }
         (eval, environment.fingerprint)
+    }
+
+    /// Makes the last environment that of the statement again, after code that has run as another role.
+    pub(super) fn restore_environment(&mut self) {
+        if self.environment.is_switched {
+            self.environment(&Arc::clone(&self.environment.snapshot));
+        }
     }
 
     /// Whether the last environment has temporary relations.
@@ -474,6 +501,11 @@ fn initial_settings(
     let of_role = |place: Oid| role.settings.iter().filter(move |(known, ..)| *known == place);
     let of_role = of_role(Oid::INVALID).chain(of_role(database.oid)).map(|(_, name, value)| (name, value));
     for (name, value) in database.settings.iter().map(|(name, value)| (name, value)).chain(of_role) {
+        // A job runs as its owner, whatever the owner of the database has stored.
+        let is_identity = ["role", "session_authorization"].iter().any(|known| known.eq_ignore_ascii_case(name));
+        if is_identity && gate.identities.is_of_job() {
+            continue;
+        }
         if let Err(error) = gate.start_with_stored(&mut settings, name, value) {
             notices.push(Notice::warning(error.state(), error.message()));
         }
@@ -491,20 +523,20 @@ fn initial_settings(
 }
 
 /// Has expressions be computed as parameters say.
-pub(super) fn apply_settings(eval: &mut EvalContext, settings: &Settings, snapshot: &Snapshot) {
+pub(super) fn apply_settings(eval: &mut EvalContext, settings: &Settings, catalog: &Catalog) {
     let effective = settings.effective();
     eval.time_zone = effective.format.time_zone.clone();
     eval.format = effective.format.clone();
-    if let Some(own) = named_configuration(settings.shown_value("default_text_search_config"), &snapshot.catalog) {
+    if let Some(own) = named_configuration(settings.shown_value("default_text_search_config"), catalog) {
         eval.format.text_search = own;
     }
-    eval.search_path = existing_schemas(&effective.search_path, eval, snapshot);
+    eval.search_path = existing_schemas(&effective.search_path, eval, catalog);
     eval.format.names = ObjectNames::shared(eval);
 }
 
 /// Schemas of the search path that exist and may be used, in order.
-fn existing_schemas(path: &[String], eval: &EvalContext, snapshot: &Snapshot) -> Arc<[String]> {
-    let rights = Rights::of(&snapshot.catalog, &eval.user);
+fn existing_schemas(path: &[String], eval: &EvalContext, catalog: &Catalog) -> Arc<[String]> {
+    let rights = Rights::of(catalog, &eval.user);
     let temporary = eval.temp_schema();
     let named = path.iter().map(|name| match name.as_str() {
         "$user" => &*eval.user,
@@ -517,7 +549,7 @@ fn existing_schemas(path: &[String], eval: &EvalContext, snapshot: &Snapshot) ->
         let usable = |schema: &Arc<SchemaDescriptor>| {
             !rights.on(&Descriptor::Schema(Arc::clone(schema)), Privileges::USAGE).is_empty()
         };
-        let exists = name == temporary || snapshot.catalog.schema(name).is_some_and(usable);
+        let exists = name == temporary || catalog.schema(name).is_some_and(usable);
         if exists && !found.iter().any(|known| known == name) {
             found.push(name.to_owned());
         }

@@ -2,8 +2,8 @@
 
 use catalog::{ColumnId, TriggerTiming};
 use ddl::Changes;
-use functions::EvalContext;
-use plan::Ddl;
+use functions::{Acting, EvalContext, RunAs};
+use plan::{Ddl, QualifiedName};
 use proto::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
@@ -57,11 +57,6 @@ impl Session {
         if self.state.block != Block::None && matches!(ddl, Ddl::Reindex { .. }) {
             ddl::check_reindexed_alone(ddl, &self.state.snapshot().await?.catalog)?;
         }
-        if let Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. } = ddl
-            && table.name.schema == eval.temp_schema()
-        {
-            self.refuse_restricted("create temporary table")?;
-        }
         // What fills a new table does not see it.
         let before = match ddl {
             Ddl::CreateTableAs { .. } | Ddl::CreateMaterializedView { .. } => Some(self.state.snapshot().await?),
@@ -90,10 +85,14 @@ impl Session {
         }
         match ddl {
             Ddl::CreateMaterializedView { view, with_data: true, .. } if !existed => {
-                let count = self.fill_created_table(&view.name, &view.query, before, eval, params).await?;
+                let owner = self.state.as_owner_of(&view.name, eval).await?;
+                let count = self.fill_created_table(&view.name, &view.query, before, &owner.eval, params).await?;
                 return Ok(CommandTag::Select(count));
             }
-            Ddl::Refresh { name, with_data: true, .. } => self.refresh_as_owner(name).await?,
+            Ddl::Refresh { name, with_data: true, .. } => {
+                let owner = self.state.as_owner_of(name, eval).await?;
+                Box::pin(self.fill_refreshed(name, &owner.eval)).await?;
+            }
             _ => {}
         }
         Ok(CommandTag::Named(ddl::tag(ddl)))
@@ -157,6 +156,16 @@ impl Session {
         routines.ddl_events.add(report);
         locked.into_iter().for_each(|(relation, mode)| self.show_lock(relation, mode));
         Ok(RemainingWork { existed, schema, left, unfilled })
+    }
+}
+
+impl SessionState {
+    /// Switches to the owner of a materialized view, to compute its rows.
+    async fn as_owner_of(&mut self, view: &QualifiedName, eval: &EvalContext) -> SqlResult<Acting> {
+        let snapshot = self.snapshot().await?;
+        let owner = snapshot.catalog.relation(&view.schema, &view.name).and_then(catalog::Descriptor::owner);
+        let owner = owner.ok_or_else(|| SqlError::internal("the materialized view is missing"))?;
+        RunAs::Maintenance(owner).enter(&snapshot.catalog, eval)
     }
 }
 

@@ -60,6 +60,7 @@ impl Session {
         self.activity.begin(&prepared.text, micros_now(), self.state.transaction_began());
         let (began, deadline) = (Instant::now(), self.statement_deadline());
         let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params, columns))).await;
+        self.state.restore_environment();
         self.leads_pipeline = false;
         if let Some(text) = &prepared.shared.plan.load().audited {
             self.audit(text, &result, false);
@@ -188,6 +189,7 @@ impl Session {
             if alone && matches!(plan.statement, Statement::LockTable { .. }) {
                 self.state.block_transaction("LOCK TABLE")?;
             }
+            self.worker.as_ref().map_or(Ok(()), |worker| worker.check_target(&plan.snapshot.catalog))?;
             let txn = self.state.transaction();
             txn.queried = true;
             txn.kv.start_statement();

@@ -19,16 +19,12 @@ use catalog_store::{
     sequence::{OwnSequence, Position},
 };
 use functions::{
-    AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, RunningTransactions,
+    Acting, AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, Restriction, RunAs, RunningTransactions,
     host::{Coordination, Deparser, Process, Routines, Sequences, SystemRelations, Transactions},
 };
 use parking_lot::Mutex;
 use proto::{Notice, Severity, SqlError, SqlResult, SqlState, kv::ForgetStatements};
-use settings::{
-    Gate, Settings, cluster_value,
-    identity::{DEFINER, Identities},
-    parameter, show_value,
-};
+use settings::{Gate, RoleSwitch, Settings, cluster_value, identity::Identities, parameter, show_value};
 use types::{Datum, Oid, SqlType};
 
 use super::{
@@ -52,7 +48,7 @@ use crate::{
 /// Shared between a session and the functions its statements call.
 pub(crate) struct SessionHost {
     pub(super) engine: Engine,
-    pub(crate) settings: Mutex<Settings>,
+    pub(crate) settings: Arc<Mutex<Settings>>,
     /// The catalog of the running statement.
     pub(crate) snapshot: ArcSwap<Snapshot>,
     pub(super) cancel: CancelHandle,
@@ -130,7 +126,7 @@ impl SessionHost {
         let (used, own_sequences, listed, numbered, savepoint_numbers, eval, domains) = Default::default();
         let (allowed, said, channels, inbox, notices, mode) = Default::default();
         let computed = ComputedFunctions::default();
-        let (settings, snapshot) = (Mutex::new(settings), ArcSwap::new(snapshot));
+        let (settings, snapshot) = (Arc::new(Mutex::new(settings)), ArcSwap::new(snapshot));
         let advisory = Arc::new(advisory);
         Self {
             engine,
@@ -160,12 +156,16 @@ impl SessionHost {
         }
     }
 
-    /// Acts as another role for a while, which the caller ends by a rollback of parameters.
-    pub(super) fn act_as_owner(&self, owner: &str, catalog: &Catalog) {
-        let superuser = catalog.role(owner).is_some_and(|role| role.superuser);
-        let mut settings = self.settings.lock();
-        settings.put(DEFINER, owner, true);
-        settings.put("is_superuser", if superuser { "on" } else { "off" }, true);
+    /// [`RunAs::enter`] for code that takes its context from the session.
+    pub(super) fn switch_role(&self, run_as: RunAs, catalog: &Catalog) -> RoleSwitch {
+        RoleSwitch::enter(run_as, &self.settings, &self.identities, catalog)
+    }
+
+    /// A statement's context as another user has it under the present settings.
+    fn context_of(&self, user: Arc<str>, catalog: &Catalog, statement: &EvalContext) -> EvalContext {
+        let mut eval = EvalContext { user, ..statement.clone() };
+        super::core::apply_settings(&mut eval, &self.settings.lock(), catalog);
+        eval
     }
 
     /// As many savepoints are open now.
@@ -197,6 +197,11 @@ impl SessionHost {
     /// The role whose privileges count now.
     pub(super) fn current_user(&self, catalog: &Catalog) -> Arc<str> {
         self.identities.names(&self.settings.lock(), catalog).1
+    }
+
+    /// Its OID.
+    pub(super) fn current_role(&self, catalog: &Catalog) -> Oid {
+        self.identities.current_role(&self.settings.lock(), catalog)
     }
 
     /// For the evaluation context, which the session itself holds: a cycle would keep both alive.
@@ -470,10 +475,26 @@ impl Deparser for SessionHost {
 }
 
 impl Routines for SessionHost {
-    fn check_domain(&self, domain: Oid, value: &Datum) -> SqlResult<()> {
+    fn check_domain(&self, user: &Arc<str>, domain: Oid, value: &Datum) -> SqlResult<()> {
         let eval = self.eval.load();
         let eval = eval.as_deref().ok_or_else(|| SqlError::internal("a domain is checked outside of a statement"))?;
-        self.domains.check(domain, value, &self.snapshot.load().catalog, eval)
+        let catalog = &self.snapshot.load().catalog;
+        if eval.user == *user {
+            return self.domains.check(domain, value, catalog, eval);
+        }
+        // The stored context is from the other side of a role switch.
+        self.domains.check(domain, value, catalog, &self.context_of(Arc::clone(user), catalog, eval))
+    }
+
+    fn run_as(&self, run_as: RunAs, catalog: &Catalog, env: &EvalContext) -> SqlResult<Acting> {
+        let switch = self.switch_role(run_as, catalog);
+        let user = self.current_user(catalog);
+        let eval = if user == env.user { env.clone() } else { self.context_of(user, catalog, env) };
+        Ok(Acting::new(eval, switch))
+    }
+
+    fn restriction(&self) -> Restriction {
+        self.settings.lock().restriction()
     }
 
     fn only_computes(&self, env: &EvalContext, call: CatalogCall<'_>) -> SqlResult<bool> {

@@ -11,7 +11,7 @@ use catalog::{
     Catalog, Descriptor, TableDescriptor,
     rights::{PredefinedRole, Rights},
 };
-use functions::EvalContext;
+use functions::{EvalContext, RunAs};
 use proto::{Notice, SqlResult, SqlState, kv::WaitPolicy};
 
 use super::{Block, CommandTag, Session, SessionState};
@@ -113,17 +113,11 @@ impl Session {
         let mut reader = self.state.separate_reader();
         let snapshot = self.state.snapshot().await?;
         for table in tables_with_rows(&own, &snapshot.catalog) {
-            // Expressions of indexes are their owner's code, which must not run with the privileges of whoever analyzes.
-            let mark = self.state.host.settings.lock().mark();
-            if let Some(Descriptor::Role(owner)) = snapshot.catalog.get(table.owner) {
-                self.state.host.act_as_owner(&owner.name, &snapshot.catalog);
-            }
-            let (eval, _) = self.state.environment(&snapshot);
-            let bind = |text: &str| bind::row_expression(&snapshot.catalog, &eval, &table, text);
+            let owner = RunAs::Maintenance(table.owner).enter(&snapshot.catalog, eval)?;
+            let bind = |text: &str| bind::row_expression(&snapshot.catalog, &owner.eval, &table, text);
             let txn = reader.as_mut().unwrap_or(&mut self.state.transaction().kv);
-            let collected = statistics::collect(txn, &table, bind, &eval, &self.cancel).await;
-            self.state.host.settings.lock().rollback_to(mark);
-            found.push((table, collected?));
+            let collected = statistics::collect(txn, &table, bind, &owner.eval, &self.cancel).await?;
+            found.push((table, collected));
         }
         let mut changes = self.changes(eval).await?;
         let oids: Vec<_> = found.iter().map(|(table, _)| table.oid).collect();

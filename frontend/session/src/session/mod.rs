@@ -43,7 +43,6 @@ mod planning;
 mod prepared;
 mod recheck;
 mod relation_locks;
-mod restricted;
 mod rewritten;
 mod routines;
 mod schema_elements;
@@ -63,7 +62,7 @@ mod worker;
 mod writable_cte;
 
 pub(crate) use advisory::ShownLock;
-pub(crate) use background::collect_as_owner;
+pub(crate) use background::OwnerContext;
 pub use copy_streams::{CopyIn, CopyOut};
 pub(crate) use host::SessionHost;
 pub use notice_queue::NoticeStream;
@@ -73,6 +72,7 @@ pub use prepared::{Columns, Parsed, Prepared};
 pub use tag::CommandTag;
 pub(crate) use transaction::{Block, Mode, Transaction};
 pub use walsender::Replicated;
+pub use worker::JobTarget;
 
 pub(crate) use self::core::SessionState;
 pub use self::core::{Session, SessionStart, TransactionStatus};

@@ -3,6 +3,7 @@
 //! They run as the schema's owner and make what they name in the new schema.
 
 use catalog::temporary::TEMP_SCHEMA_PREFIX;
+use functions::RunAs;
 use plan::{Ddl, Statement};
 use proto::{SqlError, SqlResult, SqlState};
 
@@ -25,10 +26,8 @@ impl Session {
 
     async fn fill_as(&mut self, schema: &str, owner: &str, elements: &[String]) -> SqlResult<()> {
         let snapshot = self.state.snapshot().await?;
-        let (eval, _) = self.state.environment(&snapshot);
-        if *eval.user != *owner {
-            self.state.host.act_as_owner(owner, &snapshot.catalog);
-        }
+        let owner = snapshot.catalog.role(owner).ok_or_else(|| SqlError::internal("a schema's owner is missing"))?;
+        let _owner = self.state.host.switch_role(RunAs::Definer(owner.oid), &snapshot.catalog);
         for text in elements {
             for tree in parser::parse(text)? {
                 if let Some(place) = tree.schema_of_trigger().filter(|place| *place != schema) {

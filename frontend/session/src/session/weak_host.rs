@@ -9,7 +9,7 @@ use catalog::{
     Catalog, ColumnId, Domain, IndexId, TableDescriptor, TriggerDescriptor, ViewDescriptor, rights::Privileges,
 };
 use functions::{
-    AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, RunningTransactions,
+    Acting, AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, Restriction, RunAs, RunningTransactions,
     host::{Coordination, Deparser, Process, Routines, Sequences, SystemRelations, Transactions},
 };
 use proto::{SqlError, SqlResult};
@@ -138,8 +138,16 @@ impl Deparser for WeakHost {
 }
 
 impl Routines for WeakHost {
-    fn check_domain(&self, domain: Oid, value: &Datum) -> SqlResult<()> {
-        self.host()?.check_domain(domain, value)
+    fn check_domain(&self, user: &Arc<str>, domain: Oid, value: &Datum) -> SqlResult<()> {
+        self.host()?.check_domain(user, domain, value)
+    }
+
+    fn run_as(&self, run_as: RunAs, catalog: &Catalog, env: &EvalContext) -> SqlResult<Acting> {
+        self.host()?.run_as(run_as, catalog, env)
+    }
+
+    fn restriction(&self) -> Restriction {
+        self.0.upgrade().map_or(Restriction::SecurityRestricted, |host| host.restriction())
     }
 
     fn only_computes(&self, env: &EvalContext, call: CatalogCall<'_>) -> SqlResult<bool> {

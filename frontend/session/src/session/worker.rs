@@ -1,20 +1,24 @@
 //! Sessions without a client, in which background jobs run statements.
 
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::{
+    Arc,
+    atomic::{AtomicI32, Ordering},
+};
 
 use catalog::{
-    Descriptor,
+    Catalog, Descriptor,
     temporary::{SESSION_BITS, WORKER_IDS, process_ids_of},
 };
 use catalog_store::{
     records::{self, Record},
     replication::{Origin, Subscription},
 };
+use functions::RunAs;
 use proto::{SqlError, SqlResult, SqlState};
-
+use settings::RoleSwitch;
 use types::{Datum, Oid};
 
-use super::{Outcome, Session, SessionStart};
+use super::{Outcome, Prepared, Session, SessionStart};
 use crate::Engine;
 
 /// How many workers this process has started.
@@ -35,6 +39,48 @@ const SETTINGS: [(&str, &str); 11] = [
     ("default_transaction_read_only", "off"),
 ];
 
+/// What a session knows of its job.
+#[derive(Default)]
+pub(super) struct Worker {
+    /// It applies the changes of a subscription.
+    pub(super) is_subscription: bool,
+    /// What the running statement is meant for.
+    target: Option<JobTarget>,
+}
+
+/// A table as a job has found it when it chose its role and wrote its statement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JobTarget {
+    table: Oid,
+    schema: String,
+    name: String,
+    /// Whose code the statement may set off.
+    pub owner: Oid,
+}
+
+impl JobTarget {
+    /// `None` if there is no such table.
+    pub fn of(catalog: &Catalog, table: Oid) -> Option<Self> {
+        let found = catalog.table(table)?;
+        let schema = catalog.schema_name(found.schema)?.to_owned();
+        Some(Self { table, schema, name: found.name.clone(), owner: found.owner })
+    }
+}
+
+impl Worker {
+    /// 40001 if the statement is planned for another table or owner than the job has meant. Whoever has got the name meanwhile
+    /// would have their triggers run with the former owner's rights.
+    pub(super) fn check_target(&self, catalog: &Catalog) -> SqlResult<()> {
+        match &self.target {
+            Some(target) if JobTarget::of(catalog, target.table).as_ref() != Some(target) => {
+                let message = format!("table \"{}\" was renamed, dropped or given away concurrently", target.name);
+                Err(SqlError::new(SqlState::SerializationFailure, message))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
 /// A process id that no session has. A subscription may outlive any number of other workers.
 fn free_pid(engine: &Engine) -> SqlResult<i32> {
     let last = process_ids_of(engine.client().node()) + ((1 << SESSION_BITS) - 1);
@@ -48,10 +94,13 @@ impl Session {
     pub async fn for_subscription(engine: &Engine, subscription: &Subscription) -> SqlResult<Self> {
         // Triggers and foreign keys have had their say at the publisher.
         let settings = [("session_replication_role", "replica")];
-        Self::for_worker(engine, subscription.database, subscription.owner, &subscription.name, &settings).await
+        let Subscription { database, owner, name, .. } = subscription;
+        let mut session = Self::for_worker(engine, *database, *owner, name, &settings).await?;
+        session.worker = Some(Worker { is_subscription: true, target: None });
+        Ok(session)
     }
 
-    /// A session of a role, which need not be able to log in, with further settings.
+    /// A session of a role, which need not be able to connect, with further settings.
     pub async fn for_worker(
         engine: &Engine,
         database: Oid,
@@ -72,7 +121,26 @@ impl Session {
             backend_pid: free_pid(engine)?,
             ..SessionStart::default()
         };
-        Box::pin(Self::new(engine.clone(), start)).await
+        Box::pin(Self::start(engine.clone(), start, Some(Worker::default()))).await
+    }
+
+    /// Has the next statements run as another role. The switch is to end before their transaction does.
+    pub async fn run_as(&mut self, run_as: RunAs) -> SqlResult<RoleSwitch> {
+        let snapshot = self.state.snapshot().await?;
+        Ok(self.state.host.switch_role(run_as, &snapshot.catalog))
+    }
+
+    /// Runs a job's statement on a table, unless the table has another name or owner by now.
+    pub async fn execute_on(
+        &mut self,
+        target: &JobTarget,
+        prepared: &Arc<Prepared>,
+        params: Vec<Datum>,
+    ) -> SqlResult<Outcome> {
+        self.worker.get_or_insert_default().target = Some(target.clone());
+        let outcome = Box::pin(self.execute(prepared, params)).await;
+        self.worker.get_or_insert_default().target = None;
+        outcome
     }
 
     /// Runs one statement without parameters.

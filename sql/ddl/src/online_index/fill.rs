@@ -15,7 +15,7 @@ use access::{
 use bytes::Bytes;
 use catalog::{TableDescriptor, key};
 use catalog_store::Snapshot;
-use functions::EvalContext;
+use functions::{EvalContext, RunAs};
 use proto::{
     SqlError, SqlResult, SqlState,
     kv::{LockMode, WaitPolicy},
@@ -51,7 +51,10 @@ impl Build {
     /// # Errors
     /// 23505 for rows that a unique index cannot have; 42704 if somebody drops it meanwhile.
     pub async fn fill(self, env: &dyn Env, eval: &EvalContext) -> SqlResult<Option<(Arc<TableDescriptor>, RowCount)>> {
-        let mut filler = Filler::new(self, env, eval).await?;
+        let snapshot = env.store().catalog().get(self.database).await?;
+        let (table, _) = self.find(&snapshot.catalog).ok_or_else(dropped)?;
+        let owner = RunAs::Maintenance(table.owner).enter(&snapshot.catalog, eval)?;
+        let mut filler = Filler::new(self, env, &owner.eval).await?;
         let mut count = RowCount::default();
         let spans = key::index_spans(&filler.table, key::PRIMARY_INDEX);
         for span in spans {

@@ -3,7 +3,7 @@
 use proto::SqlResult;
 use types::{Datum, Oid, SqlType};
 
-use crate::EvalContext;
+use crate::{Acting, EvalContext, Restriction, RunAs};
 
 /// User-defined code that a built-in function may have to run.
 pub trait Routines {
@@ -21,10 +21,18 @@ pub trait Routines {
         Err(call.refused())
     }
     /// Checks a value, NULL among them, against the constraints of a domain and of those it is made of: 23502 or 23514 if it
-    /// breaks one.
-    fn check_domain(&self, domain: Oid, value: &Datum) -> SqlResult<()> {
-        let _ = (domain, value);
+    /// breaks one. They are evaluated as `user`.
+    fn check_domain(&self, user: &std::sync::Arc<str>, domain: Oid, value: &Datum) -> SqlResult<()> {
+        let _ = (user, domain, value);
         Err(proto::SqlError::internal("domains are checked by sessions"))
+    }
+    /// Carries out [`RunAs::enter`].
+    fn run_as(&self, run_as: RunAs, catalog: &catalog::Catalog, env: &EvalContext) -> SqlResult<Acting> {
+        Ok(run_as.without_session(catalog, env))
+    }
+    /// What the code that runs now may leave behind.
+    fn restriction(&self) -> Restriction {
+        Restriction::None
     }
 }
 

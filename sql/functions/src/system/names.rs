@@ -79,7 +79,7 @@ pub struct ObjectNames {
     /// What `pg_temp` stands for.
     temporary: Arc<str>,
     /// Who names them.
-    user: Arc<str>,
+    pub(super) user: Arc<str>,
 }
 
 impl ObjectNames {

@@ -86,10 +86,10 @@ impl Names for ObjectNames {
     fn check_domain(&self, domain: Oid, value: &Datum) -> SqlResult<()> {
         match (domain.element_type(), value) {
             (Some(element), Datum::Array(array)) => {
-                array.values.iter().try_for_each(|value| self.host.check_domain(element, value))
+                array.values.iter().try_for_each(|value| self.host.check_domain(&self.user, element, value))
             }
             (Some(_), _) => Ok(()),
-            (None, value) => self.host.check_domain(domain, value),
+            (None, value) => self.host.check_domain(&self.user, domain, value),
         }
     }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use access::clock::micros_now;
 use bytes::Bytes;
 use catalog::{Catalog, TableDescriptor};
-use functions::EvalContext;
+use functions::{EvalContext, host::Routines};
 use parking_lot::Mutex;
 use plan::{DeclareCursor, FetchDirection, Field, TableScan};
 use proto::{SqlError, SqlResult, SqlState};
@@ -53,7 +53,7 @@ impl Session {
     ) -> SqlResult<CommandTag> {
         let DeclareCursor { name, query, hold, scroll, .. } = declare;
         if *hold {
-            self.refuse_restricted("create a cursor WITH HOLD")?;
+            self.state.host.restriction().check_may_leave("create a cursor WITH HOLD")?;
         }
         if self.cursors.contains_key(name) {
             let message = format!("cursor \"{name}\" already exists");

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use catalog::{Descriptor, Language, RoutineDescriptor, RoutineKind, Volatility};
+use catalog::{Language, RoutineDescriptor, RoutineKind, Volatility};
+use functions::RunAs;
 use plan::{RoutineAnswer, RoutineCall};
 use proto::{SqlError, SqlResult, SqlState};
 use query::Frozen;
-use settings::{Saved, identity::DEFINER};
+use settings::{RoleSwitch, Saved};
 use types::{ArrayValue, Datum, Oid, type_names::format_type};
 
 use super::{
@@ -15,9 +16,6 @@ use super::{
     chain::Link,
 };
 use crate::session::SessionState;
-
-/// Tells with [`DEFINER`] as whom a routine acts.
-const IS_SUPERUSER: &str = "is_superuser";
 
 /// A statement in the middle of which others run.
 struct Interrupted {
@@ -34,6 +32,8 @@ pub(super) struct Outside {
     statement: Option<Interrupted>,
     /// Parameters that the routine's definition sets, with their values before.
     settings: Vec<Saved>,
+    /// SECURITY DEFINER.
+    definer: Option<RoleSwitch>,
 }
 
 impl Session {
@@ -88,7 +88,7 @@ impl Session {
                  platform's stack depth limit is adequate."
             )));
         }
-        let settings = self.state.set_for_routine(routine)?;
+        let (definer, settings) = self.state.set_for_routine(routine)?;
         self.routines.running.push(routine.oid);
         let is_procedure = routine.kind == RoutineKind::Procedure;
         let volatility =
@@ -102,7 +102,7 @@ impl Session {
             let txn = self.state.transaction();
             Interrupted { snapshot: txn.kv.interrupt(), checks: txn.deferral.interrupt(), frozen, after }
         });
-        Ok(Outside { volatility, may_commit, statement, settings })
+        Ok(Outside { volatility, may_commit, statement, settings, definer })
     }
 
     pub(super) fn leave(&mut self, outside: Outside) {
@@ -115,26 +115,19 @@ impl Session {
             txn.deferral.resume(checks);
             (self.frozen, self.trigger_state.after) = (frozen, after);
         }
+        drop(outside.definer);
         let mut settings = self.state.host.settings.lock();
         outside.settings.iter().rev().for_each(|saved| saved.restore(&mut settings));
     }
 }
 
 impl SessionState {
-    /// SET of a routine's definition, and SECURITY DEFINER; answers what was before.
-    fn set_for_routine(&mut self, routine: &RoutineDescriptor) -> SqlResult<Vec<Saved>> {
+    /// SECURITY DEFINER, and SET of a routine's definition with the values that were before.
+    fn set_for_routine(&mut self, routine: &RoutineDescriptor) -> SqlResult<(Option<RoleSwitch>, Vec<Saved>)> {
         let catalog = functions::Host::catalog(&*self.host);
-        let mut settings = self.host.settings.lock();
-        let mut before = Vec::new();
-        if let Some(Descriptor::Role(owner)) = catalog.get(routine.owner).filter(|_| routine.security_definer) {
-            let superuser = if owner.superuser { "on" } else { "off" };
-            for (name, value) in [(IS_SUPERUSER, superuser), (DEFINER, owner.name.as_str())] {
-                before.push(Saved::of(&settings, name));
-                settings.put(name, value, true);
-            }
-        }
-        before.extend(self.host.gate(&catalog).enter_routine(&mut settings, &routine.settings)?);
-        Ok(before)
+        let definer = routine.security_definer.then(|| self.host.switch_role(RunAs::Definer(routine.owner), &catalog));
+        let before = self.host.gate(&catalog).enter_routine(&mut self.host.settings.lock(), &routine.settings);
+        Ok((definer, before?))
     }
 }
 

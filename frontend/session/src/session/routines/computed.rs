@@ -97,6 +97,7 @@ impl SessionHost {
             Arc::ptr_eq(&known.routine, call.routine)
                 && known.types == call.types
                 && known.collation.as_deref() == call.collation
+                && known.inner.eval.user == env.user
                 && known.inner.is_of(&snapshot, generation)
         });
         match kept {
@@ -119,7 +120,7 @@ impl SessionHost {
         if !call.routine.settings.is_empty() {
             let mut settings = self.settings.lock().clone();
             self.gate(&snapshot.catalog).enter_routine(&mut settings, &call.routine.settings)?;
-            apply_settings(&mut eval, &settings, &snapshot);
+            apply_settings(&mut eval, &settings, &snapshot.catalog);
         }
         let inner = Arc::new(Inner::apart(snapshot, eval, generation));
         let (routine, types) = (Arc::clone(call.routine), call.types.to_vec());

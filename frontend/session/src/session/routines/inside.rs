@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use access::{eval, point_get::KeyedSelect};
 use catalog::Volatility;
+use functions::host::Routines;
 use plan::{Ddl, Query, Statement};
 use proto::{SqlError, SqlResult, SqlState};
 use types::Datum;
@@ -33,6 +34,9 @@ impl Session {
         {
             let message = format!("{what} is not allowed in a non-volatile function");
             return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+        }
+        if let Some(action) = changes_session(statement) {
+            self.state.host.restriction().check_may_leave(action)?;
         }
         if let Some(outcome) = self.run_setting(statement).await? {
             return Ok(outcome);
@@ -124,6 +128,19 @@ fn refuse_transaction(statement: &Statement) -> SqlResult<()> {
         return Ok(());
     }
     Err(SqlError::new(SqlState::FeatureNotSupported, "unsupported transaction command in PL/pgSQL"))
+}
+
+/// What a statement does to the state that the session's later statements rely on.
+fn changes_session(statement: &Statement) -> Option<&'static str> {
+    Some(match statement {
+        Statement::Prepare { .. } => "execute PREPARE",
+        Statement::Deallocate(_) => "execute DEALLOCATE",
+        Statement::CloseCursor(_) => "execute CLOSE",
+        Statement::Discard(_) => "execute DISCARD",
+        Statement::Listen(_) => "execute LISTEN",
+        Statement::Unlisten(_) => "execute UNLISTEN",
+        _ => return None,
+    })
 }
 
 /// What a statement changes, as its command is called.

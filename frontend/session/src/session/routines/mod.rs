@@ -59,8 +59,6 @@ const PROGRAMS_MAX: usize = 2_000;
 pub(super) struct Routines {
     /// Those that run now, outermost first.
     running: Vec<Oid>,
-    /// They run within a security-restricted operation.
-    pub(super) restricted: bool,
     /// Those that wait for others inside of them.
     chain: Arc<Chain>,
     /// Where each of them is.

@@ -9,6 +9,7 @@ use access::rows::yield_point;
 use catalog::{TriggerDescriptor, TriggerEvent, TriggerTiming};
 use datafusion::execution::memory_pool::MemoryReservation;
 use dml::Cascade;
+use functions::{RunAs, host::Routines};
 use proto::SqlResult;
 use types::{ArrayValue, Datum, Oid};
 
@@ -30,8 +31,8 @@ pub(in crate::session) struct After {
 enum Waiting {
     /// These, after a row.
     Row(RowEvent),
-    /// All after a statement that set these columns.
-    Statement(Arc<TriggeredTable>, TriggerEvent, Vec<usize>),
+    /// All after a statement.
+    Statement(StatementEvent),
     /// Others took their place.
     Nothing,
 }
@@ -45,6 +46,18 @@ pub(super) struct RowEvent {
     pub(super) triggers: Vec<usize>,
     pub(super) old: Datum,
     pub(super) new: Datum,
+    /// The current user when the row was changed.
+    pub(super) queuer: Oid,
+}
+
+/// A statement whose triggers wait.
+struct StatementEvent {
+    table: Arc<TriggeredTable>,
+    event: TriggerEvent,
+    /// Those that it has set.
+    columns: Vec<usize>,
+    /// The current user when it ended.
+    queuer: Oid,
 }
 
 /// All rows that a statement has changed.
@@ -95,7 +108,9 @@ impl Session {
             return;
         }
         let Some(after) = &mut self.trigger_state.after else { return };
-        let event = Waiting::Statement(Arc::clone(table), occasion.event, occasion.columns.to_vec());
+        let queuer = self.state.host.current_role(&self.state.host.snapshot.load().catalog);
+        let (event, columns) = (occasion.event, occasion.columns.to_vec());
+        let event = Waiting::Statement(StatementEvent { table: Arc::clone(table), event, columns, queuer });
         let place = after.waiting.len();
         after.waiting.push(event);
         if let Some(Some(before)) = after.statements.insert((table.relation.oid, occasion.event), Some(place)) {
@@ -161,9 +176,17 @@ impl Session {
                 if waits { deferred.push(number) } else { triggers.push(number) }
             }
         }
-        let row = |triggers| RowEvent { table: Arc::clone(table), event, triggers, old: old.clone(), new: new.clone() };
+        let queuer = self.state.host.current_role(at.catalog());
+        let row = |triggers| RowEvent {
+            table: Arc::clone(table),
+            event,
+            triggers,
+            old: old.clone(),
+            new: new.clone(),
+            queuer,
+        };
         if !deferred.is_empty() {
-            self.refuse_restricted("fire deferred trigger")?;
+            self.state.host.restriction().check_may_defer()?;
         }
         for number in deferred {
             let row = row(vec![number]);
@@ -201,17 +224,9 @@ impl Session {
                 Waiting::Row(row) => {
                     self.fire_after_row(&row, changed.get(&(row.table.relation.oid, row.event))).await?;
                 }
-                Waiting::Statement(table, event, columns) => {
-                    let occasion = Occasion { event, columns: &columns };
-                    for (_, trigger) in table.firing(TriggerTiming::After, false, occasion) {
-                        if !self.is_wanted(trigger, &Datum::Null, &Datum::Null, at).await? {
-                            continue;
-                        }
-                        let mut firing = firing(&table, trigger, event, Datum::Null, Datum::Null);
-                        let rows = changed.get(&(table.relation.oid, event));
-                        (firing.old_rows, firing.new_rows) = transition_tables(&trigger.descriptor, rows);
-                        self.fire(&firing).await?;
-                    }
+                Waiting::Statement(statement) => {
+                    let rows = changed.get(&(statement.table.relation.oid, statement.event));
+                    self.fire_after_statement(&statement, rows, at).await?;
                 }
                 Waiting::Nothing => {}
             }
@@ -219,10 +234,29 @@ impl Session {
         Ok(())
     }
 
+    async fn fire_after_statement(
+        &mut self,
+        statement: &StatementEvent,
+        changed: Option<&Tables>,
+        at: At<'_>,
+    ) -> SqlResult<()> {
+        let StatementEvent { table, event, columns, queuer } = statement;
+        for (_, trigger) in table.firing(TriggerTiming::After, false, Occasion { event: *event, columns }) {
+            let queuer = RunAs::Queuer(*queuer).enter(at.catalog(), at.eval)?;
+            if self.is_wanted(trigger, &Datum::Null, &Datum::Null, At { eval: &queuer.eval, ..at }).await? {
+                let mut firing = firing(table, trigger, *event, Datum::Null, Datum::Null);
+                (firing.old_rows, firing.new_rows) = transition_tables(&trigger.descriptor, changed);
+                self.fire(&firing).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Fires the triggers of a row.
     pub(super) async fn fire_after_row(&mut self, row: &RowEvent, changed: Option<&Tables>) -> SqlResult<()> {
-        let RowEvent { table, event, triggers, old, new } = row;
+        let RowEvent { table, event, triggers, old, new, queuer } = row;
         for trigger in triggers.iter().filter_map(|number| table.triggers.get(*number)) {
+            let _queuer = self.state.host.switch_role(RunAs::Queuer(*queuer), &self.state.host.snapshot.load().catalog);
             let mut firing = firing(table, trigger, *event, old.clone(), new.clone());
             (firing.old_rows, firing.new_rows) = transition_tables(&trigger.descriptor, changed);
             self.fire(&firing).await?;

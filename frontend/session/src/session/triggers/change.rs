@@ -5,6 +5,7 @@ use std::sync::Arc;
 use access::rows::yield_point;
 use catalog::{SystemColumns, TriggerEvent};
 use dml::{BATCH_ROWS, Cascade, Change, Checked, Followed, JoinedChange, Replaced, RowPolicies, Stored, Written};
+use functions::RunAs;
 use plan::{Delete, Returning, Update};
 use proto::SqlResult;
 use types::Datum;
@@ -135,6 +136,8 @@ impl Session {
 
     /// What a foreign key does to the children of a changed row.
     pub(super) async fn cascade(&mut self, cascade: &Cascade, at: At<'_>) -> SqlResult<()> {
+        let owner = RunAs::ReferentialAction(cascade.owner(at.catalog())).enter(at.catalog(), at.eval)?;
+        let at = At { eval: &owner.eval, ..at };
         let mut dml = self.dml_at(at);
         let Followed { child, rows, columns } = dml.follow(cascade).await?;
         let cascades = dml.end_part().await?;

@@ -2,6 +2,7 @@
 
 use access::rows::yield_point;
 use dml::Deferral;
+use functions::host::Routines;
 use proto::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
@@ -92,6 +93,11 @@ impl Session {
         let next = |txn: &mut Transaction| txn.waiting_triggers.next(all, &txn.deferral);
         while let Some(row) = self.state.txn.as_mut().and_then(next) {
             yield_point().await?;
+            let host = &self.state.host;
+            if row.queuer != host.current_role(&host.snapshot.load().catalog) {
+                // By SET CONSTRAINTS, restricted code would have it run under settings of its own choice.
+                host.restriction().check_may_leave("fire deferred trigger")?;
+            }
             Box::pin(self.fire_after_row(&row, None)).await?;
         }
         Ok(())

@@ -40,7 +40,13 @@ pub(super) enum Way {
 impl Triggered {
     /// What a statement needs besides its plan; `None` when nobody attends it.
     pub(crate) fn of(statement: &Statement, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Option<Self>> {
-        if !catalog.has_routines() && !matches!(statement, Statement::Insert(_)) {
+        let scan = match statement {
+            Statement::Update(update) => Some(&update.target),
+            Statement::Delete(delete) => Some(&delete.target),
+            Statement::Merge(merge) => Some(&merge.target),
+            _ => None,
+        };
+        if scan.is_some_and(|scan| !may_attend(&scan.table, scan.members.as_ref(), catalog)) {
             return Ok(None);
         }
         let attends = |scan: &TableScan, event| attends_scan(&scan.table, scan.members.as_ref(), event, catalog, eval);
@@ -109,7 +115,7 @@ impl Triggered {
         catalog: &Catalog,
         eval: &EvalContext,
     ) -> SqlResult<Option<Self>> {
-        let may_attend = asks || catalog.has_routines();
+        let may_attend = asks || may_attend(&insert.table, insert.members.as_ref(), catalog);
         if !may_attend || !(asks || insert.table.is_view() || attends_insert(insert, catalog, eval)?) {
             return Ok(None);
         }
@@ -118,6 +124,14 @@ impl Triggered {
         let behind = plan.tree.as_ref().map(|tree| Behind::new(tree, &table));
         Ok(Some(Self { table, behind, way: Way::Insert(plan) }))
     }
+}
+
+/// Without routines there are no triggers, and only a referential action can need the session: for its role.
+fn may_attend(table: &TableDescriptor, members: Option<&Arc<Members>>, catalog: &Catalog) -> bool {
+    let mut members = members.iter().flat_map(|members| &members.tables);
+    catalog.has_routines()
+        || !table.referenced_by.is_empty()
+        || members.any(|member| !member.table.referenced_by.is_empty())
 }
 
 /// Whether ON CONFLICT asks what needs the session.
@@ -165,7 +179,7 @@ fn attends_scan(
     Ok(attended)
 }
 
-/// Whether triggers or calls of routines come in when a table changes, or one that its foreign keys reach.
+/// Whether triggers, calls of routines or another role come in when a table changes, or one that its foreign keys reach.
 pub(super) fn attends(
     table: &Arc<TableDescriptor>,
     event: TriggerEvent,
@@ -183,13 +197,17 @@ pub(super) fn attends(
             return Ok(true);
         }
         let writes = matches!(event, TriggerEvent::Insert | TriggerEvent::Update);
-        if writes && TablePlan::new(&table, catalog, eval)?.calls_routines() {
+        if writes && catalog.has_routines() && TablePlan::new(&table, catalog, eval)?.calls_routines() {
             return Ok(true);
         }
         if event != TriggerEvent::Insert {
-            let incoming = ForeignKey::incoming(&table, catalog)?;
-            let reached = |key: ForeignKey| Some((Arc::clone(&key.child), reaction(&key, event)?));
-            waiting.extend(incoming.into_iter().filter_map(reached));
+            for key in ForeignKey::incoming(&table, catalog)? {
+                let Some(reaction) = reaction(&key, event) else { continue };
+                if dml::needs_role_switch(&key, catalog, eval)? {
+                    return Ok(true);
+                }
+                waiting.push((key.child, reaction));
+            }
         }
     }
     Ok(false)

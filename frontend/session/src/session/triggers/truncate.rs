@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use access::partitions::with_children;
 use catalog::{TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
+use functions::RunAs;
 use proto::SqlResult;
 use types::{Datum, Oid};
 
@@ -18,7 +19,11 @@ impl Session {
         timing: TriggerTiming,
         at: At<'_>,
     ) -> SqlResult<()> {
+        // A subscription empties the tables of several owners in one statement, so it cannot switch around that.
+        let is_applied = self.worker.as_ref().is_some_and(|job| job.is_subscription) && !self.routines.is_inside();
         for table in tables {
+            let owner = is_applied.then(|| RunAs::OnBehalf(table.owner).enter(at.catalog(), at.eval)).transpose()?;
+            let at = At { eval: owner.as_ref().map_or(at.eval, |owner| &owner.eval), ..at };
             let table = self.attended_table(table, at)?;
             let occasion = Occasion { event: TriggerEvent::Truncate, columns: &[] };
             for (_, trigger) in table.firing(timing, false, occasion) {
