@@ -47,6 +47,35 @@ def test_the_owner_deletes_with_triggers_and_foreign_keys(node):
     assert node.sql("TABLE seen") == [("keeper",)]
 
 
+def test_the_owner_need_not_be_able_to_connect(node):
+    node.sql("CREATE DATABASE closed")
+    node.sql(f"""
+        CREATE ROLE absent CONNECTION LIMIT 0; CREATE ROLE bystander; GRANT bystander TO absent;
+        CREATE TABLE log (at date) WITH {TTL}; ALTER TABLE log OWNER TO absent;
+        REVOKE CONNECT ON DATABASE closed FROM PUBLIC; ALTER ROLE absent SET role = bystander;
+        INSERT INTO log VALUES ('2000-01-01')""", "closed")
+    eventually("no rows", lambda: node.value("SELECT count(*) FROM log", "closed") == 0)
+
+
+def test_a_slow_trigger_holds_up_its_own_table_only(node):
+    node.sql(f"""
+        CREATE TABLE slow (at date) WITH {TTL}; CREATE TABLE go (); CREATE SEQUENCE began;
+        CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            PERFORM setval('public.began', 2);
+            WHILE NOT EXISTS (TABLE public.go) LOOP PERFORM pg_sleep(0.1); END LOOP;
+            RETURN OLD;
+        END $$;
+        CREATE TRIGGER stall BEFORE DELETE ON slow FOR EACH ROW EXECUTE FUNCTION stall();
+        INSERT INTO slow VALUES ('2000-01-01')""")
+    await_rows(node, "began WHERE last_value = 2", 1)
+    node.sql(f"CREATE TABLE quick (at date) WITH {TTL}; INSERT INTO quick VALUES ('2000-01-01')")
+    await_rows(node, "quick", 0)
+    assert node.value("SELECT count(*) FROM slow") == 1
+    node.sql("INSERT INTO go DEFAULT VALUES")
+    await_rows(node, "slow", 0)
+    node.sql("DROP TABLE slow")
+
+
 def test_a_row_that_is_being_renewed_stays_and_holds_up_no_other(node):
     node.sql("ALTER SYSTEM SET ttl_naptime = 0")
     node.sql(f"CREATE TABLE leases (id int PRIMARY KEY, at date) WITH {TTL}")

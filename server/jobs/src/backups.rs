@@ -7,7 +7,7 @@ use catalog_store::jobs::{BackupTask, Job, JobState, Schedule};
 use kv::SnapshotPin;
 use proto::{SqlResult, Timestamp};
 
-use crate::runner::Running;
+use crate::{owner, runner::Running};
 
 /// While nothing changes, a schedule writes a backup only so often.
 const IDLE_MS: u64 = 60_000;
@@ -42,6 +42,10 @@ pub(crate) async fn run(running: &Running, task: &BackupTask) -> SqlResult<()> {
 impl Backups<'_> {
     async fn create(&mut self, at: &SnapshotPin, full: bool, skips_empty: bool) -> SqlResult<()> {
         let (engine, progress) = (&self.running.engine, &self.running.progress);
+        // Asked after the timestamp was taken, so nothing that was written after a revocation is copied.
+        if let Some(refusal) = owner::refusal(engine, &self.running.job).await? {
+            return Err(refusal);
+        }
         let database = match self.task.database {
             Some(oid) => Some((oid, engine.store().catalog().get(oid).await?.database.name.clone())),
             None => None,

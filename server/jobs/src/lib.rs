@@ -2,12 +2,13 @@
 //!
 //! Every node looks for jobs that nobody has claimed, so one goes on elsewhere when its node is lost. Each kind can start again
 //! at any moment: a backup's manifest and a restore's catalog are written last, and a subscription commits its position with
-//! its rows.
+//! its rows. Each job has its own task, and runs for as long as its owner has the rights for it.
 
 #![allow(clippy::disallowed_methods, reason = "jobs tell the time; nothing here is applied by a state machine")]
 
 mod backups;
 mod expiry;
+mod owner;
 mod restores;
 mod runner;
 mod subscription;
@@ -19,8 +20,8 @@ use catalog_store::{
     records::{self, Record},
 };
 pub use expiry::expire_rows;
-use proto::SqlResult;
-use session::Engine;
+use proto::{SqlError, SqlResult};
+use session::{Engine, FailureStreak};
 use tokio::task::JoinSet;
 
 /// Time between two looks at the jobs.
@@ -33,23 +34,28 @@ const ENDED_MAX: usize = 100;
 /// Runs this node's share of the jobs until it is dropped.
 pub async fn run(engine: Engine) {
     let (mut runners, mut running) = (JoinSet::new(), HashMap::new());
+    let (mut looks, mut failures) = (FailureStreak::default(), HashMap::<u64, FailureStreak>::new());
     loop {
-        match startable(&engine).await {
-            Ok(jobs) => {
-                for id in jobs {
-                    if !running.values().any(|known| *known == id) {
-                        running.insert(runners.spawn(runner::run(engine.clone(), id)).id(), id);
-                    }
+        let jobs = startable(&engine).await;
+        looks.note("could not look for jobs", &jobs);
+        if let Ok(jobs) = jobs {
+            failures.retain(|id, _| jobs.contains(id));
+            for id in jobs {
+                if !running.values().any(|known| *known == id) {
+                    running.insert(runners.spawn(runner::run(engine.clone(), id)).id(), id);
                 }
             }
-            Err(error) => tracing::debug!(%error, "could not look for jobs"),
         }
         tokio::select! {
             () = engine.store().job_added.notified() => {}
             () = tokio::time::sleep(LOOK_INTERVAL) => {}
         }
         while let Some(ended) = runners.try_join_next_with_id() {
-            running.remove(&ended.map_or_else(|panicked| panicked.id(), |(task, ())| task));
+            let (task, result) =
+                ended.unwrap_or_else(|panicked| (panicked.id(), Err(SqlError::internal(panicked.to_string()))));
+            if let Some(id) = running.remove(&task) {
+                failures.entry(id).or_default().note(&format!("job {id} has stopped on this node"), &result);
+            }
         }
     }
 }

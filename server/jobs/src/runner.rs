@@ -13,13 +13,13 @@ use catalog_store::{
 use proto::{SqlError, SqlResult, SqlState};
 use session::Engine;
 
-use crate::{backups, restores, subscription};
+use crate::{backups, owner, restores, subscription};
 
 /// How often a runner stores its progress, and so learns that it is to stop.
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// Starts after which a backup or a restore fails for good, whether they ended in transient errors or with their node.
 const ATTEMPTS_MAX: u64 = 8;
-/// The pause before a schedule or a subscription goes on after an error. They never give up.
+/// The pause before a schedule or a subscription goes on after an error.
 const RETRY_PAUSE: Duration = Duration::from_secs(3);
 
 /// A job that this node has started.
@@ -34,7 +34,8 @@ fn superseded() -> SqlError {
     SqlError::new(SqlState::QueryCanceled, "the job was cancelled, changed or taken over")
 }
 
-pub(crate) async fn run(engine: Engine, id: u64) {
+/// Runs a job unless another node has claimed it. The job's own errors are stored with it; those returned are of claiming and storing.
+pub(crate) async fn run(engine: Engine, id: u64) -> SqlResult<()> {
     let claimed = async {
         let (client, name) = (engine.client(), id.to_string());
         let Some(claim) = Claim::take::<Job>(client, &name, 0).await? else { return Ok(()) };
@@ -47,35 +48,57 @@ pub(crate) async fn run(engine: Engine, id: u64) {
         claim.release().await;
         ended
     };
-    if let Err(error) = claimed.await {
-        tracing::debug!(job = id, %error, "a job has stopped on this node");
-    }
+    claimed.await.or_else(|error| if error.state() == SqlState::QueryCanceled { Ok(()) } else { Err(error) })
+}
+
+/// Why a job has not come to its end.
+enum Stop {
+    Failed(SqlError),
+    /// Its owner has lost the rights for it.
+    Revoked(SqlError),
 }
 
 impl Running {
+    async fn work(&self, task: &Task, recurs: bool) -> SqlResult<()> {
+        match task {
+            _ if !recurs && self.job.attempt > ATTEMPTS_MAX => {
+                Err(SqlError::new(SqlState::ConnectionFailure, format!("the job was interrupted {ATTEMPTS_MAX} times")))
+            }
+            Task::Backup(task) => Box::pin(backups::run(self, task)).await,
+            Task::Restore(task) => {
+                let began = Instant::now();
+                Box::pin(restores::run(self, task)).await?;
+                telemetry::metrics::JobKind::Restore.histogram().observe(began.elapsed());
+                Ok(())
+            }
+            Task::Subscription(subscription) => Box::pin(subscription::run(self, subscription)).await,
+        }
+    }
+
+    /// Begins the work only if the owner has the rights for it, and drops it when they are lost.
+    async fn while_allowed(&self, work: impl Future<Output = SqlResult<()>>) -> Result<(), Stop> {
+        if let Some(refusal) = owner::refusal(&self.engine, &self.job).await.map_err(Stop::Failed)? {
+            return Err(Stop::Revoked(refusal));
+        }
+        tokio::select! {
+            done = work => done.map_err(Stop::Failed),
+            refusal = owner::revoked(&self.engine, &self.job) => Err(Stop::Revoked(refusal)),
+        }
+    }
+
     async fn supervise(&self) -> SqlResult<()> {
         let Some(task) = &self.job.task else { return Ok(()) };
         let recurs = matches!(task, Task::Subscription(_) | Task::Backup(BackupTask { schedule: Some(_), .. }));
-        let work = async {
-            match task {
-                _ if !recurs && self.job.attempt > ATTEMPTS_MAX => Err(SqlError::new(
-                    SqlState::ConnectionFailure,
-                    format!("the job was interrupted {ATTEMPTS_MAX} times"),
-                )),
-                Task::Backup(task) => Box::pin(backups::run(self, task)).await,
-                Task::Restore(task) => {
-                    let began = Instant::now();
-                    Box::pin(restores::run(self, task)).await?;
-                    telemetry::metrics::JobKind::Restore.histogram().observe(began.elapsed());
-                    Ok(())
-                }
-                Task::Subscription(subscription) => Box::pin(subscription::run(self, subscription)).await,
+        let (goes_on, error) = match self.watched(self.while_allowed(self.work(task, recurs))).await? {
+            Ok(()) => return Ok(()),
+            Err(Stop::Failed(error)) => {
+                (recurs || (error.state().is_transient() && self.job.attempt < ATTEMPTS_MAX), error)
             }
+            // A subscription keeps its slot and its position for another owner.
+            Err(Stop::Revoked(error)) => (matches!(task, Task::Subscription(_)), error),
         };
-        let Err(error) = self.watched(work).await? else { return Ok(()) };
         tracing::warn!(job = self.job.id, what = self.job.what, %error, "a job has met an error");
         let now_ms = self.engine.client().timestamp().await?.millis();
-        let goes_on = recurs || (error.state().is_transient() && self.job.attempt < ATTEMPTS_MAX);
         let fail = |job: &mut Job| {
             job.error = Some((error.code().to_owned(), error.message().to_owned()));
             if !goes_on {
@@ -83,7 +106,7 @@ impl Running {
             }
         };
         self.update(fail).await?;
-        if recurs {
+        if recurs && goes_on {
             self.watched(tokio::time::sleep(RETRY_PAUSE)).await?;
         }
         Ok(())

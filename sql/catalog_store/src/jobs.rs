@@ -4,7 +4,7 @@
 //! Whoever starts a job raises its `attempt`, and so does whoever changes what it is to do. A runner writes to a job only while
 //! `attempt` is the one that it started with.
 
-use proto::{SqlError, SqlResult, SqlState, meta::Setting};
+use proto::{ClusterVersion, SqlError, SqlResult, SqlState, meta::Setting};
 use serde::{Deserialize, Serialize};
 use types::Oid;
 
@@ -49,6 +49,9 @@ pub struct Job {
     pub as_of: u64,
     /// That backup is a full one.
     pub is_full: bool,
+    /// The role that has started it; `None` if that was below [`ClusterVersion::JOB_OWNERS`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creator: Option<Oid>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -168,7 +171,13 @@ impl Record for Job {
 
 impl Job {
     /// Stores a new job, which the calling node is to start.
-    pub async fn create(store: &Store, description: String, task: Task, state: JobState) -> SqlResult<Self> {
+    pub async fn create(
+        store: &Store,
+        creator: Oid,
+        description: String,
+        task: Task,
+        state: JobState,
+    ) -> SqlResult<Self> {
         let client = store.client();
         if Self::all(client).await?.iter().filter(|job| job.task.is_some()).count() >= UNFINISHED_MAX {
             let message = format!("at most {UNFINISHED_MAX} backups, restores, schedules and subscriptions can exist");
@@ -196,6 +205,7 @@ impl Job {
             notices: Vec::new(),
             as_of: 0,
             is_full: false,
+            creator: (client.cluster_version() >= ClusterVersion::JOB_OWNERS).then_some(creator),
         };
         records::update(client, &job.name(), |_| Ok(Some(job.clone()))).await?;
         store.job_added.notify_one();
@@ -210,6 +220,14 @@ impl Job {
 
     pub async fn get(client: &kv::Client, id: u64) -> SqlResult<Option<Self>> {
         records::get(client, &id.to_string()).await
+    }
+
+    /// The role with whose rights it runs; `None` once it has ended. One that has no creator is the first superuser's.
+    pub fn owner(&self) -> Option<Oid> {
+        match self.task.as_ref()? {
+            Task::Subscription(subscription) => Some(subscription.owner),
+            Task::Backup(_) | Task::Restore(_) => Some(self.creator.unwrap_or(crate::BOOTSTRAP_ROLE)),
+        }
     }
 
     /// Ends it for good.

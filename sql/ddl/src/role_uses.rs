@@ -137,8 +137,10 @@ impl Changes<'_> {
         let (large_objects, elsewhere) = self.large_objects_of_role(role.oid).await?;
         lines.extend(large_objects);
         let jobs = catalog_store::jobs::Job::all(self.store.client()).await?;
-        let subscriptions = jobs.iter().filter_map(|job| job.subscription()).filter(|one| one.owner == role.oid);
-        lines.extend(subscriptions.map(|subscription| format!("owner of subscription {}", subscription.name)));
+        lines.extend(jobs.iter().filter(|job| job.owner() == Some(role.oid)).map(|job| match job.subscription() {
+            Some(subscription) => format!("owner of subscription {}", subscription.name),
+            None => format!("owner of {} {}", job.what, job.id),
+        }));
         for other in self.store.catalog().others(self.draft.actor.database).await? {
             let own = role_uses(&other.catalog, role.oid).into_iter().filter(|found| !is_shared(&other.catalog, found));
             let large_objects = elsewhere.iter().filter(|database| **database == other.database.oid).count();

@@ -9,10 +9,13 @@ use replication::{
     pgoutput::{Message, Relation},
     show_lsn,
 };
-use session::{Engine, Session};
+use session::{Engine, JobTarget, RunAs, Session};
 use types::{CastContext, Datum, Oid, SqlType, datetime::Now, text::parse_datum};
 
-use super::statements::{Statement, Target};
+use super::{
+    job_target,
+    statements::{Statement, Target},
+};
 
 pub(super) struct Applier<'s> {
     session: Session,
@@ -26,6 +29,13 @@ pub(super) struct Applier<'s> {
     applied: Option<u64>,
     /// The commit LSN of the transaction that is arriving.
     arriving: Option<u64>,
+}
+
+/// A table of the publisher, and the one here that takes its changes.
+struct Subscribed {
+    relation: Arc<Relation>,
+    table: Arc<TableDescriptor>,
+    local: JobTarget,
 }
 
 impl<'s> Applier<'s> {
@@ -102,7 +112,7 @@ impl<'s> Applier<'s> {
         };
         let mut truncated = Vec::new();
         for relation in relations {
-            let Some((relation, table)) = self.table(*relation, lsn).await? else { continue };
+            let Some(Subscribed { relation, table, local }) = self.table(*relation, lsn).await? else { continue };
             let target = Target::new(&relation, &table)?;
             let statement = match change {
                 Message::Insert { new, .. } => Some(target.insert(new)?),
@@ -114,7 +124,7 @@ impl<'s> Applier<'s> {
                 }
             };
             if let Some(statement) = statement {
-                self.run(statement).await?;
+                self.run(statement, &local).await?;
             }
         }
         if let (Message::Truncate { restarts_identity, .. }, false) = (change, truncated.is_empty()) {
@@ -125,7 +135,7 @@ impl<'s> Applier<'s> {
     }
 
     /// The table here, if it takes the changes of a transaction. One that was published after the last refresh does not.
-    async fn table(&self, relation: u32, lsn: u64) -> SqlResult<Option<(Arc<Relation>, Arc<TableDescriptor>)>> {
+    async fn table(&self, relation: u32, lsn: u64) -> SqlResult<Option<Subscribed>> {
         let relation =
             self.relations.get(&relation).ok_or_else(|| violation("a change of a table that it has not described"))?;
         let snapshot = self.session.engine().store().catalog().get(self.subscription.database).await?;
@@ -134,15 +144,16 @@ impl<'s> Applier<'s> {
                 format!("logical replication target relation \"{}.{}\" does not exist", relation.schema, relation.name);
             return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
         };
-        Ok(self
-            .tables
-            .get(&table.oid)
-            .is_some_and(|from| lsn >= *from)
-            .then(|| (Arc::clone(relation), Arc::clone(table))))
+        if self.tables.get(&table.oid).is_none_or(|from| lsn < *from) {
+            return Ok(None);
+        }
+        let local = job_target(table, &snapshot.catalog)?;
+        Ok(Some(Subscribed { relation: Arc::clone(relation), table: Arc::clone(table), local }))
     }
 
     /// A row that is missing for an update or a deletion is no error, as in PostgreSQL.
-    async fn run(&mut self, statement: Statement<'_>) -> SqlResult<()> {
+    async fn run(&mut self, statement: Statement<'_>, table: &JobTarget) -> SqlResult<()> {
+        let _owner = self.session.run_as(RunAs::OnBehalf(table.owner)).await?;
         let types: Vec<Oid> = statement.parameters.iter().map(|(oid, _)| *oid).collect();
         let prepared = Box::pin(self.session.prepare(&statement.text, &types)).await?;
         self.session.look_up().await?;
@@ -153,7 +164,7 @@ impl<'s> Applier<'s> {
             })
         };
         let parameters = statement.parameters.iter().map(read).collect::<SqlResult<_>>()?;
-        Box::pin(self.session.execute(&prepared, parameters)).await.map(drop)
+        self.session.execute_on(table, &prepared, parameters).await.map(drop)
     }
 }
 

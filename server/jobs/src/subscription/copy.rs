@@ -6,11 +6,12 @@ use bytes::BytesMut;
 use catalog::Descriptor;
 use catalog_store::replication::{Origin, Subscription};
 use futures::{StreamExt, TryStreamExt, stream};
-use proto::{SqlError, SqlResult};
+use proto::{SqlError, SqlResult, SqlState};
 use replication::{Publisher, RemoteTable};
-use session::{Outcome, Session};
+use session::{Outcome, RunAs, Session};
 use types::{Oid, quote::quote_identifier};
 
+use super::job_target;
 use crate::runner::Running;
 
 const TABLES_AT_ONCE: usize = 4;
@@ -63,8 +64,14 @@ async fn copy(
         let mut session = Session::for_subscription(&running.engine, subscription).await?;
         session.execute_text("BEGIN").await?;
         session.advance_origin(None, origin).await?;
-        let Outcome::CopyIn(mut rows) = session.execute_text(&format!("COPY {name} {columns} FROM STDIN")).await?
-        else {
+        let now = running.engine.store().catalog().get(subscription.database).await?;
+        let named = now.catalog.relation(&remote.schema, &remote.name).map(Descriptor::oid);
+        let table = now.catalog.table(origin.table).filter(|table| named == Some(table.oid));
+        let table = table.ok_or_else(|| SqlError::new(SqlState::UndefinedTable, "it was renamed or dropped"))?;
+        let target = job_target(table, &now.catalog)?;
+        let owner = session.run_as(RunAs::OnBehalf(target.owner)).await?;
+        let statement = Box::pin(session.prepare(&format!("COPY {name} {columns} FROM STDIN"), &[])).await?;
+        let Outcome::CopyIn(mut rows) = session.execute_on(&target, &statement, Vec::new()).await? else {
             return Err(SqlError::internal("COPY has not begun"));
         };
         let mut chunk = BytesMut::new();
@@ -81,6 +88,7 @@ async fn copy(
         }
         publisher.close().await;
         Box::pin(rows.finish(&mut session)).await?;
+        drop(owner);
         session.execute_text("COMMIT").await.map(drop)
     };
     copied.await.map_err(|error| {

@@ -2,6 +2,8 @@
 //!
 //! The copies are made at one snapshot, which is later than where the stream stands. Each commits with that snapshot's LSN, and
 //! changes below it are skipped for its table.
+//!
+//! The session is that of the subscription's owner, a superuser. It writes each table as that table's owner.
 
 mod apply;
 mod copy;
@@ -9,6 +11,7 @@ mod statements;
 
 use std::{sync::atomic::Ordering, time::Duration};
 
+use catalog::{Catalog, TableDescriptor, rights::Rights};
 use catalog_store::replication::{Origin, Subscription};
 use futures::FutureExt;
 use proto::{SqlError, SqlResult, SqlState};
@@ -17,6 +20,7 @@ use replication::{
     pgoutput::Message,
     stream::{Sent, Status},
 };
+use session::JobTarget;
 use tokio::time::{Instant, timeout};
 
 use self::apply::Applier;
@@ -27,6 +31,18 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// The publisher's transactions that have already arrived commit together, for at most so long.
 const BATCH_TIME: Duration = Duration::from_millis(50);
+
+/// A table that is to be written as its owner. Fails if policies apply to the owner, as they would hide rows from the changes.
+fn job_target(table: &TableDescriptor, catalog: &Catalog) -> SqlResult<JobTarget> {
+    let owner = Rights::of_role(catalog, table.owner);
+    if owner.is_filtered(table) {
+        let (role, name) = (owner.descriptor().map_or("", |role| &role.name), &table.name);
+        let message =
+            format!("user \"{role}\" cannot replicate into relation with row-level security enabled: \"{name}\"");
+        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+    }
+    JobTarget::of(catalog, table.oid).ok_or_else(|| SqlError::internal("a table has no schema"))
+}
 
 pub(crate) async fn run(running: &Running, subscription: &Subscription) -> SqlResult<()> {
     let client = running.engine.client();

@@ -105,13 +105,13 @@ impl Session {
         }
         let what = database.map_or_else(|| "the cluster".to_owned(), |name| format!("database \"{name}\""));
         let description = format!("{what} to {}", backup::shown_url(url)?);
-        let job = self.run_job(description, Task::Backup(task), is_detached).await?;
+        let job = self.run_job(caller, description, Task::Backup(task), is_detached).await?;
         let kind = if is_detached { Datum::Null } else { kind(job.is_full) };
         Ok(vec![[job_row(&job), vec![kind]].concat()])
     }
 
-    async fn run_job(&mut self, description: String, task: Task, is_detached: bool) -> SqlResult<Job> {
-        let job = Job::create(self.state.engine.store(), description, task, JobState::Running).await?;
+    async fn run_job(&mut self, caller: &Caller, description: String, task: Task, is_detached: bool) -> SqlResult<Job> {
+        let job = Job::create(self.state.engine.store(), caller.role, description, task, JobState::Running).await?;
         if is_detached { Ok(job) } else { self.wait_for(job.id).await }
     }
 
@@ -144,7 +144,12 @@ impl Session {
         };
         let description = format!("{shown} from {}", backup::shown_url(url)?);
         let job = self
-            .run_job(description, Task::Restore(RestoreTask { source: Some(source), as_of, target }), is_detached)
+            .run_job(
+                caller,
+                description,
+                Task::Restore(RestoreTask { source: Some(source), as_of, target }),
+                is_detached,
+            )
             .await?;
         Ok(vec![job_row(&job)])
     }
@@ -190,7 +195,8 @@ impl Session {
         let _pin = self.state.engine.client().pin_past(then).await?;
         let target = RestoreTarget::Database { name: template.to_owned(), new_name: name.to_owned(), owner };
         let task = Task::Restore(RestoreTask { source: None, as_of: Some(then.0), target });
-        self.run_job(format!("database \"{name}\" from the history of \"{template}\""), task, false).await.map(drop)
+        let description = format!("database \"{name}\" from the history of \"{template}\"");
+        self.run_job(caller, description, task, false).await.map(drop)
     }
 
     pub(super) async fn on_backups(

@@ -179,7 +179,8 @@ impl Session {
             made = Some((publisher, slot));
         }
         let state = if is_enabled { JobState::Running } else { JobState::Paused };
-        let created = Job::create(store, description(&subscription), Task::Subscription(subscription), state).await;
+        let created =
+            Job::create(store, caller.role, description(&subscription), Task::Subscription(subscription), state).await;
         if let Some((mut publisher, slot)) = made {
             match created.is_ok() {
                 true => self.notices.push(Notice::plain(format!("created replication slot \"{slot}\" on publisher"))),
