@@ -127,27 +127,31 @@ struct Gathered {
 }
 
 impl Gathered {
-    fn new(width: usize) -> Self {
+    /// Of `width` columns, among `all` that share the memory for samples.
+    fn new(width: usize, all: usize) -> Self {
         let columns = std::iter::repeat_with(Column::default).take(width).collect();
-        Self { rows: 0, decoded_at: 0, columns, sample: Sample::default(), state: RandomState::with_seeds(1, 2, 3, 4) }
+        let sample = Sample::new(sample::BYTES_MAX / all.max(1) * width);
+        Self { rows: 0, decoded_at: 0, columns, sample, state: RandomState::with_seeds(1, 2, 3, 4) }
     }
 
     /// Counts a row, and looks at its values if the sample takes it, or if it `is_wanted`.
     fn add(&mut self, is_wanted: bool, row: impl FnOnce() -> SqlResult<Vec<Datum>>) -> SqlResult<()> {
         self.rows += 1;
-        let place = self.sample.place(self.columns.len());
+        let place = self.sample.place();
         if place.is_none() && !is_wanted {
             return Ok(());
         }
         let (mut row, weight) = (row()?, self.rows - std::mem::replace(&mut self.decoded_at, self.rows));
+        let mut heap_bytes = 0;
         for (column, value) in self.columns.iter_mut().zip(&mut row) {
-            // The distribution leaves wide values out as it does NULLs, so the sample need not hold them in memory.
-            if column.add(value, weight, &self.state) > WIDTH_MAX {
-                *value = Datum::Null;
+            match column.add(value, weight, &self.state) {
+                // The distribution leaves wide values out as it does NULLs, so the sample need not hold them in memory.
+                width if width > WIDTH_MAX => *value = Datum::Null,
+                width => heap_bytes += value.heap_bytes().max(width.unsigned_abs() as usize),
             }
         }
         if let Some(place) = place {
-            *place = row;
+            self.sample.put(place, row, heap_bytes);
         }
         Ok(())
     }
@@ -166,14 +170,9 @@ struct Keys {
 }
 
 impl Keys {
-    fn all(table: &TableDescriptor, bind: impl Fn(&str) -> SqlResult<Expr>) -> SqlResult<Vec<Self>> {
+    fn plans(table: &TableDescriptor, bind: impl Fn(&str) -> SqlResult<Expr>) -> SqlResult<Vec<IndexPlan>> {
         let computed = table.indexes.iter().filter(|index| index.columns.iter().any(|key| key.expression.is_some()));
-        let keys = |index| {
-            let plan = IndexPlan::new(index, &bind)?;
-            let gathered = Gathered::new(plan.expressions.len());
-            Ok(Self { plan, gathered })
-        };
-        computed.map(keys).collect()
+        computed.map(|index| IndexPlan::new(index, &bind)).collect()
     }
 
     fn add(&mut self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
@@ -204,7 +203,11 @@ pub async fn collect(
     cancel: &CancelHandle,
 ) -> SqlResult<TableStatistics> {
     let decoder = RowDecoder::all(table)?;
-    let (mut bytes, mut found, mut keys) = (0u64, Gathered::new(table.columns.len()), Keys::all(table, bind)?);
+    let plans = Keys::plans(table, bind)?;
+    let all = table.columns.len() + plans.iter().map(|plan| plan.expressions.len()).sum::<usize>();
+    let mut keys: Vec<Keys> =
+        plans.into_iter().map(|plan| Keys { gathered: Gathered::new(plan.expressions.len(), all), plan }).collect();
+    let (mut bytes, mut found) = (0u64, Gathered::new(table.columns.len(), all));
     let context = eval::Context { session: eval, params: &[] };
     let mut scanner = TableScanner::new(txn, table, decoder.columns()).await?.reading_ahead();
     let mut stored = vec![Distinct::default(); decoder.columns().len()];
