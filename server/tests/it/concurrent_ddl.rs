@@ -225,3 +225,20 @@ fn ddl_beside_a_copy_waits_for_it_or_leaves_it_alone() {
         assert_eq!(ask(&mut changer, &format!("select count(*) from {target}")), "1");
     }
 }
+
+#[test]
+fn ddl_fires_the_event_triggers_of_now_whatever_its_snapshot() {
+    let process = Process::start();
+    let [mut admin, mut before, mut between] = [(); 3].map(|()| Raw::session(process.sql));
+    done(&before.query("begin isolation level repeatable read; select count(*) from pg_class"));
+    done(&admin.query(
+        "create table heard (tag text); \
+         create function hear() returns event_trigger language plpgsql as 'begin insert into heard values (tg_tag); end'; \
+         create event trigger hear on ddl_command_start execute function hear()",
+    ));
+    done(&between.query("begin isolation level repeatable read; select count(*) from pg_class"));
+    done(&before.query("create schema heard_of; commit"));
+    done(&admin.query("drop event trigger hear"));
+    done(&between.query("create sequence unheard_of; commit"));
+    assert_eq!(value(&admin.query("select string_agg(tag, ', ') from heard")).as_deref(), Some("CREATE SCHEMA"));
+}

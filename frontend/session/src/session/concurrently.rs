@@ -33,7 +33,7 @@ impl Session {
     pub(super) async fn run_concurrently(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Outcome> {
         plan.check_allowed()?;
         self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
-        let watched = self.begin_ddl_events(plan, ddl).await?;
+        let watched = self.begin_ddl_events(ddl).await?;
         let is_watched = watched.is_some();
         if is_watched {
             self.routines.ended += 1;

@@ -8,7 +8,7 @@ use plan::{Ddl, RoutineCall};
 use proto::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use super::{Session, prepared::Plan};
+use super::Session;
 
 #[derive(Default)]
 pub(super) struct DdlEvents {
@@ -26,10 +26,19 @@ pub(super) struct WatchedDdl {
 
 impl Session {
     /// Fires `ddl_command_start`. `None` if no event trigger can hear of the statement.
-    pub(super) async fn begin_ddl_events(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Option<WatchedDdl>> {
-        if plan.snapshot.catalog.event_triggers().is_empty() || !ddl::fires_event_triggers(ddl) {
+    pub(super) async fn begin_ddl_events(&mut self, ddl: &Ddl) -> SqlResult<Option<WatchedDdl>> {
+        if !ddl::fires_event_triggers(ddl) {
             return Ok(None);
         }
+        // DDL changes the newest catalog, so the triggers of that one count, however old the transaction's snapshot is.
+        let newest = self.state.newest_catalog().await?.ok_or_else(catalog_store::changed_concurrently)?;
+        if newest.catalog.event_triggers().is_empty() {
+            return Ok(None);
+        }
+        // Their functions may use objects that are as new. Only once it is read does the transaction know its catalog to be old.
+        self.state.snapshot().await?;
+        let txn = self.state.transaction();
+        txn.follows_catalog |= txn.past.is_some();
         let tag = ddl::tag(ddl);
         self.fire_event(DdlEvent::CommandStart, tag, &Arc::default()).await?;
         Ok(Some(WatchedDdl { tag, outer: self.routines.ddl_events.report.replace(EventReport::default()) }))

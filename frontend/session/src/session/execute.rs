@@ -337,7 +337,7 @@ impl Session {
                     self.truncate_attended(ddl, (tables, *cascade), at).await.map(Outcome::Command)
                 }
                 ddl => {
-                    let watched = self.begin_ddl_events(plan, ddl).await?;
+                    let watched = self.begin_ddl_events(ddl).await?;
                     let tag = self.run_ddl(ddl, At { snapshot: &plan.snapshot, eval, params }).await;
                     self.end_ddl_events(watched, tag).await.map(Outcome::Command)
                 }
