@@ -119,7 +119,9 @@ impl Server {
         let registry = Arc::new(Registry::new(engine.client().node()));
         let stopping = CancellationToken::new();
         if let Some(rules) = &rules {
-            engine.set_access_file(Arc::new(CountingRules { file: Arc::clone(rules), mode: auth, tls: tls.clone() }));
+            let rules = CountingRules { file: Arc::clone(rules), mode: auth, tls: tls.clone() };
+            rules.log_idle();
+            engine.set_access_file(Arc::new(rules));
         }
         let shared =
             Arc::new(Shared { engine, registry, auth, rules, tls, only_owner, settings, max_connections, stopping });

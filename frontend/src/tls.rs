@@ -80,6 +80,11 @@ impl Tls {
         self.loaded.read().clone()
     }
 
+    /// Whether clients are asked for certificates.
+    pub(crate) fn has_authorities(&self) -> bool {
+        self.authorities.is_some()
+    }
+
     /// The same certificate for HTTPS, which asks browsers for none.
     pub fn for_https(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.loaded.read().https)

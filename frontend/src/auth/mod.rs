@@ -2,8 +2,9 @@
 //!
 //! On the Unix-domain socket the owner of the data directory comes in as any role, and nobody else. What follows is about TCP.
 //!
-//! Where there are host-based access rules ([`RuleFile`]) these decide. Otherwise, as long as no role has a password, clients on
-//! this machine are trusted and others are turned away; once one has, everybody proves to know the password.
+//! Where there are host-based access rules ([`RuleFile`]) these decide, in every [`AuthMode`]. Otherwise, by default, as long as
+//! no role has a password, clients on this machine are trusted and others are turned away; once one has, everybody proves to know
+//! the password.
 //!
 //! Passwords are proved by SCRAM-SHA-256, over TLS bound to the connection. A user without a password, or unknown, goes through
 //! the same exchange with a made-up verifier, so that the answer does not tell which users exist.
@@ -45,9 +46,9 @@ pub enum AuthMode {
     /// Trusts clients on this machine while no role has a password; passwords are asked for otherwise.
     #[default]
     Auto,
-    /// Always asks for a password.
+    /// Always asks for a password, even where a rule would not.
     Password,
-    /// Trusts everybody, wherever they come from.
+    /// Trusts everybody, wherever they come from, unless there are rules.
     Trust,
 }
 
@@ -130,7 +131,7 @@ async fn prove(
 ) -> Result<(), Refusal> {
     let (engine, user) = (&shared.engine, parameters.user.as_str());
     let asks = match judge(&ends, shared, parameters, role).await? {
-        Some(method) => method != Method::Trust,
+        Some(method) => method != Method::Trust || shared.auth == AuthMode::Password,
         None => asks_for_password(engine, shared.auth, ends.client).await?,
     };
     if asks || ends.needs_password {
@@ -159,14 +160,14 @@ struct Ends {
     needs_password: bool,
 }
 
-/// What the access rules ask of a client, if there are any and nothing else was said.
+/// What the access rules ask of a client, if there are any.
 async fn judge(
     ends: &Ends,
     shared: &Shared,
     StartupParameters { user, database, .. }: &StartupParameters,
     role: Option<&RoleDescriptor>,
 ) -> SqlResult<Option<Method>> {
-    let Some(rules) = shared.rules.as_ref().filter(|_| shared.auth == AuthMode::Auto) else { return Ok(None) };
+    let Some(rules) = &shared.rules else { return Ok(None) };
     let of_cluster = shared.engine.cluster_rules().await;
     if !rules.is_used() && of_cluster.is_none() {
         return Ok(None);

@@ -11,11 +11,11 @@ pub trait AccessFile: Send + Sync {
     /// It cannot be read.
     fn rules(&self, of_cluster: Option<&str>, has_passwords: bool) -> SqlResult<Vec<FileRule>>;
 
-    /// Whether a text could stand in it.
+    /// Whether a text could stand in it. Answers a warning for each rule that would not be applied as it is written.
     ///
     /// # Errors
     /// 22023, with the line and what is wrong there.
-    fn check(&self, rules: &str) -> SqlResult<()>;
+    fn check(&self, rules: &str) -> SqlResult<Vec<String>>;
 
     /// Whether, without rules of the cluster, clients are trusted only for as long as no role has a password.
     fn trusts_until_first_password(&self) -> bool;
@@ -43,6 +43,6 @@ pub struct FileRule {
     pub method: Option<String>,
     /// What else it asks for, each as `name=value`.
     pub options: Option<Vec<String>>,
-    /// What is wrong with it.
+    /// What is wrong with it, or why it is not applied.
     pub error: Option<String>,
 }

@@ -36,7 +36,8 @@ impl SessionState {
                 permit(allowed, || format!("permission denied to set parameter \"{name}\""))?;
                 let setting = setting(name, value.as_deref())?;
                 if let (CLUSTER_RULES, Some(rules), Some(file)) = (&*setting.name, value, self.engine.access_file()) {
-                    file.check(rules)?;
+                    let warning = |message| Notice::warning(SqlState::Warning, message);
+                    notices.extend(file.check(rules)?.into_iter().map(warning));
                 }
                 cluster.put_setting(setting).await?;
             }

@@ -5,7 +5,13 @@ use std::sync::Arc;
 use proto::{SqlError, SqlResult, SqlState};
 use settings::{AccessFile, FileRule};
 
-use super::{super::AuthMode, RuleFile, parse, shown};
+use super::{
+    super::AuthMode,
+    RuleFile, each_rule,
+    idle::{self, Setup},
+    parse,
+    rule::Rule,
+};
 use crate::Tls;
 
 /// The addresses of the server's own machine, with their masks.
@@ -19,17 +25,53 @@ pub(crate) struct CountingRules {
     pub(crate) tls: Option<Tls>,
 }
 
-impl AccessFile for CountingRules {
-    fn rules(&self, of_cluster: Option<&str>, has_passwords: bool) -> SqlResult<Vec<FileRule>> {
-        let of_cluster = of_cluster.map(|text| shown(text).map(|rule| FileRule { line: None, ..rule }).collect());
-        let all = self.file.shown()?.into_iter().chain(of_cluster).reduce(|first, second| [first, second].concat());
-        Ok(all.unwrap_or_else(|| without_file(self.mode, has_passwords)))
+impl CountingRules {
+    fn setup(&self) -> Setup {
+        let has_client_ca = self.tls.as_ref().is_some_and(Tls::has_authorities);
+        Setup { mode: self.mode, has_tls: self.tls.is_some(), has_client_ca }
     }
 
-    fn check(&self, rules: &str) -> SqlResult<()> {
-        parse(rules).map(drop).map_err(|(line, message)| {
-            SqlError::new(SqlState::InvalidParameterValue, format!("in line {line} of the access rules: {message}"))
-        })
+    /// The line and the reason of each rule, from the one at `first` on, that is not applied as it is written.
+    fn idle(&self, rules: &[Rule], first: usize) -> Vec<(i32, String)> {
+        let reason = |at: usize| Some((rules[at].line, idle::reason(&rules[at], &rules[..at], self.setup())?));
+        (first..rules.len()).filter_map(reason).collect()
+    }
+
+    /// Warns of those in the file.
+    pub(crate) fn log_idle(&self) {
+        for (line, reason) in self.idle(&self.file.loaded(), 0) {
+            tracing::warn!(file = %self.file.path.display(), line, reason, "an access rule does not do what it says");
+        }
+    }
+}
+
+impl AccessFile for CountingRules {
+    fn rules(&self, of_cluster: Option<&str>, has_passwords: bool) -> SqlResult<Vec<FileRule>> {
+        let own = self.file.text()?;
+        if own.is_none() && of_cluster.is_none() {
+            return Ok(without_file(self.mode, has_passwords));
+        }
+        let (mut earlier, mut rows) = (Vec::new(), Vec::new());
+        for (text, is_file) in [(own.as_deref(), true), (of_cluster, false)] {
+            for rule in each_rule(text.unwrap_or_default()) {
+                let row = match &rule {
+                    Ok(rule) => FileRule { error: idle::reason(rule, &earlier, self.setup()), ..rule.shown() },
+                    Err((line, error)) => {
+                        FileRule { line: Some(*line), error: Some(error.clone()), ..FileRule::default() }
+                    }
+                };
+                rows.push(FileRule { line: row.line.filter(|_| is_file), ..row });
+                earlier.extend(rule);
+            }
+        }
+        Ok(rows)
+    }
+
+    fn check(&self, rules: &str) -> SqlResult<Vec<String>> {
+        let placed = |(line, message): (i32, String)| format!("in line {line} of the access rules: {message}");
+        let rules = parse(rules).map_err(|mistake| SqlError::new(SqlState::InvalidParameterValue, placed(mistake)))?;
+        let own = self.file.loaded();
+        Ok(self.idle(&[&*own, &*rules].concat(), own.len()).into_iter().map(placed).collect())
     }
 
     fn trusts_until_first_password(&self) -> bool {
@@ -38,6 +80,7 @@ impl AccessFile for CountingRules {
 
     fn reload(&self) {
         self.file.reload();
+        self.log_idle();
         self.tls.iter().for_each(Tls::reload);
     }
 }

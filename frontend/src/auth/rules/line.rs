@@ -1,7 +1,11 @@
 //! Lines of the rules' file, cut into fields.
 //!
 //! Fields stand between blanks, the items of a field between commas. A `"` takes blanks, commas and the special meaning away from
-//! what is inside; a `#` begins a comment; a line that ends with a backslash goes on with the next.
+//! what is inside; a `#` begins a comment; a line that ends with a backslash goes on with the next. Lines end with LF,
+//! CR LF or CR.
+
+/// What some editors put in front of UTF-8.
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// One item of a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,23 +33,32 @@ pub(super) struct Line {
     /// Where it begins, from 1.
     pub(super) number: i32,
     pub(super) fields: Vec<Vec<Item>>,
+    /// It belongs to a comment that the line above continues with a backslash, as in PostgreSQL.
+    pub(super) is_commented: bool,
 }
 
 /// Every line that is not empty.
 pub(super) fn lines(text: &str) -> Vec<Line> {
+    let text = text.trim_start_matches(BYTE_ORDER_MARK).replace("\r\n", "\n");
     let mut found = Vec::new();
-    let mut numbered = (1..).zip(text.lines());
-    while let Some((number, line)) = numbered.next() {
-        let mut whole = line.to_owned();
+    let mut numbered = (1..).zip(text.split(['\n', '\r']));
+    while let Some((number, mut line)) = numbered.next() {
+        let (first, mut whole) = (found.len(), line.to_owned());
+        let (mut is_quoted, mut is_commented) = (false, false);
         while whole.ends_with('\\') {
             whole.pop();
-            whole.push_str(numbered.next().map_or("", |(_, line)| line));
+            for char in line.chars() {
+                is_quoted ^= char == '"';
+                is_commented |= char == '#' && !is_quoted;
+            }
+            let Some((number, next)) = numbered.next() else { break };
+            line = next;
+            whole.push_str(line);
+            found.extend(is_commented.then(|| Line { number, fields: fields(line), is_commented }));
         }
-        let fields = fields(&whole);
-        if !fields.is_empty() {
-            found.push(Line { number, fields });
-        }
+        found.insert(first, Line { number, fields: fields(&whole), is_commented: false });
     }
+    found.retain(|line| !line.fields.is_empty());
     found
 }
 

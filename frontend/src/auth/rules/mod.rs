@@ -5,8 +5,10 @@
 //! # Invariants
 //! * The first rule that fits a client decides; none is a refusal.
 //! * A file with a mistake is not used: the server does not start with it, and a reload leaves the rules as they were.
+//! * A rule that is accepted is applied, or [`idle`] says why not.
 
 mod counting;
+mod idle;
 mod line;
 mod rule;
 
@@ -19,7 +21,6 @@ use std::{
 
 use parking_lot::RwLock;
 use proto::{SqlError, SqlResult, SqlState};
-use settings::FileRule;
 
 pub(crate) use self::{counting::CountingRules, rule::Method};
 use self::{line::lines, rule::Rule};
@@ -84,12 +85,17 @@ impl RuleFile {
         self.rules.read().is_some()
     }
 
+    /// The rules that were read last.
+    fn loaded(&self) -> Arc<[Rule]> {
+        self.rules.read().clone().unwrap_or_default()
+    }
+
     /// How a client has to prove who it is, by these rules and those of the cluster.
     ///
     /// # Errors
     /// 28000 for those whom a rule turns away, or none lets in.
     pub(crate) async fn judge(&self, applicant: &Applicant<'_>, of_cluster: Option<&str>) -> SqlResult<Method> {
-        let own = self.rules.read().clone().unwrap_or_default();
+        let own = self.loaded();
         // They made sense to the node that set them. Where they do not here, they let nobody in.
         let senseless = |error: &_| tracing::error!(?error, "hba_rules make no sense to this node and let nobody in");
         let of_cluster = of_cluster.and_then(|text| parse(text).inspect_err(senseless).ok()).unwrap_or_default();
@@ -117,11 +123,17 @@ fn refusal(what: &str, applicant: &Applicant<'_>) -> SqlError {
 fn text(path: &Path) -> Result<Option<String>, RulesError> {
     let failed = |source| RulesError::Read { file: path.to_owned(), source };
     match std::fs::metadata(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        // A link that leads nowhere is a file that cannot be read: without its rules, the wrong clients might come in.
+        Err(error) if error.kind() == io::ErrorKind::NotFound && !path.is_symlink() => return Ok(None),
         Ok(metadata) if metadata.len() > FILE_BYTES_MAX => return Err(failed(io::ErrorKind::FileTooLarge.into())),
         _ => {}
     }
-    std::fs::read_to_string(path).map(Some).map_err(failed)
+    let bytes = std::fs::read(path).map_err(failed)?;
+    if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
+        return Err(failed(io::Error::other("it begins with the byte order mark of UTF-16; save it as UTF-8")));
+    }
+    // A comment may be in any encoding. A rule with a replacement character is refused.
+    Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
 }
 
 fn read(path: &Path) -> Result<Option<Arc<[Rule]>>, RulesError> {
@@ -131,29 +143,21 @@ fn read(path: &Path) -> Result<Option<Arc<[Rule]>>, RulesError> {
 
 /// The rules of a text, or the line of its first mistake and what that is.
 fn parse(text: &str) -> Result<Arc<[Rule]>, (i32, String)> {
-    let rule = |line: line::Line| {
-        let number = line.number;
-        Rule::read(line).map_err(|message| (number, message))
-    };
-    lines(text).into_iter().map(rule).collect()
+    each_rule(text).collect()
 }
 
-/// What stands in a text, line by line.
-fn shown(text: &str) -> impl Iterator<Item = FileRule> {
-    lines(text).into_iter().map(|line| {
-        let number = line.number;
-        Rule::read(line).map_or_else(
-            |error| FileRule { line: Some(number), error: Some(error), ..FileRule::default() },
-            |rule| rule.shown(number),
-        )
+/// What stands in a text, line by line: a rule, or the line's number and its mistake. What is commented out has no mistakes.
+fn each_rule(text: &str) -> impl Iterator<Item = Result<Rule, (i32, String)>> + use<> {
+    lines(text).into_iter().filter_map(|line| {
+        let (number, is_commented) = (line.number, line.is_commented);
+        Some(Rule::read(line).map_err(|message| (number, message))).filter(|rule| rule.is_ok() || !is_commented)
     })
 }
 
 impl RuleFile {
-    /// What stands in the file now, line by line; `None` if there is no file.
-    fn shown(&self) -> SqlResult<Option<Vec<FileRule>>> {
-        let unreadable = |error: RulesError| SqlError::new(SqlState::IoError, error.to_string());
-        Ok(text(&self.path).map_err(unreadable)?.map(|text| shown(&text).collect()))
+    /// What stands in the file now; `None` if there is no file.
+    fn text(&self) -> SqlResult<Option<String>> {
+        text(&self.path).map_err(|error| SqlError::new(SqlState::IoError, error.to_string()))
     }
 
     /// Has the rules count for clients that come from now on, if all of them make sense.

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use regex::Regex;
 use settings::FileRule;
 
 use super::{
@@ -24,7 +25,7 @@ pub(crate) enum Method {
 
 /// What a rule asks of a client's certificate, beside its method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Certificate {
+pub(super) enum Certificate {
     Nothing,
     /// That a known authority has signed it (`clientcert=verify-ca`).
     Signed,
@@ -37,7 +38,7 @@ const CERTIFICATES: [(&str, Certificate); 2] =
 
 /// The kind of connection that a rule is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+pub(super) enum Kind {
     Local,
     Host,
     Encrypted,
@@ -61,7 +62,7 @@ const FOREIGN_METHODS: [&str; 8] = ["gss", "sspi", "ident", "pam", "bsd", "ldap"
 
 /// Where a client is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Address {
+pub(super) enum Address {
     All,
     /// On the server's machine.
     SameHost,
@@ -69,31 +70,69 @@ enum Address {
     Name(String),
 }
 
+/// An item of a rule's databases or users.
+#[derive(Clone, Debug)]
+pub(super) struct Name {
+    item: Item,
+    /// Of an item that begins with a slash, quoted or not.
+    pattern: Option<Regex>,
+}
+
+impl Name {
+    fn read(item: Item) -> Result<Self, String> {
+        if let Some(file) = item.after('@') {
+            return Err(format!("names from another file (\"@{file}\") are not supported"));
+        }
+        let compile =
+            |text| Regex::new(text).map_err(|error| format!("invalid regular expression \"{text}\": {error}"));
+        Ok(Self { pattern: item.text.strip_prefix('/').map(compile).transpose()?, item })
+    }
+
+    pub(super) fn is_keyword(&self, keyword: &str) -> bool {
+        self.item.is(keyword)
+    }
+
+    fn matches(&self, name: &str) -> bool {
+        self.pattern.as_ref().map_or_else(|| self.item.text == name, |pattern| pattern.is_match(name))
+    }
+
+    /// Whether it surely matches all that the other one does.
+    pub(super) fn includes(&self, other: &Self) -> bool {
+        self.is_keyword("all") || self.item == other.item
+    }
+}
+
 /// One rule.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(crate) struct Rule {
-    kind: Kind,
-    databases: Vec<Item>,
-    users: Vec<Item>,
-    address: Address,
+    /// Where it begins.
+    pub(super) line: i32,
+    /// As [`Line::is_commented`]. Such a rule matches nobody.
+    pub(super) is_commented: bool,
+    pub(super) kind: Kind,
+    pub(super) databases: Vec<Name>,
+    pub(super) users: Vec<Name>,
+    pub(super) address: Address,
     pub(crate) method: Method,
     /// As it was written.
     method_name: String,
-    certificate: Certificate,
+    pub(super) certificate: Certificate,
 }
 
 impl Rule {
     /// Reads a rule, or says what is wrong with it in PostgreSQL's words.
     pub(super) fn read(line: Line) -> Result<Self, String> {
-        let mut fields = line.fields.into_iter();
+        let Line { number: line, fields, is_commented } = line;
+        if fields.iter().flatten().any(|item| item.text.contains([char::REPLACEMENT_CHARACTER, '\0'])) {
+            return Err("the rule is not UTF-8 text; save the file as UTF-8".to_owned());
+        }
+        let mut fields = fields.into_iter();
         let word = one(fields.next().unwrap_or_default(), "connection type")?.text;
         let kind = KINDS.iter().find(|(name, _)| *name == word).map(|(_, kind)| *kind);
         let kind = kind.ok_or_else(|| format!("invalid connection type \"{word}\""))?;
-        let databases = fields.next().ok_or("end-of-line before database specification")?;
-        let users = fields.next().ok_or("end-of-line before role specification")?;
-        if let Some(file) = databases.iter().chain(&users).find_map(|item| item.after('@')) {
-            return Err(format!("names from another file (\"@{file}\") are not supported"));
-        }
+        let names = |field: Vec<Item>| field.into_iter().map(Name::read).collect::<Result<Vec<_>, _>>();
+        let databases = names(fields.next().ok_or("end-of-line before database specification")?)?;
+        let users = names(fields.next().ok_or("end-of-line before role specification")?)?;
         let address = if kind == Kind::Local { Address::All } else { address(&mut fields)? };
         let method = one(fields.next().ok_or("end-of-line before authentication method")?, "authentication type")?;
         let method_name = method.text;
@@ -102,7 +141,7 @@ impl Rule {
         for item in fields.flatten() {
             certificate = certificate.max(option(&item.text, kind)?);
         }
-        Ok(Self { kind, databases, users, address, method, method_name, certificate })
+        Ok(Self { line, is_commented, kind, databases, users, address, method, method_name, certificate })
     }
 
     /// Says what is wrong with a client's certificate, if the rule asks for one.
@@ -126,15 +165,16 @@ impl Rule {
             Kind::Unencrypted => !applicant.encrypted,
         };
         is_kind
-            && self.databases.iter().any(|item| is_database(item, applicant))
-            && self.users.iter().any(|item| is_user(item, applicant))
+            && !self.is_commented
+            && self.databases.iter().any(|name| is_database(name, applicant))
+            && self.users.iter().any(|name| is_user(name, applicant))
             && self.address.holds(applicant).await
     }
 
     /// As `pg_hba_file_rules` shows it.
-    pub(super) fn shown(&self, line: i32) -> FileRule {
+    pub(super) fn shown(&self) -> FileRule {
         let kind = KINDS.iter().find(|(_, kind)| *kind == self.kind).map(|(name, _)| (*name).to_owned());
-        let texts = |items: &[Item]| Some(items.iter().map(|item| item.text.clone()).collect());
+        let texts = |names: &[Name]| Some(names.iter().map(|name| name.item.text.clone()).collect());
         let (address, netmask) = match &self.address {
             _ if self.kind == Kind::Local => (None, None),
             Address::All => (Some("all".to_owned()), None),
@@ -144,7 +184,7 @@ impl Rule {
         };
         let certificate = CERTIFICATES.iter().find(|(_, certificate)| *certificate == self.certificate);
         FileRule {
-            line: Some(line),
+            line: Some(self.line),
             kind,
             databases: texts(&self.databases),
             users: texts(&self.users),
@@ -243,15 +283,34 @@ fn bits(address: IpAddr) -> u128 {
     }
 }
 
+/// Whether an address is in a network. A client's is canonical, so it is mapped again for a network such as `::ffff:10.0.0.0/104`.
+fn is_within(address: IpAddr, network: IpAddr, mask: IpAddr) -> bool {
+    let address = match address {
+        IpAddr::V4(address) if network.is_ipv6() && network.to_canonical().is_ipv4() => address.to_ipv6_mapped().into(),
+        address => address,
+    };
+    network.is_ipv4() == address.is_ipv4() && bits(network) & bits(mask) == bits(address) & bits(mask)
+}
+
 impl Address {
+    /// Whether it surely holds every client that the other one does.
+    pub(super) fn includes(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::All, _) => true,
+            (Self::Network(network, mask), Self::Network(inner, inner_mask))
+                if network.is_ipv4() == inner.is_ipv4() =>
+            {
+                bits(*mask) & !bits(*inner_mask) == 0 && is_within(*inner, *network, *mask)
+            }
+            _ => self == other,
+        }
+    }
+
     async fn holds(&self, applicant: &Applicant<'_>) -> bool {
         match self {
             Self::All => true,
             Self::SameHost => applicant.address.is_loopback() || applicant.server == Some(applicant.address),
-            Self::Network(network, mask) => {
-                let same = |address: IpAddr| bits(address) & bits(*mask);
-                network.is_ipv4() == applicant.address.is_ipv4() && same(*network) == same(applicant.address)
-            }
+            Self::Network(network, mask) => is_within(applicant.address, *network, *mask),
             Self::Name(name) => match tokio::net::lookup_host((name.as_str(), 0)).await {
                 Ok(mut found) => found.any(|found| found.ip().to_canonical() == applicant.address),
                 Err(error) => {
@@ -263,7 +322,8 @@ impl Address {
     }
 }
 
-fn is_database(item: &Item, applicant: &Applicant<'_>) -> bool {
+fn is_database(name: &Name, applicant: &Applicant<'_>) -> bool {
+    let item = &name.item;
     if item.is("all") {
         return true;
     }
@@ -274,12 +334,12 @@ fn is_database(item: &Item, applicant: &Applicant<'_>) -> bool {
         return applicant.roles.iter().any(|role| role == applicant.database);
     }
     // The keyword stands for physical replication, which is refused before anybody looks here.
-    !item.is("replication") && item.text == applicant.database
+    !item.is("replication") && name.matches(applicant.database)
 }
 
-fn is_user(item: &Item, applicant: &Applicant<'_>) -> bool {
-    match item.after('+') {
+fn is_user(name: &Name, applicant: &Applicant<'_>) -> bool {
+    match name.item.after('+') {
         Some(role) => applicant.roles.iter().any(|known| known == role),
-        None => item.is("all") || item.text == applicant.user,
+        None => name.is_keyword("all") || name.matches(applicant.user),
     }
 }

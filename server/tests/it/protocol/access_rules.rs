@@ -3,12 +3,13 @@
 use std::fs;
 
 use super::{
+    local_socket::socket_directory,
     login::{connect, refused},
     server::{done, state, value},
 };
 use crate::{
     cluster::Cluster,
-    process::{Process, command, data, refusal, start_arguments},
+    process::{Process, command, data, directory, refusal, start_arguments},
     raw::Raw,
 };
 
@@ -87,4 +88,28 @@ fn rules_of_the_cluster_count_on_every_node_behind_those_of_its_file() {
     assert_eq!(connect(&second, "bert", None), refused("28000"));
     done(&owner.query("alter system reset hba_rules"));
     assert_eq!(connect(&second, "bert", None), Ok(()));
+}
+
+#[test]
+fn rules_count_whatever_auth_says_and_idle_ones_are_named() {
+    for (mode, bert) in [("trust", Ok(())), ("password", refused("28P01"))] {
+        let process = Process::start_with(directory(), &["--auth", mode]);
+        let socket = format!("host={} port={} user=postgres", socket_directory(&process).display(), process.sql.port());
+        let as_owner = |sql: &str| {
+            let said =
+                std::process::Command::new("psql").args(["-XAtw", "-c", sql, &socket]).output().expect("psql starts");
+            assert!(said.status.success(), "{said:?}");
+            String::from_utf8([said.stdout, said.stderr].concat()).expect("text")
+        };
+        as_owner("create role eve login password 'secret'; create role bert login password 'secret'");
+        let said = as_owner(
+            "alter system set hba_rules = 'host all eve all reject\nlocal all all reject\nhost all all all trust'",
+        );
+        assert!(said.contains("WARNING:  in line 2 of the access rules: not applied"), "{said}");
+        assert_eq!(said.contains("in line 3"), mode == "password", "{said}");
+        assert_eq!(as_owner("select type from pg_hba_file_rules where error like 'not applied%'"), "local\n");
+        assert_eq!(connect(&process, "eve", Some("secret")), refused("28000"));
+        assert_eq!(connect(&process, "bert", Some("secret")), Ok(()));
+        assert_eq!(connect(&process, "bert", Some("other")), bert);
+    }
 }

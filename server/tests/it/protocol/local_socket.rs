@@ -11,7 +11,7 @@ use crate::{
     raw::Raw,
 };
 
-fn socket_directory(process: &Process) -> PathBuf {
+pub(super) fn socket_directory(process: &Process) -> PathBuf {
     let line = process.banner.iter().find_map(|line| line.trim_start().strip_prefix("unix"));
     PathBuf::from(line.expect("it says where its socket is").trim())
 }
