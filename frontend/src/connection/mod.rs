@@ -262,7 +262,8 @@ impl Connection {
         metrics().errors.add(1);
         self.session.audit_error(error);
         if error.state() == SqlState::InternalError {
-            tracing::error!(message = error.message(), "internal error");
+            // RAISE can give any text this SQLSTATE, so it must not pass for the server's own message.
+            tracing::error!(error = error.message(), "internal error");
         }
         self.write_notices();
         Box::pin(self.session.abort()).await;
