@@ -86,6 +86,20 @@ def test_statements_are_bounded_and_leave_nothing_open(start):
     eventually("its end", lambda: node.value(sleeping) == 0)
 
 
+def test_an_answer_is_bounded_wherever_its_size_lies(start):
+    api, control = Api(start()).log_in(), "repeat(chr(1), 300000)"
+    raised = f"USING MESSAGE = {control}, DETAIL = {control}, HINT = {control}"
+    columns = ", ".join(f'1 AS "{chr(1) * 60}{number}"' for number in range(500))
+    for script in [
+        f"SELECT {control} FROM generate_series(1, 6); DO $$BEGIN RAISE {raised}; END$$",
+        f"DO $$BEGIN FOR n IN 1..30 LOOP RAISE NOTICE {raised}; END LOOP; RAISE {raised}; END$$",
+        f"PREPARE wide AS SELECT {columns}; {'EXECUTE wide; ' * 50} DO $$BEGIN RAISE {raised}; END$$",
+    ]:
+        answer = api.send("sql", {"sql": script}).getresponse().read()
+        assert 4 << 20 < len(answer) <= 8 << 20
+        assert json.loads(answer)["error"]["message"] == chr(1) * (16 << 10) + "…"
+
+
 def test_tls_and_an_expiring_certificate(start, tmp_path):
     certificate, key = tmp_path / "server.crt", tmp_path / "server.key"
 

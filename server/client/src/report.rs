@@ -60,11 +60,18 @@ impl Report {
         Self { severity: "ERROR".to_owned(), state: state.to_owned(), message: message.to_owned(), ..Self::default() }
     }
 
-    pub fn read(mut fields: ErrorFields<'_>) -> io::Result<Self> {
+    pub fn read(fields: ErrorFields<'_>) -> io::Result<Self> {
+        Self::read_cut(fields, usize::MAX)
+    }
+
+    /// A field that has more than `bytes_max` bytes is cut there, and ends with `…`.
+    pub(crate) fn read_cut(mut fields: ErrorFields<'_>, bytes_max: usize) -> io::Result<Self> {
         let mut report = Self::default();
         let mut place = (String::new(), String::new(), String::new());
         while let Some(field) = fields.next()? {
-            let value = String::from_utf8_lossy(field.value_bytes()).into_owned();
+            let whole = String::from_utf8_lossy(field.value_bytes());
+            let mut value = whole[..whole.floor_char_boundary(bytes_max)].to_owned();
+            value.extend((value.len() < whole.len()).then_some('…'));
             match field.type_() {
                 b'S' => report.severity = value,
                 b'C' => report.state = value,

@@ -6,17 +6,24 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio_postgres::types::{Kind, Type};
 
-use crate::{ClientError, Connection, Report, Row, query::values};
+use crate::{ClientError, Connection, Detail, Report, Row, query::values};
 
 /// Results and notices kept of one answer: more than anybody reads.
 const MESSAGES_MAX: usize = 1000;
+/// Bytes kept of each field of an error or a notice. RAISE can make them any length.
+const FIELD_BYTES_MAX: usize = 16 << 10;
+/// What is set aside for the error and the tags, which are always kept. JSON may need six bytes for one, of the message twice and of
+/// four other fields; a result without rows and columns has less than 100.
+const RESERVED_BYTES: usize = 6 * 6 * FIELD_BYTES_MAX + 100 * MESSAGES_MAX + REPORT_BYTES;
+/// More than a report's keys and its excerpts of the statement take.
+const REPORT_BYTES: usize = 2 << 10;
 
 /// How much of an answer is kept. The rest is read and dropped, so the statements still run to their end.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// Of each result.
     pub rows: usize,
-    /// Of all rows and notices together.
+    /// Of the whole answer as JSON, with each report as its message and its full text.
     pub bytes: usize,
 }
 
@@ -45,7 +52,8 @@ pub struct ResultSet {
 impl Connection {
     /// The answer to what was [asked](Self::ask). COPY from or to the client is not served, and spoils the connection.
     pub async fn read_answer(&mut self, limits: Limits) -> Result<Answer, ClientError> {
-        let (mut answer, mut result, mut bytes) = (Answer::default(), ResultSet::default(), 0);
+        let (mut answer, mut result) = (Answer::default(), ResultSet::default());
+        let mut room = Room(limits.bytes.saturating_sub(RESERVED_BYTES));
         loop {
             let message = self.next().await;
             match message
@@ -54,12 +62,17 @@ impl Connection {
                 Message::RowDescription(body) => {
                     let fields = body.fields().map(|it| Ok((it.name().to_owned(), Type::from_oid(it.type_oid()))));
                     (result.columns, result.types) = fields.unzip()?;
+                    if !room.take(result.columns.iter().map(|name| json_bytes(name)).sum()) {
+                        result = ResultSet { truncated: true, ..ResultSet::default() };
+                    }
                 }
                 Message::DataRow(row) => {
-                    result.truncated |= result.rows.len() >= limits.rows || bytes + row.buffer().len() > limits.bytes;
+                    result.truncated |= result.rows.len() >= limits.rows || row.buffer().len() > limits.bytes;
                     if !result.truncated {
-                        bytes += row.buffer().len();
-                        result.rows.push(values(&row)?);
+                        let row = values(&row)?;
+                        let bytes: usize = row.iter().map(|value| json_bytes(value.as_deref().unwrap_or("null"))).sum();
+                        result.truncated = !room.take(bytes + "[],".len());
+                        result.rows.extend((!result.truncated).then_some(row));
                     }
                 }
                 Message::CommandComplete(body) => {
@@ -68,13 +81,14 @@ impl Connection {
                     answer.results.push(ResultSet { tag: body.tag()?.to_owned(), ..std::mem::take(&mut result) });
                 }
                 Message::NoticeResponse(body) if answer.notices.len() < MESSAGES_MAX => {
-                    let size = body.fields().fold(0, |size, field| Ok(size + field.value_bytes().len()))?;
-                    if bytes + size <= limits.bytes {
-                        bytes += size;
-                        answer.notices.push(Report::read(body.fields())?);
+                    let notice = Report::read_cut(body.fields(), FIELD_BYTES_MAX)?;
+                    if room
+                        .take(json_bytes(&notice.message) + json_bytes(&notice.show("", Detail::Plain)) + REPORT_BYTES)
+                    {
+                        answer.notices.push(notice);
                     }
                 }
-                Message::ErrorResponse(body) => answer.error = Some(Report::read(body.fields())?),
+                Message::ErrorResponse(body) => answer.error = Some(Report::read_cut(body.fields(), FIELD_BYTES_MAX)?),
                 Message::CopyInResponse(_) | Message::CopyOutResponse(_) => {
                     let report = Report::error("0A000", "COPY FROM STDIN and COPY TO STDOUT are not supported here");
                     return Err(ClientError::Server(report.into()));
@@ -84,6 +98,28 @@ impl Connection {
             }
         }
     }
+}
+
+/// The bytes that an answer may still grow by.
+struct Room(usize);
+
+impl Room {
+    /// Takes all of these or none.
+    fn take(&mut self, bytes: usize) -> bool {
+        let fits = bytes <= self.0;
+        self.0 -= if fits { bytes } else { 0 };
+        fits
+    }
+}
+
+/// The most that a text takes as a JSON string with a comma behind it.
+fn json_bytes(text: &str) -> usize {
+    let escaped = |byte| match byte {
+        b'"' | b'\\' | b'\n' | b'\r' | b'\t' => 2,
+        0..0x20 => 6,
+        _ => 1,
+    };
+    text.bytes().map(escaped).sum::<usize>() + "\"\",".len()
 }
 
 impl Answer {
