@@ -125,6 +125,7 @@ impl<'a> Changes<'a> {
     /// Adds or replaces an object of this database, or a shared one.
     pub fn put(&mut self, object: Descriptor) -> SqlResult<()> {
         self.check_collations_known(&object)?;
+        crate::reserved_names::check(&self.draft, &object)?;
         let key = self.draft.key(&object);
         // The commit makes sure that nobody else has written it.
         self.txn.kv.put_guarded(key, catalog_store::encode(&object)?);

@@ -56,6 +56,7 @@ mod owners;
 mod policies;
 mod publications;
 mod rename;
+mod reserved_names;
 mod reshard;
 pub mod restore;
 mod restored_sharding;
