@@ -16,6 +16,11 @@ use types::Oid;
 
 use crate::session::{SessionHost, ShownLock};
 
+/// Bytes shown of a statement, as with PostgreSQL's `track_activity_query_size`. A node's sessions must fit into one message.
+const QUERY_BYTES_MAX: usize = 1023;
+/// Bytes shown of `application_name`, which the settings of a role or a routine do not cut.
+const NAME_BYTES_MAX: usize = 63;
+
 /// All sessions of a process by their process ids.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
@@ -200,6 +205,7 @@ impl Activity {
         let relation =
             |(relation, mode, _): &(Oid, &str, u64)| RelationLock { relation: relation.0, mode: (*mode).to_owned() };
         let shown = host.as_ref().map_or_else(Vec::new, |host| host.advisory.shown());
+        let name = host.as_ref().and_then(|host| host.setting("application_name")).unwrap_or_default();
         SessionReport {
             txns: host.as_ref().map_or_else(Vec::new, |host| host.advisory.txns(self.state(&present) != "idle")),
             wait: None,
@@ -209,9 +215,9 @@ impl Activity {
             client: self.client.map_or_else(String::new, |client| client.to_string()),
             encrypted: self.encrypted,
             began: self.began,
-            application_name: host.and_then(|host| host.setting("application_name")).unwrap_or_default(),
+            application_name: name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned(),
             state: self.state(&present).to_owned(),
-            query: present.query.to_string(),
+            query: parser::without_secrets(&present.query, QUERY_BYTES_MAX),
             query_began: present.query_began,
             changed: present.changed,
             transaction_began: present.transaction_began,

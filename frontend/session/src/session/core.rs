@@ -19,6 +19,7 @@ use super::{
     Block, Mode, Parsed, Prepared, Transaction,
     admission::{check_may_connect, open_database, take_connection_slot},
     advisory::AdvisoryLocks,
+    audit::Auditor,
     concurrently::Building,
     cursors::Cursor,
     host::SessionHost,
@@ -194,7 +195,7 @@ impl Session {
         let ends = [start.client, start.server];
         let cancelled = cancel.clone();
         let host = SessionHost::new(engine.clone(), settings, snapshot.clone(), cancelled, identities, advisory, ends);
-        let host = Arc::new(host);
+        let host = Arc::new(host.audited_by(Auditor::new(&start)));
         let eval = first_context(&start, &format, &host);
         let SessionStart { backend_pid: pid, client, encrypted, .. } = start;
         let identity = Identity { pid, database: database.oid, role: role.oid, client, encrypted };

@@ -22,6 +22,7 @@ use types::Datum;
 use super::{
     Block, CommandTag, Outcome, Prepared, RowStream, Session, SessionState,
     as_of::WentBack,
+    audit::AuditedStatement,
     concurrently::concurrent_ddl,
     planning::in_failed_block,
     prepared::{Columns, Plan, Work},
@@ -59,12 +60,11 @@ impl Session {
         self.publish_notices();
         self.activity.begin(&prepared.text, micros_now(), self.state.transaction_began());
         let (began, deadline) = (Instant::now(), self.statement_deadline());
+        let audited = AuditedStatement::begin(&self.state, &prepared.shared.plan.load(), false);
         let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params, columns))).await;
         self.state.restore_environment();
         self.leads_pipeline = false;
-        if let Some(text) = &prepared.shared.plan.load().audited {
-            self.audit(text, &result, false);
-        }
+        AuditedStatement::end(audited, &result);
         match result.map(|outcome| self.state.counted(outcome, prepared, began)) {
             Ok(Outcome::Rows { fields, rows }) => {
                 self.note_end();

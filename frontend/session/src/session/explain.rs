@@ -15,6 +15,7 @@ use types::Datum;
 
 use super::{
     Session,
+    audit::AuditedStatement,
     joined::{delete_query, update_query},
     planning::work_of,
     prepared::{Plan, Work},
@@ -36,7 +37,10 @@ impl Session {
             Statement::Execute { name, texts, .. } => {
                 let (plan, params) = self.named_plan(name, texts, eval).await?;
                 plan.check_allowed()?;
-                self.explained(&plan, &plan.statement, showing, eval, &params).await?
+                let audited = analyze.then(|| AuditedStatement::begin(&self.state, &plan, true)).flatten();
+                let explained = self.explained(&plan, &plan.statement, showing, eval, &params).await;
+                AuditedStatement::end(audited, &explained);
+                explained?
             }
             Statement::DeclareCursor(declare) => {
                 let query = Statement::Query(Box::new(declare.query.clone()));

@@ -29,6 +29,7 @@ use types::{Datum, Oid, SqlType};
 
 use super::{
     advisory::AdvisoryLocks,
+    audit::{Auditor, names_role},
     domains::Domains,
     listed::Listed,
     notice::cut_name,
@@ -54,6 +55,7 @@ pub(crate) struct SessionHost {
     pub(super) cancel: CancelHandle,
     /// Roles that the session has taken on.
     pub(super) identities: Identities,
+    pub(super) auditor: Arc<Auditor>,
     /// `currval` of each sequence this session has used, and which was last.
     used: Mutex<(HashMap<Oid, i64>, Option<Oid>)>,
     /// Sequences that the open transaction has made or restarted, from which nobody else takes values: their positions
@@ -150,6 +152,7 @@ impl SessionHost {
             advisory,
             notices,
             mode,
+            auditor: Arc::default(),
             functions: Arc::default(),
             changes: PendingChanges::default(),
             reported_changes: Mutex::default(),
@@ -168,6 +171,11 @@ impl SessionHost {
         eval
     }
 
+    pub(super) fn audited_by(mut self, auditor: Auditor) -> Self {
+        self.auditor = Arc::new(auditor);
+        self
+    }
+
     /// As many savepoints are open now.
     pub(super) fn number_savepoints(&self, open: usize) {
         self.savepoint_numbers.lock().resize(open, None);
@@ -184,7 +192,12 @@ impl SessionHost {
     pub(crate) fn set_parameter(&self, name: &str, value: Option<&str>, local: bool) -> SqlResult<()> {
         let is_name = name.eq_ignore_ascii_case("application_name");
         let (kept, notice) = value.filter(|_| is_name).map(cut_name).unzip();
-        self.gate(&self.snapshot.load().catalog).set(&mut self.settings.lock(), name, kept.or(value), local)?;
+        let catalog = &self.snapshot.load().catalog;
+        let before = names_role(name).then(|| self.current_user(catalog));
+        self.gate(catalog).set(&mut self.settings.lock(), name, kept.or(value), local)?;
+        if let Some(role) = before.and_then(|before| Some(self.current_user(catalog)).filter(|role| *role != before)) {
+            self.auditor.role_changed(&role);
+        }
         notice.flatten().into_iter().for_each(|notice| self.tell(notice));
         Ok(())
     }

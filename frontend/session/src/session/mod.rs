@@ -4,6 +4,7 @@ mod admission;
 mod advisory;
 mod alter_system;
 mod as_of;
+mod audit;
 mod background;
 mod client_encoding;
 mod concurrently;

@@ -1,14 +1,14 @@
-//! What operators see of statements: latency histograms, traces, the slow-statement log and the audit log.
+//! What operators see of statements: latency histograms, traces and the slow-statement log.
 //!
 //! Texts leave here only [redacted](parser::redact), and errors only as their SQLSTATE, since both may hold passwords and rows.
 
 use std::{sync::Arc, time::Instant};
 
 use plan::Statement;
-use proto::{SqlError, SqlResult, SqlState};
-use telemetry::{AUDIT, metrics::StatementKind, trace::Span};
+use proto::SqlError;
+use telemetry::{metrics::StatementKind, trace::Span};
 
-use super::{Block, Outcome, Prepared, Session};
+use super::{Prepared, Session};
 
 /// A client's statement from its start until its last row is sent.
 pub struct Observation {
@@ -50,7 +50,7 @@ impl Observation {
     }
 }
 
-const SUCCESS: &str = "00000";
+pub(super) const SUCCESS: &str = "00000";
 
 fn kind_of(statement: &Statement) -> StatementKind {
     match statement {
@@ -71,44 +71,9 @@ fn kind_of(statement: &Statement) -> StatementKind {
     }
 }
 
-/// What the audit log will say of a statement; `None` if nothing.
-pub(super) fn audited_text(statement: &Statement, text: &str) -> Option<Arc<str>> {
-    let is_audited = match statement {
-        Statement::Ddl(_) | Statement::CreateAsExecute(_) | Statement::AlterSystem(_) | Statement::Operation(_) => true,
-        Statement::Set { name, .. } => matches!(name.as_str(), "role" | "session_authorization"),
-        Statement::Explain(explain) if explain.analyze => return audited_text(&explain.statement, text),
-        _ => false,
-    };
-    is_audited.then(|| parser::redact(text).into())
-}
-
 impl Session {
-    /// Logs a statement that has ended. One that `is_nested` in a routine stands or falls with its caller.
-    pub(super) fn audit(&self, statement: &str, outcome: &SqlResult<Outcome>, is_nested: bool) {
-        let eval = self.state.last_environment();
-        tracing::info!(
-            target: AUDIT,
-            event = "statement",
-            pid = eval.backend_pid,
-            user = &*eval.session_user,
-            role = &*eval.user,
-            database = &*eval.database,
-            sqlstate = outcome.as_ref().err().map_or(SUCCESS, SqlError::code),
-            in_transaction = is_nested || self.state.block != Block::None,
-            statement,
-        );
-    }
-
-    /// Logs an error that the client is told of, if it is a refusal for lack of a privilege. Those name objects, not values.
+    /// Puts an error into the audit log, if it is a refusal for lack of a privilege.
     pub fn audit_error(&self, error: &SqlError) {
-        if error.state() == SqlState::InsufficientPrivilege {
-            let eval = self.state.last_environment();
-            let reason = &error.message()[..error.message().floor_char_boundary(REASON_BYTES_MAX)];
-            let (user, role, database) = (&*eval.session_user, &*eval.user, &*eval.database);
-            tracing::info!(target: AUDIT, event = "denied", pid = eval.backend_pid, user, role, database, reason);
-        }
+        self.state.host.auditor.denied(&self.state.last_environment().user, error);
     }
 }
-
-/// Room for any of the server's own messages. RAISE can make longer ones.
-const REASON_BYTES_MAX: usize = 512;

@@ -226,7 +226,7 @@ impl SessionState {
         let fields = fields.map(Into::into);
         let locks = super::relation_locks::locks_of(&statement, &accesses, &snapshot.catalog);
         Ok(Plan {
-            audited: super::observed::audited_text(&statement, tree.text()),
+            audited: super::audit::audited_text(&statement, tree.text()),
             change: Default::default(),
             fingerprint,
             statement,

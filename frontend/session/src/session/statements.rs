@@ -10,7 +10,7 @@ use proto::{SqlError, SqlResult, SqlState, meta::Setting};
 use settings::{check_value, cluster_value, invalid_value, normalize, parameter, parameters, show_value};
 use types::{Datum, Oid, SqlType};
 
-use super::{Block, CommandTag, Outcome, RowStream, Session, SessionState, prepared::Plan};
+use super::{Block, CommandTag, Outcome, RowStream, Session, SessionState, audit::AuditedStatement, prepared::Plan};
 
 impl Session {
     /// SET, SHOW, RESET, DISCARD, DEALLOCATE and CLOSE; `None` for any other statement.
@@ -142,7 +142,11 @@ impl Session {
         eval: &EvalContext,
     ) -> SqlResult<Outcome> {
         let (plan, params) = self.named_plan(name, texts, eval).await?;
-        Box::pin(self.run_work_of(plan, params)).await
+        // The protocol's Parse gives a name to any statement, DDL too.
+        let audited = AuditedStatement::begin(&self.state, &plan, true);
+        let outcome = Box::pin(self.run_work_of(plan, params)).await;
+        AuditedStatement::end(audited, &outcome);
+        outcome
     }
 
     /// The plan of a named statement with the values of its parameters.

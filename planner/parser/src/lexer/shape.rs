@@ -3,14 +3,15 @@
 use proto::SqlResult;
 use sqlparser::tokenizer::{Location, Token};
 
-use super::{Lexer, Positions, string::Kind};
+use super::{Lexer, Positions, redact, redact::may_hold_secret, string::Kind};
 
 /// What statements have in common that differ only in constants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shape {
     /// The same on every node and in every version.
     pub id: i64,
-    /// The text with `$1`, `$2` … for constants. Of statements that hold no rows (DDL and the like) it is as it was written.
+    /// The text with `$1`, `$2` … for constants. Of statements that hold no rows (DDL and the like) it is as it was written,
+    /// unless it may hold a secret.
     pub text: String,
 }
 
@@ -40,6 +41,15 @@ const AFTER_POSITIONS: [&str; 5] = ["select", "values", "having", "limit", "offs
 /// # Errors
 /// As the parser's for what is no token.
 pub fn shape(sql: &str) -> SqlResult<Shape> {
+    let writer = write(sql)?;
+    if !writer.replaces && may_hold_secret(sql) {
+        // The id too, since it is a fast hash against which passwords could be tried.
+        return write(&redact(sql)).map(Writer::finish);
+    }
+    Ok(writer.finish())
+}
+
+fn write(sql: &str) -> SqlResult<Writer<'_>> {
     let positions = Positions::new(sql);
     let place = Location { line: 1, column: 1 };
     let mut lexer = Lexer { text: sql, at: 0, place, plain: Kind::Plain, positions: &positions };
@@ -47,7 +57,7 @@ pub fn shape(sql: &str) -> SqlResult<Shape> {
     loop {
         lexer.skip_space()?;
         let start = lexer.at;
-        let Some(token) = lexer.next()? else { return Ok(writer.finish()) };
+        let Some(token) = lexer.next()? else { return Ok(writer) };
         writer.add(token.token, start, lexer.at);
     }
 }
@@ -200,6 +210,9 @@ mod tests {
             ("select '1'::numeric(10, 2)", "select $1::numeric(10, 2)"),
             ("select a, f(2) from t group by 1, 2 limit 3", "select a, f($1) from t group by 1, 2 limit $2"),
             ("create table t (a int default 3)", "create table t (a int default 3)"),
+            ("alter role a password 'secret'", "alter role a password ?"),
+            ("do $$begin alter role a password 'secret'; end$$", "do ?"),
+            ("select password from t where a = 'x' order by 1", "select password from t where a = $1 order by 1"),
         ] {
             assert_eq!(text(sql), expected);
         }
@@ -210,6 +223,7 @@ mod tests {
         let id = |sql| shape(sql).expect("the text has only tokens").id;
         assert_eq!(id("SELECT a FROM t WHERE b = 1"), id("select  a from T where b = /* two */ 'x'"));
         assert_eq!(id("select a from t where b = $1"), id("select a from t where b = 2"));
+        assert_eq!(id("alter role a password 'one'"), id("alter role a password 'two'"));
         assert_ne!(id("select a from t"), id("select b from t"));
         assert_ne!(id("select ab from t"), id("select a b from t"));
         assert_ne!(id("select \"a\" from t"), id("select \"A\" from t"));

@@ -11,6 +11,7 @@ use types::Datum;
 
 use super::super::{
     CommandTag, Outcome, Session,
+    audit::AuditedStatement,
     execute::rows_outcome,
     prepared::{Plan, Work},
 };
@@ -19,10 +20,9 @@ use crate::session::SessionState;
 impl Session {
     /// Runs a statement inside of the one that is running.
     pub(super) async fn run_inside(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
+        let audited = AuditedStatement::begin(&self.state, plan, true);
         let outcome = self.run_nested(plan, params).await;
-        if let Some(text) = &plan.audited {
-            self.audit(text, &outcome, true);
-        }
+        AuditedStatement::end(audited, &outcome);
         outcome
     }
 

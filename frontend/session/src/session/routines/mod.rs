@@ -40,7 +40,7 @@ use plan::RoutineCall;
 pub(super) use program::Inner;
 use program::Program;
 use run::Ready;
-pub(super) use run::{Firing, TriggerRelation, overtaken};
+pub(super) use run::{Firing, TriggerRelation, is_raised, overtaken};
 pub(super) use serve::Served;
 use sql::SqlProgram;
 use types::{Oid, SqlType};

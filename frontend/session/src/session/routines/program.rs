@@ -264,7 +264,7 @@ pub(super) fn plan_of(bound: Bound, text: &str, inner: &Inner) -> SqlResult<Plan
     let fields = fields.map(Into::into);
     let locks = crate::session::relation_locks::locks_of(&statement, &accesses, &snapshot.catalog);
     Ok(Plan {
-        audited: crate::session::observed::audited_text(&statement, text),
+        audited: crate::session::audit::audited_text(&statement, text),
         fingerprint,
         statement,
         locks,

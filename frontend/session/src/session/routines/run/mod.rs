@@ -26,6 +26,7 @@ use plan::RoutineCall;
 use plpgsql::tree::{Block, Condition, Handler, Statement, StatementKind};
 use proto::{SqlError, SqlResult, SqlState};
 use quick::Quick;
+pub(in crate::session) use raise::is_raised;
 use ready::may_be_ready;
 pub(super) use ready::{Ready, only_computes};
 pub(in crate::session) use trigger::{Firing, TriggerRelation, overtaken};
@@ -220,6 +221,7 @@ impl Run {
         else {
             return Err(error);
         };
+        session.audit_error(&error);
         session.undo_subtransaction(&savepoint).await?;
         self.located = false;
         let inner = self.frame.open(None);

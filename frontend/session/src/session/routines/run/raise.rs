@@ -15,6 +15,11 @@ use super::{
 /// What PostgreSQL names as the source of such messages.
 const ROUTINE: &str = "exec_stmt_raise";
 
+/// Whether a routine has made an error up, with a SQLSTATE and a message of its choice.
+pub(in crate::session) fn is_raised(error: &SqlError) -> bool {
+    error.routine() == Some(ROUTINE)
+}
+
 /// What the texts of a RAISE have answered.
 #[derive(Default)]
 pub(super) struct Said {
