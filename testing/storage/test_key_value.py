@@ -202,6 +202,47 @@ def test_a_schema_of_an_ordinary_role_is_not_used(nodes):
     assert status(client.new) == status(client.CloseShard, 1) == "FAILED_PRECONDITION"
 
 
+def test_no_role_takes_the_name_of_anothers_shard(nodes):
+    nodes[0].sql("CREATE DATABASE names")
+    nodes[0].sql("GRANT CREATE ON DATABASE names TO one, other")
+    one, other = Client(nodes[0], "one:", "names"), Client(nodes[0], "other:", "names")
+    assert [one.new(), other.new()] == [1, 2]
+    for change in [
+        "RENAME CONSTRAINT shard_1_pkey TO closed_2",
+        "ADD CONSTRAINT shard_3 UNIQUE (written_at)",
+        "ADD CONSTRAINT shard_3 EXCLUDE (written_at WITH =)",
+        "ADD n int GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME closed_2)",
+    ]:
+        assert nodes[0].error(f"ALTER TABLE sharddb_kv.shard_1 {change}", "names", "one")[:5] in ("42939", "42501"), change
+    nodes[0].sql("ALTER TABLE sharddb_kv.shard_1 RENAME CONSTRAINT shard_1_pkey TO shard_3", "names")
+    nodes[0].sql("ALTER TABLE sharddb_kv.shard_1 ADD note text", "names", "one")
+    other.CloseShard(2)
+    assert other.new() == 4
+
+
+def test_making_and_closing_a_shard_is_ddl_of_the_caller(tmp_path):
+    log = tmp_path / "audit.log"
+    with cluster(1, lambda: [*listening(), "--audit-log", str(log)]) as [node]:
+        node.sql("""
+            CREATE USER one; CREATE USER guest; GRANT CREATE ON DATABASE postgres TO one;
+            CREATE TABLE heard (tag text, roles text); GRANT INSERT ON heard TO one;
+            CREATE FUNCTION hear() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN
+                RESET SESSION AUTHORIZATION; RESET ROLE; INSERT INTO heard VALUES (tg_tag, session_user || ' ' || current_user);
+            END$$;
+            CREATE EVENT TRIGGER hear ON ddl_command_end EXECUTE FUNCTION hear()""")
+        one, guest = Client(node, "one:"), Client(node, "guest:")
+        shard = one.new()
+        assert status(guest.new) == status(guest.CloseShard, shard) == "PERMISSION_DENIED"
+        one.CloseShard(shard)
+        assert node.sql("TABLE heard ORDER BY 1") == [(tag, "one one") for tag in ["ALTER TABLE", "CREATE INDEX", "CREATE TABLE"]]
+        node.sql("REVOKE INSERT ON heard FROM one")
+        assert status(one.new) == "PERMISSION_DENIED"
+        assert not node.value("SELECT has_schema_privilege('one', 'sharddb_kv', 'CREATE')")
+    lines = [json.loads(line) for line in log.read_text().splitlines()]
+    assert [line["user"] for line in lines if line["event"] == "denied"] == ["guest", "guest", "one"]
+    assert {(line["user"], line["role"]) for line in lines if "sharddb_kv.shard_" in line.get("statement", "")} == {("one", "one")}
+
+
 @pytest.mark.skipif(not shutil.which("grpcurl"), reason="grpcurl is not installed")
 def test_grpcurl_finds_and_uses_every_call(nodes):
     addresses, used = itertools.cycle(map(address, nodes)), set()

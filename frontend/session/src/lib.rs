@@ -37,8 +37,8 @@ pub use engine::{Engine, EngineOptions, Signal, Signals};
 pub use load_history::LoadHistory;
 pub use notify::Notification;
 pub use session::{
-    Columns, CommandTag, CopyIn, CopyOut, NoticeStream, Observation, Outcome, Parsed, Prepared, Replicated, RowBatch,
-    RowStream, Session, SessionStart, TransactionStatus,
+    Columns, CommandTag, CopyIn, CopyOut, Elevated, NoticeStream, Observation, Outcome, Parsed, Prepared, Replicated,
+    RowBatch, RowStream, Session, SessionStart, TransactionStatus,
 };
 pub use task_pool::{Ended, TaskPool};
 pub use {failure_streak::FailureStreak, functions::RunAs, session::JobTarget};

@@ -76,10 +76,11 @@ impl Store {
     }
 
     pub(crate) async fn caller(&mut self) -> Result<Caller, Status> {
-        let query = "SELECT current_user::text, oid, has_database_privilege(oid, 'CREATE') FROM pg_database \
-                     WHERE datname = current_database()";
+        let query = "SELECT current_user::text, oid, has_database_privilege(oid, 'CREATE'), session_user::text \
+                     FROM pg_database WHERE datname = current_database()";
         let row = self.run(query, &[]).await?.rows.pop().unwrap_or_default();
         Ok(Caller {
+            user: field(&row, 3, &Type::TEXT)?,
             role: field(&row, 0, &Type::TEXT)?,
             database: Oid(field(&row, 1, &Type::OID)?),
             may_create: field(&row, 2, &Type::BOOL)?,
