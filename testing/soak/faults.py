@@ -35,8 +35,10 @@ class Nemesis(Actor):
         self.deck: list[str] = []
 
     def step(self) -> None:
+        if not (kinds := self.soak.faults):
+            return
         if not self.deck:
-            self.deck = [kind for kind in self.soak.faults for _ in range(FAULTS[kind])]
+            self.deck = [kind for kind in kinds for _ in range(FAULTS[kind])]
             self.dice.shuffle(self.deck)
         victim, kind = self.victim(), self.deck.pop()
         self.soak.faults_begun += 1

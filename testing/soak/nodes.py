@@ -2,7 +2,6 @@
 
 import os
 import signal
-import socket
 import subprocess
 import time
 from pathlib import Path
@@ -15,20 +14,11 @@ from servers import PATIENCE_SECONDS, Node
 SCRUB_SECONDS = 20
 
 
-def reserve(port: int) -> socket.socket:
-    """Keeps the kernel from giving a port away while its node is down. The node can still listen on it."""
-    holder = socket.socket()
-    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind(("127.0.0.1", port))
-    return holder
-
-
 class Member(Node):
     """A node whose start does not wait, because it may need others that are still down."""
 
     def __init__(self, folder: Path, index: int, network: Network, seed: int, join: Node | None) -> None:
         self.index, self._network, self._seed = index, network, seed
-        self._reserved: list[socket.socket] = []
         self._starts = self._log_start = 0
         self.must_run = self._is_closed = False
         more = ["--advertise-rpc", network.address(index), f"--scrub-interval={SCRUB_SECONDS}", "--stop-grace=1"]
@@ -38,7 +28,6 @@ class Member(Node):
         if self._is_closed:
             return
         rpc_port = int(self.rpc.split(":")[1])
-        self._reserved = self._reserved or [reserve(self.port), reserve(rpc_port)]
         self._starts += 1
         pause_seed = (self._seed * 10 + self.index) * 1000 + self._starts
         environment = {**os.environ, "SHARDDB_PAUSE_SEED": str(pause_seed), "RUST_BACKTRACE": "1"}
@@ -84,8 +73,6 @@ class Member(Node):
     def close(self) -> None:
         self._is_closed = True
         self.kill()
-        for holder in self._reserved:
-            holder.close()
 
 
 class Cluster:

@@ -127,7 +127,10 @@ def play(run: Run, server: Server, seconds: float) -> None:
     # What is rare when all take their turn is common when some hold back.
     for actor in actors[len(writers) :]:
         actor.rest_seconds *= dice.choice([0.5, 1, 1] if isinstance(actor, Migrator | Nemesis) else [1, 1, 4])
+    wants_faults = bool(run.faults)
     supervise(run, actors, seconds)
+    if wants_faults and not run.counts("faults"):
+        raise Finding("no fault was injected")
     run.record("final", "begins")
     FinalChecks(run, archivist, subscribers).check()
     for member in run.cluster.members:
@@ -158,8 +161,7 @@ def supervise(run: Run, actors: list[Actor], seconds: float) -> None:
     """Lets the actors work for their time, and then waits for the end of their last steps."""
 
     def lacking() -> list[str]:
-        missing = [" ".join(name) for name, least in PROGRESS.items() if run.counts(name[0])[name[1]] < least]
-        return missing + ["faults"] * (bool(run.faults) and not run.counts("faults"))
+        return [" ".join(name) for name, least in PROGRESS.items() if run.counts(name[0])[name[1]] < least]
 
     def wait_while(goes_on: Callable[[], object], seconds: float) -> None:
         deadline = time.monotonic() + seconds
@@ -174,6 +176,9 @@ def supervise(run: Run, actors: list[Actor], seconds: float) -> None:
         actor.start()
     try:
         wait_while(lambda: True, seconds)
+        wait_while(lambda: run.faults and not run.faults_begun, PATIENCE_SECONDS)
+        # What is still lacking comes sooner without further faults.
+        run.faults = ()
         wait_while(lacking, PATIENCE_SECONDS)
     finally:
         run.ending.set()
