@@ -49,7 +49,7 @@ impl Build {
     /// Gives every row its entries. Returns the table as it was read, with its row count, unless it was rewritten meanwhile.
     ///
     /// # Errors
-    /// 23505 for rows that a unique index cannot have; 42704 if somebody drops it meanwhile.
+    /// 23505 for rows that a unique index cannot have; 40001 if it is dropped meanwhile.
     pub async fn fill(self, env: &dyn Env, eval: &EvalContext) -> SqlResult<Option<(Arc<TableDescriptor>, RowCount)>> {
         let snapshot = env.store().catalog().get(self.database).await?;
         let (table, _) = self.find(&snapshot.catalog).ok_or_else(dropped)?;
