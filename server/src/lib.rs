@@ -39,7 +39,7 @@ pub use cert::Cert;
 pub use claimed::VolumesError;
 pub use cluster::{DoubleError, JoinError, TokenError};
 pub use command::{
-    BackupCommand, Bench, ClusterCommand, CommandError, DebugCommand, Import, KvCommand, NodeCommand, Rebalance,
+    BackupCommand, Bench, Check, ClusterCommand, CommandError, DebugCommand, Import, KvCommand, NodeCommand, Rebalance,
     Restore, ShardCommand,
 };
 pub use config::{Config, ConfigError, Flags, Role, StorageConfig};

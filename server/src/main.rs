@@ -64,6 +64,8 @@ enum Command {
     Shard(ShardCommand),
     /// Spreads shards evenly now, and waits until they are
     Rebalance(Rebalance),
+    /// Checks indexes and constraints against the rows of their tables
+    Check(sharddb_server::Check),
     /// Makes, lists, verifies and removes backups
     #[command(subcommand)]
     Backup(BackupCommand),
@@ -115,6 +117,10 @@ fn main() -> ExitCode {
             let mut signals = Signals::new()?;
             Ok(demo.run(signals.next()).await?)
         }),
+        Command::Check(check) => match ask(async move { Ok(check.run().await?) }) {
+            Ok(status) => return ExitCode::from(status),
+            Err(error) => Err(error),
+        },
         // It tells of its errors itself, and its statuses are those that scripts for psql know.
         Command::Sql(sql) => match ask(async move { Ok(sql.run().await) }) {
             Ok(status) => return ExitCode::from(status),

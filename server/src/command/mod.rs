@@ -5,6 +5,7 @@
 mod backup;
 mod bench;
 mod bundle;
+mod check;
 mod cluster;
 mod connection;
 mod import;
@@ -19,6 +20,7 @@ mod table;
 pub use backup::{BackupCommand, Restore};
 pub use bench::Bench;
 pub use bundle::DebugCommand;
+pub use check::Check;
 pub use cluster::ClusterCommand;
 pub(crate) use cluster::ClusterStatus;
 pub use connection::CommandError;

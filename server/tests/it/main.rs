@@ -3,6 +3,7 @@
 mod admission;
 mod catalog;
 mod causality;
+mod checks;
 mod cliffs;
 mod cluster;
 mod concurrent_ddl;

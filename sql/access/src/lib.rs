@@ -1,7 +1,8 @@
 //! Reads and writes the rows of tables and indexes through the transactional client.
 //!
 //! [`paths`] chooses how rows are reached, [`point_get`] reads one by its key, [`rows`] writes them with their index
-//! entries and constraints, [`partitions`] routes and prunes. Queries, DML and DDL all stand on these.
+//! entries and constraints, [`partitions`] routes and prunes. Queries, DML and DDL all stand on these. [`check`]
+//! compares what is stored with what should be.
 //!
 //! Does not: join or aggregate; know sessions.
 
@@ -9,6 +10,7 @@
 
 pub mod bind;
 mod cancel;
+pub mod check;
 pub mod clock;
 pub mod eval;
 pub mod handover;

@@ -78,6 +78,27 @@ pub enum IndexState {
     AfterSnapshot,
 }
 
+/// What is known of whether an index's entries are those of its rows. Binaries below cluster version 3 could build indexes that
+/// differ, and nothing in the catalog tells which.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Verification {
+    /// Built below that version. Queries use it while it waits to be compared with the rows.
+    #[default]
+    Unverified,
+    /// Restored from such an index, or found to differ. Queries do without it until it is compared again or rebuilt.
+    Suspect,
+    /// It differs, and the rows allow no rebuild. Queries do without it until REINDEX succeeds.
+    Damaged,
+    /// Built at that version or later, or compared since.
+    Verified,
+}
+
+impl Verification {
+    fn is_unverified(&self) -> bool {
+        *self == Self::Unverified
+    }
+}
+
 /// An index. Index 1 is the primary key (or the hidden row id) and holds the rows themselves.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct IndexDescriptor {
@@ -134,6 +155,9 @@ pub struct IndexDescriptor {
     /// Its entries lie with their rows whenever it begins with its table's shard key. Binaries of cluster version 1 know no such.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub colocated: bool,
+    /// Has no meaning for index 1, which is the rows.
+    #[serde(default, skip_serializing_if = "Verification::is_unverified")]
+    pub verification: Verification,
 }
 
 impl IndexColumn {
@@ -176,6 +200,7 @@ impl IndexDescriptor {
             rebuilt: None,
             statistics: Vec::new(),
             colocated: false,
+            verification: Verification::Unverified,
         }
     }
 
@@ -204,14 +229,30 @@ impl IndexDescriptor {
         matches!(self.method, IndexMethod::Btree | IndexMethod::Hash)
     }
 
+    /// Whether queries may find rows by it.
+    pub fn is_readable(&self) -> bool {
+        self.state == IndexState::Ready && !matches!(self.verification, Verification::Suspect | Verification::Damaged)
+    }
+
     /// Whether it has an entry for every row and readers may use it.
     pub fn is_whole(&self) -> bool {
-        self.state == IndexState::Ready && self.predicate.is_none() && self.has_entries()
+        self.is_readable() && self.predicate.is_none() && self.has_entries()
     }
 
     /// Whether some of its keys are expressions.
     pub fn has_expressions(&self) -> bool {
         self.columns.iter().any(|column| column.expression.is_some())
+    }
+}
+
+impl TableDescriptor {
+    /// The complete secondary indexes whose entries are yet to be compared with the rows.
+    pub fn unverified_indexes(&self) -> impl Iterator<Item = &IndexDescriptor> {
+        let has_rows = !self.family.is_partitioned();
+        self.indexes.iter().skip(1).filter(move |index| {
+            let is_due = matches!(index.verification, Verification::Unverified | Verification::Suspect);
+            has_rows && is_due && index.is_stored() && index.state == IndexState::Ready
+        })
     }
 }
 

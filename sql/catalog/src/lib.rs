@@ -6,6 +6,7 @@
 //! Does not: read or write the stored catalog (`catalog_store` does); evaluate expressions.
 
 mod catalog;
+pub mod check_functions;
 mod collation;
 mod constraint_descriptor;
 mod descriptor;
@@ -42,7 +43,9 @@ pub use descriptor::{
     Sharding, StatisticsDescriptor, TableDescriptor,
 };
 pub use event_trigger::{DdlEvent, EventTriggerDescriptor};
-pub use index_descriptor::{IndexColumn, IndexDescriptor, IndexExpression, IndexMethod, IndexState, attribute_names};
+pub use index_descriptor::{
+    IndexColumn, IndexDescriptor, IndexExpression, IndexMethod, IndexState, Verification, attribute_names,
+};
 pub use operator_descriptor::{
     CastDescriptor, CastMethod, ExtensionDescriptor, OperatorClassDescriptor, OperatorDescriptor,
     OperatorFamilyDescriptor,

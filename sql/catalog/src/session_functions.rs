@@ -8,7 +8,8 @@ use std::{
 use types::{Oid, SqlType};
 
 use crate::{
-    ArgumentMode, Language, Parallel, RoutineArgument, RoutineDescriptor, RoutineKind, Volatility, large_object,
+    ArgumentMode, Language, Parallel, RoutineArgument, RoutineDescriptor, RoutineKind, Volatility, check_functions,
+    large_object,
 };
 
 const TEXTS: Oid = Oid(1009);
@@ -52,9 +53,8 @@ static BY_NAME: LazyLock<HashMap<String, Vec<Arc<RoutineDescriptor>>>> = LazyLoc
         set_of_objects("pg_event_trigger_dropped_objects", 3566, &DROPPED_OBJECTS),
     ];
     let mut by_name = HashMap::<_, Vec<_>>::new();
-    for function in
-        large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine).chain(of_objects).chain(of_replication())
-    {
+    let of_values = large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine);
+    for function in of_values.chain(of_objects).chain(of_replication()).chain([check_functions::sharddb_check()]) {
         by_name.entry(function.name.clone()).or_default().push(Arc::new(function));
     }
     by_name
@@ -83,7 +83,11 @@ fn of_replication() -> [RoutineDescriptor; 3] {
     [create, advance, RoutineDescriptor { returns_set: true, rows: 1000.0, volatility: Volatility::Stable, ..tables }]
 }
 
-fn of_records((name, oid): (&str, u32), inputs: &[(&str, Oid)], outputs: &[(&str, Oid)]) -> RoutineDescriptor {
+pub(crate) fn of_records(
+    (name, oid): (&str, u32),
+    inputs: &[(&str, Oid)],
+    outputs: &[(&str, Oid)],
+) -> RoutineDescriptor {
     let argument = |mode| {
         move |(name, oid): &(&str, Oid)| RoutineArgument {
             name: (*name).to_owned(),

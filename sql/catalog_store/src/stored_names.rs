@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 use catalog::{
     ArgumentMode, CastMethod, CheckOption, ConstraintKind, DdlEvent, Deferrable, Identity, IndexMethod, IndexState,
     Language, Parallel, PolicyCommand, ReferentialAction, RoutineKind, Sharding, TriggerEnabled, TriggerEvent,
-    TriggerTiming, TypeKind, Volatility,
+    TriggerTiming, TypeKind, Verification, Volatility,
     partition::{PartitionBound, PartitionStrategy, RangeValue},
     rights::{DefaultScope, SystemObject},
     tuning::ReplicaIdentity,
@@ -33,7 +33,7 @@ fn registry() -> Registry {
     // The tracer finds only the first variant of an enum inside of another type.
     trace!(
         ArgumentMode CastMethod CheckOption DdlEvent Deferrable ReferentialAction ConstraintKind DefaultScope Identity IndexMethod
-        IndexState Language Parallel RangeValue PartitionBound PartitionStrategy PolicyCommand ReplicaIdentity RoutineKind
+        IndexState Verification Language Parallel RangeValue PartitionBound PartitionStrategy PolicyCommand ReplicaIdentity RoutineKind
         Sharding SystemObject Template TriggerEnabled TriggerEvent TriggerTiming TypeKind Volatility Stored CatalogChange
         JobState RestoreTarget Task
     );

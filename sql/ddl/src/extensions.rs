@@ -5,6 +5,7 @@ use std::sync::Arc;
 use catalog::{
     Descriptor, ExtensionDescriptor, IndexColumn, IndexDescriptor, RoutineDescriptor, TableDescriptor, TypeDescriptor,
     TypeKind,
+    check_functions::{AMCHECK, amcheck_functions},
     rights::{DefaultScope, Privileges},
 };
 use functions::{Extension, MODDATETIME, builtin, extension_named};
@@ -64,6 +65,13 @@ impl Changes<'_> {
                 .with_hint("Functions of common extensions may be built in: see the documentation."));
         };
         check_version(found, version)?;
+        if name == AMCHECK {
+            if !self.draft.actor.superuser {
+                return Err(refused(format!("permission denied to create extension \"{name}\""))
+                    .with_hint("Must be superuser to create this extension."));
+            }
+            self.store.client().require_version(ClusterVersion::INDEX_CHECKS, &format!("the extension {name}"))?;
+        }
         if SINCE_VERSION_2.contains(&name) {
             self.store.client().require_version(ClusterVersion::MORE_EXTENSIONS, &format!("the extension {name}"))?;
         }
@@ -93,12 +101,21 @@ impl Changes<'_> {
             let function = moddatetime(self.new_oid().await?, schema, self.draft.actor.role);
             self.put_new_member(function)?;
         }
+        if name == AMCHECK {
+            for function in amcheck_functions(schema, self.draft.actor.role) {
+                let oid = self.new_oid().await?;
+                self.put_new_member(RoutineDescriptor { oid, ..function })?;
+            }
+        }
         self.put_comment(EXTENSIONS, oid, 0, Some(found.comment)).await
     }
 
     /// Adds an extension's function to a schema that must not have one like it.
     fn put_new_member(&mut self, function: RoutineDescriptor) -> SqlResult<()> {
-        if self.draft.function_of(function.schema, &function.name).is_some() {
+        let is_like = |known: &Arc<RoutineDescriptor>| {
+            known.schema == function.schema && known.signature() == function.signature()
+        };
+        if self.draft.catalog.routines_named(&function.name).any(is_like) {
             let message = format!("function \"{}\" already exists with same argument types", function.name);
             return Err(SqlError::new(SqlState::DuplicateFunction, message));
         }
@@ -129,7 +146,7 @@ impl Changes<'_> {
                 self.put(Descriptor::Type(Arc::new(moved)))?;
             }
         }
-        if let Some(function) = self.draft.function_of(from, name) {
+        for function in self.draft.functions_of(from, name) {
             self.put_new_member(RoutineDescriptor { schema: to, ..RoutineDescriptor::clone(&function) })?;
         }
         let dictionary = self.draft.dictionary_of(from, name);
@@ -180,10 +197,11 @@ impl Draft {
         Ok((schema, found.clone()))
     }
 
-    /// The trigger function that an extension has brought.
-    fn function_of(&self, schema: Oid, extension: &str) -> Option<Arc<RoutineDescriptor>> {
+    /// The routines that an extension has brought.
+    fn functions_of(&self, schema: Oid, extension: &str) -> Vec<Arc<RoutineDescriptor>> {
         let mut named = self.catalog.routines_named(extension).filter(|_| extension == MODDATETIME);
-        named.find(|routine| routine.schema == schema && routine.has_inputs(&[])).cloned()
+        let trigger = named.find(|routine| routine.schema == schema && routine.has_inputs(&[])).cloned();
+        trigger.into_iter().chain(self.catalog.amcheck_members(extension)).collect()
     }
 
     /// The dictionary that an extension has brought.
@@ -221,7 +239,7 @@ impl Draft {
         let mut found: Vec<Dependent> = types.map(|(_, oid)| owned(Target::Type(*oid))).collect();
         let dictionary = self.dictionary_of(schema, known.name);
         found.extend(dictionary.map(|dictionary| owned(Target::SearchObject(schema, dictionary.oid))));
-        found.extend(self.function_of(schema, known.name).map(|function| owned(Target::Routine(function.oid))));
+        found.extend(self.functions_of(schema, known.name).iter().map(|function| owned(Target::Routine(function.oid))));
         let views = self.stored_queries().filter(|view| known.is_called_in(&view.query));
         found.extend(views.map(|view| normal(self.target_of_view(view.oid))));
         for table in self.tables() {

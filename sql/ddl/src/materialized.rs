@@ -68,7 +68,8 @@ impl Draft {
             return Err(SqlError::new(SqlState::FeatureNotSupported, message));
         }
         let tells_apart = |index: &catalog::IndexDescriptor| {
-            index.unique && !index.columns.is_empty() && index.is_whole() && !index.has_expressions()
+            let is_whole = index.state == catalog::IndexState::Ready && index.predicate.is_none();
+            index.unique && !index.columns.is_empty() && is_whole && !index.has_expressions()
         };
         if table.indexes.iter().any(tells_apart) {
             return Ok(());

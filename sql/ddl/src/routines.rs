@@ -123,6 +123,12 @@ impl Changes<'_> {
                     let hint = "Use DROP AGGREGATE to drop aggregate functions.";
                     return Err(is_aggregate(&routine).with_hint(hint));
                 }
+                if routine.is_of_amcheck() {
+                    let message =
+                        format!("cannot drop function {} because extension amcheck requires it", routine.name);
+                    return Err(SqlError::new(SqlState::DependentObjectsStillExist, message)
+                        .with_hint("You can drop extension amcheck instead."));
+                }
                 roots.push(Target::Routine(routine.oid));
             }
         }

@@ -5,6 +5,7 @@
 
 use catalog::{
     Descriptor, ExtensionDescriptor,
+    check_functions::{AMCHECK, amcheck_acl},
     rights::{Acl, SystemObject},
 };
 use catalog_store::is_system_schema;
@@ -90,8 +91,8 @@ pub(crate) fn available_versions(source: &Source<'_>, rows: &mut Rows) {
             ("version", Datum::text(known.version)),
             ("installed", Datum::Bool(source.catalog.extension(known.name).is_some())),
             ("superuser", Datum::Bool(true)),
-            // CREATE on the database is enough for each of them.
-            ("trusted", Datum::Bool(true)),
+            // CREATE on the database is enough for the others.
+            ("trusted", Datum::Bool(known.name != AMCHECK)),
             ("relocatable", Datum::Bool(true)),
             ("schema", Datum::Null),
             ("comment", Datum::text(known.comment)),
@@ -104,6 +105,8 @@ pub(crate) fn members(source: &Source<'_>, rows: &mut Rows) {
     for (schema, extension, known) in created(source) {
         let functions = source.catalog.routines_named(MODDATETIME).filter(|_| known.name == MODDATETIME);
         let functions = functions.filter(|routine| routine.schema == schema && routine.has_inputs(&[]));
+        let checks = source.catalog.amcheck_members(known.name);
+        let functions = functions.chain(&checks);
         let types = known.types.iter().map(|(_, member)| (TYPES, *member));
         for (class, member) in types.chain(functions.map(|function| (FUNCTIONS, function.oid))) {
             rows.add([
@@ -150,5 +153,13 @@ pub(crate) fn initial_privileges(source: &Source<'_>, rows: &mut Rows) {
         {
             add(SCHEMAS, schema.oid, acl(source, schema.acl.as_ref()));
         }
+    }
+    for function in created(source).flat_map(|(.., known)| source.catalog.amcheck_members(known.name)) {
+        rows.add([
+            ("objoid", oid(function.oid)),
+            ("classoid", Datum::Oid(FUNCTIONS)),
+            ("privtype", code('e')),
+            ("initprivs", acl(source, Some(&amcheck_acl(function.owner)))),
+        ]);
     }
 }

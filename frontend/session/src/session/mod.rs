@@ -6,6 +6,7 @@ mod alter_system;
 mod as_of;
 mod audit;
 mod background;
+mod checks;
 mod client_encoding;
 mod concurrently;
 mod conditions;

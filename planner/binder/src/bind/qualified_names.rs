@@ -66,7 +66,7 @@ impl Resolver<'_> {
     fn home_of(&self, name: &str) -> Option<String> {
         let found = self.routines_of(None, name);
         let home = found.first()?.schema;
-        let is_only = found.iter().all(|routine| routine.schema == home && !routine.is_of_session());
+        let is_only = found.iter().all(|routine| routine.schema == home && !routine.is_built_in());
         (is_only && !is_built_in(name)).then(|| self.schema_name(home))
     }
 }

@@ -1,6 +1,6 @@
 //! What a condition asks of an inverted index.
 
-use catalog::{IndexId, IndexMethod, IndexState, TableDescriptor, key};
+use catalog::{IndexId, IndexMethod, TableDescriptor, key};
 use functions::{
     Function,
     inverted::{Terms, Wanted},
@@ -32,7 +32,7 @@ impl TermTest {
     pub(super) fn find(indexed: Indexed<'_>, condition: &Expr, given: &[&Expr]) -> Option<Self> {
         let Expr::Call { function: operator, args, .. } = condition else { return None };
         let [left, right] = args.as_slice() else { return None };
-        let ready = indexed.table.indexes.iter().filter(|index| index.inverted && index.state == IndexState::Ready);
+        let ready = indexed.table.indexes.iter().filter(|index| index.inverted && index.is_readable());
         for index in ready.filter(|index| indexed.has_all(index, given)) {
             for (key, (column, own)) in index.columns.iter().zip(indexed.keys(index)?).enumerate() {
                 let Some(terms) = Terms::of_key(indexed.table, column) else { continue };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
+use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
 use optimizer::expr::relabelled_column;
 use plan::{Expr, IndexShape, TableScan};
 use types::{Oid, SqlType, collation::Collator};
@@ -79,7 +79,7 @@ impl<'t> Indexed<'t> {
 
     /// The indexes whose entries are ordered by their keys and that readers may use, with their positions.
     pub(super) fn ordered_indexes(self) -> impl Iterator<Item = (usize, &'t IndexDescriptor)> {
-        let is_ready = |index: &IndexDescriptor| index.state == IndexState::Ready && index.has_entries();
+        let is_ready = |index: &IndexDescriptor| index.is_readable() && index.has_entries();
         self.table.indexes.iter().enumerate().filter(move |(_, index)| !index.columns.is_empty() && is_ready(index))
     }
 

@@ -29,7 +29,7 @@ pub use expand::{
 pub use guard::admits;
 pub(crate) use guard::key_values;
 pub use latest::{Latest, forward, has_left_partition, lock_latest, lock_same_row};
-pub(crate) use messages::{describe_entry, detailed};
+pub(crate) use messages::{describe_entry, describe_key, detailed};
 pub use messages::{duplicated, hidden_row, outside_partition};
 pub use out_of_line::StoredRow;
 pub use own_storage::{Filling, LOADED_MIN, OwnStorage};

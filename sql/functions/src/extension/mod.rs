@@ -71,11 +71,12 @@ const fn granted(name: &'static str, version: &'static str, comment: &'static st
 pub const MODDATETIME: &str = "moddatetime";
 
 /// How many there are; [`Extensions`] has a bit for each.
-const COUNT: usize = 17;
+const COUNT: usize = 18;
 const _: () = assert!(COUNT <= u32::BITS as usize);
 
 /// Every extension that can be created, by name.
 pub static EXTENSIONS: [Extension; COUNT] = [
+    granted(catalog::check_functions::AMCHECK, "1.4", "functions for verifying relation integrity"),
     granted("bloom", "1.0", "bloom access method - signature file based index"),
     granted("btree_gin", "1.3", "support for indexing common datatypes in GIN"),
     granted("btree_gist", "1.7", "support for indexing common datatypes in GiST"),

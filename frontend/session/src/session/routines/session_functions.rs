@@ -1,13 +1,13 @@
 //! Built-in functions that the session carries out (`catalog::session_functions`).
 
-use catalog::Volatility;
+use catalog::{Volatility, check_functions::SHARDDB_CHECK};
 use functions::XmlTable;
 use plan::RoutineCall;
 use proto::{SqlError, SqlResult, SqlState};
 use types::{Datum, Extended, extended::Lsn};
 
 use super::{
-    super::{Outcome, Session},
+    super::{Outcome, Session, checks},
     transition_tables::DynamicParameters,
 };
 
@@ -15,6 +15,8 @@ impl Session {
     /// The rows of one of them; the arguments are not NULL.
     pub(super) async fn run_session_function(&mut self, call: &RoutineCall, args: Vec<Datum>) -> SqlResult<Vec<Datum>> {
         let value = match (call.routine.name.as_str(), args.as_slice()) {
+            (_, args) if call.routine.is_of_amcheck() => Box::pin(checks::check_btree(self, args)).await?,
+            (SHARDDB_CHECK, args) => return Box::pin(checks::check_relation(self, call, args)).await,
             ("pg_event_trigger_ddl_commands", _) => return self.routines.ddl_events.commands(call),
             ("pg_event_trigger_dropped_objects", _) => return self.routines.ddl_events.dropped_objects(call),
             ("query_to_xml", [Datum::Text(query), Datum::Bool(nulls), Datum::Bool(forest), Datum::Text(namespace)]) => {

@@ -162,7 +162,7 @@ impl Binder<'_> {
         }
         let chosen = self.choose_routine(name, routines, &given, kind);
         let Some(chosen) = chosen.map_err(|error| rename(error, kind))? else { return Ok(Err(given)) };
-        if !chosen.routine.is_of_session() {
+        if !chosen.routine.is_built_in() {
             self.relations.push(chosen.routine.oid);
             self.resolver.note_own_call(name, chosen.routine.schema);
             self.using_schema(name.schema.as_deref());
