@@ -175,6 +175,8 @@ impl Instance {
         if !sql_addr.ip().to_canonical().is_loopback() && !guarded && !only_owner {
             return Err(InstanceError::Open(sql_addr));
         }
+        let mut background = JoinSet::new();
+        crate::index_verification::start(&engine, &volumes, &mut background).await;
         let (max_connections, auth, rules) = (config.max_connections, config.auth, Some(rules));
         let socket = local_socket(directory, &config, sql_addr.port())?;
         let settings = shown_settings(directory, &config);
@@ -188,7 +190,6 @@ impl Instance {
         // Set once, here.
         let _ = (status.engine.set(engine.clone()), status.relay.set(sql.relay()));
         status.ready.store(true, Ordering::Release);
-        let mut background = JoinSet::new();
         background.spawn(reclaim(engine.clone(), Arc::clone(&volumes)));
         background.spawn(abandon_unused_shards(engine.clone(), Arc::clone(&volumes)));
         background.spawn(sampler::run(engine.clone(), Arc::clone(&volumes)));

@@ -20,6 +20,7 @@ mod demo;
 mod directory;
 mod http;
 mod identity;
+mod index_verification;
 mod instance;
 mod integrity;
 mod key;

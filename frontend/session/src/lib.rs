@@ -21,6 +21,7 @@ mod copy_writer;
 mod engine;
 mod failure_streak;
 mod fan_out;
+mod index_verifier;
 mod load_history;
 mod mock_secret;
 mod normalize;
@@ -34,6 +35,7 @@ mod transaction_numbers;
 mod virtuals;
 
 pub use engine::{Engine, EngineOptions, Signal, Signals};
+pub use index_verifier::{IndexVerifier, PutEvent};
 pub use load_history::LoadHistory;
 pub use notify::Notification;
 pub use session::{

@@ -13,7 +13,7 @@ use functions::EvalContext;
 use proto::{ClusterVersion, Notice, ObjectMode, SqlError, SqlResult, SqlState, kv::WaitPolicy};
 use types::Oid;
 
-use crate::{Env, SessionSequences, Txn};
+use crate::{Env, SessionSequences, Txn, verification};
 
 /// Who runs a DDL statement and where.
 #[derive(Clone, Debug)]
@@ -123,7 +123,16 @@ impl<'a> Changes<'a> {
     }
 
     /// Adds or replaces an object of this database, or a shared one.
-    pub fn put(&mut self, object: Descriptor) -> SqlResult<()> {
+    pub fn put(&mut self, mut object: Descriptor) -> SqlResult<()> {
+        if let Descriptor::Table(table) = &mut object {
+            let before = self.draft.catalog.table(table.oid).map(Arc::as_ref);
+            verification::carry_over(self.store.client(), before, table);
+        }
+        self.put_as_given(object)
+    }
+
+    /// The same without taking the indexes of a table that is new here for freshly built ones.
+    pub(crate) fn put_as_given(&mut self, object: Descriptor) -> SqlResult<()> {
         self.check_collations_known(&object)?;
         crate::reserved_names::check(&self.draft, &object)?;
         let key = self.draft.key(&object);

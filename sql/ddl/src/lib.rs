@@ -93,6 +93,7 @@ mod type_widening;
 mod types;
 mod unique_keys;
 mod validate;
+pub mod verification;
 mod views;
 mod who;
 

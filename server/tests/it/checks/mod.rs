@@ -1,6 +1,7 @@
 //! `sharddb check`, amcheck and the verification of old indexes, on damage that is planted below SQL.
 
 mod findings;
+mod old_indexes;
 
 use std::{process::Output, sync::Arc};
 

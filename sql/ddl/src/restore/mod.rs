@@ -132,7 +132,7 @@ fn store(changes: &mut Changes<'_>, plan: &Plan, is_own_database: bool) -> SqlRe
             Arc::make_mut(database).first_free_id = Some(plan.first_free_id);
         }
         match home.is_invalid() || is_own_database {
-            true => changes.put(object)?,
+            true => changes.put_as_given(object)?,
             false => changes.txn.kv.put_guarded(descriptor_key(*home, object.oid()), catalog_store::encode(&object)?),
         }
     }

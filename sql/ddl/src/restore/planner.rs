@@ -133,6 +133,7 @@ impl<'p, 'c> Planner<'p, 'c> {
         mut new: TableDescriptor,
     ) -> SqlResult<()> {
         new.indexes.retain(|index| index.state != IndexState::Building);
+        crate::verification::distrust_restored(self.changes.store.client(), &mut new);
         new.storage_id = self.changes.own_storage().await?;
         new.truncated_storage = None;
         if let Sharding::Hash { group, .. } = &mut new.sharding {
