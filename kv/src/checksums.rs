@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use futures::future;
 use proto::{
-    NodeId, ShardId, Timestamp, TxnId,
+    NodeId, ShardId, SqlState, Timestamp, TxnId,
     kv::{self, failure::Kind, request, response},
 };
 
@@ -35,6 +35,8 @@ pub struct ReplicaChecksum {
     pub agrees: Option<bool>,
     /// Why there is no sum.
     pub error: Option<String>,
+    /// Whether that is because a read of its storage has failed. The replica has caught up then.
+    pub is_unreadable: bool,
 }
 
 /// One shard while a timestamp is closed.
@@ -68,7 +70,8 @@ impl Client {
         let ts = self.timestamp().await?;
         let _kept = SnapshotPin::new(self.clone(), ts);
         let (first, _) = self.check_shard(key, ts).await?;
-        if first.iter().all(|replica| replica.agrees == Some(true)) {
+        let sums: Vec<u64> = first.iter().flat_map(|replica| &replica.sum).map(|sum| sum.checksum).collect();
+        if sums.windows(2).all(|pair| pair[0] == pair[1]) {
             return Ok(first);
         }
         let (second, _) = self.check_shard(key, ts).await?;
@@ -109,15 +112,10 @@ impl Client {
         let sums = future::join_all(nodes.iter().map(|node| self.sum_replica(closed, NodeId(*node)))).await;
         let mut replicas = Vec::with_capacity(nodes.len());
         for (node, sum) in nodes.into_iter().zip(sums) {
-            let (sum, error) = match sum {
-                Ok(sum) => (Some(sum), None),
-                Err(kind @ Kind::StaleEpoch(_)) => {
-                    let reason = format!("{} was cut meanwhile: {kind:?}", closed.route.shard);
-                    return Err(Stale::old_map(&reason));
-                }
-                Err(kind) => (None, Some(reason(kind))),
-            };
-            replicas.push(closed.replica(node, sum, error));
+            if let Err(kind @ Kind::StaleEpoch(_)) = &sum {
+                return Err(Stale::old_map(&format!("{} was cut meanwhile: {kind:?}", closed.route.shard)));
+            }
+            replicas.push(closed.replica(node, sum));
         }
         let of_leader =
             replicas.iter().find(|replica| replica.role == "leader").and_then(|replica| replica.sum.clone());
@@ -152,7 +150,7 @@ impl Client {
 }
 
 impl Closed {
-    fn replica(&self, node: u64, sum: Option<kv::ChecksumPart>, error: Option<String>) -> ReplicaChecksum {
+    fn replica(&self, node: u64, sum: std::result::Result<kv::ChecksumPart, Kind>) -> ReplicaChecksum {
         let role = if node == self.leader.leader_node {
             "leader"
         } else if self.leader.learners.contains(&node) {
@@ -161,8 +159,15 @@ impl Closed {
             "voter"
         };
         let (shard, start) = (self.route.shard, self.route.start.clone());
-        ReplicaChecksum { shard, start, node: NodeId(node), role, read_at: self.ts, sum, agrees: None, error }
+        let is_unreadable = matches!(&sum, Err(Kind::Refused(refused)) if is_read_failure(&refused.sqlstate));
+        let (sum, error) = sum.map_or_else(|kind| (None, Some(reason(kind))), |sum| (Some(sum), None));
+        let (node, read_at) = (NodeId(node), self.ts);
+        ReplicaChecksum { shard, start, node, role, read_at, sum, agrees: None, error, is_unreadable }
     }
+}
+
+fn is_read_failure(sqlstate: &str) -> bool {
+    matches!(SqlState::from_code(sqlstate), Some(SqlState::DataCorrupted | SqlState::IoError))
 }
 
 fn wrong_kind() -> Kind {

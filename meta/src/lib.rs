@@ -24,11 +24,14 @@ mod replicated;
 pub mod salvage;
 mod shared_volumes;
 mod state;
+mod survey;
 mod timestamps;
 mod upgrade;
 
 pub use group::{Clock, Error, GROUP, Meta};
 pub use ranges::RangeTable;
+pub use records::read_stored;
 pub use registry::HEARTBEAT_MS;
 pub use remote::{HeartbeatSource, MetaTransport, RemoteMeta, Waits};
 pub use replicated::Replicated;
+pub use survey::{Reading, Standing, Survey};

@@ -72,6 +72,11 @@ pub(crate) fn load(engine: &dyn Engine) -> Result<State, Fatal> {
     Ok(state)
 }
 
+/// Reads every stored record, to find out whether that can be done.
+pub fn read_stored(engine: &dyn Engine) -> Result<(), Fatal> {
+    scan(engine, ALL).map(drop)
+}
+
 fn damaged(error: impl std::fmt::Display) -> Fatal {
     Fatal::damaged(format!("the meta group's state is damaged: {error}"))
 }

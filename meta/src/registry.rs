@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proto::meta::{NodeHeartbeat, NodeState, NodeStatistics};
 
-use crate::{deadlock::Detector, loads::Loads, state::State, upgrade::Binaries};
+use crate::{damage::Reports, deadlock::Detector, loads::Loads, state::State, upgrade::Binaries};
 
 /// How often nodes send heartbeats.
 pub const HEARTBEAT_MS: u64 = 1000;
@@ -15,9 +15,6 @@ pub const HEARTBEAT_MS: u64 = 1000;
 pub(crate) const LIVE_MS: u64 = 4000;
 /// A node silent for longer uses no snapshot any more. Nodes report every minute.
 const SNAPSHOT_EXPIRY_MS: u64 = 180_000;
-
-/// A volume counts as sound again when its damage has not been reported for so long.
-const DAMAGE_EXPIRY_MS: u64 = 15_000;
 
 /// What is known of one node.
 #[derive(Clone, Debug, Default)]
@@ -41,8 +38,7 @@ pub(crate) struct Registry {
     nodes: BTreeMap<u64, Heard>,
     /// When each shared volume's lease was renewed.
     claims: BTreeMap<u64, u64>,
-    /// When each volume was last said to be damaged, and how.
-    damage: BTreeMap<u64, (u64, String)>,
+    pub(crate) damage: Reports,
     leaders: BTreeMap<u64, u64>,
     /// Changes whenever a shard is said to have another leader, or to be used elsewhere.
     leaders_version: u64,
@@ -154,14 +150,9 @@ impl Registry {
         Some(self.nodes.get(&node)?.failure.as_str()).filter(|failure| !failure.is_empty())
     }
 
-    pub(crate) fn note_damage(&mut self, volume: u64, reason: String, now_ms: u64) {
-        self.damage.insert(volume, (now_ms, reason));
-    }
-
     /// What is wrong with a volume's files.
     pub(crate) fn damage(&self, volume: u64, now_ms: u64) -> Option<&str> {
-        let (at_ms, reason) = self.damage.get(&volume)?;
-        (now_ms < at_ms + DAMAGE_EXPIRY_MS).then_some(reason)
+        self.damage.of(volume, now_ms)
     }
 
     pub(crate) fn note_claim(&mut self, volume: u64, now_ms: u64) {

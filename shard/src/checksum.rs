@@ -2,15 +2,17 @@
 //!
 //! Keys, values and commit timestamps of the versions that a reader sees are summed up in key order, a part at a time, so that
 //! a large shard keeps nobody waiting. Versions that no reader at the timestamp sees are left out: each replica drops them
-//! when it comes to it.
+//! when it comes to it. They are read all the same, as is everything else that a snapshot would carry, so a replica that answers
+//! for all of its span can bring up another.
 
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use proto::{Timestamp, kv};
+use proto::{ShardId, Timestamp, kv};
 use storage::{Cf, Snapshot, Span};
 
 use crate::{
+    local,
     mvcc::{Direction, VersionCursor},
     replica::{Failure, Replica, read_failure},
 };
@@ -42,13 +44,15 @@ pub(crate) async fn part(
     let span = checksum.span.unwrap_or_default();
     let applied_index = replica.group.applied();
     let view = replica.view(header, std::slice::from_ref(&span), checksum.min_index)?;
-    let (ts, before) = (Timestamp(checksum.read_ts), checksum.before);
+    let (ts, before, shard) = (Timestamp(checksum.read_ts), checksum.before, replica.shared.shard);
     let blocking = replica.environment.raft.blocking();
     let summed = blocking
         .run(move || {
             // Held here: the work goes on when whoever asked has given up.
             let _turn = turn;
-            sum(view.as_ref(), &span, ts, before)
+            let part = sum(view.as_ref(), &span, ts, before)?;
+            let end = part.rest.as_ref().map_or(&span.end, |rest| &rest.start);
+            read_through(view.as_ref(), shard, &Span::new(span.start.to_vec(), end.to_vec())).map(|()| part)
         })
         .await;
     let summed = summed.ok_or_else(|| Failure::Internal("computing a checksum panicked".to_owned()))?;
@@ -72,6 +76,20 @@ fn sum(view: &dyn Snapshot, span: &kv::Span, ts: Timestamp, before: u64) -> stor
         part.checksum = mix(part.checksum ^ rows.commit_ts().0);
     }
     Ok(part)
+}
+
+/// Reads every entry that belongs to a span of a shard, which has the engine verify its checksums.
+fn read_through(view: &dyn Snapshot, shard: ShardId, span: &Span) -> storage::Result<()> {
+    let locals = [local::records(span), local::kept_in(span), local::fences(shard), local::of_shard(shard)];
+    let rows = [Cf::Data, Cf::Intents].map(|cf| (cf, span.clone()));
+    for (cf, span) in rows.into_iter().chain(locals.map(|span| (Cf::Local, span))) {
+        let mut cursor = view.cursor(cf, &span)?;
+        let mut more = cursor.first()?;
+        while more {
+            more = cursor.next()?;
+        }
+    }
+    Ok(())
 }
 
 /// The sum of what came before and these bytes, their number included.

@@ -10,6 +10,8 @@ from volume_files import await_three_equal_replicas, metric, refusal, until
 FILL = "CREATE TABLE t (k int PRIMARY KEY, v text); INSERT INTO t SELECT n, 'row ' || md5(n::text) FROM generate_series(1, 4000) n"
 RIGHT_ROWS = "SELECT count(*) FROM t WHERE v = 'row ' || md5(k::text)"
 FINDING = "SELECT error FROM sharddb.events WHERE what = 'scrub' ORDER BY event_id DESC"
+# Passes that meet a restarting node make events, too.
+DAMAGE = FINDING.replace("ORDER BY", "AND error NOT LIKE '% not checked%' ORDER BY")
 
 
 def flip(folder, pattern):
@@ -57,7 +59,7 @@ def healed(nodes, node, finding):
         finally:
             stop.set()
             list(readers)
-    assert finding in node.value(FINDING) and str(node.folder) not in node.value(FINDING)
+    assert finding in node.value(DAMAGE) and str(node.folder) not in node.value(DAMAGE)
     await_three_equal_replicas(node)
     assert (node.number(), node.value(RIGHT_ROWS)) == (number, 4000)
     eventually("the end of the old files", lambda: not (node.folder / "damaged").exists())
@@ -92,6 +94,31 @@ def test_a_replica_that_differs_behind_good_checksums_is_healed(nodes):
     assert nodes[2].value("TABLE u") == "genuine"
 
 
+def spoil(node, text):
+    """Changes one byte of a row in the engine's files."""
+    (path,) = [path for path in node.folder.glob("data/*.sst") if text in path.read_bytes()]
+    path.write_bytes(path.read_bytes().replace(text, text.upper()))
+
+
+def test_three_damaged_volumes_are_rebuilt_from_the_good_copies_that_each_has():
+    with cluster(3, lambda: ["--compression=none"]) as nodes:
+        for table in "ab":
+            rows = f"SELECT n, '{table}:' || n || repeat('.', 200) FROM generate_series(1, 600) n"
+            nodes[0].sql(f"CREATE TABLE {table} (k int PRIMARY KEY, v text) WITH (shards = 2, shard_by = 'range'); INSERT INTO {table} {rows}")
+        await_three_equal_replicas(nodes[0])
+        expected = nodes[0].checksums("postgres")
+        for node in nodes:
+            node.stop()
+        for node, row in zip(nodes, [b"a:300.", b"b:300.", b"b:300."], strict=True):
+            spoil(node, row)
+            node.arguments.append("--scrub-interval=1")
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda node: node.start(), nodes))
+        until(nodes[0], "SELECT count(*) = 3 FROM sharddb.volumes WHERE state = 'gone'")
+        await_three_equal_replicas(nodes[0])
+        assert nodes[0].checksums("postgres") == expected
+
+
 def test_the_only_replica_is_reported_and_kept():
     with cluster(1, lambda: ["--scrub-interval=0"]) as (node,):
         node.sql(FILL)
@@ -114,7 +141,7 @@ def test_a_pass_with_an_unreadable_file_is_reported_and_does_not_count():
         loop.symlink_to(table)
         aside.hardlink_to(table)
         loop.replace(table)
-        assert "was not checked" in until(node, FINDING)
+        assert f"data/tables/{table.name} was not checked" in until(node, FINDING)
         stamp.unlink(missing_ok=True)
         events = len(node.sql(FINDING))
         eventually("two more passes", lambda: len(node.sql(FINDING)) >= events + 2)

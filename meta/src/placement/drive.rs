@@ -24,7 +24,7 @@ use super::{
     orders::{self, ORDERED},
     plan::{UNEVEN_LEADERS, UNEVEN_REPLICAS, plan},
 };
-use crate::{Error, Meta, group::Inner, state::State};
+use crate::{Error, Meta, damage::check_step, group::Inner, state::State};
 
 /// Time between looks.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -110,6 +110,8 @@ struct Steps {
     full: BTreeSet<u64>,
     /// Steps that have ended since the last look.
     events: Vec<Event>,
+    /// The task that surveys the groups of damaged volumes, if one runs.
+    surveys: JoinSet<()>,
 }
 
 struct Running {
@@ -119,8 +121,8 @@ struct Running {
 }
 
 async fn drive(inner: Weak<Inner>, mover: Arc<dyn Mover>) {
-    let (tasks, running, failures, quiet, full, events) = Default::default();
-    let mut steps = Steps { mover, tasks, running, failures, quiet, full, events };
+    let (tasks, running, failures, quiet, full, events, surveys) = Default::default();
+    let mut steps = Steps { mover, tasks, running, failures, quiet, full, events, surveys };
     let signals = inner.upgrade().map(|inner| (inner.group.leadership(), Arc::clone(&inner.orders.told)));
     let Some((mut leadership, ordered)) = signals else { return };
     loop {
@@ -161,6 +163,10 @@ impl Steps {
             return;
         }
         self.record_events(meta).await;
+        self.surveys.try_join_next();
+        if self.surveys.is_empty() && !meta.damaged_volumes().is_empty() {
+            self.surveys.spawn(meta.clone().gather_evidence(Arc::clone(&self.mover)));
+        }
         let signature = meta.signature();
         let is_quiet = self.running.is_empty() && self.failures.is_empty() && self.quiet.as_ref() == Some(&signature);
         if is_quiet || meta.inner.registry.lock().age_ms(now_ms) < SETTLING_MS {
@@ -262,8 +268,9 @@ impl Steps {
             _ => tracing::info!(%action, reason, "placement"),
         }
         let (job, progress) = meta.inner.jobs.lock().begin((action.clone(), reason), token, meta.inner.clock.now_ms());
-        let (mover, step) = (Arc::clone(&self.mover), action.clone());
+        let (mover, step, damaged) = (Arc::clone(&self.mover), action.clone(), meta.damaged_volumes());
         let task = self.tasks.spawn(async move {
+            check_step(&*mover, &step, &planned_on, &damaged).await?;
             let hung = |_| Err("it took too long".to_owned());
             tokio::time::timeout(STEP_DEADLINE, carry_out(&*mover, step, planned_on, progress))
                 .await
@@ -312,6 +319,7 @@ impl Steps {
     /// Another member leads and decides what becomes of steps under way.
     fn give_up(&mut self, meta: &Meta) {
         self.tasks.abort_all();
+        self.surveys.abort_all();
         self.running.clear();
         self.failures.clear();
         self.events.clear();

@@ -12,6 +12,7 @@ use kv::{BoxFuture, SplitBy};
 use proto::meta::Job;
 
 use super::{Action, Step};
+use crate::Survey;
 
 /// Ended steps that are remembered, for whoever looks.
 const ENDED_KEPT: usize = 200;
@@ -30,6 +31,9 @@ pub trait Mover: Send + Sync + 'static {
         remove: Vec<u64>,
         progress: Arc<Progress>,
     ) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Reads every replica of a group to its end.
+    fn survey(&self, shard: u64) -> BoxFuture<'_, Result<Survey, String>>;
 
     /// Hands the lead from a node to a voter.
     fn transfer_leader(&self, shard: u64, from: u64, to: u64) -> BoxFuture<'_, Result<(), String>>;
@@ -131,7 +135,7 @@ impl Jobs {
     }
 
     /// The actions under way.
-    pub(super) fn actions(&self) -> Vec<Action> {
+    pub(crate) fn actions(&self) -> Vec<Action> {
         self.running.values().map(|entry| entry.step.0.clone()).collect()
     }
 

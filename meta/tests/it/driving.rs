@@ -11,9 +11,9 @@ use std::{
 
 use kv::{BoxFuture, MetaClient, SplitBy};
 use parking_lot::Mutex;
-use proto::meta::{Job, Node, NodeHeartbeat, NodeState, RangeDescriptor, SetNodeState, Shards};
+use proto::meta::{Damage, Job, Node, NodeHeartbeat, NodeState, RangeDescriptor, SetNodeState, Shards};
 use sharddb_meta::{
-    RemoteMeta,
+    Reading, RemoteMeta, Survey,
     placement::{META, Mover, Progress},
 };
 use tokio::time::sleep;
@@ -30,6 +30,8 @@ struct Paper {
     log: Arc<Log>,
     leaders: Mutex<BTreeMap<u64, u64>>,
     broken: AtomicBool,
+    /// By shard and volume: the replicas that are not whole.
+    faults: Mutex<BTreeMap<(u64, u64), Reading>>,
 }
 
 impl Paper {
@@ -66,6 +68,19 @@ impl Mover for Paper {
         assert!(!planned_on.is_empty() && add.iter().all(|node| !planned_on.contains(node)));
         progress.note(1, 2);
         Box::pin(self.change(shard, add, remove))
+    }
+
+    fn survey(&self, shard: u64) -> BoxFuture<'_, Result<Survey, String>> {
+        Box::pin(async move {
+            let ranges = self.remote.ranges().await.map_err(|error| error.to_string())?;
+            let voters = match ranges.into_iter().find(|range| range.shard == shard) {
+                Some(range) => range.replicas,
+                None => self.log.voters.lock().iter().flatten().copied().collect(),
+            };
+            let read = |voter| (voter, self.faults.lock().get(&(shard, voter)).cloned().unwrap_or(Reading::Whole(0)));
+            let leader = self.leaders.lock().get(&shard).copied().unwrap_or(0);
+            Ok(Survey { leader, voters: voters.into_iter().map(read).collect(), ..Survey::default() })
+        })
     }
 
     fn transfer_leader(&self, shard: u64, from: u64, to: u64) -> BoxFuture<'_, Result<(), String>> {
@@ -120,7 +135,13 @@ impl World {
         let remote = Network::of(&cluster).node(9);
         let leaders = Mutex::new(BTreeMap::from([(1, 1), (2, 1)]));
         let log = Arc::clone(&cluster.log);
-        let mover = Arc::new(Paper { remote: remote.clone(), log, leaders, broken: AtomicBool::new(false) });
+        let mover = Arc::new(Paper {
+            remote: remote.clone(),
+            log,
+            leaders,
+            broken: AtomicBool::new(false),
+            faults: Mutex::default(),
+        });
         for node in 1..=NODES {
             cluster.member(node).keep_placement(Arc::clone(&mover) as Arc<dyn Mover>);
         }
@@ -147,6 +168,31 @@ impl World {
             }
             sleep(Duration::from_secs(1)).await;
         }
+    }
+
+    /// Three nodes with a replica of everything each, of which volume 3 has the only good copy of shard 2.
+    async fn with_one_good_copy() -> Self {
+        let mut world = Self::new().await;
+        world.cluster.member(1).raise_version(proto::ClusterVersion::NEWEST).await.expect("raised");
+        world.join().await;
+        world.join().await;
+        world.pass(30, &[1, 2, 3]).await;
+        let faults =
+            [((2, 1), Reading::Unreadable("corrupt".to_owned())), ((2, 2), Reading::Missing("lags".to_owned()))];
+        world.mover.faults.lock().extend(faults);
+        world
+    }
+
+    /// Lets time pass while volume 3 reports damage. Answers its successor.
+    async fn pass_damaged(&self, seconds: u64, nodes: &[u64], replaceable: bool) -> Option<Node> {
+        for _ in 0..seconds {
+            let damage = Damage { volume: 3, reason: "a checksum".to_owned(), replaceable };
+            if let Ok(Some(successor)) = self.remote.report_damage(damage).await {
+                return Some(successor);
+            }
+            self.pass(1, nodes).await;
+        }
+        None
     }
 
     async fn replicas(&self) -> Vec<Vec<u64>> {
@@ -235,4 +281,29 @@ async fn another_leader_goes_on() {
     world.pass(20, &[1, 2, 3]).await;
     let leaders = world.mover.leaders.lock().clone();
     assert_eq!(leaders.len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_volume_is_replaced_only_once_the_others_are_verified() {
+    let world = World::with_one_good_copy().await;
+    assert_eq!(world.pass_damaged(60, &[1, 2, 3], true).await, None);
+    let nodes = world.remote.nodes().await.expect("the nodes").nodes;
+    assert!(nodes[2].damage.contains("kept for shard 2"), "{}", nodes[2].damage);
+
+    world.mover.faults.lock().remove(&(2, 2));
+    let successor = world.pass_damaged(20, &[1, 2, 3], true).await.expect("volume 2 has caught up");
+    assert_eq!((successor.id, successor.owner()), (4, 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_good_copy_does_not_move_off_a_damaged_volume() {
+    let mut world = World::with_one_good_copy().await;
+    world.pass_damaged(5, &[1, 2, 3], false).await;
+    world.join().await;
+    world.pass_damaged(60, &[1, 2, 3, 4], false).await;
+    assert_eq!(world.replicas().await, [[1, 2, 4], [1, 2, 3]]);
+
+    world.mover.faults.lock().remove(&(2, 2));
+    world.pass_damaged(90, &[1, 2, 3, 4], false).await;
+    assert!(world.replicas().await.iter().all(|replicas| !replicas.contains(&3)));
 }

@@ -83,6 +83,9 @@ impl Hub {
                     let member = member.clone();
                     to_end(async move { member.end().await }).await
                 }
+                Some(request::Body::Checksum(checksum)) if shard == meta::placement::META => {
+                    member.stored().read(checksum.min_index).await
+                }
                 Some(request::Body::Hear(_)) => {
                     let notified = request.header.as_ref().map_or(0, |header| header.notified);
                     layers.client.get().inspect(|client| client.note_notified(notified));
@@ -168,7 +171,7 @@ async fn to_end(work: impl Future<Output = kv::Response> + Send + 'static) -> kv
     tokio::spawn(work).await.unwrap_or_else(|error| failed(failure::Kind::Internal(error.to_string())))
 }
 
-fn failed(kind: failure::Kind) -> kv::Response {
+pub(crate) fn failed(kind: failure::Kind) -> kv::Response {
     kv::Response { body: Some(response::Body::Failure(kv::Failure { kind: Some(kind) })), ..kv::Response::default() }
 }
 

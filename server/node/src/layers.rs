@@ -104,7 +104,7 @@ impl Layers {
         let node = Node::open(Environment::new(Arc::clone(&engine), Arc::clone(&raft), oracle)).await?;
         found(&raft, &meta, &node, &record, cluster_id).await?;
         let requests = ways(&node);
-        let mover = Arc::new(ClusterMover::new(Arc::clone(&raft), Arc::clone(&requests)));
+        let mover = Arc::new(ClusterMover::new(Arc::clone(&raft), Arc::clone(&engine), Arc::clone(&requests)));
         let member = MetaMember::new(Arc::clone(&raft), engine, clock, meta.clone(), Arc::clone(&mover));
         hub.serve_node(node.clone(), member);
         let client = open_client(&requests, &meta, Coordinator::new(NodeId(id), incarnation), peers.is_some()).await?;

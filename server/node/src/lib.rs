@@ -14,6 +14,7 @@ mod layers;
 mod local;
 mod merge_recovery;
 mod meta_member;
+mod meta_survey;
 mod missing;
 mod mover;
 mod orphaned_locks;

@@ -8,7 +8,7 @@ use raft::RaftHost;
 use storage::Engine;
 use tokio::sync::Mutex;
 
-use crate::mover::ClusterMover;
+use crate::{meta_survey::StoredMember, mover::ClusterMover};
 
 /// Times that the leader is asked about a member. The entries that removed it may still be on their way at the first.
 const CHECKS_MAX: usize = 3;
@@ -36,6 +36,10 @@ impl MetaMember {
             local.keep_placement(Arc::clone(&mover) as Arc<dyn meta::placement::Mover>);
         }
         Self { raft, engine, clock, meta, mover, changing: Arc::default() }
+    }
+
+    pub(crate) fn stored(&self) -> &StoredMember {
+        &self.mover.stored
     }
 
     /// Makes an empty member for the leader to bring up. Nothing happens if there is one.

@@ -8,7 +8,7 @@ use std::{
 
 use kv::{BoxFuture, SplitBy};
 use meta::{
-    GROUP,
+    GROUP, Survey,
     placement::{META, Mover, Progress},
 };
 use proto::{
@@ -16,7 +16,10 @@ use proto::{
     kv::{self as wire, failure, request, response},
 };
 use raft::{Group, RaftHost};
+use storage::Engine;
 use tokio::time::Instant;
+
+use crate::meta_survey::StoredMember;
 
 /// Time between looks at how far a new member of the meta group is.
 const CATCH_UP_CHECK: Duration = Duration::from_millis(20);
@@ -28,11 +31,13 @@ pub(crate) struct ClusterMover {
     raft: Arc<RaftHost>,
     transport: Arc<dyn kv::Transport>,
     client: OnceLock<kv::Client>,
+    pub(crate) stored: StoredMember,
 }
 
 impl ClusterMover {
-    pub(crate) fn new(raft: Arc<RaftHost>, transport: Arc<dyn kv::Transport>) -> Self {
-        Self { raft, transport, client: OnceLock::new() }
+    pub(crate) fn new(raft: Arc<RaftHost>, engine: Arc<dyn Engine>, transport: Arc<dyn kv::Transport>) -> Self {
+        let stored = StoredMember { raft: Arc::clone(&raft), engine };
+        Self { raft, transport, client: OnceLock::new(), stored }
     }
 
     pub(crate) fn set_client(&self, client: kv::Client) {
@@ -169,6 +174,15 @@ impl Mover for ClusterMover {
             } else {
                 self.change_shard(shard, &planned_on, add, remove, &progress).await
             }
+        })
+    }
+
+    fn survey(&self, shard: u64) -> BoxFuture<'_, Result<Survey, String>> {
+        Box::pin(async move {
+            if shard == META {
+                return self.stored.survey(&*self.transport).await;
+            }
+            Survey::of_shard(self.client()?, ShardId(shard)).await
         })
     }
 

@@ -1,8 +1,8 @@
 //! Finding damaged files, and rebuilding the volume that has them.
 //!
 //! The unit of repair is the volume, since a table of the engine and a segment of the log each hold many shards. The scrubber finds
-//! damage, or a start or a write fails on it. The meta group is told, and names a successor once the other replicas can do without
-//! the volume. The process then starts again as that successor, and placement fills it.
+//! damage, or a start or a write fails on it. The meta group is told, and names a successor once it has verified that the other
+//! replicas can do without the volume. The process then starts again as that successor, and placement fills it.
 
 mod replacement;
 mod scrubber;
@@ -18,12 +18,13 @@ use std::{
 use parking_lot::Mutex;
 pub(crate) use replacement::{DamageReporter, finish_replacement};
 pub(crate) use scrubber::scrub;
-use tokio::task::JoinSet;
+use tokio::{sync::Notify, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use crate::{InstanceError, StorageConfig, Volume};
 
-/// How long a process that cannot go on waits for a successor, before it ends with its error.
+/// How long a process that cannot go on waits for a successor, before it ends with its error. The time begins anew whenever the
+/// meta group says that it is still verifying the other replicas.
 const REPLACEMENT_TIME: Duration = Duration::from_secs(30);
 
 pub(crate) fn is_damage(sqlstate: &str) -> bool {
@@ -36,17 +37,18 @@ pub(crate) struct Integrity {
     tasks: Mutex<JoinSet<()>>,
     replaced: CancellationToken,
     has_failed_start: AtomicBool,
+    verifying: Arc<Notify>,
 }
 
 impl Integrity {
     pub(crate) fn new(config: StorageConfig) -> Self {
-        let (tasks, replaced, has_failed_start) = Default::default();
-        Self { config, tasks, replaced, has_failed_start }
+        let (tasks, replaced, has_failed_start, verifying) = Default::default();
+        Self { config, tasks, replaced, has_failed_start, verifying }
     }
 
     pub(crate) fn watch(&self, volume: Arc<Volume>) {
         self.tasks.lock().spawn(replacement::discard_predecessor(Arc::clone(&volume)));
-        self.until_replaced(scrub(volume, self.config.clone()));
+        self.until_replaced(scrub(volume, self.config.clone(), Arc::clone(&self.verifying)));
     }
 
     /// Reports the damage, if that is why a volume has not started. Hands the error back.
@@ -55,7 +57,11 @@ impl Integrity {
             && cause.is_damage()
         {
             self.has_failed_start.store(true, Ordering::Relaxed);
-            self.until_replaced(reporter.clone().report(cause.to_string(), self.config.repairs));
+            self.until_replaced(reporter.clone().report(
+                cause.to_string(),
+                self.config.repairs,
+                Arc::clone(&self.verifying),
+            ));
         }
         error
     }
@@ -80,7 +86,15 @@ impl Integrity {
 
     /// The same for a while; answers whether one has.
     pub(crate) async fn await_replacement(&self) -> bool {
-        self.config.repairs && tokio::time::timeout(REPLACEMENT_TIME, self.replaced()).await.is_ok()
+        if !self.config.repairs {
+            return false;
+        }
+        let progress =
+            async { while tokio::time::timeout(REPLACEMENT_TIME, self.verifying.notified()).await.is_ok() {} };
+        tokio::select! {
+            () = self.replaced() => true,
+            () = progress => false,
+        }
     }
 
     pub(crate) fn stop(&self) {

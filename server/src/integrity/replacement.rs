@@ -11,10 +11,17 @@ use std::{
     time::Duration,
 };
 
-use meta::{Clock, RemoteMeta};
-use proto::meta::{Damage, Job, Node, NodeState};
-use tokio::time::sleep;
+use meta::{Clock, RemoteMeta, Survey};
+use proto::{
+    ClusterVersion, NodeId, ShardId, SqlState,
+    meta::{Damage, Job, Node, NodeState},
+};
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep},
+};
 
+use super::scrubber::STAMP_FILE;
 use crate::{
     StartError, Volume,
     clock::SystemClock,
@@ -31,6 +38,8 @@ const DAMAGED_DIRECTORY: &str = "damaged";
 const INTERVAL: Duration = Duration::from_secs(2);
 /// With less room a disk is about to get no more replicas.
 const ROOM_BYTES_MIN: u64 = 1 << 30;
+/// Between attempts to make room, each of which reads the other replicas.
+const ROOM_PAUSE: Duration = Duration::from_secs(30);
 const REASON_CHARS_MAX: usize = 500;
 
 /// Tells the meta group of a volume's damage.
@@ -47,29 +56,33 @@ impl DamageReporter {
     }
 
     /// One that works without the volume's layers; `None` if there is no other node to tell.
-    pub(crate) fn before_start(Membership { identity, nodes, directory, .. }: &Membership) -> Option<Self> {
+    pub(crate) fn before_start(Membership { identity, nodes, directory, version, .. }: &Membership) -> Option<Self> {
         let others: Vec<u64> = identity.nodes.iter().map(|known| known.id).collect();
         let meta =
             (!others.is_empty()).then(|| RemoteMeta::new(identity.node, None, others, Arc::new(nodes.clone())))?;
+        meta.adopt_version(*version);
         Some(Self { meta, volume: identity.node, directory: directory.clone() })
     }
 
-    /// Reports for as long as the volume has no successor.
-    pub(super) async fn report(self, reason: String, repairs: bool) {
+    /// Reports for as long as the volume has no successor. Tells `verifying` while the meta group reads the other replicas.
+    pub(super) async fn report(self, reason: String, repairs: bool, verifying: Arc<Notify>) {
         let Self { meta, volume, directory } = &self;
         tracing::error!(volume, reason, "a volume is damaged");
         let reason = public_reason(&reason, directory);
         let mut is_recorded = false;
         loop {
             is_recorded = is_recorded || meta.put_event(damage_event(*volume, &reason)).await.is_ok();
+            // An older leader would verify nothing.
+            let is_verified = meta.cluster_version() >= ClusterVersion::VERIFIED_REPAIR;
             // A disk that damages its data during a rebuild is not given a third volume.
-            let replaceable = repairs && !directory.join(DAMAGED_DIRECTORY).exists();
+            let replaceable = repairs && is_verified && !directory.join(DAMAGED_DIRECTORY).exists();
             match meta.report_damage(Damage { volume: *volume, reason: reason.clone(), replaceable }).await {
                 Ok(Some(successor)) => match storage::blocking(|| self.note(&successor)) {
                     Ok(()) => return,
                     Err(error) => tracing::error!(%error, "could not store the successor of a damaged volume"),
                 },
                 Ok(None) => {}
+                Err(kv::Error::Refused { state: SqlState::ObjectInUse, .. }) => verifying.notify_waiters(),
                 Err(error) => tracing::debug!(%error, "a damaged volume is not replaced yet"),
             }
             sleep(INTERVAL).await;
@@ -105,7 +118,7 @@ pub(crate) fn finish_replacement(directory: &Path) -> Result<(), StartError> {
     tracing::warn!(path = %damaged.display(), "a damaged volume is set aside, and rebuilt from the other replicas");
     let set_aside = || {
         fs::create_dir_all(&damaged)?;
-        for name in PARTS.into_iter().chain([identity::FILE]).filter(|name| directory.join(name).exists()) {
+        for name in PARTS.into_iter().chain([STAMP_FILE, identity::FILE]).filter(|name| directory.join(name).exists()) {
             fs::rename(directory.join(name), damaged.join(name))?;
         }
         File::open(&damaged)?.sync_all()?;
@@ -115,7 +128,8 @@ pub(crate) fn finish_replacement(directory: &Path) -> Result<(), StartError> {
     set_aside().map_err(|source| StartError::Io { action: "set a damaged volume aside".to_owned(), source })
 }
 
-/// Removes what was set aside once nothing needs it. Its data goes earlier if the rebuild needs the room.
+/// Removes what was set aside once nothing needs it. Its data goes earlier if the rebuild needs the room, and the other replicas
+/// are still sufficient.
 pub(super) async fn discard_predecessor(volume: Arc<Volume>) {
     let (damaged, since_ms) = (volume.disk().directory.join(DAMAGED_DIRECTORY), SystemClock::new().now_ms());
     let remove = |path: &Path| match storage::blocking(|| fs::remove_dir_all(path)) {
@@ -130,14 +144,20 @@ pub(super) async fn discard_predecessor(volume: Arc<Volume>) {
     };
     if let Some(old) = old {
         let is_gone = |node: &Node| node.id == old.node && node.state() == NodeState::Gone;
+        let mut next_attempt = Instant::now();
         while !volume
             .meta()
             .nodes()
             .await
             .is_ok_and(|all| all.nodes.iter().flat_map(|report| &report.node).any(is_gone))
         {
-            if volume.disk().space.room() < ROOM_BYTES_MIN {
-                PARTS.into_iter().for_each(|part| remove(&damaged.join(part)));
+            let takes_room = PARTS.iter().any(|part| damaged.join(part).exists());
+            if takes_room && volume.disk().space.room() < ROOM_BYTES_MIN && Instant::now() >= next_attempt {
+                match check_spared(volume.client(), old.node).await {
+                    Ok(()) => PARTS.into_iter().for_each(|part| remove(&damaged.join(part))),
+                    Err(reason) => tracing::warn!(reason, "a damaged volume is kept, though its disk is short of room"),
+                }
+                next_attempt = Instant::now() + ROOM_PAUSE;
             }
             sleep(INTERVAL).await;
         }
@@ -150,4 +170,20 @@ pub(super) async fn discard_predecessor(volume: Arc<Volume>) {
         }
     }
     remove(&damaged);
+}
+
+/// Checks that every shard which is not rebuilt yet can still do without a volume. A source may have failed since it was replaced.
+async fn check_spared(client: &kv::Client, volume: u64) -> Result<(), String> {
+    client.refresh_ranges().await.map_err(|error| error.to_string())?;
+    let shards: Vec<ShardId> = client
+        .ranges()
+        .all()
+        .filter(|route| route.replicas.contains(&NodeId(volume)))
+        .map(|route| route.shard)
+        .collect();
+    for shard in shards {
+        let sources = Survey::of_shard(client, shard).await.and_then(|survey| survey.sources(volume, |_| true));
+        sources.map_err(|reason| format!("shard {}: {reason}", shard.0))?;
+    }
+    Ok(())
 }

@@ -86,7 +86,7 @@ async fn serve(
     let only_reports = StorageConfig { repairs: false, ..attachment.config.storage.clone() };
     let tasks = [
         beside(checkpoints::publish(Arc::clone(attachment), Arc::clone(&volume))),
-        beside(integrity::scrub(Arc::clone(&volume), only_reports)),
+        beside(integrity::scrub(Arc::clone(&volume), only_reports, Arc::default())),
     ];
     let failure = while_held(attachment, renewing, volume.failed()).await;
     drop(tasks);
