@@ -7,6 +7,7 @@ use engines::{EngineKind, RocksTuning};
 use crate::{
     Config, DataDirectory, DirectoryError, IdentityError, InstanceError, SetupError, StartError,
     cluster::random_id,
+    extent,
     identity::NodeIdentity,
     integrity,
     setup::{Setup, master_keys},
@@ -56,6 +57,9 @@ impl Claimed {
                 return Err(VolumesError::HalfRecovered(path.clone()).into());
             }
             integrity::finish_replacement(path)?;
+            if NodeIdentity::read(path)?.is_none_or(|identity| identity.node == 0) && extent::was_used(path)? {
+                return Err(IdentityError::Lost(path.clone()).into());
+            }
             let setup = Setup::settle(path, config.storage.engine(position), masters.as_ref())?;
             Ok(Self { identity: NodeIdentity::begin(path, random_id)?, directory, setup })
         };
@@ -99,7 +103,7 @@ impl Claimed {
 pub(crate) fn leave_out(path: &std::path::Path, error: InstanceError) -> Result<(), InstanceError> {
     match error {
         InstanceError::Directory(DirectoryError::Io { .. })
-        | InstanceError::Identity(IdentityError::Io { .. } | IdentityError::Damaged { .. })
+        | InstanceError::Identity(IdentityError::Io { .. } | IdentityError::Damaged { .. } | IdentityError::Lost(_))
         | InstanceError::Token(_)
         | InstanceError::Setup(SetupError::Io { .. })
         | InstanceError::Volume(

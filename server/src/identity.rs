@@ -74,6 +74,13 @@ pub enum IdentityError {
         /// What is wrong.
         reason: String,
     },
+    /// The file is gone, and the volume's other files are not. A new identity would take them for its own.
+    #[error(
+        "\"{}\" holds the files of a node, and no file NODE says which. Put that file back, or start with an empty data directory \
+         and --join, and decommission the old number",
+        .0.display()
+    )]
+    Lost(PathBuf),
 }
 
 impl NodeIdentity {
@@ -83,7 +90,11 @@ impl NodeIdentity {
     }
 
     pub(crate) fn read(directory: &Path) -> Result<Option<Self>, IdentityError> {
-        let path = directory.join(FILE);
+        Self::read_file(&directory.join(FILE))
+    }
+
+    pub(crate) fn read_file(path: &Path) -> Result<Option<Self>, IdentityError> {
+        let path = path.to_owned();
         match fs::read_to_string(&path) {
             Ok(text) => toml::from_str(&text)
                 .map(Some)

@@ -18,6 +18,7 @@ mod command;
 mod config;
 mod demo;
 mod directory;
+mod extent;
 mod http;
 mod identity;
 mod index_verification;

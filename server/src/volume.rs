@@ -15,7 +15,7 @@ use node::{FIRST_NODE, Hub, Layers, LocalTransport, NobodyElse, Place};
 use proto::{ClusterVersion, meta::Node as NodeRecord};
 use raft::{
     Blocking, Env, RaftHost,
-    log::{Files, LogError, LogOptions, LogStatistics, RealFiles, SharedLog},
+    log::{Execution, Files, LogError, LogOptions, LogStatistics, RealFiles, SharedLog},
 };
 use rpc::NearAndFar;
 use shard::{Node, OpenError};
@@ -27,6 +27,7 @@ use crate::{
     Config,
     clock::{BootClock, SystemClock},
     cluster::{DoubleError, JoinError, Membership, Peers, Search, Served},
+    extent::ExtentFile,
     identity::IdentityError,
     local::LocalFragments,
     setup::Setup,
@@ -160,12 +161,15 @@ pub(crate) struct Opened {
 }
 
 impl Opened {
-    /// Opens engine and log.
+    /// Opens engine and log, unless they are not those that the volume has had.
     pub(crate) fn new(
         mut options: VolumeOptions,
         space: Arc<DiskSpace>,
         membership: Membership,
     ) -> Result<Self, StartError> {
+        // Standbys and former primaries have a shared volume's files open, so none of them may be overwritten in place.
+        let extent = options.link.is_none().then(|| ExtentFile::open(&membership, options.kind, Arc::clone(&space)));
+        let extent = extent.transpose()?.map(Arc::new);
         let [data, raft, _] =
             make_parts(&membership.directory).map_err(|source| io("create the data directory", source))?;
         // On a small disk, flushes, compactions and the log's last segment must still fit into the reserve.
@@ -179,13 +183,22 @@ impl Opened {
             Some(link) => Arc::new(Fenced { inner: files, link }),
             None => Arc::new(files),
         };
-        let log = Arc::new(SharedLog::open(files, options.log)?.with_encryption(engine.encryption()));
+        let log = match extent {
+            Some(extent) => {
+                extent.check_engine(&*engine)?;
+                let log = SharedLog::open_recorded(files, options.log, Execution::Thread, Arc::clone(&extent) as _)?;
+                extent.stamp_engine(&*engine, &log)?;
+                log
+            }
+            None => SharedLog::open(files, options.log)?,
+        };
+        let log = Arc::new(log.with_encryption(engine.encryption()));
         let host = RaftHost::connected(membership.identity.node, log, surroundings(&membership)).with_one_engine();
         if let Some(link) = options.link.clone() {
             host.set_fence(move || link.is_fenced());
         }
         let hub = Hub::new(Arc::new(host.with_table_format(options.kind.table_format())));
-        let Membership { identity, nodes, record, directory, join, token, version } = membership;
+        let Membership { identity, nodes, record, directory, join, token, version, .. } = membership;
         let peers = Arc::new(Peers::new(nodes, directory.clone(), identity, token));
         let place = place(record, version, Arc::clone(&engine) as Arc<dyn Engine>, Some(&peers));
         let served = Arc::new(Served { hub, peers, engine: Arc::default() });

@@ -19,7 +19,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::{
     Config, DataDirectory, InstanceError, StartError, Volume, VolumesError,
     claimed::{Claimed, leave_out},
-    cluster::{Addresses, Membership, Served},
+    cluster::{Addresses, Membership, Served, await_forgotten_member, founding},
     integrity::{DamageReporter, Integrity, is_damage},
     volume::{Opened, VolumeOptions},
 };
@@ -132,7 +132,7 @@ impl Volumes {
         let is_new = first.is_new();
         let spill =
             SpillDirectory { path: first.directory.temporary()?, is_encrypted: config.storage.key_file.is_some() };
-        let membership = Membership::establish(&first, config, addresses).await?;
+        let membership = Membership::establish(&first, config, addresses, &listener).await?;
         let reporter = DamageReporter::before_start(&membership);
         let failed = |error| integrity.note_failed_start(&reporter, error);
         let opened = open(&first, config, &spill, membership).map_err(failed)?;
@@ -166,6 +166,7 @@ impl Volumes {
         }
         running.insert(0, (Arc::new(volume), first.directory));
         running.iter().for_each(|(volume, _)| integrity.watch(Arc::clone(volume)));
+        watch_callers(running.iter().map(|(volume, _)| Arc::clone(volume)).collect(), is_new, config, integrity);
         let rpc = Mutex::new(Some(start.rpc));
         Ok(Self { running, shared: Mutex::default(), rpc, spill, integrity: Arc::clone(integrity) })
     }
@@ -233,6 +234,16 @@ impl Volumes {
             server.stop().await;
         }
         join_all(self.iter().map(Volume::shutdown)).await;
+    }
+}
+
+/// A node that knows no other learns only from their calls that it has lost its place among them.
+fn watch_callers(volumes: Vec<Arc<Volume>>, is_new: bool, config: &Config, integrity: &Integrity) {
+    let identity = volumes[0].disk().served.peers.identity.lock().clone();
+    if is_new && founding::may_be_called(config) {
+        integrity.spawn(founding::keep_probation(volumes));
+    } else if !is_new && identity.nodes.iter().all(|known| known.rpc_addr == identity.rpc_addr) {
+        integrity.spawn(await_forgotten_member(volumes));
     }
 }
 

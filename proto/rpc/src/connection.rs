@@ -156,7 +156,8 @@ impl Session {
     fn hear(&self, hello: Hello) {
         let Hello { node, incarnation, rpc_addr, .. } = hello;
         if !rpc_addr.is_empty() {
-            let _known_here = self.shared().service.exchange(vec![Place { node, incarnation, rpc_addr }]);
+            let _known_here =
+                self.shared().service.exchange(vec![Place { node, incarnation, rpc_addr, log_length: 0 }]);
         }
     }
 

@@ -12,6 +12,7 @@ use proto::{
     ClusterVersion, NodeId,
     rpc::{Hello, JoinRequest, Welcome},
 };
+use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
 use crate::{lane::Lane, limits::CONNECTIONS_PER_NODE_MAX, terms::too_old};
@@ -119,6 +120,10 @@ const REFUSALS_MAX: usize = 32;
 pub(crate) struct Roster {
     nodes: Mutex<AHashMap<u64, Seen>>,
     refusals: Mutex<VecDeque<String>>,
+    /// The first greeting from another cluster.
+    pub(crate) foreign: SetOnce<Hello>,
+    /// The first node that has proved to be of this cluster, and is not in the address book.
+    pub(crate) unknown: SetOnce<NodeId>,
 }
 
 #[derive(Debug, Default)]
@@ -146,6 +151,11 @@ impl Roster {
         caller: Caller,
         closing: &CancellationToken,
     ) -> Result<Welcome, String> {
+        if hello.cluster_id != own.cluster_id {
+            let _not_the_first = self.foreign.set(hello.clone());
+        } else if caller.trusted && !caller.known {
+            let _not_the_first = self.unknown.set(NodeId(hello.node));
+        }
         let version = own.judge(hello, caller)?;
         let mut nodes = self.nodes.lock();
         let seen = nodes.entry(hello.node).or_default();

@@ -16,7 +16,8 @@ use proto::{
     meta::{Answer, Call, Node},
     raft::{FetchSnapshot, Message, SnapshotChunk},
     rpc::{
-        Envelope, Identified, Identify, JoinAnswer, JoinRequest, Place, envelope::Body, join_answer, snapshot_answer,
+        Envelope, Hello, Identified, Identify, JoinAnswer, JoinRequest, Place, envelope::Body, join_answer,
+        snapshot_answer,
     },
 };
 use raft::TransportError;
@@ -180,6 +181,16 @@ impl Nodes {
     /// The incarnation of a node that connected to this one last, and whether it still is.
     pub fn heard_of(&self, node: NodeId) -> Option<(u64, bool)> {
         self.process.roster.seen(node)
+    }
+
+    /// Waits until a node of another cluster has taken this one for a member. Nothing proves what its greeting says.
+    pub async fn foreign_caller(&self) -> Hello {
+        self.process.roster.foreign.wait().await.clone()
+    }
+
+    /// Waits until a node of this cluster has called that was not in the address book then.
+    pub async fn unknown_caller(&self) -> NodeId {
+        *self.process.roster.unknown.wait().await
     }
 
     /// Connects to a node if there is no connection, and waits for it.

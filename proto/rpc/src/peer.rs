@@ -21,6 +21,17 @@ use crate::{
     nodes::Process,
 };
 
+/// Pauses grow for so many failures while no connection comes about. Such attempts are cheap, and a node that has lost its disk
+/// listens only briefly for its old peers before it founds a cluster.
+const UNANSWERED_FAILURES_MAX: u32 = 4;
+
+/// Why an attempt to connect has failed.
+struct Unconnected {
+    reason: String,
+    /// Whether somebody listened.
+    is_answered: bool,
+}
+
 /// Another node.
 #[derive(Debug)]
 pub(crate) struct Peer {
@@ -138,8 +149,8 @@ impl Peer {
                 } => connected,
             };
             match connected {
-                Err(reason) => {
-                    failures += 1;
+                Err(Unconnected { reason, is_answered }) => {
+                    failures = if is_answered { failures + 1 } else { UNANSWERED_FAILURES_MAX.min(failures + 1) };
                     self.give_up(&link, &format!("{} cannot be reached: {reason}", self.node));
                 }
                 Ok((channel, driver, version)) => {
@@ -168,17 +179,19 @@ impl Peer {
         link.lose(reason);
     }
 
-    async fn connect(&self, process: &Process) -> Result<(Channel, Driver, u32), String> {
-        let address = self.state.lock().address.clone();
+    async fn connect(&self, process: &Process) -> Result<(Channel, Driver, u32), Unconnected> {
+        let (address, mut is_answered) = (self.state.lock().address.clone(), false);
         let connecting = async {
             let (channel, mut driver) = dial::open(&address, self.lane, &process.security, &process.timing).await?;
+            is_answered = true;
             let hello = process.identity.hello(self.node, process.number, process.terms.version());
             let version = dial::greet(&channel, &mut driver, hello, &process.terms).await?;
             Ok((channel, driver, version))
         };
         let limit = process.timing.connect;
         let connected = tokio::time::timeout(limit, connecting).await;
-        connected.unwrap_or_else(|_| Err(format!("{address}: no connection within {limit:?}")))
+        let connected = connected.unwrap_or_else(|_| Err(format!("{address}: no connection within {limit:?}")));
+        connected.map_err(|reason| Unconnected { reason, is_answered })
     }
 
     /// Ends the bulk connection, too. Answers whether the reason is another one than before.

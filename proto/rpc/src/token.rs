@@ -102,7 +102,7 @@ impl JoinToken {
             }
             Claim::Places(places) => {
                 add(b"places");
-                for Place { node, incarnation, rpc_addr } in places {
+                for Place { node, incarnation, rpc_addr, .. } in places {
                     add(format!("{node} {incarnation} {rpc_addr}").as_bytes());
                 }
             }

@@ -1,9 +1,12 @@
-//! Before a node starts again: is it the one that is meant?
+//! Before a node starts again: is it the one that is meant, and as it was left?
+
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
 use futures::future::join_all;
-use rpc::{Security, Timing};
+use proto::rpc::Place;
+use rpc::{Nodes, Security, Timing};
 
-use crate::identity::NodeIdentity;
+use crate::{Volume, identity::NodeIdentity};
 
 /// Why a data directory is not used.
 #[derive(Debug, thiserror::Error)]
@@ -32,6 +35,40 @@ pub enum DoubleError {
         /// Where it is.
         address: String,
     },
+    /// It would found a cluster in the place of a member; with who calls.
+    #[error(
+        "{0}, and the data directory is empty. If this node has lost its disk, start it with --join and the address of a node that \
+         runs, and decommission its old number. To found a new cluster, stop the old nodes or choose another --rpc-addr"
+    )]
+    Called(String),
+    /// It has done so; with the file that says so.
+    #[error(
+        "this node has founded a second cluster in the place of a member that had lost its disk. To return to the first, start with an \
+         empty data directory and --join. To keep the second, or to read what it was sent, remove \"{}\"",
+        .0.display()
+    )]
+    SecondCluster(PathBuf),
+}
+
+/// What other nodes remember of a volume that starts again.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Remembered {
+    /// It has started more often than its directory knows.
+    pub(crate) has_started_since: bool,
+    /// Records that its Raft log has had.
+    pub(crate) log_length: u64,
+}
+
+/// Asks the other nodes what they have last heard of a volume. Must precede its first connection, which they would remember too.
+pub(super) async fn recall(identity: &NodeIdentity, nodes: &Nodes) -> Option<Place> {
+    let addresses: BTreeSet<&String> = identity.nodes.iter().map(|known| &known.rpc_addr).collect();
+    let others = addresses.into_iter().filter(|address| **address != identity.rpc_addr);
+    let answers = join_all(others.map(|address| nodes.exchange(address, Vec::new()))).await;
+    let places = answers.into_iter().flatten().flat_map(|answer| answer.places);
+    places.filter(|place| place.node == identity.node).reduce(|one, other| {
+        let log_length = one.log_length.max(other.log_length);
+        Place { log_length, ..std::cmp::max_by_key(one, other, |place| place.incarnation) }
+    })
 }
 
 /// Refuses a directory whose node runs where it was started last, or whose cluster is not that of the nodes to join. Nodes that
@@ -57,4 +94,19 @@ pub(crate) async fn refuse_doubles(
         }
     }
     Ok(())
+}
+
+/// Stops a node that stands alone once a member calls of which its meta group knows nothing. Its directory is a copy from before
+/// that member joined, so it had nobody to ask when it started.
+pub(crate) async fn await_forgotten_member(volumes: Vec<Arc<Volume>>) {
+    let caller = volumes[0].disk().served.peers.nodes.unknown_caller().await.0;
+    // One that has just joined is not in the address book yet, but the meta group has given it its number.
+    match volumes[0].meta().nodes().await {
+        Ok(all) if all.nodes.iter().flat_map(|report| &report.node).any(|node| node.id == caller) => {}
+        Ok(_) => {
+            let evidence = format!("node {caller}, which it does not know, has joined since");
+            volumes.iter().for_each(|volume| volume.raft().shared_log().fail_as_outdated(&evidence));
+        }
+        Err(error) => tracing::warn!(node = caller, %error, "could not find out whether a caller is a member"),
+    }
 }

@@ -9,12 +9,20 @@ use std::{
 use node::FIRST_NODE;
 use proto::{ClusterVersion, NodeId, meta::Node as NodeRecord, rpc::Joined};
 use rpc::{JoinToken, Nodes, Security, Timing};
+use tokio::net::TcpListener;
 
-use super::{Peers, doubles::refuse_doubles, join::join, token};
+use super::{
+    Peers,
+    doubles::{Remembered, recall, refuse_doubles},
+    founding,
+    join::join,
+    token,
+};
 use crate::{
     Config, DataDirectory, InstanceError, Role, StartError, Volume,
     claimed::Claimed,
     directory::record_version,
+    extent,
     identity::{KnownNode, NodeIdentity},
 };
 
@@ -35,6 +43,7 @@ pub(crate) struct Membership {
     pub(crate) join: Vec<String>,
     pub(crate) version: ClusterVersion,
     pub(crate) token: JoinToken,
+    pub(crate) remembered: Remembered,
 }
 
 impl Membership {
@@ -43,8 +52,10 @@ impl Membership {
         claimed: &Claimed,
         config: &Config,
         addresses: &Addresses,
+        listener: &TcpListener,
     ) -> Result<Self, InstanceError> {
         let (directory, mut identity) = (&claimed.directory, claimed.identity.clone());
+        founding::refuse_second_cluster(directory.path()).map_err(StartError::from)?;
         settle_role(&mut identity, config)?;
         let (security, timing) = (security(config)?, Timing::default());
         let record = NodeRecord {
@@ -57,17 +68,54 @@ impl Membership {
         if identity.node != 0 {
             let checked = refuse_doubles(&identity, &record.rpc_addr, &config.join, &security, &timing).await;
             checked.map_err(StartError::from)?;
-        } else if config.join.is_empty() {
+            return Self::store(directory, identity, record, given, version, config)?.ask_others(config).await;
+        }
+        if config.join.is_empty() {
             (identity.node, identity.cluster_id, identity.meta_members) = (FIRST_NODE, random_id(), vec![FIRST_NODE]);
             version = ClusterVersion::NEWEST;
+            if founding::may_be_called(config) {
+                let nodes = address_book(&identity, security, timing);
+                // A node that asks to join meanwhile would give up on one that does not hold its token.
+                given.iter().for_each(|token| nodes.set_join_token(token.clone()));
+                founding::listen_first(listener, nodes).await?;
+            }
         } else {
-            let joined = join(&config.join, &record, given.as_ref(), &security, &timing).await;
+            // All nodes may be given the same list.
+            let others: Vec<String> = config.join.iter().filter(|other| **other != record.rpc_addr).cloned().collect();
+            let joined = join(
+                if others.is_empty() { &config.join } else { &others },
+                &record,
+                given.as_ref(),
+                &security,
+                &timing,
+            )
+            .await;
             let joined = joined.map_err(StartError::from)?;
             given = JoinToken::parse(&joined.join_token).or(given);
             version = ClusterVersion::from_wire(joined.cluster_version);
             enter(&mut identity, joined);
         }
+        extent::begin(directory.path(), identity.node)?;
         Self::store(directory, identity, record, given, version, config)
+    }
+
+    /// Finds out whether the directory is an older copy. Opening the volume refuses it then.
+    async fn ask_others(mut self, config: &Config) -> Result<Self, InstanceError> {
+        let Some(last) = recall(&self.identity, &self.nodes).await else { return Ok(self) };
+        let has_started_since = last.incarnation >= self.identity.incarnation;
+        self.remembered = Remembered { has_started_since, log_length: last.log_length };
+        if has_started_since {
+            let (security, timing) = (security(config)?, Timing::default());
+            let later = NodeIdentity { rpc_addr: last.rpc_addr, ..self.identity.clone() };
+            let checked = refuse_doubles(&later, &self.identity.rpc_addr, &[], &security, &timing).await;
+            checked.map_err(StartError::from)?;
+            // The others hear its report of the loss only from an incarnation that they have not seen.
+            self.identity.incarnation = last.incarnation.saturating_add(1);
+            self.nodes = address_book(&self.identity, security, timing);
+            self.nodes.raise_version(self.version);
+            self.nodes.set_join_token(self.token.clone());
+        }
+        Ok(self)
     }
 
     /// The place of a further volume. A new one joins through `first`, which must be running then.
@@ -89,8 +137,10 @@ impl Membership {
             let joined = joined.map_err(StartError::from)?;
             version = ClusterVersion::from_wire(joined.cluster_version);
             enter(&mut identity, joined);
+            extent::begin(directory.path(), identity.node)?;
         }
-        Self::store(directory, identity, record, Some(token), version, config)
+        let membership = Self::store(directory, identity, record, Some(token), version, config)?;
+        if is_new { Ok(membership) } else { membership.ask_others(config).await }
     }
 
     /// The place of a shared volume whose primary this node has become. Its epoch is its incarnation, so other nodes refuse the
@@ -125,7 +175,7 @@ impl Membership {
         nodes.raise_version(version);
         nodes.set_join_token(token.clone());
         let (record, join) = (NodeRecord { id: identity.node, ..record }, config.join.clone());
-        Ok(Self { identity, nodes, record, directory: path, join, version, token })
+        Ok(Self { identity, nodes, record, directory: path, join, version, token, remembered: Remembered::default() })
     }
 }
 

@@ -1,6 +1,7 @@
 //! What makes a process a node among others: joining, and the connections to them.
 
 mod doubles;
+pub(crate) mod founding;
 mod join;
 mod membership;
 mod peers;
@@ -9,6 +10,7 @@ mod service;
 mod token;
 
 pub use doubles::DoubleError;
+pub(crate) use doubles::await_forgotten_member;
 
 pub use join::JoinError;
 pub(crate) use membership::{Addresses, Membership, random_id};

@@ -59,7 +59,12 @@ impl Peers {
     /// Where this node is, and where others have said that they are.
     pub(crate) fn places(&self) -> Vec<Place> {
         let identity = self.identity.lock();
-        let own = Place { node: identity.node, incarnation: identity.incarnation, rpc_addr: identity.rpc_addr.clone() };
+        let own = Place {
+            node: identity.node,
+            incarnation: identity.incarnation,
+            rpc_addr: identity.rpc_addr.clone(),
+            log_length: 0,
+        };
         let said = self.said.lock();
         [own].into_iter().chain(said.values().map(|said| said.place.clone())).collect()
     }
@@ -214,7 +219,7 @@ mod tests {
 
     #[test]
     fn a_nodes_own_word_counts_until_the_meta_group_knows_it() {
-        let place = Place { node: 2, incarnation: 3, rpc_addr: "new".to_owned() };
+        let place = Place { node: 2, incarnation: 3, rpc_addr: "new".to_owned(), log_length: 0 };
         let mut said = Said { place, before: "old".to_owned() };
         assert_eq!(said.or("old".to_owned()), "new");
         assert_eq!(said.or("new".to_owned()), "new");

@@ -67,7 +67,8 @@ impl rpc::Service for Served {
 
     fn exchange(&self, places: Vec<Place>) -> Vec<Place> {
         self.peers.hear(places);
-        self.peers.places()
+        let with_log = |place: Place| Place { log_length: self.hub.raft_host().log_length_of(place.node), ..place };
+        self.peers.places().into_iter().map(with_log).collect()
     }
 
     fn join(&self, request: JoinRequest, authenticated: bool) -> BoxFuture<'static, JoinAnswer> {

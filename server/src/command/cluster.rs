@@ -46,6 +46,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) offline_volumes: Option<i64>,
     /// Those that go on working with damaged files; `None` likewise.
     pub(crate) damaged_volumes: Option<i64>,
+    /// Those that are being emptied or rebuilt while their nodes stay; `None` likewise.
+    pub(crate) leaving_volumes: Option<i64>,
 }
 
 impl ClusterCommand {
@@ -62,6 +64,10 @@ impl ClusterCommand {
         Ok(())
     }
 }
+
+/// A volume that has a successor counts among the replicas of its shards until they are rebuilt, and has none of them.
+const LEAVING: &str =
+    "state = 'decommissioning' AND node_id IN (SELECT node_id FROM sharddb.nodes WHERE state <> 'decommissioning')";
 
 /// What is needed of a row of `sharddb.shards`.
 struct Shard {
@@ -106,6 +112,7 @@ impl ClusterStatus {
             running_jobs: jobs.try_get(0)?,
             offline_volumes: count_volumes(client, "state = 'offline'").await?,
             damaged_volumes: count_volumes(client, "state IN ('active', 'draining') AND error IS NOT NULL").await?,
+            leaving_volumes: count_volumes(client, LEAVING).await?,
         })
     }
 
@@ -123,6 +130,7 @@ impl ClusterStatus {
             _ if missing > 0 => format!("{missing} of {} nodes do not answer", self.nodes),
             Self { offline_volumes: Some(offline @ 1..), .. } => format!("{offline} volumes are offline"),
             Self { damaged_volumes: Some(damaged @ 1..), .. } => format!("{damaged} volumes are damaged"),
+            Self { leaving_volumes: Some(leaving @ 1..), .. } => format!("{leaving} volumes are being replaced"),
             _ if self.is_healthy() => "healthy".to_owned(),
             _ => format!("{} shards are being brought to their number of replicas", self.under_replicated_shards),
         }

@@ -46,8 +46,13 @@ impl Integrity {
         Self { config, tasks, replaced, has_failed_start, verifying }
     }
 
+    /// Runs a task until the node stops.
+    pub(crate) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.lock().spawn(work);
+    }
+
     pub(crate) fn watch(&self, volume: Arc<Volume>) {
-        self.tasks.lock().spawn(replacement::discard_predecessor(Arc::clone(&volume)));
+        self.spawn(replacement::discard_predecessor(Arc::clone(&volume)));
         self.until_replaced(scrub(volume, self.config.clone(), Arc::clone(&self.verifying)));
     }
 
@@ -68,7 +73,7 @@ impl Integrity {
 
     fn until_replaced(&self, work: impl Future<Output = ()> + Send + 'static) {
         let replaced = self.replaced.clone();
-        self.tasks.lock().spawn(async move {
+        self.spawn(async move {
             work.await;
             replaced.cancel();
         });

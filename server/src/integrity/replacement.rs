@@ -27,6 +27,7 @@ use crate::{
     clock::SystemClock,
     cluster::Membership,
     directory::write_whole,
+    extent,
     identity::{self, NodeIdentity},
     volume::PARTS,
 };
@@ -112,9 +113,7 @@ pub(super) fn damage_event(volume: u64, error: &str) -> Job {
 /// Empties a directory for its successor, if it has one.
 pub(crate) fn finish_replacement(directory: &Path) -> Result<(), StartError> {
     let (successor, damaged) = (directory.join(SUCCESSOR_FILE), directory.join(DAMAGED_DIRECTORY));
-    if !successor.exists() {
-        return Ok(());
-    }
+    let Some(NodeIdentity { node, .. }) = NodeIdentity::read_file(&successor)? else { return Ok(()) };
     tracing::warn!(path = %damaged.display(), "a damaged volume is set aside, and rebuilt from the other replicas");
     let set_aside = || {
         fs::create_dir_all(&damaged)?;
@@ -122,10 +121,12 @@ pub(crate) fn finish_replacement(directory: &Path) -> Result<(), StartError> {
             fs::rename(directory.join(name), damaged.join(name))?;
         }
         File::open(&damaged)?.sync_all()?;
-        File::open(directory)?.sync_all()?;
-        fs::rename(successor, directory.join(identity::FILE))
+        File::open(directory)?.sync_all()
     };
-    set_aside().map_err(|source| StartError::Io { action: "set a damaged volume aside".to_owned(), source })
+    let failed = |source| StartError::Io { action: "set a damaged volume aside".to_owned(), source };
+    set_aside().map_err(failed)?;
+    extent::begin(directory, node)?;
+    fs::rename(successor, directory.join(identity::FILE)).map_err(failed)
 }
 
 /// Removes what was set aside once nothing needs it. Its data goes earlier if the rebuild needs the room, and the other replicas

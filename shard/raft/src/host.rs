@@ -11,7 +11,10 @@ use std::{
 use futures::future::{BoxFuture, join_all};
 use openraft::{Config, Raft, SnapshotPolicy, StepDownPolicy};
 use parking_lot::{Mutex, RwLock};
-use proto::raft::{FetchSnapshot, Message, Refused, Resigned, SnapshotChunk, message::Body, refused::Reason};
+use proto::raft::{
+    FetchSnapshot, Heartbeat, HeartbeatAnswer, Message, Refused, Resigned, SnapshotChunk, message::Body,
+    refused::Reason,
+};
 use rand::{RngCore, SeedableRng, rngs::StdRng};
 use storage::TableFormat;
 use tokio::{
@@ -27,6 +30,7 @@ use crate::{
     inbox::{Job, is_request},
     link::{Channel, Links},
     log::{Done, GroupId, LogError, LogStatistics, SharedLog},
+    log_lengths::LogLengths,
     room::Room,
     snapshot::{Offers, clean},
     state_machine::{Driver, StateMachine},
@@ -51,6 +55,7 @@ pub(crate) struct Host {
     pub(crate) support: Support,
     pub(crate) offers: Offers,
     pub(crate) room: Room,
+    log_lengths: LogLengths,
     random: Mutex<StdRng>,
     woken: Notify,
     /// Groups that the pulse is to look at.
@@ -138,9 +143,21 @@ impl RaftHost {
         let support = Support::new(Arc::clone(&surroundings.clock), random.next_u64().max(1));
         let offers = Offers::default();
         let (random, woken) = (Mutex::new(random), Notify::new());
-        let (room, restless, messages, fence) = Default::default();
-        let host =
-            Arc::new(Host { node, log, surroundings, support, offers, room, random, woken, restless, messages, fence });
+        let (room, log_lengths, restless, messages, fence) = Default::default();
+        let host = Arc::new(Host {
+            node,
+            log,
+            surroundings,
+            support,
+            offers,
+            room,
+            log_lengths,
+            random,
+            woken,
+            restless,
+            messages,
+            fence,
+        });
         let (groups, started, pulse) = Default::default();
         Self { host, groups, started, flushes: None, pulse, table_format: TableFormat::Native }
     }
@@ -187,11 +204,14 @@ impl RaftHost {
             Some(Body::Heartbeat(heartbeat)) => {
                 let transport = &self.host.surroundings.transport;
                 if transport.reaches(from) {
-                    let mut answer = self.host.support.promise(from, heartbeat);
-                    answer.disk_room = self.host.room.to_tell();
-                    answer.plain_tables = self.table_format == TableFormat::Plain;
-                    let body = Some(Body::HeartbeatAnswer(answer));
+                    let body = Some(Body::HeartbeatAnswer(self.answer_heartbeat(from, heartbeat)));
                     transport.send(from, Message { group: 0, id, body });
+                }
+                return;
+            }
+            Some(Body::HeartbeatAnswer(answer)) if answer.log_is_outdated => {
+                if self.host.support.has_asked_for(answer) {
+                    self.host.log.fail_as_outdated(&format!("node {from} remembers a longer Raft log"));
                 }
                 return;
             }
@@ -219,6 +239,21 @@ impl RaftHost {
                 _ => {}
             },
         }
+    }
+
+    fn answer_heartbeat(&self, from: u64, heartbeat: &Heartbeat) -> HeartbeatAnswer {
+        if let Err(length) = self.host.log_lengths.hear(from, heartbeat) {
+            tracing::debug!(node = from, length, "a node has come back with a shorter log");
+            let incarnation = heartbeat.incarnation;
+            return HeartbeatAnswer { incarnation, log_is_outdated: true, ..HeartbeatAnswer::default() };
+        }
+        let (disk_room, plain_tables) = (self.host.room.to_tell(), self.table_format == TableFormat::Plain);
+        HeartbeatAnswer { disk_room, plain_tables, ..self.host.support.promise(from, heartbeat) }
+    }
+
+    /// The records that another node's log has had, as far as its heartbeats have said.
+    pub fn log_length_of(&self, node: u64) -> u64 {
+        self.host.log_lengths.of(node)
     }
 
     /// Answers a part of a snapshot that this host offered.

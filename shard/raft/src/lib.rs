@@ -19,6 +19,7 @@ mod inbox;
 mod lease;
 mod link;
 pub mod log;
+mod log_lengths;
 mod members;
 mod removal;
 mod replica;

@@ -191,7 +191,7 @@ impl Support {
     }
 
     pub(crate) fn heartbeat(&self) -> Heartbeat {
-        Heartbeat { sent_ns: self.now_ns(), incarnation: self.incarnation }
+        Heartbeat { sent_ns: self.now_ns(), incarnation: self.incarnation, ..Heartbeat::default() }
     }
 
     /// Promises support to the node that asks for it.
@@ -209,14 +209,19 @@ impl Support {
         }
         promise.until_ns = now + ns(PROMISE);
         let epoch = Epoch { incarnation: self.incarnation, counter: promise.counter };
-        let Heartbeat { sent_ns, incarnation } = *heartbeat;
+        let Heartbeat { sent_ns, incarnation, .. } = *heartbeat;
         HeartbeatAnswer { sent_ns, incarnation, epoch: Some(epoch.encode()), ..HeartbeatAnswer::default() }
+    }
+
+    /// Whether an answer is to this process, and not to an earlier one of the node.
+    pub(crate) fn has_asked_for(&self, answer: &HeartbeatAnswer) -> bool {
+        answer.incarnation == self.incarnation
     }
 
     /// Counts a promise that this node got.
     pub(crate) fn count(&self, node: u64, answer: &HeartbeatAnswer) {
         let Some(epoch) = answer.epoch.as_ref().map(Epoch::decode) else { return };
-        if answer.incarnation != self.incarnation || answer.sent_ns > self.now_ns() {
+        if !self.has_asked_for(answer) || answer.sent_ns > self.now_ns() {
             return;
         }
         let peer = self.peer(node);

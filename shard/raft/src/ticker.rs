@@ -69,7 +69,9 @@ impl Ticker {
 
     fn ask_for_support(&self) {
         for node in self.host.support.shared() {
-            let body = Some(Body::Heartbeat(self.host.support.heartbeat()));
+            let mut heartbeat = self.host.support.heartbeat();
+            (heartbeat.log_length_at_start, heartbeat.log_length) = self.host.log.lengths_to_tell();
+            let body = Some(Body::Heartbeat(heartbeat));
             self.host.surroundings.transport.send(node, Message { group: 0, id: 0, body });
         }
     }

@@ -108,7 +108,7 @@ async fn what_is_too_large_is_refused_and_harms_nothing() {
 async fn messages_of_consensus_arrive_in_order() {
     let (one, two) = pair().await;
     let message = |number: u64| {
-        let heartbeat = Heartbeat { sent_ns: number, incarnation: 1 };
+        let heartbeat = Heartbeat { sent_ns: number, incarnation: 1, ..Heartbeat::default() };
         Message { group: number, id: 0, body: Some(message::Body::Heartbeat(heartbeat)) }
     };
     // The first ones wait for the connection.

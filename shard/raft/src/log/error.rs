@@ -27,6 +27,12 @@ pub enum LogError {
         /// What is wrong.
         reason: &'static str,
     },
+    /// Acknowledged data is missing, and what.
+    #[error(
+        "the volume has lost files: {0}. Unless other replicas rebuild it, put its files back, or start with an empty data directory \
+         and --join, or restore a backup"
+    )]
+    Lost(String),
     /// The log and a group's state machine do not belong together.
     #[error("the state of group {group} {reason}")]
     Mismatch {
@@ -65,7 +71,7 @@ impl LogError {
             Self::DiskFull => "53100",
             Self::Io { .. } => "58030",
             Self::Host { sqlstate, .. } => sqlstate,
-            Self::Corrupt { .. } | Self::Mismatch { .. } => "XX001",
+            Self::Corrupt { .. } | Self::Lost(_) | Self::Mismatch { .. } => "XX001",
             Self::Closed | Self::Fenced => "57P01",
         }
     }

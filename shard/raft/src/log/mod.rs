@@ -22,12 +22,14 @@
 //! reaches beyond the file) and nothing proves that it was acknowledged: no later segment, and no later `Round` record in
 //! its segment. Such a tail is the rest of a round that was never synced; it is cut off. Anything else was changed after it
 //! was written: opening fails with the file and offset. What no later round proves to be synced is written and synced again.
+//! A log that is shorter at either end than its recorded [`Extent`] does not open.
 //!
 //! # Room
 //! Segments without live entries are deleted, oldest first. When a group that does not purge holds back more than
 //! `LogOptions::segments_max` segments, its entries in the oldest are written again at the tail, a piece after each round.
 
 mod error;
+mod extent;
 mod failure;
 mod files;
 mod index;
@@ -38,6 +40,7 @@ mod shared;
 mod writer;
 
 pub use error::LogError;
+pub use extent::{Extent, ExtentStore};
 pub use files::{Files, Medium, RealFiles};
 pub use record::GroupId;
 pub(crate) use shared::Done;

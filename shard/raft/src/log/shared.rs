@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 
 use super::{
     error::LogError,
+    extent::{Extent, ExtentStore},
     failure::Failure,
     files::Files,
     index::{Index, Slot},
@@ -63,6 +64,7 @@ pub(super) struct State {
     pub(super) counters: Counters,
     /// Records below this sequence number are synced.
     pub(super) durable: AtomicU64,
+    pub(super) extent_store: Option<Arc<dyn ExtentStore>>,
 }
 
 /// What the log has done since it was opened.
@@ -95,6 +97,19 @@ pub struct SharedLog {
     /// the index lock only, and so always makes room in the queue.
     order: Mutex<()>,
     encryption: Encryption,
+    length_at_start: u64,
+}
+
+pub(super) fn extent_of(segments: &BTreeMap<u64, Segment>, length: u64) -> Extent {
+    let number = |segment: Option<&u64>| segment.copied().unwrap_or(0);
+    Extent { first_segment: number(segments.keys().next()), last_segment: number(segments.keys().next_back()), length }
+}
+
+impl State {
+    /// What the log holds now.
+    pub(super) fn extent(&self) -> Extent {
+        extent_of(&self.segments.lock(), self.durable.load(Ordering::Acquire))
+    }
 }
 
 impl SharedLog {
@@ -105,7 +120,30 @@ impl SharedLog {
 
     /// The same, with a say in where the writer runs.
     pub fn open_with(files: Arc<dyn Files>, options: LogOptions, execution: Execution) -> Result<Self, LogError> {
+        Self::start(files, options, execution, None)
+    }
+
+    /// Opens a log that must hold what a store has recorded of it, and keeps that record.
+    pub fn open_recorded(
+        files: Arc<dyn Files>,
+        options: LogOptions,
+        execution: Execution,
+        store: Arc<dyn ExtentStore>,
+    ) -> Result<Self, LogError> {
+        Self::start(files, options, execution, Some(store))
+    }
+
+    fn start(
+        files: Arc<dyn Files>,
+        options: LogOptions,
+        execution: Execution,
+        extent_store: Option<Arc<dyn ExtentStore>>,
+    ) -> Result<Self, LogError> {
         let Recovered { index, segments, next_sequence, end, allocated } = recovery::recover(files.as_ref())?;
+        // Before the writer starts, which makes the log longer.
+        if let Some(store) = &extent_store {
+            extent_of(&segments, next_sequence).check_covers(store.extent())?;
+        }
         let state = Arc::new(State {
             index: Mutex::new(index),
             segments: Mutex::new(segments),
@@ -113,10 +151,17 @@ impl SharedLog {
             closing: AtomicBool::new(false),
             counters: Counters::default(),
             durable: AtomicU64::new(next_sequence),
+            extent_store,
         });
         let writer =
             Writer::start(files, options, execution, Arc::clone(&state), Tail { next_sequence, end, allocated })?;
-        Ok(Self { state, writer, order: Mutex::new(()), encryption: Encryption::default() })
+        Ok(Self {
+            state,
+            writer,
+            order: Mutex::new(()),
+            encryption: Encryption::default(),
+            length_at_start: next_sequence,
+        })
     }
 
     /// Has the payloads of entries encrypted, and the host's snapshots. The framing stays readable, since recovery looks for zeros.
@@ -133,6 +178,27 @@ impl SharedLog {
     fn ciphering<T>(&self, payload: Bytes, work: impl FnOnce(&Encryption, Bytes) -> T) -> T {
         let bytes = self.encryption.keyring().map_or(0, |_| payload.len());
         storage::blocking_if_large(bytes, || work(&self.encryption, payload))
+    }
+
+    /// Records that were ever synced.
+    pub fn length(&self) -> u64 {
+        self.state.durable.load(Ordering::Acquire)
+    }
+
+    /// Its length when it was opened and now, for other nodes to remember. Zeros unless its extent is recorded.
+    pub(crate) fn lengths_to_tell(&self) -> (u64, u64) {
+        if self.state.extent_store.is_some() { (self.length_at_start, self.length()) } else { (0, 0) }
+    }
+
+    /// Stops the log, also for later starts, because another node has shown that the volume was further.
+    pub fn fail_as_outdated(&self, evidence: &str) {
+        if self.failure().is_some() {
+            return;
+        }
+        if let Some(Err(error)) = self.state.extent_store.as_ref().map(|store| store.outdate()) {
+            tracing::error!(%error, "could not record that the Raft log is an older copy");
+        }
+        self.fail(LogError::Lost(format!("it is an older copy, and {evidence}")));
     }
 
     /// The numbers of its segments.

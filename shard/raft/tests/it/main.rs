@@ -2,6 +2,7 @@
 
 mod cluster;
 mod damage;
+mod extent;
 mod failure;
 mod groups;
 mod model;

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use super::{
     super::{
         error::LogError,
+        extent::Extent,
         files::Files,
         record::{GroupId, Record, SEGMENT_HEADER},
         segment::{self, Position, Segment},
-        shared::{Counters, LogOptions, State, read_entry},
+        shared::{Counters, LogOptions, State, extent_of, read_entry},
     },
     Round, Tail,
 };
@@ -60,6 +61,7 @@ impl Worker {
         }
         // A crash may have left the last segment without its checkpoint; older ones are deleted only after one.
         worker.write_checkpoint()?;
+        worker.record_extent(worker.state.extent())?;
         Ok(worker)
     }
 
@@ -73,6 +75,21 @@ impl Worker {
         if result.is_ok() {
             let room = self.make_room();
             self.stop_on(&room);
+            self.note_length();
+        }
+    }
+
+    fn record_extent(&self, extent: Extent) -> Result<(), LogError> {
+        let recorded = self.state.extent_store.as_ref().map_or(Ok(()), |store| store.record(extent, true));
+        recorded.map_err(|source| LogError::io("record the extent of the Raft log", source))
+    }
+
+    /// Not synced, which would double the cost of a commit. An earlier length is true as well, so a failure does no harm.
+    fn note_length(&self) {
+        if let Some(store) = self.state.extent_store.as_ref().filter(|_| self.state.failure.get().is_none())
+            && let Err(error) = store.record(self.state.extent(), false)
+        {
+            tracing::debug!(%error, "could not note the length of the Raft log");
         }
     }
 
@@ -165,6 +182,7 @@ impl Worker {
     fn rotate(&mut self) -> Result<(), LogError> {
         let number = self.last_segment().number + 1;
         self.start_segment(number).map_err(|source| LogError::io("create a log segment", source))?;
+        self.record_extent(self.state.extent())?;
         self.write_checkpoint()
     }
 
@@ -255,6 +273,7 @@ impl Worker {
         let doomed: Vec<u64> = segments.range(..needed).map(|(number, _)| *number).collect();
         for number in &doomed {
             segments.remove(number);
+            self.record_extent(extent_of(&segments, self.tail.next_sequence))?;
             let removed = self.files.remove(&segment::name(*number));
             removed.map_err(|source| LogError::io("remove a log segment", source))?;
         }
