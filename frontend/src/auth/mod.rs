@@ -2,7 +2,7 @@
 //!
 //! On the Unix-domain socket the owner of the data directory comes in as any role, and nobody else. What follows is about TCP.
 //!
-//! Where there are host-based access rules ([`RuleFile`]) these decide, in every [`AuthMode`]. Otherwise, by default, as long as
+//! Where there are host-based access rules ([`RuleFile`]) these decide, except under [`AuthMode::Trust`]. Otherwise, by default, as long as
 //! no role has a password, clients on this machine are trusted and others are turned away; once one has, everybody proves to know
 //! the password.
 //!
@@ -48,7 +48,7 @@ pub enum AuthMode {
     Auto,
     /// Always asks for a password, even where a rule would not.
     Password,
-    /// Trusts everybody, wherever they come from, unless there are rules.
+    /// Trusts everybody, wherever they come from and whatever the rules say.
     Trust,
 }
 
@@ -160,14 +160,14 @@ struct Ends {
     needs_password: bool,
 }
 
-/// What the access rules ask of a client, if there are any.
+/// What the access rules ask of a client, if there are any and they count.
 async fn judge(
     ends: &Ends,
     shared: &Shared,
     StartupParameters { user, database, .. }: &StartupParameters,
     role: Option<&RoleDescriptor>,
 ) -> SqlResult<Option<Method>> {
-    let Some(rules) = &shared.rules else { return Ok(None) };
+    let Some(rules) = shared.rules.as_ref().filter(|_| shared.auth != AuthMode::Trust) else { return Ok(None) };
     let of_cluster = shared.engine.cluster_rules().await;
     if !rules.is_used() && of_cluster.is_none() {
         return Ok(None);

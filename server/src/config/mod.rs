@@ -180,7 +180,7 @@ enum Auth {
     Auto,
     /// Passwords are always asked for
     Password,
-    /// Everybody is trusted, wherever they come from, unless there are access rules
+    /// Everybody is trusted, wherever they come from
     Trust,
 }
 

@@ -20,6 +20,7 @@ pub(crate) struct Setup {
 /// Why a rule, which follows the `earlier` ones, is not applied as it is written.
 pub(super) fn reason(rule: &Rule, earlier: &[Rule], setup: Setup) -> Option<String> {
     let reason = match rule.kind {
+        _ if setup.mode == AuthMode::Trust => "not applied: the node runs with --auth trust, which admits every client",
         _ if rule.is_commented => "not applied: the comment above it ends with a backslash, and so goes on",
         Kind::Local => "not applied: the Unix-domain socket admits the owner of the data directory and nobody else",
         Kind::Gss => "not applied: there is no GSSAPI encryption",

@@ -88,6 +88,7 @@ fn a_rule_that_is_not_applied_has_a_reason() {
     let full = idle::Setup { has_tls: true, has_client_ca: true, ..Default::default() };
     let password = idle::Setup { mode: crate::AuthMode::Password, ..full };
     for (text, setup, expected) in [
+        ("host all all all reject", idle::Setup { mode: crate::AuthMode::Trust, ..full }, Some("--auth trust")),
         ("local all all reject", full, Some("Unix-domain socket")),
         ("hostgssenc all all all reject", full, Some("GSSAPI")),
         ("hostssl all all all reject", idle::Setup::default(), Some("--tls-cert")),

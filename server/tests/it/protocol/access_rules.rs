@@ -91,8 +91,10 @@ fn rules_of_the_cluster_count_on_every_node_behind_those_of_its_file() {
 }
 
 #[test]
-fn rules_count_whatever_auth_says_and_idle_ones_are_named() {
-    for (mode, bert) in [("trust", Ok(())), ("password", refused("28P01"))] {
+fn rules_count_unless_everybody_is_trusted_and_idle_ones_are_named() {
+    for (mode, idle, eve, bert) in
+        [("trust", "host\nlocal\nhost\n", Ok(()), Ok(())), ("password", "local\n", refused("28000"), refused("28P01"))]
+    {
         let process = Process::start_with(directory(), &["--auth", mode]);
         let socket = format!("host={} port={} user=postgres", socket_directory(&process).display(), process.sql.port());
         let as_owner = |sql: &str| {
@@ -106,9 +108,9 @@ fn rules_count_whatever_auth_says_and_idle_ones_are_named() {
             "alter system set hba_rules = 'host all eve all reject\nlocal all all reject\nhost all all all trust'",
         );
         assert!(said.contains("WARNING:  in line 2 of the access rules: not applied"), "{said}");
-        assert_eq!(said.contains("in line 3"), mode == "password", "{said}");
-        assert_eq!(as_owner("select type from pg_hba_file_rules where error like 'not applied%'"), "local\n");
-        assert_eq!(connect(&process, "eve", Some("secret")), refused("28000"));
+        assert!(said.contains("in line 3") && said.contains("in line 1") == (mode == "trust"), "{said}");
+        assert_eq!(as_owner("select type from pg_hba_file_rules where error like 'not applied%'"), idle);
+        assert_eq!(connect(&process, "eve", Some("secret")), eve);
         assert_eq!(connect(&process, "bert", Some("secret")), Ok(()));
         assert_eq!(connect(&process, "bert", Some("other")), bert);
     }
