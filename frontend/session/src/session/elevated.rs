@@ -2,8 +2,8 @@
 //!
 //! The other way round would not be safe: in a superuser's session, any code that runs under SET ROLE can reset it.
 
-use catalog::Descriptor;
 use catalog_store::BOOTSTRAP_ROLE;
+use functions::RunAs;
 use proto::SqlResult;
 use types::Datum;
 
@@ -20,9 +20,9 @@ impl Elevated<'_> {
     pub async fn first_value(self, statement: &str) -> SqlResult<Option<Datum>> {
         let Self(session) = self;
         let catalog = session.state.take_snapshot().await?;
+        let _switch = session.state.host.switch_role(RunAs::Definer(BOOTSTRAP_ROLE), &catalog);
         let mark = session.state.host.settings.lock().mark();
-        let role = ("role", catalog.get(BOOTSTRAP_ROLE).map_or("", Descriptor::name));
-        for (name, value) in SETTINGS.into_iter().chain([role]) {
+        for (name, value) in SETTINGS {
             session.state.host.settings.lock().put(name, value, true);
         }
         let value = session.first_value(statement).await;
