@@ -391,7 +391,7 @@ pub struct TableDescriptor {
     /// Index 1 first. A table without a primary key has an index 1 without columns: its key is a hidden
     /// row id (int8, unique, ascending for one session).
     pub indexes: Vec<IndexDescriptor>,
-    /// Above every `IndexId` that the table has had. It is rolled back with the descriptor, so it only bounds the next one.
+    /// A lower bound for the next `IndexId`. It is rolled back with the descriptor, so the id itself comes from elsewhere.
     pub next_index: u32,
     /// PRIMARY KEY, UNIQUE, CHECK, FOREIGN KEY.
     pub constraints: Vec<ConstraintDescriptor>,

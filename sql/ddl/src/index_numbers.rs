@@ -7,17 +7,20 @@
 
 use catalog::{IndexId, TableDescriptor};
 use catalog_store::Store;
-use proto::SqlResult;
+use proto::{ClusterVersion, SqlResult};
 use types::Oid;
 
 /// A new OID for an index of a table, or for its rebuilt entries, and the same as their number.
 pub(crate) async fn allocate(store: &Store, table: &mut TableDescriptor) -> SqlResult<(Oid, IndexId)> {
+    let lowest = table.indexes.iter().map(|index| index.id.0 + 1).fold(table.next_index, u32::max);
     let mut number = store.new_object_id().await?;
     // Another node has a later block of ids, or the table was restored from a cluster with a higher counter.
-    if number < table.next_index {
-        number = store.new_object_id_from(table.next_index).await?;
+    if number < lowest {
+        number = store.new_object_id_from(lowest).await?;
     }
-    assert!(table.index(IndexId(number)).is_none(), "the numbers in use are below next_index");
-    table.next_index = number + 1;
+    // An older binary counts on from this field, and must stay below the OIDs.
+    if store.client().cluster_version() >= ClusterVersion::INDEX_CHECKS {
+        table.next_index = number + 1;
+    }
     Ok((Oid(number), IndexId(number)))
 }
