@@ -107,6 +107,7 @@ impl WriteBuffer {
     fn enter(&mut self, key: Bytes, mut new: Buffered) {
         let length = key.len();
         let undoing = (self.savepoints > 0 || self.statement.is_some()).then(|| key.clone());
+        debug_assert!(undoing.is_some() || self.undo.is_empty(), "undo is kept only for a savepoint or a statement");
         self.bytes += size(length, &new);
         let before = match self.entries.changed().entry(key) {
             Entry::Vacant(free) => {
@@ -233,6 +234,8 @@ impl WriteBuffer {
     /// Takes every write out and closes all savepoints, for the commit.
     pub(crate) fn take_all(&mut self) -> BTreeMap<Bytes, Buffered> {
         self.release_all();
+        let sizes = self.entries.0.iter().map(|(key, buffered)| size(key.len(), buffered));
+        debug_assert_eq!(self.bytes, sizes.sum::<usize>(), "the buffer counts the bytes of its entries");
         self.bytes = 0;
         std::mem::take(self.entries.changed())
     }

@@ -202,6 +202,7 @@ impl Txn {
 
     /// Takes out what a commit is about.
     pub(crate) fn take_changes(&mut self) -> Changes {
+        assert!(self.claim.is_none(), "a claim or load is settled before the transaction commits");
         let writes = self.buffer.take_all().into_iter().map(|write| with_grant(&mut self.locks, write)).collect();
         let locked = |(key, Grant { version, tenure, .. })| kv::LockedKey { key, locked_version: version, tenure };
         let mut locked: Vec<kv::LockedKey> = std::mem::take(&mut self.locks).into_iter().map(locked).collect();

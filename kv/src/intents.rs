@@ -49,6 +49,10 @@ pub(crate) struct Flushed {
 }
 
 impl Flushed {
+    fn covers(&self, key: &Bytes) -> bool {
+        self.spans.iter().any(|span| span.start <= *key && (span.end.is_empty() || *key < span.end))
+    }
+
     fn take_samples(&mut self, request: &IntentRequest) {
         let mut table: &[u8] = &[];
         for write in &request.writes {
@@ -120,6 +124,10 @@ impl Txn {
         if let Some(flushed) = &mut self.flushed {
             requests.iter().filter_map(|request| hull(&request.writes)).for_each(|span| add(&mut flushed.spans, span));
             requests.iter().for_each(|request| flushed.take_samples(request));
+            // Writes are in key order, and a request's lie in one span.
+            let ends =
+                || requests.iter().flat_map(|request| request.writes.first().into_iter().chain(request.writes.last()));
+            debug_assert!(ends().all(|write| flushed.covers(&write.key)), "every flushed key lies in a span");
         }
         requests
     }
@@ -128,6 +136,7 @@ impl Txn {
     pub(crate) fn intent_sender(&mut self, primary: Bytes) -> IntentSender {
         let (mut begun_ms, mut batch) = (0, 0);
         if let Some(flushed) = &mut self.flushed {
+            assert!(flushed.primary == primary, "the primary is fixed at the first flush");
             flushed.batches += 1;
             (begun_ms, batch) = (flushed.begun_ms, flushed.batches);
         }
@@ -250,14 +259,16 @@ pub(crate) fn hull(writes: &[kv::Write]) -> Option<kv::Span> {
 
 /// Adds a span to spans that do not touch each other.
 fn add(spans: &mut Vec<kv::Span>, mut span: kv::Span) {
+    let touch = |one: &kv::Span, other: &kv::Span| other.start <= one.end && one.start <= other.end;
     spans.retain(|other| {
-        let touches = other.start <= span.end && span.start <= other.end;
+        let touches = touch(&span, other);
         if touches {
             span.start = span.start.clone().min(other.start.clone());
             span.end = span.end.clone().max(other.end.clone());
         }
         !touches
     });
+    debug_assert!(!spans.iter().any(|other| touch(&span, other)), "flushed spans do not touch");
     spans.push(span);
 }
 

@@ -168,6 +168,8 @@ fn cut(map: &RangeMap, entries: &Bytes) -> Vec<Part> {
         }
         at = entries.len() - reader.left();
     }
+    let bytes: usize = parts.iter().map(|part| part.entries.len()).sum();
+    assert_eq!(bytes, entries.len(), "a load is cut into parts that hold each of its entries once");
     parts
 }
 

@@ -79,6 +79,7 @@ impl LockSpans {
             client.inner.running.part(txn).lock().entry(txn).or_default();
             self.run = Some(Run { client: client.clone(), txn });
         }
+        assert!(self.run.as_ref().is_some_and(|run| run.txn == txn), "a transaction runs before it asks for a lock");
         if !self.nodes.contains(&node) {
             self.nodes.push(node);
         }

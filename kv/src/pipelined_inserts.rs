@@ -78,7 +78,8 @@ impl Txn {
         let requests = self.requests(writes);
         requests.iter().for_each(|request| self.holdings.note(&self.client, self.id, request.route.node));
         let answer = tokio::spawn(carry_out(self.intent_sender(primary), requests));
-        self.claim = Some(Claim { tables, unknown: Vec::new(), answer });
+        let earlier = self.claim.replace(Claim { tables, unknown: Vec::new(), answer });
+        assert!(earlier.is_none(), "one claim at a time is under way");
         Ok(true)
     }
 

@@ -50,7 +50,9 @@ impl Oracle {
         let floor = above.0.checked_add(1).filter(fits).unwrap_or(0).max(clock);
         let step = |last: u64| Some((last + 1).max(floor)).filter(fits).map(|first| first + count - 1);
         let before = self.last.fetch_update(Ordering::SeqCst, Ordering::SeqCst, step).ok()?;
-        Some(Timestamp((before + 1).max(floor)))
+        let first = (before + 1).max(floor);
+        assert!(first > before && first + count <= window, "timestamps ascend, and lie below the window's end");
+        Some(Timestamp(first))
     }
 
     /// The last timestamp handed out.

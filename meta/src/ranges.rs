@@ -114,12 +114,23 @@ impl RangeTable {
         if !borders.iter().all(|start| table.map.is_seamless_at(start)) {
             return Err("the range map would get a gap".to_owned());
         }
+        let is_newest =
+            |new: &RangeDescriptor| self.map.overlapping(&new.start, &new.end).all(|old| old.0.epoch <= new.epoch);
+        assert!(table.without(self).all(is_newest), "a record never gives way to one of a lower epoch");
+        debug_assert!(table.is_whole() || !self.is_whole(), "the ranges go on covering the key space");
         *self = table;
         Ok(())
     }
 
+    fn is_whole(&self) -> bool {
+        let mut end = None;
+        let is_seamless = self.iter().all(|range| end.replace(&range.end).map_or(&[][..], |end| end) == range.start);
+        is_seamless && end.is_some_and(Bytes::is_empty)
+    }
+
     fn replace(&mut self, ranges: Vec<RangeDescriptor>, version: u64) {
         for range in ranges {
+            debug_assert!(version >= self.version, "a change is above every version that a node may know");
             self.lay(RangeDescriptor { version, ..range });
             self.version = version;
         }

@@ -130,6 +130,13 @@ impl State {
         self.volumes_of(node).map(Node::state).min()
     }
 
+    /// Whether no counter that gives something out is behind that of an earlier state of the cluster.
+    pub(crate) fn follows(&self, earlier: &Self) -> bool {
+        use Counter::{CatalogVersion, NextNode, NextObjectId, NextShard, SafePoint, Window};
+        let counters = [Window, NextShard, NextObjectId, NextNode, CatalogVersion, SafePoint];
+        earlier.cluster_id.is_empty() || counters.into_iter().all(|counter| self[counter] >= earlier[counter])
+    }
+
     /// Versions of the nodes and of the settings.
     pub(crate) fn versions(&self) -> (u64, u64) {
         (self[Counter::NodesVersion], self[Counter::SettingsVersion])

@@ -121,6 +121,8 @@ impl Meta {
         inner.pace.follow(inner.oracle.last());
         let Some(window) = inner.oracle.wanted(inner.pace.now_ms()) else { return Ok(()) };
         self.propose(command::Body::ExtendWindow(window.0)).await?;
+        let applied = inner.shared.read(|state| state[Counter::Window]);
+        assert!(applied >= window.0, "a leader uses a window only once it is applied");
         inner.oracle.extend(window);
         inner.signals.extended.notify_waiters();
         Ok(())

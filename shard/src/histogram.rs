@@ -369,6 +369,7 @@ impl Histogram {
             list.extend_from_slice(&buckets.list[next..run.buckets.start]);
             next = run.buckets.end;
             let old = &buckets.list[run.buckets.clone()];
+            assert!(old[0].start == run.span.start, "one scan at a time rearranges the buckets");
             let meanwhile = old.iter().map(|bucket| bucket.bytes).sum::<u64>() - run.bytes;
             let missed = old.iter().map(|bucket| bucket.newest).max().filter(|_| meanwhile > 0).unwrap_or_default();
             // Where those went is not known, and the scan may have seen some of them.

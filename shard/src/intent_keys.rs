@@ -49,6 +49,13 @@ impl Default for Known {
 }
 
 impl Known {
+    fn agrees_with(&self, count: u64) -> bool {
+        match self {
+            Self::All(keys) => keys.len() as u64 == count,
+            Self::Many(..) => true,
+        }
+    }
+
     pub(crate) fn add(&mut self, key: Bytes) {
         match self {
             Self::All(keys) if keys.len() < KEYS_MAX => {
@@ -144,12 +151,14 @@ impl IntentKeys {
         self.writes.fetch_add(1, Ordering::SeqCst);
         self.count.fetch_add(added.len() as u64, Ordering::SeqCst);
         added.into_iter().for_each(|key| known.add(key));
+        debug_assert!(known.agrees_with(self.count()), "a key is added only while it has no intent");
     }
 
     /// Notes that the intents of the keys added last can be read.
     pub(crate) fn written(&self) {
         let _known = self.known.write();
-        self.writes.fetch_add(1, Ordering::SeqCst);
+        let before = self.writes.fetch_add(1, Ordering::SeqCst);
+        assert!(!before.is_multiple_of(2), "a key is added before its intent is written");
     }
 
     /// Removes keys that had one.
@@ -166,6 +175,7 @@ impl IntentKeys {
             Known::Many(..) if before == removed.len() as u64 => *known = Known::default(),
             Known::Many(..) => {}
         }
+        debug_assert!(known.agrees_with(self.count()), "a key is here until its intent is removed");
     }
 }
 

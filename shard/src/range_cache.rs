@@ -184,6 +184,7 @@ impl RangeCache {
         if state.writes != watch.writes || rows.iter().map(size).sum::<usize>() > RUN_BYTES_MAX {
             return;
         }
+        assert!(state.writes.is_multiple_of(2), "what was read beside a write is not kept");
         if state.overlapping(span).nth(SCANNED_RUNS_MAX / 2).is_some() {
             let inside = state.overlapping(span).filter(|(start, run)| **start >= span.start && run.end <= span.end);
             for start in inside.map(|(start, _)| start.clone()).collect::<Vec<_>>() {
@@ -203,6 +204,8 @@ impl RangeCache {
             reached = end;
         }
         state.runs.extend(new);
+        let mut pairs = state.overlapping(span).zip(state.overlapping(span).skip(1));
+        debug_assert!(pairs.all(|((_, run), (next, _))| run.end <= *next), "runs do not overlap");
     }
 
     /// Runs the write of a batch.

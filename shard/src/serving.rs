@@ -74,6 +74,8 @@ impl Replica {
         let inherits = self.inherits.swap(false, Ordering::AcqRel) && term == FIRST_TERM;
         // What was proposed in this term is still on its way, and its locks and marks stand.
         let begun = self.begun.swap(term, Ordering::AcqRel);
+        assert!(begun <= term, "a replica does not serve in term {term} after term {begun}");
+        assert!(!self.has_begun(), "a term has ended here before another begins to serve");
         if begun == term {
             self.serving.store(term, Ordering::Release);
             self.began.notify_waiters();

@@ -149,6 +149,9 @@ impl<'a> Planner<'a> {
         let (left, size) = self.budget(&action);
         let Some(rest) = left.checked_sub(size) else { return };
         *left = rest;
+        assert!(action.shards().all(|shard| !self.busy.contains(&shard)), "a group has one step under way at a time");
+        let has_quorum = |group: &&Group| self.board.has_quorum(&group.voters);
+        debug_assert!(groups.iter().all(has_quorum), "no step begins without a live majority");
         groups.iter().for_each(|group| self.board.count(&action, group));
         self.busy.extend(action.shards());
         self.planned.push((action, reason));

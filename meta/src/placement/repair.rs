@@ -59,7 +59,15 @@ pub(super) fn repair(board: &Board<'_>, group: &Group) -> Option<Action> {
         let added: BTreeSet<u64> = goal.difference(&group.voters).copied().collect();
         goal.remove(&board.best_to_remove(group, &added)?);
     }
-    change(board, group, goal)
+    let grows = goal.len() > group.voters.len();
+    assert!(!grows || !goal.len().is_multiple_of(2), "the number of voters grows only to an odd one");
+    let step = change(board, group, goal)?;
+    if let Action::Change { add, remove, .. } = &step {
+        let leader = group.leader.filter(|leader| board.is_live(*leader));
+        assert!(leader.is_none_or(|leader| !remove.contains(&leader)), "the lead moves before its node is removed");
+        assert!(group.voters.len() + add.len() > remove.len(), "voters are added before the last ones are removed");
+    }
+    Some(step)
 }
 
 /// Learners that no change is bringing up go.

@@ -21,13 +21,18 @@ impl FlushGate {
         self.started.load(Ordering::SeqCst)
     }
 
+    /// Whether a flush with a number above `written` has finished.
+    pub(crate) fn has_covered(&self, written: u64) -> bool {
+        self.finished.load(Ordering::SeqCst) > written
+    }
+
     /// Waits for a finished flush with a number above `written`; flushes if nobody did.
     pub(crate) async fn cover<E, F>(&self, written: u64, flush: impl FnOnce() -> F) -> Result<(), E>
     where
         F: Future<Output = Result<(), E>>,
     {
         let _turn = self.turn.lock().await;
-        if self.finished.load(Ordering::SeqCst) > written {
+        if self.has_covered(written) {
             return Ok(());
         }
         let number = self.started.fetch_add(1, Ordering::SeqCst) + 1;

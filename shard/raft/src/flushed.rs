@@ -40,6 +40,11 @@ impl Flushed {
         self.0.borrow().map(drop).map_err(|()| io::Error::other(LogError::Closed))
     }
 
+    /// Whether an entry is known to be on its way to the disk still.
+    pub(crate) fn lacks(&self, index: u64) -> bool {
+        self.0.borrow().is_ok_and(|flushed| flushed < index)
+    }
+
     /// Waits until an entry is durable.
     pub(crate) async fn reach(&self, index: u64) -> io::Result<()> {
         let mut flushed = self.0.subscribe();

@@ -75,6 +75,7 @@ impl RaftHost {
             let flushes = self.flushes.clone().unwrap_or_default();
             let flushed = flush(&self.host, &flushes, &machine, written.0).await;
             flushed.map_err(|error| self.failure().map_or_else(|| stopped(error), Error::Log))?;
+            assert!(flushes.has_covered(written.0), "a birth is durable before the log says anything of the group");
             let id_bytes = encode_id(&born).encode_to_vec().into();
             self.durable(|log, done| log.purge(id, born.index, id_bytes, done)).await?;
         }

@@ -209,6 +209,9 @@ impl Driver {
         let mut applied = self.lock_applied();
         self.flushed.check()?;
         assert!(applied.last < Some(last.log_id), "entries are applied in order");
+        assert!(!self.flushed.lacks(last.log_id.index), "an entry is applied only once it is durable here");
+        let follows = |before: EntryId| before.index + 1 == entries[0].log_id.index;
+        assert!(applied.last.is_none_or(follows), "no entry is left out");
         let mut members = applied.members.clone();
         let mut commands = Vec::with_capacity(entries.len());
         for entry in entries {

@@ -74,6 +74,7 @@ impl Run<'_> {
         let mut encoded = Vec::new();
         for (at, write) in command.writes.iter().enumerate() {
             let own = standing.next_if(|(place, _)| *place == at).map(|(_, intent)| intent);
+            assert!(own.as_ref().is_none_or(|own| own.txn == command.txn), "a key has at most one intent");
             if own.is_none() && (is_ascending || new.insert(write.key.clone())) {
                 self.intents_added.push(write.key.clone());
             }
@@ -129,7 +130,7 @@ impl Run<'_> {
             staged_keys: command.staged_keys.clone(),
             ..kv::TxnStatus::default()
         };
-        self.batch().put(Cf::Local, key, status.encode_to_vec());
+        self.put_record(key, None, &status);
         Ok(true)
     }
 

@@ -47,7 +47,7 @@ impl Run<'_> {
             unrecorded: present.is_none(),
             ..kv::TxnStatus::default()
         };
-        self.batch().put(Cf::Local, key, status.encode_to_vec());
+        self.put_record(key, present.as_ref(), &status);
         self.after(Effect::Decided);
         Ok(response::Body::TxnStatus(status))
     }
@@ -64,11 +64,12 @@ impl Run<'_> {
             }
             found.all = false;
             let record = local::record(key, TxnId(command.txn));
-            if self.read_record(&record)?.is_none() {
+            let present = self.read_record(&record)?;
+            if present.is_none() {
                 let state = txn_status::State::Aborted.into();
                 let status = kv::TxnStatus { state, decided_ms: command.now_ms, ..kv::TxnStatus::default() };
                 self.shared.has_aborts.store(true, Ordering::SeqCst);
-                self.batch().put(Cf::Local, record, status.encode_to_vec());
+                self.put_record(record, present.as_ref(), &status);
             }
         }
         Ok(response::Body::FoundIntents(found))
@@ -85,11 +86,11 @@ impl Run<'_> {
     pub(super) fn heartbeat(&mut self, command: kv::HeartbeatCommand) -> Result<response::Body, Fatal> {
         self.settle()?;
         let key = local::record(&command.primary, TxnId(command.txn));
-        if let Some(mut status) = self.read_record(&key)?
-            && status.state() == txn_status::State::Pending
+        if let Some(present) = self.read_record(&key)?
+            && present.state() == txn_status::State::Pending
         {
-            status.expires_ms = status.expires_ms.max(command.expires_ms);
-            self.batch().put(Cf::Local, key, status.encode_to_vec());
+            let expires_ms = present.expires_ms.max(command.expires_ms);
+            self.put_record(key, Some(&present), &kv::TxnStatus { expires_ms, ..present.clone() });
         }
         Ok(done())
     }
@@ -111,6 +112,14 @@ impl Run<'_> {
         self.settle()?;
         load_aborts(self.shared, &self.shared.span())?;
         Ok(done())
+    }
+
+    /// Writes a record in place of the `present` one.
+    pub(super) fn put_record(&mut self, key: Vec<u8>, present: Option<&kv::TxnStatus>, status: &kv::TxnStatus) {
+        let is_open = present.is_none_or(|present| present.state() == txn_status::State::Pending);
+        assert!(is_open, "a record that says committed or aborted never changes");
+        assert!(present.is_some() || status.state() != txn_status::State::Committed, "only a pending record commits");
+        self.batch().put(Cf::Local, key, status.encode_to_vec());
     }
 
     pub(super) fn read_record(&self, key: &[u8]) -> Result<Option<kv::TxnStatus>, Fatal> {

@@ -107,7 +107,8 @@ impl ColumnarCache {
     pub(crate) fn write<T>(&self, batch: &Arc<Batch>, write: impl FnOnce() -> T) -> T {
         let mut state = self.state.lock();
         state.note_batch(batch, &self.memory);
-        state.writing = Some(Arc::clone(batch));
+        let earlier = state.writing.replace(Arc::clone(batch));
+        assert!(earlier.is_none(), "one batch at a time is noted and written");
         let outcome = MutexGuard::unlocked(&mut state, write);
         state.writing = None;
         outcome
@@ -149,6 +150,7 @@ impl ColumnarCache {
         if let Some(batch) = state.writing.clone() {
             state.note_batch(&batch, &self.memory);
         }
+        debug_assert!(state.is_disjoint(), "a key is tracked in one region");
         state.now
     }
 
@@ -205,6 +207,7 @@ impl ColumnarCache {
                 (self.memory.charge(segment.bytes()), self.region(span.end, inside, (old.tracked_since, ticket)));
             state.regions.insert(span.start, Region { segment: Some((segment, charge)), ..region });
         }
+        debug_assert!(state.is_disjoint(), "a segment replaces what its region had");
     }
 
     /// Drops the regions that nobody has read for some time.
@@ -241,6 +244,10 @@ impl Change {
 }
 
 impl State {
+    fn is_disjoint(&self) -> bool {
+        self.regions.iter().is_sorted_by(|(_, region), (next, _)| region.end <= **next)
+    }
+
     fn at(&mut self, key: &[u8]) -> Option<(&Vec<u8>, &mut Region)> {
         self.regions
             .range_mut::<[u8], _>((Unbounded, Included(key)))

@@ -53,7 +53,7 @@ impl Entry {
             None => self.holders.push((txn, mode)),
         }
         let compatible = |a: &(TxnId, Mode)| self.holders.iter().all(|b| a.0 == b.0 || !a.1.conflicts(b.1));
-        debug_assert!(self.holders.iter().all(compatible));
+        debug_assert!(self.holders.iter().all(compatible), "the holders of a key do not conflict");
         is_new
     }
 }
@@ -275,6 +275,7 @@ impl State {
             }
             let Some(waiter) = entry.queue.remove(at) else {
                 if entry.holders.is_empty() {
+                    assert!(entry.queue.is_empty(), "a key without holders has no waiters");
                     self.keys.remove(key);
                 }
                 return;

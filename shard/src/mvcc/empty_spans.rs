@@ -192,7 +192,17 @@ impl State {
         }
         self.merge_adjacent();
         self.evict();
+        self.assert_entries();
         added
+    }
+
+    /// A wrong entry would hide rows, and there are few.
+    fn assert_entries(&self) {
+        let is_ordered = self.entries.is_sorted_by(|one, next| one.span.end <= next.span.start);
+        assert!(is_ordered, "entries are disjoint and in key order");
+        let Span { start, end } = &self.range;
+        let is_inside = |entry: &Entry| entry.span.start >= *start && (end.is_empty() || entry.span.end <= *end);
+        assert!(self.entries.iter().all(is_inside), "entries lie within the shard's range");
     }
 
     /// Adds an entry if it spares scans some tombstones, or the cursor for a small span beside another entry.
@@ -264,6 +274,7 @@ impl State {
         let hit = first..first + self.overlapping(written).count();
         let left: Vec<Entry> = self.entries[hit.clone()].iter().flat_map(|entry| entry.without(written)).collect();
         self.entries.splice(hit, left);
+        assert!(self.overlapping(written).next().is_none(), "a write takes its keys out of the entries");
         self.evict();
     }
 }

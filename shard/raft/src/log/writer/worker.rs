@@ -37,6 +37,8 @@ pub(super) struct Worker {
     looked_at: u64,
     /// Entries that are written again so that their segment can go.
     moving: Option<Moving>,
+    /// A write or sync has begun and has not succeeded.
+    is_unsynced: bool,
 }
 
 /// Entries on their way to the end of the log.
@@ -55,7 +57,8 @@ impl Worker {
         state: Arc<State>,
         tail: Tail,
     ) -> Result<Self, LogError> {
-        let mut worker = Self { files, options, state, tail, buffer: Vec::new(), looked_at: 0, moving: None };
+        let mut worker =
+            Self { files, options, state, tail, buffer: Vec::new(), looked_at: 0, moving: None, is_unsynced: false };
         if worker.state.segments.lock().is_empty() {
             worker.start_segment(1).map_err(|source| LogError::io("create a log segment", source))?;
         }
@@ -67,7 +70,10 @@ impl Worker {
 
     /// Writes rounds and syncs them once, tells everybody the outcome, and makes room for the next.
     pub(super) fn carry_out(&mut self, rounds: Vec<Round>) {
+        let end = self.tail.next_sequence + rounds.iter().map(|round| round.records.len() as u64).sum::<u64>();
         let result = self.write(&rounds);
+        let is_synced = self.state.durable.load(Ordering::Relaxed) > end;
+        assert!(result.is_err() || is_synced, "a caller is told of success only after its records are synced");
         self.stop_on(&result);
         for round in rounds {
             round.answer.send(result.clone());
@@ -134,11 +140,14 @@ impl Worker {
 
     /// Writes one round and syncs it.
     fn write_records<'r>(&mut self, records: impl Iterator<Item = &'r Record>) -> Result<Written, LogError> {
+        assert!(!std::mem::replace(&mut self.is_unsynced, true), "nothing is written after a failed write or sync");
+        let durable = self.state.durable.load(Ordering::Relaxed);
+        assert_eq!(self.tail.next_sequence, durable, "a round follows the last synced record");
         let segment = self.last_segment();
         let mut written = Written::new();
         let mut buffer = std::mem::take(&mut self.buffer);
         let mut sequence = self.tail.next_sequence;
-        Record::Round { durable: self.state.durable.load(Ordering::Relaxed) }.encode(sequence, &mut buffer);
+        Record::Round { durable }.encode(sequence, &mut buffer);
         for record in records {
             sequence += 1;
             let offset = self.tail.end + buffer.len() as u64;
@@ -164,6 +173,7 @@ impl Worker {
         records.fetch_add(sequence - self.tail.next_sequence, Ordering::Relaxed);
         bytes.fetch_add(buffer.len() as u64, Ordering::Relaxed);
         syncs.fetch_add(1, Ordering::Relaxed);
+        self.is_unsynced = false;
         self.tail.end = end;
         self.tail.next_sequence = sequence + 1;
         self.state.durable.store(self.tail.next_sequence, Ordering::Release);
@@ -269,8 +279,10 @@ impl Worker {
 
     fn delete_old(&mut self) -> Result<(), LogError> {
         let needed = self.state.index.lock().oldest_live().unwrap_or(u64::MAX).min(self.last_segment().number);
+        let doomed: Vec<u64> = self.state.segments.lock().range(..needed).map(|(number, _)| *number).collect();
+        let is_needless = |number: &u64| self.state.index.lock().entries_in(*number).is_empty();
+        debug_assert!(doomed.iter().all(is_needless), "a segment is deleted only once no entry is left in it");
         let mut segments = self.state.segments.lock();
-        let doomed: Vec<u64> = segments.range(..needed).map(|(number, _)| *number).collect();
         for number in &doomed {
             segments.remove(number);
             self.record_extent(extent_of(&segments, self.tail.next_sequence))?;
