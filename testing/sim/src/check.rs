@@ -144,7 +144,9 @@ async fn ranges(cluster: &Cluster) -> Vec<RangeDescriptor> {
 
 /// In what the replicas of a shard differ from its first one.
 fn differences(cluster: &Cluster, range: &RangeDescriptor) -> Vec<String> {
-    if let Some(id) = range.replicas.iter().find(|id| cluster.machine(**id).is_offline()) {
+    if let Some(id) =
+        range.replicas.iter().find(|id| cluster.machine(**id).is_offline() || !cluster.machine(**id).runs())
+    {
         return vec![format!("shard {} still has a replica on volume {id}, which has failed", range.shard)];
     }
     let span = Span { start: range.start.clone(), end: range.end.clone() };

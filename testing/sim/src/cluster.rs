@@ -1,10 +1,17 @@
 //! The simulated cluster: machines, their network, and what has gone wrong so far.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use node::FIRST_NODE;
 use parking_lot::Mutex;
-use proto::rpc::{JoinRequest, Joined, join_answer::Outcome};
+use proto::{
+    meta::Node as NodeRecord,
+    rpc::{JoinRequest, Joined, join_answer::Outcome},
+};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
@@ -13,6 +20,7 @@ use crate::{
     clock::Clocks,
     machine::{Ended, Machine, Session},
     network::Network,
+    repair::DAMAGED_MAX,
     trace::Trace,
 };
 
@@ -25,7 +33,10 @@ const PATIENCE: Duration = Duration::from_secs(90);
 pub(crate) struct Cluster {
     pub(crate) network: Network,
     pub(crate) trace: Trace,
-    pub(crate) machines: BTreeMap<u64, Machine>,
+    /// Among them those that were replaced, and spare ones for successors.
+    machines: BTreeMap<u64, Machine>,
+    /// The others.
+    members: Mutex<BTreeSet<u64>>,
     random: Mutex<StdRng>,
     violations: Mutex<Vec<String>>,
     _directory: TempDir,
@@ -46,9 +57,10 @@ impl Cluster {
             let volume_of = if seed.is_multiple_of(2) { id.saturating_sub(3) } else { 0 };
             (id, Machine::new(id, volume_of, clocks, network.clone(), directory))
         };
-        let machines = (1..=count).map(&mut machine).collect();
+        let machines = (1..=count + DAMAGED_MAX).map(&mut machine).collect();
+        let members = Mutex::new((1..=count).collect());
         let (random, violations) = (Mutex::new(random), Mutex::default());
-        Arc::new(Self { network, trace, machines, random, violations, _directory: directory })
+        Arc::new(Self { network, trace, machines, members, random, violations, _directory: directory })
     }
 
     pub(crate) fn random<T>(&self, choose: impl FnOnce(&mut StdRng) -> T) -> T {
@@ -70,7 +82,22 @@ impl Cluster {
     }
 
     pub(crate) fn ids(&self) -> Vec<u64> {
-        self.machines.keys().copied().collect()
+        self.members.lock().iter().copied().collect()
+    }
+
+    pub(crate) fn members(&self) -> impl Iterator<Item = &Machine> {
+        self.ids().into_iter().map(|id| self.machine(id))
+    }
+
+    /// Gives a damaged volume up, and starts its successor.
+    pub(crate) fn replace(self: &Arc<Self>, damaged: u64, successor: NodeRecord) {
+        let id = successor.id;
+        self.trace.note(format_args!("volume {damaged} is replaced by {id}"));
+        self.crash(damaged);
+        self.machine(id).succeed(self.machine(damaged), successor);
+        self.members.lock().remove(&damaged);
+        self.members.lock().insert(id);
+        self.start(id);
     }
 
     /// Starts a machine's process.
@@ -84,7 +111,11 @@ impl Cluster {
         let cluster = Arc::downgrade(self);
         self.machine(id).start(seed, round, move |ended| {
             let Some(cluster) = cluster.upgrade() else { return };
+            let is_damaged = cluster.machine(id).engine().damage().is_some();
             match ended {
+                // Its scrubber goes on reporting.
+                Ended::Failed(error) if is_damaged && error.sqlstate() == "XX001" => {}
+                Ended::Start(_) if is_damaged => {}
                 // A torn sync, which was asked for.
                 Ended::Failed(error) if error.to_string().contains("crashed") => {}
                 Ended::Log(error) | Ended::Failed(error) => cluster.violation(format!("node {id} ended: {error}")),

@@ -10,6 +10,8 @@ use std::{
 use parking_lot::Mutex;
 use storage::{Batch, Cf, Cursor, Engine, Entry, MemoryEngine, Result, Snapshot, Source, Span};
 
+use crate::medium::{Damage, Medium};
+
 /// Something that changed the engine.
 #[derive(Clone)]
 enum Change {
@@ -37,6 +39,7 @@ struct Durable {
 pub(crate) struct DiskEngine {
     now: MemoryEngine,
     durable: Mutex<Durable>,
+    medium: Mutex<Medium>,
 }
 
 impl DiskEngine {
@@ -44,7 +47,8 @@ impl DiskEngine {
     pub(crate) fn crashed(&self, keep: impl FnOnce(usize) -> usize) -> Arc<Self> {
         let durable = self.durable.lock();
         let kept = keep(durable.unflushed.len());
-        let left = Self { now: copy(&durable.flushed), durable: Mutex::default() };
+        let medium = Mutex::new(self.medium.lock().clone());
+        let left = Self { now: copy(&durable.flushed), durable: Mutex::default(), medium };
         for (at, change) in durable.unflushed.iter().enumerate() {
             if at < kept || matches!(change, Change::Ingest(_)) {
                 left.now.write(change.batch()).expect("memory takes every batch");
@@ -57,6 +61,32 @@ impl DiskEngine {
     /// Every entry of a column family.
     pub(crate) fn contents(&self, cf: Cf) -> Vec<(Vec<u8>, Vec<u8>)> {
         self.now.contents(cf)
+    }
+
+    /// The key of the version that cannot be read.
+    pub(crate) fn damage(&self) -> Option<Vec<u8>> {
+        self.present_damage().0
+    }
+
+    pub(crate) fn set_damage(&self, version: Option<Vec<u8>>) {
+        self.medium.lock().damage = Damage(version);
+    }
+
+    /// Whether a version was ever written here, in this life or an earlier one.
+    pub(crate) fn has_written(&self, version: &[u8]) -> bool {
+        self.medium.lock().written.contains(version)
+    }
+
+    fn present_damage(&self) -> Damage {
+        self.medium.lock().damage.clone()
+    }
+
+    fn change(&self, change: Change) -> Result<()> {
+        let mut durable = self.durable.lock();
+        self.now.write(change.batch())?;
+        self.medium.lock().note(change.batch());
+        durable.unflushed.push(change);
+        Ok(())
     }
 }
 
@@ -72,30 +102,30 @@ fn copy(engine: &MemoryEngine) -> MemoryEngine {
 
 impl Engine for DiskEngine {
     fn get(&self, cf: Cf, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.medium.lock().damage.check(key)?;
         self.now.get(cf, key)
     }
 
     fn write(&self, batch: &Batch) -> Result<()> {
-        let mut durable = self.durable.lock();
-        self.now.write(batch)?;
-        durable.unflushed.push(Change::Write(batch.clone()));
-        Ok(())
+        self.change(Change::Write(batch.clone()))
     }
 
     fn cursor(&self, cf: Cf, span: &Span) -> Result<Box<dyn Cursor>> {
-        self.now.cursor(cf, span)
+        Ok(self.present_damage().cursor(self.now.cursor(cf, span)?))
     }
 
     fn first_version(&self, version_key: &[u8]) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
-        self.now.first_version(version_key)
+        let found = self.now.first_version(version_key)?;
+        found.iter().try_for_each(|(key, _)| self.medium.lock().damage.check(key))?;
+        Ok(found)
     }
 
     fn first_versions(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>> {
-        self.now.first_versions(version_keys)
+        version_keys.iter().map(|version_key| self.first_version(version_key)).collect()
     }
 
     fn snapshot(&self) -> Box<dyn Snapshot> {
-        self.now.snapshot()
+        self.present_damage().snapshot(self.now.snapshot())
     }
 
     fn flush(&self) -> Result<()> {
@@ -117,11 +147,7 @@ impl Engine for DiskEngine {
     fn ingest(&self, cf: Cf, files: &[PathBuf]) -> Result<()> {
         let read = MemoryEngine::default();
         read.ingest(cf, files)?;
-        let batch = Batch::of_entries(cf, read.contents(cf));
-        let mut durable = self.durable.lock();
-        self.now.write(&batch)?;
-        durable.unflushed.push(Change::Ingest(batch));
-        Ok(())
+        self.change(Change::Ingest(Batch::of_entries(cf, read.contents(cf))))
     }
 
     fn load(&self, cf: Cf, entries: &mut dyn Source) -> Result<()> {
@@ -129,10 +155,7 @@ impl Engine for DiskEngine {
         while let Some((key, value)) = entries.next()? {
             batch.put(cf, key, value);
         }
-        let mut durable = self.durable.lock();
-        self.now.write(&batch)?;
-        durable.unflushed.push(Change::Ingest(batch));
-        Ok(())
+        self.change(Change::Ingest(batch))
     }
 
     fn approximate_size(&self, cf: Cf, span: &Span) -> u64 {
@@ -170,5 +193,23 @@ mod tests {
         let left = engine.crashed(|count| count - 1);
         assert_eq!(keys(&left), [b"a", b"b"]);
         assert_eq!(keys(&left.crashed(|_| 0)), [b"a", b"b"]);
+    }
+
+    #[test]
+    fn a_damaged_version_cannot_be_read_until_it_is_deleted() {
+        let engine = DiskEngine::default();
+        engine.write(&put(b"a")).and_then(|()| engine.write(&put(b"b"))).expect("written");
+        engine.set_damage(Some(b"b".to_vec()));
+        let engine = engine.crashed(|count| count);
+        for cursor in [engine.cursor(Cf::Data, &Span::default()), engine.snapshot().cursor(Cf::Data, &Span::default())]
+        {
+            let mut cursor = cursor.expect("opened");
+            assert!(cursor.first().expect("the first version is sound"));
+            assert_eq!(cursor.next().expect_err("the second is not").sqlstate(), "XX001");
+        }
+        let mut batch = Batch::default();
+        batch.delete_range(Cf::Data, Span::default());
+        engine.write(&batch).expect("deleted");
+        assert_eq!((engine.damage(), engine.has_written(b"b")), (None, true));
     }
 }

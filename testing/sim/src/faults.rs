@@ -10,7 +10,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{cluster::Cluster, workload};
+use crate::{cluster::Cluster, repair, workload};
 
 /// Longest time that a torn sync is waited for: an idle node syncs nothing.
 const TORN_MAX: Duration = Duration::from_secs(3);
@@ -20,15 +20,18 @@ const CHANGE_MAX: Duration = Duration::from_secs(20);
 /// Changes of placement that go with one crash and one partition.
 const CHANGES_PER_ROUND: u32 = 5;
 
-/// Starts those who make trouble, for about as long as told.
-pub(crate) fn start(cluster: &Arc<Cluster>, rounds: u32) -> Vec<JoinHandle<()>> {
+/// Starts those who make trouble, for about as long as told. Either a volume fails, or volumes are damaged.
+pub(crate) fn start(cluster: &Arc<Cluster>, rounds: u32, damages: bool) -> Vec<JoinHandle<()>> {
     let trouble =
         || Trouble { random: StdRng::seed_from_u64(cluster.random(Rng::random)), cluster: Arc::clone(cluster) };
     vec![
         tokio::spawn(trouble().with_processes(rounds)),
         tokio::spawn(trouble().with_the_network(rounds)),
         tokio::spawn(trouble().with_placement(rounds)),
-        tokio::spawn(trouble().with_a_volume(rounds)),
+        match damages {
+            true => tokio::spawn(trouble().with_damage(rounds)),
+            false => tokio::spawn(trouble().with_a_volume(rounds)),
+        },
     ]
 }
 
@@ -91,6 +94,19 @@ impl Trouble {
             let failed = self.cluster.machine(id).arm(self.random.random());
             let _idle = timeout(TORN_MAX, failed.cancelled()).await;
         }
+    }
+
+    /// Volumes are damaged, half of the time while another one is down and falls behind.
+    async fn with_damage(mut self, rounds: u32) {
+        self.pause(200, 2500 * u64::from(rounds)).await;
+        let ids = self.shuffled();
+        if self.random.random() {
+            self.cluster.crash(ids[0]);
+        }
+        self.pause(200, 1500).await;
+        repair::damage(&self.cluster, &ids[1..], &mut self.random);
+        self.pause(10, 2000).await;
+        self.start_all();
     }
 
     fn start_all(&self) {

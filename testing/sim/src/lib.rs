@@ -9,9 +9,10 @@
 //!   what was flushed and a part of what came after.
 //! * Messages are lost, delayed, overtake others; nodes hear nothing of each other, or only in one direction.
 //! * Wall clocks jump; monotonic clocks run at rates of their own; some disks are slow.
+//! * Volumes fail, or get a block that cannot be read and are replaced.
 //! * Meanwhile shards are cut, replicas and leaders move, logs are shortened so that snapshots are needed.
 //!
-//! Does not: simulate SQL, fragments, failing reads of disks, full disks; find races of threads.
+//! Does not: simulate SQL, fragments, full disks; find races of threads.
 
 mod check;
 mod clock;
@@ -21,8 +22,11 @@ mod endpoint;
 mod engine;
 mod faults;
 mod machine;
+mod medium;
 mod network;
+mod panics;
 mod random;
+mod repair;
 mod run;
 mod trace;
 mod workload;

@@ -9,6 +9,7 @@ use std::{
 
 use disk::Disk;
 use kv::Client;
+use meta::RemoteMeta;
 use node::{FIRST_NODE, Hub, Layers, Place, StartError};
 use parking_lot::Mutex;
 use proto::meta::Node as NodeRecord;
@@ -32,8 +33,8 @@ const LOG: LogOptions = LogOptions { segment_bytes: 100_000, segments_max: 4 };
 /// A node of the simulated cluster.
 pub(crate) struct Machine {
     pub(crate) id: u64,
-    /// The node of which it is a further volume, or 0. It still crashes and is cut off alone, which is harsher than life.
-    volume_of: u64,
+    /// Its record in the meta group. A further volume of a node still crashes and is cut off alone, which is harsher than life.
+    record: Mutex<NodeRecord>,
     pub(crate) clocks: Arc<Clocks>,
     pub(crate) identity: Arc<Mutex<Identity>>,
     network: Network,
@@ -49,6 +50,7 @@ struct State {
 
 /// A process.
 struct Life {
+    endpoint: Endpoint,
     over: CancellationToken,
     layers: watch::Receiver<Option<Arc<Layers>>>,
     start: AbortHandle,
@@ -84,7 +86,18 @@ pub(crate) enum Ended {
 impl Machine {
     pub(crate) fn new(id: u64, volume_of: u64, clocks: Arc<Clocks>, network: Network, directory: PathBuf) -> Self {
         let state = State { disk: Disk::default(), engine: Arc::default(), life: None };
-        Self { id, volume_of, clocks, identity: Arc::default(), network, directory, state: Mutex::new(state) }
+        let (rpc_addr, store) = (format!("node{id}"), format!("store{id}"));
+        let record = Mutex::new(NodeRecord { id, volume_of, rpc_addr, store, ..NodeRecord::default() });
+        Self { id, record, clocks, identity: Arc::default(), network, directory, state: Mutex::new(state) }
+    }
+
+    /// Makes a machine that never ran the successor of a damaged one.
+    pub(crate) fn succeed(&self, damaged: &Self, record: NodeRecord) {
+        let mut identity = Identity { incarnation: 0, ..damaged.identity.lock().clone() };
+        identity.known.retain(|other| *other != self.id);
+        identity.known.push(damaged.id);
+        *self.identity.lock() = identity;
+        *self.record.lock() = record;
     }
 
     /// Starts the node's process. `round` is how long its disk takes for a sync; `ended` hears if it ends by itself.
@@ -102,13 +115,14 @@ impl Machine {
             blocking: Blocking::Inline,
         };
         let place = self.place(&endpoint, Arc::clone(&state.engine));
-        let start = Start { files: state.disk.clone(), surroundings, round, place, endpoint, layers: sender };
+        let files = state.disk.clone();
+        let start = Start { files, surroundings, round, place, endpoint: endpoint.clone(), layers: sender };
         let start = tokio::spawn(async move {
             if let Some(reason) = start.run().await {
                 ended(reason);
             }
         });
-        state.life = Some(Life { over, layers, start: start.abort_handle() });
+        state.life = Some(Life { endpoint, over, layers, start: start.abort_handle() });
     }
 
     fn endpoint(&self, life: CancellationToken) -> Endpoint {
@@ -123,14 +137,7 @@ impl Machine {
 
     /// Its record in the meta group.
     pub(crate) fn record(&self) -> NodeRecord {
-        let Self { id, volume_of, .. } = *self;
-        NodeRecord {
-            id,
-            volume_of,
-            rpc_addr: format!("node{id}"),
-            store: format!("store{id}"),
-            ..NodeRecord::default()
-        }
+        self.record.lock().clone()
     }
 
     fn place(&self, endpoint: &Endpoint, engine: Arc<DiskEngine>) -> Place {
@@ -207,6 +214,16 @@ impl Machine {
         let life = state.life.as_ref()?;
         let client = life.layers.borrow().as_ref()?.client().clone();
         Some(Session { client, over: life.over.clone() })
+    }
+
+    /// Its process's way to the meta group, also if its layers have not started, and what tells of that process's end.
+    pub(crate) fn meta(&self) -> Option<(RemoteMeta, CancellationToken)> {
+        let state = self.state.lock();
+        let life = state.life.as_ref()?;
+        let own = life.layers.borrow().as_ref().map(|layers| layers.meta().clone());
+        let others =
+            || RemoteMeta::new(self.id, None, self.identity.lock().known.clone(), Arc::new(life.endpoint.clone()));
+        Some((own.unwrap_or_else(others), life.over.clone()))
     }
 
     pub(crate) fn engine(&self) -> Arc<DiskEngine> {

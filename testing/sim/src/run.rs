@@ -20,8 +20,14 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use crate::{check, cluster::Cluster, faults, machine::Machine, random, workload};
-use workload::{Run, insist};
+use crate::{check, cluster::Cluster, faults, machine::Machine, panics, random, repair, workload};
+use workload::{
+    Run,
+    feed::Feed,
+    insist,
+    migrations::Migrations,
+    storage::{Sharding, Storages},
+};
 
 /// Seeds below this have three nodes, which take less time. With more of them replicas move.
 const SEEDS_OF_THREE: u64 = 1000;
@@ -40,6 +46,7 @@ pub struct Report {
 /// Simulates a cluster. Everything that happens depends on the seed. The runtime has one thread and a paused clock, which
 /// tokio has for tests only.
 pub fn simulate(seed: u64, runtime: impl FnOnce() -> Runtime + Send + 'static) -> Report {
+    panics::watch();
     let work = move || {
         random::seed(seed);
         runtime().block_on(Simulation::new(seed).run())
@@ -62,7 +69,11 @@ struct Workloads {
     bank: Run<chaos::workload::bank::Action>,
     append: Run<append::Txn>,
     register: Run<(i64, register::Call)>,
-    tables: Run<()>,
+    tables: Run<u32>,
+    reclaim: Run<()>,
+    storages: Arc<Storages>,
+    migrations: Arc<Migrations>,
+    feed: Arc<Feed>,
 }
 
 impl Simulation {
@@ -78,7 +89,8 @@ impl Simulation {
         let count = if self.seed < SEEDS_OF_THREE { 3 } else { self.random.random_range(3..=5) };
         let cluster = Cluster::new(count, self.seed);
         cluster.form().await;
-        let cut = |client: kv::Client| async move { client.split_at(&workload::cuts()).await };
+        let sharding = if self.random.random() { Sharding::Range } else { Sharding::Hash };
+        let cut = |client: kv::Client| async move { client.split_at(&workload::cuts(sharding)).await };
         insist(&cluster, "cut shards", 1, cut).await;
         if self.random.random_ratio(1, 3) {
             let small = |client: kv::Client| async move {
@@ -87,7 +99,7 @@ impl Simulation {
             };
             insist(&cluster, "have shards split by themselves", 1, small).await;
         }
-        let workloads = self.workloads(&cluster);
+        let workloads = self.workloads(&cluster, sharding).await;
         workload::bank::prepare(&workloads.bank).await;
         let is_redundant = self.random.random_ratio(3, 4);
         if is_redundant {
@@ -95,20 +107,24 @@ impl Simulation {
         }
         let (replicas, clients) = (check::replicas(&cluster), workloads.start());
         let rounds = self.random.random_range(1..=3);
-        join_all(faults::start(&cluster, rounds)).await;
+        let damages = is_redundant && self.random.random_ratio(1, 3);
+        join_all(faults::start(&cluster, rounds, damages)).await;
         heal(&cluster, is_redundant).await;
         // Whoever waits for something that was lost has time to find out.
         sleep(Duration::from_secs(2)).await;
         workloads.bank.stop.store(true, Ordering::Relaxed);
         join_all(clients).await;
+        repair::finish(&cluster).await;
+        cluster.until("every node has started", || cluster.members().all(|machine| machine.layers().is_some())).await;
         let operations = workloads.check(&cluster).await;
         check::quiet(&cluster).await;
         check::remembered(&cluster, &replicas);
         check::voters_stay(&cluster).await;
+        panics::take().into_iter().for_each(|panic| cluster.violation(panic));
         Report { violations: cluster.violations(), operations, trace: cluster.trace.take() }
     }
 
-    fn workloads(&mut self, cluster: &Arc<Cluster>) -> Workloads {
+    async fn workloads(&mut self, cluster: &Arc<Cluster>, sharding: Sharding) -> Workloads {
         let stop = Arc::default();
         let begun = Instant::now();
         macro_rules! run {
@@ -121,7 +137,17 @@ impl Simulation {
                 }
             };
         }
-        Workloads { bank: run!(), append: run!(), register: run!(), tables: run!() }
+        let storages = Arc::default();
+        Workloads {
+            bank: run!(),
+            append: run!(),
+            register: run!(),
+            tables: run!(),
+            reclaim: run!(),
+            migrations: Migrations::prepare(run!(), Arc::clone(&storages), sharding).await,
+            feed: Feed::prepare(run!()).await,
+            storages,
+        }
     }
 }
 
@@ -143,19 +169,18 @@ async fn heal(cluster: &Arc<Cluster>, is_redundant: bool) {
             cluster.start(id);
         }
     }
-    cluster
-        .until("every node has started", || cluster.machines.values().all(|machine| machine.layers().is_some()))
-        .await;
+    let has_started = |machine: &Machine| machine.layers().is_some() || machine.engine().damage().is_some();
+    cluster.until("every sound node has started", || cluster.members().all(has_started)).await;
 }
 
 /// Whether the meta group and every shard have three replicas, as its leader knows them.
 fn is_replicated(cluster: &Cluster) -> bool {
     let Some(layers) = cluster.machine(1).layers() else { return false };
-    let running = cluster.machines.values().filter_map(|machine| machine.layers());
+    let running = cluster.members().filter_map(|machine| machine.layers());
     let ranges: Vec<_> = running.flat_map(|layers| layers.node().descriptors()).collect();
     let has_all = |shard: u64| ranges.iter().any(|range| range.shard == shard && range.replicas.len() >= 3);
     let has_meta = |machine: &Machine| machine.layers()?.meta().local().filter(|meta| meta.members().len() >= 3);
-    cluster.machines.values().filter_map(has_meta).count() >= 3
+    cluster.members().filter_map(has_meta).count() >= 3
         && layers.client().ranges().all().all(|route| has_all(route.shard.0))
 }
 
@@ -164,19 +189,29 @@ impl Workloads {
         let mut tasks = workload::bank::start(&self.bank, 2, 1);
         tasks.extend(workload::append::start(&self.append, 3));
         tasks.extend(workload::register::start(&self.register, 2));
-        tasks.extend(workload::tables::start(&self.tables, 1));
+        tasks.push(workload::tables::start(&self.tables, &self.storages));
+        tasks.extend(self.migrations.start());
+        tasks.push(workload::storage::start(&self.reclaim, &self.storages));
+        tasks.extend(self.feed.start());
         tasks
     }
 
     /// Looks at everything at every node, and checks the histories.
     async fn check(&self, cluster: &Arc<Cluster>) -> (usize, usize) {
-        let mut books = Vec::new();
+        // From here on no loader whose outcome is unknown can commit.
+        workload::storage::reclaim_all(&self.reclaim, &self.storages).await;
+        let (mut books, made) = (Vec::new(), self.tables.history.take());
         for (client, node) in cluster.ids().into_iter().enumerate() {
             books.push(workload::bank::audit(&self.bank, node).await);
             workload::append::audit(&self.append, node, 100 + client).await;
             workload::register::audit(&self.register, node, 100 + client).await;
-            workload::tables::audit(&self.tables, node).await;
+            let mut in_use = workload::tables::audit(&self.tables, node).await;
+            let wrong = workload::tables::check(&made, &in_use);
+            wrong.into_iter().for_each(|found| cluster.violation(format!("tables: {found}")));
+            in_use.extend(self.migrations.audit(node).await);
+            workload::storage::audit(&self.reclaim, node, &in_use).await;
         }
+        self.feed.audit(cluster.ids()[0]).await;
         let note = |workload: &str, found: Vec<Violation>| {
             found.into_iter().for_each(|violation| cluster.violation(format!("{workload}: {violation}")));
         };

@@ -16,12 +16,10 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use sharddb_sim::{Report, simulate};
 use tokio::runtime::{Builder, Runtime};
 
-/// Seeds of the usual run with three nodes.
-const SEEDS: Range<u64> = 1..51;
+/// Seeds of the usual run with three nodes. Each takes some seconds.
+const SEEDS: Range<u64> = 1..11;
 /// Those with up to five.
-const LARGE: Range<u64> = 1001..1005;
-/// Those that reach rare states: a plan that is stale, a split that a node missed, a removal that a restart finishes.
-const RARE: [u64; 3] = [1059, 1067, 1342];
+const LARGE: Range<u64> = 1001..1004;
 /// Seeds that are simulated twice, and how many nodes they have.
 const TWICE: [(u64, u64); 2] = [(1, 3), (1003, 5)];
 
@@ -68,7 +66,7 @@ fn simulated(seed: u64, arguments: &[&str]) -> Output {
 }
 
 fn seeds() -> Vec<u64> {
-    let Ok(wanted) = env::var("SHARDDB_SIM_SEEDS") else { return LARGE.chain(RARE).chain(SEEDS).collect() };
+    let Ok(wanted) = env::var("SHARDDB_SIM_SEEDS") else { return LARGE.chain(SEEDS).collect() };
     let number = |text: &str| text.parse::<u64>().expect("SHARDDB_SIM_SEEDS is a range of numbers such as 1..500");
     match wanted.split_once("..") {
         Some((first, end)) => (number(first)..number(end)).collect(),

@@ -13,11 +13,11 @@ use chaos::{
     check::append::{Op, Txn as Ops},
     history::Outcome,
 };
-use kv::{Client, Txn, TxnOptions};
+use kv::{Client, Txn};
 use rand::{Rng, rngs::StdRng};
 use tokio::task::JoinHandle;
 
-use super::{Run, Worker, begin, finish, insist, key, lock_rows, outcome, write};
+use super::{Run, Worker, begin, finish, insist, key, lock_rows, outcome, snapshot, write};
 
 /// Lists by number.
 pub(super) const TABLE: u32 = 102;
@@ -101,10 +101,7 @@ fn parse(bytes: &[u8]) -> Vec<i32> {
 /// Reads all lists in one transaction at one node.
 pub(crate) async fn audit(run: &Run<Ops>, node: u64, client: usize) {
     let start = run.history.now();
-    let read = |client: Client| async move {
-        let mut txn = client.begin(TxnOptions { isolation: kv::Isolation::RepeatableRead, read_only: true });
-        txn.scan_all(key(TABLE, &[]), key(TABLE + 1, &[])).await
-    };
+    let read = |client: Client| async move { snapshot(&client).scan_all(key(TABLE, &[]), key(TABLE + 1, &[])).await };
     let Some(rows) = insist(&run.cluster, "read the lists", node, read).await else { return };
     let number = |key: &[u8]| key[4..].try_into().map_or(-1, i32::from_be_bytes);
     let lists: BTreeMap<i32, Vec<i32>> = rows.iter().map(|(key, value)| (number(key), parse(value))).collect();

@@ -14,7 +14,7 @@ use kv::{Client, Txn, TxnOptions};
 use rand::Rng;
 use tokio::task::JoinHandle;
 
-use super::{Failure, Run, Worker, begin, finish, insert, insist, key, lock_rows, outcome};
+use super::{Failure, Run, Worker, begin, finish, insert, insist, key, lock_rows, outcome, snapshot};
 
 /// Balances by account.
 pub(super) const TABLE: u32 = 100;
@@ -102,10 +102,6 @@ async fn read(mut worker: Worker<Action>) {
         let outcome = outcome(&result);
         worker.run.history.record(worker.client, start, outcome, Action::Sums(result.unwrap_or_default()));
     }
-}
-
-fn snapshot(client: &Client) -> Txn {
-    client.begin(TxnOptions { isolation: kv::Isolation::RepeatableRead, read_only: true })
 }
 
 /// Adds everything up in one snapshot.

@@ -2,7 +2,10 @@
 
 pub(crate) mod append;
 pub(crate) mod bank;
+pub(crate) mod feed;
+pub(crate) mod migrations;
 pub(crate) mod register;
+pub(crate) mod storage;
 pub(crate) mod tables;
 
 use std::{
@@ -58,6 +61,8 @@ impl<T> Clone for Run<T> {
 pub(crate) enum Failure {
     /// Before the commit was asked for.
     Statement(kv::Error),
+    /// The client chose not to commit.
+    RolledBack,
     /// In the commit.
     Commit(kv::Error),
     /// The client's process ended.
@@ -70,6 +75,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Statement(error) => write!(f, "{error}"),
+            Self::RolledBack => write!(f, "rolled back"),
             Self::Commit(error) => write!(f, "in the commit: {error}"),
             Self::Gone => write!(f, "the process is gone"),
             Self::Hang => write!(f, "no answer"),
@@ -80,7 +86,7 @@ impl fmt::Display for Failure {
 impl Failure {
     fn outcome(&self) -> Outcome {
         match self {
-            Self::Statement(_) => Outcome::Failed,
+            Self::Statement(_) | Self::RolledBack => Outcome::Failed,
             Self::Commit(error) => match error.sqlstate() {
                 SqlState::SerializationFailure | SqlState::DeadlockDetected | SqlState::LockNotAvailable => {
                     Outcome::Failed
@@ -107,7 +113,12 @@ impl<T> Worker<T> {
 
     /// Pauses; answers whether to go on.
     async fn goes_on(&mut self) -> bool {
-        sleep(Duration::from_millis(self.random.random_range(1..PAUSE_MAX_MS))).await;
+        self.goes_on_within(PAUSE_MAX_MS).await
+    }
+
+    /// The same with a pause of another length.
+    async fn goes_on_within(&mut self, pause_max_ms: u64) -> bool {
+        sleep(Duration::from_millis(self.random.random_range(1..pause_max_ms))).await;
         !self.run.stop.load(Ordering::Relaxed)
     }
 
@@ -147,8 +158,13 @@ pub(crate) fn key(table: u32, row: &[u8]) -> Bytes {
 }
 
 /// Where shards are cut before anybody works.
-pub(crate) fn cuts() -> Vec<Bytes> {
-    [bank::cuts(), append::cuts(), register::cuts(), tables::cuts()].concat()
+pub(crate) fn cuts(sharding: storage::Sharding) -> Vec<Bytes> {
+    [bank::cuts(), append::cuts(), register::cuts(), feed::cuts(), tables::cuts(), migrations::cuts(sharding)].concat()
+}
+
+/// Whether a key belongs to storage that may be reclaimed.
+pub(crate) fn is_reclaimable(stored: &[u8]) -> bool {
+    *stored >= key(storage::FIRST_TABLE, &[])[..]
 }
 
 /// Where shards may be cut meanwhile.
@@ -176,6 +192,20 @@ fn begin(client: &Client, style: Style) -> Txn {
         txn.flush_from(1);
     }
     txn
+}
+
+/// A transaction that reads at one snapshot.
+fn snapshot(client: &Client) -> Txn {
+    client.begin(TxnOptions { isolation: kv::Isolation::RepeatableRead, read_only: true })
+}
+
+/// Ends a transaction after its statements, by a rollback if the client wants that.
+async fn finish_or_roll_back<T>(txn: Txn, statements: kv::Result<T>, rolls_back: bool) -> Result<T, Failure> {
+    if rolls_back && statements.is_ok() {
+        txn.rollback().await;
+        return Err(Failure::RolledBack);
+    }
+    finish(txn, statements).await
 }
 
 /// Ends a transaction after its statements.
@@ -225,6 +255,13 @@ async fn insert(txn: &mut Txn, rows: &[(Bytes, Bytes)], taken: Option<Bytes>) ->
         lock_rows(txn, std::slice::from_ref(row)).await?;
         write(txn, row.clone(), value.clone()).await?;
     }
+    Ok(())
+}
+
+/// Loads keys of storage that the transaction has made.
+async fn load(txn: &mut Txn, mut keys: Vec<NewKey>) -> kv::Result<()> {
+    let is_loaded = txn.load(&mut keys).await? && txn.settle_claim().await?;
+    assert!(is_loaded, "the keys of new storage are free");
     Ok(())
 }
 
