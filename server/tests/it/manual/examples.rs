@@ -24,7 +24,7 @@ const ADDRESSES: [(&str, &str, &str); 3] = [
 /// Has `sharddb` in a script be the binary under test, and its commands ask the first node instead of the default port.
 const PRELUDE: &str = r#"sharddb() {
     case $1 in
-        node | cluster | shard | rebalance | backup | restore | bench | debug) "$BINARY" "$@" --sql-addr "$PGHOST:$PGPORT" ;;
+        node | cluster | shard | rebalance | check | backup | restore | bench | debug) "$BINARY" "$@" --sql-addr "$PGHOST:$PGPORT" ;;
         *) "$BINARY" "$@" ;;
     esac
 }"#;
