@@ -23,7 +23,7 @@ use raft::log::{Extent, ExtentStore, LogError, SharedLog};
 use serde::Deserialize;
 use storage::{Batch, Cf, DiskSpace, Engine};
 
-use crate::{StartError, cluster::Membership, directory::write_whole};
+use crate::{DataDirectory, StartError, cluster::Membership, directory::write_whole};
 
 const FILE: &str = "EXTENT";
 const FILE_BYTES: usize = 256;
@@ -135,6 +135,19 @@ impl ExtentFile {
         }
         let is_outdated = this.record.lock().outdated;
         if is_outdated { Err(lost(OUTDATED)) } else { Ok(this) }
+    }
+
+    /// Opens the file of a volume that does not start; `None` if it keeps no record.
+    pub(crate) fn of_stopped(directory: &DataDirectory, volume: u64) -> Result<Option<Self>, StartError> {
+        let Some(record) = Record::read(directory.path())?.filter(|record| record.volume == volume) else {
+            return Ok(None);
+        };
+        if record.outdated {
+            return Err(lost(OUTDATED));
+        }
+        let file = OpenOptions::new().write(true).open(directory.path().join(FILE)).map_err(failed)?;
+        let knows_first_segment = directory.version() >= ClusterVersion::VERIFIED_REPAIR;
+        Ok(Some(Self { file, record: Mutex::new(record), space: Arc::clone(directory.space()), knows_first_segment }))
     }
 
     /// Checks that the engine is that of the last start, and requires the log to be as long as the engine has known it.

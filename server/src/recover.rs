@@ -19,15 +19,16 @@ use futures::future::join_all;
 use meta::Clock;
 use raft::{
     Env, RaftHost,
-    log::{LogOptions, RealFiles, SharedLog},
+    log::{Execution, LogError, LogOptions, RealFiles, SharedLog},
 };
 use recovery::{Identity, Plan, Report, Reports};
 use rpc::{Security, Timing};
 
 use crate::{
-    DataDirectory, DirectoryError, IdentityError, SetupError,
+    DataDirectory, DirectoryError, IdentityError, SetupError, StartError,
     clock::SystemClock,
     directory::write_secret,
+    extent::ExtentFile,
     identity::{KnownNode, NodeIdentity},
     setup::{Setup, master_keys},
     volume::PARTS,
@@ -252,20 +253,38 @@ impl Survivor {
         }
     }
 
-    /// Opens engine and log for some work, and closes them in order.
+    /// Opens engine and log, unless the volume has lost files: it would pass for a voter that has forgotten nothing.
+    fn open(&self) -> Result<recovery::Volume, StartError> {
+        let [data, log, snapshots] = PARTS.map(|part| self.path().join(part));
+        let extent = ExtentFile::of_stopped(&self.directory, self.identity.node)?;
+        let (encryption, space) = (self.setup.encryption.clone(), Some(Arc::clone(self.directory.space())));
+        let engine = self.setup.engine.open(&data, &EngineOptions { encryption, space, ..EngineOptions::default() })?;
+        let failed = |source| StartError::Io { action: "open the Raft log".to_owned(), source };
+        let files = Arc::new(RealFiles::open(&log).map_err(failed)?);
+        let log = match extent {
+            Some(extent) => {
+                extent.check_engine(&*engine)?;
+                SharedLog::open_recorded(files, LogOptions::default(), Execution::Thread, Arc::new(extent))?
+            }
+            None => SharedLog::open(files, LogOptions::default())?,
+        };
+        let log = Arc::new(log.with_encryption(engine.encryption()));
+        let raft = Arc::new(RaftHost::connected(self.identity.node, log, Env { snapshots, ..Env::alone() }));
+        Ok(recovery::Volume { engine, raft })
+    }
+
+    /// Opens the volume for some work, and closes it in order.
     async fn with_volume<T>(
         &self,
         work: impl AsyncFnOnce(&recovery::Volume) -> Result<T, recovery::VolumeError>,
     ) -> Result<T, RecoverError> {
-        let (path, [data, log, snapshots]) = (self.path(), PARTS.map(|part| self.path().join(part)));
-        let (encryption, space) = (self.setup.encryption.clone(), Some(Arc::clone(self.directory.space())));
-        let engine = self.setup.engine.open(&data, &EngineOptions { encryption, space, ..EngineOptions::default() });
-        let engine = engine.map_err(|error| unusable(path, error))?;
-        let files = Arc::new(RealFiles::open(&log).map_err(|error| unusable(path, error))?);
-        let log = SharedLog::open(files, LogOptions::default()).map_err(|error| unusable(path, error))?;
-        let log = Arc::new(log.with_encryption(engine.encryption()));
-        let raft = Arc::new(RaftHost::connected(self.identity.node, log, Env { snapshots, ..Env::alone() }));
-        let volume = recovery::Volume { engine, raft };
+        let path = self.path();
+        let volume = self.open().map_err(|error| match error {
+            StartError::Log(LogError::Lost(what)) => {
+                unusable(path, format!("{what}. Leave this volume out, or delete its file EXTENT to use it as it is"))
+            }
+            error => unusable(path, error),
+        })?;
         let outcome = work(&volume).await;
         volume.raft.shutdown().await;
         outcome.map_err(|error| unusable(path, error))

@@ -59,6 +59,10 @@ async fn the_last_of_three_nodes_becomes_a_healthy_cluster_with_all_its_rows() {
     assert_refused(&recover(&data(&survivor), &[&"--yes"]), "is running at");
     let lost: Vec<Directory> = cluster.nodes.drain(..).map(crash).collect();
 
+    let log = data(&lost[1]).join("raft");
+    fs::remove_dir_all(&log).and_then(|()| fs::create_dir(&log)).expect("the log is emptied");
+    assert_refused(&recover(&data(&lost[1]), &[&"--yes"]), "of the Raft log is missing");
+
     let unasked = recover(&data(&survivor), &[]);
     assert_refused(&unasked, "nothing was changed");
     assert!(String::from_utf8_lossy(&unasked.stdout).contains("given up for good: 1, 2\n"));
