@@ -21,7 +21,7 @@ def faults(text: str) -> list[str]:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--seeds", type=seeds, default="1", help="a seed, or the first and the last, as in 1..20")
+    parser.addoption("--seeds", type=seeds, default="12", help="a seed, or the first and the last, as in 1..20")
     parser.addoption("--seconds", type=float, default=40, help="how long the actors work for each seed")
     parser.addoption("--faults", type=faults, default=list(FAULTS), help=f"none, or some of {','.join(FAULTS)}")
 
