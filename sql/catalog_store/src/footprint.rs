@@ -7,7 +7,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use catalog::{Catalog, Descriptor, Difference, EventTriggerDescriptor, SchemaDescriptor, SharedMap, TableDescriptor};
+use catalog::{
+    Catalog, Descriptor, Difference, EventTriggerDescriptor, SchemaDescriptor, SharedMap, TableDescriptor,
+    key::PRIMARY_INDEX,
+};
 use proto::{
     LockedObject, ObjectMode,
     ObjectMode::{AccessExclusive, AccessShare, ShareUpdateExclusive},
@@ -217,6 +220,9 @@ fn referring_part(old: Option<&Descriptor>, new: &Descriptor) -> Descriptor {
     let Descriptor::Table(table) = new else { return new.clone() };
     let mut table = TableDescriptor { referenced_by: Vec::new(), ..without_statistics(table) };
     table.family.children.clear();
+    // These come from the counter of OIDs, and refer to nothing.
+    table.next_index = 0;
+    table.indexes.iter_mut().for_each(|index| index.id = PRIMARY_INDEX);
     if let Some(Descriptor::Table(old)) = old {
         table.constraints.retain(|constraint| !old.constraints.contains(constraint));
         table.family.parents.retain(|parent| !old.family.parents.contains(parent));
@@ -281,7 +287,7 @@ fn same_parts(new: &SchemaDescriptor, old: Option<&SchemaDescriptor>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use catalog::{ColumnDescriptor, ColumnId};
+    use catalog::{ColumnDescriptor, ColumnId, IndexDescriptor, IndexId};
     use types::SqlType;
 
     use super::*;
@@ -313,6 +319,16 @@ mod tests {
         assert!(conflict(create(20_000, "renamed", None), drop(20_000)));
         assert!(conflict(create(20_001, "one", Some("20000::regclass")), drop(20_000)));
         assert!(conflict(create(20_001, "one", None), drop(PUBLIC_SCHEMA.0)));
+    }
+
+    #[test]
+    fn the_number_of_an_index_is_no_reference() {
+        let numbered = |catalog: &mut Catalog| {
+            let mut table = TableDescriptor::new(Oid(20_001), PUBLIC_SCHEMA, "one", Oid(10), Vec::new());
+            table.indexes.push(IndexDescriptor::new(IndexId(20_000), Oid(20_002), "by".to_owned(), Vec::new()));
+            catalog.put(Descriptor::Table(Arc::new(TableDescriptor { next_index: 20_000, ..table })));
+        };
+        assert!(!conflict(numbered, |catalog| catalog.remove(Oid(20_000))));
     }
 
     #[test]
