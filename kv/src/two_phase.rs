@@ -22,7 +22,7 @@ use crate::{
     Attempts, Client, Error, Result, Route,
     client::{Routed, unexpected},
     exclusive_locks::ExclusiveLocks,
-    intents::{EXPIRY_MS, Flushed, hull},
+    intents::{EXPIRY_MS, Flushed, hull, keep_alive},
     lock_spans::LockSpans,
     one_phase::unknown_outcome,
     reads::{group_by_route, point_span},
@@ -79,7 +79,12 @@ impl TwoPhase {
 
     async fn run_recorded(&self, answer: oneshot::Sender<Result<Timestamp>>) {
         let mut sent = false;
-        let decided = self.decide(&mut sent).await;
+        // Validating a locked table may take longer than the lease.
+        let decided = tokio::select! {
+            biased;
+            decided = self.decide(&mut sent) => decided,
+            never = keep_alive(self.client.clone(), self.id, self.primary.clone()) => match never {},
+        };
         // A commit that was sent may have been carried out, whatever failed after it.
         let is_open = sent || matches!(decided, Err(Error::CommitUnknown { .. }));
         let result = match decided {
