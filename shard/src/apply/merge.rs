@@ -62,6 +62,7 @@ fn commit(left: &Shared, range: kv::Range, merge: &kv::PendingMerge) -> Result<(
     };
     let right = left.neighbours.state(ShardId(merge.right)).filter(|right| is_frozen(right));
     let right = right.ok_or_else(|| Fatal::damaged(format!("shard {} lacks its frozen neighbour", range.shard)))?;
+    assert_eq!(left.span().end, right.span().start, "neither range changes while a merge is pending");
     let epoch = range.epoch.max(merge.right_epoch) + 1;
     absorb(left, &right, kv::Range { merge: None, epoch, merged_epoch: epoch, ..range })
 }
