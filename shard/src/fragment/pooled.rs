@@ -13,11 +13,16 @@ use std::{
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Starts a future. It is kept alive by whatever holds its waker.
+/// Starts a future. It is kept alive by whatever holds its waker. In a process with one thread, such as a simulation, it is a task.
 pub(super) fn spawn(runtime: Handle, future: impl Future<Output = ()> + Send + 'static) {
-    let future = Mutex::new(Some(Box::pin(future) as BoxFuture<'static, ()>));
+    let future: BoxFuture<'static, ()> = Box::pin(future);
+    if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread {
+        runtime.spawn(future);
+        return;
+    }
+    let future = Mutex::new(Some(future));
     Arc::new(Pooled { future, scheduled: AtomicBool::new(false), runtime }).wake();
 }
 
@@ -58,7 +63,8 @@ mod tests {
 
     #[test]
     fn futures_that_wait_for_their_readers_share_one_thread() {
-        let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build().expect("a runtime");
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let runtime = builder.worker_threads(1).max_blocking_threads(1).build().expect("a runtime");
         runtime.block_on(async {
             let start = |_| {
                 let (sender, receiver) = mpsc::channel(1);
