@@ -96,7 +96,7 @@ impl RangeTable {
         }
     }
 
-    /// Takes over what a member answered to `since` of the own version.
+    /// Takes over what a member answered to `since` of the own version, or of an earlier one.
     pub fn merge(&mut self, answer: Ranges) {
         if answer.version > self.version {
             self.version = answer.version;

@@ -152,8 +152,7 @@ impl RemoteMeta {
 
     /// The range map. Only what changed since the last call is sent.
     pub async fn range_table(&self) -> kv::Result<RangeTable> {
-        let mut known = self.inner.ranges.lock().await;
-        let read = ReadRanges { known_version: known.version(), ..ReadRanges::default() };
+        let read = ReadRanges { known_version: self.inner.ranges.lock().version(), ..ReadRanges::default() };
         let of_leader = self.call_until(call::Body::Ranges(read), Instant::now() + RANGES_PATIENCE).await;
         let answer = match of_leader {
             Err(kv::Error::Unavailable { reason }) => {
@@ -162,6 +161,7 @@ impl RemoteMeta {
             answered => answered,
         };
         let answer::Body::Ranges(changed) = answer? else { return Err(unexpected()) };
+        let mut known = self.inner.ranges.lock();
         known.merge(changed);
         Ok(known.clone())
     }

@@ -21,7 +21,7 @@ use std::{
 use arc_swap::ArcSwapOption;
 use batch::Batch;
 use kv::BoxFuture;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use proto::{
     CatalogVersion, ClusterVersion, SqlState, Timestamp,
     meta::{Answer, Call, answer, call},
@@ -70,8 +70,9 @@ struct Inner {
     /// The cluster version that this node has adopted.
     cluster_version: AtomicU32,
     batch: Batch,
-    /// The range map as read last. Held while it is read, so that everybody who asks meanwhile shares what changed.
-    ranges: tokio::sync::Mutex<RangeTable>,
+    /// The range map as read last. Never locked across a call: a scan that reads ahead may begin one and then not be polled for as
+    /// long as its reader likes.
+    ranges: Mutex<RangeTable>,
 }
 
 /// What an attempt came to without an answer.

@@ -17,7 +17,7 @@ use proto::{
     meta::{Answer, Call, Node, RangeDescriptor, ReadRanges, answer, call},
 };
 use sharddb_meta::{Meta, MetaTransport, RemoteMeta};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::failover::{Cluster, NODES};
 
@@ -200,6 +200,20 @@ async fn only_what_changed_of_the_range_map_is_sent() {
     cluster.log.elect(0);
     (1..=NODES).for_each(|node| cluster.log.inform(node));
     assert_eq!(far.ranges().await.expect("the map").len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_of_the_range_map_that_is_not_polled_holds_nobody_up() {
+    let (_cluster, network) = cluster().await;
+    *network.back.lock() = Duration::from_millis(5);
+    let far = network.node(9);
+    let mut suspended = Box::pin(far.ranges());
+    // It has the old map on its way back by then.
+    assert!(timeout(Duration::from_millis(3), &mut suspended).await.is_err());
+    far.put_ranges(vec![range(1, "", "g", 2), range(3, "g", "m", 2)]).await.expect("a split");
+    let map = timeout(Duration::from_secs(60), far.ranges()).await.expect("an answer").expect("the map");
+    assert_eq!(map.len(), 3);
+    assert_eq!(suspended.await.expect("the map"), map);
 }
 
 #[tokio::test(start_paused = true)]
