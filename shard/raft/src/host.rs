@@ -298,7 +298,13 @@ impl RaftHost {
         self.enter(id, group).await
     }
 
-    async fn run(&self, id: GroupId, machine: Arc<dyn StateMachine>) -> Result<Group, Error> {
+    /// Boxed, so that openraft is compiled here and not in whichever crate polls this.
+    #[inline(never)]
+    fn run(&self, id: GroupId, machine: Arc<dyn StateMachine>) -> BoxFuture<'_, Result<Group, Error>> {
+        Box::pin(self.start_raft(id, machine))
+    }
+
+    async fn start_raft(&self, id: GroupId, machine: Arc<dyn StateMachine>) -> Result<Group, Error> {
         if let Some(failure) = self.failure() {
             return Err(failure.into());
         }
