@@ -9,8 +9,7 @@ use meta::Clock;
 use raft::MonotonicClock;
 use tokio::time::Instant;
 
-/// What the wall clocks show when a simulation begins, in milliseconds since 1970.
-const BEGIN_MS: i64 = 1_700_000_000_000;
+use crate::system_time::BEGIN;
 
 /// A machine's clocks. They outlive processes.
 pub(crate) struct Clocks {
@@ -46,7 +45,7 @@ impl MonotonicClock for Clocks {
 impl Clock for Clocks {
     fn now_ms(&self) -> u64 {
         let elapsed = (self.elapsed_ns() / 1_000_000) as i64;
-        (BEGIN_MS + elapsed + self.ahead_ms.load(Ordering::Relaxed)).max(0) as u64
+        (BEGIN.as_millis() as i64 + elapsed + self.ahead_ms.load(Ordering::Relaxed)).max(0) as u64
     }
 
     fn uptime_ms(&self) -> u64 {

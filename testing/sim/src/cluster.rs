@@ -30,7 +30,7 @@ const LOOK: Duration = Duration::from_millis(50);
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// A cluster.
-pub(crate) struct Cluster {
+pub struct Cluster {
     pub(crate) network: Network,
     pub(crate) trace: Trace,
     /// Among them those that were replaced, and spare ones for successors.
@@ -63,12 +63,18 @@ impl Cluster {
         Arc::new(Self { network, trace, machines, members, random, violations, _directory: directory })
     }
 
-    pub(crate) fn random<T>(&self, choose: impl FnOnce(&mut StdRng) -> T) -> T {
+    /// Draws from the seed's generator.
+    pub fn random<T>(&self, choose: impl FnOnce(&mut StdRng) -> T) -> T {
         choose(&mut self.random.lock())
     }
 
+    /// Adds a line to the trace.
+    pub fn note(&self, event: std::fmt::Arguments<'_>) {
+        self.trace.note(event);
+    }
+
     /// Notes that a promise was broken.
-    pub(crate) fn violation(&self, what: String) {
+    pub fn violation(&self, what: String) {
         self.trace.note(format_args!("VIOLATION {what}"));
         self.violations.lock().push(what);
     }
@@ -81,7 +87,8 @@ impl Cluster {
         &self.machines[&id]
     }
 
-    pub(crate) fn ids(&self) -> Vec<u64> {
+    /// The volumes that belong to the cluster now.
+    pub fn ids(&self) -> Vec<u64> {
         self.members.lock().iter().copied().collect()
     }
 
@@ -157,8 +164,13 @@ impl Cluster {
         }
     }
 
+    /// A client of a node, if that runs.
+    pub fn session_at(&self, id: u64) -> Option<Session> {
+        self.machine(id).session()
+    }
+
     /// A client of one of the running nodes, by chance; waits until there is one.
-    pub(crate) async fn session(&self, random: &mut StdRng) -> (u64, Session) {
+    pub async fn session(&self, random: &mut StdRng) -> (u64, Session) {
         loop {
             let ids = self.ids();
             let id = ids[random.random_range(0..ids.len())];
@@ -170,7 +182,7 @@ impl Cluster {
     }
 
     /// Waits for something that must come true.
-    pub(crate) async fn until(&self, what: &str, done: impl Fn() -> bool) {
+    pub async fn until(&self, what: &str, done: impl Fn() -> bool) {
         self.within(PATIENCE, what, done).await;
     }
 

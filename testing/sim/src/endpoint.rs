@@ -46,7 +46,12 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
-    async fn call<F: Future>(&self, to: u64, what: String, work: impl FnOnce(Hub) -> F) -> Result<F::Output, Lost> {
+    pub(crate) async fn call<F: Future>(
+        &self,
+        to: u64,
+        what: String,
+        work: impl FnOnce(Hub) -> F,
+    ) -> Result<F::Output, Lost> {
         let answer = async {
             if self.life.is_cancelled() {
                 return Err(Lost::Unreachable);

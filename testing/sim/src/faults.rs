@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use kv::SplitBy;
 use proto::NodeId;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::SliceRandom};
@@ -10,7 +11,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{cluster::Cluster, repair, workload};
+use crate::{cluster::Cluster, repair};
 
 /// Longest time that a torn sync is waited for: an idle node syncs nothing.
 const TORN_MAX: Duration = Duration::from_secs(3);
@@ -21,13 +22,13 @@ const CHANGE_MAX: Duration = Duration::from_secs(20);
 const CHANGES_PER_ROUND: u32 = 5;
 
 /// Starts those who make trouble, for about as long as told. Either a volume fails, or volumes are damaged.
-pub(crate) fn start(cluster: &Arc<Cluster>, rounds: u32, damages: bool) -> Vec<JoinHandle<()>> {
+pub(crate) fn start(cluster: &Arc<Cluster>, rounds: u32, damages: bool, cuts: Vec<Bytes>) -> Vec<JoinHandle<()>> {
     let trouble =
         || Trouble { random: StdRng::seed_from_u64(cluster.random(Rng::random)), cluster: Arc::clone(cluster) };
     vec![
         tokio::spawn(trouble().with_processes(rounds)),
         tokio::spawn(trouble().with_the_network(rounds)),
-        tokio::spawn(trouble().with_placement(rounds)),
+        tokio::spawn(trouble().with_placement(rounds, cuts)),
         match damages {
             true => tokio::spawn(trouble().with_damage(rounds)),
             false => tokio::spawn(trouble().with_a_volume(rounds)),
@@ -153,7 +154,7 @@ impl Trouble {
     }
 
     /// Shards split and merge, leaders and replicas move, logs are shortened. Any of it may fail.
-    async fn with_placement(mut self, rounds: u32) {
+    async fn with_placement(mut self, rounds: u32, cuts: Vec<Bytes>) {
         for _ in 0..rounds * CHANGES_PER_ROUND {
             self.pause(100, 900).await;
             let (node, session) = self.cluster.session(&mut self.random).await;
@@ -163,24 +164,23 @@ impl Trouble {
             let change = tokio::select! {
                 biased;
                 () = session.over.cancelled() => None,
-                change = timeout(patience, self.change(node, &session.client)) => change.ok(),
+                change = timeout(patience, self.change(node, &session.client, &cuts)) => change.ok(),
             };
             self.cluster.trace.note(format_args!("a change of placement: {change:?}"));
         }
     }
 
-    async fn change(&mut self, node: u64, client: &kv::Client) -> Result<&'static str, String> {
+    async fn change(&mut self, node: u64, client: &kv::Client, cuts: &[Bytes]) -> Result<&'static str, String> {
         let routes: Vec<kv::Route> = client.ranges().all().cloned().collect();
         let at = self.random.random_range(0..routes.len());
         let (shard, ids) = (routes[at].shard, self.shuffled());
         self.cluster.trace.note(format_args!("node {node} changes the placement of {shard}"));
         let work = match (self.random.random_range(0..10), routes.get(at + 1)) {
-            (0, _) => {
-                let cuts = workload::extra_cuts();
+            (0, _) if !cuts.is_empty() => {
                 let cut = self.random.random_range(0..cuts.len());
                 client.split_at(&cuts[cut..=cut]).await.map(|()| "split at a key")
             }
-            (1 | 2, _) => client.split_shard(shard, SplitBy::Order).await.map(|_| "split"),
+            (..=2, _) => client.split_shard(shard, SplitBy::Order).await.map(|_| "split"),
             (3..6, Some(right)) => {
                 let voters = routes[at].replicas.iter().map(|node| node.0).collect();
                 let merge = async {

@@ -1,6 +1,6 @@
 //! A whole cluster in one thread: the layers of real nodes over simulated networks, disks and clocks.
 //!
-//! [`simulate`] founds a cluster, lets clients work while things go wrong, mends everything and checks what the clients saw
+//! A simulation founds a cluster, lets clients work while things go wrong, mends everything and checks what the clients saw
 //! and what the nodes hold. Nothing happens beside one runtime with a paused clock, and all randomness comes from the seed,
 //! so the same seed does the same.
 //!
@@ -12,7 +12,9 @@
 //! * Volumes fail, or get a block that cannot be read and are replaced.
 //! * Meanwhile shards are cut, replicas and leaders move, logs are shortened so that snapshots are needed.
 //!
-//! Does not: simulate SQL, fragments, full disks; find races of threads.
+//! The clients are [`Workloads`]: [`KeyValueWorkloads`] here, and those of SQL in a crate above, which an edit below SQL need not wait for.
+//!
+//! Does not: simulate full disks; find races of threads.
 
 mod check;
 mod clock;
@@ -21,6 +23,8 @@ mod describe;
 mod endpoint;
 mod engine;
 mod faults;
+mod fragments;
+pub mod harness;
 mod machine;
 mod medium;
 mod network;
@@ -28,7 +32,11 @@ mod panics;
 mod random;
 mod repair;
 mod run;
+mod system_time;
 mod trace;
 mod workload;
 
-pub use run::{Report, simulate};
+pub use cluster::Cluster;
+pub use machine::{COLUMNAR_BYTES, Session};
+pub use run::Workloads;
+pub use workload::all::KeyValueWorkloads;

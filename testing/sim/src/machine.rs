@@ -8,6 +8,7 @@ use std::{
 };
 
 use disk::Disk;
+use fragment::FragmentTransport;
 use kv::Client;
 use meta::RemoteMeta;
 use node::{FIRST_NODE, Hub, Layers, Place, StartError};
@@ -29,6 +30,9 @@ use crate::{
 
 /// Segments are small, so that a simulation sees them rotate and go.
 const LOG: LogOptions = LogOptions { segment_bytes: 100_000, segments_max: 4 };
+
+/// The columnar cache of a node.
+pub const COLUMNAR_BYTES: usize = 16 << 20;
 
 /// A node of the simulated cluster.
 pub(crate) struct Machine {
@@ -52,14 +56,25 @@ struct State {
 struct Life {
     endpoint: Endpoint,
     over: CancellationToken,
-    layers: watch::Receiver<Option<Arc<Layers>>>,
+    started: watch::Receiver<Option<Started>>,
     start: AbortHandle,
 }
 
 /// A client of a running process, and what tells of its end.
-pub(crate) struct Session {
-    pub(crate) client: Client,
-    pub(crate) over: CancellationToken,
+pub struct Session {
+    /// The process's transactional client.
+    pub client: Client,
+    /// Its way to the fragments of all nodes.
+    pub fragments: Arc<dyn FragmentTransport>,
+    /// Cancelled when it ends.
+    pub over: CancellationToken,
+}
+
+/// A process that has started.
+#[derive(Clone)]
+struct Started {
+    layers: Arc<Layers>,
+    fragments: Arc<dyn FragmentTransport>,
 }
 
 /// What a process needs to start, which the task that starts it takes along.
@@ -69,7 +84,7 @@ struct Start {
     round: Duration,
     place: Place,
     endpoint: Endpoint,
-    layers: watch::Sender<Option<Arc<Layers>>>,
+    started: watch::Sender<Option<Started>>,
 }
 
 /// Why a process ended by itself.
@@ -105,7 +120,7 @@ impl Machine {
         let mut state = self.state.lock();
         assert!(state.life.is_none(), "a node runs once at a time");
         let over = CancellationToken::new();
-        let (sender, layers) = watch::channel(None);
+        let (sender, started) = watch::channel(None);
         let endpoint = self.endpoint(over.clone());
         let surroundings = Env {
             transport: Arc::new(endpoint.clone()),
@@ -116,13 +131,13 @@ impl Machine {
         };
         let place = self.place(&endpoint, Arc::clone(&state.engine));
         let files = state.disk.clone();
-        let start = Start { files, surroundings, round, place, endpoint: endpoint.clone(), layers: sender };
+        let start = Start { files, surroundings, round, place, endpoint: endpoint.clone(), started: sender };
         let start = tokio::spawn(async move {
             if let Some(reason) = start.run().await {
                 ended(reason);
             }
         });
-        state.life = Some(Life { endpoint, over, layers, start: start.abort_handle() });
+        state.life = Some(Life { endpoint, over, started, start: start.abort_handle() });
     }
 
     fn endpoint(&self, life: CancellationToken) -> Endpoint {
@@ -171,7 +186,7 @@ impl Machine {
         let incarnation = self.identity.lock().incarnation;
         copy_snapshots(&snapshots(incarnation), &snapshots(incarnation + 1)).expect("snapshots can be copied");
         // What the process still does, it does to a disk that nobody looks at any more.
-        if let Some(layers) = life.layers.borrow().clone() {
+        if let Some(Started { layers, .. }) = life.started.borrow().clone() {
             layers.end_tasks();
             tokio::spawn(async move { layers.halt().await });
         }
@@ -197,7 +212,7 @@ impl Machine {
 
     /// The layers, once the process has started.
     pub(crate) fn layers(&self) -> Option<Arc<Layers>> {
-        self.state.lock().life.as_ref()?.layers.borrow().clone()
+        Some(Arc::clone(&self.state.lock().life.as_ref()?.started.borrow().as_ref()?.layers))
     }
 
     /// Whether its process goes on without its storage.
@@ -212,15 +227,15 @@ impl Machine {
     pub(crate) fn session(&self) -> Option<Session> {
         let state = self.state.lock();
         let life = state.life.as_ref()?;
-        let client = life.layers.borrow().as_ref()?.client().clone();
-        Some(Session { client, over: life.over.clone() })
+        let Started { layers, fragments } = life.started.borrow().clone()?;
+        Some(Session { client: layers.client().clone(), fragments, over: life.over.clone() })
     }
 
     /// Its process's way to the meta group, also if its layers have not started, and what tells of that process's end.
     pub(crate) fn meta(&self) -> Option<(RemoteMeta, CancellationToken)> {
         let state = self.state.lock();
         let life = state.life.as_ref()?;
-        let own = life.layers.borrow().as_ref().map(|layers| layers.meta().clone());
+        let own = life.started.borrow().as_ref().map(|started| started.layers.meta().clone());
         let others =
             || RemoteMeta::new(self.id, None, self.identity.lock().known.clone(), Arc::new(life.endpoint.clone()));
         Some((own.unwrap_or_else(others), life.over.clone()))
@@ -260,14 +275,17 @@ impl Start {
         let hub = Hub::new(Arc::new(RaftHost::connected(node, log, self.surroundings).with_one_engine()));
         network.plug_in(Port { node, incarnation, hub: hub.clone(), life: life.clone() });
         let far = self.endpoint;
-        let layers = Layers::start(&hub, self.place, |near| Arc::new(Ways { near: near.clone(), far }));
+        let layers = Layers::start(&hub, self.place, |near| Arc::new(Ways { near: near.clone(), far: far.clone() }));
         let layers = match layers.await {
             Ok(layers) => Arc::new(layers),
             Err(error) => return Some(Ended::Start(error)),
         };
         network.trace.note(format_args!("node {node} has started for the {incarnation}. time"));
+        let fragments: Arc<dyn FragmentTransport> = Arc::new(Ways { near: layers.node().clone(), far });
+        layers.node().set_exchange(&fragments);
+        layers.node().set_columnar_memory(COLUMNAR_BYTES);
         // Somebody who waits for it is gone only with the process.
-        let _gone = self.layers.send(Some(Arc::clone(&layers)));
+        let _gone = self.started.send(Some(Started { layers: Arc::clone(&layers), fragments }));
         tokio::select! {
             biased;
             () = life.cancelled() => None,

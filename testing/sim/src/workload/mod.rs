@@ -1,5 +1,6 @@
 //! What clients do while things go wrong, through the transactional client and without SQL.
 
+pub(crate) mod all;
 pub(crate) mod append;
 pub(crate) mod bank;
 pub(crate) mod feed;
