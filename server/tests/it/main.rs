@@ -7,6 +7,7 @@ mod checks;
 mod cliffs;
 mod cluster;
 mod concurrent_ddl;
+mod databases;
 mod ddl;
 mod dump;
 mod foreign_key_waits;

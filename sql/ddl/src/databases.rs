@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use access::large_objects::spans_of_database;
+use catalog::temporary::{SESSION_BITS, WORKER_IDS};
 use catalog::{DatabaseDescriptor, Descriptor};
 use catalog_store::{home_of, jobs::Job, records, replication::Slot};
 use plan::{DatabaseChange, DatabaseOptions, RoleName};
@@ -145,37 +146,37 @@ impl Changes<'_> {
         Ok(())
     }
 
+    async fn has_subscription(&self, database: Oid) -> SqlResult<bool> {
+        let jobs = Job::all(self.store.client()).await?;
+        Ok(jobs.iter().filter_map(Job::subscription).any(|one| one.database == database))
+    }
+
     /// 55006 if the database has a subscription.
     async fn check_no_subscription(&self, database: &DatabaseDescriptor) -> SqlResult<()> {
-        if Job::all(self.store.client())
-            .await?
-            .iter()
-            .filter_map(Job::subscription)
-            .all(|one| one.database != database.oid)
-        {
+        if !self.has_subscription(database.oid).await? {
             return Ok(());
         }
         let message = format!("database \"{}\" is being used by logical replication subscription", database.name);
         Err(SqlError::new(SqlState::ObjectInUse, message))
     }
 
-    /// Waits a moment for other sessions to leave a database.
+    /// Waits a moment for other sessions to leave a database. As with autovacuum in PostgreSQL, the server's own short tasks do
+    /// not count: nobody could keep them away, and table locks order them with the statement.
     ///
     /// # Errors
     /// 55006 if some are still there.
     async fn wait_for_others(&self, database: Oid, what: impl Fn() -> String) -> SqlResult<()> {
-        let others = || async {
-            self.env.sessions_in(database).await.into_iter().filter(|pid| *pid != self.draft.eval.backend_pid).count()
-        };
+        let counts_workers = self.has_subscription(database).await?;
+        let counts = |pid: &i32| *pid != self.draft.eval.backend_pid && (counts_workers || !is_worker(*pid));
         let mut waited = Duration::ZERO;
-        while others().await > 0 && waited < LEAVING {
-            tokio::time::sleep(LOOK).await;
+        let detail = loop {
+            match self.env.sessions_in(database).await.into_iter().filter(counts).count() {
+                0 => return Ok(()),
+                _ if waited < LEAVING => tokio::time::sleep(LOOK).await,
+                1 => break "There is 1 other session using the database.".to_owned(),
+                count => break format!("There are {count} other sessions using the database."),
+            }
             waited += LOOK;
-        }
-        let detail = match others().await {
-            0 => return Ok(()),
-            1 => "There is 1 other session using the database.".to_owned(),
-            count => format!("There are {count} other sessions using the database."),
         };
         let message = format!("{} is being accessed by other users", what());
         Err(SqlError::new(SqlState::ObjectInUse, message).with_detail(detail))
@@ -195,6 +196,11 @@ impl Draft {
             _ => None,
         })
     }
+}
+
+/// Whether a process id is that of a session without a client.
+fn is_worker(pid: i32) -> bool {
+    pid % (1 << SESSION_BITS) >= (1 << SESSION_BITS) - WORKER_IDS
 }
 
 fn apply(database: &mut DatabaseDescriptor, options: &DatabaseOptions) {
