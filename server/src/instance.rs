@@ -171,7 +171,10 @@ impl Instance {
         let only_owner = config.role == Role::Shards;
         let rules = Arc::new(frontend::RuleFile::open(&directory.path().join(RULES_FILE))?);
         let has_rules = rules.is_used() || engine.cluster_rules().await.is_some();
-        let guarded = config.auth != AuthMode::Auto || has_rules || tls.is_some() || engine.has_passwords().await?;
+        let guarded = config.auth != AuthMode::Auto
+            || has_rules
+            || tls.is_some()
+            || until_available(&volumes, || engine.has_passwords()).await?;
         if !sql_addr.ip().to_canonical().is_loopback() && !guarded && !only_owner {
             return Err(InstanceError::Open(sql_addr));
         }
@@ -297,16 +300,21 @@ async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, Insta
     };
     let search_files = Some(directory.path().join(SEARCH_FOLDER));
     let options = EngineOptions { owner: system::user_name(), queries, search_files };
+    let open = || Engine::open(volume.client().clone(), volume.fragments(), options.clone());
+    let engine = until_available(volumes, open).await?;
+    volumes.with_shared().iter().for_each(|volume| volume.node().set_fragment_threads(engine.queries().threads()));
+    Ok(engine)
+}
+
+/// Repeats a step of the start for as long as the cluster keeps it from succeeding.
+async fn until_available<T, F>(volumes: &Volumes, step: impl Fn() -> F) -> Result<T, InstanceError>
+where
+    F: Future<Output = proto::SqlResult<T>>,
+{
     let mut waits = false;
     loop {
-        let error = match Engine::open(volume.client().clone(), volume.fragments(), options.clone()).await {
-            Ok(engine) => {
-                volumes
-                    .with_shared()
-                    .iter()
-                    .for_each(|volume| volume.node().set_fragment_threads(engine.queries().threads()));
-                return Ok(engine);
-            }
+        let error = match step().await {
+            Ok(done) => return Ok(done),
             Err(error) => error,
         };
         if !comes_back(error.state()) {
@@ -322,10 +330,15 @@ async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, Insta
     }
 }
 
-/// Whether a request fails only for as long as too few nodes run, or because leaders have just changed.
+/// Whether a request fails only for as long as too few nodes run, leaders change, or another node's session is in the way.
 fn comes_back(state: SqlState) -> bool {
-    use proto::SqlState::{ConnectionFailure, SerializationFailure, StatementCompletionUnknown};
-    matches!(state, ConnectionFailure | SerializationFailure | StatementCompletionUnknown)
+    use SqlState::{
+        ConnectionFailure, DeadlockDetected, LockNotAvailable, SerializationFailure, StatementCompletionUnknown,
+    };
+    matches!(
+        state,
+        ConnectionFailure | SerializationFailure | StatementCompletionUnknown | DeadlockDetected | LockNotAvailable
+    )
 }
 
 /// Removes indexes that were left half built, old plans, and the rows and shards of dropped tables, now and then.

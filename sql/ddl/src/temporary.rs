@@ -17,26 +17,29 @@ use crate::{Changes, Env, SystemChange, depend::Target};
 
 /// Drops the temporary relations of this node's sessions that a crash ended: none has any when the process starts.
 pub async fn drop_left_behind(env: &dyn Env) -> SqlResult<()> {
-    let snapshot = env.store().catalog().get(catalog_store::POSTGRES_DATABASE).await?;
-    let databases = snapshot.catalog.objects().filter_map(|object| match object {
-        Descriptor::Database(database) => Some(database.clone()),
-        _ => None,
-    });
-    for database in databases.collect::<Vec<_>>() {
-        let snapshot = env.store().catalog().get(database.oid).await?;
-        let own = process_ids_of(env.store().client().node()) >> SESSION_BITS;
-        let left: Vec<String> = temp_schemas(&snapshot.catalog, own).map(str::to_owned).collect();
+    let own = process_ids_of(env.store().client().node()) >> SESSION_BITS;
+    for snapshot in env.store().catalog().all().await? {
+        let left: Vec<&str> = temp_schemas(&snapshot.catalog, own).collect();
         if left.is_empty() {
             continue;
         }
-        let mut change = SystemChange::new(env, database.oid);
-        let mut changes = change.begin().await?;
-        for name in left {
-            changes.drop_temporary_schema(&name, true).await?;
+        match drop_schemas(env, snapshot.database.oid, &left).await {
+            // Another node has dropped the database meanwhile, and them with it.
+            Err(error) if error.state() == SqlState::InvalidCatalogName => {}
+            dropped => dropped?,
         }
-        changes.finish().await?;
-        change.commit().await?;
     }
+    Ok(())
+}
+
+async fn drop_schemas(env: &dyn Env, database: Oid, names: &[&str]) -> SqlResult<()> {
+    let mut change = SystemChange::new(env, database);
+    let mut changes = change.begin().await?;
+    for name in names {
+        changes.drop_temporary_schema(name, true).await?;
+    }
+    changes.finish().await?;
+    change.commit().await?;
     Ok(())
 }
 
