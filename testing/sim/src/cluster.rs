@@ -96,6 +96,12 @@ impl Cluster {
         self.ids().into_iter().map(|id| self.machine(id))
     }
 
+    /// Whether a volume has been given up.
+    pub(crate) fn has_replaced(&self) -> bool {
+        let members = self.members.lock();
+        members.last().is_some_and(|last| *last > members.len() as u64)
+    }
+
     /// Gives a damaged volume up, and starts its successor.
     pub(crate) fn replace(self: &Arc<Self>, damaged: u64, successor: NodeRecord) {
         let id = successor.id;

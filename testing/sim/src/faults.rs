@@ -182,9 +182,12 @@ impl Trouble {
             }
             (..=2, _) => client.split_shard(shard, SplitBy::Order).await.map(|_| "split"),
             (3..6, Some(right)) => {
-                let voters = routes[at].replicas.iter().map(|node| node.0).collect();
+                let voters: BTreeSet<u64> = routes[at].replicas.iter().map(|node| node.0).collect();
                 let merge = async {
-                    client.place_replicas(right.shard, &voters, &|_, _| {}).await?;
+                    // The map may be from before the shard had its replicas. Other faults count on those of the right one.
+                    if voters.len() >= 3 {
+                        client.place_replicas(right.shard, &voters, &|_, _| {}).await?;
+                    }
                     client.merge_shards(shard, right.shard).await
                 };
                 merge.await.map(|()| "merged")

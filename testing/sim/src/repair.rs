@@ -45,15 +45,19 @@ pub(crate) fn damage(cluster: &Arc<Cluster>, ids: &[u64], random: &mut StdRng) {
 pub(crate) async fn finish(cluster: &Arc<Cluster>) {
     let is_damaged = |machine: &&Machine| machine.engine().damage().is_some();
     if let Some(machine) = cluster.members().filter(is_damaged).nth(1) {
-        cluster.trace.note(format_args!("volume {} can be read again", machine.id));
-        machine.engine().set_damage(None);
-        if machine.is_offline() || machine.layers().is_none() {
-            cluster.crash(machine.id);
-            cluster.start(machine.id);
-        }
+        make_readable(cluster, machine);
     }
     cluster.until("damaged volumes are replaced", || !cluster.members().any(|machine| is_damaged(&machine))).await;
     cluster.until("replaced volumes are gone", || are_gone(cluster)).await;
+}
+
+fn make_readable(cluster: &Arc<Cluster>, machine: &Machine) {
+    cluster.trace.note(format_args!("volume {} can be read again", machine.id));
+    machine.engine().set_damage(None);
+    if machine.is_offline() || machine.layers().is_none() {
+        cluster.crash(machine.id);
+        cluster.start(machine.id);
+    }
 }
 
 fn are_gone(cluster: &Cluster) -> bool {
@@ -87,7 +91,17 @@ impl Scrubber {
                 }
             }
             sleep(REPORT_INTERVAL).await;
+            if self.is_second_failure() {
+                make_readable(cluster, cluster.machine(volume));
+            }
         }
+    }
+
+    /// Whether the damage has stopped this volume before another one was rebuilt. Groups of three have no majority then.
+    fn is_second_failure(&self) -> bool {
+        let machine = self.cluster.machine(self.volume);
+        let has_failed = machine.engine().damage().is_some() && machine.is_offline();
+        has_failed && self.cluster.has_replaced() && !are_gone(&self.cluster)
     }
 
     fn is_decommissioned(&self) -> bool {
