@@ -170,11 +170,8 @@ impl Instance {
         engine.set_certificates(Box::new(move || listed.reports()));
         let only_owner = config.role == Role::Shards;
         let rules = Arc::new(frontend::RuleFile::open(&directory.path().join(RULES_FILE))?);
-        let has_rules = rules.is_used() || engine.cluster_rules().await.is_some();
-        let guarded = config.auth != AuthMode::Auto
-            || has_rules
-            || tls.is_some()
-            || until_available(&volumes, || engine.has_passwords()).await?;
+        let guarded =
+            config.auth != AuthMode::Auto || tls.is_some() || restricts_access(&engine, &rules, &volumes).await?;
         if !sql_addr.ip().to_canonical().is_loopback() && !guarded && !only_owner {
             return Err(InstanceError::Open(sql_addr));
         }
@@ -304,6 +301,16 @@ async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, Insta
     let engine = until_available(volumes, open).await?;
     volumes.with_shared().iter().for_each(|volume| volume.node().set_fragment_threads(engine.queries().threads()));
     Ok(engine)
+}
+
+/// Whether there are access rules or passwords.
+async fn restricts_access(
+    engine: &Engine,
+    rules: &frontend::RuleFile,
+    volumes: &Volumes,
+) -> Result<bool, InstanceError> {
+    let has_rules = rules.is_used() || engine.cluster_rules().await.is_some();
+    Ok(has_rules || until_available(volumes, || engine.has_passwords()).await?)
 }
 
 /// Repeats a step of the start for as long as the cluster keeps it from succeeding.
