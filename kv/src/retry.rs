@@ -93,15 +93,13 @@ impl Client {
 
     /// Notes where a shard's leader is, or at least where it is not.
     pub(crate) fn learn(&self, route: &Route, kind: &Kind) {
-        let leader = match kind {
-            Kind::NotLeader(not) if not.leader_node != 0 => NodeId(not.leader_node),
-            Kind::NotLeader(_) | Kind::UnknownShard(_) | Kind::Unreachable(_) | Kind::Ambiguous(_) => {
-                route.next_replica()
-            }
+        let named = match kind {
+            Kind::NotLeader(not) if not.leader_node != 0 => Some(NodeId(not.leader_node)),
+            Kind::NotLeader(_) | Kind::UnknownShard(_) | Kind::Unreachable(_) | Kind::Ambiguous(_) => None,
             _ => return,
         };
-        if route.node != leader {
-            self.inner.router.note_leader(route, leader);
+        if named != Some(route.node) {
+            self.inner.router.redirect(route, named);
         }
     }
 }

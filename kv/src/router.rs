@@ -29,6 +29,8 @@ pub struct Route {
     pub epoch: Epoch,
     /// The node to ask: its leader, as far as known.
     pub node: NodeId,
+    /// The position among `replicas` that the search for a leader has reached.
+    pub searched: usize,
     /// The nodes that have a replica.
     pub replicas: Arc<[NodeId]>,
     /// The nodes with a replica that does not vote.
@@ -60,11 +62,16 @@ impl Route {
         span.start >= self.start && (self.end.is_empty() || (!span.end.is_empty() && span.end <= self.end))
     }
 
-    /// The replica to ask when the present one does not lead and knows no leader.
-    pub(crate) fn next_replica(&self) -> NodeId {
-        let present = self.replicas.iter().position(|node| *node == self.node);
-        let next = present.map_or(0, |position| position + 1) % self.replicas.len().max(1);
-        self.replicas.get(next).copied().unwrap_or(self.node)
+    /// The route to take after its node has not served: to the leader that it has named, or else to the next replica in turn.
+    ///
+    /// The turn does not depend on who was named. A replica that was removed unawares names its last leader for ever, and if that one
+    /// is gone, going on from there could lead back to the same replica and never to the others.
+    fn redirected(&self, named: Option<NodeId>) -> Self {
+        let count = self.replicas.len();
+        let in_turn = (1..=count).map(|step| (self.searched + step) % count).map(|at| (self.replicas[at], at));
+        let mut choices = named.map(|node| (node, self.searched)).into_iter().chain(in_turn);
+        let (node, searched) = choices.find(|(node, _)| *node != self.node).unwrap_or((self.node, self.searched));
+        Self { node, searched, ..self.clone() }
     }
 
     /// The part of `span` inside the range; `None` when they do not meet.
@@ -140,6 +147,7 @@ fn route_of(range: &RangeDescriptor, leader: Option<NodeId>) -> Route {
     let replicas = nodes(&range.replicas);
     let node = leader.into_iter().chain([NodeId(range.leader)]).find(|node| replicas.contains(node));
     Route {
+        searched: 0,
         start: range.start.clone(),
         end: range.end.clone(),
         shard: ShardId(range.shard),
@@ -183,15 +191,15 @@ impl Router {
         outcome
     }
 
-    /// Notes a shard's leader, unless somebody found another one since the route was taken.
-    pub(crate) fn note_leader(&self, asked: &Route, leader: NodeId) {
+    /// Notes that a route's node does not serve, and whom it has named, unless somebody found another one since the route was taken.
+    pub(crate) fn redirect(&self, asked: &Route, named: Option<NodeId>) {
         self.map.rcu(|known| {
             let route = known.route(&asked.start);
             if (route.shard, route.node) != (asked.shard, asked.node) {
                 return Arc::clone(known);
             }
             let mut map = RangeMap::clone(known);
-            map.routes.lay(Route { node: leader, ..route.clone() });
+            map.routes.lay(route.redirected(named));
             Arc::new(map)
         });
     }
@@ -234,6 +242,17 @@ mod tests {
         assert_eq!(cut("a", "g"), [(1, span("a", "g"))]);
         assert_eq!(cut("h", ""), [(2, span("h", "p")), (3, span("p", ""))]);
         assert_eq!(cut("", ""), [(1, span("", "g")), (2, span("g", "p")), (3, span("p", ""))]);
+    }
+
+    #[test]
+    fn the_leader_is_found_although_a_removed_replica_names_a_dead_one() {
+        for [dead, removed, leader] in [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]] {
+            let range = RangeDescriptor { replicas: vec![1, 2, 3], ..RangeDescriptor::default() };
+            let first = route_of(&range, Some(NodeId(dead)));
+            let next = |route: &Route| Some(route.redirected((route.node.0 == removed).then_some(NodeId(dead))));
+            let asked: Vec<u64> = std::iter::successors(Some(first), next).take(4).map(|route| route.node.0).collect();
+            assert!(asked.contains(&leader), "{asked:?}");
+        }
     }
 
     #[test]

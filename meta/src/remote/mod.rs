@@ -268,6 +268,7 @@ fn waits(call: &Call) -> Duration {
 /// Attempts of one call.
 #[derive(Default)]
 struct Tries {
+    /// Whose turn it is. A hint takes none, or one that names a dead leader would make the search skip members.
     count: u32,
     hints: u32,
     pause: Duration,
@@ -275,12 +276,12 @@ struct Tries {
 
 impl Tries {
     fn note(&mut self, hinted: bool) {
-        self.count += 1;
         if hinted && self.hints < HINTS_MAX {
             self.hints += 1;
             self.pause = Duration::ZERO;
             return;
         }
+        self.count += 1;
         self.hints = 0;
         self.pause = (self.pause * 2).clamp(BACKOFF_MIN, BACKOFF_MAX);
     }
