@@ -1,6 +1,14 @@
-//! Data directories that a release has written, killed in the middle of work.
+//! Data directories that a release has written, killed in the middle of work, and its backups.
 
-use std::{fs, io::Read, path::Path, process::Command, sync::Arc, thread};
+use std::{
+    fs::{self, File},
+    io::{Read, Write},
+    os::unix::fs::OpenOptionsExt,
+    path::{Path, PathBuf},
+    process::Command,
+    sync::Arc,
+    thread,
+};
 
 use proto::ClusterVersion;
 
@@ -16,6 +24,23 @@ use crate::{
 /// Where the three nodes were, and look for each other.
 const RPC_ADDRESSES: [&str; 3] = ["127.0.0.1:27431", "127.0.0.1:27432", "127.0.0.1:27433"];
 
+/// The bytes 0 to 31.
+const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
+
+fn fixtures(format: u32) -> Option<PathBuf> {
+    super::folder().map(|folder| folder.join(format!("format-{format}")))
+}
+
+/// Keeps other tests from those addresses while the file is open.
+fn claim_addresses() -> File {
+    let path = std::env::temp_dir().join("sharddb-test-ports-released.lock");
+    let file = File::open(&path).or_else(|_| File::create(&path)).expect("a lock file");
+    file.lock().expect("the lock");
+    let is_free = |address: &str| ports::is_free(address.parse().expect("an address"));
+    eventually("the nodes' ports are free", || RPC_ADDRESSES.into_iter().all(is_free));
+    file
+}
+
 fn unpack(archive: &Path) -> Directory {
     let place = directory();
     let status =
@@ -26,11 +51,21 @@ fn unpack(archive: &Path) -> Directory {
 
 /// Starts the node of this number. Its roles have passwords, which the check does not know.
 fn start(place: &Directory, number: usize, rpc: &str) -> Process {
-    let mut arguments = start_arguments(&place.path().join(format!("n{number}")));
+    let data = place.path().join(format!("n{number}"));
+    let mut arguments = start_arguments(&data);
     let at = arguments.iter().position(|argument| argument == "--rpc-addr").expect("the option") + 1;
     rpc.clone_into(&mut arguments[at]);
     let mut start = command();
     start.args(arguments).args(["--auth", "trust"]);
+    if fs::read_to_string(data.join("ENGINE")).is_ok_and(|engine| engine.starts_with("fjall")) {
+        start.args(["--engine", "fjall"]);
+    }
+    if data.join("KEYS").exists() {
+        let path = place.path().join("key");
+        let mut file = File::options().create(true).write(true).truncate(true).mode(0o600).open(&path).expect("a file");
+        writeln!(file, "{KEY}").expect("the key is written");
+        start.arg("--key-file").arg(path);
+    }
     Process::spawn(start, Arc::clone(place))
 }
 
@@ -43,24 +78,33 @@ fn start_together(place: &Directory, count: usize) -> Vec<Process> {
     })
 }
 
-fn check(folder: &Path, node: &Process) {
+/// Runs `NAME.sql`, which must print `NAME.out`.
+fn check(folder: &Path, name: &str, node: &Process) {
     let (mut reader, writer) = std::io::pipe().expect("a pipe");
     let mut psql = psql();
-    psql.args(["-X", "-A", "-t", "-q", "-f", "check.sql", &format!("postgresql://postgres@{}/postgres", node.sql)]);
+    psql.args([
+        "-X",
+        "-A",
+        "-t",
+        "-q",
+        "-f",
+        &format!("{name}.sql"),
+        &format!("postgresql://postgres@{}/postgres", node.sql),
+    ]);
     psql.current_dir(folder).stdout(writer.try_clone().expect("a second end")).stderr(writer);
     let mut child = psql.spawn().expect("psql starts");
     drop(psql);
     let mut printed = String::new();
     reader.read_to_string(&mut printed).expect("text");
     child.wait().expect("psql ends");
-    assert_eq!(printed, fs::read_to_string(folder.join("check.out")).expect("the expected output"));
+    assert_eq!(printed, fs::read_to_string(folder.join(format!("{name}.out"))).expect("the expected output"));
 }
 
 fn is_upgraded(node: &Process) -> bool {
     metric(node, "sharddb_cluster_version") == u64::from(ClusterVersion::NEWEST.0)
 }
 
-/// Whether DISABLE TRIGGER ALL switches off a foreign key, which the release cannot store.
+/// Whether DISABLE TRIGGER ALL switches off a foreign key, which format 2 cannot store.
 fn disables_foreign_keys(node: &Process) -> bool {
     let mut session = Raw::session(node.sql);
     ask(&mut session, "begin; create table tree (id int primary key, up int references tree)");
@@ -68,36 +112,60 @@ fn disables_foreign_keys(node: &Process) -> bool {
     ask(&mut session, "select bool_or(tgenabled = 'D') from pg_trigger where tgrelid = 'tree'::regclass") == "t"
 }
 
-#[test]
-fn the_data_of_one_node_opens_whole() {
-    let Some(folder) = super::folder().map(|folder| folder.join("format-2")) else { return };
-    let node = start(&unpack(&folder.join("one-node.tar.xz")), 1, &ports::reserve());
-    check(&folder, &node);
-    eventually("the version is raised", || is_upgraded(&node));
+fn formats(place: &Directory) -> [String; 3] {
+    [1, 2, 3].map(|node| fs::read_to_string(place.path().join(format!("n{node}/FORMAT"))).expect("a format"))
 }
 
-#[test]
-fn the_data_of_three_nodes_opens_whole_and_the_version_rises_with_the_last_node() {
-    let Some(folder) = super::folder().map(|folder| folder.join("format-2")) else { return };
-    let place = unpack(&folder.join("three-nodes.tar.xz"));
-    let files =
-        |name: &str| [1, 2, 3].map(|node| fs::read_to_string(place.path().join(format!("n{node}/{name}"))).ok());
-    let is_free = |address: &str| ports::is_free(address.parse().expect("an address"));
-    eventually("the nodes' ports are free", || RPC_ADDRESSES.into_iter().all(is_free));
+/// Opens three nodes of a format. `while_mixed` gets one of the first two, before the third is back.
+fn upgrade_three_nodes(format: u32, while_mixed: impl FnOnce(&Process)) {
+    let Some(folder) = fixtures(format) else { return };
+    let (place, released) = (unpack(&folder.join("three-nodes.tar.xz")), format!("{format}\n"));
+    let _addresses = claim_addresses();
     let mut nodes = start_together(&place, 2);
-    check(&folder, &nodes[1]);
+    check(&folder, "check", &nodes[1]);
     assert!(!nodes.iter().any(is_upgraded), "node 3 may come back with the old binary");
-    assert!(files("FORMAT").iter().all(|format| format.as_deref() == Some("2\n")));
-    assert!(!disables_foreign_keys(&nodes[1]));
+    assert!(formats(&place).iter().all(|format| *format == released));
+    while_mixed(&nodes[1]);
 
     nodes.push(start(&place, 3, RPC_ADDRESSES[2]));
     eventually("the version is raised", || nodes.iter().all(is_upgraded));
-    assert!(files("FORMAT").iter().all(|format| format.as_deref() != Some("2\n")), "the old binary must refuse it");
+    assert!(!formats(&place).contains(&released), "the old binary must refuse it");
     assert!(disables_foreign_keys(&nodes[1]));
-    let tokens = files("JOIN_TOKEN");
+    let tokens = [1, 2, 3].map(|node| fs::read_to_string(place.path().join(format!("n{node}/JOIN_TOKEN"))).ok());
     assert!(tokens[0].is_some() && tokens.iter().all(|token| *token == tokens[0]));
+    let differing = "select count(*) from sharddb.replica_checksums where agrees is not true";
+    eventually("all replicas are equal", || ask(&mut Raw::session(nodes[2].sql), differing) == "0");
 
     // From now on connections prove the token.
     drop(nodes);
     Cluster { nodes: start_together(&place, 3) }.settle();
+}
+
+#[test]
+fn the_data_of_one_node_opens_whole() {
+    for folder in [2, 3].into_iter().filter_map(fixtures) {
+        let node = start(&unpack(&folder.join("one-node.tar.xz")), 1, &ports::reserve());
+        check(&folder, "check", &node);
+        eventually("the version is raised", || is_upgraded(&node));
+    }
+}
+
+#[test]
+fn three_nodes_of_format_2_open_whole_and_the_version_rises_with_the_last() {
+    upgrade_three_nodes(2, |node| assert!(!disables_foreign_keys(node)));
+}
+
+/// One of them has the engine fjall, and one is encrypted.
+#[test]
+fn three_nodes_of_format_3_open_whole_and_the_version_rises_with_the_last() {
+    upgrade_three_nodes(3, |node| assert!(disables_foreign_keys(node)));
+}
+
+#[test]
+fn a_backup_of_format_3_restores_whole() {
+    let Some(folder) = fixtures(3) else { return };
+    let (place, node) = (unpack(&folder.join("backup.tar.xz")), Process::start());
+    let restore = format!("restore from '{}/backup' with (passphrase = 'fixture')", place.path().display());
+    ask(&mut Raw::session(node.sql), &restore);
+    check(&folder, "check-third", &node);
 }

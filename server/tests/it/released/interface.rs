@@ -32,6 +32,8 @@ impl Subject {
         let (kind, rest) = line.split_once(' ').unwrap_or((line, ""));
         let (front, last) = rest.rsplit_once(' ').unwrap_or_default();
         match kind {
+            // It asks for a login; a path that does not exist answers 404.
+            "api" => get(self.cluster.nodes[0].http, rest).0 == 401,
             "column" => self.column_type(front).await.is_some_and(|found| found == last),
             "command" => self.help(rest).contains(&format!("Usage: {rest}")),
             "flag" => self.help(front).lines().any(|line| declares(line, last)),
@@ -39,8 +41,9 @@ impl Subject {
                 let printed = self.cluster.json(&front.split(' ').collect::<Vec<_>>());
                 printed.get(0).unwrap_or(&printed).get(last.trim_start_matches('.')).is_some()
             }
-            "metric" => self.metrics.lines().any(|line| line.split(' ').next() == Some(rest)),
+            "metric" => self.metrics.lines().any(|line| line.split([' ', '{']).next() == Some(rest)),
             "route" => get(self.cluster.nodes[0].http, rest).0 == 200,
+            "setting" => self.client.query_one("SELECT current_setting($1)", &[&rest]).await.is_ok(),
             "variable" => self.reads_variable(rest),
             _ => false,
         }
@@ -76,22 +79,25 @@ async fn everything_that_the_release_offered_to_programs_is_there() {
     let cluster = Cluster::one();
     let (client, metrics) = (client(&cluster.nodes[0]).await, get(cluster.nodes[0].http, "/metrics").1);
     let mut subject = Subject { cluster, client, metrics, helps: HashMap::new() };
-    let lines = fs::read_to_string(folder.join("interface.txt")).expect("the list");
+    let lists =
+        ["interface.txt", "format-3/interface.txt"].map(|list| fs::read_to_string(folder.join(list)).expect("a list"));
     let mut missing = Vec::new();
-    for line in lines.lines() {
+    for line in lists.iter().flat_map(|list| list.lines()) {
         if !subject.has(line).await {
             missing.push(line);
         }
     }
-    assert!(!lines.is_empty() && missing.is_empty(), "{missing:#?}");
+    assert!(!lists.iter().any(String::is_empty) && missing.is_empty(), "{missing:#?}");
 
     let invented = [
+        "api /api/v1/nothing",
         "column sharddb.nodes.node_id text",
         "command sharddb node fly",
         "flag sharddb start --sql",
         "json node status .colour",
         "metric sharddb_shard",
         "route /nothing",
+        "setting nothing",
         "variable SHARDDB_SQL",
     ];
     for line in invented {
