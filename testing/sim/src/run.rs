@@ -69,8 +69,9 @@ pub(crate) fn simulate<W: Workloads>(seed: u64, runtime: fn() -> Runtime) -> Rep
 }
 
 async fn run<W: Workloads>(seed: u64) -> Report {
-    let _time = Simulated::begin();
     let cluster = Cluster::new(if seed < SEEDS_OF_THREE { 3 } else { 3 + seed % 3 }, seed);
+    // Not before: the names of temporary files are seeded by the clock, and those of two processes would collide.
+    let _time = Simulated::begin();
     let chance = |times, of| cluster.random(|random| random.random_ratio(times, of));
     cluster.form().await;
     if chance(1, 3) {
