@@ -13,7 +13,7 @@ mod reports;
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicU32, AtomicU64, Ordering},
+        atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -47,6 +47,9 @@ pub trait MetaTransport: Send + Sync + 'static {
     /// Brings the answer, or why there is none within `patience`: the call may then have been carried out or not. Dropping
     /// the future gives up waiting.
     fn call(&self, node: u64, call: Call, patience: Duration) -> BoxFuture<'_, Result<Answer, String>>;
+
+    /// The other nodes of the cluster, members of the meta group or not.
+    fn peers(&self) -> Vec<u64>;
 }
 
 /// The meta group as a node reaches it. Cheap to clone.
@@ -61,6 +64,8 @@ struct Inner {
     /// The member in this process.
     local: ArcSwapOption<Meta>,
     members: RwLock<Vec<u64>>,
+    /// Whose turn it is among the nodes that are not known to have a member. It outlasts a call, which may not get to all of them.
+    outsider_turn: AtomicUsize,
     /// The member that answered last; 0 is unknown.
     leader: AtomicU64,
     /// The newest timestamp known to be handed out.
@@ -92,9 +97,20 @@ impl RemoteMeta {
     pub fn new(node: u64, local: Option<Meta>, members: Vec<u64>, transport: Arc<dyn MetaTransport>) -> Self {
         let local = ArcSwapOption::from(local.map(Arc::new));
         let members = RwLock::new(members);
-        let (leader, latest, catalog_version, cluster_version, batch, ranges) = Default::default();
-        let inner =
-            Inner { node, transport, local, members, leader, latest, catalog_version, cluster_version, batch, ranges };
+        let (outsider_turn, leader, latest, catalog_version, cluster_version, batch, ranges) = Default::default();
+        let inner = Inner {
+            node,
+            transport,
+            local,
+            members,
+            outsider_turn,
+            leader,
+            latest,
+            catalog_version,
+            cluster_version,
+            batch,
+            ranges,
+        };
         Self { inner: Arc::new(inner) }
     }
 
@@ -235,9 +251,20 @@ impl RemoteMeta {
         }
         let known = Some(self.inner.leader.load(Ordering::SeqCst)).filter(|leader| *leader != 0);
         let heard = || local.as_ref()?.leader().filter(|leader| *leader != self.inner.node && tries == 0);
-        known.or_else(heard).or_else(|| {
-            let members = self.members(local.as_deref());
-            members.get(tries as usize % members.len().max(1)).copied()
+        known.or_else(heard).or_else(|| self.in_turn(&self.members(local.as_deref()), tries as usize))
+    }
+
+    /// Each member, and after every round of them one other node: only the leader tells who the members are, so all that are known
+    /// here may have failed or left the group since.
+    fn in_turn(&self, members: &[u64], tries: usize) -> Option<u64> {
+        let mut outsiders = self.inner.transport.peers();
+        outsiders.retain(|node| !members.contains(node));
+        if outsiders.is_empty() {
+            return members.get(tries.checked_rem(members.len())?).copied();
+        }
+        members.get(tries % (members.len() + 1)).copied().or_else(|| {
+            outsiders.sort_unstable();
+            Some(outsiders[self.inner.outsider_turn.fetch_add(1, Ordering::Relaxed) % outsiders.len()])
         })
     }
 

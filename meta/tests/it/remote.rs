@@ -65,6 +65,10 @@ impl MetaTransport for Network {
             Ok(answer)
         })
     }
+
+    fn peers(&self) -> Vec<u64> {
+        self.members.keys().copied().collect()
+    }
 }
 
 fn range(shard: u64, start: &'static str, end: &'static str, epoch: u64) -> RangeDescriptor {
@@ -287,4 +291,27 @@ async fn a_node_whose_member_ends_still_knows_the_other_members() {
     let remote = RemoteMeta::new(2, Some(cluster.member(2).clone()), vec![2], network);
     remote.set_local(None);
     remote.timestamp().await.expect("another member answers");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_leader_is_found_when_every_known_member_is_gone() {
+    let (cluster, network) = cluster().await;
+    cluster.lead(4).await;
+    network.unreachable.lock().extend([1, 2, 3]);
+    for members in [vec![1], vec![1, 2], Vec::new()] {
+        RemoteMeta::new(9, None, members, network.clone()).timestamp().await.expect("another node answers");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_that_name_a_dead_leader_keep_nobody_from_the_new_one() {
+    for (leader, members) in [(2, [1, 2, 3, 4]), (3, [1, 2, 3, 4]), (4, [1, 2, 3, 4]), (4, [2, 4, 3, 1])] {
+        let (cluster, network) = cluster().await;
+        network.unreachable.lock().insert(1);
+        cluster.log.elect(leader);
+        cluster.log.inform(leader);
+        cluster.settle().await;
+        RemoteMeta::new(9, None, members.to_vec(), network.clone()).timestamp().await.expect("the leader answers");
+        assert!(network.calls() <= 6, "each member is asked once, and the dead one after each hint");
+    }
 }

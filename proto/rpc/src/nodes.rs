@@ -315,6 +315,10 @@ impl MetaTransport for Nodes {
             }
         })
     }
+
+    fn peers(&self) -> Vec<u64> {
+        self.known().into_iter().map(|node| node.0).collect()
+    }
 }
 
 impl raft::Transport for Nodes {

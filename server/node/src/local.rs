@@ -58,6 +58,10 @@ impl MetaTransport for NobodyElse {
     ) -> BoxFuture<'_, Result<wire_meta::Answer, String>> {
         Box::pin(async move { Err(format!("node {node} is unknown: this one stands alone")) })
     }
+
+    fn peers(&self) -> Vec<u64> {
+        Vec::new()
+    }
 }
 
 /// Lets the shards of a node ask other shards through the client.

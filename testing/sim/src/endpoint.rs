@@ -98,6 +98,10 @@ impl MetaTransport for Endpoint {
             }
         })
     }
+
+    fn peers(&self) -> Vec<u64> {
+        self.identity.lock().known.iter().copied().filter(|node| *node != self.node).collect()
+    }
 }
 
 fn failed(kind: Kind) -> Response {
