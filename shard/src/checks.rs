@@ -102,7 +102,7 @@ impl Replica {
             return Ok(true);
         }
         // One that is only still to be resolved keeps nobody out.
-        let status = self.environment.query_to_end(&intent).await?;
+        let Some(status) = self.status_of_standing(key, &intent).await? else { return Ok(false) };
         if status.state() == txn_status::State::Pending {
             return Err(conflict(key, "intent"));
         }
@@ -172,7 +172,8 @@ impl Replica {
                 if harmless == Some(intent.txn) {
                     continue;
                 }
-                let status = self.environment.query_to_end(&intent).await?;
+                // What it has become is among the versions, which are checked next.
+                let Some(status) = self.status_of_standing(&key, &intent).await? else { continue };
                 let unchanged = match status.state() {
                     txn_status::State::Committed => status.commit_ts <= snapshot.0,
                     txn_status::State::Aborted => true,

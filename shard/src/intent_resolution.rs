@@ -135,7 +135,7 @@ impl Replica {
                     return Ok(Met::Ignore);
                 }
                 txn_status::State::Pending => {
-                    if self.intent(key)?.is_none_or(|present| present.txn != intent.txn) {
+                    if !self.still_stands(key, intent)? {
                         return Ok(Met::Stray);
                     }
                     // Woken or not, the primary knows best.
@@ -143,6 +143,22 @@ impl Replica {
                 }
             }
         }
+    }
+
+    /// Status of an intent's transaction, which is not left at "staged". `None` if the intent was resolved meanwhile: its record
+    /// may have gone too, and a transaction without a record looks pending.
+    pub(crate) async fn status_of_standing(
+        &self,
+        key: &[u8],
+        intent: &kv::Intent,
+    ) -> Result<Option<kv::TxnStatus>, Failure> {
+        let status = self.environment.query_to_end(intent).await?;
+        let counts = status.state() != txn_status::State::Pending || self.still_stands(key, intent)?;
+        Ok(counts.then_some(status))
+    }
+
+    pub(crate) fn still_stands(&self, key: &[u8], intent: &kv::Intent) -> Result<bool, Failure> {
+        Ok(self.intent(key)?.is_some_and(|present| present.txn == intent.txn))
     }
 
     /// Makes sure that everything a reader at `ts` must see of a span is applied.

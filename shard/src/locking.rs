@@ -153,6 +153,9 @@ impl Replica {
                 self.resolve_keys(owner, &status, vec![key.clone()]).await?;
                 continue;
             }
+            if !self.still_stands(key, &intent)? {
+                continue;
+            }
             // One that is staged may be committed, and its client know it.
             if wait.policy != WaitPolicy::Block && !status.staged {
                 return Err(self.lock_failure(Refusal::Busy, key));

@@ -4,9 +4,8 @@
 //! A key without an intent had none at some moment of the question. Asked for a timestamp, the shard gives it one above that
 //! timestamp, if ever: it counts as read there. Barred, it never gets one.
 
-use bytes::Bytes;
 use proto::{
-    SqlState, Timestamp, TxnId,
+    SqlState, Timestamp,
     kv::{self, command, response, txn_status},
 };
 
@@ -60,8 +59,8 @@ impl Replica {
                 if decided.contains(&intent.txn) {
                     continue;
                 }
-                let status = self.environment.query_to_end(&intent).await?;
-                if status.state() == txn_status::State::Pending && self.has_intent(&key, TxnId(intent.txn))? {
+                let status = self.status_of_standing(&key, &intent).await?;
+                if status.is_some_and(|status| status.state() == txn_status::State::Pending) {
                     let message = "a transaction that has written there is not decided".to_owned();
                     return Err(Failure::Refused(kv::Refused {
                         sqlstate: SqlState::ObjectInUse.code().to_owned(),
@@ -73,9 +72,5 @@ impl Replica {
             rest = next;
         }
         Ok(())
-    }
-
-    fn has_intent(&self, key: &Bytes, txn: TxnId) -> Result<bool, Failure> {
-        Ok(self.intent(key)?.is_some_and(|intent| intent.txn == txn.0))
     }
 }

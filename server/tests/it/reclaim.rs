@@ -8,7 +8,10 @@ use session::{Engine, EngineOptions};
 use storage::Cf;
 use tokio_postgres::{Client, NoTls};
 
-use crate::{cluster::value, transactions::Fixture};
+use crate::{
+    cluster::value,
+    transactions::{Fixture, UPDATE},
+};
 
 pub(crate) async fn connect(server: &Server) -> Client {
     let config = format!("host=127.0.0.1 port={} user=postgres dbname=postgres", server.local_addr().port());
@@ -96,7 +99,9 @@ fn a_note_that_names_an_index_in_use_removes_no_entry() {
         let table = table(&engine, "t").await;
         let (key, note) = catalog_store::dropped_index(&table, table.indexes[1].id).expect("a note");
         let mut planting = fixture.client().begin(kv::TxnOptions::default());
-        planting.put_guarded(key.clone(), catalog_store::loading(&note));
+        // Waits for the build's own lock on the note, which outlasts the answer to COMMIT and would make the rounds skip it.
+        planting.lock(std::slice::from_ref(&key), UPDATE).await.expect("the lock");
+        planting.put(key.clone(), catalog_store::loading(&note));
         planting.commit().await.expect("it is stored");
 
         reclaim_all(&fixture, &engine).await;

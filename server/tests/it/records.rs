@@ -5,18 +5,18 @@ use std::sync::{
     atomic::{AtomicU32, Ordering},
 };
 
-use ::kv::{BoxFuture, Client, Error, Isolation, Transport, TxnOptions};
+use ::kv::{BoxFuture, Client, Error, Isolation, RowLock, Transport, TxnOptions};
 use bytes::Bytes;
 use proto::{
-    Coordinator, NodeId, Timestamp, after_prefix, kv,
-    kv::{failure, request, response, txn_status},
+    Coordinator, NodeId, ShardId, Timestamp, TxnId, after_prefix, kv,
+    kv::{WaitPolicy, failure, request, response, txn_status},
 };
-use shard::CoordinatorLiveness;
+use shard::{CoordinatorLiveness, OtherShards};
 use storage::{Cf, Engine, Span};
 
 use crate::{
     through::Through,
-    transactions::{Fixture, all, key, pairs},
+    transactions::{Fixture, UPDATE, all, key, pairs},
 };
 
 /// Sends a request to the shard that holds `at`.
@@ -117,6 +117,58 @@ async fn an_intent_that_is_only_to_be_resolved_keeps_no_writer_out() {
     txn.put_guarded(key("h"), Bytes::from_static(b"newer"));
     txn.commit().await.expect("the transaction before is committed");
     assert_eq!(all(fixture.client()).await, pairs(&[("a", "new"), ("d", "newer"), ("h", "newer")]));
+}
+
+/// Lets a transaction's coordinator finish between a look at an intent and the question about it.
+struct FinishingFirst(Client);
+
+impl OtherShards for FinishingFirst {
+    fn may_be_member(&self, _shard: ShardId) -> BoxFuture<'_, Result<bool, String>> {
+        Box::pin(async { Ok(true) })
+    }
+
+    fn query(&self, query: kv::QueryTxn) -> BoxFuture<'_, Result<kv::TxnStatus, String>> {
+        Box::pin(async move {
+            let status = self.0.query_txn(query.clone()).await.expect("the record");
+            self.0.finish_txn(TxnId(query.txn), &query.primary, status).await;
+            let status = self.0.query_txn(kv::QueryTxn { push: false, ..query }).await.expect("an answer");
+            assert_eq!(status.state(), txn_status::State::Pending, "without a record");
+            Ok(status)
+        })
+    }
+
+    fn finish(&self, txn: TxnId, primary: Bytes, status: kv::TxnStatus) -> BoxFuture<'_, ()> {
+        Box::pin(async move { self.0.finish_txn(txn, &primary, status).await })
+    }
+}
+
+/// Intents of a committed transaction, which go with its record as soon as somebody meets one.
+async fn with_vanishing_intents() -> Fixture {
+    let fixture = Fixture::sharded().await;
+    commit_unresolved(&fixture, 7, now(&fixture).await).await;
+    // Its locks go, so that only the intents keep others out.
+    let fixture = fixture.restart().await;
+    fixture.volume.node().set_other_shards(Arc::new(FinishingFirst(fixture.client().clone())));
+    fixture
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_intent_that_has_just_gone_with_its_record_keeps_no_writer_out() {
+    let fixture = with_vanishing_intents().await;
+    let mut txn = fixture.client().begin(TxnOptions::default());
+    txn.put_guarded(key("d"), Bytes::from_static(b"newer"));
+    txn.commit().await.expect("the transaction before is committed");
+    assert_eq!(records(&fixture), 0);
+    assert_eq!(all(fixture.client()).await, pairs(&[("a", "new"), ("d", "newer"), ("h", "new")]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_intent_that_has_just_gone_with_its_record_is_no_lock() {
+    let fixture = with_vanishing_intents().await;
+    let mut txn = fixture.client().begin(TxnOptions::default());
+    let rows = txn.lock(&[key("d")], RowLock { wait: WaitPolicy::Nowait, ..UPDATE }).await.expect("nobody holds it");
+    assert_eq!(rows[0].value.as_deref(), Some(&b"new"[..]));
+    assert_eq!(records(&fixture), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
