@@ -23,6 +23,8 @@ pub struct ReplicaChecksum {
     pub shard: ShardId,
     /// First key of the shard.
     pub start: Bytes,
+    /// The key behind it; empty is the end of the key space.
+    pub end: Bytes,
     /// Where the replica is.
     pub node: NodeId,
     /// `leader`, `voter` or `learner`.
@@ -158,11 +160,11 @@ impl Closed {
         } else {
             "voter"
         };
-        let (shard, start) = (self.route.shard, self.route.start.clone());
+        let (shard, start, end) = (self.route.shard, self.route.start.clone(), self.route.end.clone());
         let is_unreadable = matches!(&sum, Err(Kind::Refused(refused)) if is_read_failure(&refused.sqlstate));
         let (sum, error) = sum.map_or_else(|kind| (None, Some(reason(kind))), |sum| (Some(sum), None));
         let (node, read_at) = (NodeId(node), self.ts);
-        ReplicaChecksum { shard, start, node, role, read_at, sum, agrees: None, error, is_unreadable }
+        ReplicaChecksum { shard, start, end, node, role, read_at, sum, agrees: None, error, is_unreadable }
     }
 }
 

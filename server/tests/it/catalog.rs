@@ -1,9 +1,14 @@
 //! The catalog over many changes.
 
+use bytes::Bytes;
+
 use crate::{
+    cluster,
     process::Process,
     protocol::server::value,
     raw::{Raw, message, tags, text},
+    reclaim::{self, connect, serve, table},
+    transactions::Fixture,
 };
 
 /// More than there are notes on changes.
@@ -68,4 +73,21 @@ fn shards_that_a_table_has_or_may_have_are_not_taken() {
     makes_more(&spread("fourth", 3));
     makes_more("CREATE TABLE single (k int PRIMARY KEY) WITH (shards = 4, replication_factor = 1)");
     makes_more(&format!("DROP TABLE single; COMMIT; {}", spread("fifth", 4)));
+}
+
+#[test]
+fn a_shard_that_ends_before_a_table_is_not_named_after_it() {
+    reclaim::run(async {
+        let fixture = Fixture::new().await;
+        let (engine, server) = serve(&fixture).await;
+        let client = connect(&server).await;
+        client.batch_execute("CREATE TABLE t (k int PRIMARY KEY)").await.expect("a table");
+        let start = table(&engine, "t").await.storage_id.to_be_bytes();
+        let borders = [&start[..3], &start[..]].map(Bytes::copy_from_slice);
+        fixture.client().split_at(&borders).await.expect("the shard is cut");
+        for view in ["shards", "replica_checksums"] {
+            let named = format!("SELECT count(*) FROM sharddb.{view} WHERE table_name = 't'");
+            assert_eq!(cluster::value(&client, &named).await, "1", "{view}");
+        }
+    });
 }

@@ -27,7 +27,7 @@ impl Borders<'_> {
     /// A range's first key.
     pub(super) fn start(&self, border: &[u8]) -> Datum {
         let bare = key::without_values(border);
-        let is_shown = bare.len() == border.len() || self.may_read(self.places.first(border));
+        let is_shown = bare.len() == border.len() || self.may_read(self.places.first(border, &[]));
         Datum::Bytes(Arc::from(if is_shown { border } else { bare }))
     }
 
@@ -38,7 +38,7 @@ impl Borders<'_> {
 
     /// A border in words, as `accounts (42)`; NULL outside the tables of this database.
     pub(super) fn describe(&self, border: &[u8]) -> Datum {
-        let Some(table) = self.places.first(border) else { return Datum::Null };
+        let Some(table) = self.places.first(border, &[]) else { return Datum::Null };
         let mut text = quote_identifier(&table.name).into_owned();
         if let (Some(0x80..), Some(slot)) = (border.first(), border.get(4..).and_then(<[u8]>::first_chunk)) {
             text += &format!(" slot {}", u16::from_be_bytes(*slot));

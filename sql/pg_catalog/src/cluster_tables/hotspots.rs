@@ -21,7 +21,9 @@ pub(super) fn hotspots(ranges: &[RangeDescriptor], nodes: usize, places: &Places
     };
     let row = |range: &RangeDescriptor| {
         let load = range.load?;
-        let table = places.of_storage(load.table).or_else(|| places.first(&range.start).filter(|_| load.table == 0));
+        let table = places
+            .of_storage(load.table)
+            .or_else(|| places.first(&range.start, &range.end).filter(|_| load.table == 0));
         // Hashing spreads rows, not the entries of a secondary index.
         let is_of_rows = |table: &&TableDescriptor| {
             load.index == proto::ROWS_INDEX || (load.index == 0 && matches!(table.sharding, Sharding::Hash { .. }))

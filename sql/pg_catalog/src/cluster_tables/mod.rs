@@ -75,7 +75,7 @@ fn checksum(replica: &ReplicaChecksum, owners: &Owners, places: &Places<'_>) -> 
     let sum = replica.sum.as_ref();
     vec![
         number(replica.shard.0),
-        table_name(places.first(&replica.start)),
+        table_name(places.first(&replica.start, &replica.end)),
         owners.node(replica.node.0),
         Datum::text(replica.role),
         time(replica.read_at.millis()),

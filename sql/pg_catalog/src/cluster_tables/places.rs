@@ -48,8 +48,8 @@ impl<'a> Places<'a> {
     }
 
     /// The table that a range begins with.
-    pub(super) fn first(&self, start: &[u8]) -> Option<&'a TableDescriptor> {
-        let ((from, _), table) = self.inside(start, &[]).next()?;
+    pub(super) fn first(&self, start: &[u8], end: &[u8]) -> Option<&'a TableDescriptor> {
+        let ((from, _), table) = self.inside(start, end).next()?;
         (!start.is_empty() && from.starts_with(start)).then_some(table)
     }
 

@@ -30,7 +30,7 @@ pub(super) fn shards(
         let (rates, rule) = (range.load.and_then(|load| load.rates), range.rule.clone().unwrap_or_default());
         vec![
             number(range.shard),
-            table_name(places.first(&range.start)),
+            table_name(places.first(&range.start, &range.end)),
             borders.start(&range.start),
             borders.end(&range.end),
             number(range.epoch),
