@@ -59,6 +59,11 @@ impl Disk {
         left
     }
 
+    /// Whether it has lost power, so that every write fails.
+    pub fn is_dead(&self) -> bool {
+        self.state.lock().dead
+    }
+
     /// A power failure during the last sync: of the sectors it changed, only those survive whose bit is set in `kept`, in
     /// order; the others are as they were. Answers how many there are.
     pub fn tear(&self, kept: u64) -> u32 {

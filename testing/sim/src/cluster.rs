@@ -130,7 +130,7 @@ impl Cluster {
                 Ended::Failed(error) if is_damaged && error.sqlstate() == "XX001" => {}
                 Ended::Start(_) if is_damaged => {}
                 // A torn sync, which was asked for.
-                Ended::Log(error) | Ended::Failed(error) if error.to_string().contains("crashed") => {}
+                Ended::Log(_) | Ended::Failed(_) if cluster.machine(id).has_lost_power() => {}
                 Ended::Log(error) | Ended::Failed(error) => cluster.violation(format!("node {id} ended: {error}")),
                 Ended::Start(error) => cluster.violation(format!("node {id} did not start: {error}")),
             }

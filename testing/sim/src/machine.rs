@@ -244,6 +244,10 @@ impl Machine {
     pub(crate) fn engine(&self) -> Arc<DiskEngine> {
         Arc::clone(&self.state.lock().engine)
     }
+
+    pub(crate) fn has_lost_power(&self) -> bool {
+        self.state.lock().disk.is_dead()
+    }
 }
 
 /// Leaves the next process the snapshots that this one was sent, whatever becomes of them here.
