@@ -15,6 +15,7 @@ use crate::{
 };
 
 const ROWS: u32 = 6000;
+const PARTS: u32 = 7;
 /// Looks without a pause between them: for minutes.
 const LOOKS_MAX: usize = 200_000;
 
@@ -68,9 +69,15 @@ fn under_load(addresses: [SocketAddr; 2], statements: &[&str]) {
 /// Every index leads to the rows that the table has.
 fn check_indexes(session: &mut Raw) {
     let rows = "select count(*) || ' ' || sum(id::int8 * 31 + a) from t where";
-    let by_index = "select count(*) || ' ' || sum(t.id::int8 * 31 + t.a) from (select a from t) s, \
-                    lateral (select * from t where a = s.a order by a limit 2) t";
-    assert_eq!(ask(session, by_index), ask(session, &format!("{rows} true")));
+    // In parts: a lookup at every shard for each row would take a debug build longer than a client waits for one answer.
+    for part in 0..PARTS {
+        let filter = format!("a % {PARTS} = {part}");
+        let by_index = format!(
+            "select count(*) || ' ' || sum(t.id::int8 * 31 + t.a) from (select a from t where {filter}) s, \
+             lateral (select * from t where a = s.a order by a limit 2) t"
+        );
+        assert_eq!(ask(session, &by_index), ask(session, &format!("{rows} {filter}")));
+    }
     for tag in ["t1", "t2", "new"] {
         let (indexed, scanned) = (format!("{rows} tags @> '{{{tag}}}'"), format!("{rows} '{tag}' = any (tags)"));
         assert_eq!(ask(session, &indexed), ask(session, &scanned), "{tag}");
