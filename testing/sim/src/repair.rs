@@ -18,6 +18,8 @@ use crate::{cluster::Cluster, machine::Machine, workload};
 
 /// Volumes that may be replaced in one simulation.
 pub(crate) const DAMAGED_MAX: u64 = 2;
+/// Versions that count as just written.
+const NEWEST: usize = 4;
 /// Between reports of the same damage, as in the server.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// Longest time for which the second damage goes unnoticed.
@@ -31,7 +33,10 @@ pub(crate) fn damage(cluster: &Arc<Cluster>, ids: &[u64], random: &mut StdRng) {
         let engine = cluster.machine(id).engine();
         let versions = engine.contents(Cf::Data).into_iter().map(|(version, _)| version);
         let mut readable: Vec<Vec<u8>> = versions.filter(|version| !workload::is_reclaimable(version)).collect();
-        let Some(damaged) = readable.choose(random).cloned() else { continue };
+        // Half of the time among the newest, in whose shards replicas are the likeliest to differ. Timestamps are stored inverted.
+        readable.sort_by_key(|version| version.last_chunk::<8>().copied());
+        let candidates = if random.random() { readable.len() } else { readable.len().min(NEWEST) };
+        let Some(damaged) = readable[..candidates].choose(random).cloned() else { continue };
         cluster.trace.note(format_args!("volume {id} is damaged at {damaged:02x?}, unnoticed for {unnoticed:?}"));
         readable.retain(|version| *version != damaged);
         engine.set_damage(Some(damaged));
