@@ -34,6 +34,8 @@ const EVIDENCE_EXPIRY_MS: u64 = 300_000;
 /// Pause after a survey that did not suffice, beside a multiple of the time that it took.
 const RETRY_MS: u64 = 1000;
 const RETRY_REST: u64 = 4;
+/// The longest such pause: a survey may have taken long only because a replica did not answer.
+const RETRY_MAX_MS: u64 = 60_000;
 /// Groups of one volume that are surveyed before another volume has its turn.
 const BATCH_GROUPS: usize = 64;
 /// A survey that takes longer hangs.
@@ -262,7 +264,8 @@ impl Meta {
             let registry = self.inner.registry.lock();
             survey.sources(volume, |id| works(id, &state, &registry, now_ms))
         });
-        let (suffices, retry_at_ms) = (sources.is_ok(), now_ms + RETRY_MS + (now_ms - began_ms) * RETRY_REST);
+        let pause_ms = (RETRY_MS + (now_ms - began_ms) * RETRY_REST).min(RETRY_MAX_MS);
+        let (suffices, retry_at_ms) = (sources.is_ok(), now_ms + pause_ms);
         self.with_report(volume, |report| match sources {
             Ok(sources) => {
                 report.evidence.insert(shard, (group, sources));
