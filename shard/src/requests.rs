@@ -56,7 +56,11 @@ impl Node {
         replica.usage.note(header.sender);
         replica.traffic.note(header.sender, &body);
         replica.check_collected(&header, &body)?;
-        self.at_replica(replica, header, body).await
+        tokio::select! {
+            biased;
+            outcome = self.at_replica(Arc::clone(&replica), header, body) => outcome,
+            () = replica.group.stalled() => Err(Failure::Ambiguous("too few replicas take the leader's entries".to_owned())),
+        }
     }
 
     async fn at_replica(

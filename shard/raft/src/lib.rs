@@ -27,6 +27,7 @@ mod room;
 mod salvage;
 mod snapshot;
 mod split_bootstrap;
+mod stall;
 mod state_machine;
 mod store;
 mod support;

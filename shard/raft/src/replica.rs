@@ -24,6 +24,7 @@ use crate::{
     link::Channel,
     log::{GroupId, LogError},
     snapshot::Incoming,
+    stall::StallWatch,
     state_machine::Driver,
     types::{Members, Types},
 };
@@ -64,6 +65,7 @@ pub(crate) struct Replica {
     pub(crate) machine: Driver,
     pub(crate) channel: Arc<Channel>,
     pub(crate) standing: Standing,
+    pub(crate) stall: Mutex<StallWatch>,
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) jobs: mpsc::Sender<Job>,
     /// The snapshot that is being fetched.
