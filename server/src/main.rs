@@ -184,6 +184,8 @@ fn start(flags: Flags) -> Result<(), Failure> {
     let serving = workers.spawn(serve(config, logs, stop.clone()));
     lifecycle.spawn(keep_polling(workers.handle().clone()));
     let outcome = lifecycle.block_on(supervise(serving, stop.clone(), stop_time));
+    // Tokio ends a task that is still running by a panic at its next timer. All that matters has stopped, so that is no news.
+    std::panic::set_hook(Box::new(|panic| tracing::debug!(%panic, "a task was cut off at the exit")));
     workers.shutdown_timeout(RUNTIME_TIME);
     outcome.map_err(|error| match error.downcast_ref() {
         Some(InstanceError::Replaced) if !stop.is_cancelled() => {
