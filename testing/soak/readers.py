@@ -4,6 +4,7 @@ import time
 from contextlib import closing
 from dataclasses import dataclass
 from datetime import datetime
+from functools import partial
 
 import tables
 from actor import DATABASE, Actor, Run, Session
@@ -102,12 +103,31 @@ class Subscriber(Actor):
         )
         self.soak.retry("a subscription", lambda: self.session.sql(text))
 
+    def is_stranded(self) -> bool:
+        """Whether the connection broke while PostgreSQL dropped the slot of a table's first copy. It then asks for that slot for ever."""
+        log = "pg_read_file(current_setting('data_directory') || '/../log')"
+        line = "concat('could not drop replication slot \"pg_', srsubid, '_sync_', srrelid, '_')"
+        return bool(self.session.sql(f"SELECT FROM pg_subscription_rel WHERE srsubstate = 'f' AND strpos({log}, {line}) > 0"))
+
+    def subscribe_again(self) -> None:
+        for change in ["DISABLE", "SET (slot_name = NONE)"]:
+            self.soak.retry("a stopped subscription", partial(self.session.sql, f"ALTER SUBSCRIPTION {self.name} {change}"))
+        for text in [f"DROP SUBSCRIPTION IF EXISTS {self.name}", f"TRUNCATE {', '.join(self.tables)}"]:
+            self.soak.retry("an empty subscriber", partial(self.session.sql, text))
+        drop = f"SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '{self.name}'"
+        with closing(Session(self.soak, self.name)) as publisher:
+            self.soak.retry("no slot", partial(publisher.sql, drop))
+            self.subscribe(publisher)
+        self.soak.count("events", "subscribe again")
+
     def step(self) -> None:
         self.read()
 
     def read(self) -> dict[Key, Value] | None:
         """Its rows, once it has copied all tables."""
         if self.session.sql("SELECT FROM pg_subscription_rel WHERE srsubstate <> 'r'"):
+            if self.is_stranded():
+                self.subscribe_again()
             return None
         # In PostgreSQL an older snapshot sees nothing of a table that was truncated since, so the locks come first.
         begin = f"BEGIN ISOLATION LEVEL REPEATABLE READ; SET LOCAL lock_timeout = 300; LOCK {', '.join(self.tables)} IN ACCESS SHARE MODE"
