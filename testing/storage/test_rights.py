@@ -190,6 +190,8 @@ def test_expiry_runs_as_the_owner_and_its_cascades_as_theirs(node, admin):
         take_roles(admin)
         admin.execute(f"ALTER TABLE {table} SET {TTL}")
         await_rows(node, rows, 0)
+        # Or later rounds would fire its statement triggers in the middle of other tests.
+        admin.execute(f"ALTER TABLE {table} RESET (ttl, ttl_column)")
         assert take_roles(admin) == dict.fromkeys(deleting, role)
 
 
