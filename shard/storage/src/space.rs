@@ -54,8 +54,8 @@ pub struct DiskSpace {
     room: AtomicI64,
     /// Bytes in memtables, which will need room.
     unflushed: AtomicU64,
-    /// Work under way that counts on what was given back for it.
-    loans: AtomicU32,
+    /// Bytes that work under way counts on. The ballast does not grow into them.
+    lent: AtomicU64,
     short_for: AtomicU32,
     /// What is left of a size that the operator has set.
     quota: AtomicU64,
@@ -65,11 +65,11 @@ impl DiskSpace {
     /// Looks at the disk of a directory that this process owns, and makes room for a start.
     pub fn open(directory: &Path) -> io::Result<Self> {
         let disk = statvfs(directory)?;
-        let (resizing, room, unflushed, loans, short_for) = Default::default();
+        let (resizing, room, unflushed, lent, short_for) = Default::default();
         // A file system that names no size has no bound to keep.
         let total = disk.f_blocks.saturating_mul(disk.f_frsize);
         let (directory, quota) = (directory.to_owned(), AtomicU64::new(u64::MAX));
-        let space = Self { directory, total, resizing, room, unflushed, loans, short_for, quota };
+        let space = Self { directory, total, resizing, room, unflushed, lent, short_for, quota };
         space.make_room(START_BYTES);
         Ok(space)
     }
@@ -122,8 +122,9 @@ impl DiskSpace {
         let (free, ballast) = (self.free(), self.ballast());
         self.note(free, ballast);
         let wanted = if free > PLENTY_BYTES { self.reserve().min(BALLAST_BYTES_MIN) } else { self.reserve() };
-        let size = wanted.min(ballast.saturating_add(free.saturating_sub(self.headroom() + unflushed)));
-        if size > ballast && self.loans.load(Relaxed) == 0 {
+        let spare = free.saturating_sub(self.headroom() + unflushed).saturating_sub(self.lent.load(Relaxed));
+        let size = wanted.min(ballast.saturating_add(spare));
+        if size > ballast {
             let grown = self.open_ballast().and_then(|file| Ok(fallocate(file, FallocateFlags::empty(), 0, size)?));
             if let Err(error) = grown {
                 tracing::debug!(%error, "could not allocate the ballast file");
@@ -133,10 +134,10 @@ impl DiskSpace {
 
     /// Does work that writes about so many bytes, with as much of the ballast given back as that takes.
     pub fn with_room<T>(&self, bytes: u64, work: impl FnOnce() -> T) -> T {
-        self.loans.fetch_add(1, Relaxed);
+        self.lent.fetch_add(bytes + SLACK_BYTES, Relaxed);
         self.make_room(bytes);
         let outcome = work();
-        self.loans.fetch_sub(1, Relaxed);
+        self.lent.fetch_sub(bytes + SLACK_BYTES, Relaxed);
         outcome
     }
 
@@ -203,5 +204,15 @@ mod tests {
         assert!(!space.admit(2 << 20, false) && space.admit(1 << 20, false) && !space.admit(1, false));
         assert!(space.is_short());
         assert!(space.admit(6 << 20, true) && !space.admit(1, true));
+    }
+
+    #[test]
+    fn the_ballast_grows_beside_work_under_way_but_not_into_its_room() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let space = DiskSpace { total: 8 << 20, ..DiskSpace::open(directory.path()).expect("a disk") };
+        space.with_room(u64::MAX / 2, || space.measure(0));
+        assert_eq!(space.ballast(), 0);
+        space.with_room(4096, || space.measure(0));
+        assert_eq!(space.ballast(), space.reserve());
     }
 }
