@@ -3,9 +3,9 @@
 use std::{collections::HashMap, io, net::SocketAddr, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures::FutureExt;
-use proto::{SqlError, SqlState};
 use rustix::process::{Resource, getrlimit};
 use session::Engine;
+use sql_error::{SqlError, SqlState};
 use telemetry::trace;
 use tokio::{
     io::DuplexStream,

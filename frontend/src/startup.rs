@@ -10,8 +10,8 @@ use pgwire::messages::{
     response::{GssEncResponse, ReadyForQuery, SslResponse, TransactionStatus},
     startup::Authentication,
 };
-use proto::{SqlError, SqlState};
 use session::{Session, SessionStart, Signal};
+use sql_error::{SqlError, SqlState};
 use tokio_rustls::TlsAcceptor;
 
 use crate::{

@@ -1,10 +1,11 @@
 //! Describing shards and removing data: what DDL and housekeeping ask of the cluster.
 
 use proto::{
-    ClusterVersion, NodeId, ShardId, SqlState, Timestamp, TxnId,
+    ClusterVersion, NodeId, ShardId, Timestamp, TxnId,
     kv::{self, request, response},
     meta::RangeDescriptor,
 };
+use sql_error::SqlState;
 
 use crate::{Attempts, Client, Error, Result, client::Routed};
 

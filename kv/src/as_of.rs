@@ -13,9 +13,10 @@ use ahash::AHashMap;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use proto::{
-    Coordinator, Epoch, NodeId, ShardId, SqlState, Timestamp, TxnId,
+    Coordinator, Epoch, NodeId, ShardId, Timestamp, TxnId,
     kv::{self, failure::Kind, request, response},
 };
+use sql_error::SqlState;
 use tokio::time::Instant;
 
 use crate::{

@@ -6,9 +6,10 @@
 use bytes::Bytes;
 use futures::future;
 use proto::{
-    NodeId, ShardId, SqlState, Timestamp, TxnId,
+    NodeId, ShardId, Timestamp, TxnId,
     kv::{self, failure::Kind, request, response},
 };
+use sql_error::SqlState;
 
 use crate::{
     Attempts, Client, Error, Result, Route, SnapshotPin,

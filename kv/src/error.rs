@@ -1,7 +1,8 @@
 //! Errors of the transactional client.
 
 use bytes::Bytes;
-use proto::{SqlError, SqlState, kv};
+use proto::kv;
+use sql_error::{SqlError, SqlState};
 
 /// Answer of the client.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -124,7 +125,9 @@ impl Error {
     pub(crate) fn from_failure(failure: kv::failure::Kind) -> Self {
         use kv::failure::Kind;
         match failure {
-            Kind::Conflict(conflict) if conflict.reason == "read" => Self::ReadWriteConflict { key: conflict.key },
+            Kind::Conflict(conflict) if conflict.reason == kv::READ_CONFLICT => {
+                Self::ReadWriteConflict { key: conflict.key }
+            }
             Kind::Conflict(conflict) => Self::Conflict { key: conflict.key },
             Kind::Deadlock(deadlock) => Self::Deadlock { cycle: deadlock.cycle },
             Kind::LockNotAvailable(conflict) => Self::LockNotAvailable { key: conflict.key },

@@ -15,9 +15,10 @@
 
 use futures::future::join_all;
 use proto::{
-    ClusterVersion, Epoch, NodeId, ShardId, SqlState, TxnId,
+    ClusterVersion, Epoch, NodeId, ShardId, TxnId,
     kv::{self, change_range::Step, failure::Kind, request},
 };
+use sql_error::SqlState;
 
 use crate::{
     Attempts, Client, Error, Result, Route,

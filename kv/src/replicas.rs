@@ -5,10 +5,11 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use proto::{
-    NodeId, ShardId, SqlState, TxnId,
+    NodeId, ShardId, TxnId,
     kv::{self, request, response},
     meta::RangeDescriptor,
 };
+use sql_error::SqlState;
 use tokio::time::Instant;
 
 use crate::{

@@ -1,6 +1,6 @@
 //! The largest row. A key and its value travel whole: in one request, one log entry and one write to the storage engine.
 
-use proto::SqlState;
+use sql_error::SqlState;
 
 use crate::{Error, Result};
 

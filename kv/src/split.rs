@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use proto::{
-    ClusterVersion, ShardId, SqlState, TxnId,
+    ClusterVersion, ShardId, TxnId,
     kv::{self, request, response},
     meta::PinBorders,
 };
+use sql_error::SqlState;
 
 use crate::{
     Attempts, Client, Error, Result, Route,

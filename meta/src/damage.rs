@@ -15,9 +15,10 @@ use std::{
 };
 
 use proto::{
-    ClusterVersion, SqlState,
+    ClusterVersion,
     meta::{Damage, Node, NodeState, ReplaceVolume, command},
 };
+use sql_error::SqlState;
 
 use crate::{
     Error, Meta, Survey,

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use prost::Message;
 use proto::{
-    CatalogVersion, ClusterVersion, SqlState, Timestamp,
+    CatalogVersion, ClusterVersion, Timestamp,
     meta::{Bootstrap, Command, Node, PutRanges, RangeDescriptor, Setting, command},
 };
 use raft::{Fatal, RaftHost, StateMachine, log::GroupId};
+use sql_error::SqlState;
 use storage::Engine;
 
 use crate::{

@@ -1,4 +1,4 @@
-//! Vocabulary that every crate shares: identifiers, timestamps, SQLSTATEs and wire messages.
+//! Vocabulary that every crate shares: identifiers, timestamps and wire messages.
 //!
 //! The messages are generated from `proto/*.proto`. The same types are used for calls inside one
 //! process and between nodes, so there is one definition of what crosses a shard's boundary.
@@ -6,28 +6,21 @@
 //! Does not: contain logic or I/O.
 
 mod entries;
-mod error;
 mod held_mode;
 mod ids;
 mod keys;
 mod object_lock;
-mod sqlstate;
 mod timestamp;
 mod version;
 
-mod notice;
-
 pub use entries::{NewEntries, NewEntry, ends_of_entries};
-pub use error::{ErrorFields, SqlError, SqlResult};
 pub use held_mode::{HeldMode, TableMode};
 pub use ids::{CatalogVersion, Coordinator, Epoch, NodeId, ShardId, TxnId};
 pub use keys::{
     FORWARDING_INDEX, LOCKED_ELSEWHERE, ROWS_INDEX, SYSTEM_STORAGE, after_prefix, cuts_slot, group_at, group_prefix,
     index_id, is_in_table, slot_part, table_id, table_part, table_prefix,
 };
-pub use notice::{Notice, Severity};
 pub use object_lock::{LockedObject, ObjectMode, ObjectModes};
-pub use sqlstate::SqlState;
 pub use timestamp::Timestamp;
 pub use version::ClusterVersion;
 
@@ -38,6 +31,9 @@ pub mod kv {
 
     /// The [`Header::past_index`] of a read from a node's standby of a shared volume.
     pub const STANDBY_INDEX: u64 = u64::MAX;
+
+    /// The [`Conflict::reason`] of a key that was read and has changed since.
+    pub const READ_CONFLICT: &str = "read";
 }
 
 /// Records of the meta group: range map, nodes, settings.
@@ -87,3 +83,6 @@ pub mod rpc {
     #![allow(missing_docs)]
     include!(concat!(env!("OUT_DIR"), "/sharddb.rpc.rs"));
 }
+
+/// The cause of a fragment's error if the gateway can read the rows itself instead. The only cause that crosses the network.
+pub struct NeedsGateway;

@@ -10,10 +10,10 @@ use std::{
 };
 
 use frontend::AuthMode;
-use proto::{SqlError, SqlState};
 use query::QueryOptions;
 use raft::log::LogError;
 use session::{Engine, EngineOptions};
+use sql_error::{SqlError, SqlState};
 use tokio::{
     net::{TcpListener, TcpSocket},
     task::{JoinHandle, JoinSet},
@@ -316,7 +316,7 @@ async fn restricts_access(
 /// Repeats a step of the start for as long as the cluster keeps it from succeeding.
 async fn until_available<T, F>(volumes: &Volumes, step: impl Fn() -> F) -> Result<T, InstanceError>
 where
-    F: Future<Output = proto::SqlResult<T>>,
+    F: Future<Output = sql_error::SqlResult<T>>,
 {
     let mut waits = false;
     loop {

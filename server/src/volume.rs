@@ -57,7 +57,7 @@ pub(crate) struct VolumeOptions {
 
 impl VolumeOptions {
     /// With one volume's share of the node's memory.
-    pub(crate) fn new(config: &Config, setup: &Setup, spill: &SpillDirectory) -> proto::SqlResult<Self> {
+    pub(crate) fn new(config: &Config, setup: &Setup, spill: &SpillDirectory) -> sql_error::SqlResult<Self> {
         Ok(Self {
             kind: setup.engine,
             engine: engine_options(config, setup),

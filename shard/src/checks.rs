@@ -154,14 +154,14 @@ impl Replica {
 
     fn check_versions(&self, span: &Span, snapshot: Timestamp) -> Result<(), Failure> {
         let newer = mvcc::written_since(self.engine(), span, snapshot).map_err(|error| read_failure(&error))?;
-        newer.map_or(Ok(()), |key| Err(conflict(&key, "read")))
+        newer.map_or(Ok(()), |key| Err(conflict(&key, kv::READ_CONFLICT)))
     }
 
     /// Looks for writes under way. An intent that is still to be resolved is no change if its transaction was in the snapshot or is
     /// aborted.
     async fn check_writers(&self, txn: TxnId, span: &kv::Span, snapshot: Timestamp) -> Result<(), Failure> {
         if let Some(key) = self.shared.marks.foreign_in_span(txn, span) {
-            return Err(conflict(&key, "read"));
+            return Err(conflict(&key, kv::READ_CONFLICT));
         }
         let mut rest = (!self.shared.intents.is_empty()).then(|| span.clone());
         // The last transaction that was found committed in time. A large one may have left millions of intents.
@@ -180,7 +180,7 @@ impl Replica {
                     txn_status::State::Pending => false,
                 };
                 if !unchanged {
-                    return Err(conflict(&key, "read"));
+                    return Err(conflict(&key, kv::READ_CONFLICT));
                 }
                 harmless = (status.state() == txn_status::State::Committed).then_some(intent.txn);
             }

@@ -4,9 +4,10 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use proto::{
-    SqlState, Timestamp,
+    Timestamp,
     kv::{self, export::Mode},
 };
+use sql_error::SqlState;
 use storage::{Cf, Cursor, Engine, Span};
 
 use crate::{

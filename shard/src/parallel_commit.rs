@@ -5,9 +5,10 @@
 //! timestamp, if ever: it counts as read there. Barred, it never gets one.
 
 use proto::{
-    SqlState, Timestamp,
+    Timestamp,
     kv::{self, command, response, txn_status},
 };
+use sql_error::SqlState;
 
 use crate::{
     replica::{Failure, Replica},

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 /// The setting of the cluster that holds rules, which follow those of a node's file.
 pub(crate) const CLUSTER_RULES: &str = "hba_rules";

@@ -5,7 +5,7 @@ use bytes::BytesMut;
 use copy::Writer;
 use fragment::Column;
 use plan::Field;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use crate::session::RowBatch;

@@ -18,9 +18,10 @@ use ddl::temporary::drop_left_behind;
 use encryption::SpillDirectory;
 use fragment::FragmentTransport;
 use pg_catalog::statement_counts::StatementCounts;
-use proto::{SqlResult, kv::CertificateReport};
+use proto::kv::CertificateReport;
 use query::{QueryEngine, QueryOptions};
 use settings::AccessFile;
+use sql_error::SqlResult;
 
 use crate::{
     LoadHistory, access_file::ClusterRules, activity::Sessions, mock_secret::MockSecret, notify, plan_cache::PlanCache,

@@ -1,6 +1,6 @@
 //! Logging the failures of a background loop, which are ordinary during an election but must be seen when they persist.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 /// Failures in a row from which they count as persistent. Loops try every second or two, so that outlasts a change of leader.
 const PERSISTENT: u64 = 8;

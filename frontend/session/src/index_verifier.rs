@@ -20,7 +20,8 @@ use catalog_store::Snapshot;
 use ddl::verification::{Outcome, rebuild, record};
 use futures::FutureExt;
 use kv::BoxFuture;
-use proto::{ClusterVersion, SqlError, SqlResult, meta::Job};
+use proto::{ClusterVersion, meta::Job};
+use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
 use crate::{Engine, session::OwnerContext};

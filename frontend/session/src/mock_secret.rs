@@ -6,10 +6,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use proto::{
-    SqlResult,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::SqlResult;
 use tokio::sync::OnceCell;
 
 /// How long a login waits for the row. Logins go on without a quorum or with a full disk, by a secret of the process meanwhile.

@@ -15,9 +15,10 @@ use catalog::Descriptor;
 use catalog_store::{dropped_entries, dropped_span, dropped_spans, given_up};
 use kv::{Isolation, RowLock, SnapshotReader, TxnOptions};
 use proto::{
-    SqlResult, Timestamp, TxnId,
+    Timestamp, TxnId,
     kv::{LockMode, WaitPolicy},
 };
+use sql_error::SqlResult;
 
 use crate::Engine;
 

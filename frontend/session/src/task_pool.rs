@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use tokio::task::{JoinError, JoinSet};
 use types::Oid;
 

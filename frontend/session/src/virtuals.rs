@@ -14,8 +14,8 @@ use functions::EvalContext;
 use kv::BoxFuture;
 use optimizer::virtual_tables::{Extent, VirtualTables, Wanted};
 use pg_catalog::cluster_tables;
-use proto::{SqlError, SqlResult};
 use settings::{ParameterRow, cluster_value};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 
 use crate::{Engine, session::SessionHost};

@@ -20,8 +20,8 @@ use pgwire::{
     api::auth::sasl::{SCRAM_SHA_256_METHOD, SCRAM_SHA_256_PLUS_METHOD},
     messages::startup::Authentication,
 };
-use proto::{SqlError, SqlResult, SqlState};
 use session::Engine;
+use sql_error::{SqlError, SqlResult, SqlState};
 
 pub use self::rules::{RuleFile, RulesError};
 pub(crate) use self::{

@@ -4,8 +4,8 @@ use std::pin::pin;
 
 use bytes::BytesMut;
 use plan::Field;
-use proto::SqlResult;
 use session::{CommandTag, Outcome, RowBatch};
+use sql_error::SqlResult;
 
 use super::{Connection, Stop, portal::Rows, wait::watch};
 use crate::{

@@ -7,8 +7,8 @@ use pgwire::messages::{
     PgWireFrontendMessage,
     copy::{CopyData, CopyDone},
 };
-use proto::{SqlError, SqlState};
 use session::{CommandTag, CopyIn, CopyOut};
+use sql_error::{SqlError, SqlState};
 
 use super::{Connection, End, Stop, wait::watch};
 use crate::{

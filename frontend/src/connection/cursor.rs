@@ -5,8 +5,8 @@ use std::{ops::Range, pin::pin};
 
 use pgwire::messages::extendedquery::PortalSuspended;
 use plan::{FetchDirection, Statement};
-use proto::{SqlError, SqlResult, SqlState};
 use session::{CommandTag, Outcome, Prepared, RowStream};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, quote::quote_identifier};
 
 use super::{

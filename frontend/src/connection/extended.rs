@@ -10,9 +10,9 @@ use pgwire::messages::{
     },
     response::EmptyQueryResponse,
 };
-use proto::{SqlError, SqlResult, SqlState};
 use session::{CommandTag, Outcome, Prepared, Session, TransactionStatus};
 use smallvec::SmallVec;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Datum, Oid, SqlType, UserType, datetime::Now};
 
 use super::{

@@ -3,8 +3,8 @@
 use std::pin::pin;
 
 use bytes::BytesMut;
-use proto::SqlError;
 use session::{Outcome, RowBatch};
+use sql_error::SqlError;
 use types::Oid;
 
 use super::{Connection, End, Stop, extended::decode_parameters, wait::watch};

@@ -33,9 +33,9 @@ use pgwire::messages::{
     response::{self, ReadyForQuery},
 };
 use portal::Portals;
-use proto::{SqlError, SqlResult, SqlState};
 use session::{Prepared, Session, TransactionStatus};
 use settings::TcpSettings;
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{
     control::{ConnectionSlot, Control},

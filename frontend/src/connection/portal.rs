@@ -3,8 +3,8 @@
 use std::{collections::HashMap, sync::Arc};
 
 use plan::Field;
-use proto::{SqlError, SqlResult, SqlState};
 use session::{Prepared, RowBatch, RowStream};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{metrics::metrics, rows::Formats};

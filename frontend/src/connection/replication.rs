@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use pgwire::messages::copy::{CopyBothResponse, CopyData, CopyDone};
-use proto::{SqlError, SqlState};
 use replication::{Feed, command::Command};
 use session::{CommandTag, Replicated};
+use sql_error::{SqlError, SqlState};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Connection, End, Stop, wait::watch};

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 
 use super::{Connection, End, notifications};
 use crate::{

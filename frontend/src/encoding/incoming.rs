@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use bytes::{BufMut, BytesMut};
 use pgwire::messages::data::FORMAT_CODE_TEXT;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Encoding;
 
 use crate::wire::{DecodeError, Frame, MESSAGE_BYTES_MAX, Reader, Request, format_code};

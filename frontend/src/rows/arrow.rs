@@ -7,8 +7,8 @@ use arrow::{
 use bytes::{BufMut, BytesMut};
 use fragment::Column;
 use plan::Field;
-use proto::SqlResult;
 use smallvec::SmallVec;
+use sql_error::SqlResult;
 use types::Oid;
 
 use super::{RowWriter, datum, sized};

@@ -1,7 +1,7 @@
 //! One value as text or in its type's binary form.
 
 use bytes::{BufMut, BytesMut};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, FormatSettings, SqlType};
 
 /// Writes a value, not NULL, as text.

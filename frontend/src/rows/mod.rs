@@ -13,8 +13,8 @@ pub(crate) use arrow::ArrowRows;
 use bytes::{BufMut, BytesMut};
 use pgwire::messages::data::{FORMAT_CODE_BINARY, FORMAT_CODE_TEXT, MESSAGE_TYPE_BYTE_DATA_ROW};
 use plan::Field;
-use proto::{SqlError, SqlResult, SqlState};
 use smallvec::SmallVec;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, FormatSettings};
 
 use crate::wire::{self, MESSAGE_BYTES_MAX};

@@ -1,6 +1,6 @@
 //! What can be wrong with a client's bytes.
 
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 
 /// Why no message can be split off the input. The connection cannot go on: where the next message begins is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -11,7 +11,7 @@ use pgwire::messages::{
     startup::{BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey},
 };
 use plan::Field;
-use proto::SqlError;
+use sql_error::SqlError;
 use types::{Oid, SqlType};
 
 /// Writes a message's type and room for its length; answers the position for [`finish_message`].

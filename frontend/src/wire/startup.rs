@@ -8,7 +8,7 @@ use pgwire::messages::{
     cancel::CancelRequest,
     startup::{GssEncRequest, SslRequest, Startup as StartupMessage},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{DecodeError, Reader, request::decode_body};
 

@@ -11,9 +11,10 @@ use std::{
 };
 
 use proto::{
-    ClusterVersion, SqlState,
+    ClusterVersion,
     meta::{Event, Events, Job, NodeState, Order, SetNodeState, command, order::Kind},
 };
+use sql_error::SqlState;
 use telemetry::metrics::JobKind;
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 

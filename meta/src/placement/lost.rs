@@ -10,9 +10,10 @@
 use std::collections::BTreeMap;
 
 use proto::{
-    ClusterVersion, SYSTEM_STORAGE, SqlState,
+    ClusterVersion, SYSTEM_STORAGE,
     meta::{AbandonShard, Job, LostShard, RangeDescriptor, command},
 };
+use sql_error::SqlState;
 
 use super::{Liveness, Node, choose::allows, factor::counts, observe};
 use crate::{

@@ -4,10 +4,8 @@ use std::{collections::VecDeque, sync::Arc};
 
 use kv::SplitBy;
 use parking_lot::Mutex;
-use proto::{
-    SqlState,
-    meta::{NodeState, Order, order::Kind},
-};
+use proto::meta::{NodeState, Order, order::Kind};
+use sql_error::SqlState;
 use tokio::sync::{Notify, oneshot};
 
 use super::{Action, Group, META, View, choose::allows, observe::are_alike, resize::merging};

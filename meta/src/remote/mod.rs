@@ -23,10 +23,11 @@ use batch::Batch;
 use kv::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use proto::{
-    CatalogVersion, ClusterVersion, SqlState, Timestamp,
+    CatalogVersion, ClusterVersion, Timestamp,
     meta::{Answer, Call, answer, call},
 };
 pub use reports::{HeartbeatSource, Waits};
+use sql_error::SqlState;
 use tokio::time::{Instant, timeout};
 
 use crate::{Meta, RangeTable};

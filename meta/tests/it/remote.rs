@@ -13,10 +13,11 @@ use futures::future::join_all;
 use kv::{BoxFuture, Error, MetaClient};
 use parking_lot::Mutex;
 use proto::{
-    SqlState, Timestamp,
+    Timestamp,
     meta::{Answer, Call, Node, RangeDescriptor, ReadRanges, answer, call},
 };
 use sharddb_meta::{Meta, MetaTransport, RemoteMeta};
+use sql_error::SqlState;
 use tokio::time::{sleep, timeout};
 
 use crate::failover::{Cluster, NODES};

@@ -75,7 +75,7 @@ impl Runner {
     }
 }
 
-fn print_error(error: &proto::SqlError, out: &mut String) {
+fn print_error(error: &sql_error::SqlError, out: &mut String) {
     let _ = write!(out, "{} {}", error.state().code(), error.message());
     if let Some(position) = error.fields().position {
         let _ = write!(out, " at {position}");

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, compare::compare};
 
 use crate::expr::sql_type;

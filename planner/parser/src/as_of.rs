@@ -3,7 +3,7 @@
 //! The clause stands behind the FROM list of a query, or among the modes of BEGIN, START TRANSACTION and SET TRANSACTION. It
 //! counts for the whole statement, so it is taken out of the tokens before they are parsed. PostgreSQL has nothing like it.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use crate::{Positions, cursor::text_of, error};

@@ -1,7 +1,7 @@
 //! Reading a statement's tokens one after the other.
 
 use plan::limits::{DEPTH_MAX, NESTING_MAX, too_deep};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, helpers::attached_token::AttachedToken},
     tokenizer::{Span, Token, TokenWithSpan},

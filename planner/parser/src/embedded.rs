@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use plan::limits::{NESTING_MAX, too_deep};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{Expr, Statement},
     tokenizer::{Location, Token, TokenWithSpan},

@@ -1,6 +1,6 @@
 //! Syntax errors as PostgreSQL reports them.
 
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 use sqlparser::{
     parser::ParserError,
     tokenizer::{Location, Token, TokenWithSpan},

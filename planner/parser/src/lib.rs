@@ -26,12 +26,9 @@ use dialect::{Bounded, bounded};
 pub use forms::{ALL_FIELDS, INCLUDED, NO_INHERIT, SEPARATOR, SET_COLUMNS, SET_ON_UPDATE, VARIADIC};
 pub use lexer::{Shape, conforming_text, redact, redact_whole, shape, without_secrets};
 pub use locks::lock_target;
-use plan::{
-    limits,
-    limits::{DEPTH_MAX, NESTING_MAX, too_deep},
-};
+use plan::limits::{self, DEPTH_MAX, NESTING_MAX, too_deep};
 pub use position::Positions;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast,
     parser::Parser,

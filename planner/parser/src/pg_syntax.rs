@@ -4,7 +4,7 @@
 //! traits and does not know where it lies.
 
 use plan::FrameExclusion;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast::{Expr, Ident, Subscript, TableAlias};
 
 use crate::RawSequenceOptions;

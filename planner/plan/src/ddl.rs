@@ -5,7 +5,7 @@ use catalog::{
     CheckOption, ColumnId, Deferrable, Identity, IndexMethod, QueryNames, ReferentialAction,
     tuning::{ColumnTuning, TableTuning},
 };
-use proto::SqlState;
+use sql_error::SqlState;
 use types::{Oid, SqlType};
 
 use crate::{

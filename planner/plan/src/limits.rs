@@ -4,7 +4,7 @@
 //! None of these steps looks at its stack. Instead the trees are bounded here, and a thread that handles statements has
 //! [`THREAD_STACK_BYTES`].
 
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 
 /// Stack that any step over one statement within these limits may need. Unoptimized code has frames several times as large.
 pub const STATEMENT_STACK_BYTES: usize = if cfg!(debug_assertions) { 128 << 20 } else { 32 << 20 };

@@ -32,7 +32,7 @@ pub enum OperatorChange {
         /// What is there: the schema and OID of each.
         found: Vec<(types::Oid, types::Oid)>,
         /// What is not.
-        missing: Vec<(proto::SqlState, String)>,
+        missing: Vec<(sql_error::SqlState, String)>,
         /// IF EXISTS.
         if_exists: bool,
         /// CASCADE.
@@ -43,7 +43,7 @@ pub enum OperatorChange {
         /// What is there: the schema and OID of each.
         found: Vec<(types::Oid, types::Oid)>,
         /// What is not.
-        missing: Vec<(proto::SqlState, String)>,
+        missing: Vec<(sql_error::SqlState, String)>,
         /// IF EXISTS.
         if_exists: bool,
         /// CASCADE.
@@ -79,7 +79,7 @@ pub enum OperatorChange {
         /// What is there: the schema and OID of each.
         found: Vec<(types::Oid, types::Oid)>,
         /// What is not.
-        missing: Vec<(proto::SqlState, String)>,
+        missing: Vec<(sql_error::SqlState, String)>,
         /// IF EXISTS.
         if_exists: bool,
         /// CASCADE.

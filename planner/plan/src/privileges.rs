@@ -5,7 +5,7 @@ use catalog::{
     rights::{Privileges, Rights, SystemObject, denied, system_word},
 };
 use functions::builtin;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{Access, system_catalog};

@@ -1,7 +1,7 @@
 //! What can be told of a function before it runs: variables that do not exist, loops that EXIT cannot leave, and RETURN where
 //! it does not fit.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::tree::{
     Block, Declaration, DeclarationKind, Function, OpenOver, Over, Statement, StatementKind, Target, TypeName,

@@ -3,7 +3,7 @@
 //! Only what tells statements apart is told apart here: SQL is cut out of the text between tokens and lexed again by its
 //! own parser. Comments are skipped. An unterminated string or comment is an error at its beginning.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// What a token is.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! Functions that only compute with what they are given.
 
-use proto::SqlError;
+use sql_error::SqlError;
 
 use crate::{
     lexer::{Kind, tokens},

@@ -1,6 +1,6 @@
 //! Every piece of SQL in a function.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::tree::{
     Block, CursorArgument, DeclarationKind, Direction, Into, OpenOver, Over, Query, Raised, Sql, Statement,

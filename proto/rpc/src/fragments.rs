@@ -16,17 +16,17 @@ use futures::{
     stream::{self, BoxStream},
 };
 use proto::{
-    NodeId, SqlError,
+    NodeId,
     kv::{self, failure},
     rpc::{self, BatchEnd, FragmentChunk, fragment_chunk::Body},
 };
+use sql_error::SqlError;
 use tonic::{Status, Streaming};
 
 use crate::{
-    CallError,
+    CallError, error_codec,
     limits::CHUNK_BYTES,
     link::{Link, within},
-    sql_error,
 };
 
 /// Encodes a fragment's rows.
@@ -58,13 +58,13 @@ impl Encoder {
             let end = match next {
                 Some(Ok(FragmentPart::Rows(rows))) => match self.write(rows) {
                     Ok(()) => continue,
-                    Err(error) => Some(Body::Failed(sql_error::to_wire(&error))),
+                    Err(error) => Some(Body::Failed(error_codec::to_wire(&error))),
                 },
                 Some(Ok(FragmentPart::End(end))) => Some(match self.finish() {
                     Ok(()) => Body::End(end_to_wire(end)),
-                    Err(error) => Body::Failed(sql_error::to_wire(&error)),
+                    Err(error) => Body::Failed(error_codec::to_wire(&error)),
                 }),
-                Some(Err(FragmentError::Failed(error))) => Some(Body::Failed(sql_error::to_wire(&error))),
+                Some(Err(FragmentError::Failed(error))) => Some(Body::Failed(error_codec::to_wire(&error))),
                 Some(Err(FragmentError::Refused(kind))) => Some(Body::Refused(kv::Failure { kind: Some(kind) })),
                 None => None,
             };
@@ -178,7 +178,7 @@ impl Decoder {
                     self.waiting = Buffer::from(bytes);
                 }
                 Some(Body::End(end)) => return self.end(end).map(Some),
-                Some(Body::Failed(error)) => return Err(sql_error::from_wire(error).into()),
+                Some(Body::Failed(error)) => return Err(error_codec::from_wire(error).into()),
                 Some(Body::Refused(kv::Failure { kind: Some(kind) })) => return Err(FragmentError::Refused(kind)),
                 Some(Body::Refused(_)) | None => return Err(SqlError::internal("an empty answer").into()),
             }

@@ -19,6 +19,7 @@ mod codec;
 mod connection;
 mod dial;
 mod error;
+mod error_codec;
 mod fragments;
 mod handshake;
 mod lane;
@@ -33,7 +34,6 @@ mod security;
 mod server;
 mod service;
 mod socket;
-mod sql_error;
 mod terms;
 mod token;
 

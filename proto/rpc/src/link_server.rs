@@ -256,7 +256,7 @@ pub(crate) fn answer(id: u64, body: Body, version: ClusterVersion) -> (Envelope,
         return (envelope, length);
     }
     let message = format!("the answer has {length} bytes, and {bytes_max} are allowed");
-    let refused = kv::Refused { sqlstate: proto::SqlState::ProgramLimitExceeded.code().to_owned(), message };
+    let refused = kv::Refused { sqlstate: sql_error::SqlState::ProgramLimitExceeded.code().to_owned(), message };
     let body = Some(Body::Answer(failed(failure::Kind::Refused(refused))));
     let envelope = Envelope { id, deadline_ms: 0, body };
     let length = envelope.encoded_len();

@@ -11,7 +11,7 @@ use meta::MetaTransport;
 use parking_lot::Mutex;
 use prost::Message as _;
 use proto::{
-    ClusterVersion, NodeId, SqlState,
+    ClusterVersion, NodeId,
     kv::{self, failure, request},
     meta::{Answer, Call, Node},
     raft::{FetchSnapshot, Message, SnapshotChunk},
@@ -21,6 +21,7 @@ use proto::{
     },
 };
 use raft::TransportError;
+use sql_error::SqlState;
 use tokio::runtime::Handle;
 
 use crate::{

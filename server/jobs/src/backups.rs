@@ -5,7 +5,8 @@ use std::{sync::atomic::Ordering, time::Duration};
 use backup::{Manifest, Repository, Request};
 use catalog_store::jobs::{BackupTask, Job, JobState, Schedule};
 use kv::SnapshotPin;
-use proto::{SqlResult, Timestamp};
+use proto::Timestamp;
+use sql_error::SqlResult;
 
 use crate::{owner, runner::Running};
 

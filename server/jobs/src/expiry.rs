@@ -12,8 +12,8 @@ use std::{
 
 use catalog::{Catalog, Descriptor};
 use ddl::Retention;
-use proto::{SqlError, SqlResult, SqlState};
 use session::{CommandTag, Ended, Engine, FailureStreak, JobTarget, Outcome, Session, TaskPool};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
     quote::{quote_identifier, quote_literal},

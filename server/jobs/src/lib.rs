@@ -20,8 +20,8 @@ use catalog_store::{
     records::{self, Record},
 };
 pub use expiry::expire_rows;
-use proto::{SqlError, SqlResult};
 use session::{Engine, FailureStreak};
+use sql_error::{SqlError, SqlResult};
 use tokio::task::JoinSet;
 
 /// Time between two looks at the jobs.

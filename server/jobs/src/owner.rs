@@ -7,8 +7,8 @@ use catalog_store::{
     POSTGRES_DATABASE,
     jobs::{Job, Task},
 };
-use proto::{SqlError, SqlResult, SqlState};
 use session::Engine;
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// Time between two looks at the owner's rights, which this node has in memory.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);

@@ -9,7 +9,8 @@ use catalog_store::{
 };
 use futures::{StreamExt, stream::BoxStream};
 use kv::{ExportOf, SnapshotPin};
-use proto::{SqlResult, Timestamp, kv::Span};
+use proto::{Timestamp, kv::Span};
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::runner::Running;

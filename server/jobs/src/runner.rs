@@ -10,8 +10,8 @@ use catalog_store::{
     jobs::{BackupTask, Job, JobState, Task},
     records::{self, Claim, Record},
 };
-use proto::{SqlError, SqlResult, SqlState};
 use session::Engine;
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{backups, owner, restores, subscription};
 

@@ -1,7 +1,7 @@
 //! SQL errors as gRPC statuses.
 
 use client::ClientError;
-use proto::SqlError;
+use sql_error::SqlError;
 use tonic::{Code, Status};
 
 pub(crate) fn of_client(error: ClientError) -> Status {

@@ -6,8 +6,8 @@
 
 use catalog::{Catalog, Descriptor, rights::Rights};
 use catalog_store::BOOTSTRAP_ROLE;
-use proto::{SqlError, SqlResult, SqlState};
 use session::{Elevated, Engine, Session};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, quote::quote_identifier};
 
 const SCHEMA: &str = "sharddb_kv";

@@ -7,7 +7,7 @@ use fragment::{FragmentError, FragmentStream};
 use futures::{StreamExt, future::BoxFuture, stream};
 use meta::RemoteMeta;
 use proto::{
-    CatalogVersion, ClusterVersion, NodeId, SqlState, TxnId,
+    CatalogVersion, ClusterVersion, NodeId, TxnId,
     kv::{self, failure, request, response},
     meta as wire,
     raft::{FetchSnapshot, Message, SnapshotChunk},
@@ -15,6 +15,7 @@ use proto::{
 };
 use raft::{RaftHost, TransportError};
 use shard::Node;
+use sql_error::SqlState;
 
 use crate::meta_member::MetaMember;
 

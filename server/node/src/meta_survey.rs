@@ -8,10 +8,11 @@ use std::{sync::Arc, time::Duration};
 use futures::future::join_all;
 use meta::{GROUP, Reading, Survey, placement::META};
 use proto::{
-    NodeId, SqlState,
+    NodeId,
     kv::{self as wire, failure, request, response},
 };
 use raft::RaftHost;
+use sql_error::SqlState;
 use storage::Engine;
 use tokio::time::{Instant, sleep};
 

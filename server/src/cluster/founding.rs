@@ -19,7 +19,7 @@ use futures::{
     future::{BoxFuture, pending, ready, select_all},
 };
 use proto::{
-    NodeId, SqlState,
+    NodeId,
     kv::{Fragment, Request, Response},
     meta::{Answer, Call},
     raft::{FetchSnapshot, Message, SnapshotChunk},
@@ -27,6 +27,7 @@ use proto::{
 };
 use raft::{TransportError, log::LogError};
 use rpc::Nodes;
+use sql_error::SqlState;
 use tokio::{net::TcpListener, time::timeout};
 
 use super::DoubleError;

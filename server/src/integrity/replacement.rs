@@ -13,9 +13,10 @@ use std::{
 
 use meta::{Clock, RemoteMeta, Survey};
 use proto::{
-    ClusterVersion, NodeId, ShardId, SqlState,
+    ClusterVersion, NodeId, ShardId,
     meta::{Damage, Job, Node, NodeState},
 };
+use sql_error::SqlState;
 use tokio::{
     sync::Notify,
     time::{Instant, sleep},

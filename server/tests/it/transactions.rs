@@ -5,11 +5,12 @@ use std::{sync::Arc, time::Duration};
 use ::kv::{Client, Error, Isolation, RowLock, ScanOptions, Txn, TxnOptions};
 use bytes::Bytes;
 use proto::{
-    SqlState, Timestamp, kv,
-    kv::{LockMode, WaitPolicy},
+    Timestamp,
+    kv::{self, LockMode, WaitPolicy},
 };
 use raft::log::{LogOptions, RealFiles};
 use sharddb_server::Volume;
+use sql_error::SqlState;
 use storage::{Cf, Engine, MemoryEngine, Span};
 use tempfile::TempDir;
 

@@ -11,7 +11,7 @@ use arrow::{
     compute::cast,
 };
 use catalog::row::RawField;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, payload::encode_payload};
 
 use crate::{
@@ -180,7 +180,7 @@ impl ColumnBuilder {
 
 fn check_room(bytes: usize) -> SqlResult<()> {
     if bytes > ARRAY_BYTES_MAX {
-        let error = SqlError::new(proto::SqlState::OutOfMemory, "out of memory");
+        let error = SqlError::new(sql_error::SqlState::OutOfMemory, "out of memory");
         return Err(error.with_detail("The values of one column in a batch of rows exceed 1 GB."));
     }
     Ok(())
@@ -188,7 +188,7 @@ fn check_room(bytes: usize) -> SqlResult<()> {
 
 #[cold]
 fn narrow() -> SqlError {
-    SqlError::new(proto::SqlState::DataCorrupted, "row value is corrupted")
+    SqlError::new(sql_error::SqlState::DataCorrupted, "row value is corrupted")
 }
 
 #[cold]

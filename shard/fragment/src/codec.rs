@@ -21,7 +21,7 @@ use datafusion_proto::{
 };
 use functions::EvalContext;
 use prost::Message;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{
     Datum, Oid, SqlType,
     payload::{decode_payload, encode_payload},

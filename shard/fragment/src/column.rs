@@ -10,7 +10,7 @@ use arrow::{
     },
     record_batch::RecordBatch,
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, payload::decode_payload};
 
 use crate::types::Shape;

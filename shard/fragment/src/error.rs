@@ -7,7 +7,7 @@ use std::io;
 
 use arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 
 /// Wraps an error for DataFusion.
 pub fn to_datafusion(error: SqlError) -> DataFusionError {

@@ -28,7 +28,7 @@ use datafusion::{
 };
 use encryption::SpillDirectory;
 use parking_lot::Mutex;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::{error::from_datafusion, spill};
 

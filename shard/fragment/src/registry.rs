@@ -1,7 +1,7 @@
 //! Lookups in the table of built-in functions, for code that finds a function again by its key.
 
 use functions::{Aggregate, EvalContext, FIRST, Function};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{CastContext, Datum, Oid, SqlType};
 
 /// The function with this key.

@@ -13,7 +13,7 @@ use catalog::{
     row::{Pointer, RowReader, unexpanded},
     system_column::place,
 };
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use crate::{builder::ColumnBuilder, error::from_arrow};

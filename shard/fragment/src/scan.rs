@@ -168,7 +168,7 @@ impl ExecutionPlan for ScanLeaf {
     fn execute(&self, _: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         match &self.source {
             Some(source) => source.open(self, context),
-            None => Err(to_datafusion(proto::SqlError::internal("a scan runs only at a shard"))),
+            None => Err(to_datafusion(sql_error::SqlError::internal("a scan runs only at a shard"))),
         }
     }
 }

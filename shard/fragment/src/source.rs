@@ -14,7 +14,7 @@ use datafusion::{
 };
 use futures::{Stream, stream};
 use parking_lot::Mutex;
-use proto::SqlError;
+use sql_error::SqlError;
 
 use crate::error::to_datafusion;
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 use arrow::record_batch::RecordBatch;
 use bytes::Bytes;
 use futures::stream::BoxStream;
-use proto::{NodeId, SqlError, kv};
+use proto::{NodeId, kv};
+use sql_error::SqlError;
 
 /// Why a fragment gave no (more) rows.
 #[derive(Clone, Debug)]

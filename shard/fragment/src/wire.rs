@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use functions::EvalContext;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{
     CastContext, DateOrder, DateStyle, Encoding, FormatSettings, IntervalStyle, Oid, SqlType, TimeZone,
     datetime::parse_zone, textsearch::Configuration,

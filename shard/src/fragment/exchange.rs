@@ -12,7 +12,8 @@ use fragment::{
     FragmentError, FragmentPart, FragmentStream, FragmentTransport, RemoteFragment, ScanLeaf, to_datafusion,
 };
 use futures::{StreamExt, stream};
-use proto::{NodeId, SqlError, SqlResult, SqlState, kv};
+use proto::{NodeId, kv};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// Fragments that one leaf reads at the same time. Each has some batches under way.
 const FRAGMENTS_MAX: usize = 4;

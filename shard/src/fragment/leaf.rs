@@ -22,7 +22,7 @@ use fragment::{
 };
 use futures::Stream;
 use parking_lot::Mutex;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use tokio::sync::mpsc;
 
 use super::{PartResult, spans::SpanReader};

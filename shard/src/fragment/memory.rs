@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datafusion::{execution::TaskContext, prelude::SessionConfig};
 use fragment::QueryMemory;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 /// Rows in a batch when the fragment does not say: DataFusion's own choice.
 const BATCH_ROWS: usize = 8192;

@@ -31,7 +31,8 @@ use fragment::{
     decode_fragment, from_datafusion, fuse,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use proto::{ShardId, SqlError, SqlResult, Timestamp, TxnId, kv};
+use proto::{ShardId, Timestamp, TxnId, kv};
+use sql_error::{SqlError, SqlResult};
 use storage::Span;
 use tokio::{runtime::Handle, sync::mpsc, time::Instant};
 

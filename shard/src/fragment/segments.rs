@@ -8,7 +8,8 @@ use std::{
 use arrow::array::{ArrayRef, RecordBatch, UInt32Array};
 use bytes::Bytes;
 use fragment::{Encoded, FindValue, RowsBuilder, ScanColumn, Selection, from_arrow, from_datafusion, merge_rows};
-use proto::{SqlError, SqlResult, after_prefix};
+use proto::after_prefix;
+use sql_error::{SqlError, SqlResult};
 use storage::Span;
 
 use super::{above::Values, leaf::BATCH_BYTES, spans::failed};

@@ -8,7 +8,8 @@ use std::{
 
 use bytes::Bytes;
 use fragment::{FindValue, RowsBuilder, ScanColumn, Selection};
-use proto::{SqlError, SqlResult, SqlState, Timestamp, kv};
+use proto::{Timestamp, kv};
+use sql_error::{SqlError, SqlResult, SqlState};
 use storage::Span;
 
 use super::{

@@ -4,7 +4,7 @@ use binder::BindContext;
 use catalog::{Catalog, ColumnDescriptor, TableDescriptor, ViewDescriptor};
 use functions::EvalContext;
 use plan::{Expr, Using};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::SqlType;
 
 /// An expression over a table's row, as a descriptor keeps it: CHECK, the condition of a partial index.

@@ -16,8 +16,8 @@ use std::{
 
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
-use proto::{SqlError, SqlResult, SqlState};
-use types::{interrupt, interrupt::Interrupt};
+use sql_error::{SqlError, SqlResult, SqlState};
+use types::interrupt::{self, Interrupt};
 
 use crate::handover::{blocking, is_long, keep_thread};
 

@@ -3,7 +3,7 @@
 use functions::EvalContext;
 use optimizer::expr::rewrite;
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 /// What an expression may refer to besides its row.

@@ -10,10 +10,8 @@ use catalog::{
     rights::Acl,
     row,
 };
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 /// Pages that are locked, written or read together.

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use catalog::{TableDescriptor, row::RowDecoder};
 use plan::{Expr, Members, Query, Relation, TableScan};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use crate::{

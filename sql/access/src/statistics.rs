@@ -19,7 +19,7 @@ use catalog::{
 };
 use functions::{EvalContext, value_size};
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, FormatSettings, SqlType, compare};
 
 use self::{

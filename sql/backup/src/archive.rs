@@ -6,8 +6,12 @@ use std::{
 };
 
 use catalog_store::history::{CatalogImage, Versions};
-use futures::{StreamExt, TryStreamExt, stream, stream::BoxStream};
-use proto::{SqlError, SqlResult, SqlState, Timestamp, kv::Span};
+use futures::{
+    StreamExt, TryStreamExt,
+    stream::{self, BoxStream},
+};
+use proto::{Timestamp, kv::Span};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, FormatSettings, Oid, SqlType};
 
 use crate::{Manifest, Progress, Repository, manifest::Part};

@@ -5,7 +5,8 @@ use std::{sync::atomic::Ordering, time::Duration};
 use catalog_store::history::{DescriptorChange, descriptor_spans, image_spans};
 use futures::TryStreamExt;
 use kv::{Client, ExportOf, SnapshotPin};
-use proto::{SqlError, SqlResult, SqlState, Timestamp, kv::Span};
+use proto::{Timestamp, kv::Span};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{

@@ -2,10 +2,8 @@
 
 use bytes::Bytes;
 use prost::Message;
-use proto::{
-    SqlError, SqlResult,
-    kv::{Exported, Revision},
-};
+use proto::kv::{Exported, Revision};
+use sql_error::{SqlError, SqlResult};
 
 use crate::{damaged, encryption::Key, manifest::FileEntry};
 

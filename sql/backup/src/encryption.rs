@@ -3,11 +3,11 @@
 use std::num::NonZeroU32;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use proto::{SqlError, SqlResult};
 use ring::{
     aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
     hmac, pbkdf2,
 };
+use sql_error::{SqlError, SqlResult};
 
 /// OWASP's figure for PBKDF2 with SHA-256. Part of the format.
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(600_000).expect("not zero");

@@ -27,9 +27,8 @@ pub use location::shown_url;
 pub use maintenance::Verified;
 pub use manifest::Manifest;
 pub use repository::Repository;
+use sql_error::{SqlError, SqlState};
 pub use writer::Progress;
-
-use proto::{SqlError, SqlState};
 
 /// XX001 about a file of a backup.
 fn damaged(file: &str, why: &str) -> SqlError {

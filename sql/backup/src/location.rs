@@ -16,7 +16,7 @@ use object_store::{
     ObjectStore, ObjectStoreExt, PutMode, RetryConfig, aws::AmazonS3Builder, azure::MicrosoftAzureBuilder,
     gcp::GoogleCloudStorageBuilder, local::LocalFileSystem, path::Path, prefix::PrefixStore,
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use url::Url;
 
 /// A request that fails is sent again so often, for at most so long. A job tries again by itself after that.

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use proto::{SqlResult, Timestamp};
+use proto::Timestamp;
+use sql_error::SqlResult;
 
 use crate::{
     Manifest, Repository,

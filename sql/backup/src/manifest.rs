@@ -1,7 +1,8 @@
 //! The file that describes one backup, in four lines: the format, JSON, its signature or `-`, and a checksum of the others.
 
-use proto::{ClusterVersion, SqlError, SqlResult, SqlState, Timestamp};
+use proto::{ClusterVersion, Timestamp};
 use serde::{Deserialize, Serialize};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{damaged, encryption::Key};

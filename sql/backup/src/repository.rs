@@ -6,7 +6,8 @@ use bytes::Bytes;
 use catalog_store::jobs::Destination;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use object_store::PutMode;
-use proto::{SqlError, SqlResult, SqlState, kv::Revision};
+use proto::kv::Revision;
+use sql_error::{SqlError, SqlResult, SqlState};
 use tokio::sync::OnceCell;
 
 use crate::{

@@ -9,7 +9,8 @@ use access::{large_objects::spans_of_database, rows::wire_span};
 use catalog::{Descriptor, key, temporary::TEMP_SCHEMA_PREFIX};
 use catalog_store::history::DescriptorChange;
 use kv::ExportOf;
-use proto::{SqlResult, Timestamp, kv::Span};
+use proto::{Timestamp, kv::Span};
+use sql_error::SqlResult;
 use types::Oid;
 
 struct Unit {

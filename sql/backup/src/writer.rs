@@ -11,7 +11,8 @@ use std::{
 
 use futures::{StreamExt, stream::FuturesOrdered};
 use object_store::PutMode;
-use proto::{SqlError, SqlResult, kv::Revision};
+use proto::kv::Revision;
+use sql_error::{SqlError, SqlResult};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -2,8 +2,8 @@
 //!
 //! Descriptors name a collation without its schema. So collations of one name must order alike, which CREATE COLLATION ensures.
 
-use proto::{SqlError, SqlResult, SqlState};
 use serde::{Deserialize, Serialize};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid, SqlType,
     collation::{self, Collator, DEFAULT, VERSION, builtin_named},

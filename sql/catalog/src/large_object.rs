@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType};
 
 use crate::{

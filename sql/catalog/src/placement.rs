@@ -1,7 +1,8 @@
 //! A table's placement rule.
 
-use proto::{SqlError, SqlResult, SqlState, meta::PlacementRule};
+use proto::meta::PlacementRule;
 use serde::{Deserialize, Serialize};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::TableDescriptor;
 

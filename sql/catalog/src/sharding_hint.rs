@@ -15,8 +15,8 @@
 
 use std::fmt::{self, Write};
 
-use proto::{SqlError, SqlResult, SqlState};
 use serde::{Deserialize, Serialize};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{Sharding, TableDescriptor};
 

@@ -6,7 +6,7 @@ use catalog::{
     CommentDescriptor, DatabaseDescriptor, Descriptor, RoleDescriptor, SchemaDescriptor,
     rights::{Acl, AclItem, ObjectKind, PUBLIC, PredefinedRole, Privileges},
 };
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{

@@ -9,10 +9,18 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use catalog::{DatabaseDescriptor, Descriptor, RoleDescriptor};
 use parking_lot::Mutex;
-use proto::{CatalogVersion, SqlError, SqlResult, SqlState, Timestamp};
+use proto::{CatalogVersion, Timestamp};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use crate::{Snapshot, changed, changed::Id, codec, databases::Databases, keys, snapshot::Merged};
+use crate::{
+    Snapshot,
+    changed::{self, Id},
+    codec,
+    databases::Databases,
+    keys,
+    snapshot::Merged,
+};
 
 /// How long a catalog change may stay half done before somebody else closes the gap. Committing takes milliseconds.
 const HALF_DONE: Duration = Duration::from_secs(2);

@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use proto::{SqlResult, kv::Span};
+use proto::kv::Span;
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::keys;

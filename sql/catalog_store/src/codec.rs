@@ -7,8 +7,8 @@ use catalog::{
     CommentDescriptor, DatabaseDescriptor, Descriptor, RoleDescriptor, RoutineDescriptor, SchemaDescriptor,
     SequenceDescriptor, StatisticsDescriptor, TableDescriptor, TypeDescriptor, ViewDescriptor, rights::Acl,
 };
-use proto::{SqlError, SqlResult, SqlState};
 use serde::{Deserialize, Serialize};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// Version of the encoding. Part of the disk format.
 const VERSION: u8 = 1;

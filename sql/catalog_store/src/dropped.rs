@@ -10,7 +10,7 @@ use catalog::{
     IndexId, Sharding, TableDescriptor,
     key::{KeySpan, entry_spans, table_spans},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::keys;
 

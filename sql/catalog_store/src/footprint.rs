@@ -12,10 +12,11 @@ use catalog::{
     key::PRIMARY_INDEX,
 };
 use proto::{
-    LockedObject, ObjectMode,
-    ObjectMode::{AccessExclusive, AccessShare, ShareUpdateExclusive},
-    ObjectModes, SqlResult,
+    LockedObject,
+    ObjectMode::{self, AccessExclusive, AccessShare, ShareUpdateExclusive},
+    ObjectModes,
 };
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{PUBLIC_SCHEMA, home_of};

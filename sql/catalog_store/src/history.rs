@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use catalog::{Catalog, Descriptor};
 use proto::{
-    SqlError, SqlResult, SqlState, Timestamp,
+    Timestamp,
     kv::{Revision, Span},
 };
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{codec, keys};

@@ -4,8 +4,9 @@
 //! Whoever starts a job raises its `attempt`, and so does whoever changes what it is to do. A runner writes to a job only while
 //! `attempt` is the one that it started with.
 
-use proto::{ClusterVersion, SqlError, SqlResult, SqlState, meta::Setting};
+use proto::{ClusterVersion, meta::Setting};
 use serde::{Deserialize, Serialize};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{

@@ -14,9 +14,10 @@
 use std::collections::BTreeSet;
 
 use catalog::{Catalog, Descriptor, TypeKind, temporary::TEMP_SCHEMA_PREFIX};
-use proto::{SqlError, SqlResult, SqlState, kv::PreparedTxn};
+use proto::kv::PreparedTxn;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{home_of, sequence::lock_position};

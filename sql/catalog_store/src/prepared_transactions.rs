@@ -9,7 +9,8 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use futures::future::try_join_all;
 use kv::Standing;
 use prost::Message;
-use proto::{SqlError, SqlResult, SqlState, kv::PreparedTxn};
+use proto::kv::PreparedTxn;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{prepared_catalog::CatalogChange, sequence::lock_position};

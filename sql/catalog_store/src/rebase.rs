@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use catalog::{Catalog, Difference};
 use proto::{
-    CatalogVersion, SqlError, SqlResult, SqlState,
+    CatalogVersion,
     kv::{LockMode, WaitPolicy},
 };
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{
     Cache, Footprint, Snapshot, Store,

@@ -2,11 +2,9 @@
 //! and replication origins. Each is a version byte, then JSON.
 
 use bytes::Bytes;
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
 use serde::{Serialize, de::DeserializeOwned};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::keys;
 

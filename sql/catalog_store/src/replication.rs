@@ -36,7 +36,7 @@ impl Slot {
         format!("slot {name}")
     }
 
-    pub async fn remove(client: &kv::Client, name: &str) -> proto::SqlResult<()> {
+    pub async fn remove(client: &kv::Client, name: &str) -> sql_error::SqlResult<()> {
         crate::records::update::<Self>(client, name, |_| Ok(None)).await?;
         Ok(client.release_protection(&Self::protection(name)).await?)
     }
@@ -95,7 +95,10 @@ pub struct Origin {
 
 impl Origin {
     /// The LSNs of a subscription, by table.
-    pub async fn of(client: &kv::Client, subscription: Oid) -> proto::SqlResult<std::collections::HashMap<Oid, u64>> {
+    pub async fn of(
+        client: &kv::Client,
+        subscription: Oid,
+    ) -> sql_error::SqlResult<std::collections::HashMap<Oid, u64>> {
         let all = crate::records::all::<Self>(client).await?.into_iter();
         Ok(all.filter(|origin| origin.subscription == subscription).map(|origin| (origin.table, origin.lsn)).collect())
     }

@@ -13,7 +13,7 @@ use std::{
 use bytes::{BufMut, Bytes, BytesMut};
 use catalog::{Descriptor, SequenceDescriptor};
 use parking_lot::Mutex;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::Store;

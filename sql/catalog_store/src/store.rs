@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::OBJECT_OIDS_END;
 
 use crate::{Cache, Snapshot, bootstrap, encode_version, note, sequence::Sequences, version_key};

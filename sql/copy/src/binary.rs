@@ -1,7 +1,7 @@
 //! The binary format: a header, then for each row the number of fields and each field with its length.
 
 use bytes::Buf;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use crate::malformed;
 

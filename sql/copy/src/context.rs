@@ -4,10 +4,23 @@
 
 use std::borrow::Cow;
 
-use proto::SqlError;
+use sql_error::SqlError;
 
 /// Longest line or value shown in an error's context.
 const SHOWN_CHARS: usize = 100;
+
+/// The cause of an error whose context names a line, but no table yet.
+struct NamedLine {
+    /// Where in the context.
+    offset: usize,
+    /// Its number, if the error is about the row as a whole.
+    row: Option<u64>,
+}
+
+fn with_line(error: SqlError, row: Option<u64>, place: String) -> SqlError {
+    let offset = error.fields().context.as_ref().map_or(0, |lines| lines.len() + 1);
+    error.with_context(place).with_cause(NamedLine { offset, row })
+}
 
 /// Names the line of an error. Line 0 stands for a row that does not come from COPY.
 pub fn at_line(error: SqlError, line: u64) -> SqlError {
@@ -18,39 +31,33 @@ pub fn at_line(error: SqlError, line: u64) -> SqlError {
 pub fn at_lines(error: SqlError, first: u64, last: u64) -> SqlError {
     match first {
         0 => error,
-        _ if first == last => error.with_context(format!("line {first}")),
-        _ => error.with_context(format!("lines {first} to {last}")),
+        _ if first == last => with_line(error, Some(first), format!("line {first}")),
+        _ => with_line(error, None, format!("lines {first} to {last}")),
     }
 }
 
 /// Names a line and shows it.
 pub(crate) fn in_record(error: SqlError, line: u64, text: &str) -> SqlError {
-    error.with_context(format!("line {line}: \"{}\"", shortened(text)))
+    with_line(error, None, format!("line {line}: \"{}\"", shortened(text)))
 }
 
 /// Names a line and a column, and shows the value if it is text.
 pub(crate) fn in_column(error: SqlError, line: u64, column: &str, value: Option<&str>) -> SqlError {
     let value = value.map(|value| format!(": \"{}\"", shortened(value))).unwrap_or_default();
-    error.with_context(format!("line {line}, column {column}{value}"))
+    with_line(error, None, format!("line {line}, column {column}{value}"))
 }
 
 /// Puts the table in front of the line that an error names, if it names one.
 pub fn in_table(error: SqlError, table: &str) -> SqlError {
     let mut fields = error.fields().clone();
-    let Some(context) = &mut fields.context else { return error };
-    let starts = std::iter::once(0).chain(context.match_indices('\n').map(|(at, _)| at + 1));
-    let names_line = |at: &usize| {
-        let number = context[*at..].strip_prefix("line ").or_else(|| context[*at..].strip_prefix("lines "));
-        number.is_some_and(|number| number.starts_with(|c: char| c.is_ascii_digit()))
-    };
-    let Some(at) = starts.clone().find(names_line) else { return error };
-    context.insert_str(at, &format!("COPY {table}, "));
-    error.with_fields(fields)
+    let (Some(context), Some(line)) = (&mut fields.context, error.cause::<NamedLine>()) else { return error };
+    context.insert_str(context.floor_char_boundary(line.offset), &format!("COPY {table}, "));
+    error.with_fields(fields).without_cause::<NamedLine>()
 }
 
 /// Whether `at_line` has named this line.
 pub(crate) fn is_at_line(error: &SqlError, line: u64) -> bool {
-    error.fields().context.as_deref().and_then(|context| context.lines().next_back()) == Some(&format!("line {line}"))
+    error.cause::<NamedLine>().is_some_and(|named| named.row == Some(line))
 }
 
 fn shortened(text: &str) -> Cow<'_, str> {

@@ -3,7 +3,7 @@
 //! Does not: validate data that is declared to be UTF-8; the reader does that for each record, where it knows the line.
 
 use bytes::{BufMut, BytesMut};
-use proto::SqlError;
+use sql_error::SqlError;
 use types::Encoding;
 
 /// U+FEFF in UTF-8.

@@ -2,7 +2,7 @@
 //!
 //! Runs only after an error, and changes nothing but its hint.
 
-use proto::{SqlError, SqlState};
+use sql_error::SqlError;
 use types::{Encoding, Oid};
 
 use crate::{Column, CopyFormat, CopyOptions, Text, records::Scanner};
@@ -46,7 +46,7 @@ pub(crate) fn of_encoding(error: &SqlError, magic: &[u8], encoding: Encoding) ->
         [0x1f, 0x8b, ..] => "The data is compressed with gzip. Decompress it first.".to_owned(),
         b"PK\x03\x04" | b"\xd0\xcf\x11\xe0" => "The data is a workbook or an archive. Save the sheet as CSV.".to_owned(),
         b"PGCO" => "The data is in the binary format. Use the option FORMAT binary.".to_owned(),
-        _ if error.state() == SqlState::CharacterNotInRepertoire && error.message().ends_with(": 0x00") => {
+        _ if error.has_cause::<types::wire::ZeroByte>() => {
             "Text cannot hold zero bytes. Remove them from the data.".to_owned()
         }
         _ => {

@@ -26,10 +26,9 @@ mod writer;
 pub use context::{at_line, at_lines, in_table};
 pub use options::{CopyFormat, CopyOptions};
 pub use reader::Reader;
+use sql_error::{SqlError, SqlState};
 pub use values::Column;
 pub use writer::Writer;
-
-use proto::{SqlError, SqlState};
 
 /// A field in text form; `None` is NULL. It borrows from the data unless something in it was escaped.
 type Text<'r> = Option<std::borrow::Cow<'r, str>>;

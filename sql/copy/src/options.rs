@@ -1,6 +1,6 @@
 //! The options of COPY, after the binder has resolved them.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Encoding;
 
 use crate::{Text, csv, text};

@@ -3,7 +3,7 @@
 //! An error names the last line of its record, as in PostgreSQL, and a wrong byte its own line.
 
 use bytes::{Buf, BytesMut};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Encoding, FormatSettings, datetime::Now, wire::decode_utf8};
 
 use crate::{

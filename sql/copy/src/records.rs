@@ -3,7 +3,7 @@
 //! The first line decides, as in PostgreSQL, whether lines end in a carriage return alone. Otherwise LF and CRLF may be
 //! mixed. Any other line break outside of a value is an error: taken for data, it would merge two rows.
 
-use proto::SqlError;
+use sql_error::SqlError;
 
 use crate::{CopyFormat, CopyOptions, malformed};
 

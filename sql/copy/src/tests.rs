@@ -1,7 +1,7 @@
 //! Files as people save them, each read whole and byte by byte.
 
 use bytes::BytesMut;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Encoding, FormatSettings, Oid, SqlType, datetime::Now, text::write_text};
 
 use crate::{Column, CopyFormat, CopyOptions, Reader, Writer, in_table};

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::wire::decode_utf8;
 
 use crate::{CopyOptions, Text};

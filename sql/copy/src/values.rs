@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     CastContext, Datum, FormatSettings, Oid, SqlType,
     datetime::Now,

@@ -3,7 +3,7 @@
 //! *Invariant:* `Reader` reads back what is written here with the same options.
 
 use bytes::{BufMut, BytesMut};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Encoding, FormatSettings, encode_value, text::write_text, wire::encode_binary};
 
 use crate::{

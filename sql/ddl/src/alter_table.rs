@@ -6,7 +6,7 @@ use plan::{
     AlterTable, ColumnChange, ColumnDefinition, ConstraintDefinition, IdentityChange, QualifiedName, RelationKind,
     ViewChange,
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::Draft;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use access::bind;
 use catalog::{ConstraintDescriptor, ConstraintKind, IndexColumn, TableDescriptor};
 use plan::{AlterTable, Using};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;

@@ -11,7 +11,7 @@ use catalog::{
 use plan::{
     CommentObject, CreateView, Ddl, OperatorChange, QualifiedName, ReindexTarget, RelationKind, StatisticsChange,
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
 use super::Draft;

@@ -9,9 +9,10 @@ use access::{bind, rows::wire_span};
 use bytes::Bytes;
 use catalog::{Catalog, Descriptor, Sharding, TableDescriptor, key};
 use proto::{
-    ClusterVersion, SqlError, SqlResult, SqlState,
+    ClusterVersion,
     meta::{PinBorders, PutReplication},
 };
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use crate::{Changes, Env, system_change::SystemChange};

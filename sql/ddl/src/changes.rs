@@ -10,7 +10,8 @@ use bytes::Bytes;
 use catalog::{Catalog, ColumnId, Descriptor, IndexId, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
 use catalog_store::{LockClass, home_of, is_system_schema, prepared_catalog::CatalogChange, prepared_transactions};
 use functions::EvalContext;
-use proto::{ClusterVersion, Notice, ObjectMode, SqlError, SqlResult, SqlState, kv::WaitPolicy};
+use proto::{ClusterVersion, ObjectMode, kv::WaitPolicy};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Env, SessionSequences, Txn, verification};

@@ -1,7 +1,7 @@
 //! Parameters of operator classes. They say how large PostgreSQL makes the entries of indexes; the methods that have any keep no
 //! entries here, so the parameters are checked, kept and shown.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// Classes with parameters: the class, the parameter, its least and its greatest value.
 const OPTIONS: [(&str, &str, f64, f64); 23] = [

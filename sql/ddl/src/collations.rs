@@ -2,7 +2,8 @@
 
 use catalog::{CollationDescriptor, Descriptor, IndexDescriptor, IndexMethod, TableDescriptor};
 use plan::QualifiedName;
-use proto::{ClusterVersion, SqlError, SqlResult, SqlState};
+use proto::ClusterVersion;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -1,7 +1,7 @@
 //! ALTER TABLE RENAME COLUMN.
 
 use catalog::{ConstraintKind, TableDescriptor};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Draft;
 use crate::create_table::check_column_name;

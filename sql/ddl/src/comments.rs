@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{CommentDescriptor, Descriptor, TableDescriptor};
 use plan::{CommentObject, SearchKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Changes, errors, extensions::EXTENSIONS, large_objects::LARGE_OBJECTS, lookup::Found};

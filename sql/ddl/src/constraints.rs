@@ -7,7 +7,7 @@ use catalog::{
     ColumnId, ConstraintDescriptor, ConstraintKind, Deferrable, IndexColumn, IndexDescriptor, IndexId, TableDescriptor,
 };
 use plan::{ConstraintDefinition, ConstraintDefinitionKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -12,7 +12,7 @@ use catalog::{
     Sharding, TableDescriptor, ViewDescriptor,
 };
 use catalog_store::{is_shared_class, is_system_schema};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{Actor, Changes, Draft, rewrite::Change};

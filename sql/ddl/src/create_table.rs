@@ -4,7 +4,7 @@ use std::{collections::HashSet, sync::Arc};
 
 use catalog::{ColumnDescriptor, ColumnId, RelationAccess, SequenceDescriptor, TableDescriptor, rights::DefaultScope};
 use plan::{ColumnDefinition, CreateTable, SequenceOptions};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

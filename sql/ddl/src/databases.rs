@@ -3,11 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use access::large_objects::spans_of_database;
-use catalog::temporary::{SESSION_BITS, WORKER_IDS};
-use catalog::{DatabaseDescriptor, Descriptor};
+use catalog::{
+    DatabaseDescriptor, Descriptor,
+    temporary::{SESSION_BITS, WORKER_IDS},
+};
 use catalog_store::{home_of, jobs::Job, records, replication::Slot};
 use plan::{DatabaseChange, DatabaseOptions, RoleName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

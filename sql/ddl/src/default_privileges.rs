@@ -5,7 +5,7 @@ use catalog::{
     rights::{Acl, DefaultAcl, DefaultScope, GrantChange},
 };
 use plan::DefaultPrivileges;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;
@@ -22,13 +22,8 @@ impl Changes<'_> {
             let message = "default privileges cannot be set for columns";
             return Err(SqlError::new(SqlState::InvalidGrantOperation, message));
         }
-        let wanted =
-            read_privileges(change.privileges.as_deref(), kind, false).map_err(|error| match change.scope {
-                DefaultScope::Tables => {
-                    SqlError::new(error.state(), error.message().replace("for table", "for relation"))
-                }
-                _ => error,
-            })?;
+        let kind_word = if matches!(change.scope, DefaultScope::Tables) { "relation" } else { kind.word() };
+        let wanted = read_privileges(change.privileges.as_deref(), kind, false, kind_word)?;
         let privileges = if wanted.all { kind.all() } else { wanted.whole };
         let grantees = self.draft.grantees(&change.grantees)?;
         let (grant, grant_option, cascade) = (change.grant, change.grant_option, change.cascade);

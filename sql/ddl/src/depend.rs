@@ -10,7 +10,7 @@ use catalog::{
     ColumnId, ConstraintDescriptor, ConstraintKind, Descriptor, IndexDescriptor, IndexId, TableDescriptor, TypeKind,
 };
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Oid, SqlType};
 
 use super::Draft;

@@ -2,7 +2,7 @@
 
 use catalog::{ColumnId, Descriptor, TableDescriptor};
 use plan::OperatorKind;
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 use types::Oid;
 
 use super::Draft;
@@ -19,7 +19,7 @@ impl Changes<'_> {
         if let [line] = lines.as_slice() {
             return self.notice(line.clone());
         }
-        let mut notice = proto::Notice::plain(format!("drop cascades to {} other objects", lines.len()));
+        let mut notice = sql_error::Notice::plain(format!("drop cascades to {} other objects", lines.len()));
         notice.message = notice.message.with_detail(lines.join("\n"));
         self.notices.push(notice);
     }

@@ -3,7 +3,7 @@
 use access::bind;
 use catalog::{ColumnId, ConstraintKind, Descriptor, SequenceDescriptor, TableDescriptor};
 use plan::{QualifiedName, RelationKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -1,7 +1,7 @@
 //! Errors that several DDL statements share.
 
 use plan::{QualifiedName, RelationKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::Changes;
 
@@ -73,8 +73,8 @@ impl Changes<'_> {
         if !if_not_exists {
             return Err(SqlError::new(state, message));
         }
-        self.notices.push(proto::Notice {
-            severity: proto::Severity::Notice,
+        self.notices.push(sql_error::Notice {
+            severity: sql_error::Severity::Notice,
             message: SqlError::new(state, format!("{message}, skipping")),
         });
         Ok(())

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use catalog::{DdlEvent, Descriptor, EventTriggerDescriptor, RoleDescriptor, RoutineDescriptor, TriggerEnabled};
 use plan::{CommentObject, Ddl, EventTriggerChange, RoutineName};
-use proto::{ClusterVersion, SqlError, SqlResult, SqlState};
+use proto::ClusterVersion;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Changes, tag, who::refused};

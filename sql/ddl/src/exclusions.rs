@@ -10,7 +10,7 @@ use catalog::{
 };
 use functions::{Extensions, builtin};
 use plan::CreateIndex;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use crate::{Changes, constraints::Work, index_numbers, indexes::operator_class, names};

@@ -10,7 +10,8 @@ use catalog::{
 };
 use functions::{Extension, MODDATETIME, builtin, extension_named};
 use plan::ExtensionChange;
-use proto::{ClusterVersion, SqlError, SqlResult, SqlState};
+use proto::ClusterVersion;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
     textsearch::{DictionaryDescriptor, Template},

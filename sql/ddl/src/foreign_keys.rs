@@ -7,7 +7,7 @@ use catalog::{
 };
 use functions::cast::cast_context;
 use plan::{ConstraintDefinition, ConstraintDefinitionKind, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Category, Oid, SqlType};
 
 use super::Draft;

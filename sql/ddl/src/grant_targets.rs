@@ -5,7 +5,7 @@ use catalog::{
     rights::{ObjectKind, Privileges, SystemObject},
 };
 use plan::{GrantTargets, NameParts, QualifiedName, RoutineName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -10,7 +10,7 @@ use catalog::{
     rights::{Acl, GrantChange, Grantor, ObjectKind, Privileges, Rights, denied},
 };
 use plan::{Grant, GrantTargets, NamedPrivilege};
-use proto::{Notice, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 
 use crate::{Changes, grant_targets::Granted};
 
@@ -39,8 +39,9 @@ impl Changes<'_> {
             cascade: grant.cascade,
             grantees: &grantees,
         };
-        let wanted =
-            read_privileges(grant.privileges.as_deref(), kind, matches!(grant.targets, GrantTargets::Relations(_)))?;
+        let any_relation = matches!(grant.targets, GrantTargets::Relations(_));
+        let kind_word = if any_relation { "relation" } else { kind.word() };
+        let wanted = read_privileges(grant.privileges.as_deref(), kind, any_relation, kind_word)?;
         for object in objects {
             types::interrupt::check_now()?;
             match object {
@@ -174,11 +175,12 @@ impl Changes<'_> {
     }
 }
 
-/// The privileges that a statement names, as there are on objects of a kind.
+/// The privileges that a statement names, as there are on objects of a kind, which errors call `kind_word`.
 pub(crate) fn read_privileges(
     named: Option<&[NamedPrivilege]>,
     kind: ObjectKind,
     any_relation: bool,
+    kind_word: &str,
 ) -> SqlResult<Wanted> {
     let Some(named) = named else {
         return Ok(Wanted { all: true, whole: Privileges::NONE, columns: Vec::new() });
@@ -196,8 +198,7 @@ pub(crate) fn read_privileges(
         if columns.is_empty() {
             let privilege = privilege.unwrap_or_default();
             if !known.contains(privilege) {
-                let word = if any_relation { "relation" } else { kind.word() };
-                return Err(invalid_privilege(privilege, word));
+                return Err(invalid_privilege(privilege, kind_word));
             }
             wanted.whole |= privilege;
             continue;

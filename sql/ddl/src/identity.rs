@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{ColumnId, Identity, SequenceDescriptor, TableDescriptor};
 use plan::{IdentityChange, QualifiedName, SequenceOptions};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -10,7 +10,7 @@ use catalog::{
 };
 use catalog_store::is_system_schema;
 use plan::{Ddl, IndexChange, QualifiedName, ReindexTarget, RelationKind, system_catalog::virtual_table};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;

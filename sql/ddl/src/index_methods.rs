@@ -5,7 +5,8 @@
 
 use catalog::{IndexColumn, IndexDescriptor, IndexMethod, TableDescriptor};
 use functions::inverted::Terms;
-use proto::{ClusterVersion, Notice, SqlState};
+use proto::ClusterVersion;
+use sql_error::{Notice, SqlState};
 
 use crate::Changes;
 

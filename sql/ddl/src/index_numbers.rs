@@ -7,7 +7,8 @@
 
 use catalog::{IndexId, TableDescriptor};
 use catalog_store::Store;
-use proto::{ClusterVersion, SqlResult};
+use proto::ClusterVersion;
+use sql_error::SqlResult;
 use types::Oid;
 
 /// A new OID for an index of a table, or for its rebuilt entries, and the same as their number.

@@ -11,7 +11,7 @@ use catalog::{
 };
 use functions::{Extensions, builtin};
 use plan::{CreateIndex, Ddl, IndexKey, IndexedValue};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use catalog::rights::{LANGUAGES, denied};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -3,7 +3,7 @@
 use access::large_objects::{LargeObjects, Metadata, uses_of_role};
 use catalog::rights::{Acl, GrantChange, ObjectKind, Rights, denied, must_own};
 use plan::{Grant, RoleName};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{Changes, grants::read_privileges, owned::without, who::refused};
@@ -31,7 +31,12 @@ impl Changes<'_> {
             grantees: &grantees,
         };
         let all = ObjectKind::LargeObject.all();
-        let wanted = read_privileges(grant.privileges.as_deref(), ObjectKind::LargeObject, false)?;
+        let wanted = read_privileges(
+            grant.privileges.as_deref(),
+            ObjectKind::LargeObject,
+            false,
+            ObjectKind::LargeObject.word(),
+        )?;
         let whole = if wanted.all { all } else { wanted.whole };
         for object in objects.iter().copied().map(Oid) {
             let metadata = self.large_objects()?.locked_metadata(object).await?;

@@ -7,11 +7,8 @@ use catalog::{Catalog, Descriptor};
 use plan::{
     AlterTable, ColumnChange, ConstraintDefinitionKind, Ddl, Detach, QualifiedName, ReindexTarget, RelationKind,
 };
-use proto::{
-    ObjectMode,
-    ObjectMode::{AccessExclusive, Exclusive, Share, ShareRowExclusive, ShareUpdateExclusive},
-    SqlError, SqlResult, SqlState,
-};
+use proto::ObjectMode::{self, AccessExclusive, Exclusive, Share, ShareRowExclusive, ShareUpdateExclusive};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 /// The relations that a statement locks, before it has changed them.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Descriptor, IndexId, SequenceDescriptor, TableDescriptor};
 use plan::{QualifiedName, RelationKind, system_catalog::virtual_table};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

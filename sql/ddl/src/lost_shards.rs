@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 
 use access::rows::wire_span;
 use catalog::{ColocationGroup, Sharding, TableDescriptor, key};
-use proto::{ShardId, SqlError, SqlResult, SqlState, kv::Span, meta::LostShard};
+use proto::{ShardId, kv::Span, meta::LostShard};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{Changes, Env, borders::tables_of, system_change::SystemChange};
 

@@ -2,7 +2,7 @@
 
 use catalog::{MaterializedQuery, TableDescriptor};
 use plan::{CreateTable, CreateView, QualifiedName, RelationKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Draft;
 use crate::{Changes, lookup::Found};

@@ -7,7 +7,7 @@ use catalog::{
     rights::{Membership, PredefinedRole, Rights},
 };
 use plan::{GrantRole, RoleName};
-use proto::{Notice, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

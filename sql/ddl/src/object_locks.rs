@@ -8,7 +8,8 @@ use std::sync::Arc;
 use catalog::{Catalog, Descriptor, Difference};
 use catalog_store::{Footprint, changed_concurrently, descriptor_lock};
 use plan::Ddl;
-use proto::{LockedObject, ObjectMode, ObjectModes, SqlError, SqlResult, SqlState, kv::WaitPolicy};
+use proto::{LockedObject, ObjectMode, ObjectModes, kv::WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Changes, lock_modes::locked_relations};
@@ -16,15 +17,16 @@ use crate::{Changes, lock_modes::locked_relations};
 /// How often a name may lead to another relation after a wait.
 const LOOKUPS_MAX: usize = 100;
 
-const OUTDATED: &str = "an object was changed while the statement waited for it";
+struct OutdatedCatalog;
 
 /// Whether a statement failed only because it ran on a catalog that others have changed since.
 pub fn is_outdated(error: &SqlError) -> bool {
-    error.state() == SqlState::SerializationFailure && error.message() == OUTDATED
+    error.has_cause::<OutdatedCatalog>()
 }
 
 fn outdated() -> SqlError {
-    SqlError::new(SqlState::SerializationFailure, OUTDATED)
+    SqlError::new(SqlState::SerializationFailure, "an object was changed while the statement waited for it")
+        .with_cause(OutdatedCatalog)
 }
 
 impl Changes<'_> {

@@ -3,7 +3,7 @@
 use catalog::{Descriptor, IndexMethod, OperatorClassDescriptor, OperatorFamilyDescriptor, SchemaDescriptor};
 use functions::builtin;
 use plan::{OperatorKind, OperatorPlace, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType, type_names::format_type};
 
 use super::Draft;

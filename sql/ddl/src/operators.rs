@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{CastDescriptor, CastMethod, Descriptor, OperatorDescriptor, SchemaDescriptor};
 use plan::{OperatorChange, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;

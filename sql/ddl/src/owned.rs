@@ -7,7 +7,7 @@ use catalog::{
     rights::{Acl, AclItem, DefaultAcl, GrantChange, SYSTEM_OWNER},
 };
 use plan::RoleName;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -1,7 +1,7 @@
 //! Operators, collations, extensions and objects of text search have owners of their own, though they are parts of a schema.
 
 use catalog::{Descriptor, SchemaDescriptor};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{Changes, depend::Target};

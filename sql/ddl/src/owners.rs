@@ -10,7 +10,7 @@ use catalog::{
     rights::{Acl, Privileges, Rights, denied, must_own},
 };
 use plan::{OwnedObject, RelationKind, RoleName};
-use proto::{Notice, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -13,7 +13,7 @@ use catalog::{
 use plan::{
     AlterPolicy, CreatePolicy, NameParts, RelationKind, RoleName, RowSecurityChange, system_catalog::virtual_table,
 };
-use proto::{Notice, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -8,7 +8,8 @@ use catalog::{
     temporary::TEMP_SCHEMA_PREFIX,
 };
 use plan::{ListChange, PublicationChange, PublicationMember, RoleName};
-use proto::{ClusterVersion, SqlError, SqlResult, SqlState};
+use proto::ClusterVersion;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Changes, Draft, who::refused};

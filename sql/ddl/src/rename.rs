@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Descriptor, SequenceDescriptor, TableDescriptor, ViewDescriptor};
 use plan::{QualifiedName, RelationKind};
-use proto::{SqlResult, SqlState};
+use sql_error::{SqlResult, SqlState};
 
 use crate::{Changes, lookup::Found};
 

@@ -4,7 +4,7 @@
 //! and with the name of another role's shard it would stop that shard from being made, closed or read.
 
 use catalog::Descriptor;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Draft;
 

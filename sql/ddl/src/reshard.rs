@@ -17,7 +17,8 @@ use bytes::Bytes;
 use catalog::{ColumnId, Descriptor, Sharding, TableDescriptor, key, row};
 use kv::{KeyValue, SnapshotReader};
 use plan::ShardingOptions;
-use proto::{ClusterVersion, SqlError, SqlResult, SqlState, Timestamp, TxnId};
+use proto::{ClusterVersion, Timestamp, TxnId};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{Changes, rewrite::Change, sharding::share_shards};
 

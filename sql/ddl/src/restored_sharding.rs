@@ -5,7 +5,7 @@ use catalog::{
     sharding_hint::{PendingSharding, ShardingHint, label},
 };
 use plan::ShardingOptions;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::Draft;
 use crate::{Changes, rewrite::Change};

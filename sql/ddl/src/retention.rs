@@ -1,7 +1,8 @@
 //! The storage parameters `ttl` and `ttl_column`. A background job deletes the rows that they let expire.
 
 use catalog::{Descriptor, TableDescriptor, tuning::set_option};
-use proto::{ClusterVersion, SqlError, SqlResult, SqlState};
+use proto::ClusterVersion;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{FormatSettings, Interval, Oid, datetime::parse_interval};
 
 use crate::Changes;

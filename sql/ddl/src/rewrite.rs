@@ -16,7 +16,7 @@ use bytes::Bytes;
 use catalog::{ColumnId, TableDescriptor, key, row};
 use functions::RelationUse;
 use plan::Expr;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::Draft;

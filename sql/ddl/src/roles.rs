@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{Descriptor, RoleDescriptor};
 use catalog_store::BOOTSTRAP_ROLE;
 use plan::{RoleName, RoleOptions};
-use proto::{Notice, Severity, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, Severity, SqlError, SqlResult, SqlState};
 use types::{CastContext, Datum, Oid, SqlType};
 
 use super::Draft;

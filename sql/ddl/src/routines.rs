@@ -8,7 +8,7 @@ use catalog::{
     rights::{DefaultScope, Rights, denied},
 };
 use plan::{CreateRoutine, RoutineChange, RoutineName, RoutineOptions, RoutineWord};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType, type_names::format_type};
 
 use super::Draft;

@@ -2,7 +2,7 @@
 
 use catalog::{Descriptor, RuleDescriptor, TableDescriptor, ViewDescriptor};
 use plan::{AlterRule, CreateRule, QualifiedName, RuleChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

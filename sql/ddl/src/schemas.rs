@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Descriptor, SchemaDescriptor, SequenceDescriptor, rights::DefaultScope};
 use plan::RoleName;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Draft;
 use crate::{Changes, who::refused};

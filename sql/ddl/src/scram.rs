@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use hmac::{Hmac, Mac};
-use proto::{SqlError, SqlResult, SqlState};
 use sha2::{Digest, Sha256};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// PostgreSQL's number of rounds.
 const ITERATIONS: u32 = 4096;

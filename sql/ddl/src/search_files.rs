@@ -2,7 +2,7 @@
 
 use std::{io, path::Path};
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::textsearch::{SearchFile, built_in_file};
 
 /// Most that the files of one dictionary have together. They go into the catalog, which every node keeps in memory.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{ColumnId, Descriptor, SequenceDescriptor, TableDescriptor, rights::DefaultScope};
 use catalog_store::sequence::{OwnSequence, Position};
 use plan::{QualifiedName, SequenceOptions};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Descriptor, SequenceDescriptor, TableDescriptor, ViewDescriptor, temporary::TEMP_SCHEMA_PREFIX};
 use plan::{QualifiedName, RelationKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

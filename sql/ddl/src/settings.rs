@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use catalog::Descriptor;
 use plan::{RoleName, SettingChange};
-use proto::{SqlError, SqlResult};
 use settings::{check_stored, known_name, unrecognized};
+use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
 use super::Draft;

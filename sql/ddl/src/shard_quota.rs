@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use catalog::{TableDescriptor, rights::Rights, temporary::TEMP_SCHEMA_PREFIX};
-use proto::{SqlError, SqlResult, SqlState};
 use settings::{cluster_value, parameter};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{
     Changes,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{ColocationGroup, ColumnId, Sharding, TableDescriptor};
 use plan::{QualifiedName, ShardingOptions};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::ordered::hashes_alike;
 
 use super::Draft;

@@ -12,7 +12,8 @@ use std::collections::BTreeSet;
 use catalog::{Catalog, ColocationGroup, Descriptor, Sharding, key};
 use catalog_store::LockClass;
 use kv::Route;
-use proto::{ObjectMode, SqlResult, SqlState, kv::WaitPolicy};
+use proto::{ObjectMode, kv::WaitPolicy};
+use sql_error::{SqlResult, SqlState};
 use types::Oid;
 
 use crate::Changes;

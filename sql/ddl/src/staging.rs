@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use access::rows::{TableScanner, wire_span};
 use catalog::{ConstraintKind, IndexState, TableDescriptor, key};
-use proto::{ClusterVersion, ObjectMode, SqlResult, kv::WaitPolicy};
+use proto::{ClusterVersion, ObjectMode, kv::WaitPolicy};
+use sql_error::SqlResult;
 
 use crate::Changes;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use access::bind;
 use catalog::{Descriptor, StatisticsDescriptor};
 use plan::{QualifiedName, StatisticsChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use access::rows::OwnStorage;
 use catalog_store::LockClass;
 use functions::EvalContext;
-use proto::{ClusterVersion, Notice, ObjectMode, SqlResult, kv::WaitPolicy};
+use proto::{ClusterVersion, ObjectMode, kv::WaitPolicy};
+use sql_error::{Notice, SqlResult};
 use types::Oid;
 
 use crate::{Actor, Changes, Env, Txn};

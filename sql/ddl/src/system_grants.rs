@@ -11,7 +11,7 @@ use plan::{
     NameParts, RoutineName,
     system_catalog::{VirtualTable, virtual_table, virtual_table_by_oid, virtual_tables},
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Oid, SqlType};
 
 use super::Draft;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use access::{clock::micros_now, relation_counts::change_key, statistics::RowCount};
 use catalog::{AnalyzeRuns, Descriptor, TableDescriptor, TableStatistics};
-use proto::{SqlResult, SqlState, kv::WaitPolicy};
+use proto::kv::WaitPolicy;
+use sql_error::{SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Changes, Env, SystemChange};

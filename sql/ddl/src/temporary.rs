@@ -9,7 +9,7 @@ use catalog::{
     Catalog, Descriptor, SchemaDescriptor, TableDescriptor,
     temporary::{SESSION_BITS, TEMP_SCHEMA_PREFIX, process_ids_of},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{SchemaDescriptor, rights::Privileges};
 use catalog_store::is_system_schema;
 use plan::{MappingChange, SearchAlteration, SearchChange, SearchKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
     textsearch::{

@@ -8,7 +8,7 @@ use catalog::{
     Catalog, ColumnId, Descriptor, RoutineDescriptor, TableDescriptor, TriggerDescriptor, TriggerTiming, ViewDescriptor,
 };
 use plan::{AlterTrigger, CreateTrigger, EnableTriggers, Expr, QualifiedName, TriggerChange, WhichTriggers};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::Draft;

@@ -1,7 +1,7 @@
 //! TRUNCATE: the tables get new, empty storage.
 
 use catalog::{ConstraintKind, TableDescriptor};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

@@ -8,7 +8,7 @@ use catalog::{
 };
 use functions::builtin;
 use plan::{ColumnChange, IdentityChoice};
-use proto::{Notice, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::Changes;

@@ -2,7 +2,7 @@
 
 use catalog::{Descriptor, rights::Privileges};
 use plan::{AlterTable, AttributeChange, Ddl, OperatorChange, TypeChange, TypeDefinition};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Oid, SqlType};
 
 use super::Draft;

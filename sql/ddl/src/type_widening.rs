@@ -7,7 +7,7 @@
 use access::bind;
 use catalog::{IndexDescriptor, TableDescriptor};
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Interval, Oid, SqlType, TimeZone, text::fit_interval};
 
 use crate::Draft;

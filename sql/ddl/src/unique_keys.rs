@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use access::rows::wire_span;
 use ahash::{AHashSet, RandomState};
 use catalog::{IndexId, TableDescriptor, key};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::Changes;
 

@@ -9,7 +9,7 @@ use access::{
 };
 use catalog::{ConstraintDescriptor, ConstraintKind, TableDescriptor, row};
 use plan::walk::needs_session;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use crate::{Changes, errors};

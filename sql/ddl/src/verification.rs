@@ -10,7 +10,8 @@ use std::sync::Arc;
 use catalog::{Descriptor, IndexDescriptor, IndexId, TableDescriptor, Verification};
 use functions::EvalContext;
 use plan::{Ddl, QualifiedName, ReindexTarget};
-use proto::{ClusterVersion, SqlResult, kv::WaitPolicy};
+use proto::{ClusterVersion, kv::WaitPolicy};
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{Changes, Env, SystemChange, online_index::Patience};

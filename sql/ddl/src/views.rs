@@ -6,7 +6,7 @@ use access::bind;
 use catalog::{ColumnId, Descriptor, RelationAccess, ViewDescriptor, rights::DefaultScope};
 use functions::builtin;
 use plan::{CreateView, QualifiedName, RelationKind, ViewChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType, type_names::format_type};
 
 use super::Draft;

@@ -8,7 +8,7 @@ use catalog::{
 };
 use functions::{Acting, RunAs};
 use plan::RoleName;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;

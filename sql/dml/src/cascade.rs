@@ -12,7 +12,7 @@ use catalog::{Catalog, ReferentialAction, Volatility};
 use functions::EvalContext;
 use futures::future::BoxFuture;
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{Cascade, Dml, Followed, Replaced, TablePlan, target::TargetRow};

@@ -8,7 +8,7 @@ use access::{
 };
 use catalog::{Deferrable, key};
 use functions::RelationUse;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::{Dml, references::child_spans, target::TargetRow};
 

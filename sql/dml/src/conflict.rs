@@ -5,10 +5,8 @@ use ahash::AHashSet;
 use bytes::Bytes;
 use catalog::{ColumnId, IndexId, row::pointers};
 use plan::{ConflictAction, Expr};
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{LockMode, Span},
-};
+use proto::kv::{LockMode, Span};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{

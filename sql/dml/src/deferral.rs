@@ -6,7 +6,7 @@
 use access::rows::{ForeignKey, WaitingEntries, WaitingEntry, yield_point};
 use catalog::Deferrable;
 use functions::RunAs;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use crate::{Dml, references::Deferred};

@@ -6,7 +6,8 @@ use access::rows::yield_point;
 use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
 use plan::{Delete, Expr, Returning, TableScan};
-use proto::{SqlResult, kv::LockMode};
+use proto::kv::LockMode;
+use sql_error::SqlResult;
 
 use crate::{
     BATCH_ROWS, Change, Dml, TablePlan, Written,

@@ -11,7 +11,7 @@ use catalog::{Catalog, SystemColumns, TableDescriptor};
 use copy::at_line;
 use functions::{EvalContext, RelationUse};
 use plan::{ConflictAction, ConflictTarget, Cte, Expr, Insert, InsertSource, Returning};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{

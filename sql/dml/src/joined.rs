@@ -7,7 +7,8 @@ use bytes::Bytes;
 use catalog::{Catalog, SystemColumns, row::RowDecoder};
 use functions::EvalContext;
 use plan::{Returning, TableScan, ViewCheck};
-use proto::{SqlError, SqlResult, kv::LockMode};
+use proto::kv::LockMode;
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use crate::{

@@ -3,10 +3,8 @@
 use access::point_get::row_query;
 use catalog::ColumnId;
 use plan::{Expr, LockStrength, LockWait, Query, RowLock};
-use proto::{
-    SqlResult,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ahash::AHashSet;
 use bytes::Bytes;
 use plan::{Merge, MergeAction, Returning};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{

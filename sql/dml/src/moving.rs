@@ -11,7 +11,7 @@ use access::{
 };
 use bytes::Bytes;
 use catalog::{TableDescriptor, key::forwarding::Fate};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{Dml, Place, Replaced, TablePlan, tree::Tree};

@@ -6,7 +6,7 @@ use access::partitions;
 use catalog::Catalog;
 use functions::EvalContext;
 use plan::{Delete, Expr, Members, Returning, TableScan, Update, ViewCheck};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::{DeletePlan, Dml, TablePlan, UpdatePlan, Written, tree::Tree};
 

@@ -5,7 +5,7 @@
 
 use optimizer::expr::is_leaky;
 use plan::{ConflictAction, Expr, Insert, Merge, MergeAction, MergePolicies, RowCheck, Statement, walk::needs_session};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{Dml, Written};

@@ -12,9 +12,10 @@ use bytes::Bytes;
 use catalog::{Deferrable, ReferentialAction, TableDescriptor, key, row::RowDecoder};
 use functions::RelationUse;
 use proto::{
-    LockedObject, ObjectMode, SqlError, SqlResult, SqlState,
+    LockedObject, ObjectMode,
     kv::{LockMode, WaitPolicy},
 };
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, compare, text::check_domain};
 
 use crate::{Dml, TablePlan, cascade::ChildChange, target::TargetRow};

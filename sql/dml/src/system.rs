@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use catalog::{SystemColumn, SystemColumns, system_column::WrittenRow};
 use functions::EvalContext;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use crate::TablePlan;

@@ -24,9 +24,10 @@ use catalog::{ColumnId, IndexDescriptor, TableDescriptor, row::RowDecoder};
 use functions::RelationUse;
 use plan::{Expr, TableScan};
 use proto::{
-    SqlResult, Timestamp,
+    Timestamp,
     kv::{LockMode, WaitPolicy},
 };
+use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{BATCH_ROWS, Dml, UpdatePlan, wanted::column_ids};
@@ -149,7 +150,7 @@ impl Dml<'_> {
         lock: LockRequest,
         update: Option<&UpdatePlan>,
     ) -> SqlResult<Option<TargetRow>> {
-        let point = plan.point.as_ref().ok_or_else(|| proto::SqlError::internal("the condition names no key"))?;
+        let point = plan.point.as_ref().ok_or_else(|| sql_error::SqlError::internal("the condition names no key"))?;
         let found = self.find_point(plan, wanted, point, lock, update).await?;
         point.count(&plan.table, self.eval, usize::from(found.is_some()));
         Ok(found)

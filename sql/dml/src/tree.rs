@@ -6,7 +6,7 @@ use access::partitions;
 use catalog::{Catalog, IndexId};
 use functions::EvalContext;
 use plan::{ConflictTarget, Member, Members, ViewCheck};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 
 use crate::{Dml, TablePlan};

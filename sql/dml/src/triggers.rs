@@ -4,10 +4,8 @@ use access::rows::yield_point;
 use bytes::Bytes;
 use catalog::IndexId;
 use plan::ConflictAction;
-use proto::{
-    SqlResult,
-    kv::{LockMode, Span},
-};
+use proto::kv::{LockMode, Span};
+use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{

@@ -8,10 +8,8 @@ use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
 use optimizer::expr::is_volatile;
 use plan::{Expr, Returning, TableScan, Update};
-use proto::{
-    SqlResult,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{

@@ -5,7 +5,7 @@ use access::{eval, rows::read_expanded};
 use bytes::Bytes;
 use catalog::{ColumnId, TableDescriptor, row::is_unread};
 use plan::{Expr, Returning};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{Dml, TablePlan};

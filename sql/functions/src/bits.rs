@@ -1,6 +1,6 @@
 //! Functions and operators on bit strings. Places count from 1 in parts and from 0 in single bits, as in PostgreSQL.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, extended::BitString};
 
 use crate::{

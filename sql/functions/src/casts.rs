@@ -1,6 +1,6 @@
 //! Casts written as calls: `int4(x)`, `date(x)`, `timestamptz(x)`.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{CastContext, Datum, Oid, SqlType};
 
 use crate::{EvalContext, Function, cast::cast, table::function};

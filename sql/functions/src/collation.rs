@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{ArrayValue, Datum, Extended, Oid, collation::Collator, extended::Collated};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, compare, type_names::type_name};
 
 use crate::{

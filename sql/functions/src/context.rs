@@ -1,7 +1,7 @@
 //! What functions read besides their arguments.
 
 use catalog::{system_column::FROZEN, temporary::TEMP_SCHEMA_PREFIX};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::Host;
 

@@ -1,7 +1,7 @@
 //! How scalar functions, aggregates and set-returning functions are defined.
 
 use catalog::Volatility;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use crate::EvalContext;

@@ -4,7 +4,7 @@
 //! argument ([`is_enum_support`]).
 
 use catalog::EnumLabel;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, compare::compare};
 
 use crate::{
@@ -35,8 +35,11 @@ pub(crate) fn value_of(oid: Oid, label: &EnumLabel) -> SqlResult<Datum> {
 
 /// Values of a type between two, in order; NULL is no bound.
 fn between(env: &EvalContext, oid: Oid, from: &Datum, to: &Datum) -> SqlResult<Vec<SqlResult<Datum>>> {
-    let catalog =
-        env.host.as_deref().ok_or_else(|| proto::SqlError::internal("an enum is read outside of a session"))?.catalog();
+    let catalog = env
+        .host
+        .as_deref()
+        .ok_or_else(|| sql_error::SqlError::internal("an enum is read outside of a session"))?
+        .catalog();
     let labels = catalog.user_type(oid).map_or(&[][..], |found| found.labels());
     let position = |value: &Datum, open: i64| if let Datum::Enum(_, position) = value { *position } else { open };
     let range = position(from, i64::MIN)..=position(to, i64::MAX);

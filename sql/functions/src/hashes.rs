@@ -1,6 +1,6 @@
 //! hashtext and its kin: the hash functions of PostgreSQL's operator classes.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, hash_value};
 
 use crate::{Function, table::function, value::mismatch};

@@ -5,7 +5,7 @@
 
 use std::cmp::Ordering;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Extended, Oid, payload::encode_payload};
 
 use crate::{

@@ -62,7 +62,6 @@ pub(crate) use extension::{hstore_from_array, hstore_to_json, hstore_to_jsonb};
 pub use geometry::{shape_assign, subscript_type, subscripted};
 pub use host::{AdvisoryLock, CatalogCall, Host, RelationUse, RunningTransactions};
 pub use json::{json_assign, json_record};
-use proto::SqlResult;
 pub use range::range_constructor;
 pub use resolve::{
     ActualTypes, Polymorphic, Resolved, Signature, common_type, element_of, polymorphic, resolve_aggregate,
@@ -73,13 +72,15 @@ pub use run_as::{Acting, Restriction, RunAs, Terms};
 pub use set::{ROUTINE_ROWS, ROW_LIST};
 pub use specialized::{Specialized, specialize};
 pub use spread::variadic_spread;
+use sql_error::SqlResult;
 pub use state::{FunctionState, InTrigger};
 pub use system::{
-    Keyword, KeywordClass, ObjectNames, argument_default, check_returned_row, constraint_definition, default_oid,
-    defined_record, domain_check, expression_text, identity_value, index_definition, index_key_text, is_one_row,
-    keywords, large_object_acl, name_fields, object_name, partition_keys, partition_operands, record_assign,
-    record_field, record_is_null, relations_of_derived, resolve_object, row_barrier, row_is_sampled, rule_definition,
-    rule_oid, trigger_action, trigger_condition, updatable_columns, updatable_events, value_size, view_text,
+    Keyword, KeywordClass, ObjectNames, UnknownLabel, argument_default, check_returned_row, constraint_definition,
+    default_oid, defined_record, domain_check, expression_text, identity_value, index_definition, index_key_text,
+    is_one_row, keywords, large_object_acl, name_fields, object_name, partition_keys, partition_operands,
+    record_assign, record_field, record_is_null, relations_of_derived, resolve_object, row_barrier, row_is_sampled,
+    rule_definition, rule_oid, trigger_action, trigger_condition, updatable_columns, updatable_events, value_size,
+    view_text,
 };
 pub use table::{
     aggregate_by_key, all_aggregates, all_functions, all_ordered_sets, all_set_functions, function_by_key,

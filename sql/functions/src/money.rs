@@ -1,6 +1,6 @@
 //! Functions and operators on money.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Numeric, Oid, extended::Money};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
     extended::{Mac, Mac8, Network},

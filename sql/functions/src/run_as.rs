@@ -7,7 +7,7 @@
 //! Does not: keep the switches that are in force (`settings` does, for each session).
 
 use catalog::{Catalog, rights::Rights};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::EvalContext;

@@ -1,7 +1,7 @@
 //! Values as the bytes of their binary format: `int8send`, `uuid_send` and their kin.
 
 use bytes::BytesMut;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType, wire::encode_binary};
 
 use crate::{EvalContext, Function, table::function, value::mismatch};

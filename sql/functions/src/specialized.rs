@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     Datum::{self, Int4, Text},
     Oid,

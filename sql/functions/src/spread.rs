@@ -1,6 +1,6 @@
 //! `f(…, VARIADIC array)` for an array that is only known when the statement runs.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 
 use crate::{EvalContext, Function, function_by_key, table::function, value::mismatch};

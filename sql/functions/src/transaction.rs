@@ -1,7 +1,7 @@
 //! Functions and operators on numbers of transactions, snapshots, and positions in logs and files.
 
 use catalog::system_column::FROZEN;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Extended, Numeric, Oid,
     extended::{Lsn, TransactionId, TransactionSnapshot},

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Interval, Oid, datetime::add_to_timestamptz};
 use uuid::{Builder, Uuid, Variant};
 

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{ArrayValue, Datum, Interval, Numeric, Record, extended::Variant};
 
 /// A date.

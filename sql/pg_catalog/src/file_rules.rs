@@ -2,8 +2,8 @@
 //! the cluster. Without either, what counts instead.
 
 use catalog::Descriptor;
-use proto::SqlResult;
 use settings::FileRule;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use crate::{Rows, Source, array};

@@ -56,10 +56,8 @@ use functions::EvalContext;
 pub use locks::advisory_parts;
 use optimizer::virtual_tables::Wanted;
 use plan::system_catalog::virtual_table;
-use proto::{
-    SqlError, SqlResult,
-    kv::{RelationReport, SessionReport, StatementReports},
-};
+use proto::kv::{RelationReport, SessionReport, StatementReports};
+use sql_error::{SqlError, SqlResult};
 
 use self::rows::Rows;
 pub use self::{

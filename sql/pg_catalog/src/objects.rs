@@ -1,7 +1,7 @@
 //! The readable views: `pg_tables`, `pg_views`, `pg_indexes`, `pg_sequences`, and `pg_sequence`.
 
 use catalog::{Descriptor, SequenceDescriptor, ViewDescriptor};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use crate::{

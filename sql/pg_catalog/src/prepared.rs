@@ -2,7 +2,7 @@
 
 use catalog::{Catalog, Descriptor};
 use catalog_store::prepared_transactions;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 /// Its rows, in the order of its columns.

@@ -6,7 +6,8 @@ use catalog_store::{
     records,
     replication::{Origin, Slot, Subscription},
 };
-use proto::{SqlResult, kv::SessionReport};
+use proto::kv::SessionReport;
+use sql_error::SqlResult;
 use types::{Datum, Extended, Oid, extended::Lsn};
 
 use crate::{Source, array, code, name, oid, rows::Rows};

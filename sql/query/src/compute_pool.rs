@@ -20,7 +20,7 @@ use datafusion::{
 };
 use futures::{Stream, StreamExt, stream};
 use plan::limits::THREAD_STACK_BYTES;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use tokio::{
     runtime::{Builder, Handle, Runtime, RuntimeFlavor},
     time::Instant,

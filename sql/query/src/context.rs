@@ -21,12 +21,12 @@ use functions::EvalContext;
 use optimizer::virtual_tables::VirtualTables;
 use parking_lot::Mutex;
 use plan::Expr;
-use proto::{SqlError, SqlResult, TxnId, kv as wire};
+use proto::{TxnId, kv as wire};
+use sql_error::{SqlError, SqlResult};
 use tokio::sync::{mpsc, oneshot};
 use types::Datum;
 
-use crate::interpreter::KeptRowPlan;
-use crate::{batch_size::BATCH_ROWS, compute_pool::Computing, planner::Rules, queue::Queue};
+use crate::{batch_size::BATCH_ROWS, compute_pool::Computing, interpreter::KeptRowPlan, planner::Rules, queue::Queue};
 
 /// Queries that run at once for each processor: some wait for disks and other nodes, and short ones get past long ones.
 const QUERIES_OF_PROCESSOR: usize = 8;

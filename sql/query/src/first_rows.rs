@@ -13,7 +13,7 @@ use datafusion::{execution::SendableRecordBatchStream, physical_plan::stream::Re
 use futures::{StreamExt, TryStreamExt, stream::try_unfold};
 use optimizer::convert::{Converted, convert};
 use plan::Query;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, payload::encode_payload};
 
 use crate::{

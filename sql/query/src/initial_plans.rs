@@ -9,7 +9,7 @@ use optimizer::{
     ir::{Call, CallKind, Column, Node, Rel, constant},
 };
 use plan::Expr;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use crate::{

@@ -8,10 +8,9 @@ use std::{
 
 use access::eval;
 use catalog::TableDescriptor;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::{
     execution::SendableRecordBatchStream,
-    physical_plan::{ExecutionPlan, execute_stream},
+    physical_plan::{ExecutionPlan, execute_stream, stream::RecordBatchStreamAdapter},
 };
 use optimizer::{
     convert::{Converted, convert},
@@ -19,7 +18,7 @@ use optimizer::{
     optimize,
 };
 use plan::Query;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::{iter::Peekable, vec};
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::parse_lsn;
 

@@ -33,6 +33,6 @@ fn protocol_time(unix_micros: i64) -> i64 {
     unix_micros - 946_684_800_000_000
 }
 
-fn malformed() -> proto::SqlError {
-    proto::SqlError::new(proto::SqlState::ProtocolViolation, "invalid logical replication message")
+fn malformed() -> sql_error::SqlError {
+    sql_error::SqlError::new(sql_error::SqlState::ProtocolViolation, "invalid logical replication message")
 }

@@ -1,7 +1,8 @@
 //! The messages of the output plugin `pgoutput`, as version 1 of its protocol has them, with values as text.
 
 use bytes::{Buf, BufMut, Bytes};
-use proto::{SqlResult, Timestamp};
+use proto::Timestamp;
+use sql_error::SqlResult;
 
 use crate::{malformed, protocol_time};
 

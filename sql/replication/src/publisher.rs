@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use client::{ClientError, Connection, Row, Target};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::quote::{quote_identifier, quote_literal};
 
 use crate::{malformed, parse_lsn, show_lsn, stream::Status};

@@ -5,7 +5,8 @@ use catalog_store::{
     replication::Slot,
 };
 use kv::{Client, SnapshotPin};
-use proto::{ClusterVersion, SqlError, SqlResult, SqlState, Timestamp};
+use proto::{ClusterVersion, Timestamp};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 const SLOTS_MAX: usize = 64;

@@ -2,7 +2,7 @@
 
 use access::clock::micros_now;
 use bytes::{Buf, BufMut, Bytes};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::{malformed, protocol_time};
 

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use plan::IsolationLevel;
-use proto::Severity;
+use sql_error::Severity;
 use types::{Encoding, FormatSettings, IntervalStyle, TimeZone};
 
 use crate::{text, time_zone};

@@ -4,7 +4,7 @@
 //! Privileges are looked up in the catalog each time; `is_superuser` is only shown to clients and decides nothing.
 
 use catalog::{Catalog, rights::Rights};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{Context, Parameter, Settings, identity::Identities, parameter, text::own_search_configuration};
 

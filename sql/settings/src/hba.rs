@@ -1,6 +1,6 @@
 //! The file of host-based access rules, as sessions see it. Whoever lets clients in knows what the rules mean.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 /// The rules' file.
 pub trait AccessFile: Send + Sync {

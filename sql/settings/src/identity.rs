@@ -8,7 +8,7 @@ use std::{collections::HashMap, sync::Arc};
 use catalog::{Catalog, Descriptor, RoleDescriptor, rights::Rights};
 use functions::Restriction;
 use parking_lot::Mutex;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::Settings;

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{Context, Effective, Parameter, parameters, registry, role_switch::Switches, text, time_zone, value};
 

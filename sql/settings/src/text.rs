@@ -1,7 +1,7 @@
 //! String parameters with a syntax of their own: DateStyle, client_encoding, search_path.
 
 use catalog::Catalog;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{DateOrder, DateStyle, Encoding, quote::quote_identifier, textsearch::Configuration};
 
 use crate::value::invalid_value;
@@ -107,7 +107,7 @@ fn quoted_identifier(text: &str) -> Option<(String, &str)> {
     None
 }
 
-fn invalid_list(name: &str, text: &str) -> proto::SqlError {
+fn invalid_list(name: &str, text: &str) -> sql_error::SqlError {
     invalid_value(name, text).with_detail("List syntax is invalid.")
 }
 

@@ -1,6 +1,6 @@
 //! Syntax of parameter values: booleans, numbers with units, enums. Errors are PostgreSQL's.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{Kind, Parameter};
 

@@ -3,7 +3,7 @@
 //! Numbers that users have stored, and lock keys made with `hashtext`, mean the same here. The function is Bob Jenkins's
 //! lookup3 over little-endian words. Without a seed the lower half of the result is PostgreSQL's 32-bit hash.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use crate::{
     Datum, Extended, Numeric,
@@ -227,5 +227,5 @@ fn hash_network(address: &Network, seed: u64) -> u64 {
 
 #[cold]
 fn without_hash() -> SqlError {
-    SqlError::new(proto::SqlState::UndefinedFunction, "could not identify a hash function for this type")
+    SqlError::new(sql_error::SqlState::UndefinedFunction, "could not identify a hash function for this type")
 }

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 /// Knows whether a statement should go on.
 pub trait Interrupt: Debug + Send + Sync {
@@ -67,7 +67,7 @@ pub fn check_now() -> SqlResult<()> {
 
 #[cfg(test)]
 mod tests {
-    use proto::{SqlError, SqlState};
+    use sql_error::{SqlError, SqlState};
 
     use super::*;
 

@@ -1,6 +1,6 @@
 //! Cutting valid JSON text into pieces without parsing all of it, and quoting JSON strings.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// What a piece of JSON text is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

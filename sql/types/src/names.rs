@@ -4,7 +4,7 @@
 
 use std::{any::Any, borrow::Cow, fmt::Debug};
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use crate::{
     Datum, FormatSettings, Oid, SqlType, UserType, collation,

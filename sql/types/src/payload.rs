@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use num_bigint::{BigInt, Sign};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{ArrayValue, Datum, Extended, Interval, Numeric, Oid, Record};
 

@@ -2,7 +2,7 @@
 
 use std::{ops::Deref, sync::Arc};
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{Datum, Oid};
 

@@ -12,7 +12,7 @@ use catalog::{
 use functions::EvalContext;
 use libfuzzer_sys::fuzz_target;
 use parser::{conforming_text, parse, shape};
-use proto::SqlState;
+use sql_error::SqlState;
 use types::{FormatSettings, Oid, SqlType};
 
 /// The table `t (a int PRIMARY KEY, b text, c numeric, d jsonb)`.

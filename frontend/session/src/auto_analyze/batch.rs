@@ -8,7 +8,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use access::relation_counts::{RowChanges, change_key};
 use catalog::{TableDescriptor, TableStatistics};
 use ddl::table_statistics::store_automatic;
-use proto::{SqlResult, SqlState};
+use sql_error::{SqlResult, SqlState};
 use types::Oid;
 
 use crate::Engine;

@@ -14,9 +14,10 @@ use access::{
 use catalog::{Descriptor, TableDescriptor, TableStatistics, key::PRIMARY_INDEX, temporary::TEMP_SCHEMA_PREFIX};
 use catalog_store::Snapshot;
 use proto::{
-    LockedObject, ObjectMode, SqlResult,
+    LockedObject, ObjectMode,
     kv::{LockMode, WaitPolicy},
 };
+use sql_error::SqlResult;
 use types::Oid;
 
 use super::{batch::Batch, policy::Policy};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use tokio::{sync::watch, time::timeout};
 use tokio_util::task::AbortOnDropHandle;
 use types::Oid;

@@ -7,7 +7,7 @@ use std::{
 
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Notification;
 

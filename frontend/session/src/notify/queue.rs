@@ -9,7 +9,7 @@ use std::{ops::RangeInclusive, sync::Arc};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use catalog_store::sequence::lock_position;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use super::{Notification, said::Message};

@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// Longest name of a channel: that of any name.
 const CHANNEL_BYTES_MAX: usize = 63;

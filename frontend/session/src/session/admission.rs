@@ -7,10 +7,8 @@ use catalog::{
     Catalog, DatabaseDescriptor, RoleDescriptor,
     rights::{Privileges, Rights},
 };
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Session;
 use crate::Engine;

@@ -6,10 +6,11 @@ use catalog::rights::Rights;
 use catalog_store::jobs;
 use plan::{AlterSystem, NodeAction};
 use proto::{
-    ClusterVersion, Notice, ShardId, SqlError, SqlResult, SqlState,
+    ClusterVersion, ShardId,
     meta::{Node, NodeReport, NodeState, Order, SetNodeState, Setting, order::Kind},
 };
 use settings::{normalize, parameter, parameters, unrecognized};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 
 use super::{Block, SessionState};
 use crate::access_file::CLUSTER_RULES;

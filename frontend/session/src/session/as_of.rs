@@ -8,7 +8,8 @@ use std::{sync::Arc, time::Duration};
 use binder::BindContext;
 use catalog_store::Snapshot;
 use plan::Statement;
-use proto::{SqlError, SqlResult, SqlState, Timestamp};
+use proto::Timestamp;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{Block, Mode, Prepared, Session, SessionState, Transaction, planning::in_failed_block};

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use plan::Statement;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use telemetry::AUDIT;
 
 use super::{Block, SessionStart, SessionState, observed::SUCCESS, prepared::Plan, routines::is_raised};

@@ -9,8 +9,8 @@ use access::{CancelHandle, clock::micros_now};
 use catalog::{Descriptor, RoleDescriptor, TableDescriptor};
 use catalog_store::Snapshot;
 use functions::{Acting, EvalContext, RunAs};
-use proto::{SqlError, SqlResult};
 use settings::{Settings, identity::Identities};
+use sql_error::{SqlError, SqlResult};
 
 use super::{SessionHost, advisory::AdvisoryLocks, core::apply_settings};
 use crate::Engine;

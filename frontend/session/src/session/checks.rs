@@ -15,7 +15,7 @@ use catalog::{
 use functions::{EvalContext, RunAs};
 use kv::BoxFuture;
 use plan::{Expr, RoutineCall};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{Session, routines::Over, temporary::is_temporary};

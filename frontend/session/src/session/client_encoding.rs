@@ -1,6 +1,6 @@
 //! What a session has to know of clients whose text is not in UTF-8; the frontend converts it.
 
-use proto::{Notice, SqlResult};
+use sql_error::{Notice, SqlResult};
 
 use super::{Session, SessionState};
 

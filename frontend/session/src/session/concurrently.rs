@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ddl::online_index::{Build, Patience};
 use plan::{CreateIndex, Ddl, Statement};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{CommandTag, Outcome, Session, prepared::Plan, statement_retry::stale, triggers::At};
 

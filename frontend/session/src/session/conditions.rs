@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use catalog::{Catalog, ColumnId, ConstraintKind, Descriptor, TableDescriptor};
 use ddl::violated_by_some_row;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Oid, quote::quote_identifier};
 
 use super::{Outcome, Session, prepared::Plan};

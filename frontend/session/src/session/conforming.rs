@@ -1,6 +1,6 @@
 //! Statements of clients that write strings as before `standard_conforming_strings`.
 
-use proto::{Notice, Severity, SqlResult};
+use sql_error::{Notice, Severity, SqlResult};
 
 use super::Session;
 

@@ -2,7 +2,7 @@
 
 use catalog::{Catalog, Deferrable, Descriptor, TableDescriptor};
 use functions::EvalContext;
-use proto::{Notice, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{Block, CommandTag, Session, planning::in_failed_block};

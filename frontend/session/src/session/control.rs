@@ -3,7 +3,7 @@
 use access::clock::micros_now;
 use futures::future::BoxFuture;
 use plan::{IsolationLevel, Statement, TransactionMode};
-use proto::{Notice, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 
 use super::{
     Block, CommandTag, Mode, Session, SessionState, Transaction, listening::Speech, planning::in_failed_block,

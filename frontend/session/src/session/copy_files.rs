@@ -9,7 +9,7 @@ use catalog::{
     Catalog,
     rights::{PredefinedRole, Rights},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use tokio::{
     fs::File,
     io::{AsyncReadExt, AsyncWriteExt},

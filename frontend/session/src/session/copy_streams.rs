@@ -11,7 +11,7 @@ use functions::EvalContext;
 use futures::future::BoxFuture;
 use pg_catalog::statement_counts::Run;
 use plan::{CopyFrom, CopyTo, Field, Statement, walk::needs_session};
-use proto::{Notice, Severity, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, Severity, SqlError, SqlResult, SqlState};
 use types::{Datum, datetime::Now};
 
 use super::{

@@ -11,8 +11,9 @@ use catalog_store::Snapshot;
 use ddl::Actor;
 use functions::{EvalContext, ObjectNames};
 use futures::future::BoxFuture;
-use proto::{Notice, SqlError, SqlResult, SqlState, Timestamp};
+use proto::Timestamp;
 use settings::{Gate, Settings, TcpSettings, identity::Identities, named_configuration, parameters};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::{FormatSettings, Oid};
 
 use super::{

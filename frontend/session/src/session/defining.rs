@@ -4,7 +4,7 @@ use catalog::{ColumnId, TriggerTiming};
 use ddl::Changes;
 use functions::{Acting, EvalContext, RunAs};
 use plan::{Ddl, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{Block, CommandTag, Session, statement_retry::stale, triggers::At};

@@ -7,7 +7,7 @@ use catalog::Catalog;
 use functions::EvalContext;
 use parking_lot::Mutex;
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, type_names::type_name};
 
 /// What a value of a domain must satisfy.
@@ -44,7 +44,7 @@ impl Domains {
                 let schema = catalog.schema_name(schema).unwrap_or_default().to_owned();
                 let data_type = Some(name.to_owned());
                 let fields = error.fields().clone();
-                error.with_fields(proto::ErrorFields { schema: Some(schema), data_type, ..fields })
+                error.with_fields(sql_error::ErrorFields { schema: Some(schema), data_type, ..fields })
             }
             None => error,
         };

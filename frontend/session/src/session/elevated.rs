@@ -4,7 +4,7 @@
 
 use catalog_store::BOOTSTRAP_ROLE;
 use functions::RunAs;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use super::Session;

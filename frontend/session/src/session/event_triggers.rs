@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{DdlEvent, RoutineDescriptor};
 use ddl::{DdlCommand, DroppedObject, EventReport, ObjectIdentity};
 use plan::{Ddl, RoutineCall};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::Session;

@@ -14,9 +14,11 @@ use dml::{Dml, Written};
 use functions::EvalContext;
 use futures::future::BoxFuture;
 use plan::{Ddl, Query, Statement};
-use proto::{SqlError, SqlResult, SqlState};
-use query::RunContext;
-use query::interpreter::{RowPlan, Sources};
+use query::{
+    RunContext,
+    interpreter::{RowPlan, Sources},
+};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{

@@ -9,8 +9,8 @@ use access::eval;
 use dml::TablePlan;
 use functions::EvalContext;
 use plan::{Ddl, Explain, ExplainFormat, Insert, InsertSource, Query, Statement};
-use proto::{SqlError, SqlResult};
 use query::{Explained, Figure, Note, Showing, interpreter::Sources, path_note, point_note};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{

@@ -1,6 +1,7 @@
 //! `pg_export_snapshot` and SET TRANSACTION SNAPSHOT. A snapshot's name is its timestamp, so it is good on every node.
 
-use proto::{SqlError, SqlResult, SqlState, Timestamp};
+use proto::Timestamp;
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{Block, SessionState};
 

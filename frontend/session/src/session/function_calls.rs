@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::Descriptor;
 use functions::builtin;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, quote::quote_identifier};
 
 use super::{Prepared, Session};

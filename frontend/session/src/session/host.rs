@@ -23,8 +23,9 @@ use functions::{
     host::{Coordination, Deparser, Process, Routines, Sequences, SystemRelations, Transactions},
 };
 use parking_lot::Mutex;
-use proto::{Notice, Severity, SqlError, SqlResult, SqlState, kv::ForgetStatements};
+use proto::kv::ForgetStatements;
 use settings::{Gate, RoleSwitch, Settings, cluster_value, identity::Identities, parameter, show_value};
+use sql_error::{Notice, Severity, SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{

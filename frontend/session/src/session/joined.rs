@@ -13,7 +13,8 @@ use functions::EvalContext;
 use plan::{
     Delete, Expr, Field, Insert, InsertSource, JoinKind, QualifiedName, Query, Relation, Statement, TableScan, Update,
 };
-use proto::{SqlError, SqlResult, kv::LockMode};
+use proto::kv::LockMode;
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{

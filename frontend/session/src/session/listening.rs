@@ -6,7 +6,7 @@ use std::{
 };
 
 use plan::Statement;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{Block, CommandTag, Session, SessionState, Transaction};
 use crate::notify::{self, Notification, Said, Wish};

@@ -8,7 +8,8 @@
 use access::eval;
 use functions::EvalContext;
 use plan::{Expr, Query, Relation};
-use proto::{SqlError, SqlResult, SqlState, kv::WaitPolicy};
+use proto::kv::WaitPolicy;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{

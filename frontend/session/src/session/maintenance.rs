@@ -12,7 +12,8 @@ use catalog::{
     rights::{PredefinedRole, Rights},
 };
 use functions::{EvalContext, RunAs};
-use proto::{Notice, SqlResult, SqlState, kv::WaitPolicy};
+use proto::kv::WaitPolicy;
+use sql_error::{Notice, SqlResult, SqlState};
 
 use super::{Block, CommandTag, Session, SessionState};
 
@@ -51,7 +52,7 @@ impl Session {
     ) -> SqlResult<CommandTag> {
         if self.state.block == Block::Explicit {
             let message = "VACUUM cannot run inside a transaction block";
-            return Err(proto::SqlError::new(SqlState::ActiveSqlTransaction, message));
+            return Err(sql_error::SqlError::new(SqlState::ActiveSqlTransaction, message));
         }
         let Some(tables) = self.maintained(tables, "vacuum", eval).await? else {
             return Ok(CommandTag::Named("VACUUM"));
@@ -155,7 +156,7 @@ impl SessionState {
             return Ok(CommandTag::Named("CHECKPOINT"));
         }
         let message = "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT";
-        Err(proto::SqlError::new(SqlState::InsufficientPrivilege, message))
+        Err(sql_error::SqlError::new(SqlState::InsufficientPrivilege, message))
     }
 
     async fn all_tables(&mut self) -> SqlResult<Vec<Arc<TableDescriptor>>> {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use dml::{BATCH_ROWS, InsertPlan, JoinedTarget, LockRequest, MergeChecks, MergePlan, MergeRow, Written};
 use functions::EvalContext;
 use plan::{Merge, MergeAction};
-use proto::{SqlError, SqlResult, kv::LockMode};
+use proto::kv::LockMode;
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::clock::micros_now;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{Prepared, Session, listed::ListedStatement};
 

@@ -1,6 +1,6 @@
 //! The notice for a name that is too long.
 
-use proto::{Notice, Severity, SqlError, SqlState};
+use sql_error::{Notice, Severity, SqlError, SqlState};
 
 /// Bytes that a name may have.
 const NAME_BYTES_MAX: usize = 63;

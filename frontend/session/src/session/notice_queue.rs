@@ -11,7 +11,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use proto::{Notice, Severity, SqlState};
+use sql_error::{Notice, Severity, SqlState};
 use types::Encoding;
 
 use super::{Session, SessionHost};

@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Instant};
 
 use plan::Statement;
-use proto::SqlError;
+use sql_error::SqlError;
 use telemetry::{metrics::StatementKind, trace::Span};
 
 use super::{Prepared, Session};

@@ -9,8 +9,8 @@ use futures::StreamExt;
 use parking_lot::Mutex;
 use pg_catalog::statement_counts::Run;
 use plan::Field;
-use proto::SqlResult;
 use query::Place;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::{CommandTag, CopyIn, CopyOut, counting::rows_of};

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use catalog::{Catalog, Descriptor, IndexDescriptor, IndexState, TableDescriptor};
 use catalog_store::{Snapshot, changed_concurrently};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{SessionState, prepared::Plan, statement_retry::is_stale};

@@ -10,8 +10,8 @@ use catalog_store::Snapshot;
 use dml::{DeletePlan, InsertPlan, LockedSelect, ParentChange, UpdatePlan};
 use functions::EvalContext;
 use plan::{Access, Ddl, Delete, Expr, Field, InsertSource, Query, Relation, Statement, Update};
-use proto::{SqlError, SqlResult, SqlState};
 use query::interpreter::RowPlan;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{
@@ -19,7 +19,11 @@ use super::{
     prepared::{Plan, Shared, Source, Work},
     triggers::Triggered,
 };
-use crate::{auto_parameterize, normalize, normalize::Normalized, plan_cache::PlanKey};
+use crate::{
+    auto_parameterize,
+    normalize::{self, Normalized},
+    plan_cache::PlanKey,
+};
 
 impl Session {
     /// Prepares a statement of a simple query.

@@ -8,8 +8,9 @@ use catalog_store::Snapshot;
 use dml::{DeletePlan, InsertPlan, LockedSelect, ParentChange, UpdatePlan};
 use parser::Shape;
 use plan::{Expr, Field, Statement};
-use proto::{ObjectMode, SqlError, SqlResult};
+use proto::ObjectMode;
 use query::interpreter::RowPlan;
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use super::triggers::Triggered;

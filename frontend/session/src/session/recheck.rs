@@ -18,8 +18,9 @@ use catalog::{
 };
 use dml::{LockRequest, concurrent_change};
 use plan::{Query, TableScan};
-use proto::{SqlError, SqlResult, SqlState, kv::WaitPolicy};
+use proto::kv::WaitPolicy;
 use query::interpreter::{KeptRowPlan, RowPlan};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{Session, SessionState, routines::Served};

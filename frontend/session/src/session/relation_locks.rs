@@ -9,7 +9,8 @@ use catalog::{
 };
 use catalog_store::prepared_transactions;
 use plan::{Access, Ddl, Statement};
-use proto::{ClusterVersion, LockedObject, ObjectMode, SqlError, SqlResult, SqlState, kv::WaitPolicy};
+use proto::{ClusterVersion, LockedObject, ObjectMode, kv::WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{Block, CommandTag, Session, SessionState, Transaction, prepared::Plan, statement_retry::stale};

@@ -5,7 +5,7 @@ use std::{mem::discriminant, sync::Arc};
 use catalog::TriggerEvent;
 use functions::EvalContext;
 use plan::{Rewritten, Statement};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{CommandTag, Outcome, Session, planning::work_of, prepared::Plan};
 

@@ -5,7 +5,7 @@
 use catalog::temporary::TEMP_SCHEMA_PREFIX;
 use functions::RunAs;
 use plan::{Ddl, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Session;
 

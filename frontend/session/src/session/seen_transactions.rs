@@ -5,7 +5,7 @@
 
 use catalog_store::prepared_transactions;
 use functions::{RunningTransactions, host::Process};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{SessionHost, host::wait};
 

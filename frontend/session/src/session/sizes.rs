@@ -10,7 +10,7 @@ use access::{
     statistics::{BLOCK_BYTES, Probe},
 };
 use catalog::{Descriptor, IndexId, TableDescriptor, key::PRIMARY_INDEX};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Oid, interrupt};
 
 use super::SessionHost;

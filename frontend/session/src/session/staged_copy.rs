@@ -6,7 +6,7 @@ use catalog::TableDescriptor;
 use ddl::staging::{is_empty, may_stage};
 use dml::{InsertPlan, Inserter};
 use functions::EvalContext;
-use proto::{SqlResult, SqlState};
+use sql_error::{SqlResult, SqlState};
 
 use super::{Block, Session, prepared::Plan};
 

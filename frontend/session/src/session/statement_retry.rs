@@ -13,7 +13,8 @@ use catalog::{Catalog, Descriptor, TableDescriptor, key};
 use catalog_store::{Snapshot, changed_concurrently};
 use dml::DeferralMark;
 use plan::{ConflictAction, Insert, Statement};
-use proto::{SqlError, SqlResult, SqlState, kv::WaitPolicy};
+use proto::kv::WaitPolicy;
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{Block, Session, SessionState, prepared::Plan, transaction::HostMark, triggers::WaitingMark};
 
@@ -189,13 +190,15 @@ fn keeps_lookups(old: &TableDescriptor, new: &TableDescriptor) -> bool {
         && (!old.family.is_partitioned() || old.version == new.version)
 }
 
-const STALE: &str = "a table was changed while the statement waited for it";
+/// The cause of [`stale`].
+struct StalePlan;
 
 pub(super) fn stale() -> SqlError {
-    SqlError::new(SqlState::SerializationFailure, STALE)
+    SqlError::new(SqlState::SerializationFailure, "a table was changed while the statement waited for it")
+        .with_cause(StalePlan)
 }
 
 /// Whether the statement is to be planned anew.
 pub(super) fn is_stale(error: &SqlError) -> bool {
-    (error.state() == SqlState::SerializationFailure && error.message() == STALE) || ddl::is_outdated(error)
+    error.has_cause::<StalePlan>() || ddl::is_outdated(error)
 }

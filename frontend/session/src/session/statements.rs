@@ -6,8 +6,9 @@ use binder::BindContext;
 use catalog::{Catalog, rights::Rights};
 use functions::EvalContext;
 use plan::{CreateAsExecute, Ddl, Statement};
-use proto::{SqlError, SqlResult, SqlState, meta::Setting};
+use proto::meta::Setting;
 use settings::{check_value, cluster_value, invalid_value, normalize, parameter, parameters, show_value};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{Block, CommandTag, Outcome, RowStream, Session, SessionState, audit::AuditedStatement, prepared::Plan};
@@ -59,7 +60,7 @@ impl Session {
         // Within a routine there is a transaction, if only that of the statement that calls it.
         if local && self.state.block == Block::None && self.state.txn.is_none() {
             let message = "SET LOCAL can only be used in transaction blocks";
-            self.notices.push(proto::Notice::warning(SqlState::NoActiveSqlTransaction, message));
+            self.notices.push(sql_error::Notice::warning(SqlState::NoActiveSqlTransaction, message));
             // It has no effect, whoever asks, but what is no value of the parameter is refused.
             value.map_or(Ok(()), |value| check_value(name, value))?;
             return Ok("SET");

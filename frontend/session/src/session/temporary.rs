@@ -6,7 +6,7 @@ use catalog::{Catalog, Descriptor, TableDescriptor, temporary::TEMP_SCHEMA_PREFI
 use ddl::Changes;
 use functions::EvalContext;
 use plan::{CreateTable, OnCommit, Statement};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use super::{Block, Session, SessionState, prepared::Plan};

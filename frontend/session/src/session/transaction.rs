@@ -7,8 +7,9 @@ use bytes::Bytes;
 use catalog_store::sequence::OwnSequence;
 use dml::{Deferral, DeferralMark};
 use plan::{IsolationLevel, TransactionMode};
-use proto::{SqlError, SqlResult, SqlState, Timestamp};
+use proto::Timestamp;
 use settings::Mark;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{

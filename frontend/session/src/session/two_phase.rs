@@ -4,7 +4,8 @@ use access::clock::micros_now;
 use bytes::Bytes;
 use catalog::Descriptor;
 use catalog_store::{prepared_catalog::CatalogChange, prepared_transactions as prepared, prepared_transactions::Entry};
-use proto::{Notice, SqlError, SqlResult, SqlState, TxnId, kv::LockMode};
+use proto::{TxnId, kv::LockMode};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{Block, CommandTag, Session, SessionState, Transaction};

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use catalog::{RoleDescriptor, rights::Rights};
 use futures::future::BoxFuture;
 use plan::{Field, RoutineCall};
-use proto::{SqlError, SqlResult, SqlState, meta::Setting};
+use proto::meta::Setting;
 use replication::{
     Feed, FeedRequest,
     command::{Command, SnapshotUse},
     show_lsn,
     slots::{self, ActiveSlot},
 };
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Encoding, Extended, Oid, SqlType, extended::Lsn};
 
 use super::{

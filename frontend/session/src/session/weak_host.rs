@@ -12,7 +12,7 @@ use functions::{
     Acting, AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, Restriction, RunAs, RunningTransactions,
     host::{Coordination, Deparser, Process, Routines, Sequences, SystemRelations, Transactions},
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use super::SessionHost;

@@ -14,8 +14,8 @@ use catalog_store::{
     replication::{Origin, Subscription},
 };
 use functions::RunAs;
-use proto::{SqlError, SqlResult, SqlState};
 use settings::RoleSwitch;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{Outcome, Prepared, Session, SessionStart};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
 use settings::{AccessFile, FileRule};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     super::AuthMode,

@@ -20,7 +20,7 @@ use std::{
 };
 
 use parking_lot::RwLock;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 pub(crate) use self::{counting::CountingRules, rule::Method};
 use self::{line::lines, rule::Rule};

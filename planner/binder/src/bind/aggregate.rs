@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use parser::{fold, pg_syntax::PgGroupBy};
 use plan::{AggregateCall, Expr, Field, Relation, WindowCall};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Spanned};
 
 use super::{
@@ -17,6 +17,7 @@ use super::{
     types::check_equality,
     visit,
 };
+use crate::bind::causes::UngroupedColumn;
 
 /// Most grouping sets that CUBE and ROLLUP may make, as in PostgreSQL.
 const GROUPING_SET_LIMIT: usize = 4096;
@@ -414,6 +415,7 @@ impl Step<'_> {
                 format!("column \"{name}\" must appear in the GROUP BY clause or be used in an aggregate function")
             }
         };
-        SqlError::new(SqlState::GroupingError, message)
+        let cause = UngroupedColumn(column.map(|column| column.name.clone()).unwrap_or_default());
+        SqlError::new(SqlState::GroupingError, message).with_cause(cause)
     }
 }

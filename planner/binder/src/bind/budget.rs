@@ -9,7 +9,7 @@ use plan::{
     Expr, Relation,
     limits::{COLUMNS_MAX, JOINED_TABLES_MAX, too_many},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::interrupt;
 
 use super::{recursion::inputs, visit};

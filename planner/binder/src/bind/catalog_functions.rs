@@ -1,7 +1,7 @@
 //! Functions that are defined by system tables: their rows are those of a view, or they read fields of a catalog row.
 
 use plan::{Expr, Field, Relation};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use super::Binder;

@@ -6,7 +6,7 @@
 use std::{cell::Cell, rc::Rc};
 
 use plan::{Cte, Field, Query, Relation, Statement, WithChanges};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
 
 use super::{Binder, nested_locks, rules, scope::Scope, statement, with::VisibleCte};

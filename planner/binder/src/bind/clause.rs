@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
 /// The part of a statement that is being bound, which decides what may be called in it.

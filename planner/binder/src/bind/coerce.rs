@@ -3,7 +3,7 @@
 use catalog::temporary::TEMP_SCHEMA_PREFIX;
 use functions::cast::{cast, cast_context};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::{CastContext, Category, Datum, Oid, SqlType, datetime::Now, text::parse_datum};
 
@@ -13,6 +13,7 @@ use super::{
     names::{single_name, split_name},
     types::type_name,
 };
+use crate::bind::causes::InvalidLiteral;
 
 impl Binder<'_> {
     /// Converts as far as a context allows.
@@ -121,7 +122,8 @@ impl Binder<'_> {
                     "input of anonymous composite types is not implemented",
                 ));
             }
-            _ => parse_datum(target, text, &env.format, now, context)?,
+            _ => parse_datum(target, text, &env.format, now, context)
+                .map_err(|error| error.with_cause(InvalidLiteral(text.clone())))?,
         };
         Ok(Expr::Constant { value, sql_type: target })
     }
@@ -252,6 +254,11 @@ impl Binder<'_> {
 
     /// Converts a value for a column, with PostgreSQL's error when it does not fit.
     pub(super) fn assign(&mut self, expr: Expr, column: &str, target: SqlType) -> SqlResult<Expr> {
+        self.assign_as(expr, "expression", column, target)
+    }
+
+    /// The same for a value that the error calls `what`.
+    pub(super) fn assign_as(&mut self, expr: Expr, what: &str, column: &str, target: SqlType) -> SqlResult<Expr> {
         let from = expr.sql_type();
         let allowed = from.oid == Oid::UNKNOWN
             || from.oid == target.oid
@@ -259,7 +266,7 @@ impl Binder<'_> {
             || cast_context(from.oid, target.oid).is_some_and(|needed| needed <= CastContext::Assignment);
         if !allowed {
             let message = format!(
-                "column \"{column}\" is of type {} but expression is of type {}",
+                "column \"{column}\" is of type {} but {what} is of type {}",
                 type_name(target),
                 type_name(from)
             );

@@ -1,7 +1,7 @@
 //! Functions of FROM that answer composite values: their fields are the columns.
 
 use plan::{Expr, Field, Query, Relation};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use super::{Binder, visit};

@@ -6,7 +6,7 @@
 use catalog::Volatility;
 use functions::EvalContext;
 use plan::{Expr, Relation, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{coerce::folds, visit};

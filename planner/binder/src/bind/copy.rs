@@ -4,7 +4,7 @@ use catalog::{PolicyCommand, TableDescriptor, rights::Privileges};
 use copy::{CopyFormat, CopyOptions};
 use parser::{Copy, CopySource, RawCopyOptions};
 use plan::{CopyFrom, CopyTo, Expr, Field, Insert, InsertSource, Query, Relation, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{Encoding, SqlType};
 

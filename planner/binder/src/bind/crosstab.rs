@@ -8,7 +8,7 @@ use std::fmt::Write;
 use catalog::SystemColumns;
 use parser::parse_query;
 use plan::{Expr, Field, Query, Relation};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{CastContext, Datum, Oid, SqlType};
 

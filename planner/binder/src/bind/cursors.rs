@@ -2,7 +2,7 @@
 
 use parser::CursorOptions;
 use plan::{DeclareCursor, Relation, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
 use super::Binder;

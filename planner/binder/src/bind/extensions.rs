@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use functions::{Extensions, extension_named};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::Subscript;
 use types::{ArrayValue, CastContext, Datum, Oid, SqlType, UserType};
 

@@ -8,13 +8,13 @@ use catalog::{
 };
 use parser::{fold, pg_syntax::PgTableFactor};
 use plan::{Expr, Field, Members, Query, Relation, TableScan, fields_of, system_catalog::VirtualTable};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 use types::{Oid, SqlType};
 
 use super::{
-    Binder, Resolver, names,
-    names::Name,
+    Binder, Resolver,
+    names::{self, Name},
     policies,
     routines::RoutineSource,
     row_locks::Lockable,

@@ -5,7 +5,7 @@
 
 use catalog::{ColumnId, Descriptor, NamedRelation};
 use plan::{Field, Relation};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast;
 use types::{Oid, SqlType};
 

@@ -1,7 +1,7 @@
 //! Expressions that are computed where nothing can wait for the session: keys of indexes, conditions of domains.
 
 use plan::{Expr, RoutineCall};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{BindContext, visit};
 

@@ -2,7 +2,7 @@
 
 use parser::{fold, pg_syntax::PgUsing};
 use plan::{Expr, JoinKind, Relation};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned};
 
 use super::{
@@ -11,6 +11,7 @@ use super::{
     scope::{Clause, Scope, ScopeColumn, ScopeTable},
     visit,
 };
+use crate::bind::causes::{DuplicateAlias, UnknownQualifier};
 
 impl Binder<'_> {
     pub(super) fn cross<'s>(&mut self, left: Source<'s>, right: Source<'s>) -> SqlResult<Source<'s>> {
@@ -157,7 +158,7 @@ pub(super) fn merge<'s>(mut left: Scope<'s>, mut right: Scope<'s>, kind: JoinKin
             |(a, s): &(String, Option<String>)| *a == alias && (s.is_none() || schema.is_none() || *s == schema);
         if known.iter().any(clash) {
             let message = format!("table name \"{alias}\" specified more than once");
-            return Err(SqlError::new(SqlState::DuplicateAlias, message));
+            return Err(SqlError::new(SqlState::DuplicateAlias, message).with_cause(DuplicateAlias(alias)));
         }
     }
     let Scope { mut tables, mut columns, width, parent, .. } = left;
@@ -183,7 +184,10 @@ pub(super) fn shift_columns(expr: &mut Expr, by: usize) {
 
 /// The error for a lateral reference out of the right side of RIGHT or FULL JOIN.
 fn wrong_join(error: &SqlError) -> SqlError {
-    let message = error.message().replacen("missing FROM-clause", "invalid reference to FROM-clause", 1);
+    let message = match error.cause() {
+        Some(UnknownQualifier { name, .. }) => format!("invalid reference to FROM-clause entry for table \"{name}\""),
+        None => error.message().to_owned(),
+    };
     let refused = SqlError::new(SqlState::InvalidColumnReference, message)
         .with_detail("The combining JOIN type must be INNER or LEFT for a LATERAL reference.");
     match error.fields().position {
@@ -197,7 +201,8 @@ pub(super) fn out_of_reach(error: &SqlError, table: &str) -> SqlError {
     let message = format!("invalid reference to FROM-clause entry for table \"{table}\"");
     let detail =
         format!("There is an entry for table \"{table}\", but it cannot be referenced from this part of the query.");
-    let refused = SqlError::new(SqlState::InvalidColumnReference, message).with_detail(detail);
+    let cause = UnknownQualifier { name: table.to_owned(), is_hidden: true };
+    let refused = SqlError::new(SqlState::InvalidColumnReference, message).with_detail(detail).with_cause(cause);
     match error.fields().position {
         Some(position) => refused.with_position(position),
         None => refused,

@@ -3,7 +3,7 @@
 
 use parser::fold;
 use plan::{Expr, Field, Query, Relation};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Datum, Oid, SqlType};
 

@@ -7,6 +7,7 @@
 mod aggregate;
 mod budget;
 mod catalog_functions;
+mod causes;
 mod changes;
 mod clause;
 mod coerce;
@@ -84,7 +85,6 @@ use plan::{
     limits::{DEPTH_MAX, QUERY_DEPTH_MAX, too_deep},
 };
 pub use policies::{PolicyCondition, bind_policy, in_order, policy_condition, policy_part, rename_in_policy};
-use proto::{SqlError, SqlResult, SqlState};
 pub use qualified_names::move_function;
 pub use recheck::{Recheck, StaleRow, Versions};
 pub(crate) use routines::bind_shown_condition;
@@ -93,6 +93,7 @@ pub use routines::{
     check_sql_body, column_type, declared_type, relation_columns, row_type,
 };
 pub use same::same;
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 pub use standalone::{
     RowUse, bind_constant_expression, bind_conversion, bind_row_expression, bind_users_expression,

@@ -12,7 +12,7 @@ use plan::{
     QualifiedName,
     system_catalog::{VirtualTable, virtual_table},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::Oid;
 

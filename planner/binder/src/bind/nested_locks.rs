@@ -6,13 +6,13 @@
 use std::ops::ControlFlow;
 
 use parser::parse_query;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr, Statement, Visit, VisitMut, Visitor, VisitorMut};
+
+use crate::bind::causes::{CorrelatedLock, UnknownQualifier};
 
 /// How such WITH queries are named. No other name has a space in front without being quoted.
 const NAME: &str = " locked rows ";
-
-const CORRELATED: &str = "a subquery that refers to the query around it";
 
 /// The statement with its nested locking queries in WITH; `None` if it has none.
 pub(super) fn lift(statement: &Statement) -> SqlResult<Option<Statement>> {
@@ -72,13 +72,17 @@ pub(super) fn refused(place: &str) -> SqlError {
 
 /// The error for a nested locking query that does not stand alone.
 pub(super) fn refuse_correlated(error: SqlError) -> SqlError {
-    let unknown_name = error.state() == SqlState::UndefinedColumn || error.message().contains("FROM-clause entry");
-    if unknown_name { refused(CORRELATED) } else { error }
+    let unknown_name = error.state() == SqlState::UndefinedColumn || error.has_cause::<UnknownQualifier>();
+    if unknown_name {
+        refused("a subquery that refers to the query around it").with_cause(CorrelatedLock)
+    } else {
+        error
+    }
 }
 
 /// Whether a statement has failed with that error. It can be bound with [`locking_subquery`](super::Binder::locking_subquery).
 pub(super) fn is_correlated(error: &SqlError) -> bool {
-    error.state() == SqlState::FeatureNotSupported && error.message().contains(CORRELATED)
+    error.has_cause::<CorrelatedLock>()
 }
 
 /// Stops at the first query that locks rows.

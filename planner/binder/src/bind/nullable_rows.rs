@@ -4,7 +4,7 @@
 //! So the walk takes along what is known to be true of each row, in terms of the relation that it looks at.
 
 use plan::{Expr, JoinKind, Relation, RowLock, fields_of};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::visit;

@@ -2,7 +2,7 @@
 
 use catalog::{TableDescriptor, Volatility};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Category, Oid, SqlType};
 
 use super::{

@@ -7,7 +7,7 @@ use catalog::{
     partition::{Bounds, PartitionBound, Partitioning},
 };
 use plan::{Expr, Guard, Level, Member, Members, Part};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{BindContext, bind_row_expression, index_shapes::index_shapes};
 

@@ -12,7 +12,7 @@ use catalog::{
 };
 use parser::fold;
 use plan::{Expr, Relation, RowCheck};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Visit};
 use types::{Oid, SqlType};
 

@@ -5,7 +5,7 @@ use std::ops::{ControlFlow, Range};
 
 use functions::{is_aggregate, is_scalar, is_set_returning, is_window};
 use parser::{Positions, fold};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast::{self, Spanned};
 use types::{Oid, quote::quote_identifier};
 

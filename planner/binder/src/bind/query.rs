@@ -2,7 +2,7 @@
 
 use parser::fold;
 use plan::{Expr, Field, Query, Relation, RowLock, SetOperator, SortKey, limits::check_items};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, SetExpr, SetQuantifier, Spanned},
     tokenizer::Span,

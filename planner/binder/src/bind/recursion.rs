@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 
 use parser::fold;
 use plan::Relation;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, JoinOperator, SetExpr, SetOperator, SetQuantifier, Statement, TableFactor};
 use types::{Oid, SqlType};
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use catalog::{PolicyCommand, TableDescriptor};
 use parser::{fold, lock_target};
 use plan::{Ddl, LockStrength, LockWait, Relation, RowLock, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
 use super::{Binder, Resolver, nested_locks, nullable_rows, policies, query::Body, recursion};

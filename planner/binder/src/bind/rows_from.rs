@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parser::{fold, pg_syntax::PgExpr};
 use plan::{Expr, Field, JoinKind, Query, Relation, SortKey};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Spanned, TableFactor};
 use types::{ArrayValue, CastContext, Datum, Oid, SqlType};
 

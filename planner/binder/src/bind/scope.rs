@@ -12,7 +12,7 @@ use std::{
 
 use catalog::{SystemColumn, SystemColumns, TableDescriptor};
 use plan::{AggregateCall, Expr, Field, WindowCall};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 pub(super) use super::clause::Clause;

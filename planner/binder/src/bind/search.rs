@@ -5,7 +5,7 @@
 //! in it already. Inside of the second term the added columns have names that nobody can write.
 
 use parser::{fold, parse_expression, parse_query, pg_syntax::PgQuery};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Expr, SelectItem, SetExpr, TableFactor};
 use types::quote::quote_identifier;
 

@@ -6,7 +6,7 @@
 
 use parser::fold;
 use plan::{Expr, Field, Relation, SortKey, limits::check_items};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SelectItem, SelectItemQualifiedWildcardKind, Spanned};
 use types::{Oid, SqlType};
 
@@ -17,8 +17,7 @@ use super::{
     query::{Body, Limits, output_position},
     same,
     scope::{CallKind, Clause, Scope, ScopeColumn},
-    sets,
-    sets::{Sets, Spread},
+    sets::{self, Sets, Spread},
     types::check_equality,
     visit,
     window_order::windowed,

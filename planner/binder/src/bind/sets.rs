@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use plan::{Expr, Field, Relation, WindowCall};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     late::is_volatile,

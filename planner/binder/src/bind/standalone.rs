@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use catalog::{ColumnDescriptor, SystemColumn, TableDescriptor, Volatility};
 use parser::fold;
 use plan::{Expr, Using};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{CastContext, Category, Oid, SqlType};
 

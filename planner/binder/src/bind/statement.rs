@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{Descriptor, TableDescriptor, ViewDescriptor};
 use parser::{Command, Maintained, RelationName};
 use plan::{Ddl, Explain, ExplainFormat, Field, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, SetExpr},
     tokenizer::Span,

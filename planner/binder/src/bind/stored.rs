@@ -9,7 +9,7 @@ use std::sync::Arc;
 use catalog::{ColumnId, NamedRelation, QueryNames, SystemColumns, ViewDescriptor};
 use parser::fold;
 use plan::{Expr, Field, system_catalog::virtual_table_by_oid};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{CastContext, Oid};
 

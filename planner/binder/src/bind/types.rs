@@ -1,7 +1,7 @@
 //! Type names to types.
 
 use parser::fold;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, TimezoneInfo};
 use types::{IntervalFields, Oid, SqlType, all_types};
 

@@ -6,13 +6,14 @@ use std::ops::ControlFlow;
 
 use functions::is_aggregate;
 use parser::fold;
-use proto::{SqlError, SqlState};
+use sql_error::SqlError;
 use sqlparser::{
     ast::{self, Expr, Visit, visit_expressions},
     tokenizer::Span,
 };
 
 use super::Resolver;
+use crate::bind::causes::UngroupedColumn;
 
 impl Resolver<'_> {
     /// The error with the place of the column that it names.
@@ -22,11 +23,10 @@ impl Resolver<'_> {
         select: &ast::Select,
         order_by: &[ast::OrderByExpr],
     ) -> SqlError {
-        let name = error.message().split('"').nth(1).and_then(|name| name.rsplit('.').next()).map(str::to_owned);
-        let Some(name) = name.filter(|_| error.state() == SqlState::GroupingError) else { return error };
-        let found = place_in(&select.projection, &name)
-            .or_else(|| place_in(&select.having, &name))
-            .or_else(|| order_by.iter().find_map(|item| place_in(&item.expr, &name)));
+        let Some(UngroupedColumn(name)) = error.cause() else { return error };
+        let found = place_in(&select.projection, name)
+            .or_else(|| place_in(&select.having, name))
+            .or_else(|| order_by.iter().find_map(|item| place_in(&item.expr, name)));
         self.at(found.unwrap_or_else(Span::empty), error)
     }
 }

@@ -13,9 +13,10 @@ use catalog::{
     ColumnDescriptor,
     rights::{Privileges, Rights},
 };
+use functions::UnknownLabel;
 use parser::fold;
 use plan::{Expr, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, DataType, Spanned},
     tokenizer::Span,
@@ -207,7 +208,7 @@ pub fn rename_label(
 ) -> SqlResult<Option<String>> {
     // No label is as long.
     let impossible = "?".repeat(100);
-    let expected = format!("enum {}:", ::types::type_names::type_name(oid));
+    let is_no_label = |error: SqlError| error.cause().is_some_and(|UnknownLabel(of)| *of == oid);
     let with = |places: &[Span], literal: &str| {
         let mut edits = Edits::new(text);
         places.iter().for_each(|place| edits.replace(*place, quote_literal(literal)));
@@ -217,7 +218,7 @@ pub fn rename_label(
         true => literals(&parser::parse_query(text)?, label),
         false => literals(&parser::parse_expression(text)?, label),
     };
-    places.retain(|place| binds(&with(&[*place], &impossible)).is_err_and(|error| error.message().contains(&expected)));
+    places.retain(|place| binds(&with(&[*place], &impossible)).is_err_and(is_no_label));
     Ok((!places.is_empty()).then(|| with(&places, new_label)))
 }
 

@@ -124,7 +124,7 @@ impl Binder<'_> {
     }
 
     /// 42501 unless the user may use what an expression uses that is about to enter the catalog: it is not checked when it runs.
-    pub(in crate::bind) fn check_uses(&self) -> proto::SqlResult<()> {
+    pub(in crate::bind) fn check_uses(&self) -> sql_error::SqlResult<()> {
         plan::check_accesses(&self.accesses(), &self.resolver.eval_context().user, self.resolver.catalog())
     }
 

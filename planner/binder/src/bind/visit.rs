@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use catalog::TableDescriptor;
 use plan::{Expr, FrameBound, Query, Relation, SortKey, SubqueryKind, TableScan, WindowCall};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::recursion::inputs;
 

@@ -2,7 +2,7 @@
 
 use parser::{fold, pg_syntax::PgWindow};
 use plan::{Expr, FrameBound, FrameExclusion, FrameUnit, SortKey, WindowCall, WindowFrame, WindowFunction};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Spanned};
 use types::{Category, Oid, SqlType};
 

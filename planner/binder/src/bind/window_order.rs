@@ -6,7 +6,7 @@
 use std::cmp::Ordering;
 
 use plan::{Expr, Relation, SortKey, WindowCall};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::interrupt;
 
 use super::{

@@ -4,7 +4,7 @@ use std::{cell::Cell, rc::Rc};
 
 use parser::fold;
 use plan::{Cte, Field, Query, Relation};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
 use types::{CastContext, SqlType};
 

@@ -13,9 +13,9 @@ mod worded;
 use catalog::{SystemColumn, TableDescriptor};
 pub(crate) use expression::{Names, Writer};
 use plan::Expr;
-use proto::{SqlError, SqlResult};
 pub use routine::{show_default, show_trigger_condition};
 pub(crate) use simple::converts_by_function;
+use sql_error::{SqlError, SqlResult};
 pub(crate) use syntax::{ask_collation, asks_collation, collated, collation_given, hypothetical, in_words, keyword};
 use types::SqlType;
 

@@ -1,6 +1,6 @@
 //! Defaults of arguments and conditions of triggers.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{SqlType, quote::quote_identifier};
 
 use super::{Names, Writer};

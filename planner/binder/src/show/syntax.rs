@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use catalog::Volatility;
 use functions::{Aggregate, EvalContext, Function};
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 /// Functions with such calls, and their words.

@@ -10,7 +10,7 @@ use plan::{
     limits::{DEPTH_MAX, too_deep},
     walk::any,
 };
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::{
     ir::{Node, Rel},

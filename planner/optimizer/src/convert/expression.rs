@@ -5,7 +5,7 @@ use plan::{
     limits::too_many,
     walk::{any, children_mut},
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::Converter;

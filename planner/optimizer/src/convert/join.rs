@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use plan::{Expr, JoinKind, Relation, walk::any};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{
     Converter, Rows,

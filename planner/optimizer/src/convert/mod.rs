@@ -12,7 +12,7 @@ mod routines;
 mod sharing;
 
 use plan::Query;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use crate::{

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use functions::row_is_sampled;
 use plan::{AggregateCall, Expr, Field, Relation, SetOperator, SortKey, TableScan, WindowCall};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use super::{
@@ -14,8 +14,7 @@ use super::{
 };
 use crate::{
     expr::{calls_routine, conjuncts, fence, rewrite_outer},
-    ir,
-    ir::{Column, Node, Rel, Scan, SetCall},
+    ir::{self, Column, Node, Rel, Scan, SetCall},
     virtual_tables::VirtualScan,
 };
 

@@ -6,7 +6,7 @@
 
 use functions::{ROUTINE_ROWS, ROW_LIST};
 use plan::{Expr, SetOperator, WindowCall, WindowFunction};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::relation::{add_level, set_operation};
 use crate::{

@@ -9,7 +9,7 @@
 
 use binder::is_null_with;
 use plan::{Expr, walk::any};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use super::{

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::Volatility;
 use functions::EvalContext;
 use plan::{Expr, walk::children};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use crate::{

@@ -29,7 +29,7 @@ pub use fold::Folding;
 pub use graph::{JoinParts, take_apart};
 pub use normalize::new_shared;
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::ir::Rel;
 

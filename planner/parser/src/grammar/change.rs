@@ -1,6 +1,6 @@
 //! INSERT, UPDATE and DELETE.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{
         Assignment, AssignmentTarget, Delete, Expr, FromTable, Insert, ObjectName, ObjectNamePart, Query, SelectItem,

@@ -1,6 +1,6 @@
 //! ON CONFLICT.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{ConflictTarget, DoUpdate, Expr, ObjectName, OnConflict, OnConflictAction, OnInsert, Setting},
     tokenizer::Token,

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use plan::limits::too_many;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{
         BinaryOperator, CastKind, Expr, Ident, NormalizationForm, UnaryOperator, Value, ValueWithSpan,

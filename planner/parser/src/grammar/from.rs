@@ -1,6 +1,6 @@
 //! Items of FROM: tables, functions, subqueries and joins in brackets.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{
         Expr, Function, FunctionArg, FunctionArguments, Ident, ObjectName, Query, TableAlias, TableAliasColumnDef,

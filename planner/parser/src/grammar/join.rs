@@ -1,6 +1,6 @@
 //! Joins.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{Join, JoinConstraint, JoinOperator, ObjectName, TableFactor, TableWithJoins},
     tokenizer::Token,

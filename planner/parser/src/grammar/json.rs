@@ -8,7 +8,7 @@
 //! The last two arguments are the values ON EMPTY and ON ERROR. A call that has nothing but arguments stays an ordinary one, since
 //! applications have functions of their own with these names.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{CastKind, DataType, Expr, Function, FunctionArgumentClause, FunctionArguments, Ident, Value},
     tokenizer::{Span, Token},

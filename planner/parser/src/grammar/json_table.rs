@@ -8,7 +8,7 @@
 //!
 //! The arrays describe a tree: each node's path, the number of its parent, and its kind.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::TableFactor,
     tokenizer::{Token, TokenWithSpan},

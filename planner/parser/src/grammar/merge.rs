@@ -1,7 +1,7 @@
 //! MERGE.
 
 use plan::limits::{MERGE_CLAUSES_MAX, too_many};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{
         Expr, Ident, Merge, MergeAction, MergeClause, MergeClauseKind, MergeInsertExpr, MergeInsertKind,

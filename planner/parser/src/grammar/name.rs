@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use ahash::AHashMap;
 use functions::{Keyword, KeywordClass, keywords};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{Ident, ObjectName, ObjectNamePart},
     tokenizer::{Token, Word},

@@ -3,7 +3,7 @@
 //! Each kind has a function here that the grammar writes it with, and a method of [`crate::pg_syntax`] that reads it back.
 
 use plan::FrameExclusion;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{
         CastKind, ColumnDef, ConflictTarget, DataType, Expr, Function, FunctionArg, FunctionArgExpr, GroupByExpr,

@@ -1,6 +1,6 @@
 //! Operators and how tightly they bind.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{BinaryOperator, UnaryOperator},
     tokenizer::Token,

@@ -1,6 +1,6 @@
 //! Operands: literals, columns, brackets, CASE, arrays and rows.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{
         AccessExpr, Array, BinaryOperator, CaseWhen, Expr, Function, FunctionArguments, Ident, ObjectName,

@@ -1,6 +1,6 @@
 //! Queries: SELECT, VALUES, TABLE, and set operations over them.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{Parens, Query, SetExpr, SetOperator, SetQuantifier, Statement, Values},
     tokenizer::Token,

@@ -1,6 +1,6 @@
 //! SELECT and its clauses up to WINDOW.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{
         Distinct, Expr, GroupByExpr, Select, SelectFlavor, SelectInto, SelectItem, SelectItemQualifiedWildcardKind,

@@ -1,6 +1,6 @@
 //! Calls with a syntax of their own: CAST, EXTRACT, TRIM, CURRENT_DATE and so on.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{CastKind, DataType, DateTimeField, Expr, ExtractSyntax, Ident, TrimWhereField},
     tokenizer::Token,

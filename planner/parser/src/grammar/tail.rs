@@ -1,7 +1,7 @@
 //! What follows a query's body: ORDER BY, LIMIT, OFFSET, FETCH and row locks.
 
 use plan::LockStrength;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{
         Expr, Fetch, LimitClause, LockClause, NonBlock, Offset, OffsetRows, OrderBy, OrderByExpr, OrderByKind,

@@ -2,7 +2,7 @@
 //!
 //! What was written goes into such a query token by token, so that errors point there.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{Ident, TableAlias, TableFactor},
     tokenizer::{Span, Token, TokenWithSpan},

@@ -1,7 +1,7 @@
 //! Windows: the part behind OVER and the WINDOW clause.
 
 use plan::FrameExclusion;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast::{NamedWindowDefinition, NamedWindowExpr, WindowFrame, WindowFrameBound, WindowFrameUnits, WindowSpec},
     tokenizer::Token,

@@ -1,6 +1,6 @@
 //! WITH and its queries.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{
         Cte, CteAsMaterialized, Expr, Ident, Query, SetExpr, Statement, TableAlias, TableAliasColumnDef, Value, With,

@@ -1,6 +1,6 @@
 //! XMLELEMENT and its kin, which PostgreSQL has as syntax: calls of functions that take names as texts.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{CastKind, Expr, Ident, Value},
     tokenizer::{Span, Token},

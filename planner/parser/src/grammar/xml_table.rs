@@ -6,7 +6,7 @@
 //!  FROM xmltable_rows('/r', d, …, ARRAY['@a'], ARRAY[false]) WITH ORDINALITY AS found(cells, number)) AS xmltable
 //! ```
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::TableFactor,
     tokenizer::{Token, TokenWithSpan},

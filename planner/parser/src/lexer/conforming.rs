@@ -2,7 +2,7 @@
 //!
 //! They are written anew, with an `E` in front of such strings: so all that is kept of them means the same later, too.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Location;
 
 use super::{Lexer, Positions, string::Kind};

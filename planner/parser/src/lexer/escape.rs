@@ -1,6 +1,6 @@
 //! Backslash escapes of `E'…'`.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Lexer;
 

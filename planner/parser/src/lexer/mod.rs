@@ -13,9 +13,9 @@ mod unicode;
 
 pub use conforming::conforming_text;
 use plan::limits::TOKENS_MAX;
-use proto::{SqlError, SqlResult, SqlState};
 pub use redact::{redact, redact_whole, without_secrets};
 pub use shape::{Shape, shape};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 use types::interrupt;
 

@@ -1,6 +1,6 @@
 //! What a statement says apart from its constants, as `pg_stat_statements` tells statements apart.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::tokenizer::{Location, Token};
 
 use super::{Lexer, Positions, redact, redact::may_hold_secret, string::Kind};

@@ -1,6 +1,6 @@
 //! Text in quotes and in dollars.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{ast::DollarQuotedString, tokenizer::Token};
 
 use super::{Lexer, begins_word, line_length};

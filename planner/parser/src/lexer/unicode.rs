@@ -1,6 +1,6 @@
 //! `U&'…'` and `U&"…"`, with UESCAPE or without.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::{Lexer, conforming::unsafe_string, cut, escape::surrogates, string::Kind};

@@ -1,6 +1,6 @@
 //! CREATE AGGREGATE.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::{RawArgument, RawType, RelationName, routines, split_commas};

@@ -2,7 +2,7 @@
 
 use catalog::Deferrable;
 use plan::{ColumnChange, Detach, IdentityChoice};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},
@@ -11,12 +11,10 @@ use sqlparser::{
 use super::{
     Command, RelationName,
     create_table::{RawBound, RawExclusion, bound, check_marks, read_exclusion},
-    identity,
-    identity::RawIdentityChange,
+    identity::{self, RawIdentityChange},
     split_commas,
     triggers::deferrable,
-    tuning,
-    tuning::ParameterChange,
+    tuning::{self, ParameterChange},
 };
 use crate::{
     Positions,

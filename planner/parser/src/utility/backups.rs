@@ -1,7 +1,7 @@
 //! BACKUP, RESTORE, and SHOW, VERIFY and PRUNE BACKUPS. PostgreSQL has none of them.
 
 use plan::{BackupAction, DatabaseOptions, Ddl, Operation, Restored, RoleName, Statement, StatementOptions};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::{Command, settings};

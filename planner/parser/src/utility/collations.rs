@@ -1,6 +1,6 @@
 //! CREATE COLLATION.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::{Command, OperatorCommand, RelationName};

@@ -1,6 +1,6 @@
 //! COMMENT ON any kind of object.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{Command, RelationName};
 use crate::cursor::Cursor;

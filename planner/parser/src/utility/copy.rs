@@ -1,6 +1,6 @@
 //! COPY, with the options of today and those from before 9.0.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Token};
 
 use super::RelationName;

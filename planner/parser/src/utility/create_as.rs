@@ -1,7 +1,7 @@
 //! CREATE TABLE … AS with names for its columns or WITH [NO] DATA, which `sqlparser` does not know.
 
 use plan::{CreateAsExecute, Statement};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},

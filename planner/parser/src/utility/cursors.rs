@@ -1,7 +1,7 @@
 //! DECLARE, FETCH, MOVE and CLOSE.
 
 use plan::{FetchDirection, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::Command;

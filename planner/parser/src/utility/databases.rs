@@ -1,7 +1,7 @@
 //! CREATE, ALTER and DROP DATABASE.
 
 use plan::{DatabaseChange, DatabaseOptions, Ddl};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 use types::Encoding;
 

@@ -1,7 +1,7 @@
 //! DROP of relations and schemas.
 
 use plan::RelationKind;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{Command, RelationName};
 use crate::cursor::Cursor;

@@ -2,7 +2,7 @@
 
 use catalog::{DdlEvent, TriggerEnabled};
 use plan::{Ddl, EventTriggerChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::{Command, RelationName, comments::comment_text, ddl, grants};

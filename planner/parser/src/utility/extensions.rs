@@ -1,7 +1,7 @@
 //! CREATE, ALTER and DROP EXTENSION.
 
 use plan::{Ddl, ExtensionChange};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use crate::cursor::Cursor;
 

@@ -2,7 +2,7 @@
 
 use catalog::rights::DefaultScope;
 use plan::{Ddl, DefaultPrivileges, Grant, GrantRole, GrantTargets, NamedPrivilege, RoleName, RoutineWord};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::tokenizer::Token;
 
 use super::{Command, routines};
@@ -39,7 +39,7 @@ pub(super) fn read(grant: bool, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         (Some(name), []) => Ok(name),
         _ => {
             let message = "column names cannot be included in GRANT/REVOKE ROLE";
-            Err(SqlError::new(proto::SqlState::SyntaxError, message))
+            Err(SqlError::new(sql_error::SqlState::SyntaxError, message))
         }
     };
     let roles = roles.into_iter().map(name).collect::<SqlResult<_>>()?;
@@ -95,7 +95,7 @@ pub(super) fn role(cursor: &mut Cursor<'_>) -> SqlResult<RoleName> {
         name if name == "public" => RoleName::Public,
         name if name == "none" => {
             let message = "role name \"none\" is reserved";
-            return Err(cursor.blame(SqlError::new(proto::SqlState::ReservedName, message)));
+            return Err(cursor.blame(SqlError::new(sql_error::SqlState::ReservedName, message)));
         }
         name => RoleName::Named(name),
     })

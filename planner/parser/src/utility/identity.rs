@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{Expr, SequenceOptions, Value, ValueWithSpan},
     tokenizer::{Token, TokenWithSpan},

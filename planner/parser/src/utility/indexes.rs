@@ -1,7 +1,7 @@
 //! CREATE INDEX, its keys, REINDEX, CLUSTER and ALTER INDEX.
 
 use plan::{IndexChange, ReindexTarget};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},

@@ -1,6 +1,6 @@
 //! DROP of kinds of objects that only the system has, and what is said where somebody would make them.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{Command, RelationName};
 use crate::cursor::Cursor;

@@ -64,13 +64,14 @@ use plan::{
     Ddl, ExplainFormat, Grant, IndexChange, ReindexTarget, RelationKind, RoutineWord, RuleChange, Statement,
     TriggerChange, WhichTriggers,
 };
-use proto::{ObjectMode, SqlError, SqlResult};
+use proto::ObjectMode;
 pub use routines::{
     CreateRoutine, RawArgument, RawBody, RawResult, RawRoutineChange, RawRoutineOptions, RawSignature, RawType,
 };
 pub use rules::RawRule;
 pub use sequences::RawSequenceOptions;
 pub(crate) use sequences::{AlterSequence, CreateSequence};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},
@@ -373,7 +374,7 @@ fn own(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
         }
         "security" if cursor.looking_at(&["security", "label"]) => {
             let message = "no security label providers have been loaded";
-            Err(SqlError::new(proto::SqlState::InvalidParameterValue, message))
+            Err(SqlError::new(sql_error::SqlState::InvalidParameterValue, message))
         }
         "security" | "import" => Err(SqlError::unsupported(word.to_uppercase())),
         _ => Ok(None),
@@ -558,7 +559,7 @@ fn maintenance(word: &str, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
             let tables = tables(cursor)?;
             if !analyze && tables.iter().any(|table| !table.columns.is_empty()) {
                 let message = "ANALYZE option must be specified when a column list is provided";
-                return Err(SqlError::new(proto::SqlState::FeatureNotSupported, message));
+                return Err(SqlError::new(sql_error::SqlState::FeatureNotSupported, message));
             }
             Ok(Command::Vacuum { tables, analyze })
         }
@@ -652,7 +653,7 @@ fn explain(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
     for (option, name) in [(wal, "WAL"), (options.timing == Some(true), "TIMING")] {
         if option && !options.analyze {
             let message = format!("EXPLAIN option {name} requires ANALYZE");
-            return Err(SqlError::new(proto::SqlState::InvalidParameterValue, message));
+            return Err(SqlError::new(sql_error::SqlState::InvalidParameterValue, message));
         }
     }
     let command = command(cursor.rest(), cursor.positions)?;
@@ -681,13 +682,13 @@ fn explain_option(cursor: &mut Cursor<'_>, options: &mut ExplainOptions) -> SqlR
                 "yaml" => ExplainFormat::Yaml,
                 _ => {
                     let message = format!("unrecognized value for EXPLAIN option \"format\": \"{format}\"");
-                    return Err(SqlError::new(proto::SqlState::InvalidParameterValue, message));
+                    return Err(SqlError::new(sql_error::SqlState::InvalidParameterValue, message));
                 }
             };
         }
         _ => {
             let message = format!("unrecognized EXPLAIN option \"{name}\"");
-            return Err(SqlError::new(proto::SqlState::SyntaxError, message));
+            return Err(SqlError::new(sql_error::SqlState::SyntaxError, message));
         }
     }
     Ok(())

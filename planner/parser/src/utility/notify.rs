@@ -1,7 +1,7 @@
 //! LISTEN, UNLISTEN and NOTIFY.
 
 use plan::Statement;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::tokenizer::Token;
 
 use crate::cursor::Cursor;

@@ -1,7 +1,7 @@
 //! CREATE OPERATOR CLASS and FAMILY, and ALTER of these and of operators.
 
 use plan::RoleName;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},

@@ -1,6 +1,6 @@
 //! CREATE and DROP of operators and casts.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},
@@ -9,8 +9,7 @@ use sqlparser::{
 use super::{
     Command, RelationName,
     collations::RawCollation,
-    operator_classes,
-    operator_classes::OperatorClassCommand,
+    operator_classes::{self, OperatorClassCommand},
     routines::{RawSignature, signature},
     split_commas,
     user_types::data_type,

@@ -1,7 +1,7 @@
 //! OWNER TO of relations, schemas and databases, REASSIGN OWNED and DROP OWNED.
 
 use plan::{Ddl, OwnedObject, RelationKind};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::grants;
 use crate::cursor::Cursor;

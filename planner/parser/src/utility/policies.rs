@@ -2,7 +2,7 @@
 
 use catalog::PolicyCommand;
 use plan::{AlterPolicy, CreatePolicy, Ddl, RowSecurityChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use catalog::PublishedActions;
 use plan::{Ddl, ListChange, Operation, PublicationChange, PublicationMember, StatementOptions, SubscriptionChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::{

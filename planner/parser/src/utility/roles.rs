@@ -1,7 +1,7 @@
 //! CREATE, ALTER and DROP ROLE, USER and GROUP.
 
 use plan::{Ddl, RoleName, RoleOptions, SettingChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{grants, settings};
 use crate::cursor::Cursor;

@@ -1,16 +1,20 @@
 //! CREATE, ALTER and DROP of functions and procedures, CALL and DO.
 
 use catalog::{ArgumentMode, Parallel, RoutineKind, Volatility};
-use plan::SettingChange;
-use plan::{RoleName, RoutineWord, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use plan::{RoleName, RoutineWord, SettingChange, Statement};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},
 };
 
-use super::settings::Assigned;
-use super::{Command, RelationName, aggregates, comments::comment_text, grants, settings, split_commas};
+use super::{
+    Command, RelationName, aggregates,
+    comments::comment_text,
+    grants,
+    settings::{self, Assigned},
+    split_commas,
+};
 use crate::{
     cursor::{Cursor, text_of},
     with_cursor,

@@ -2,11 +2,14 @@
 
 use catalog::TriggerEvent;
 use plan::RuleChange;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::{
-    Command, RelationName, alter_table, command, comments::comment_text, triggers, triggers::named, with_cursor,
+    Command, RelationName, alter_table, command,
+    comments::comment_text,
+    triggers::{self, named},
+    with_cursor,
 };
 use crate::cursor::{Cursor, text_of};
 

@@ -1,7 +1,7 @@
 //! CREATE SCHEMA, with the statements that may stand in it.
 
 use plan::Ddl;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::grants;

@@ -1,6 +1,6 @@
 //! CREATE and ALTER SEQUENCE, and the options that identity columns share with them.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Token};
 
 use super::{Command, RelationName};

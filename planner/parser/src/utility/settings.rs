@@ -1,7 +1,7 @@
 //! SET, SHOW, RESET and DISCARD.
 
 use plan::Statement;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 use types::{
     FormatSettings, IntervalFields,

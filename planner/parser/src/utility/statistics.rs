@@ -1,7 +1,7 @@
 //! CREATE, ALTER and DROP STATISTICS.
 
 use plan::{Ddl, OwnedObject};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Token};
 
 use super::{Command, RelationName, grants, indexes, split_commas};

@@ -1,10 +1,8 @@
 //! ALTER SYSTEM: PostgreSQL's SET and RESET, here of the whole cluster, and what becomes of a node or a shard.
 
 use plan::{AlterSystem, NodeAction};
-use proto::{
-    SqlError, SqlResult, SqlState,
-    meta::{Order, order::Kind},
-};
+use proto::meta::{Order, order::Kind};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::settings;

@@ -1,7 +1,7 @@
 //! CREATE, ALTER and DROP of dictionaries and configurations of text search.
 
 use plan::{Ddl, MappingChange, SearchAlteration, SearchChange, SearchKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 use types::textsearch::DictionaryOption;
 

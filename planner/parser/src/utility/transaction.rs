@@ -1,7 +1,7 @@
 //! Transaction control.
 
 use plan::{IsolationLevel, Statement, TransactionMode};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::cursor::Cursor;
 

@@ -2,7 +2,7 @@
 
 use catalog::sharding_hint::ShardingHint;
 use plan::{ColumnChange, IdentityChoice};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::tokenizer::Token;
 
 use super::AlterTableAction;

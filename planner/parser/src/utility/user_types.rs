@@ -1,7 +1,7 @@
 //! CREATE, ALTER and DROP of types and domains.
 
 use plan::Neighbour;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},

@@ -1,6 +1,6 @@
 //! The options in brackets behind VACUUM and ANALYZE. Most say how PostgreSQL goes about it: they are checked and not kept.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
 use crate::cursor::Cursor;

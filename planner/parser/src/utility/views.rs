@@ -1,7 +1,7 @@
 //! CREATE VIEW, CREATE MATERIALIZED VIEW, REFRESH and ALTER of both.
 
 use catalog::CheckOption;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},

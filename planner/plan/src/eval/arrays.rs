@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use functions::Function;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, SqlType};
 
 use super::Evaluation;

@@ -3,7 +3,7 @@
 mod arrays;
 
 use functions::{EvalContext, Function, cast::cast};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use crate::{Expr, RoutineCall};

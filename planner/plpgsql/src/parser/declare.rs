@@ -1,6 +1,6 @@
 //! Blocks and declarations.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Parser;
 use crate::{
@@ -102,7 +102,7 @@ impl Parser<'_> {
     /// 42704
     pub(super) fn unknown_condition<T>(&self, name: &str) -> SqlResult<T> {
         let message = format!("unrecognized exception condition \"{name}\"");
-        Err(proto::SqlError::new(proto::SqlState::UndefinedObject, message))
+        Err(sql_error::SqlError::new(sql_error::SqlState::UndefinedObject, message))
     }
 
     /// The string behind SQLSTATE.

@@ -1,6 +1,6 @@
 //! LOOP, WHILE, FOR and FOREACH.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::Parser;
 use crate::{

@@ -9,7 +9,7 @@ mod raise;
 mod sql;
 mod statement;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{
     lexer::{self, Kind, Token, position},

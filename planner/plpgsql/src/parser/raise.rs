@@ -1,6 +1,6 @@
 //! RAISE.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::Parser;
 use crate::{

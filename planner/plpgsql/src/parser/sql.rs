@@ -1,6 +1,6 @@
 //! Cutting SQL out of the text.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::Parser;
 use crate::{

@@ -1,6 +1,6 @@
 //! Statements.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Parser;
 use crate::{

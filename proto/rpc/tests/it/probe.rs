@@ -19,7 +19,7 @@ use fragment::{FragmentEnd, FragmentError, FragmentPart, FragmentRows, FragmentS
 use futures::{FutureExt, StreamExt, future::BoxFuture, stream};
 use parking_lot::Mutex;
 use proto::{
-    ErrorFields, NodeId, SqlError, SqlState,
+    NodeId,
     kv::{self, failure, request, response},
     meta,
     raft::{FetchSnapshot, Message, SnapshotChunk},
@@ -27,6 +27,7 @@ use proto::{
 };
 use raft::TransportError;
 use sharddb_rpc::{Nodes, Service};
+use sql_error::{ErrorFields, SqlError, SqlState};
 use tokio::sync::Semaphore;
 
 /// What the node was asked and does.

@@ -4,12 +4,12 @@ use std::{collections::HashMap, sync::Arc};
 
 use catalog::{Descriptor, TableDescriptor};
 use catalog_store::replication::{Origin, Subscription};
-use proto::{SqlError, SqlResult, SqlState};
 use replication::{
     pgoutput::{Message, Relation},
     show_lsn,
 };
 use session::{Engine, JobTarget, RunAs, Session};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Datum, Oid, SqlType, datetime::Now, text::parse_datum};
 
 use super::{

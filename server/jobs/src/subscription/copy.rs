@@ -6,9 +6,9 @@ use bytes::BytesMut;
 use catalog::Descriptor;
 use catalog_store::replication::{Origin, Subscription};
 use futures::{StreamExt, TryStreamExt, stream};
-use proto::{SqlError, SqlResult, SqlState};
 use replication::{Publisher, RemoteTable};
 use session::{Outcome, RunAs, Session};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, quote::quote_identifier};
 
 use super::job_target;

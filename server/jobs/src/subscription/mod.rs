@@ -14,13 +14,13 @@ use std::{sync::atomic::Ordering, time::Duration};
 use catalog::{Catalog, TableDescriptor, rights::Rights};
 use catalog_store::replication::{Origin, Subscription};
 use futures::FutureExt;
-use proto::{SqlError, SqlResult, SqlState};
 use replication::{
     Publisher,
     pgoutput::Message,
     stream::{Sent, Status},
 };
 use session::JobTarget;
+use sql_error::{SqlError, SqlResult, SqlState};
 use tokio::time::{Instant, timeout};
 
 use self::apply::Applier;

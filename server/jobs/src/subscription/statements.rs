@@ -1,8 +1,8 @@
 //! The SQL that applies one change of a row.
 
 use catalog::{ColumnDescriptor, Identity, TableDescriptor};
-use proto::{SqlError, SqlResult, SqlState};
 use replication::pgoutput::{OldRow, Relation, Value};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, quote::quote_identifier};
 
 /// A statement, with the type and the text of each parameter.

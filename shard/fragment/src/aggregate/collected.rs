@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use arrow::array::{Array, ArrayRef, AsArray, BooleanArray};
 use datafusion::common::Result;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{
     Datum, Oid,
     payload::{decode_payload, encode_payload},

@@ -11,7 +11,7 @@ use arrow::{
     },
 };
 use datafusion::common::Result;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Numeric, Oid};
 
 use super::{AggregateSpec, Groups};

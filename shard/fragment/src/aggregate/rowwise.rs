@@ -5,7 +5,7 @@ use std::{ops::Range, sync::Arc};
 use arrow::array::{Array, ArrayRef, BooleanArray};
 use datafusion::common::Result;
 use functions::Accumulator;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::{AggregateSpec, Groups};

@@ -7,7 +7,7 @@ use arrow::{
     datatypes::{DataType, Date32Type, Int16Type, Int32Type, Int64Type, TimestampMicrosecondType},
 };
 use datafusion::common::Result;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Numeric, Oid};
 
 use super::{AggregateSpec, Groups, rowwise::passes};

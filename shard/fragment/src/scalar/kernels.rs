@@ -15,7 +15,7 @@ use datafusion::{
     common::{Result, ScalarValue},
     logical_expr::ColumnarValue,
 };
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 use types::{Oid, SqlType};
 
 use super::{

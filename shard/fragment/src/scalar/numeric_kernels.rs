@@ -10,7 +10,7 @@ use datafusion::{
     common::{Result, ScalarValue},
     logical_expr::ColumnarValue,
 };
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{decimal_kernels as decimals, kernels::Kernel};
 use crate::{

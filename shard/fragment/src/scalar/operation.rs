@@ -2,7 +2,7 @@
 
 use catalog::Volatility;
 use functions::{EvalContext, Function};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Datum, SqlType};
 
 use super::array;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use catalog::{ConstraintKind, key};
 use kv::BoxFuture;
 use plan::{Expr, walk::needs_session};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{Problem, TableCheck, foreign_keys::References};

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use ahash::AHashSet;
 use bytes::Bytes;
 use catalog::{Catalog, IndexId, TableDescriptor, key};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{CheckReader, Problem, TableCheck, reader::LOOKUP_KEYS};

@@ -9,7 +9,7 @@ use ahash::{AHashSet, RandomState};
 use bytes::Bytes;
 use catalog::{IndexDescriptor, IndexId, IndexState, Verification, key::PRIMARY_INDEX};
 use kv::KeyValue;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use super::{Problem, TableCheck, reader::LOOKUP_KEYS};

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use catalog::{IndexId, TableDescriptor, key};
 use catalog_store::{Snapshot, Store};
 use kv::{Isolation, KeyValue, ScanOptions, TxnOptions};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use tokio::time::Instant;
 use types::{Datum, Oid};
 

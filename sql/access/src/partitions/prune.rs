@@ -6,7 +6,7 @@
 use catalog::partition::Fact;
 use functions::cast::cast;
 use plan::{Expr, Members, Part};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     CastContext, Datum, Oid, SqlType,
     compare::{compare, equal},

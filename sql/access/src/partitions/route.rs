@@ -3,7 +3,7 @@
 use catalog::{Catalog, IndexId, TableDescriptor};
 use functions::partition_keys;
 use plan::{Expr, Level, Member, Members, Part, ViewCheck};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use crate::{

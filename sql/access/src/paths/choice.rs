@@ -12,7 +12,8 @@ use catalog::{
 use functions::{EvalContext, RelationUse};
 use optimizer::optimize::estimate::table_rows;
 use plan::Expr;
-use proto::{SqlResult, kv::Span};
+use proto::kv::Span;
+use sql_error::SqlResult;
 
 use super::{
     candidates::{Answered, Candidate, Paths},

@@ -7,7 +7,8 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use catalog::key::Covering;
 use kv::{KeyValue, SPANS_AT_ONCE_MAX, ScanOptions, SnapshotReader, SpanQueue};
-use proto::{SqlResult, kv::Span};
+use proto::kv::Span;
+use sql_error::SqlResult;
 
 use super::{choice::Path, postings::Postings};
 

@@ -6,7 +6,7 @@ use functions::{
     inverted::{Terms, Wanted},
 };
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     keys::{Indexed, Key},

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use catalog::{IndexId, TableDescriptor, key};
 use functions::{EvalContext, RelationUse};
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     keys::Indexed,

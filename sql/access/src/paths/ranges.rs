@@ -5,7 +5,7 @@ use std::{cmp::Ordering, ops::Bound, sync::Arc};
 use catalog::{IndexDescriptor, TableDescriptor, key};
 use functions::{EvalContext, cast::cast};
 use plan::Expr;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{CastContext, Datum, Oid, SqlType, compare::compare};
 
 use super::{

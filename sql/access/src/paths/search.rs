@@ -5,7 +5,7 @@
 use catalog::{IndexId, TableDescriptor, key};
 use optimizer::optimize::estimate::table_rows;
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     candidates::{ARMS_MAX, CONJUNCTS_MAX},

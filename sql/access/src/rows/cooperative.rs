@@ -5,7 +5,7 @@
 
 use std::cell::Cell;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::interrupt;
 
 /// Of so many calls one looks at the clock, which costs a tenth of what a short row does.

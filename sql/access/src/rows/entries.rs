@@ -7,7 +7,7 @@ use bytes::Bytes;
 use catalog::{ColumnId, IndexDescriptor, IndexId, TableDescriptor, key, row::RowDecoder};
 use functions::inverted::Terms;
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, payload::encode_payload};
 
 use super::Exclusion;

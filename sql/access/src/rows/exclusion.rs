@@ -11,10 +11,15 @@
 //! never there: a lock may be lost with its leader, and then the version of the key tells that somebody else was here.
 
 use bytes::Bytes;
-use catalog::{Deferrable, IndexDescriptor, TableDescriptor, key, key::area, row::RowDecoder};
+use catalog::{
+    Deferrable, IndexDescriptor, TableDescriptor,
+    key::{self, area},
+    row::RowDecoder,
+};
 use functions::{builtin, resolve_operator};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState, kv::LockMode};
+use proto::kv::LockMode;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{IndexPlan, TableWriter, WriteEnv, describe_entry, overlap, wire_span, yield_point};

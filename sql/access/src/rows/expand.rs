@@ -11,7 +11,7 @@ use catalog::{
     row::{self, Pointer},
 };
 use kv::{KeyValue, SnapshotReader};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::yield_point;
 

@@ -1,7 +1,7 @@
 //! Whether a row may be in a partition.
 
 use plan::{Expr, Guard};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use crate::eval;

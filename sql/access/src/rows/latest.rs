@@ -10,8 +10,9 @@
 
 use ahash::AHashSet;
 use bytes::Bytes;
-use catalog::key::{forwarding, forwarding::Fate};
-use proto::{SqlError, SqlResult, SqlState, Timestamp};
+use catalog::key::forwarding::{self, Fate};
+use proto::Timestamp;
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::yield_point;
 
@@ -19,6 +20,9 @@ use super::yield_point;
 const MOVES_MAX: usize = 100_000;
 
 const LEFT_PARTITION: &str = "tuple to be locked was already moved to another partition due to concurrent update";
+
+/// The cause of an error with that message.
+struct LeftPartition;
 
 /// When something has happened at a key: commit timestamp and step.
 type Moment = (Timestamp, u64);
@@ -146,7 +150,9 @@ fn next_change(key: &[u8], since: Moment, forwarded: &[kv::Deletion], deleted: &
         None => Ok(Next::Stayed),
         Some((_, Fate::Replaced)) => Ok(Next::Deleted),
         Some((moment, Fate::Moved(to))) => Ok(Next::Moved(Bytes::copy_from_slice(to), moment)),
-        Some((_, Fate::LeftPartition)) => Err(SqlError::new(SqlState::SerializationFailure, LEFT_PARTITION)),
+        Some((_, Fate::LeftPartition)) => {
+            Err(SqlError::new(SqlState::SerializationFailure, LEFT_PARTITION).with_cause(LeftPartition))
+        }
     }
 }
 
@@ -162,7 +168,7 @@ async fn unlock_passed(txn: &mut kv::Txn, rows: &[Latest], passed: Vec<Bytes>) -
 
 /// Whether a statement has failed on a row that went to another partition. Clients of PostgreSQL expect to hear of that.
 pub fn has_left_partition(error: &SqlError) -> bool {
-    error.state() == SqlState::SerializationFailure && error.message() == LEFT_PARTITION
+    error.has_cause::<LeftPartition>()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 
 use catalog::{ColumnId, IndexDescriptor, IndexId, TableDescriptor};
 use functions::EvalContext;
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 use types::Datum;
 
 use super::Readable;

@@ -19,7 +19,8 @@ use catalog::{
     row::{self, OUT_OF_LINE_MIN, POINTING_FORMAT, Pointer},
 };
 use kv::KeyValue;
-use proto::{ClusterVersion, SqlResult};
+use proto::ClusterVersion;
+use sql_error::SqlResult;
 use types::Datum;
 
 use super::{RowChange, WriteEnv, entries::is_unchanged, expand::lost_lock};

@@ -9,7 +9,7 @@ use catalog::{
     IndexColumn, TableDescriptor,
     key::{append_value, behind, compare_places, prefix_end},
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Extended, Oid, extended::Network, ordered};
 
 /// Whether the values of a type are contiguous and sort by where they start.

@@ -17,10 +17,8 @@ use bytes::Bytes;
 use catalog::TableDescriptor;
 use encryption::SpillDirectory;
 use kv::{Isolation, NewKey, PackedKeys, RowLock, SortedRuns, TxnOptions};
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::handover::blocking;
 

@@ -9,7 +9,7 @@ use catalog::{
 };
 use functions::{EvalContext, cast::cast};
 use plan::Members;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Datum, Oid, SqlType, compare};
 
 use super::messages::describe_key;

@@ -1,8 +1,11 @@
 //! Every row of a table, in batches, as it is now.
 
 use bytes::Bytes;
-use catalog::{ColumnId, TableDescriptor, key, key::KeySpan};
-use proto::SqlResult;
+use catalog::{
+    ColumnId, TableDescriptor,
+    key::{self, KeySpan},
+};
+use sql_error::SqlResult;
 
 use super::{expand, take_batch};
 

@@ -6,10 +6,8 @@
 use ahash::AHashSet;
 use bytes::Bytes;
 use catalog::{IndexId, key::PRIMARY_INDEX};
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{NewRow, TableWriter, WriteEnv, yield_point};
 

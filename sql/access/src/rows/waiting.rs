@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 use catalog::{Deferrable, IndexId, key};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{Entry, TableWriter, WriteEnv, unique::is_taken};

@@ -12,14 +12,15 @@ use std::sync::Arc;
 use ahash::AHashSet;
 use bytes::Bytes;
 use catalog::{
-    ConstraintDescriptor, IndexId, TableDescriptor, key,
-    key::forwarding::Fate,
+    ConstraintDescriptor, IndexId, TableDescriptor,
+    key::{self, forwarding::Fate},
     row::{self, Pointer},
 };
 use copy::at_line;
 use functions::RelationUse;
 use plan::{Expr, ViewCheck};
-use proto::{SqlError, SqlResult, Timestamp};
+use proto::Timestamp;
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use catalog::{TableDescriptor, TableStatistics, row::full_size};
 use functions::EvalContext;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::{CancelHandle, relation_counts::change_key, rows::TableScanner};
 

@@ -4,7 +4,7 @@
 //! entry, which assumes one index entry for each row. Old versions and compression do not count.
 
 use catalog::{IndexId, TableDescriptor, key, row::full_size};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::rows::wire_span;
 

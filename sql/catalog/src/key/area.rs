@@ -6,7 +6,7 @@
 
 use std::cmp::Ordering;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     Datum, Extended, SqlType,
     extended::{Cut, Range, Span, type_of},

@@ -2,10 +2,10 @@
 
 use std::ops::Bound;
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{
-    Datum, SqlType, ordered,
-    ordered::{Fit, VALUE},
+    Datum, SqlType,
+    ordered::{self, Fit, VALUE},
 };
 
 use super::{KeySpan, in_slot, index_prefixes, prefix_end, slot, slots_of, span_of};

@@ -33,7 +33,7 @@ pub use area::{area, behind, compare_places};
 pub use border::{border_values, without_values};
 pub use bounds::prefix_bounds;
 pub use covering::Covering;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 pub use terms::{term_key, term_span, terms_prefix, terms_span};
 use types::{Datum, SqlType, collation::Collator, ordered};
 

@@ -2,7 +2,7 @@
 
 use std::{cmp::Ordering, collections::BTreeMap};
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{
     CastContext, Datum, FormatSettings, Oid, SqlType, UserType,
     compare::compare,

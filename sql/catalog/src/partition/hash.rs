@@ -4,7 +4,7 @@
 //! Bytes are mixed as in Bob Jenkins' lookup3, in 12-byte blocks, with a seed of 64 bits; each type decides which bytes stand for
 //! a value, so that equal values of related types hash alike.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Interval, Numeric, Oid, SqlType, type_names::format_type};
 
 /// The seed of all hash partitioning.

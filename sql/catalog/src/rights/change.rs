@@ -3,7 +3,7 @@
 //! Whoever loses the right to pass something on takes along what was granted by it: with CASCADE silently, otherwise the
 //! REVOKE fails. Nobody may come to hold a privilege only from somebody who holds it from them.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{Acl, AclItem, PUBLIC, Privileges, Rights};

@@ -1,7 +1,7 @@
 //! ALTER DEFAULT PRIVILEGES: what objects are granted when they are made.
 
-use proto::SqlResult;
 use serde::{Deserialize, Serialize};
+use sql_error::SqlResult;
 use types::Oid;
 
 use super::{Acl, ObjectKind, Privileges};

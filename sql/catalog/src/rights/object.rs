@@ -1,6 +1,6 @@
 //! Privileges on the objects of the catalog, and what is answered to those who lack them.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{Acl, ObjectKind, PredefinedRole, Privileges, Rights};

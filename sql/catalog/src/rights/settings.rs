@@ -1,6 +1,6 @@
 //! Parameters whose values tell of the server's files and defences: for superusers and members of `pg_read_all_settings`.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{PredefinedRole, Rights};
 

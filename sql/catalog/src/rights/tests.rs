@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proto::SqlState;
+use sql_error::SqlState;
 use types::Oid;
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Entries of access control lists as text: `alice=rw*/bob`, `=r/bob` for everybody.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{AclItem, PUBLIC, Privileges};

@@ -1,6 +1,6 @@
 //! The value that a column added later has in older rows, as its descriptor stores it.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{
     CastContext, Datum, FormatSettings, Oid, SqlType,
     datetime::Now,

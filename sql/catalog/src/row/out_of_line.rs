@@ -11,7 +11,8 @@
 
 use std::sync::{Arc, LazyLock};
 
-use proto::{SqlError, SqlResult, SqlState};
+use proto::NeedsGateway;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{FORMAT, Kind, POINTING_FORMAT, RawField, RowReader, WRITER, read::corrupted, write::Writer, writer_of};
@@ -130,12 +131,12 @@ pub fn with_fields(value: &[u8], others: &[RawField<'_>]) -> SqlResult<Vec<u8>> 
 /// The error of a reader that wants a value and meets its pointer.
 #[cold]
 pub fn unexpanded() -> SqlError {
-    SqlError::internal(UNEXPANDED)
+    SqlError::internal(UNEXPANDED).with_cause(NeedsGateway)
 }
 
 /// Whether an error is [`unexpanded`].
 pub fn is_unexpanded(error: &SqlError) -> bool {
-    error.state() == SqlState::InternalError && error.message() == UNEXPANDED
+    error.has_cause::<NeedsGateway>()
 }
 
 /// The placeholder for a value that was left out of line. It is not NULL, as the value is not.

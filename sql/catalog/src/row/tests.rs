@@ -138,7 +138,7 @@ fn a_pointer_is_never_read_as_its_value() {
     assert_eq!(with_fields(&value, &[pointer.field(body.as_bytes()).unwrap()]).unwrap(), inline);
     assert!(decode_row(&table, &without_pointers(&value).unwrap()).unwrap()[1].is_null());
     let unannounced = [&[FORMAT], &value[1..]].concat();
-    assert_eq!(without_pointers(&unannounced).unwrap_err().state(), proto::SqlState::DataCorrupted);
+    assert_eq!(without_pointers(&unannounced).unwrap_err().state(), sql_error::SqlState::DataCorrupted);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Encoding of row values.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, payload::encode_payload};
 
 use super::{FORMAT, Kind, LONG_DISTANCE, RawField};

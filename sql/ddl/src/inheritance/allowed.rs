@@ -2,7 +2,7 @@
 
 use catalog::{TableDescriptor, partition::Inheritance};
 use plan::{AlterTable, ConstraintDefinitionKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::constraints::is_inherited;
 use crate::Draft;

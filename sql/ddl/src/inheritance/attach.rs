@@ -7,7 +7,7 @@ use catalog::{
     partition::{Bounds, Inheritance, PartitionBound, all_of, show_constraint},
 };
 use plan::{BoundDefinition, Detach, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     columns::collation,

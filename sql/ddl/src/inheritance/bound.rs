@@ -10,7 +10,7 @@ use catalog::{
     row,
 };
 use plan::{BoundDefinition, Guard};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{Changes, Draft};

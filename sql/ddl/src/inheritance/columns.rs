@@ -4,7 +4,7 @@ use std::{collections::HashSet, sync::Arc};
 
 use catalog::{ColumnDescriptor, ColumnId, TableDescriptor, partition::Inheritance, tuning::ColumnTuning};
 use plan::{ColumnDefinition, CreateTable};
-use proto::{Notice, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::{SqlType, type_names::format_type};
 
 use crate::Changes;

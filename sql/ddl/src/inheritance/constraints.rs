@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::bind;
 use catalog::{ConstraintDescriptor, ConstraintKind, TableDescriptor, partition::Inheritance};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{Changes, Draft};
 

@@ -10,7 +10,7 @@ use catalog::{
 };
 use futures::future::BoxFuture;
 use plan::{AlterTable, ColumnChange, ColumnDefinition};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::constraints::is_inherited;

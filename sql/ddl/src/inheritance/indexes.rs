@@ -4,7 +4,7 @@
 
 use catalog::{IndexDescriptor, IndexId, IndexState, TableDescriptor};
 use plan::{QualifiedName, RelationKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{descend::Step, related::translated};

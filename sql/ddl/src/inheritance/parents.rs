@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{TableDescriptor, temporary::TEMP_SCHEMA_PREFIX};
 use plan::{CreateTable, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Changes, Draft, lookup::Found};

@@ -10,7 +10,7 @@ use catalog::{
 };
 use functions::builtin;
 use plan::PartitionKeyDefinition;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use crate::Draft;

@@ -14,7 +14,7 @@ use catalog::{
     partition::{Bounds, Inheritance},
     row::RowDecoder,
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
 use super::related::translated;

@@ -5,7 +5,7 @@ use catalog::{
     TableDescriptor, attribute_names, key::PRIMARY_INDEX, partition::Inheritance,
 };
 use plan::{ConstraintDefinition, ConstraintDefinitionKind, QualifiedName};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{Changes, Draft, constraints::column_names, names};

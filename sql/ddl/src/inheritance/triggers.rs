@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use catalog::{TableDescriptor, TriggerDescriptor};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::related::translated;

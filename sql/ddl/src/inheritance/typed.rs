@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{TableDescriptor, tuning::ColumnTuning};
 use plan::{AlterTable, AttributeChange, ColumnDefinition};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Changes, Draft};

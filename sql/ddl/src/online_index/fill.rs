@@ -16,10 +16,8 @@ use bytes::Bytes;
 use catalog::{TableDescriptor, key};
 use catalog_store::Snapshot;
 use functions::{EvalContext, RunAs};
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{Build, dropped};

@@ -18,10 +18,8 @@ use std::{
 
 use bytes::Bytes;
 use catalog::{Catalog, Descriptor, IndexDescriptor, IndexState, TableDescriptor};
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Changes, Env, SystemChange};

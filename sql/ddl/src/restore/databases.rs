@@ -9,7 +9,7 @@ use access::large_objects::spans_of_database;
 use bytes::Bytes;
 use catalog::{Catalog, DatabaseDescriptor, Descriptor, TableDescriptor, temporary::TEMP_SCHEMA_PREFIX};
 use catalog_store::{POSTGRES_DATABASE, defining_oid};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{OBJECT_OIDS_END, Oid, UserType, renumbering::Renumbering};
 
 use super::planner::{Planner, oids_in};

@@ -9,7 +9,8 @@ use catalog::{
     rights::{Acl, AclItem, PUBLIC},
     row,
 };
-use proto::{SqlResult, kv::Span};
+use proto::kv::Span;
+use sql_error::SqlResult;
 use types::{Datum, OBJECT_OIDS_END, Oid};
 
 use super::Plan;

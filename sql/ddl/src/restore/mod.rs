@@ -24,10 +24,8 @@ use catalog_store::{
     records::{self, Record},
 };
 use futures::stream::BoxStream;
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{Span, WaitPolicy},
-};
+use proto::kv::{Span, WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use self::planner::Planner;

@@ -9,7 +9,7 @@ use std::{
 
 use catalog::{Catalog, CommentDescriptor, Descriptor, IndexState, RoleDescriptor, Sharding, TableDescriptor};
 use catalog_store::jobs::RestoreTarget;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, renumbering::Renumbering};
 
 use super::{Plan, Source};

@@ -14,10 +14,8 @@ use catalog::{IndexId, TableDescriptor, key};
 use catalog_store::history::Versions;
 use futures::{StreamExt, TryStreamExt, stream};
 use kv::{NewKey, RowLock, TxnOptions};
-use proto::{
-    SqlError, SqlResult,
-    kv::{LockMode, Revision, WaitPolicy},
-};
+use proto::kv::{LockMode, Revision, WaitPolicy};
+use sql_error::{SqlError, SqlResult};
 
 use super::{
     Plan, Source,

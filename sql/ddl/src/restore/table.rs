@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use catalog::{Catalog, ConstraintKind, Descriptor, SequenceDescriptor, TableDescriptor, TypeKind};
 use catalog_store::{defining_oid, jobs::RestoredTable};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, renumbering::Renumbering};
 
 use super::planner::{Planner, oids_in};

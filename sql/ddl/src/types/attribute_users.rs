@@ -5,7 +5,7 @@ use std::sync::Arc;
 use access::bind;
 use catalog::{Catalog, ColumnId, Descriptor, TypeDescriptor, TypeKind};
 use plan::AttributeChange;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Changes;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Attribute, ColumnId, Descriptor, TableDescriptor, TypeDescriptor, TypeKind};
 use plan::{AttributeChange, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::{Changes, values::ValueChange};

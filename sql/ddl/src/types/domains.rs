@@ -5,7 +5,7 @@ use std::sync::Arc;
 use access::rows::TableScanner;
 use catalog::{Descriptor, Domain, DomainCheck, TableDescriptor, TypeDescriptor, TypeKind, row};
 use plan::{QualifiedName, TypeChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::Changes;

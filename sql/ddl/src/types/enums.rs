@@ -6,7 +6,7 @@
 
 use catalog::{EnumLabel, TypeDescriptor, TypeKind};
 use plan::Neighbour;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{Changes, values::ValueChange};
 use crate::names::NAME_BYTES_MAX;

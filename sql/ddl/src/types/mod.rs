@@ -18,7 +18,7 @@ use catalog::{
     rights::DefaultScope,
 };
 use plan::{AlterTable, QualifiedName, TypeChange, TypeDefinition};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType, UserType};
 
 use super::Draft;

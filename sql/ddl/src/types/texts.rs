@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{ConstraintKind, Descriptor, TableDescriptor, TypeDescriptor, TypeKind, ViewDescriptor};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Oid, SqlType};
 
 use super::Changes;

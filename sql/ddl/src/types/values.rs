@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::bind;
 use catalog::{ColumnDescriptor, TableDescriptor};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{ArrayValue, Datum, Oid};
 
 use super::Changes;

@@ -1,6 +1,6 @@
 //! count.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::aggregate;

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType, compare::compare};
 
 use super::aggregate;

@@ -1,6 +1,6 @@
 //! The value of a group's first row: what a group expression shows when rows are grouped by its key.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use crate::{Accumulator, Aggregate};

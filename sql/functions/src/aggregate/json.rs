@@ -1,6 +1,6 @@
 //! json_agg, jsonb_agg, json_object_agg and jsonb_object_agg.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, json_scan::members, text::normalize_jsonb};
 
 use super::aggregate;

@@ -1,6 +1,6 @@
 //! bool_and, bool_or, every, and the bit_* aggregates.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::aggregate;

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Interval, Oid, SqlType, compare};
 
 use super::aggregate;

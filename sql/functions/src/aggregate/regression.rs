@@ -1,6 +1,6 @@
 //! Covariance, correlation and linear regression over pairs (Y, X).
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::aggregate;

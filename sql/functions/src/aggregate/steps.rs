@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Numeric, Oid, SqlType};
 
 use super::{REGRESSION, VARIANCE, aggregate_named};

@@ -1,6 +1,6 @@
 //! sum and avg.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Interval, Numeric, Oid};
 
 use super::aggregate;

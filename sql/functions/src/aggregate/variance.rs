@@ -1,6 +1,6 @@
 //! Variances and standard deviations, exact for integers and numeric.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Numeric, Oid, SqlType};
 
 use super::aggregate;

@@ -1,6 +1,6 @@
 //! width_bucket over an array of thresholds.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, compare};
 
 use super::subscript_error;

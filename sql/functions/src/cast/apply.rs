@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
 use serde_json::Value;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
-    ArrayValue, CastContext, Datum, Interval, Numeric, Oid, SqlType, datetime,
-    datetime::{DAY_MICROS, Now, local_to_utc, offset_at},
+    ArrayValue, CastContext, Datum, Interval, Numeric, Oid, SqlType,
+    datetime::{self, DAY_MICROS, Now, local_to_utc, offset_at},
     names::known_names,
     text::{check_domain, fit, parse_datum, write_text},
     type_names::type_name,

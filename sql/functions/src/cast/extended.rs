@@ -1,6 +1,6 @@
 //! Casts from and to the less common types.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     CastContext, Datum, Extended, Numeric, Oid, SqlType,
     extended::{BitString, CiText, Mac, Mac8, Money, Multirange, article_cast, out_of_range},

@@ -1,6 +1,6 @@
 //! Arithmetic operators on dates, times, timestamps and intervals.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Interval, Oid,
     datetime::{DATE_INFINITY, DATE_NEG_INFINITY, DAY_MICROS, add_to_timestamp, add_to_timestamptz, interval_between},

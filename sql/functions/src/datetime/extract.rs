@@ -2,7 +2,7 @@
 //!
 //! extract answers numeric with the decimals the field has; date_part answers the same as double precision.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Interval, Numeric, Oid,
     case::lower,

@@ -1,6 +1,6 @@
 //! Dates, times and intervals from numbers, ages, and justification.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Interval, Oid,
     datetime::{

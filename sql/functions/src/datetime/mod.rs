@@ -14,10 +14,9 @@ pub(crate) use arithmetic::{ARITHMETIC, INTERVAL};
 pub(crate) use compare::COMPARE;
 pub(crate) use extract::EXTRACT;
 pub(crate) use make::{MAKE, SPANS};
-pub(crate) use now::NOW;
-pub(crate) use now::clock;
+pub(crate) use now::{NOW, clock};
 pub(crate) use overlaps::{OVERLAPS, OVERLAPS_TIMETZ};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 pub(crate) use truncate::TRUNCATE;
 use types::datetime::{
     DATE_INFINITY, DATE_NEG_INFINITY, DAY_MICROS, TIMESTAMP_INFINITY, TIMESTAMP_NEG_INFINITY, local_to_utc, offset_at,

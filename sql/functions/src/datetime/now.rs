@@ -1,6 +1,6 @@
 //! The time: of the transaction, the statement, and the clock.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     Datum, FormatSettings, Oid,
     datetime::{DAY_MICROS, offset_at, write_timestamptz},

@@ -1,6 +1,6 @@
 //! OVERLAPS: whether two spans, each of two moments or of a moment and a length, have time in common.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, compare};
 
 use crate::{
@@ -23,7 +23,7 @@ fn end(env: &EvalContext, start: &Datum, end: &Datum) -> SqlResult<Datum> {
         _ => return Err(mismatch(&[start.clone(), end.clone()])),
     };
     let key = format!("{name}({kind},{})", Oid::INTERVAL);
-    let plus = function_by_key(&key).ok_or_else(|| proto::SqlError::internal(format!("no function {key}")))?;
+    let plus = function_by_key(&key).ok_or_else(|| sql_error::SqlError::internal(format!("no function {key}")))?;
     (plus.eval)(env, &[start.clone(), end.clone()])
 }
 

@@ -1,6 +1,6 @@
 //! date_trunc and date_bin.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Interval, Oid,
     case::lower,

@@ -1,6 +1,6 @@
 //! AT TIME ZONE: the functions named timezone.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Interval, Oid,
     datetime::{DAY_MICROS, ZoneName, parse_offset},

@@ -9,7 +9,7 @@ use aes::{
     },
 };
 use blowfish::Blowfish;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{

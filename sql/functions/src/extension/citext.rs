@@ -4,7 +4,7 @@
 
 use std::cmp::Ordering;
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{
     Datum, Extended, Oid,
     case::{lower, upper},

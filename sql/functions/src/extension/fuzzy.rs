@@ -1,6 +1,6 @@
 //! fuzzystrmatch: edit distances and Soundex.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use crate::{

@@ -4,9 +4,9 @@
 
 use hmac::{Hmac, Mac};
 use md5::Md5;
-use proto::{SqlError, SqlResult, SqlState};
 use sha1::Sha1;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 use uuid::Builder;
 

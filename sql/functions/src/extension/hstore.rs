@@ -2,7 +2,7 @@
 
 use std::{cmp::Ordering, sync::Arc};
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     ArrayValue, Datum, Oid, SqlType,
     extended::{Hstore, Pair},

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid};
 
 use crate::{

@@ -1,7 +1,7 @@
 //! pg_stat_statements: counting what statements cost anew. The view itself is there without the extension.
 
 use catalog::rights::Rights;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use crate::{EvalContext, Function, table::function, value::mismatch};

@@ -3,7 +3,7 @@
 
 use std::f64::consts::TAU;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use crate::{

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{ArrayValue, Datum, Oid, case::lower, interrupt};
 
 use crate::{

@@ -1,6 +1,6 @@
 //! unaccent: text without accents, and with letters of our alphabet for others that look or sound like them.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{
     Oid,
     textsearch::{Dictionary, Lexed, without_accents},

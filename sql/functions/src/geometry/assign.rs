@@ -1,6 +1,6 @@
 //! Shapes with a part replaced: what `UPDATE … SET p[0] = …` makes of a column.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Extended, Oid,
     extended::{Geometry, Line, Point, Rectangle, Segment},

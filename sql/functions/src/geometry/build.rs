@@ -1,6 +1,6 @@
 //! Shapes from others and from numbers, and what can be asked of one.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
     extended::{Circle, Line, Path, Point, Polygon, Rectangle, Segment},

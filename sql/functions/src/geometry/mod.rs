@@ -14,7 +14,7 @@ pub(crate) use distance::{DISTANCES, NEAREST};
 pub(crate) use meet::{CONTAIN, DIRECTIONS, MEET};
 pub use part::{subscript_type, subscripted};
 pub(crate) use place::{PLACES, SIZES};
-use proto::SqlResult;
+use sql_error::SqlResult;
 pub(crate) use transform::TRANSFORM;
 use types::{
     Datum, Extended, Oid,

@@ -1,6 +1,6 @@
 //! Moving, scaling and turning: points add and multiply as complex numbers do.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::extended::{Circle, Path, Point, Rectangle, hypotenuse};
 
 use super::{BOX, CIRCLE, PATH, POINT};

@@ -1,6 +1,6 @@
 //! The part of [`Host`](super::Host) for coordination.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 /// How sessions coordinate: advisory locks and notifications.
 pub trait Coordination {
@@ -8,17 +8,17 @@ pub trait Coordination {
     /// always so with `wait`.
     fn advisory_lock(&self, lock: AdvisoryLock, transaction: bool, wait: bool) -> SqlResult<bool> {
         let _ = (lock, transaction, wait);
-        Err(proto::SqlError::unsupported("advisory locking"))
+        Err(sql_error::SqlError::unsupported("advisory locking"))
     }
     /// Releases an advisory lock of the session, or all of them. Answers whether it was held.
     fn advisory_unlock(&self, lock: Option<AdvisoryLock>) -> SqlResult<bool> {
         let _ = lock;
-        Err(proto::SqlError::unsupported("advisory locking"))
+        Err(sql_error::SqlError::unsupported("advisory locking"))
     }
     /// Tells whoever listens to a channel, once the transaction has committed (`pg_notify`).
     fn notify(&self, channel: &str, payload: &str) -> SqlResult<()> {
         let _ = (channel, payload);
-        Err(proto::SqlError::unsupported("NOTIFY"))
+        Err(sql_error::SqlError::unsupported("NOTIFY"))
     }
     /// Channels that the session listens to.
     fn listening(&self) -> Vec<String> {

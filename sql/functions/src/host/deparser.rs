@@ -1,6 +1,6 @@
 //! The part of [`Host`](super::Host) for deparsing.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use crate::EvalContext;

@@ -11,9 +11,9 @@ mod transactions;
 pub use coordination::{AdvisoryLock, Coordination};
 pub use deparser::Deparser;
 pub use process::{Process, RelationUse};
-use proto::SqlResult;
 pub use routines::{CatalogCall, Routines};
 pub use sequences::Sequences;
+use sql_error::SqlResult;
 pub use system_relations::SystemRelations;
 pub use transactions::{RunningTransactions, Transactions};
 use types::Oid;
@@ -44,7 +44,7 @@ pub trait Host:
     /// Changes a parameter as SET does; answers its new value.
     fn set_setting(&self, name: &str, value: &str, local: bool) -> SqlResult<String>;
     /// Tells the client something that is no error.
-    fn warn(&self, message: proto::SqlError) {
+    fn warn(&self, message: sql_error::SqlError) {
         let _ = message;
     }
     /// Where the client is; `None` if it is in the same process.

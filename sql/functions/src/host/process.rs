@@ -1,7 +1,7 @@
 //! The part of [`Host`](super::Host) for the process.
 
 use catalog::{IndexId, TableDescriptor};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
 /// The server process: its other sessions, counters, configuration and clock.

@@ -1,6 +1,6 @@
 //! The part of [`Host`](super::Host) for routines.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use crate::{Acting, EvalContext, Restriction, RunAs};
@@ -24,7 +24,7 @@ pub trait Routines {
     /// breaks one. They are evaluated as `user`.
     fn check_domain(&self, user: &std::sync::Arc<str>, domain: Oid, value: &Datum) -> SqlResult<()> {
         let _ = (user, domain, value);
-        Err(proto::SqlError::internal("domains are checked by sessions"))
+        Err(sql_error::SqlError::internal("domains are checked by sessions"))
     }
     /// Carries out [`RunAs::enter`].
     fn run_as(&self, run_as: RunAs, catalog: &catalog::Catalog, env: &EvalContext) -> SqlResult<Acting> {
@@ -51,8 +51,8 @@ pub struct CatalogCall<'c> {
 
 impl CatalogCall<'_> {
     /// 0A000 for a function that does more than compute, where no more can be done.
-    pub fn refused(&self) -> proto::SqlError {
+    pub fn refused(&self) -> sql_error::SqlError {
         let name = &self.routine.name;
-        proto::SqlError::unsupported(format!("the function {name}, which does more than compute, at this place"))
+        sql_error::SqlError::unsupported(format!("the function {name}, which does more than compute, at this place"))
     }
 }

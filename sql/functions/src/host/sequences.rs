@@ -1,6 +1,6 @@
 //! The part of [`Host`](super::Host) for sequences.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 /// Sequences as the session uses them.
@@ -16,7 +16,7 @@ pub trait Sequences {
     /// The last value that any session has taken; `None` before the first (`pg_sequence_last_value`).
     fn last_value(&self, sequence: Oid) -> SqlResult<Option<i64>> {
         let _ = sequence;
-        Err(proto::SqlError::unsupported("positions of sequences without storage"))
+        Err(sql_error::SqlError::unsupported("positions of sequences without storage"))
     }
     /// `setval`.
     fn set_value(&self, sequence: Oid, value: i64, called: bool) -> SqlResult<i64>;

@@ -1,6 +1,6 @@
 //! The part of [`Host`](super::Host) for transactions.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 /// Numbers and states of transactions.
 pub trait Transactions {
@@ -8,7 +8,7 @@ pub trait Transactions {
     /// later ones are greater, whichever node they run on.
     fn transaction_number(&self, began: i64, assign: bool) -> SqlResult<Option<u64>> {
         let _ = (began, assign);
-        Err(proto::SqlError::unsupported("numbering transactions"))
+        Err(sql_error::SqlError::unsupported("numbering transactions"))
     }
     /// The number for what this transaction writes now: that of its innermost savepoint, if one is open.
     fn writer_number(&self, began: i64) -> SqlResult<Option<u64>> {
@@ -18,12 +18,12 @@ pub trait Transactions {
     /// since 1970-01-01 UTC).
     fn running_transactions(&self, transaction: i64, statement: i64) -> SqlResult<RunningTransactions> {
         let _ = (transaction, statement);
-        Err(proto::SqlError::unsupported("a list of transactions"))
+        Err(sql_error::SqlError::unsupported("a list of transactions"))
     }
     /// How a transaction stands: `committed`, `aborted` or `in progress`; `None` if that is not known any more.
     fn transaction_status(&self, number: u64) -> SqlResult<Option<&'static str>> {
         let _ = number;
-        Err(proto::SqlError::unsupported("a list of transactions"))
+        Err(sql_error::SqlError::unsupported("a list of transactions"))
     }
 }
 

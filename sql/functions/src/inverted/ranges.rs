@@ -9,7 +9,7 @@
 //!
 //! Different values may share a position, every bound counts as inclusive, and the gaps of a multirange count as filled.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType, extended::Cut, ordered::write_hashed};
 
 use super::Wanted;

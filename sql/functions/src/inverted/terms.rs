@@ -1,7 +1,7 @@
 //! The terms of a value.
 
-use proto::{SqlError, SqlResult};
 use serde_json::Value;
+use sql_error::{SqlError, SqlResult};
 use types::{ArrayValue, Datum, Extended, Oid, SqlType, case::lower, extended::Hstore};
 
 use super::{TERM_BYTES_MAX, Terms, cut, label_paths, ranges};

@@ -1,6 +1,6 @@
 //! The terms that a value needs to satisfy an operator.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     ArrayValue, Datum, Extended,
     textsearch::{Item, TsQuery},

@@ -1,6 +1,6 @@
 //! Reading from json and jsonb: members, elements, paths, kinds.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     ArrayValue, Datum, Oid,
     json_scan::{Kind, as_text, element, elements, member},

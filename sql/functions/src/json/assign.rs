@@ -2,8 +2,8 @@
 //!
 //! Unlike `jsonb_set` it makes everything that is missing on the way, and fills arrays with nulls up to the element.
 
-use proto::{SqlError, SqlResult, SqlState};
 use serde_json::{Map, Value};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{invalid, parse, show};

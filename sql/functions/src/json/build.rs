@@ -1,6 +1,6 @@
 //! json and jsonb made from SQL values.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, json_scan::write_string, text::normalize_jsonb};
 
 use super::{invalid, write::write_pretty, write_json, write_key};

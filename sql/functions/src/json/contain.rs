@@ -1,7 +1,7 @@
 //! Whether jsonb contains other jsonb or has keys.
 
-use proto::SqlResult;
 use serde_json::Value;
+use sql_error::SqlResult;
 use types::{ArrayValue, Datum, Oid, compare::compare_json_values};
 
 use super::parse;

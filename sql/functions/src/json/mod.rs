@@ -20,8 +20,8 @@ pub(crate) use modify::{MODIFY, STRIP};
 pub(crate) use path::{PATH_OPERATORS, PATHS, query as query_path};
 pub use populate::json_record;
 pub(crate) use populate::{RECORDS, objects, parse_as, populated};
-use proto::{SqlError, SqlResult, SqlState};
 use serde_json::Value;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::text::write_jsonb;
 pub(crate) use write::{iso_8601, write_json, write_key};
 

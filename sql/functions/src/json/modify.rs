@@ -1,10 +1,10 @@
 //! Changing jsonb: members and elements set, inserted and removed, values put together, NULLs stripped.
 
-use proto::{SqlError, SqlResult, SqlState};
 use serde_json::{Map, Value};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
-    ArrayValue, Datum, Oid, json_scan,
-    json_scan::{Kind, write_string},
+    ArrayValue, Datum, Oid,
+    json_scan::{self, Kind, write_string},
 };
 
 use super::{invalid, parse, show};

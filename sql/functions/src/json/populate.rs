@@ -3,7 +3,7 @@
 //! The binder knows the fields and hands over their names and types; here every field takes its member's value. Nested
 //! composite types, arrays and domains are filled in the same way.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, CastContext, Datum, Oid, Record, SqlType,
     datetime::Now,

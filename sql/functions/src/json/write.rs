@@ -1,6 +1,6 @@
 //! SQL values as JSON.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     ArrayValue, Datum, Extended, FormatSettings, Oid, Record,
     datetime::{offset_at, write_date, write_timestamp},

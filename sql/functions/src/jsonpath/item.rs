@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     Numeric,
     json_scan::{Kind, elements, member, members, unquote},

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 use types::{
     Numeric,
     json_scan::{members, write_string as write_json_string},

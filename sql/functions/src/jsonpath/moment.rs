@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     CastContext, DateStyle, Datum, FormatSettings, Oid, SqlType,
     compare::compare,

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Numeric,
     jsonpath::tree::{Arithmetic, Head, JsonPath, Path, Step},

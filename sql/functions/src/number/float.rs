@@ -1,6 +1,6 @@
 //! Floating point arithmetic: results that overflow to infinity or underflow to zero are 22003.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::division_by_zero;

@@ -1,7 +1,7 @@
 //! Integer arithmetic and bit operations. Results that do not fit are 22003, division by zero 22012.
 
 use num_traits::{PrimInt, Signed, WrappingNeg};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use super::{division_by_zero, out_of_range};

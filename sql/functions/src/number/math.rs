@@ -1,6 +1,6 @@
 //! Functions on double precision: rounding, roots, powers, logarithms, trigonometry.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{

@@ -13,7 +13,7 @@ pub(crate) use float::{
 pub(crate) use integer::{ARITHMETIC as INTEGER_ARITHMETIC, DIVISORS, INTEGER};
 pub(crate) use math::{MATH, TRIGONOMETRY};
 pub(crate) use numeric::{FUNCTIONS as NUMERIC, OPERATORS as NUMERIC_OPERATORS};
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 
 /// 22003 naming the type.
 #[cold]

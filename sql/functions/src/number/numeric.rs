@@ -2,7 +2,7 @@
 
 use num_bigint::BigInt;
 use num_traits::{Signed, Zero};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Numeric, Oid, interrupt,
     numeric::{INTEGER_DIGITS_MAX, SCALE_MAX},

@@ -1,6 +1,6 @@
 //! range_agg and range_intersect_agg.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     Datum, Oid, SqlType,
     extended::{Multirange, Span},

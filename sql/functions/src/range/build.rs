@@ -1,6 +1,6 @@
 //! Ranges from bounds, multiranges from ranges.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Numeric, Oid,
     extended::{Multirange, Range, Span, lower_cut, upper_cut},

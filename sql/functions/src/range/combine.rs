@@ -1,6 +1,6 @@
 //! Union, intersection and difference.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
     extended::{Multirange, Range, Span},

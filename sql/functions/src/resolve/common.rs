@@ -1,6 +1,6 @@
 //! The one type that CASE branches, UNION columns, array elements and the like are converted to.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Category, Oid, SqlType, type_names::type_name};
 
 use crate::cast::cast_context;

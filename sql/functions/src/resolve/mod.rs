@@ -13,9 +13,9 @@ mod tests;
 
 pub use common::common_type;
 pub use polymorphic::{ActualTypes, Polymorphic, element_of, polymorphic, stands_for};
-use proto::{SqlError, SqlResult, SqlState};
 pub use signature::{Signature, resolve_signature, signatures_of};
-use types::{Oid, SqlType};
+use sql_error::{SqlError, SqlResult, SqlState};
+use types::{Oid, SqlType, type_names::type_name};
 
 use self::candidates::{Choice, choose};
 use crate::{Aggregate, Extensions, Function, SetFunction, table};
@@ -58,8 +58,6 @@ macro_rules! candidate {
 }
 
 candidate!(Function, Aggregate, SetFunction);
-
-use types::type_names::type_name;
 
 fn list_types(args: &[SqlType]) -> String {
     let names: Vec<String> = args.iter().map(|arg| type_name(arg.declared())).collect();

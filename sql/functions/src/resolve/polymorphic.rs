@@ -4,7 +4,7 @@
 //! the multiranges. The anycompatible family converts its arguments to a common type, but for ranges, which stay as they
 //! are.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType, type_names::type_name};
 
 use super::{

@@ -1,6 +1,6 @@
 //! Resolution among signatures that are no built-in functions' alone.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Oid, SqlType};
 
 use super::{ActualTypes, Candidate, chosen, polymorphic::actual_types};

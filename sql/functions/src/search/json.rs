@@ -1,6 +1,6 @@
 //! Text search in json and jsonb.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid,
     json_scan::{Kind, as_text, elements, unquote, write_string},

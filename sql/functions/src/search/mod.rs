@@ -8,10 +8,10 @@ mod text;
 mod vector;
 
 pub(crate) use json::JSON;
-use proto::{SqlError, SqlResult, SqlState};
 pub(crate) use query::QUERIES;
 pub(crate) use rank::RANKS;
 pub(crate) use rows::ROWS;
+use sql_error::{SqlError, SqlResult, SqlState};
 pub(crate) use text::{TEXT_QUERIES, TEXTS};
 use types::{Datum, Oid, textsearch::Configuration};
 pub(crate) use vector::VECTORS;

@@ -1,6 +1,6 @@
 //! Functions and operators on tsquery.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     Oid,
     textsearch::{Item, TsQuery, distance},

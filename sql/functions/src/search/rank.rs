@@ -1,6 +1,6 @@
 //! ts_rank and ts_rank_cd.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid,
     extended::Variant,

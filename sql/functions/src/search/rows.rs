@@ -1,6 +1,6 @@
 //! Set-returning functions that show how text search works: ts_parse, ts_token_type, ts_debug, and unnest.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid, SqlType,
     extended::Variant,

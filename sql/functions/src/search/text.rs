@@ -1,6 +1,6 @@
 //! From texts to vectors, queries and headlines.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{
     ArrayValue, Datum, Oid,
     textsearch::{Configuration, Dictionary, Document, Lexed, QuerySyntax, TsQuery, TsVector, headline, matches},

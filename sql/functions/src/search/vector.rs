@@ -1,6 +1,6 @@
 //! Functions and operators on tsvector.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid,
     textsearch::{Lexeme, Place, TsQuery, TsVector, matches, weight_of},

@@ -1,6 +1,6 @@
 //! Rows from json and jsonb: elements, members, keys.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     Datum, Oid, SqlType,
     json_scan::{Kind, as_text, elements, members},

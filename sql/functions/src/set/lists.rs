@@ -1,6 +1,6 @@
 //! Rows from arrays and strings: unnest, string_to_table, the regexp functions.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Extended, Oid, SqlType, extended::Range};
 
 use super::{column, rows, set};

@@ -1,6 +1,6 @@
 //! Partitioned tables and their partitions as rows.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use super::{column, rows, set};

@@ -1,6 +1,6 @@
 //! generate_series and generate_subscripts.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Interval, Numeric, Oid, TimeZone,
     datetime::{add_to_timestamp, add_to_timestamptz},

@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid, SqlType,
     json_scan::{Kind, elements, members},

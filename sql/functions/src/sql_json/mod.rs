@@ -7,7 +7,7 @@ mod query;
 mod table;
 
 pub(crate) use construct::check_unique;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 pub(crate) use table::ROWS;
 use types::Oid;
 

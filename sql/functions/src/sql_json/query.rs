@@ -2,7 +2,7 @@
 //!
 //! Arguments: options, document, path, variables, the values ON EMPTY and ON ERROR, and the result's type, modifier and domain.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Extended, Oid, SqlType,
     json_scan::{Kind, unquote},

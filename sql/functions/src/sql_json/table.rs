@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{ArrayValue, Datum, Extended, Oid, extended::PathValue};
 
 use crate::{

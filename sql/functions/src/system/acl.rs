@@ -8,7 +8,7 @@ use catalog::{
     Volatility,
     rights::{Acl, AclItem, ObjectKind, Privileges, parse_item, show_item},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType};
 
 use super::host;

@@ -1,6 +1,6 @@
 //! Advisory locks: on a bigint, or on two integers, for a session or a transaction.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::host;

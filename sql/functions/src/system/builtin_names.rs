@@ -1,6 +1,6 @@
 //! Names of built-in functions, operators, types and collations, as the `reg…` types read and show them.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid, SqlType, collation,
     quote::quote_identifier,
@@ -9,10 +9,7 @@ use types::{
 };
 
 use super::names::parts;
-use crate::{
-    builtin,
-    builtin::{BuiltinFunction, BuiltinOperator},
-};
+use crate::builtin::{self, BuiltinFunction, BuiltinOperator};
 
 /// What a value of a `reg…` type shows for a built-in object: "-" for none, digits for an unknown one. A name that
 /// stands for several is shown with its schema, as it could not be read back.

@@ -3,7 +3,7 @@
 //! The session is asked first; what it does not know is told from the catalog's descriptors.
 
 use catalog::{Catalog, Descriptor, TypeDescriptor};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{

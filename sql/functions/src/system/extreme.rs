@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, compare::compare};
 
 use crate::{Function, table::function, value::mismatch};

@@ -1,7 +1,7 @@
 //! Numbers of the files that relations would have: new ones whenever their rows or entries are written anew.
 
 use catalog::{Catalog, Descriptor};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::host;

@@ -4,7 +4,7 @@ use catalog::{
     IndexDescriptor,
     IndexMethod::{self, Bloom, Brin, Btree, Gin, Gist, Hash, Spgist},
 };
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use super::host;

@@ -1,7 +1,7 @@
 //! The keywords of the grammar, for the parser and pg_get_keywords.
 
 use catalog::Volatility;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use crate::{SetFunction, SetRows};

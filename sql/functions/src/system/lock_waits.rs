@@ -1,6 +1,6 @@
 //! Who waits for whose locks.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{ArrayValue, Datum, Oid};
 
 use super::host;

@@ -67,7 +67,6 @@ pub use own_routine::argument_default;
 pub(crate) use partition::{PARTITION, SATISFIES, ancestors, tree};
 pub use partition::{partition_keys, partition_operands};
 pub(crate) use privilege::{COLUMN_PRIVILEGES, PRIVILEGES, ROLES};
-use proto::{SqlError, SqlResult};
 pub use record::{
     check_returned_row, defined_record, is_one_row, name_fields, record_assign, record_field, record_is_null,
     row_barrier,
@@ -78,10 +77,12 @@ pub use sample::row_is_sampled;
 pub(crate) use sequence::SEQUENCE;
 pub use sequence::identity_value;
 pub(crate) use session::{CONTROL, SESSION};
+pub use session_names::UnknownLabel;
 pub(crate) use shards::SHARDS;
 pub(crate) use signal::SIGNALS;
 pub(crate) use size::SIZES;
 pub use size::value_size;
+use sql_error::{SqlError, SqlResult};
 pub use statistics_definition::rule_oid;
 pub(crate) use trigger::TRIGGER;
 pub use trigger::{trigger_action, trigger_condition};

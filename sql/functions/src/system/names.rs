@@ -6,7 +6,7 @@ use catalog::{
     Catalog, Descriptor,
     rights::{Privileges, Rights},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, names::Names, quote::quote_identifier, type_names::type_by_name};
 
 use super::{

@@ -1,7 +1,7 @@
 //! Notifications: to say something, and to see what the session listens to.
 
 use catalog::Volatility;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use super::host;

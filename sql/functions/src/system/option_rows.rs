@@ -1,7 +1,7 @@
 //! `pg_options_to_table`: `name=value` texts as rows.
 
 use catalog::Volatility;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use crate::{SetFunction, SetRows, value::mismatch};

@@ -4,7 +4,7 @@ use catalog::{
     Catalog, IndexDescriptor, TableDescriptor,
     partition::{Bounds, PartitionBound, PartitionKey, all_of, partition_hash, show_constraint},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType, quote::quote_identifier};
 
 use super::{definition::expression_text, host};

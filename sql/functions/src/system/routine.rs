@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use catalog::RoutineKind;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType, quote::quote_identifier, type_names::format_type};
 
 use super::{
@@ -11,8 +11,8 @@ use super::{
     own_routine::{own_arguments, own_body, own_default, own_definition, own_result, own_routine},
 };
 use crate::{
-    Function, builtin,
-    builtin::BuiltinFunction,
+    Function,
+    builtin::{self, BuiltinFunction},
     table::function,
     value::{ObjectId, one, two},
 };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{Catalog, Descriptor, RoutineDescriptor};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, names::Names, quote::quote_identifier, type_names::type_name};
 
 use super::{

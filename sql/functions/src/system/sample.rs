@@ -1,6 +1,6 @@
 //! TABLESAMPLE: whether a row belongs to a sample.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use crate::{Function, table::function, value::mismatch};

@@ -4,7 +4,7 @@ use catalog::{
     Descriptor,
     rights::{Privileges, denied},
 };
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, quote::quote_identifier};
 
 use super::{host, names::relation_parts};
@@ -25,7 +25,7 @@ fn owned_sequence(env: &EvalContext, table: &str, column: &str) -> SqlResult<Opt
     let Some(table) = catalog.table(oid) else { return Ok(None) };
     let Some(position) = table.position_by_name(column) else {
         let message = format!("column \"{column}\" of relation \"{}\" does not exist", table.name);
-        return Err(proto::SqlError::new(proto::SqlState::UndefinedColumn, message));
+        return Err(sql_error::SqlError::new(sql_error::SqlState::UndefinedColumn, message));
     };
     let id = table.columns[position].id;
     let owned = catalog.objects().find_map(|object| match object {

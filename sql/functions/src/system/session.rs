@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::rights::{Rights, is_restricted_setting};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Interval, Oid};
 
 use super::host;

@@ -6,7 +6,7 @@ use catalog::{
     Descriptor,
     rights::{parse_item, show_item},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid, SqlType,
     names::Names,
@@ -53,7 +53,7 @@ impl Names for ObjectNames {
         let found = catalog.user_type(oid).and_then(|found| found.labels().iter().find(|known| known.name == label));
         let found = found.ok_or_else(|| {
             let message = format!("invalid input value for enum {}: \"{label}\"", type_name(oid));
-            SqlError::new(SqlState::InvalidTextRepresentation, message)
+            SqlError::new(SqlState::InvalidTextRepresentation, message).with_cause(UnknownLabel(oid))
         })?;
         enum_value_of(oid, found)
     }
@@ -122,3 +122,6 @@ impl Names for ObjectNames {
         (other as &dyn Any).downcast_ref::<Self>().is_some_and(|other| self == other)
     }
 }
+
+/// The cause of 22P02 for a text that is no label of this enum.
+pub struct UnknownLabel(pub Oid);

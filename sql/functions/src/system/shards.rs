@@ -6,7 +6,7 @@ use catalog::{
     Descriptor, TableDescriptor, key,
     rights::{Privileges, Rights},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Datum, Oid, SqlType, datetime::Now, ordered, text::parse_datum};
 
 use super::host;

@@ -1,7 +1,7 @@
 //! Cancelling statements of other sessions, and ending them; reading configuration files again; counting anew.
 
 use catalog::rights::{PredefinedRole, Privileges, Rights, SystemObject};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::host;

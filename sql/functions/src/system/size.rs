@@ -5,7 +5,7 @@ use catalog::{
     key::PRIMARY_INDEX,
     rights::{PredefinedRole, Privileges, Rights, denied},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Numeric, Oid, payload::encode_payload};
 
 use super::host;

@@ -1,6 +1,6 @@
 //! pg_typeof, format_type, and types by their names.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType, type_names::format_type};
 
 use crate::{EvalContext, Function, table::function, value::mismatch};

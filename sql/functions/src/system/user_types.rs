@@ -1,7 +1,7 @@
 //! User-defined types as the session knows them: their names, labels, fields and constraints.
 
 use catalog::Catalog;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Oid, all_types, internal_types::kept_type_name, quote::quote_identifier, type_names::type_by_name};
 
 use super::names::{ObjectNames, closing_quote, parts};

@@ -1,7 +1,7 @@
 //! pg_*_is_visible, owners, and what names the catalog knows.
 
 use catalog::{ColumnId, Descriptor, TriggerEvent, TriggerTiming, ViewDescriptor, rights::Rights};
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 use types::{Datum, Oid};
 
 use super::{

@@ -2,7 +2,7 @@
 //!
 //! Unless the template says FX, spaces and punctuation in the input need not be those of the template.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, datetime::local_to_utc};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Interval, Oid,
     datetime::{days_from_civil, offset_at, zone_abbreviation},

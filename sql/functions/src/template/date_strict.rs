@@ -1,6 +1,6 @@
 //! Reading by a template as `.datetime()` of SQL/JSON does: to the letter, and into the type that the template means.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum,
     datetime::DAY_MICROS,

@@ -1,6 +1,6 @@
 //! to_char of numbers and to_number.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Numeric, Oid};
 
 use super::{

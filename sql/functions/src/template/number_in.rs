@@ -1,6 +1,6 @@
 //! Reading a number by a template.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Numeric;
 
 use super::number_node::{Node, Template};

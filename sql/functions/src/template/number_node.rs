@@ -1,6 +1,6 @@
 //! Cutting templates of numbers into nodes, and what they say as a whole.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::literal;
 

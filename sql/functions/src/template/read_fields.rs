@@ -1,6 +1,6 @@
 //! What was read by a template, and the moment it makes.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::datetime::{civil_from_days, days_from_civil, days_in_month};
 
 use super::{

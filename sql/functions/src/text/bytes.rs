@@ -1,8 +1,8 @@
 //! bytea: parts, encodings, digests, bits.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use proto::{SqlError, SqlResult, SqlState};
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::measure::{bytes_window, negative_length};

@@ -1,6 +1,6 @@
 //! Strings made from strings: case, padding, trimming, replacement.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
     case::{lower, lower_char, upper, upper_char},

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Extended, Oid, SqlType, text::write_text};
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Conversions between encodings, and what encodings are called.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Encoding, Oid};
 
 use crate::{

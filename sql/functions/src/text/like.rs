@@ -1,6 +1,6 @@
 //! LIKE and ILIKE: `%` stands for any characters, `_` for one, a backslash takes the next character literally.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, case::lower};
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Lengths, positions and parts of strings. Positions count characters from 1.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{

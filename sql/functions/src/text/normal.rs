@@ -1,6 +1,6 @@
 //! Unicode normal forms.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 use unicode_normalization::UnicodeNormalization;
 

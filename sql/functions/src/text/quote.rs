@@ -1,6 +1,6 @@
 //! Quoting, format(), concat() and concat_ws().
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid,
     quote::{quote_identifier, quote_literal},

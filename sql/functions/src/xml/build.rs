@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid,
     extended::Xml,

@@ -1,11 +1,10 @@
 //! Asking XML: XPath, XMLTABLE, and whether a text is any.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid,
     extended::Xml,
-    xml,
-    xml::{Namespaces, Whole, check},
+    xml::{self, Namespaces, Whole, check},
 };
 
 use super::{B, T, X};

@@ -1,6 +1,6 @@
 //! Rows as XML, as `query_to_xml` writes them.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{
     Datum,
     xml::{element_name, escape_attribute},

@@ -1,7 +1,7 @@
 //! SQL values as text in XML.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Extended,
     datetime::{DATE_INFINITY, DATE_NEG_INFINITY, TIMESTAMP_INFINITY, TIMESTAMP_NEG_INFINITY},

@@ -6,11 +6,11 @@ use catalog::{
     Catalog, ColumnDescriptor, ColumnId, ConstraintDescriptor, ConstraintKind, Descriptor, IndexColumn,
     IndexDescriptor, IndexId, RoleDescriptor, SchemaDescriptor, TableDescriptor,
 };
-use proto::{SqlError, SqlResult};
 use sharddb_functions::{
     EvalContext, Host,
     host::{Coordination, Deparser, Process, Routines, Sequences, SystemRelations, Transactions},
 };
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use crate::evaluate;

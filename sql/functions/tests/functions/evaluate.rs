@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult};
 use sharddb_functions::{EvalContext, cast::cast};
+use sql_error::{SqlError, SqlResult};
 use types::{
     ArrayValue, CastContext, Datum, FormatSettings, Oid, SqlType, TimeZone, all_types,
     datetime::{Now, parse_zone},

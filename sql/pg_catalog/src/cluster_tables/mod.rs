@@ -12,7 +12,7 @@ use std::cell::LazyCell;
 
 use catalog::TableDescriptor;
 use kv::ReplicaChecksum;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 pub use self::history::load_history;

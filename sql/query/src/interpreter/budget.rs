@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use proto::SqlError;
+use sql_error::SqlError;
 use types::Datum;
 
 /// Some ten milliseconds of work. Shards read more rows faster, and beside each other.

@@ -8,7 +8,7 @@ use optimizer::{
     virtual_tables::{VirtualScan, Wanted},
 };
 use plan::Expr;
-use proto::SqlError;
+use sql_error::SqlError;
 use types::compare::compare;
 
 use super::{

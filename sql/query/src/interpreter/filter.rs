@@ -10,7 +10,7 @@ use optimizer::{
     optimize::equality::hashable,
 };
 use plan::{Expr, walk::any};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType, ordered::write_value as canonical_key};
 
 use super::{

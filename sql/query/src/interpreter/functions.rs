@@ -4,7 +4,7 @@ use catalog::Volatility;
 use functions::{SetFunction, SetRows};
 use optimizer::ir::{Column, SetCall};
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::{

@@ -4,7 +4,7 @@ use access::eval;
 use ahash::{AHashMap, AHashSet};
 use functions::Accumulator;
 use plan::{AggregateCall, Expr, SortKey};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, SqlType, ordered::write_value as canonical_key};
 
 use super::{

@@ -3,7 +3,7 @@
 use ahash::AHashSet;
 use optimizer::ir::{CallKind, Join};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{

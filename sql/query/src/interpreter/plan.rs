@@ -18,7 +18,7 @@ use optimizer::{
     virtual_tables::VirtualTables,
 };
 use plan::{Expr, Query, walk::any};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{

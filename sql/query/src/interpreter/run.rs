@@ -11,7 +11,7 @@ use functions::EvalContext;
 use futures::future::BoxFuture;
 use optimizer::{ir::Join, virtual_tables::VirtualTables};
 use plan::Expr;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use access::eval;
 use plan::SortKey;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, compare::compare};
 
 use super::{

@@ -20,7 +20,7 @@ use optimizer::{
     ir::{Column, Scan},
 };
 use plan::{Expr, Members};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use super::{

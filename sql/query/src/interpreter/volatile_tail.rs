@@ -10,7 +10,7 @@ use optimizer::{
     ir::{Column, Node, Rel},
 };
 use plan::{Expr, walk::any};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{

@@ -23,7 +23,7 @@ use optimizer::{
     ir::Column,
 };
 use plan::{AggregateCall, Expr, SortKey};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use super::{Lower, Lowered, partitions, single};

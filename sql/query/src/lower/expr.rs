@@ -24,7 +24,7 @@ use fragment::{
 use functions::{EvalContext, Function};
 use optimizer::expr::{columns_of, remap, sql_type};
 use plan::{Expr, walk::children};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{CastContext, Datum, Oid, SqlType, datetime::DAY_MICROS};
 
 use super::opaque::Opaque;

@@ -22,7 +22,7 @@ use optimizer::{
     optimize::equality::{Equality, divide},
 };
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{Lower, Lowered, single, types_of};
 use crate::{

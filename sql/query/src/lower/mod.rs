@@ -20,7 +20,7 @@ use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, coalesce_partitions::CoalescePartitionsExec};
 use fragment::{is_encodable, plain_schema};
 use optimizer::ir::Column;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 pub(crate) use self::{
@@ -47,7 +47,7 @@ impl Scope {
     }
 
     fn get(&self, id: usize) -> SqlResult<&Arc<Shared>> {
-        self.0.get(&id).ok_or_else(|| proto::SqlError::internal("rows of a WITH query are missing"))
+        self.0.get(&id).ok_or_else(|| sql_error::SqlError::internal("rows of a WITH query are missing"))
     }
 }
 

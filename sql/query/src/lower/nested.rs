@@ -8,7 +8,7 @@ use optimizer::{
     ir::{Call, CallKind, Column, Join, Node, Rel},
 };
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{Lower, Lowered, Scope, schema_of, single, types_of};
 use crate::{

@@ -15,7 +15,7 @@ use datafusion::{
 use fragment::{PgSort, ScanLeaf, ScanSpec};
 use optimizer::{expr::is_immutable, ir::Column};
 use plan::{Expr, SortKey};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{Lower, Lowered, partitions, schema_of, single};

@@ -9,7 +9,7 @@ use optimizer::{
     ir::{Column, Scan},
 };
 use plan::{Expr, Members};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{Above, Lower, Lowered, pushed, schema_of, single};
 use crate::{

@@ -9,7 +9,7 @@ use optimizer::{
     ir::{Column, SetCall},
 };
 use plan::{Expr, walk::any};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
 use super::{Lower, Lowered, schema_of, single, types_of};

@@ -13,7 +13,7 @@ use optimizer::{
     virtual_tables::VirtualScan,
 };
 use plan::Expr;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{Lower, Lowered, Scope, schema_of, types_of};

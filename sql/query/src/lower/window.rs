@@ -6,7 +6,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use functions::EvalContext;
 use optimizer::{expr::sql_type, ir::Column};
 use plan::{Expr, FrameBound, FrameUnit, SortKey, WindowCall, WindowFrame};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Interval, Numeric, compare::compare};
 
 use super::{Exprs, Lower, Lowered, schema_of, single};

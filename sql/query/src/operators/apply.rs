@@ -25,7 +25,7 @@ use optimizer::{
     expr::{bind_outer, is_volatile, outer_columns, rewrite_rel},
     ir::Rel,
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType, payload::encode_payload};
 
 use super::{

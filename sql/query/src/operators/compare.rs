@@ -4,7 +4,7 @@
 //! comparisons go through the rows one by one.
 
 use functions::{EvalContext, Function};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::row_set::RowSet;

@@ -10,7 +10,7 @@ use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalEx
 use fragment::{Column, ColumnBuilder};
 use futures::StreamExt;
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::{Inputs, Operator, rows::batch};

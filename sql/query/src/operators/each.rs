@@ -9,7 +9,7 @@ use arrow::{array::AsArray, compute::filter_record_batch};
 use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef};
 use fragment::from_arrow;
 use futures::StreamExt;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{Inputs, Operator, dedup::evaluate, rows::batch};
 use crate::context::failed;

@@ -20,7 +20,7 @@ use datafusion::{
 };
 use fragment::{patient, to_datafusion};
 use futures::{Stream, StreamExt, stream};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 /// What an operator does with its inputs. Each input has one partition, and so has the output.
 pub(crate) trait Operator: fmt::Debug + Send + Sync + 'static {

@@ -3,7 +3,7 @@
 use arrow::{record_batch::RecordBatch, row::RowConverter};
 use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef};
 use futures::StreamExt;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     Inputs, Operator,

@@ -12,13 +12,16 @@ use datafusion::{
 };
 use fragment::Column;
 use functions::Function;
-use futures::{Stream, StreamExt, TryStreamExt, stream, stream::BoxStream};
+use futures::{
+    Stream, StreamExt, TryStreamExt,
+    stream::{self, BoxStream},
+};
 use optimizer::{
     ir::{self, Join, Node, Rel, constant},
     optimize,
 };
 use plan::{Expr, SortKey};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType, ordered::write_value as canonical_key};
 
 use super::{

@@ -19,7 +19,7 @@ use datafusion::{
 use fragment::from_arrow;
 use futures::StreamExt;
 use optimizer::ir::Join;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{Inputs, Operator, rows::batch};
 use crate::context::failed;
@@ -68,7 +68,7 @@ impl Operator for NestedLoop {
         let memory = inputs.reservation();
         let mut streams = std::mem::take(&mut inputs.streams).into_iter();
         let (Some(left), Some(right)) = (streams.next(), streams.next()) else {
-            return Err(proto::SqlError::internal("a join has two inputs"));
+            return Err(sql_error::SqlError::internal("a join has two inputs"));
         };
         let (kept, stream) = if self.keep_right { (right, left) } else { (left, right) };
         let run = Run {

@@ -7,7 +7,7 @@ use datafusion::{
     physical_plan::{ExecutionPlan, ExecutionPlanProperties, projection::ProjectionExec},
 };
 use futures::{StreamExt, future::ready, stream};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{Inputs, Operator, OperatorExec, PlainExec};
 use crate::{compute_pool::apart, context::failed};

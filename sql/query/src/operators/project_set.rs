@@ -12,7 +12,7 @@ use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalEx
 use fragment::{Column, ColumnBuilder, from_arrow};
 use functions::{SetFunction, SetRows};
 use futures::StreamExt;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use super::{Inputs, Operator, dedup::evaluate, rows::batch};

@@ -12,7 +12,7 @@ use datafusion::{
 };
 use futures::StreamExt;
 use optimizer::ir::Rel;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     Inputs, Operator, Shared,

@@ -12,7 +12,7 @@ use std::{cmp::Ordering, collections::BTreeMap, sync::Arc};
 
 use ahash::AHashSet;
 use parking_lot::Mutex;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType, ordered::write_value};
 
 /// Indexes of one group: enough for every subset of three columns. Probes that would need another one scan the group.

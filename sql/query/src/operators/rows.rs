@@ -12,7 +12,7 @@ use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalEx
 use fragment::{ColumnBuilder, from_arrow, null_array};
 use futures::{StreamExt, TryStreamExt, stream};
 use optimizer::virtual_tables::Wanted;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::{

@@ -10,7 +10,7 @@ use datafusion::{
 };
 use fragment::from_arrow;
 use futures::StreamExt;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     Inputs, Operator,

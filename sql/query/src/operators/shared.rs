@@ -13,7 +13,7 @@ use datafusion::{
     physical_plan::{ExecutionPlan, execute_stream},
 };
 use futures::StreamExt;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use tokio::sync::Mutex;
 
 use super::{Inputs, Operator, dedup::relabel};

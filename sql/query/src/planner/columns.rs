@@ -12,7 +12,7 @@ use datafusion::{
 };
 use fragment::plain_field;
 use optimizer::ir::Column;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use crate::context::failed;
 

@@ -25,7 +25,7 @@ use optimizer::{
     ir::Column,
 };
 use plan::{AggregateCall, Expr, SortKey, walk::children_mut};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{columns::unknown, estimate::Facts};
 use crate::lower::aggregate_spec;

@@ -9,7 +9,8 @@ use optimizer::{
     ir::{Join, Node, Rel, Scan},
 };
 use plan::{Expr, SortKey};
-use proto::{SqlResult, TxnId};
+use proto::TxnId;
+use sql_error::SqlResult;
 
 use super::{extension::Kind, logical::Logical, lookup::lookup_spec};
 use crate::{

@@ -17,7 +17,7 @@ use optimizer::{
     optimize::{equality::divide, estimate::Estimator},
 };
 use plan::{AggregateCall, Expr, SetOperator, SortKey};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{
     colocation::is_colocated,

@@ -24,7 +24,7 @@ use datafusion::{
     physical_plan::{ExecutionPlan, execute_stream},
 };
 use optimizer::{ir::Rel, optimize};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use self::{logical::Logical, physical::Physical, rules::Pruning};
 pub(crate) use self::{lookup::indexed, rules::Rules};

@@ -15,7 +15,7 @@ use datafusion::{
 use futures::FutureExt;
 use optimizer::ir::{self, Column, Rel};
 use plan::SortKey;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
 use super::{

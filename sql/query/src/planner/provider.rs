@@ -19,7 +19,7 @@ use optimizer::{
 };
 use parking_lot::Mutex;
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::expr::Unwrapper;
 use crate::{

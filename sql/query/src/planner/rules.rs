@@ -16,7 +16,7 @@ use datafusion::{
     },
     prelude::SessionConfig,
 };
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::expr::conjunction;
 use crate::context::failed;

@@ -14,7 +14,8 @@ use datafusion::{
     physical_plan::{ExecutionPlan, filter::FilterExec},
 };
 use fragment::{InBucket, ScanColumn, ScanLeaf, ScanSpec, is_encodable};
-use proto::{ClusterVersion, NodeId, SqlResult};
+use proto::{ClusterVersion, NodeId};
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::{

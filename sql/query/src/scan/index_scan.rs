@@ -13,7 +13,7 @@ use catalog::{ColumnId, key::Covering};
 use datafusion::execution::SendableRecordBatchStream;
 use fragment::{RowsBuilder, ScanColumn};
 use functions::RelationUse;
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::{
     context::Statement,

@@ -22,7 +22,8 @@ use fragment::{
 use functions::RelationUse;
 use futures::{TryStreamExt, future, stream};
 use parking_lot::Mutex;
-use proto::{SqlResult, kv as wire};
+use proto::kv as wire;
+use sql_error::SqlResult;
 
 use crate::context::{Statement, failed};
 

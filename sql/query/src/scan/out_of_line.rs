@@ -7,7 +7,8 @@ use bytes::Bytes;
 use catalog::{ColumnId, key, row};
 use datafusion::physical_plan::ExecutionPlan;
 use fragment::ScanLeaf;
-use proto::{SqlResult, kv as wire};
+use proto::kv as wire;
+use sql_error::SqlResult;
 
 use super::{ShardScanExec, parts::one_route};
 use crate::context::Statement;

@@ -29,9 +29,10 @@ use datafusion::{
 use fragment::{FragmentEnd, FragmentError, FragmentPart, FragmentRows, FragmentStream};
 use futures::StreamExt;
 use proto::{
-    NodeId, SqlError, SqlResult, SqlState, Timestamp,
+    NodeId, Timestamp,
     kv::{self as wire, failure},
 };
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     ShardScanExec,

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use datafusion::physical_plan::{ReplaceChildrenOptions, execution_plan::ChildrenPropertiesMode};
 use fragment::{RemoteFragment, ScanLeaf, ScanSpec, encode_fragment};
-use proto::{SqlError, SqlResult, kv as wire};
+use proto::kv as wire;
+use sql_error::{SqlError, SqlResult};
 
 use super::{
     ShardScanExec,

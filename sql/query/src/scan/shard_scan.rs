@@ -22,7 +22,8 @@ use datafusion::{
     },
 };
 use fragment::{KeyFilters, ScanLeaf, row_by_row, to_datafusion};
-use proto::{SqlError, SqlResult, kv as wire};
+use proto::kv as wire;
+use sql_error::{SqlError, SqlResult};
 
 use super::{
     figures::Figures,

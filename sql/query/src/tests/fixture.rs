@@ -15,9 +15,9 @@ use kv::{BoxFuture, Isolation, TxnOptions};
 use optimizer::virtual_tables::{Extent, VirtualTables, Wanted};
 use parser::parse;
 use plan::{ConstraintDefinitionKind, CreateTable, Ddl, Field, IndexedValue, InsertSource, Query, Relation, Statement};
-use proto::{SqlError, SqlResult};
 use raft::log::{LogOptions, RealFiles};
 use server::Volume;
+use sql_error::{SqlError, SqlResult};
 use storage::MemoryEngine;
 use types::{Datum, FormatSettings, Oid, SqlType, text::write_text};
 

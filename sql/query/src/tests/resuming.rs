@@ -11,10 +11,11 @@ use futures::StreamExt;
 use kv::Isolation;
 use parking_lot::Mutex;
 use proto::{
-    NodeId, SqlResult,
+    NodeId,
     kv::{self as wire, failure},
 };
 use rand::{Rng, SeedableRng, rngs::StdRng};
+use sql_error::SqlResult;
 use types::Datum;
 
 use super::fixture::Fixture;

@@ -3,7 +3,7 @@
 use catalog::key;
 use futures::{StreamExt, TryStreamExt};
 use kv::Isolation;
-use proto::SqlState;
+use sql_error::SqlState;
 use types::Datum;
 
 use super::fixture::Fixture;

@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use kv::{Client, ExportOf};
 use proto::{
-    SqlResult, Timestamp,
+    Timestamp,
     kv::{Revision, Span},
 };
+use sql_error::SqlResult;
 
 /// Bytes of changes that are put into commit order at once.
 const WINDOW_BYTES: usize = 32 << 20;

@@ -9,7 +9,8 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use catalog::Catalog;
-use proto::{SqlError, SqlResult, SqlState, Timestamp};
+use proto::Timestamp;
+use sql_error::{SqlError, SqlResult, SqlState};
 use tokio::{sync::mpsc, time::Instant};
 use tokio_util::task::AbortOnDropHandle;
 use types::{FormatSettings, Oid};

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use catalog::{Catalog, ColumnId, PublishedActions, TableDescriptor, key, row::RowDecoder, tuning::ReplicaIdentity};
 use catalog_store::defining_oid;
 use kv::{Client, SnapshotReader};
-use proto::{SqlResult, Timestamp, TxnId, kv::Span};
+use proto::{Timestamp, TxnId, kv::Span};
+use sql_error::SqlResult;
 use types::{FormatSettings, Oid};
 
 use crate::pgoutput::{Column, Message, Relation, Value};

@@ -8,7 +8,8 @@ use std::{collections::VecDeque, convert::Infallible, sync::Arc, time::Duration}
 use catalog::Catalog;
 use catalog_store::history::{CatalogImage, DescriptorChange, descriptor_spans};
 use kv::{Client, ExportOf};
-use proto::{SqlResult, Timestamp, kv::Span};
+use proto::{Timestamp, kv::Span};
+use sql_error::SqlResult;
 use tokio::{sync::mpsc, time::Instant};
 
 use super::{

@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use proto::{SqlError, SqlResult, Timestamp};
+use proto::Timestamp;
+use sql_error::{SqlError, SqlResult};
 use tokio::sync::mpsc;
 use types::{FormatSettings, Oid};
 

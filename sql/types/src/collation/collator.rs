@@ -5,7 +5,7 @@ use std::{cell::RefCell, rc::Rc, sync::Arc};
 use icu_casemap::CaseMapper;
 use icu_collator::CollatorBorrowed;
 use icu_locale_core::LanguageIdentifier;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::locale;
 use crate::{ArrayValue, Datum, Extended, Oid, SqlType, ordered};

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::DEFAULT;
 use crate::SqlType;

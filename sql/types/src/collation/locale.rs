@@ -3,7 +3,7 @@
 
 use icu_collator::options::{AlternateHandling, CaseLevel, CollatorOptions, MaxVariable, Strength};
 use icu_locale_core::Locale;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// Longer than a tag with every setting.
 const NAME_BYTES_MAX: usize = 256;

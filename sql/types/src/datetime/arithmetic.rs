@@ -1,6 +1,6 @@
 //! Arithmetic on dates, timestamps and intervals.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     TIMESTAMP_INFINITY, TIMESTAMP_NEG_INFINITY,

@@ -3,7 +3,7 @@
 //! Fields are read from the last to the first, so that a unit is known before its number. What PostgreSQL finds no
 //! interval in is tried as ISO 8601 (`interval_iso`).
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     civil::DAY_MICROS,

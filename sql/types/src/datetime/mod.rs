@@ -35,23 +35,22 @@ pub(crate) use interval_text::Unit as IntervalUnit;
 pub use interval_text::parse_interval;
 pub use parse::{Now, parse_date, parse_time, parse_timestamp, parse_timestamptz, parse_timetz, timestamp_in_range};
 pub use posix::PosixZone;
+use sql_error::{SqlError, SqlState};
 pub use zone::{is_daylight, local_to_utc, offset_at, parse_zone, parse_zone_setting, zone_abbreviation};
 pub use zone_name::{ZoneName, abbreviations};
 pub use zone_rules::{NamedZone, ZoneFiles};
 
 /// Seconds east of Greenwich of `+hh[:mm]`; `None` if the text is no offset, 22023 if it is too great.
-pub fn parse_offset(text: &str) -> proto::SqlResult<Option<i32>> {
+pub fn parse_offset(text: &str) -> sql_error::SqlResult<Option<i32>> {
     match reader::offset_west(text) {
         Ok(west) => Ok(Some(-west)),
         Err(parse::Fault::Displacement) => {
             let message = format!("numeric time zone \"{text}\" out of range");
-            Err(proto::SqlError::new(proto::SqlState::InvalidParameterValue, message))
+            Err(sql_error::SqlError::new(sql_error::SqlState::InvalidParameterValue, message))
         }
         Err(_) => Ok(None),
     }
 }
-
-use proto::{SqlError, SqlState};
 
 /// `date` and timestamps: infinity.
 pub const DATE_INFINITY: i32 = i32::MAX;

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     Encoding,
@@ -138,7 +138,8 @@ impl Encoding {
     pub fn invalid_sequence(self, rest: &[u8]) -> SqlError {
         let bytes = &rest[..announced(self, rest).min(rest.len())];
         let message = format!("invalid byte sequence for encoding \"{}\": {}", self.name(), shown(bytes));
-        SqlError::new(SqlState::CharacterNotInRepertoire, message)
+        let error = SqlError::new(SqlState::CharacterNotInRepertoire, message);
+        if bytes == [0] { error.with_cause(crate::wire::ZeroByte) } else { error }
     }
 }
 

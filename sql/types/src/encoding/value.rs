@@ -9,7 +9,7 @@
 
 use std::borrow::Cow;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::{FormatSettings, Oid, SqlType, UserType, wire::decode_utf8};
 

@@ -3,7 +3,7 @@
 use std::{fmt::Write, sync::Arc};
 
 use bytes::{BufMut, BytesMut};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
 use crate::{CastContext, FormatSettings, Oid, SqlType, payload::Reader as PayloadReader, wire::WireReader};

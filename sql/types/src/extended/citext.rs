@@ -3,7 +3,7 @@
 use std::{str, sync::Arc};
 
 use bytes::{BufMut, BytesMut};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
 use crate::{FormatSettings, Oid, SqlType, case::lower, payload::Reader as PayloadReader, wire::WireReader};

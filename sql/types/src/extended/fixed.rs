@@ -30,8 +30,8 @@ macro_rules! fixed_value {
                 $crate::Oid::$oid
             }
 
-            fn read(text: &str, _: $crate::SqlType, _: $crate::extended::Reading<'_>) -> proto::SqlResult<Self> {
-                let read: fn(&str) -> proto::SqlResult<Self> = $read;
+            fn read(text: &str, _: $crate::SqlType, _: $crate::extended::Reading<'_>) -> sql_error::SqlResult<Self> {
+                let read: fn(&str) -> sql_error::SqlResult<Self> = $read;
                 read(text)
             }
 
@@ -40,7 +40,7 @@ macro_rules! fixed_value {
                 write(self, out);
             }
 
-            fn write_key(&self, out: &mut Vec<u8>) -> proto::SqlResult<()> {
+            fn write_key(&self, out: &mut Vec<u8>) -> sql_error::SqlResult<()> {
                 out.extend_from_slice(&self.fixed_bytes());
                 Ok(())
             }
@@ -49,16 +49,16 @@ macro_rules! fixed_value {
                 out.extend_from_slice(&self.fixed_bytes());
             }
 
-            fn decode(reader: &mut $crate::payload::Reader<'_>) -> proto::SqlResult<Self> {
+            fn decode(reader: &mut $crate::payload::Reader<'_>) -> sql_error::SqlResult<Self> {
                 reader.array().map(Self::of_fixed_bytes)
             }
 
-            fn send(&self, out: &mut bytes::BytesMut) -> proto::SqlResult<()> {
+            fn send(&self, out: &mut bytes::BytesMut) -> sql_error::SqlResult<()> {
                 out.extend_from_slice(&self.fixed_bytes());
                 Ok(())
             }
 
-            fn receive(reader: &mut $crate::wire::WireReader<'_>, _: $crate::Oid) -> proto::SqlResult<Self> {
+            fn receive(reader: &mut $crate::wire::WireReader<'_>, _: $crate::Oid) -> sql_error::SqlResult<Self> {
                 reader.array().map(Self::of_fixed_bytes)
             }
 

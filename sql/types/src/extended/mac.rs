@@ -1,6 +1,6 @@
 //! Hardware addresses: macaddr with six bytes, macaddr8 with eight.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::fixed::fixed_value;
 use crate::text::invalid_input;

@@ -1,7 +1,7 @@
 //! money: hundredths of a dollar, as the locale C has it.
 
 use bytes::{BufMut, BytesMut};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
 use crate::{

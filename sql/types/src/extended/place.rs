@@ -13,7 +13,7 @@ use std::{fmt::Write, ops::Range};
 
 use bytes::BytesMut;
 use md5::{Digest, Md5};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{ExtendedValue, Reading};
 use crate::{FormatSettings, Oid, SqlType, payload::Reader as PayloadReader, text::invalid_input, wire::WireReader};

@@ -7,7 +7,7 @@
 use std::cmp::Ordering;
 
 use bytes::{BufMut, BytesMut};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Reading;
 use crate::{

@@ -3,7 +3,7 @@
 use std::{fmt::Write, sync::Arc};
 
 use bytes::{BufMut, BytesMut};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading, fixed::fixed_value};
 use crate::{FormatSettings, Oid, SqlType, payload::Reader as PayloadReader, text::invalid_input, wire::WireReader};

@@ -1,6 +1,6 @@
 //! Tokens of a path.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// A token.
 #[derive(Clone, Debug, PartialEq)]

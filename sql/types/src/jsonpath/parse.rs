@@ -3,7 +3,7 @@
 //! Conditions and values share their beginning: what stands in parentheses is known only at their end. So one function
 //! reads both, and whoever needs one of them refuses the other.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     lexer::{Token, syntax, tokens},

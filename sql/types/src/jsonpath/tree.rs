@@ -1,6 +1,6 @@
 //! What a path is made of.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{Numeric, regex::Options};
 

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use num_bigint::{BigInt, Sign};
 use num_traits::{Signed, Zero};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{INTEGER_DIGITS_MAX, Numeric, SCALE_MAX, pow10, small_pow10};
 

@@ -3,8 +3,8 @@
 //! The order is that of `crate::compare`. Encodings are prefix-free, so a value can be followed by others.
 
 use num_bigint::{BigInt, Sign};
-use proto::{SqlError, SqlResult};
 use serde_json::Value;
+use sql_error::{SqlError, SqlResult};
 
 use super::{write_bytes, write_value};
 use crate::{ArrayValue, Datum, Interval, Numeric, Oid, SqlType};

@@ -8,8 +8,8 @@ mod composite;
 mod read;
 
 pub use composite::write_json;
-use proto::{SqlError, SqlResult};
 pub use read::{is_readable, read_value};
+use sql_error::{SqlError, SqlResult};
 
 use crate::{Datum, Oid, SqlType};
 

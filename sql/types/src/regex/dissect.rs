@@ -3,7 +3,7 @@
 //! Where a match begins and ends is known; its parts are tried in the lengths that they prefer, earlier parts first,
 //! until all of them fit.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     machine::{Machine, Text, Wanted},

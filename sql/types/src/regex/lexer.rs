@@ -1,7 +1,7 @@
 //! Tokens of a pattern. Brackets are read whole, since nothing in them means what it does outside.
 
-use proto::SqlResult;
 use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange};
+use sql_error::SqlResult;
 
 use super::{Options, class, invalid};
 
@@ -327,6 +327,6 @@ impl Lexer<'_> {
     }
 }
 
-fn bad_escape() -> proto::SqlError {
+fn bad_escape() -> sql_error::SqlError {
     invalid("invalid escape \\ sequence")
 }

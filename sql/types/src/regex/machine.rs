@@ -1,6 +1,6 @@
 //! Runs programs over characters: all ways at once, so that time grows with text and program and no faster.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     class::{contains, is_word},

@@ -24,7 +24,7 @@ mod tree;
 pub(crate) use class::is_mark;
 pub use options::Options;
 pub use pattern::{Pattern, Places, compile, next_character};
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 
 /// 2201B.
 pub(crate) fn invalid(reason: &str) -> SqlError {

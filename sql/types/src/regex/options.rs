@@ -1,6 +1,6 @@
 //! Options of a regular expression.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// Options, as letters set them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

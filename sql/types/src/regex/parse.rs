@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use proto::{SqlError, SqlResult};
 use regex_syntax::hir::ClassUnicode;
+use sql_error::{SqlError, SqlResult};
 
 use super::{
     Options, class, invalid,

@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     Options,

@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use proto::SqlResult;
 use regex_syntax::hir::{Class, ClassUnicode, Hir, Look, Repetition};
+use sql_error::SqlResult;
 
 use super::{lexer::Assertion, too_complex};
 

@@ -5,7 +5,7 @@
 
 use std::{cell::OnceCell, rc::Rc};
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     parse::{Atom, Branches, Piece},

@@ -1,6 +1,6 @@
 //! bytea and uuid.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::invalid_input;
 

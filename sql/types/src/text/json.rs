@@ -3,8 +3,8 @@
 //! json keeps its text; jsonb is normalized as PostgreSQL prints it: keys ordered by length and bytes, the last of equal
 //! keys kept, one space after colons and commas, numbers as numerics.
 
-use proto::{SqlError, SqlResult, SqlState};
 use serde_json::Value;
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::Numeric;
 

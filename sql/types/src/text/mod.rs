@@ -20,16 +20,15 @@ pub use bytes::{parse as parse_bytea, parse_escaped as parse_bytea_escaped};
 pub use character::{fit_length, pad_bpchar, truncate_name};
 pub use json::{check_json, normalize_jsonb, write as write_jsonb};
 pub use modifier::fit;
-pub(crate) use number::parse_float4;
 pub use number::{fit_numeric, parse_float8, write_float4, write_float8};
-pub(crate) use number::{parse_int, write_double};
+pub(crate) use number::{parse_float4, parse_int, write_double};
 pub use output::write_text;
-use proto::{SqlError, SqlResult, SqlState};
 pub(crate) use quoted::{write_part, write_quoted};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{
-    CastContext, Datum, Extended, FormatSettings, Oid, SqlType, UserType, datetime,
-    datetime::Now,
+    CastContext, Datum, Extended, FormatSettings, Oid, SqlType, UserType,
+    datetime::{self, Now},
     extended::{Reading, parse_c_number},
     names::{known_names, read_object},
     type_names::type_name,

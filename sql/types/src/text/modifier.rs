@@ -1,6 +1,6 @@
 //! Lengths and precisions of types, applied to values.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{fit_interval, fit_length, fit_numeric, fit_time, fit_timestamp};
 use crate::{CastContext, Datum, Oid, SqlType};

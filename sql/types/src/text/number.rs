@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::invalid_input;
 use crate::Numeric;

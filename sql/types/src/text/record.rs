@@ -1,6 +1,6 @@
 //! Row values: `(1,"a b",)`.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{check_domain, parse_datum, write_part, write_text};
 use crate::{CastContext, Datum, FormatSettings, Oid, Record, SqlType, datetime::Now, names::known_names};

@@ -1,6 +1,6 @@
 //! Lexemes of texts: to_tsvector, to_tsquery and their kin.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     configuration::Configuration,

@@ -2,8 +2,8 @@
 
 use std::sync::LazyLock;
 
-use proto::{SqlError, SqlResult};
 use rust_stemmers::{Algorithm, Stemmer};
+use sql_error::{SqlError, SqlResult};
 
 use super::lexed::Lexed;
 

@@ -1,6 +1,6 @@
 //! Reads lexemes as tsvector and tsquery write them: `'a b':1A,2`, with quotes and backslashes.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::vector::{LEXEME_MAX, Place, weight_of};
 

@@ -5,8 +5,8 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use proto::SqlResult;
 use serde::{Deserialize, Serialize};
+use sql_error::SqlResult;
 
 use super::{dictionary::Words, parser::Kind};
 use crate::Oid;

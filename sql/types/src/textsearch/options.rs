@@ -1,6 +1,6 @@
 //! Options of dictionaries, and the files that they name.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     language::Language,

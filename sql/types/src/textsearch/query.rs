@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// The greatest distance of a phrase operator.
 pub(crate) const DISTANCE_MAX: u16 = 16_384;

@@ -1,6 +1,6 @@
 //! Makes queries of what was read, without the stop words.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     query::{DISTANCE_MAX, Item, TsQuery},

@@ -1,6 +1,6 @@
 //! Reads queries: as tsquery writes them, and as users type them.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     lexeme::{Lexemes, Within, is_operator},
@@ -75,14 +75,17 @@ impl Reader<'_, '_> {
                 Some('(') => Pending::Parenthesis,
                 None => {
                     let message = format!("no operand in tsquery: \"{}\"", self.text.source);
-                    return Err(proto::SqlError::new(proto::SqlState::SyntaxError, message));
+                    return Err(sql_error::SqlError::new(sql_error::SqlState::SyntaxError, message));
                 }
                 Some(':') => return Err(self.text.syntax()),
                 Some(_) => break,
             };
             self.text.bump();
             if self.pending.len() >= PENDING_MAX {
-                return Err(proto::SqlError::new(proto::SqlState::StatementTooComplex, "stack depth limit exceeded"));
+                return Err(sql_error::SqlError::new(
+                    sql_error::SqlState::StatementTooComplex,
+                    "stack depth limit exceeded",
+                ));
             }
             self.pending.push(pending);
         }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     lexeme::write_quoted,

@@ -2,7 +2,7 @@
 //!
 //! The numbers are PostgreSQL's to the last digit, so what it computes in four bytes is computed in four bytes here.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     query::{Item, TsQuery, Word},

@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     dictionary::Dictionary,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// The highest position; later words have it too.
 pub(crate) const POSITION_MAX: u16 = 16_383;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::decode_utf8;
 use crate::{

@@ -1,7 +1,7 @@
 //! Writing PostgreSQL's text and binary formats.
 
 use bytes::{BufMut, BytesMut};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use crate::{
     ArrayValue, Datum, FormatSettings, Oid, SqlType,

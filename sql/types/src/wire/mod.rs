@@ -11,7 +11,7 @@ mod tests;
 pub(crate) use decode::Reader as WireReader;
 pub use decode::decode_binary;
 pub use encode::{encode_binary, encode_text};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// Bytes as a string that PostgreSQL could hold.
 pub fn decode_utf8(bytes: &[u8]) -> SqlResult<&str> {
@@ -19,7 +19,7 @@ pub fn decode_utf8(bytes: &[u8]) -> SqlResult<&str> {
         let at = error.valid_up_to();
         invalid_sequence(&bytes[at..(at + sequence_length(bytes[at])).min(bytes.len())])
     })?;
-    if text.as_bytes().contains(&0) { Err(invalid_sequence(&[0])) } else { Ok(text) }
+    if text.as_bytes().contains(&0) { Err(invalid_sequence(&[0]).with_cause(ZeroByte)) } else { Ok(text) }
 }
 
 /// Bytes that a character with this first byte should have.
@@ -31,6 +31,9 @@ fn sequence_length(first: u8) -> usize {
         _ => 1,
     }
 }
+
+/// The cause of 22021 for text that is well encoded but holds a zero byte.
+pub struct ZeroByte;
 
 fn invalid_sequence(bytes: &[u8]) -> SqlError {
     let shown: Vec<String> = bytes.iter().map(|byte| format!("0x{byte:02x}")).collect();

@@ -1,6 +1,6 @@
 //! XPath: what a path finds in a document.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sxd_xpath::{Context, Factory, Value, XPath};
 
 use super::{read::continues_name, tree::with_tree, write};

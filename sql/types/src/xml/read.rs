@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::declaration::Declaration;
 

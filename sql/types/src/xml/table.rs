@@ -1,6 +1,6 @@
 //! XMLTABLE: a row for each node that a path finds, with what further paths find from there.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sxd_xpath::{Value, XPath};
 
 use super::{

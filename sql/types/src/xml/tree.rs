@@ -1,6 +1,6 @@
 //! A document as the tree that XPath walks.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sxd_document::{
     Package, QName,
     dom::{Document, Element},

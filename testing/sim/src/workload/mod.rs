@@ -24,11 +24,9 @@ use chaos::{
     workload::Isolation,
 };
 use kv::{Client, NewKey, RowLock, Txn, TxnOptions};
-use proto::{
-    SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
 use rand::{Rng, SeedableRng, rngs::StdRng};
+use sql_error::SqlState;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cluster::Cluster;

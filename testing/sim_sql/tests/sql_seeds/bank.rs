@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chaos::history::Outcome;
 use parking_lot::Mutex;
-use proto::SqlState;
 use rand::Rng;
+use sql_error::SqlState;
 use tokio::time::Instant;
 use types::Datum;
 

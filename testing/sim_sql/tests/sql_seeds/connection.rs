@@ -9,10 +9,10 @@ use std::{
 };
 
 use chaos::history::Outcome;
-use proto::{SqlError, SqlResult, SqlState};
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use session::{Session, TransactionStatus};
 use sim::Cluster;
+use sql_error::{SqlError, SqlResult, SqlState};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use types::Datum;

@@ -11,9 +11,9 @@ use std::{
 
 use catalog::temporary::process_ids_of;
 use parking_lot::Mutex;
-use proto::SqlResult;
 use query::QueryOptions;
 use session::{Engine, EngineOptions, Session, SessionStart};
+use sql_error::SqlResult;
 use tokio::{sync::OnceCell, time::sleep};
 use tokio_util::sync::CancellationToken;
 

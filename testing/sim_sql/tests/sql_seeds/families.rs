@@ -1,7 +1,7 @@
 //! Clients that race for a few keys, against a foreign key that cascades and a unique constraint. No snapshot may break either.
 
-use proto::SqlState;
 use rand::Rng;
+use sql_error::SqlState;
 
 use crate::connection::{Answer, Connection};
 

@@ -1,6 +1,6 @@
 //! Schema changes on the tables that the other clients write. None changes what their queries must answer.
 
-use proto::SqlState;
+use sql_error::SqlState;
 
 use crate::connection::{Answer, Connection};
 

@@ -3,8 +3,9 @@
 use std::sync::{Arc, atomic::AtomicBool};
 
 use bytes::Bytes;
-use proto::{ClusterVersion, SqlResult};
+use proto::ClusterVersion;
 use sim::{Cluster, Workloads};
+use sql_error::SqlResult;
 use tokio::task::JoinHandle;
 
 use crate::{

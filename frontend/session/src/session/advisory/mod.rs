@@ -23,10 +23,8 @@ use bytes::Bytes;
 use functions::{AdvisoryLock, Host};
 use parking_lot::Mutex;
 use pg_catalog::advisory_parts as parts;
-use proto::{
-    SqlError, SqlResult, SqlState,
-    kv::{LockMode, WaitPolicy},
-};
+use proto::kv::{LockMode, WaitPolicy};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 pub(crate) use self::held::ShownLock;

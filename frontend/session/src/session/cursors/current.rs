@@ -3,7 +3,7 @@
 use dml::{JoinedChange, JoinedRow, JoinedTarget, Stored, Written};
 use functions::EvalContext;
 use plan::{Delete, Expr, TableScan, Update};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use crate::session::{Session, joined::update_change, prepared::Plan, routines::Over, triggers::At};

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use proto::SqlResult;
 use query::Frozen;
+use sql_error::SqlResult;
 
 use super::super::{Session, routines::Served};
 

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use plan::FetchDirection;
-use proto::SqlResult;
 use query::Frozen;
+use sql_error::SqlResult;
 use types::Datum;
 
 use super::Cursor;

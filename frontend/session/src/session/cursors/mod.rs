@@ -13,8 +13,8 @@ use catalog::{Catalog, TableDescriptor};
 use functions::{EvalContext, host::Routines};
 use parking_lot::Mutex;
 use plan::{DeclareCursor, FetchDirection, Field, TableScan};
-use proto::{SqlError, SqlResult, SqlState};
 use query::Frozen;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use self::{late::Late, walk::Walk};

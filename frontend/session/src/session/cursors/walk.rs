@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use plan::{FetchDirection, Field};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::session::RowStream;

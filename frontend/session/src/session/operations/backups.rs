@@ -6,7 +6,8 @@ use catalog_store::jobs::{
     BackupTask, Destination, Job, JobState, RestoreTarget, RestoreTask, RestoredTable, Schedule, Task,
 };
 use plan::{BackupAction, Restored, RoleName, StatementOptions};
-use proto::{SqlError, SqlResult, SqlState, Timestamp};
+use proto::Timestamp;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{Caller, options::Options, require_superuser};

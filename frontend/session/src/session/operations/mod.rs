@@ -9,7 +9,8 @@ use std::{sync::Arc, time::Duration};
 use catalog::{Catalog, RoleDescriptor, rights::Rights};
 use catalog_store::jobs::{Job, JobState};
 use plan::{Operation, RoleName};
-use proto::{ClusterVersion, Notice, SqlError, SqlResult, SqlState};
+use proto::ClusterVersion;
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{Block, CommandTag, Outcome, RowStream, Session};

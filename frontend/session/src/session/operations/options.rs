@@ -1,7 +1,7 @@
 //! Reading the options of a statement. One that nobody asks for is an error.
 
 use plan::StatementOptions;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{FormatSettings, datetime::parse_interval};
 
 pub(super) struct Options(StatementOptions);

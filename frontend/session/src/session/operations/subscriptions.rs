@@ -7,8 +7,8 @@ use catalog_store::{
     replication::{Origin, SubscribedTable, Subscription},
 };
 use plan::{ListChange, StatementOptions, SubscriptionChange};
-use proto::{Notice, SqlError, SqlResult, SqlState};
 use replication::{Publisher, slots};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{Caller, options::Options, require_superuser};

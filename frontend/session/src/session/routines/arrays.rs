@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use functions::{EvalContext, Function};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType};
 
 use super::frame::Frame;

@@ -1,7 +1,7 @@
 //! Assigning values to variables and their fields.
 
 use functions::{EvalContext, cast::cast};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     CastContext, Datum, SqlType,
     datetime::Now,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use catalog::{Language, RoutineDescriptor, RoutineKind, Volatility};
 use functions::RunAs;
 use plan::{RoutineAnswer, RoutineCall};
-use proto::{SqlError, SqlResult, SqlState};
 use query::Frozen;
 use settings::{RoleSwitch, Saved};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, type_names::format_type};
 
 use super::{

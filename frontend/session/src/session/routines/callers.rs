@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use catalog::RoutineDescriptor;
 use plpgsql::tree::{Statement, StatementKind};
-use proto::SqlError;
+use sql_error::SqlError;
 
 use super::{super::Session, program::Program};
 

@@ -15,8 +15,8 @@ use catalog_store::Snapshot;
 use functions::{CatalogCall, EvalContext};
 use parking_lot::Mutex;
 use plan::{Expr, RoutineCall, Statement};
-use proto::{SqlError, SqlResult, SqlState};
 use query::interpreter::RowPlan;
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, SqlType};
 
 use super::{

@@ -7,7 +7,7 @@ use plan::{
     Cte, Expr, Field, Query, Relation,
     walk::{children_mut, needs_session},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{super::Session, stack::Deep};

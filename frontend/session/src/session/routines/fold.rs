@@ -4,7 +4,7 @@
 use std::{ops::Range, sync::Arc};
 
 use plan::{Fold, RoutineCall};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid};
 
 use super::super::Session;

@@ -13,7 +13,7 @@ use binder::{NameConflict, Variable, VariableType, Variables};
 use catalog::Catalog;
 use functions::ROW_LIST;
 use plpgsql::tree::{Conflict, CursorArgument, Sql, TypeName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 /// Names and types of a row's fields.

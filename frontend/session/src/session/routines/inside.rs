@@ -6,7 +6,7 @@ use access::{eval, point_get::KeyedSelect};
 use catalog::Volatility;
 use functions::host::Routines;
 use plan::{Ddl, Query, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::super::{

@@ -14,7 +14,7 @@ use functions::EvalContext;
 use parking_lot::Mutex;
 use plan::{Expr, Query};
 use plpgsql::tree::{Function, Sql};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::SqlType;
 
 use super::{
@@ -247,11 +247,11 @@ fn plan_statement(text: &str, inner: &Inner, frame: &Frame) -> SqlResult<Plan> {
 /// The only statement of a text.
 fn single(text: &str) -> SqlResult<parser::Parsed> {
     let mut statements = parser::parse(text)?;
-    let empty = || proto::SqlError::new(proto::SqlState::SyntaxError, "syntax error at end of input");
+    let empty = || sql_error::SqlError::new(sql_error::SqlState::SyntaxError, "syntax error at end of input");
     let first = statements.pop().ok_or_else(empty)?;
     match statements.is_empty() {
         true => Ok(first),
-        false => Err(proto::SqlError::new(proto::SqlState::SyntaxError, "syntax error at or near \";\"")),
+        false => Err(sql_error::SqlError::new(sql_error::SqlState::SyntaxError, "syntax error at or near \";\"")),
     }
 }
 

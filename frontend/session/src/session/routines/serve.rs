@@ -9,8 +9,8 @@ use arrow::{compute::concat_batches, record_batch::RecordBatch};
 use datafusion::execution::SendableRecordBatchStream;
 use futures::StreamExt;
 use plan::{Expr, Query};
-use proto::SqlResult;
 use query::{Explained, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
+use sql_error::SqlResult;
 use tokio::sync::mpsc;
 use types::Datum;
 

@@ -3,7 +3,7 @@
 use catalog::{Volatility, check_functions::SHARDDB_CHECK};
 use functions::XmlTable;
 use plan::RoutineCall;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Extended, extended::Lsn};
 
 use super::{

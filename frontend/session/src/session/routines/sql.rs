@@ -5,7 +5,7 @@ use std::sync::Arc;
 use binder::BindContext;
 use functions::check_returned_row;
 use plan::{Field, RoutineAnswer, RoutineCall};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 
 use super::{

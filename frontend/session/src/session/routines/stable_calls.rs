@@ -14,7 +14,7 @@ use plan::{
     Expr, Query, Relation, SubqueryKind, TableScan, fields_of,
     walk::{any, children_mut, needs_session},
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 
 use super::{super::Session, evaluate::Over};

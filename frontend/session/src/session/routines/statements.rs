@@ -5,7 +5,7 @@ use std::sync::Arc;
 use binder::BindContext;
 use functions::EvalContext;
 use plan::{Field, RoutineCall};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{

@@ -1,6 +1,6 @@
 //! Savepoints around blocks that catch errors.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::super::Session;
 use crate::session::SessionState;

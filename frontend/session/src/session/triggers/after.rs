@@ -10,7 +10,7 @@ use catalog::{TriggerDescriptor, TriggerEvent, TriggerTiming};
 use datafusion::execution::memory_pool::MemoryReservation;
 use dml::Cascade;
 use functions::{RunAs, host::Routines};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{ArrayValue, Datum, Oid};
 
 use super::{super::Session, At, Occasion, TriggeredTable, before::firing};

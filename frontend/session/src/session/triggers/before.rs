@@ -1,7 +1,7 @@
 //! Triggers before a statement or a row.
 
 use catalog::{TriggerEvent, TriggerTiming};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{

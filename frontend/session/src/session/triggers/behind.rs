@@ -14,7 +14,7 @@ use catalog::{Catalog, TableDescriptor, TriggerEvent};
 use dml::{JoinedRow, Place, Replaced, Tree};
 use functions::EvalContext;
 use plan::Members;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{super::Session, At, Occasion, Triggered, TriggeredTable, change::Found};

@@ -7,7 +7,7 @@ use catalog::{SystemColumns, TriggerEvent};
 use dml::{BATCH_ROWS, Cascade, Change, Checked, Followed, JoinedChange, Replaced, RowPolicies, Stored, Written};
 use functions::RunAs;
 use plan::{Delete, Returning, Update};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use super::{

@@ -3,7 +3,7 @@
 use access::rows::yield_point;
 use dml::Deferral;
 use functions::host::Routines;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{

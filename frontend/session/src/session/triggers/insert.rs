@@ -7,7 +7,7 @@ use bytes::Bytes;
 use catalog::TriggerEvent;
 use dml::{BATCH_ROWS, Checked, InsertPlan, Proposal, Proposed, RowPolicies, Written, would_move};
 use plan::{ConflictAction, ConflictTarget, Expr, Insert, InsertSource};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 
 use super::{

@@ -8,7 +8,7 @@ use catalog::{TriggerEvent, TriggerTiming};
 use datafusion::execution::memory_pool::MemoryReservation;
 use dml::Written;
 use plan::{Delete, Expr, Relation, Returning, TableScan, Update};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::{

@@ -4,7 +4,7 @@
 use catalog::Volatility;
 use dml::Written;
 use plan::{Expr, Update, walk::any};
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     super::{

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use catalog::TriggerEvent;
 use dml::{Checked, InsertPlan, JoinedRow, MergeChecks, MergeRow, RowPolicies, Written, merged_twice};
 use plan::{Merge, MergeAction};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{super::Session, At, Occasion, Triggered, change::Wanted, plan::Way};
 

@@ -31,7 +31,7 @@ use dml::{Cascade, Dml, Written};
 use functions::EvalContext;
 pub(super) use insert::Inserting;
 pub(crate) use plan::Triggered;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use table::{Occasion, TriggeredTable};
 use types::{Datum, Oid};
 

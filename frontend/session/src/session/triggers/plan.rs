@@ -7,7 +7,7 @@ use catalog::{Catalog, ReferentialAction, TableDescriptor, TriggerEvent};
 use dml::{DeletePlan, InsertPlan, TablePlan, UpdatePlan};
 use functions::EvalContext;
 use plan::{ConflictAction, Insert, Members, Merge, MergeAction, Statement, TableScan};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Oid;
 
 use super::{

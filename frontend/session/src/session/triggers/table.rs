@@ -7,7 +7,7 @@ use catalog::{Catalog, Language, RoutineDescriptor, TableDescriptor, TriggerDesc
 use dml::{Place, TablePlan};
 use functions::EvalContext;
 use plan::{Expr, ViewCheck, walk::needs_session};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, SqlType};
 
 use super::super::routines::TriggerRelation;

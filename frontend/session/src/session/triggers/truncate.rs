@@ -5,7 +5,7 @@ use std::sync::Arc;
 use access::partitions::with_children;
 use catalog::{TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
 use functions::RunAs;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 use super::{super::Session, At, Occasion, before::firing, table::is_active};

@@ -3,7 +3,7 @@
 use access::rows::hidden_row;
 use dml::{Checked, asked_of, violation};
 use plan::{Cte, Expr, Field, Query, Relation, Statement, ViewCheck, fields_of};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::Datum;
 
 use super::{super::Session, found::values};

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use functions::EvalContext;
 use plan::{Expr, Query, Relation, Statement, SubqueryKind, WithChanges};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Oid, SqlType};
 
 use super::{found::ctes_of, is_changing};

@@ -1,7 +1,7 @@
 //! Rows that changes in WITH have returned, in the place of these changes.
 
 use plan::{Cte, Expr, Field, Relation, Statement};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 /// Rows of a change that has run, by its position in the WITH.

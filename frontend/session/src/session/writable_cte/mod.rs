@@ -19,8 +19,8 @@ use plan::{
     ConflictAction, Cte, Expr, Field, InsertSource, Query, Relation, Returning, Statement, TableScan, ViewCheck,
     WithChanges, fields_of,
 };
-use proto::{SqlError, SqlResult};
 use query::Frozen;
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 pub(super) use self::dequeue::KeptDequeue;

@@ -4,9 +4,12 @@ use std::{rc::Rc, sync::Arc};
 
 use functions::Function;
 use plan::{Expr, Query, RoutineAnswer, RoutineCall, SubqueryKind, walk::children_mut};
-use proto::SqlResult;
-use types::collation::derivation::State;
-use types::{Datum, SqlType, collation::DEFAULT, quote::quote_identifier};
+use sql_error::SqlResult;
+use types::{
+    Datum, SqlType,
+    collation::{DEFAULT, derivation::State},
+    quote::quote_identifier,
+};
 
 use super::{
     lower::{self, Use},

@@ -6,7 +6,7 @@ use functions::{
     function_by_key,
 };
 use plan::{AggregateCall, Expr, Field, Relation, SortKey, fields_of};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType, collation::Collator};
 
 const BYTEA: SqlType = SqlType::new(Oid::BYTEA);

@@ -14,9 +14,8 @@ mod walk;
 use catalog::{ColumnId, KeyCollation, TableDescriptor};
 pub use lower::sort_key_of;
 use plan::{ColumnDefinition, Expr, Query, Statement};
-use proto::{SqlError, SqlResult, SqlState};
-use types::SqlType;
-use types::collation::derivation::State;
+use sql_error::{SqlError, SqlResult, SqlState};
+use types::{SqlType, collation::derivation::State};
 
 use self::walk::{Row, Walk};
 use super::{BindContext, Binder, standalone::row_scope};

@@ -6,9 +6,8 @@ use plan::{
     AggregateCall, Cte, Expr, Field, FrameBound, Query, Relation, SetOperator, SortKey, WindowCall, WindowFunction,
     fields_of,
 };
-use proto::{SqlError, SqlResult, SqlState};
-use types::collation::Collator;
-use types::collation::derivation::State;
+use sql_error::{SqlError, SqlResult, SqlState};
+use types::collation::{Collator, derivation::State};
 
 use super::{
     lower,

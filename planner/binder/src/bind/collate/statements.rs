@@ -6,7 +6,7 @@ use plan::{
     ConflictAction, Delete, Expr, Insert, InsertSource, Merge, MergeAction, Relation, Returning, RowCheck, Statement,
     TableScan, Update, ViewCheck,
 };
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::collation::derivation::State;
 
 use super::walk::{Row, Walk};

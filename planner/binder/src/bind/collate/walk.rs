@@ -4,11 +4,10 @@ use std::{collections::HashMap, rc::Rc};
 
 use catalog::{Catalog, ColumnId, TableDescriptor};
 use plan::Field;
-use proto::{SqlError, SqlResult};
-use types::collation::derivation::State;
+use sql_error::{SqlError, SqlResult};
 use types::{
     Oid, SqlType,
-    collation::{Collator, DEFAULT, of_type},
+    collation::{Collator, DEFAULT, derivation::State, of_type},
 };
 
 use super::undetermined;

@@ -3,7 +3,7 @@
 use catalog::sharding_hint::{CARRIER, ShardingHint};
 use parser::{AlterTableAction, RawViewChange, fold};
 use plan::{AlterTable, ColumnChange, Ddl, QualifiedName, RelationKind, RoleName, ShardingOptions, Using};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, AlterColumnOperation, AlterTableOperation as Op},
     tokenizer::Span,

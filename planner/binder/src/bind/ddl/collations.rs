@@ -3,7 +3,7 @@
 use catalog::CollationDescriptor;
 use parser::{RawCollation, fold};
 use plan::OperatorChange;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{
     SqlType,

@@ -8,7 +8,7 @@ use catalog::{Identity, tuning::ColumnTuning};
 use functions::KeywordClass;
 use parser::{fold, pg_syntax::PgIdentity};
 use plan::{ColumnDefinition, ConstraintDefinition, SequenceOptions};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, ColumnOption, DataType, GeneratedAs};
 
 use super::super::{
@@ -18,7 +18,7 @@ use super::super::{
     scope::{Clause, Scope},
     types,
 };
-use crate::bind::Resolver;
+use crate::bind::{Resolver, causes::UnknownQualifier};
 
 /// A type that no column may have.
 pub(super) fn is_pseudo(sql_type: SqlType) -> bool {
@@ -120,7 +120,7 @@ impl Binder<'_> {
         let value = match self.expr(tree, &scope) {
             Err(error)
                 if error.state() == SqlState::UndefinedColumn
-                    || error.message().starts_with("missing FROM-clause entry") =>
+                    || error.cause().is_some_and(|table: &UnknownQualifier| !table.is_hidden) =>
             {
                 let message = "cannot use column reference in DEFAULT expression";
                 return Err(SqlError::new(SqlState::FeatureNotSupported, message));
@@ -128,14 +128,7 @@ impl Binder<'_> {
             other => other?,
         };
 
-        let value = self.assign(value, column, sql_type).map_err(|error| {
-            let message = error.message().replace("but expression is of type", "but default expression is of type");
-            let mut changed = SqlError::new(error.state(), message);
-            if let Some(hint) = &error.fields().hint {
-                changed = changed.with_hint(hint.clone());
-            }
-            changed
-        })?;
+        let value = self.assign_as(value, "default expression", column, sql_type)?;
         let sequence = self.resolver.next_of_sequence(tree);
         Ok((!value.is_null()).then(|| sequence.unwrap_or_else(|| self.resolver.stored_text(tree))))
     }

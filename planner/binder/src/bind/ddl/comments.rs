@@ -2,7 +2,7 @@
 
 use parser::{RawComment, RawObject};
 use plan::{CommentObject, Ddl, QualifiedName, RelationKind, SearchKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 
 use crate::bind::Resolver;

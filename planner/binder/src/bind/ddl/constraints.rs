@@ -3,7 +3,7 @@
 use catalog::{Deferrable, ReferentialAction};
 use parser::{INCLUDED, NO_INHERIT, RawExclusion, SEPARATOR, SET_COLUMNS, SET_ON_UPDATE, fold};
 use plan::{ConstraintDefinition, ConstraintDefinitionKind, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, ColumnOption, TableConstraint};
 
 use crate::bind::Resolver;

@@ -10,7 +10,7 @@ use plan::{
     ColumnDefinition, ConstraintDefinition, ConstraintDefinitionKind, CreateIndex, CreateTable, IndexKey, IndexedValue,
     QualifiedName, SequenceOptions, StatisticsChange,
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::tokenizer::Span;
 use types::SqlType;
 
@@ -54,7 +54,7 @@ impl Binder<'_> {
         for (at, column) in table.columns.iter().enumerate() {
             if table.columns[..at].iter().any(|known| known.name == column.name) {
                 let message = format!("column \"{}\" specified more than once", column.name);
-                return Err(SqlError::new(proto::SqlState::DuplicateColumn, message));
+                return Err(SqlError::new(sql_error::SqlState::DuplicateColumn, message));
             }
         }
         Ok(())

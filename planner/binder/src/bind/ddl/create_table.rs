@@ -7,7 +7,7 @@ use parser::{TableClauses, fold};
 use plan::{
     ColumnDefinition, ConstraintDefinitionKind, CreateTable, Ddl, FamilyDefinition, OnCommit, QualifiedName, Query,
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{Oid, SqlType};
 

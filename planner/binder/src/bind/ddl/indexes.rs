@@ -3,7 +3,7 @@
 use catalog::IndexMethod;
 use parser::{Command, RawIndex, RawIndexKey, fold};
 use plan::{CreateIndex, Ddl, IndexKey, IndexedValue, QualifiedName, ReindexTarget};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 
 use super::super::expr::{expression_name, is_default};

@@ -6,7 +6,7 @@ use catalog::{
 };
 use parser::{Positions, RawBound, RawPartitionBy, RawPartitionKey, RawRangeValue, RawValue, fold};
 use plan::{BoundDefinition, PartitionBy, PartitionKeyDefinition};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::CastContext;
 

@@ -4,7 +4,7 @@ use catalog::IndexMethod;
 use functions::builtin;
 use parser::RawMissing;
 use plan::{Ddl, OperatorChange, OperatorKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::bind::Resolver;
 

@@ -24,7 +24,7 @@ pub(super) use create_table::makes_table;
 pub use indexes::check_index_options;
 use parser::{Command, RawDrop, RawIdentityChange, TableClauses};
 use plan::{AlterRule, Ddl, Grant, GrantTargets, IdentityChange, QualifiedName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, Statement as S},
     tokenizer::Span,

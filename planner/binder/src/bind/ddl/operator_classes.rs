@@ -7,7 +7,7 @@ use catalog::{IndexMethod, OperatorClassDescriptor};
 use functions::builtin;
 use parser::{OperatorClassCommand, RawMember, RawMembers, RawOperatorClass, RawOperatorObject, RawOperatorPlace};
 use plan::{OperatorChange, OperatorKind, OperatorPlace};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::{Oid, SqlType};
 

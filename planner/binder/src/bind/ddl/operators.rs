@@ -4,7 +4,7 @@ use catalog::{CastDescriptor, CastMethod, OperatorDescriptor};
 use functions::builtin;
 use parser::{OperatorCommand, RawCastMethod, RawOperator, RelationName};
 use plan::{Ddl, OperatorChange, RoutineWord};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{Oid, SqlType};
 

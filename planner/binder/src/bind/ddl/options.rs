@@ -3,7 +3,7 @@
 use catalog::Placement;
 use parser::{RawSequenceOptions, check_given_once, fold};
 use plan::{SequenceOptions, ShardingOptions};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, CreateTableOptions, SqlOption},
     tokenizer::Span,

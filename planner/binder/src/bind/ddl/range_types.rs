@@ -4,7 +4,7 @@ use catalog::{IndexMethod, RangeDefinition};
 use functions::builtin;
 use parser::RelationName;
 use plan::TypeDefinition;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Category, Oid, SqlType};
 

@@ -3,7 +3,7 @@
 use catalog::Descriptor;
 use parser::RawStatistics;
 use plan::{Ddl, QualifiedName, StatisticsChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 
 use crate::bind::Resolver;

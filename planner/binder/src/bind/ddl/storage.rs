@@ -1,6 +1,6 @@
 //! Storage parameters of tables and columns: known by name and range, kept as text.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// What a parameter's value is.
 enum Kind {

@@ -2,7 +2,7 @@
 
 use parser::{RawAttributeChange, RawTypeChange, RelationName, TypeCommand, fold};
 use plan::{AttributeChange, Ddl, DomainDefinition, Expr, QualifiedName, TypeChange, TypeDefinition};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, ColumnOption},
     tokenizer::Span,

@@ -3,7 +3,7 @@
 use catalog::{CheckOption, tuning::TableTuning};
 use parser::{RawView, RawViewChange, RawViewKind};
 use plan::{CreateTable, CreateView, Ddl, QualifiedName, Query, RelationKind, ViewChange};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::Oid;
 

@@ -6,7 +6,7 @@
 
 use parser::fold;
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast::{self, TableFactor};
 
 use super::{

@@ -5,7 +5,7 @@ use parser::{
     pg_syntax::{PgExpr, PgTableFactor},
 };
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast::{self, JoinConstraint, JoinOperator as J, TableFactor};
 use types::Oid;
 
@@ -17,8 +17,7 @@ use super::{
     },
     ColumnNames, QueryWriter,
     columns::{MergedNames, Place},
-    names,
-    names::ShownTable,
+    names::{self, ShownTable},
     unshown,
 };
 

@@ -1,6 +1,6 @@
 //! GROUP BY with its grouping sets as they were written.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast;
 
 use super::{

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use catalog::ViewDescriptor;
 use layout::Layout;
 use parser::fold;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::ast::{self, SetExpr, SetQuantifier};
 
 use super::{BindContext, Binder, scope::Scope};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use catalog::Descriptor;
 use parser::{fold, pg_syntax::PgUsing};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast::{self, JoinConstraint, JoinOperator as J, TableFactor};
 
 use super::{

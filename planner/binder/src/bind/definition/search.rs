@@ -2,7 +2,7 @@
 
 use parser::{fold, pg_syntax::PgQuery};
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast;
 use types::{Datum, quote::quote_identifier};
 

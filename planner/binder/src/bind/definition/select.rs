@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parser::{fold, pg_syntax::PgGroupBy};
 use plan::{Expr, SortKey};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast;
 use types::Oid;
 
@@ -18,8 +18,7 @@ use super::{
     calls::ScopeNames,
     columns::name_columns,
     layout::STEP,
-    names,
-    names::ShownTable,
+    names::{self, ShownTable},
     unshown,
 };
 use crate::show::{Writer, converts_by_function};

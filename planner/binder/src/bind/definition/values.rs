@@ -1,6 +1,6 @@
 //! VALUES as a query.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use parser::{fold, pg_syntax::PgWindow};
 use plan::{Expr, FrameBound, FrameExclusion, FrameUnit};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast;
 
 use super::{

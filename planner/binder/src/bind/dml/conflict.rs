@@ -4,7 +4,7 @@ use catalog::{IndexDescriptor, IndexId, IndexState, PolicyCommand, TableDescript
 use functions::EvalContext;
 use parser::InsertClauses;
 use plan::{ConflictAction, ConflictTarget, Expr, IndexShape};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::Datum;
 

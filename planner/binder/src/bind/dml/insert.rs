@@ -5,7 +5,7 @@ use std::{borrow::Cow, ops::ControlFlow, sync::Arc};
 use catalog::{ColumnDescriptor, Identity, PolicyCommand, SystemColumns, TableDescriptor};
 use parser::{InsertClauses, fold, parse_query};
 use plan::{Expr, Insert, InsertSource, Query};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, SetExpr, Spanned},
     tokenizer::Span,

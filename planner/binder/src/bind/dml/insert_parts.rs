@@ -2,7 +2,7 @@
 
 use catalog::TableDescriptor;
 use plan::{Expr, Field, InsertSource, Relation};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
 use types::{CastContext, Oid, SqlType};
 

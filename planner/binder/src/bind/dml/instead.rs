@@ -5,11 +5,15 @@ use std::sync::Arc;
 use catalog::{Descriptor, SystemColumns, TableDescriptor, TriggerEvent, TriggerTiming, ViewDescriptor};
 use parser::fold;
 use plan::{Relation, TableScan};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::ast;
 
 use super::{
-    super::{Binder, names, names::Name, scope::table_fields},
+    super::{
+        Binder,
+        names::{self, Name},
+        scope::table_fields,
+    },
     Event,
 };
 use crate::bind::Resolver;

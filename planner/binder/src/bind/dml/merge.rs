@@ -8,7 +8,7 @@ use plan::{
     Expr, Field, Insert, InsertSource, JoinKind, Merge, MergeAction, MergePolicies, Query, Relation as Rows, Returning,
     TableScan, fields_of,
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, MergeClauseKind};
 use types::{Datum, Oid, SqlType};
 
@@ -19,7 +19,7 @@ use super::super::{
     scope::{Clause, Scope, table_fields},
     uses::Uses,
 };
-use crate::bind::Resolver;
+use crate::bind::{Resolver, causes::DuplicateAlias};
 
 /// An action with its number, and the values that it takes.
 struct Bound {
@@ -359,10 +359,8 @@ fn hide_missing(scope: &mut Scope<'_>, kind: MergeClauseKind) {
 
 /// The error for an alias that both the target and the source have.
 fn named_twice(error: SqlError) -> SqlError {
-    if error.state() != SqlState::DuplicateAlias {
-        return error;
-    }
-    let message = error.message().trim_start_matches("table ").to_owned();
+    let Some(DuplicateAlias(alias)) = error.cause() else { return error };
+    let message = format!("name \"{alias}\" specified more than once");
     SqlError::new(SqlState::DuplicateAlias, message)
         .with_detail("The name is used both as MERGE target table and data source.")
 }

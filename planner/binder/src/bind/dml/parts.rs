@@ -5,7 +5,7 @@
 use catalog::TableDescriptor;
 use parser::{fold, pg_syntax::PgNamePart};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{Datum, Oid, SqlType};
 

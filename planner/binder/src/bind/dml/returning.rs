@@ -2,7 +2,7 @@
 
 use parser::{VERSION_ALIASES, fold};
 use plan::{Expr, Field, Returning, RowVersions};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SelectItem};
 use types::{Datum, Oid, SqlType};
 

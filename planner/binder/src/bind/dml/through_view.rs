@@ -10,7 +10,7 @@ use catalog::{
 };
 use parser::{fold, pg_syntax::PgTableFactor};
 use plan::{Expr, ViewCheck};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::Oid;
 

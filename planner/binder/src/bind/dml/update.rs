@@ -5,7 +5,7 @@ use std::{borrow::Cow, sync::Arc};
 use catalog::{Identity, PolicyCommand, SystemColumn, TableDescriptor, rights::Privileges};
 use parser::{fold, pg_syntax::PgExpr};
 use plan::{Delete, Expr, Field, JoinKind, Query, Relation, SHARED_ROW, SubqueryKind, TableScan, Update};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, AssignmentTarget};
 use types::SqlType;
 

@@ -2,7 +2,7 @@
 
 use parser::fold;
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
 use super::{

@@ -1,7 +1,7 @@
 //! Arguments given by name, and arrays of arguments (VARIADIC).
 
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::super::{Binder, types::array_of};

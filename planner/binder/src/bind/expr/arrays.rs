@@ -3,7 +3,7 @@
 use ::types::{Oid, SqlType};
 use parser::fold;
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, AccessExpr, BinaryOperator, Subscript};
 
 use super::{

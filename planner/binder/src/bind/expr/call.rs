@@ -2,7 +2,7 @@
 
 use parser::{VARIADIC, fold, pg_syntax::PgFunction};
 use plan::{AggregateCall, Expr, Field};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments, Spanned};
 use types::{Oid, SqlType};
 

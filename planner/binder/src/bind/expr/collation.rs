@@ -1,7 +1,7 @@
 //! COLLATION FOR: which collation an expression has. The answer is put in when [collations are derived](crate::bind::collate).
 
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Oid, SqlType, collation};
 

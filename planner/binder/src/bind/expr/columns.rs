@@ -3,7 +3,7 @@
 use catalog::SystemColumn;
 use parser::fold;
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::Oid;
 
@@ -14,7 +14,13 @@ use super::{
     },
     similar::similar_column,
 };
-use crate::{bind::Resolver, show::keyword};
+use crate::{
+    bind::{
+        Resolver,
+        causes::{UnknownColumn, UnknownQualifier},
+    },
+    show::keyword,
+};
 
 impl Binder<'_> {
     /// A name without qualifier.
@@ -44,7 +50,8 @@ impl Binder<'_> {
                     return Ok(row);
                 }
                 let message = format!("column \"{name}\" does not exist");
-                Err(self.resolver.at(ident.span, missing_column(message, similar_column(None, &name, scope))))
+                let error = missing_column(message, similar_column(None, &name, scope));
+                Err(self.resolver.at(ident.span, error.with_cause(UnknownColumn(name))))
             }
         }
     }
@@ -107,7 +114,9 @@ impl Resolver<'_> {
 
     /// 42P01 for a qualifier that names no relation of FROM.
     pub(in crate::bind) fn missing_table(&self, table: &str, span: Span, scope: &Scope<'_>) -> SqlError {
-        let error = match scope.hint_for(table) {
+        let hint = scope.hint_for(table);
+        let cause = UnknownQualifier { name: table.to_owned(), is_hidden: hint.is_some() };
+        let error = match hint {
             Some(hint) => {
                 let message = format!("invalid reference to FROM-clause entry for table \"{table}\"");
                 SqlError::new(SqlState::UndefinedTable, message).with_hint(hint)
@@ -117,7 +126,7 @@ impl Resolver<'_> {
                 SqlError::new(SqlState::UndefinedTable, message)
             }
         };
-        self.at(span, error)
+        self.at(span, error.with_cause(cause))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use ::types::{Oid, SqlType};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::Subscript;
 
 use super::super::{Binder, scope::Scope, types};

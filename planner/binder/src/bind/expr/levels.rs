@@ -3,7 +3,7 @@
 //! `SELECT (SELECT max(t.a)) FROM t` aggregates the rows of `t`, and the inner query has one row whatever they are.
 
 use plan::{AggregateCall, Expr, Query, Relation};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::super::{

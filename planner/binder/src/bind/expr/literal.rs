@@ -2,7 +2,7 @@
 
 use ::types::{CastContext, Datum, IntervalFields, Numeric, Oid, SqlType};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, DateTimeField, Value},
     tokenizer::Span,

@@ -28,7 +28,7 @@ pub(super) use naming::{expression_name, output_name};
 pub(super) use ordered_set::is_hypothetical;
 use parser::fold;
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Spanned};
 pub(super) use whole_row::{Shape, row_items};
 

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use parser::fold;
 use plan::{Expr, limits::check_items};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::ast::{self, BinaryOperator, UnaryOperator};
 use types::{Datum, Oid, SqlType};
 
@@ -197,7 +197,10 @@ impl Binder<'_> {
     pub(super) fn compare_rows(&mut self, left: Vec<Expr>, symbol: &str, right: Vec<Expr>) -> SqlResult<Expr> {
         check_items(left.len(), "columns in rows that are compared")?;
         if left.len() != right.len() {
-            return Err(SqlError::new(proto::SqlState::SyntaxError, "unequal number of entries in row expressions"));
+            return Err(SqlError::new(
+                sql_error::SqlState::SyntaxError,
+                "unequal number of entries in row expressions",
+            ));
         }
         let is_empty = left.is_empty();
         let pairs = left.into_iter().zip(right);
@@ -212,7 +215,7 @@ impl Binder<'_> {
                 let mut pairs: Vec<_> = pairs.collect();
                 let Some((l, r)) = pairs.pop() else {
                     return Err(SqlError::new(
-                        proto::SqlState::FeatureNotSupported,
+                        sql_error::SqlState::FeatureNotSupported,
                         "cannot compare rows of zero length",
                     ));
                 };
@@ -229,7 +232,7 @@ impl Binder<'_> {
 
     fn overlaps(&mut self, left: &ast::Expr, right: &ast::Expr, scope: &Scope<'_>) -> SqlResult<Expr> {
         let (Some(left), Some(right)) = (row_of(left), row_of(right)) else {
-            return Err(SqlError::new(proto::SqlState::SyntaxError, "OVERLAPS needs two rows of two values"));
+            return Err(SqlError::new(sql_error::SqlState::SyntaxError, "OVERLAPS needs two rows of two values"));
         };
         let args = self.row_exprs(&[left, right].concat(), scope)?;
         let found = self.call("overlaps", args)?;

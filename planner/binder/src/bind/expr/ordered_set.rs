@@ -4,7 +4,7 @@
 //! ones (rank and its like) ask where a row would stand: they are spelled out as counts of the rows before it.
 
 use plan::{AggregateCall, Expr, SortKey};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Datum, Oid, SqlType};
 

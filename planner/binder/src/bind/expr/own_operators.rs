@@ -6,7 +6,7 @@
 use catalog::{CastDescriptor, CastMethod, OperatorDescriptor};
 use functions::{builtin, cast::cast_context};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::{CastContext, Oid, SqlType};
 

@@ -1,7 +1,7 @@
 //! Constructors of user-defined range types: calls of the type's name, or of its multirange type's.
 
 use plan::Expr;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast;
 use types::{Datum, Oid, SqlType};
 

@@ -4,14 +4,14 @@
 use std::ops::ControlFlow;
 
 use parser::Positions;
-use proto::{SqlError, SqlState};
+use sql_error::{SqlError, SqlState};
 use sqlparser::{
     ast::{self, Expr as E, Spanned, Value},
     tokenizer::Span,
 };
 
 use super::operator::symbol;
-use crate::bind::Resolver;
+use crate::bind::{Resolver, causes::InvalidLiteral};
 
 impl Resolver<'_> {
     /// The error with its place. Errors from further inside have theirs already.
@@ -40,7 +40,7 @@ impl Resolver<'_> {
             | SqlState::DatetimeFieldOverflow
             | SqlState::IntervalFieldOverflow
             | SqlState::InvalidTimeZoneDisplacement
-            | SqlState::NumericValueOutOfRange => self.at(literal_in(tree, error.message()), error),
+            | SqlState::NumericValueOutOfRange => self.at(literal_in(tree, error.cause()), error),
             SqlState::CannotCoerce if let E::Cast { kind, expr, .. } = tree => match kind {
                 ast::CastKind::DoubleColon => self.at_next("::", expr.span(), error),
                 _ => self.at_word("cast", expr.span(), error),
@@ -120,12 +120,12 @@ fn is_text(expr: &E) -> bool {
     matches!(expr, E::Value(value) if value.value.clone().into_string().is_some())
 }
 
-/// The literal that a message quotes, or else the only one that there is.
-fn literal_in(tree: &E, message: &str) -> Span {
+/// The literal that was refused, or else the only one that there is.
+fn literal_in(tree: &E, refused: Option<&InvalidLiteral>) -> Span {
     let mut literals = Vec::new();
     let quoted = ast::visit_expressions(tree, |expr| {
         if let E::Value(ast::ValueWithSpan { value: Value::SingleQuotedString(text), span }) = expr {
-            if message.contains(&format!("\"{text}\"")) {
+            if refused.is_some_and(|refused| *refused.0 == **text) {
                 return ControlFlow::Break(*span);
             }
             literals.push(*span);

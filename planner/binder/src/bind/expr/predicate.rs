@@ -1,7 +1,7 @@
 //! IS, BETWEEN, IN, LIKE and CASE.
 
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Datum, Oid, SqlType};
 

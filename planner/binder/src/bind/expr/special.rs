@@ -1,7 +1,7 @@
 //! Calls that SQL writes with a syntax of their own: EXTRACT, SUBSTRING, TRIM and so on.
 
 use plan::Expr;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::ast::{self, Expr as E, TrimWhereField};
 use types::{Datum, Oid, SqlType};
 

@@ -5,7 +5,7 @@
 use functions::sql_json::{self, Options};
 use parser::SQL_JSON;
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Category, Datum, Oid, SqlType};
 
 use crate::bind::{Binder, types::type_name};

@@ -2,7 +2,7 @@
 
 use ::types::{Datum, Oid, SqlType};
 use plan::{Expr, Field, Query, Relation, SubqueryKind};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
 use super::{

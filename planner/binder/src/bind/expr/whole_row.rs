@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ::types::{ArrayValue, Datum, Oid, SqlType};
 use parser::fold;
 use plan::{Expr, Field};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
 use super::super::{

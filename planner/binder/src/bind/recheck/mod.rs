@@ -17,7 +17,7 @@ mod pinned;
 
 use catalog::Volatility;
 use plan::{Expr, JoinKind, Query, Relation};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, compare, payload::encode_payload};
 
 use self::marks::Mark;

@@ -5,7 +5,7 @@
 
 use functions::resolve_operator;
 use plan::{Expr, JoinKind, Query, Relation, SubqueryKind, fields_of};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use super::{

@@ -12,7 +12,7 @@ use catalog::{
 use functions::polymorphic;
 use parser::{AggregateOptions, CreateAggregate, RawArgument, RawParts, RelationName, fold};
 use plan::{Ddl, Expr, Fold, FrameBound, RoutineAnswer, RoutineCall, WindowFunction};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{CastContext, Datum, Oid, SqlType, quote::quote_identifier, type_names::format_type};
 

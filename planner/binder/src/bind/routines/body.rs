@@ -4,7 +4,7 @@ use catalog::{Language, RoutineArgument, RoutineDescriptor};
 use functions::polymorphic;
 use parser::{Command, Parsed, parse};
 use plan::{Expr, Field, Returning, RoutineCall, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Oid, SqlType, type_names::format_type};
 
 use super::{

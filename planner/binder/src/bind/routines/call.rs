@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use catalog::{ArgumentMode, RoutineDescriptor, RoutineKind, rights::Privileges, session_functions::functions_named};
 use plan::{Expr, Field, Relation, RoutineAnswer, RoutineCall};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Oid, SqlType};
 
@@ -261,5 +261,5 @@ fn rename(error: SqlError, kind: RoutineKind) -> SqlError {
     let fields = error.fields().clone();
     let hint = fields.hint.clone().map(|hint| hint.replace("function", "procedure"));
     SqlError::new(error.state(), error.message().replacen("function", "procedure", 1))
-        .with_fields(proto::ErrorFields { hint, ..fields })
+        .with_fields(sql_error::ErrorFields { hint, ..fields })
 }

@@ -1,13 +1,11 @@
 //! CREATE, ALTER and DROP of functions and procedures, and CALL.
 
 use ::types::{CastContext, Category, Oid, SqlType};
-use catalog::rights::Rights;
-use catalog::{ArgumentMode, Language, RoutineArgument, RoutineDescriptor, RoutineKind, Volatility};
+use catalog::{ArgumentMode, Language, RoutineArgument, RoutineDescriptor, RoutineKind, Volatility, rights::Rights};
 use functions::{Polymorphic, polymorphic};
 use parser::{CreateRoutine, RawArgument, RawBody, RawResult, RawRoutineChange, RawRoutineOptions, RawSignature};
-use plan::SettingChange;
-use plan::{Ddl, RoutineCall, RoutineChange, RoutineOptions, RoutineWord};
-use proto::{SqlError, SqlResult, SqlState};
+use plan::{Ddl, RoutineCall, RoutineChange, RoutineOptions, RoutineWord, SettingChange};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 
 use super::super::{

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use catalog::{Language, RoutineKind, Volatility};
 use plan::{Expr, RoutineCall, Statement};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Oid, SqlType};
 
 use super::{

@@ -6,7 +6,7 @@ use ::types::{CastContext, Oid, SqlType};
 use catalog::{RoutineDescriptor, RoutineKind};
 use functions::{ActualTypes, Signature, polymorphic, resolve_signature, signatures_of};
 use plan::Expr;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::super::{Binder, names::Name, types};
 use crate::bind::Resolver;

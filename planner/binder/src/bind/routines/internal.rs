@@ -2,7 +2,7 @@
 
 use catalog::{RoutineArgument, RoutineDescriptor};
 use functions::builtin;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, quote::quote_identifier};
 
 /// Whether a body names a built-in function for these arguments.

@@ -8,7 +8,7 @@ use ::types::{Oid, SqlType};
 use catalog::{RoutineDescriptor, RoutineKind, Volatility};
 use functions::{ROUTINE_ROWS, ROW_LIST};
 use plan::{Expr, Query, Relation, RoutineAnswer, RoutineCall};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast;
 
 use super::aggregate::{of, plain};

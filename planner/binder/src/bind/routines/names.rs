@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{Descriptor, RoutineDescriptor};
 use parser::{RawArgument, RawSignature, RawType};
 use plan::{RoutineName, RoutineWord};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::{Oid, SqlType, quote::quote_identifier};
 

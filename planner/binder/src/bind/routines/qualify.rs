@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use parser::fold;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::ast::{self, Spanned};
 
 use super::super::names::Relation;

@@ -4,7 +4,7 @@ use ::types::{CastContext, Oid, SqlType};
 use catalog::RoutineDescriptor;
 use functions::{ActualTypes, ROUTINE_ROWS, ROW_LIST};
 use plan::{Expr, Field, Relation, RoutineAnswer, RoutineCall};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::super::{Binder, types};
 use crate::bind::Resolver;

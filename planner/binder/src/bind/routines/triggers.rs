@@ -3,7 +3,7 @@
 use catalog::{Descriptor, TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming};
 use parser::CreateTrigger;
 use plan::{AlterTrigger, Ddl, EnableTriggers, Expr, RoutineName, RoutineWord, TriggerChange, WhichTriggers};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::{CastContext, Oid, SqlType};
 
@@ -17,7 +17,7 @@ use super::{
     },
     variables::{NameConflict, Variable, VariableType, Variables},
 };
-use crate::bind::Resolver;
+use crate::bind::{Resolver, causes::UnknownColumn};
 
 /// The rows that a trigger's condition looks at: OLD is the first parameter, NEW the second.
 struct Rows {
@@ -29,7 +29,8 @@ struct Rows {
 impl Rows {
     /// The bare name of a column is not unknown: both rows have it.
     fn of_both(&self, error: SqlError) -> SqlError {
-        match self.columns.iter().find(|(name, _)| error.message() == format!("column \"{name}\" does not exist")) {
+        let Some(UnknownColumn(unknown)) = error.cause() else { return error };
+        match self.columns.iter().find(|(name, _)| name == unknown) {
             Some((name, _)) => {
                 SqlError::new(SqlState::AmbiguousColumn, format!("column reference \"{name}\" is ambiguous"))
             }

@@ -2,7 +2,7 @@
 
 use parser::{Command, Parsed};
 use plan::{Expr, Query, Relation, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Oid, SqlType};
 
 use super::{

@@ -5,7 +5,7 @@
 use functions::{ROUTINE_ROWS, ROW_LIST};
 use parser::fold;
 use plan::{Expr, Field, Relation};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{Oid, SqlType};
 

@@ -3,7 +3,7 @@
 use catalog::{RuleDescriptor, TriggerEvent};
 use parser::{Command, parse};
 use plan::{Cte, Expr, Query, Relation, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr, TableWithJoins};
 use types::CastContext;
 

@@ -3,7 +3,7 @@
 use catalog::{NamedRelation, RuleDescriptor, TriggerEnabled, TriggerEvent};
 use parser::{RawRule, RawView, RawViewKind};
 use plan::{CreateRule, Ddl, Field, Query, Relation};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::Oid;
 
@@ -12,6 +12,7 @@ use super::{
     Ruled, returning_of,
     rows::ROWS,
 };
+use crate::bind::causes::UnknownQualifier;
 
 impl Binder<'_> {
     pub(in crate::bind) fn create_rule(&mut self, raw: &RawRule) -> SqlResult<Ddl> {
@@ -139,7 +140,9 @@ fn unknown_row(error: SqlError, event: TriggerEvent) -> SqlError {
         TriggerEvent::Delete => ("DELETE", "new"),
         _ => return error,
     };
-    if error.state() != SqlState::UndefinedTable || !error.message().ends_with(&format!("table \"{missing}\"")) {
+    if error.state() != SqlState::UndefinedTable
+        || error.cause().is_none_or(|table: &UnknownQualifier| table.name != missing)
+    {
         return error;
     }
     let message = format!("ON {word} rule cannot use {}", missing.to_uppercase());

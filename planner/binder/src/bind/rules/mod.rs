@@ -17,8 +17,8 @@ use std::sync::Arc;
 use catalog::{ColumnId, Descriptor, RuleDescriptor, TriggerEvent};
 use parser::InsertClauses;
 use plan::{Expr, Query, Returning, Rewritten, Statement};
-use proto::{SqlError, SqlResult, SqlState};
 pub(super) use rows::RuleRows;
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, TableFactor};
 use types::{Oid, SqlType};
 

@@ -1,7 +1,7 @@
 //! The rows that a change is about: OLD and NEW of its rules.
 
 use plan::{Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
 use super::super::{

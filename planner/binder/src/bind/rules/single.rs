@@ -6,7 +6,7 @@
 use catalog::RuleDescriptor;
 use parser::{Command, parse};
 use plan::{Expr, Query, Relation, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
 
 fn refused(message: &str) -> SqlError {

@@ -1,10 +1,13 @@
 //! EXCLUDE constraints.
 
 use catalog::Deferrable;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-use super::super::{indexes, indexes::RawIndex, split_commas, triggers};
+use super::super::{
+    indexes::{self, RawIndex},
+    split_commas, triggers,
+};
 use crate::{
     cursor::{Cursor, text_of},
     with_cursor,

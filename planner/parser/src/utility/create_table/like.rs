@@ -1,6 +1,6 @@
 //! LIKE among the definitions of CREATE TABLE.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{RelationName, refused};
 use crate::cursor::Cursor;

@@ -12,7 +12,7 @@ pub(crate) use partition::RawPartitionOf;
 pub(super) use partition::bound;
 pub use partition::{RawBound, RawPartitionBy, RawPartitionKey, RawRangeValue, RawValue};
 use plan::limits::{DEPTH_MAX, too_many};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast,
     tokenizer::{Token, TokenWithSpan},

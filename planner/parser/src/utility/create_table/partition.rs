@@ -1,6 +1,6 @@
 //! PARTITION BY, and the bounds of partitions.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 use sqlparser::{
     ast,
     tokenizer::{Span, Token, TokenWithSpan},
@@ -158,7 +158,7 @@ fn hash(cursor: &mut Cursor<'_>) -> SqlResult<RawBound> {
         };
         if place.replace(value).is_some() {
             let message = format!("{name} for hash partition provided more than once");
-            return Err(proto::SqlError::new(proto::SqlState::DuplicateObject, message));
+            return Err(sql_error::SqlError::new(sql_error::SqlState::DuplicateObject, message));
         }
         Ok(())
     })?;

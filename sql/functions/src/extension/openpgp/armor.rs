@@ -6,7 +6,7 @@ use pgp::{
     armor::{self, BlockType, Dearmor, Headers},
     ser::Serialize,
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType};
 
 use super::{B, T, failed, text_at};

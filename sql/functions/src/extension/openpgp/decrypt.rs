@@ -7,7 +7,7 @@ use pgp::{
     packet::DataMode,
     types::{Password, S2kParams, SecretParams, StringToKey},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::interrupt;
 
 use super::{check_algorithm, corrupt, failed};

@@ -12,8 +12,8 @@ use pgp::{
     ser::Serialize,
     types::{CompressionAlgorithm, Tag},
 };
-use proto::{SqlError, SqlResult};
 use rand_08::rngs::OsRng;
+use sql_error::{SqlError, SqlResult};
 
 use super::{Options, check_algorithm, corrupt, encrypts, failed, packets};
 

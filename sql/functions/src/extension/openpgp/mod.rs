@@ -11,7 +11,7 @@ use pgp::{
     packet::{Packet, PacketParser},
     types::{KeyDetails, KeyId},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use self::options::Options;

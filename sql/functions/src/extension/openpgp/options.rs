@@ -6,7 +6,7 @@ use pgp::{
     crypto::{hash::HashAlgorithm, sym::SymmetricKeyAlgorithm as Cipher},
     types::{CompressionAlgorithm, StringToKey},
 };
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::failed;
 

@@ -4,7 +4,7 @@ use catalog::{
     Descriptor,
     rights::{Acl, ObjectKind, Privileges, Rights, SYSTEM_OWNER, SystemObject},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// One privilege of a list.
 #[derive(Clone, Copy, Debug)]

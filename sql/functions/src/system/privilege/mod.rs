@@ -12,7 +12,7 @@ use catalog::{
     rights::{ObjectKind, PUBLIC, Rights},
 };
 use object::{Column, Object};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::host;

@@ -4,7 +4,7 @@ use catalog::{
     Catalog, ColumnId, Descriptor,
     rights::{LANGUAGES, ObjectKind, Privileges, Rights, SystemObject},
 };
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{super::names, Asked};

@@ -1,6 +1,6 @@
 //! The regexp_* functions and substring with a pattern.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid,
     regex::{Options, Pattern, Places, compile, next_character},

@@ -10,7 +10,7 @@ pub(crate) use similar::SIMILAR;
 mod operators {
     //! `~`, `!~`, `~*` and `!~*`.
 
-    use proto::SqlResult;
+    use sql_error::SqlResult;
     use types::{
         Oid,
         regex::{Options, compile},

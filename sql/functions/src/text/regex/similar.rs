@@ -1,6 +1,6 @@
 //! SIMILAR TO: SQL's own regular expressions, rewritten to PostgreSQL's.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid,
     regex::{Options, compile},

@@ -1,7 +1,7 @@
 //! row_number, rank, lag and the like.
 
 use fragment::Column;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{frame::Frames, partition::Partition};

@@ -6,7 +6,7 @@ use arrow::record_batch::RecordBatch;
 use fragment::Column;
 use functions::{EvalContext, Function, resolve_operator};
 use plan::{FrameExclusion, FrameUnit};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, SqlType, compare};
 
 use super::{Bound, Frame, RangeOrder, partition::Partition};

@@ -21,7 +21,7 @@ use datafusion::{
 use fragment::from_arrow;
 use futures::StreamExt;
 use plan::{FrameExclusion, FrameUnit, WindowFunction};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, SqlType};
 
 use self::partition::Partition;

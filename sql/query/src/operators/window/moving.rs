@@ -13,7 +13,7 @@ use std::ops::Range;
 use arrow::array::{Array, ArrayRef, AsArray};
 use fragment::{Column, ColumnBuilder};
 use functions::{Accumulator, Aggregate};
-use proto::SqlResult;
+use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType, interrupt};
 
 use super::frame::Frames;

@@ -8,7 +8,7 @@ use arrow::{
 };
 use fragment::{Column, ColumnBuilder};
 use functions::EvalContext;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{ArrayValue, Datum, Oid};
 
 use super::{WindowColumn, frame::Frames, partition::Partition};

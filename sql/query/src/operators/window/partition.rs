@@ -5,7 +5,7 @@ use datafusion::physical_expr::PhysicalExprRef;
 use fragment::{Column, ColumnBuilder};
 use functions::EvalContext;
 use plan::WindowFunction;
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::{WindowColumn, frame::Frames, moving::Aggregation};
 use crate::operators::dedup::row_keys;

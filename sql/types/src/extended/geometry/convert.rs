@@ -2,7 +2,7 @@
 
 use std::f64::consts::PI;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{Circle, Geometry, Path, Point, Polygon, Rectangle, Segment, fuzzy};
 use crate::Oid;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::{BufMut, BytesMut};
 pub use measure::{fuzzy, hypotenuse};
 pub use polygon::is_inside;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
 use crate::{FormatSettings, Oid, SqlType, payload::Reader as PayloadReader, wire::WireReader};

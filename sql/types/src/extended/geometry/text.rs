@@ -1,6 +1,6 @@
 //! Geometric values as text: `(1,2)`, `[(1,2),(3,4)]`, `{1,-1,0}`, `<(1,2),3>`. Brackets that say nothing may be left out.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{Circle, Geometry, Line, Path, Point, Polygon, Rectangle, Segment};
 use crate::{

@@ -8,7 +8,7 @@ mod text;
 use std::{str, sync::Arc};
 
 use bytes::{BufMut, BytesMut};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
 use crate::{FormatSettings, Oid, SqlType, payload::Reader as PayloadReader, wire::WireReader};

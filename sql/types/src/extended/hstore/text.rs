@@ -1,6 +1,6 @@
 //! hstore as text: `"key"=>"value", "other"=>NULL`.
 
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 
 use super::Pair;
 

@@ -7,7 +7,7 @@ mod groups;
 mod read;
 
 use bytes::BytesMut;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
 use crate::{

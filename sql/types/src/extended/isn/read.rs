@@ -1,6 +1,6 @@
 //! Reading numbers of articles, with hyphens or without.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::Standard;
 

@@ -2,7 +2,7 @@
 
 use std::{iter::Peekable, str::Chars};
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::case::lower;
 

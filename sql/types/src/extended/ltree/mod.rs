@@ -10,8 +10,8 @@ use std::{fmt::Debug, str, sync::Arc};
 
 use bytes::{BufMut, BytesMut};
 pub use pattern::Lquery;
-use proto::{SqlError, SqlResult, SqlState};
 pub use search::Ltxtquery;
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
 use crate::{FormatSettings, Oid, SqlType, payload::Reader as PayloadReader, wire::WireReader};

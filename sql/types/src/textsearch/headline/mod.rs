@@ -6,7 +6,7 @@ mod select;
 mod words;
 
 use options::Options;
-use proto::SqlResult;
+use sql_error::SqlResult;
 use words::Words;
 
 use super::{configuration::Configuration, query::TsQuery};

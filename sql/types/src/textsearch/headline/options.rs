@@ -1,6 +1,6 @@
 //! What ts_headline is asked for: `MaxWords=20, StartSel='*'`.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::text::parse_int;
 

@@ -1,6 +1,6 @@
 //! The words of a text with the words of the query that they are, and the parts that match it.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use crate::textsearch::{
     configuration::Configuration,

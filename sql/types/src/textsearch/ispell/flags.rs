@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 
 /// How flags are written one after the other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

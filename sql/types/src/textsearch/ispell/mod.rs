@@ -10,7 +10,7 @@ mod read;
 
 use std::collections::HashMap;
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use self::{
     affix::Affix,

@@ -1,6 +1,6 @@
 //! Reads affix files: those of ispell, and those of MySpell and Hunspell.
 
-use proto::SqlResult;
+use sql_error::SqlResult;
 
 use super::{
     affix::{Affix, Affixes, Mask},

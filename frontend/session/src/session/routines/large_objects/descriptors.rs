@@ -1,6 +1,6 @@
 //! Large objects that a transaction has open, by number.
 
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 /// How many may be open at once: far more than a program that closes them needs.

@@ -4,7 +4,7 @@
 use std::io;
 
 use catalog::rights::{Privileges, Rights, SystemObject, denied};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use tokio::{
     fs::File,
     io::{AsyncReadExt, AsyncWriteExt},

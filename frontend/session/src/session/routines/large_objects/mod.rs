@@ -14,7 +14,7 @@ use catalog::{
 pub(in crate::session) use descriptors::Descriptors;
 use descriptors::{Access, Descriptor};
 use plan::RoutineCall;
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{super::Session, program::Inner};

@@ -1,7 +1,7 @@
 //! IF, CASE, EXIT, CONTINUE, COMMIT and ROLLBACK.
 
 use plpgsql::tree::{Sql, Statement};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use plan::{DeclareCursor, FetchDirection, Statement};
 use plpgsql::tree::{CursorArgument, Direction, OpenOver, Query, Sql, Target};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{

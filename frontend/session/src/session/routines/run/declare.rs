@@ -6,7 +6,7 @@ use binder::{BindContext, VariableType};
 use catalog::RoutineKind;
 use plan::RoutineCall;
 use plpgsql::tree::{Declaration, DeclarationKind, Sql, TypeName};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{

@@ -1,7 +1,7 @@
 //! GET DIAGNOSTICS.
 
 use plpgsql::tree::{Diagnostic, Target};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{super::super::Session, Run};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use plpgsql::tree::{CursorArgument, Over, Query, Sql, Statement, Target};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType};
 
 use super::{

@@ -24,11 +24,11 @@ use std::{
 use catalog::RoutineDescriptor;
 use plan::RoutineCall;
 use plpgsql::tree::{Block, Condition, Handler, Statement, StatementKind};
-use proto::{SqlError, SqlResult, SqlState};
 use quick::Quick;
 pub(in crate::session) use raise::is_raised;
 use ready::may_be_ready;
 pub(super) use ready::{Ready, only_computes};
+use sql_error::{SqlError, SqlResult, SqlState};
 pub(in crate::session) use trigger::{Firing, TriggerRelation, overtaken};
 use types::{Datum, Oid, SqlType};
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use plan::{Field, Statement};
 use plpgsql::tree::{Into, Query, Sql};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
 use super::{

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use plpgsql::tree::{Declaration, DeclarationKind, Level, Raise, Sql, Statement, StatementKind, Target};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{

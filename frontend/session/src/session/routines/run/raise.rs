@@ -4,7 +4,7 @@ use plpgsql::{
     condition_codes,
     tree::{Level, Raise, RaiseOption, Raised, Sql},
 };
-use proto::{ErrorFields, Notice, Severity, SqlError, SqlResult, SqlState};
+use sql_error::{ErrorFields, Notice, Severity, SqlError, SqlResult, SqlState};
 use types::{Datum, FormatSettings, Oid, SqlType, text::write_text};
 
 use super::{

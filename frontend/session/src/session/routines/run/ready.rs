@@ -12,7 +12,7 @@ use std::sync::{Arc, atomic::Ordering};
 use catalog::RoutineDescriptor;
 use plan::RoutineCall;
 use plpgsql::tree::{Declaration, DeclarationKind, Function, Level, Sql, Statement, StatementKind};
-use proto::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use plan::Field;
 use plpgsql::tree::{Query, Sql};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{

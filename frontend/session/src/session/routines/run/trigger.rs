@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{DdlEvent, RoutineDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType};
 
 use super::{

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use functions::{hstore_assign, json_assign};
 use plpgsql::tree::{Sql, Step, Target};
-use proto::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use super::{

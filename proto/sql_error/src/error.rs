@@ -4,7 +4,7 @@
 //! whose `sqlstate()` is total. Messages follow PostgreSQL's style: lower case, no full stop, names
 //! quoted; detail and hint are sentences.
 
-use std::{error::Error, fmt, panic::Location};
+use std::{any::Any, error::Error, fmt, panic::Location, sync::Arc};
 
 use crate::SqlState;
 
@@ -49,13 +49,26 @@ struct Inner {
     inside: Option<(Box<str>, Option<u32>)>,
     /// A function of PostgreSQL, and where here the same is said.
     routine: Option<(&'static str, &'static Location<'static>)>,
+    causes: Causes,
 }
+
+/// Values for callers, in the order in which they were added. Clients do not see them, so they make no two errors differ.
+#[derive(Clone, Debug, Default)]
+struct Causes(Vec<Arc<dyn Any + Send + Sync>>);
+
+impl PartialEq for Causes {
+    fn eq(&self, _other: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Causes {}
 
 impl SqlError {
     /// An error without optional fields.
     pub fn new(state: SqlState, message: impl Into<String>) -> Self {
-        let fields = ErrorFields::default();
-        Self(Box::new(Inner { state, own_code: None, message: message.into(), fields, inside: None, routine: None }))
+        let (own_code, fields, inside, routine, causes) = Default::default();
+        Self(Box::new(Inner { state, own_code, message: message.into(), fields, inside, routine, causes }))
     }
 
     /// An error with any SQLSTATE, as a routine may raise it. One that ShardDB itself never answers counts as P0001.
@@ -74,6 +87,31 @@ impl SqlError {
     /// `XX000`: a bug in ShardDB.
     pub fn internal(message: impl Into<String>) -> Self {
         Self::new(SqlState::InternalError, message)
+    }
+
+    /// Adds a value by which a caller can tell this error from others of its SQLSTATE. The message will not do for that: it
+    /// quotes users' text, and a routine can raise any. The type belongs to the crate that makes the error.
+    #[must_use]
+    pub fn with_cause(mut self, cause: impl Any + Send + Sync) -> Self {
+        self.0.causes.0.push(Arc::new(cause));
+        self
+    }
+
+    /// The first cause of a type.
+    pub fn cause<C: Any>(&self) -> Option<&C> {
+        self.0.causes.0.iter().find_map(|cause| cause.downcast_ref())
+    }
+
+    /// Whether it has a cause of a type.
+    pub fn has_cause<C: Any>(&self) -> bool {
+        self.cause::<C>().is_some()
+    }
+
+    /// Removes the causes of a type, once they are dealt with.
+    #[must_use]
+    pub fn without_cause<C: Any>(mut self) -> Self {
+        self.0.causes.0.retain(|cause| !cause.is::<C>());
+        self
     }
 
     /// The SQLSTATE.
@@ -218,3 +256,21 @@ impl fmt::Display for SqlError {
 }
 
 impl Error for SqlError {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Debug, PartialEq)]
+    struct Line(u64);
+    struct Stale;
+
+    #[test]
+    fn causes_are_found_by_type_and_outlast_rewording() {
+        let error = SqlError::internal("a").with_cause(Line(1)).with_cause(Stale).with_cause(Line(2));
+        let error = error.with_message("b").with_fields(ErrorFields::default()).with_context("c");
+        assert_eq!(error.cause(), Some(&Line(1)));
+        let error = error.without_cause::<Line>();
+        assert!(error.has_cause::<Stale>() && !error.has_cause::<Line>());
+    }
+}

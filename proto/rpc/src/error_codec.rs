@@ -1,6 +1,7 @@
-//! `proto::SqlError` as it crosses the network: every field.
+//! `sql_error::SqlError` as it crosses the network: every field.
 
-use proto::{ErrorFields, SqlError, SqlState, rpc};
+use proto::{NeedsGateway, rpc};
+use sql_error::{ErrorFields, SqlError, SqlState};
 
 pub(crate) fn to_wire(error: &SqlError) -> rpc::SqlError {
     let fields = error.fields().clone();
@@ -16,6 +17,7 @@ pub(crate) fn to_wire(error: &SqlError) -> rpc::SqlError {
         column: fields.column,
         data_type: fields.data_type,
         constraint: fields.constraint,
+        needs_gateway: Some(error.has_cause::<NeedsGateway>()),
     }
 }
 
@@ -33,7 +35,10 @@ pub(crate) fn from_wire(wire: rpc::SqlError) -> SqlError {
         data_type: wire.data_type,
         constraint: wire.constraint,
     };
-    SqlError::new(state, wire.message).with_fields(fields)
+    let error = SqlError::new(state, wire.message).with_fields(fields);
+    // A node of 0.1.0 says it by an internal error. Any other of these will only happen again at the gateway.
+    let needs_gateway = wire.needs_gateway.unwrap_or(state == SqlState::InternalError);
+    if needs_gateway { error.with_cause(NeedsGateway) } else { error }
 }
 
 #[cfg(test)]
@@ -58,5 +63,15 @@ mod tests {
         assert_eq!(from_wire(to_wire(&error)), error);
         let bare = SqlError::internal("bare");
         assert_eq!(from_wire(to_wire(&bare)), bare);
+    }
+
+    #[test]
+    fn the_need_for_the_gateway_crosses_also_from_a_released_node() {
+        let needs_gateway = |wire| from_wire(wire).has_cause::<NeedsGateway>();
+        let released = |error| rpc::SqlError { needs_gateway: None, ..to_wire(&error) };
+        assert!(needs_gateway(to_wire(&SqlError::internal("a").with_cause(NeedsGateway))));
+        assert!(!needs_gateway(to_wire(&SqlError::internal("a"))));
+        assert!(needs_gateway(released(SqlError::internal("a"))));
+        assert!(!needs_gateway(released(SqlError::new(SqlState::DivisionByZero, "a"))));
     }
 }
