@@ -10,7 +10,8 @@ use catalog::{
 };
 use functions::EvalContext;
 use parser::parse;
-use sharddb_binder::{BindContext, bind};
+use resolver::BindContext;
+use sharddb_binder::bind;
 use types::{FormatSettings, Oid, SqlType};
 
 struct Runner {

@@ -166,15 +166,6 @@ pub fn has_outer(expr: &Expr) -> bool {
     any(expr, &mut |node| matches!(node, Expr::Outer { .. }))
 }
 
-/// The conditions of a conjunction, nested ones too.
-pub(crate) fn conjuncts(expr: Expr, out: &mut Vec<Expr>) {
-    match expr {
-        Expr::And(args) => args.into_iter().for_each(|arg| conjuncts(arg, out)),
-        Expr::Constant { value: Datum::Bool(true), .. } => {}
-        other => out.push(other),
-    }
-}
-
 /// One condition for several.
 pub fn conjunction(mut conditions: Vec<Expr>) -> Expr {
     match conditions.len() {

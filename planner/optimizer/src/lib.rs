@@ -9,4 +9,5 @@ pub mod convert;
 pub mod expr;
 pub mod ir;
 pub mod optimize;
+pub mod recheck;
 pub mod virtual_tables;

@@ -7,6 +7,7 @@
 mod as_of;
 mod cursor;
 mod dialect;
+pub mod edits;
 mod embedded;
 mod error;
 mod forms;
@@ -15,9 +16,11 @@ mod lexer;
 mod locks;
 pub mod pg_syntax;
 mod position;
+pub mod recursion;
 mod spelling;
 mod split;
 mod utility;
+pub mod visit;
 
 use std::sync::Arc;
 

@@ -4,6 +4,8 @@
 //! for one row. It knows PostgreSQL's types and functions and nothing of Arrow, keys or shards.
 
 mod access;
+mod conjunction;
+pub mod constants;
 mod cursor;
 mod ddl;
 mod dml;
@@ -12,9 +14,11 @@ mod event_trigger;
 mod expr;
 mod extension;
 mod grant;
+pub mod implied;
 mod inheritance;
 pub mod limits;
 mod merge;
+pub mod nullable_rows;
 mod operation;
 mod operator;
 mod partitions;
@@ -23,13 +27,17 @@ mod query;
 mod replication;
 mod routine;
 mod rule;
+pub mod same;
 mod statement;
 pub mod system_catalog;
 mod text_search;
 mod types;
+pub mod visit;
 pub mod walk;
+pub mod worded;
 
 pub use access::Access;
+pub use conjunction::{all_of, conjuncts, in_order, policy_part, push_conjuncts};
 pub use cursor::{DeclareCursor, FetchDirection};
 pub use ddl::*;
 pub use dml::{

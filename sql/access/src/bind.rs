@@ -1,9 +1,9 @@
 //! The seam to the planner: texts kept in the catalog to bound expressions.
 
-use binder::BindContext;
 use catalog::{Catalog, ColumnDescriptor, TableDescriptor, ViewDescriptor};
 use functions::EvalContext;
 use plan::{Expr, Using};
+use resolver::BindContext;
 use sql_error::SqlResult;
 use types::SqlType;
 
@@ -30,7 +30,7 @@ pub fn check_row_expression(
 
 /// An expression over a row as `pg_get_expr` shows it, however it was written; `None` if it cannot be shown.
 pub fn shown_expression(catalog: &Catalog, eval: &EvalContext, table: &TableDescriptor, text: &str) -> Option<String> {
-    binder::show_expression(text, table, None, true, &BindContext { catalog, eval }).ok()
+    printer::show_expression(text, table, None, true, &BindContext { catalog, eval }).ok()
 }
 
 /// A generated column's value over a table's row.
@@ -81,5 +81,5 @@ pub fn check_view(catalog: &Catalog, eval: &EvalContext, query: &str) -> SqlResu
 
 /// Whether an expression has one value for all rows and all time: nothing volatile in it.
 pub fn is_constant(expr: &Expr) -> bool {
-    binder::is_constant(expr)
+    plan::constants::is_constant(expr)
 }

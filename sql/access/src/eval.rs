@@ -28,7 +28,7 @@ impl Context<'_> {
     pub fn folded(&self, exprs: &[Expr]) -> Vec<Expr> {
         let mut fold = |node: &mut Expr| {
             if !matches!(node, Expr::Constant { .. })
-                && binder::is_constant(node)
+                && plan::constants::is_constant(node)
                 && let Ok(value) = self.value(node, &[])
             {
                 *node = Expr::Constant { value, sql_type: node.sql_type() };

@@ -41,7 +41,7 @@ pub fn row_query(query: &Query) -> Option<(&TableScan, Expr, &[Expr])> {
     let Relation::Project { input, exprs, .. } = &query.body else { return None };
     let (scan, condition) = filtered(input)?;
     let condition = condition?;
-    let is_plain = query.ctes.is_empty() && ![&condition].into_iter().chain(exprs).any(binder::has_subquery);
+    let is_plain = query.ctes.is_empty() && ![&condition].into_iter().chain(exprs).any(plan::visit::has_subquery);
     is_plain.then_some((scan, condition, exprs))
 }
 
@@ -57,7 +57,7 @@ fn filtered(mut relation: &Relation) -> Option<(&TableScan, Option<Expr>)> {
         return None;
     }
     // The innermost filter is that of the table's policies, if there are any.
-    let parts = filters.iter().rev().flat_map(|condition| match binder::in_order(condition) {
+    let parts = filters.iter().rev().flat_map(|condition| match plan::in_order(condition) {
         Expr::And(parts) => parts,
         other => vec![other],
     });
@@ -94,12 +94,12 @@ impl KeyedSelect {
         else {
             return Ok(None);
         };
-        let mut columns: Vec<usize> = exprs.iter().chain(&residual).flat_map(binder::columns_of).collect();
+        let mut columns: Vec<usize> = exprs.iter().chain(&residual).flat_map(plan::visit::columns_of).collect();
         columns.sort_unstable();
         columns.dedup();
         let place = |column: usize| columns.binary_search(&column).unwrap_or_default();
         let (mut exprs, mut residual) = (exprs.to_vec(), residual);
-        exprs.iter_mut().chain(&mut residual).for_each(|expr| binder::remap_columns(expr, &place));
+        exprs.iter_mut().chain(&mut residual).for_each(|expr| plan::visit::remap_columns(expr, &place));
         let table = Arc::clone(&scan.table);
         let decoder = RowDecoder::new(&table, columns.iter().copied())?;
         Ok(Some(Self { table, point, residual, exprs, decoder, partitions: None }))

@@ -170,7 +170,7 @@ impl Draft {
         for column in &table.columns {
             let Some(text) = &column.generated else { continue };
             let value = bind::generated_expression(&self.catalog, &self.eval, table, text, column.sql_type)?;
-            if binder::columns_of(&value).contains(&at) {
+            if plan::visit::columns_of(&value).contains(&at) {
                 let message = "cannot alter type of a column used by a generated column";
                 let detail =
                     format!("Column \"{}\" is used by generated column \"{}\".", table.columns[at].name, column.name);

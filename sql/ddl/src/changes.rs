@@ -12,7 +12,7 @@ use catalog_store::{LockClass, home_of, is_system_schema, prepared_catalog::Cata
 use functions::EvalContext;
 use proto::{ClusterVersion, ObjectMode, kv::WaitPolicy};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{Oid, quote::quote_identifier};
 
 use crate::{Env, SessionSequences, Txn, verification};
 
@@ -325,7 +325,7 @@ impl Draft {
 
     /// A relation's name for messages: qualified unless its schema is on the search path.
     pub(crate) fn shown_name(&self, schema: Oid, name: &str) -> String {
-        self.shown_schema(schema) + &crate::names::quote(name)
+        self.shown_schema(schema) + &quote_identifier(name)
     }
 
     /// What stands before the name of a schema's object in messages: nothing if the schema is on the search path.
@@ -335,7 +335,7 @@ impl Draft {
         if implicit || self.actor.search_path.iter().any(|on_path| on_path == schema) {
             String::new()
         } else {
-            crate::names::quote(schema) + "."
+            format!("{}.", quote_identifier(schema))
         }
     }
 

@@ -4,13 +4,12 @@ use catalog::{CollationDescriptor, Descriptor, IndexDescriptor, IndexMethod, Tab
 use plan::QualifiedName;
 use proto::ClusterVersion;
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{Oid, quote::quote_identifier};
 
 use super::Draft;
 use crate::{
     Changes,
     depend::{Dependent, Target, normal},
-    names,
     who::refused,
 };
 
@@ -93,7 +92,7 @@ impl Draft {
 
     /// An index with the sort keys that its collations call for.
     pub(crate) fn collated(&self, table: &TableDescriptor, mut index: IndexDescriptor) -> SqlResult<IndexDescriptor> {
-        let context = binder::BindContext { catalog: &self.catalog, eval: &self.eval };
+        let context = resolver::BindContext { catalog: &self.catalog, eval: &self.eval };
         let (method, excludes) = (index.method, index.excludes());
         for key in &mut index.columns {
             let Some(sql_type) = key.sql_type(table) else { continue };
@@ -137,6 +136,6 @@ impl Draft {
 
     pub(crate) fn collation_shown(&self, schema: Oid, oid: Oid) -> String {
         let name = self.collation(schema, oid).map_or("?", |found| found.name.as_str());
-        format!("collation {}", names::quote(name))
+        format!("collation {}", quote_identifier(name))
     }
 }

@@ -36,7 +36,7 @@ impl Draft {
         }
         table.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut()).try_for_each(renamed)?;
         let mut policies = std::mem::take(&mut table.access.rows.policies);
-        let context = binder::BindContext { catalog: &self.catalog, eval: &self.eval };
+        let context = resolver::BindContext { catalog: &self.catalog, eval: &self.eval };
         for text in policies.iter_mut().flat_map(|policy| policy.using.iter_mut().chain(&mut policy.check)) {
             *text = binder::rename_in_policy(text, table, (name, new_name), &context)?;
         }

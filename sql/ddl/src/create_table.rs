@@ -5,10 +5,13 @@ use std::{collections::HashSet, sync::Arc};
 use catalog::{ColumnDescriptor, ColumnId, RelationAccess, SequenceDescriptor, TableDescriptor, rights::DefaultScope};
 use plan::{ColumnDefinition, CreateTable, SequenceOptions};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{
+    Oid,
+    quote::{quote_identifier, quote_literal},
+};
 
 use super::Draft;
-use crate::{Changes, names};
+use crate::Changes;
 
 /// PostgreSQL's bound on columns.
 const COLUMNS_MAX: usize = 1600;
@@ -168,8 +171,8 @@ impl Draft {
     /// search path.
     pub(crate) fn nextval_text(&self, sequence: &SequenceDescriptor) -> String {
         let schema = self.catalog.schema_name(sequence.schema).unwrap_or_default();
-        let name = format!("{}.{}", names::quote(schema), names::quote(&sequence.name));
-        format!("nextval({}::regclass)", names::quote_literal(&name))
+        let name = format!("{}.{}", quote_identifier(schema), quote_identifier(&sequence.name));
+        format!("nextval({}::regclass)", quote_literal(&name))
     }
 }
 

@@ -261,8 +261,8 @@ impl Draft {
             found.extend(calls.into_iter().map(|trigger| normal(Target::Trigger(object.oid(), trigger.oid))));
         }
         let Some(name) = self.catalog.routine(routine).map(|routine| routine.name.clone()) else { return Ok(found) };
-        let context = binder::BindContext { catalog: &self.catalog, eval: &self.eval };
-        let in_default = |expression: &Expr| binder::calls_routine_with(expression, routine);
+        let context = resolver::BindContext { catalog: &self.catalog, eval: &self.eval };
+        let in_default = |expression: &Expr| plan::visit::calls_routine_with(expression, routine);
         let calls = |table: &TableDescriptor, text: &str| -> SqlResult<bool> {
             Ok(text.contains(&name) && binder::row_expression_calls(text, table, routine, &context)?)
         };
@@ -369,7 +369,7 @@ impl Draft {
         without.constraints.retain(|constraint| constraint.oid != key);
         let mut catalog = self.catalog.clone();
         catalog.put(Descriptor::Table(Arc::new(without)));
-        let context = binder::BindContext { catalog: &catalog, eval: &self.eval };
+        let context = resolver::BindContext { catalog: &catalog, eval: &self.eval };
         let groups = |text: &str| text.to_ascii_lowercase().contains("group");
         let over = self.stored_queries().filter(|view| view.depends_on.contains(&table.oid) && groups(&view.query));
         let broken = over.filter(|view| binder::bind_view_query(view, &context).is_err());
@@ -442,7 +442,7 @@ impl Draft {
             let element = declared.element_type().unwrap_or(declared);
             element == oid || element.range_of_multirange() == Some(oid)
         };
-        let names = |text: &str| binder::names_type(text, oid);
+        let names = |text: &str| resolver::names_type(text, oid);
         let mut found = Vec::new();
         for object in self.catalog.objects() {
             match object {
@@ -484,7 +484,7 @@ impl Draft {
         let of_column = |at: usize| table.columns.get(at).is_some_and(|column| is_of(column.sql_type));
         let reads = |text: &str| {
             let bound = bind::row_expression(&self.catalog, &self.eval, table, text);
-            bound.is_ok_and(|expression| binder::columns_of(&expression).into_iter().any(of_column))
+            bound.is_ok_and(|expression| plan::visit::columns_of(&expression).into_iter().any(of_column))
         };
         let needs = |text: &str| names(text) || reads(text);
         let mut partition_keys = table.family.partitioning.iter().flat_map(|partitioning| &partitioning.keys);
@@ -603,7 +603,7 @@ pub(crate) fn owned(target: Target) -> Dependent {
 /// Whether an expression over a table's row reads a column.
 fn reads(table: &TableDescriptor, expression: &Expr, column: ColumnId) -> bool {
     let place = table.columns.iter().position(|known| known.id == column);
-    place.is_some_and(|place| binder::columns_of(expression).contains(&place))
+    place.is_some_and(|place| plan::visit::columns_of(expression).contains(&place))
 }
 
 /// Whether a constraint of a table reads one of its columns.

@@ -3,13 +3,12 @@
 use catalog::{ColumnId, Descriptor, TableDescriptor};
 use plan::OperatorKind;
 use sql_error::{SqlError, SqlState};
-use types::Oid;
+use types::{Oid, quote::quote_identifier};
 
 use super::Draft;
 use crate::{
     Changes,
     depend::{Target, rules_of},
-    names,
 };
 
 impl Changes<'_> {
@@ -33,7 +32,7 @@ impl Draft {
             None => oid.to_string(),
         };
         match target {
-            Target::Schema(oid) => format!("schema {}", names::quote(self.catalog.schema_name(oid).unwrap_or("?"))),
+            Target::Schema(oid) => format!("schema {}", quote_identifier(self.catalog.schema_name(oid).unwrap_or("?"))),
             Target::Table(oid) => {
                 let materialized = self.catalog.table(oid).is_some_and(|table| table.materialized.is_some());
                 format!("{} {}", if materialized { "materialized view" } else { "table" }, table_name(oid))
@@ -51,7 +50,7 @@ impl Draft {
             }
             Target::Constraint(table, constraint) => {
                 let found = self.catalog.table(table).and_then(|table| constraint_of(table, constraint));
-                format!("constraint {} on table {}", names::quote(found.unwrap_or("?")), table_name(table))
+                format!("constraint {} on table {}", quote_identifier(found.unwrap_or("?")), table_name(table))
             }
             Target::Column(table, column) => {
                 format!("column {} of table {}", self.column_name(table, column), table_name(table))
@@ -59,7 +58,7 @@ impl Draft {
             Target::Policy(table, policy) => {
                 let policies = self.catalog.table(table).map_or(&[][..], |table| &table.access.rows.policies);
                 let name = policies.iter().find(|known| known.oid == policy).map_or("?", |policy| policy.name.as_str());
-                format!("policy {} on table {}", names::quote(name), table_name(table))
+                format!("policy {} on table {}", quote_identifier(name), table_name(table))
             }
             Target::Routine(oid) => self.routine_shown(oid),
             Target::Operator(schema, operator) => self.operator_shown(schema, operator),
@@ -75,7 +74,7 @@ impl Draft {
                 let rules = self.catalog.get(relation).map_or(&[][..], rules_of);
                 let name = rules.iter().find(|found| found.oid == rule).map_or("?", |found| found.name.as_str());
                 let kind = if self.catalog.table(relation).is_some() { "table" } else { "view" };
-                format!("rule {} on {kind} {}", names::quote(name), self.relation_name(relation))
+                format!("rule {} on {kind} {}", quote_identifier(name), self.relation_name(relation))
             }
             Target::Default(table, column) => {
                 let column = self.column_name(table, column);
@@ -83,7 +82,7 @@ impl Draft {
             }
             Target::DomainCheck(domain, check) => {
                 let found = self.domain_checks(domain).find(|known| known.oid == check);
-                format!("constraint {}", names::quote(found.map_or("?", |check| check.name.as_str())))
+                format!("constraint {}", quote_identifier(found.map_or("?", |check| check.name.as_str())))
             }
             Target::Type(oid) => format!("type {}", self.shown_type(self.type_of_descriptor(oid))),
             Target::RowType(relation) => format!("type {}", self.shown_type(relation.row_type().unwrap_or_default())),
@@ -92,7 +91,7 @@ impl Draft {
                 let found = self.catalog.user_type(of).and_then(|found| {
                     found.attributes().iter().find(|known| known.id == attribute).map(|known| known.name.clone())
                 });
-                let name = names::quote(found.as_deref().unwrap_or("?"));
+                let name = quote_identifier(found.as_deref().unwrap_or("?"));
                 format!("column {name} of composite type {}", self.shown_type(of))
             }
         }
@@ -100,7 +99,7 @@ impl Draft {
 
     fn event_trigger_shown(&self, oid: Oid) -> String {
         let found = self.catalog.event_triggers().into_iter().find(|(trigger, _)| trigger.oid == oid);
-        format!("event trigger {}", names::quote(found.map_or("?", |(trigger, _)| &trigger.name)))
+        format!("event trigger {}", quote_identifier(found.map_or("?", |(trigger, _)| &trigger.name)))
     }
 
     fn trigger_shown(&self, relation: Oid, trigger: Oid) -> String {
@@ -112,7 +111,7 @@ impl Draft {
         let found = triggers.iter().find(|found| found.oid == trigger);
         format!(
             "trigger {} on {kind}{}",
-            names::quote(found.map_or("?", |found| &found.name)),
+            quote_identifier(found.map_or("?", |found| &found.name)),
             self.relation_name(relation)
         )
     }
@@ -129,7 +128,7 @@ impl Draft {
 
     fn column_name(&self, table: Oid, column: ColumnId) -> String {
         let found = self.catalog.table(table).and_then(|table| table.column(column));
-        names::quote(found.map_or("?", |column| column.name.as_str()))
+        quote_identifier(found.map_or("?", |column| column.name.as_str())).into_owned()
     }
 
     pub(crate) fn still_needed(&self, roots: &[Target], reported: &[(Target, Target)]) -> SqlError {

@@ -4,10 +4,10 @@ use access::bind;
 use catalog::{ColumnId, ConstraintKind, Descriptor, SequenceDescriptor, TableDescriptor};
 use plan::{QualifiedName, RelationKind};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{Oid, quote::quote_identifier};
 
 use super::Draft;
-use crate::{Changes, depend::Target, errors, lookup::Found, lost_shards::LostShards, names};
+use crate::{Changes, depend::Target, errors, lookup::Found, lost_shards::LostShards};
 
 impl Changes<'_> {
     /// DROP TABLE / VIEW / SEQUENCE / INDEX.
@@ -227,7 +227,7 @@ impl Changes<'_> {
                 Some(schema) if catalog_store::is_system_schema(schema.oid) => {
                     let message = format!(
                         "cannot drop schema {} because it is required by the database system",
-                        names::quote(name)
+                        quote_identifier(name)
                     );
                     return Err(SqlError::new(SqlState::DependentObjectsStillExist, message));
                 }

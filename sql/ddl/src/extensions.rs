@@ -14,6 +14,7 @@ use proto::ClusterVersion;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
+    quote::quote_identifier,
     textsearch::{DictionaryDescriptor, Template},
 };
 
@@ -21,7 +22,6 @@ use super::Draft;
 use crate::{
     Changes,
     depend::{Dependent, Target, normal, owned},
-    names,
     trigger_functions::moddatetime,
     who::refused,
 };
@@ -264,7 +264,10 @@ impl Draft {
     }
 
     pub(crate) fn extension_shown(&self, schema: Oid, oid: Oid) -> String {
-        format!("extension {}", names::quote(self.extension_of(schema, oid).map_or("?", |found| found.name.as_str())))
+        format!(
+            "extension {}",
+            quote_identifier(self.extension_of(schema, oid).map_or("?", |found| found.name.as_str()))
+        )
     }
 }
 

@@ -6,14 +6,13 @@ use catalog::{
 };
 use plan::{GrantTargets, NameParts, QualifiedName, RoutineName};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{Oid, quote::quote_identifier};
 
 use super::Draft;
 use crate::{
     Changes,
     languages::listed_language,
     lookup::Found,
-    names,
     system_grants::{builtin_named, system_tables_in},
 };
 
@@ -148,7 +147,7 @@ impl Draft {
 
     /// The type of a name, which must be a domain if it is called one.
     fn type_named(&self, name: &NameParts, domain: bool) -> SqlResult<Oid> {
-        let shown = name.iter().map(|part| names::quote(part)).collect::<Vec<_>>().join(".");
+        let shown = name.iter().map(|part| quote_identifier(part)).collect::<Vec<_>>().join(".");
         let oid = Oid(functions::resolve_object(&self.eval, Oid::REGTYPE, &shown)?);
         if oid.element_type().is_some() {
             let message = "cannot set privileges of array types";

@@ -186,7 +186,7 @@ impl Changes<'_> {
             }
         };
         let given = changes.iter().map(|(name, value)| (name.as_str(), value.as_deref()));
-        binder::check_index_options(index.method, given)?;
+        resolver::check_index_options(index.method, given)?;
         for (name, value) in changes {
             index.options.retain(|(known, _)| known != name);
             if let Some(value) = value {

@@ -3,6 +3,7 @@
 use catalog::{MaterializedQuery, TableDescriptor};
 use plan::{CreateTable, CreateView, QualifiedName, RelationKind};
 use sql_error::{SqlError, SqlResult, SqlState};
+use types::quote::quote_identifier;
 
 use super::Draft;
 use crate::{Changes, lookup::Found};
@@ -75,7 +76,7 @@ impl Draft {
             return Ok(());
         }
         let schema = self.catalog.schema_name(table.schema).unwrap_or_default();
-        let name = format!("{}.{}", crate::names::quote(schema), crate::names::quote(&table.name));
+        let name = format!("{}.{}", quote_identifier(schema), quote_identifier(&table.name));
         let message = format!("cannot refresh materialized view \"{name}\" concurrently");
         Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message)
             .with_hint("Create a unique index with no WHERE clause on one or more columns of the materialized view."))

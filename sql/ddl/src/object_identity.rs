@@ -3,12 +3,11 @@
 use std::fmt::Debug;
 
 use catalog::{Catalog, ColumnId, Descriptor, RoutineKind, SchemaDescriptor, TableDescriptor, TypeKind};
-use types::{Oid, SqlType};
+use types::{Oid, SqlType, quote::quote_identifier};
 
 use crate::{
     Draft,
     depend::{Target, rules_of},
-    names::quote,
 };
 
 // The catalogs that objects are listed in.
@@ -61,7 +60,7 @@ impl ObjectIdentity {
 
     fn new(target: Target, (class, oid): (Oid, Oid), kind: &'static str, schema: Option<&str>, name: &str) -> Self {
         let names: Vec<String> = schema.into_iter().chain([name]).map(str::to_owned).collect();
-        let identity = names.iter().map(|name| quote(name)).collect::<Vec<_>>().join(".");
+        let identity = names.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(".");
         let (schema, name, address) = (schema.map(str::to_owned), Some(name.to_owned()), (names, Vec::new()));
         Self { target, class, oid, column: 0, kind, schema, name, identity, address, definition: String::new() }
     }
@@ -69,7 +68,7 @@ impl ObjectIdentity {
     /// Something with a name that is `on` this object.
     fn part(&self, target: Target, (class, oid): (Oid, Oid), kind: &'static str, name: &str) -> Self {
         let address = ([&self.address.0[..], &[name.to_owned()]].concat(), Vec::new());
-        let identity = format!("{} on {}", quote(name), self.identity);
+        let identity = format!("{} on {}", quote_identifier(name), self.identity);
         Self { target, class, oid, kind, name: None, identity, address, ..self.clone() }
     }
 
@@ -168,7 +167,7 @@ impl Identities<'_> {
             other => other.and_then(Descriptor::relation_name),
         };
         if let Some((schema, name)) = own {
-            return format!("{}.{}", quote(self.schema(schema).unwrap_or_default()), quote(name));
+            return format!("{}.{}", quote_identifier(self.schema(schema).unwrap_or_default()), quote_identifier(name));
         }
         let name = types::type_names::format_type(SqlType::new(oid));
         let is_internal = oid.type_info().is_some_and(|info| info.name == name);
@@ -201,7 +200,7 @@ impl Identities<'_> {
         for operator in &schema.operators {
             let own =
                 inside(Target::Operator, (OPERATORS, operator.oid), "operator", &operator.name).defined_as(operator);
-            let identity = format!("{}.{}", quote(own.schema.as_deref().unwrap_or_default()), operator.name);
+            let identity = format!("{}.{}", quote_identifier(own.schema.as_deref().unwrap_or_default()), operator.name);
             let left = if operator.left == Oid::INVALID { "NONE".to_owned() } else { self.type_name(operator.left) };
             found.push(ObjectIdentity { identity, ..own }.with_arguments(vec![left, self.type_name(operator.right)]));
         }
@@ -221,7 +220,7 @@ fn parts_of_table(table: &TableDescriptor, own: &ObjectIdentity) -> Vec<ObjectId
     let (oid, mut found) = (table.oid, Vec::new());
     for column in &table.columns {
         let ColumnId(number) = column.id;
-        let identity = format!("{}.{}", own.identity, quote(&column.name));
+        let identity = format!("{}.{}", own.identity, quote_identifier(&column.name));
         let part = own.part(Target::Column(oid, column.id), (RELATIONS, oid), "table column", &column.name);
         let part = ObjectIdentity { column: number.into(), identity, ..part }.defined_as(column);
         if column.default.is_some() {

@@ -4,13 +4,12 @@ use catalog::{Descriptor, IndexMethod, OperatorClassDescriptor, OperatorFamilyDe
 use functions::builtin;
 use plan::{OperatorKind, OperatorPlace, QualifiedName};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Oid, SqlType, type_names::format_type};
+use types::{Oid, SqlType, quote::quote_identifier, type_names::format_type};
 
 use super::Draft;
 use crate::{
     Changes,
     depend::{Dependent, Target, normal},
-    names,
     who::refused,
 };
 
@@ -212,7 +211,8 @@ impl Draft {
         let Ok(home) = self.schema_with(schema) else { return word(kind).to_owned() };
         let class = home.operator_classes.iter().find(|known| known.oid == oid).map(|known| known.method);
         let family = home.operator_families.iter().find(|known| known.oid == oid).map(|known| known.method);
-        let name = named(home, kind, oid).map_or_else(|| "?".to_owned(), |(name, _)| names::quote(&name).to_string());
+        let name =
+            named(home, kind, oid).map_or_else(|| "?".to_owned(), |(name, _)| quote_identifier(&name).to_string());
         let method = class.or(family).map_or("", IndexMethod::name);
         format!("{} {name} for access method {method}", word(kind))
     }

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use binder::BindContext;
 use catalog::{
     Descriptor, PolicyCommand, PolicyDescriptor, TableDescriptor,
     rights::{PUBLIC, must_own},
@@ -13,6 +12,7 @@ use catalog::{
 use plan::{
     AlterPolicy, CreatePolicy, NameParts, RelationKind, RoleName, RowSecurityChange, system_catalog::virtual_table,
 };
+use resolver::BindContext;
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 

@@ -8,10 +8,10 @@ use catalog::{
 };
 use plan::RoleName;
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{Oid, quote::quote_identifier};
 
 use super::Draft;
-use crate::{Changes, depend::Target, grants::column_name, names, owned_parts::parts_of, who::refused};
+use crate::{Changes, depend::Target, grants::column_name, owned_parts::parts_of, who::refused};
 
 /// One thing that refers to a role.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -178,7 +178,7 @@ impl Draft {
             RoleUse::Granted(oid) => format!("privileges for {}", self.describe_object(*oid)),
             RoleUse::GrantedColumn(oid, column) => {
                 let name = self.catalog.get(*oid).and_then(|object| column_name(object, *column)).unwrap_or_default();
-                format!("privileges for column {} of {}", names::quote(name), self.describe_object(*oid))
+                format!("privileges for column {} of {}", quote_identifier(name), self.describe_object(*oid))
             }
             RoleUse::System(object) => format!("privileges for {}", self.describe_system(*object)),
             RoleUse::DefaultsOwner(place, oid) => format!("owner of {}", self.describe_defaults(*place, *oid)),
@@ -194,7 +194,7 @@ impl Draft {
         match object.schema() {
             _ if matches!(object, Descriptor::Routine(_)) => self.routine_shown(oid),
             Some(schema) => format!("{} {}", object.word(), self.shown_name(schema, object.name())),
-            None => format!("{} {}", object.word(), names::quote(object.name())),
+            None => format!("{} {}", object.word(), quote_identifier(object.name())),
         }
     }
 

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use binder::BindContext;
 use catalog::{
     ArgumentMode, Descriptor, Language, RoutineDescriptor, RoutineKind, SchemaDescriptor, Volatility,
     rights::{DefaultScope, Rights, denied},
 };
 use plan::{CreateRoutine, RoutineChange, RoutineName, RoutineOptions, RoutineWord};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Oid, SqlType, type_names::format_type};
+use types::{Oid, SqlType, quote::quote_identifier, type_names::format_type};
 
 use super::Draft;
-use crate::{Changes, depend::Target, languages::language_name, names};
+use crate::{Changes, depend::Target, languages::language_name};
 
 impl Changes<'_> {
     pub(crate) async fn create_routine(&mut self, create: &CreateRoutine) -> SqlResult<()> {
@@ -235,9 +235,10 @@ impl Draft {
         for declaration in &block.declarations {
             match &declaration.kind {
                 DeclarationKind::Variable { of: TypeName::Named(name), .. } => {
-                    drop(binder::declared_type(name, &context)?)
+                    drop(resolver::declared_type(name, &context)?)
                 }
-                DeclarationKind::Variable { of: TypeName::RowOf(path), .. } => match binder::row_type(path, &context) {
+                DeclarationKind::Variable { of: TypeName::RowOf(path), .. } => match resolver::row_type(path, &context)
+                {
                     Err(error) if error.state() == SqlState::UndefinedTable => return Err(error),
                     _ => {}
                 },
@@ -306,8 +307,8 @@ impl Draft {
         let inputs: Vec<SqlType> = routine.inputs().map(|input| input.of).collect();
         let schema = self.catalog.schema_name(routine.schema).unwrap_or_default();
         let visible = self.actor.search_path.iter().any(|on_path| on_path == schema);
-        let prefix = if visible { String::new() } else { format!("{}.", names::quote(schema)) };
-        format!("function {prefix}{}({})", names::quote(&routine.name), self.type_list(&inputs))
+        let prefix = if visible { String::new() } else { format!("{}.", quote_identifier(schema)) };
+        format!("function {prefix}{}({})", quote_identifier(&routine.name), self.type_list(&inputs))
     }
 }
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use access::{partitions::with_children, rows::ForeignKey};
-use binder::BindContext;
 use catalog::{
     Catalog, ColumnId, Descriptor, RoutineDescriptor, TableDescriptor, TriggerDescriptor, TriggerTiming, ViewDescriptor,
 };
 use plan::{AlterTrigger, CreateTrigger, EnableTriggers, Expr, QualifiedName, TriggerChange, WhichTriggers};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 

@@ -55,7 +55,7 @@ impl Draft {
     fn computes_from(&self, table: &TableDescriptor, index: &IndexDescriptor, at: usize) -> SqlResult<bool> {
         let expressions = index.columns.iter().filter_map(|key| key.expression.as_ref());
         for text in expressions.map(|expression| &*expression.text).chain(index.predicate.as_deref()) {
-            if binder::columns_of(&bind::row_expression(&self.catalog, &self.eval, table, text)?).contains(&at) {
+            if plan::visit::columns_of(&bind::row_expression(&self.catalog, &self.eval, table, text)?).contains(&at) {
                 return Ok(true);
             }
         }

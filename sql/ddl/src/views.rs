@@ -139,7 +139,7 @@ impl Changes<'_> {
                 let number = ColumnId(u16::try_from(at + 1).unwrap_or(u16::MAX));
                 view.defaults.retain(|(column, _)| *column != number);
                 if let Some(text) = default {
-                    let context = binder::BindContext { catalog: &self.draft.catalog, eval: &self.draft.eval };
+                    let context = resolver::BindContext { catalog: &self.draft.catalog, eval: &self.draft.eval };
                     binder::bind_users_expression(text, view.columns[at].1, &context)?;
                     view.defaults.push((number, text.clone()));
                 }

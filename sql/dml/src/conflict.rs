@@ -29,7 +29,7 @@ impl InsertPlan {
             return plan.decoder.columns().to_vec();
         };
         let mut columns = plan.read_by_assignments(assignments);
-        columns.extend(condition.iter().flat_map(binder::columns_of));
+        columns.extend(condition.iter().flat_map(plan::visit::columns_of));
         columns.extend(returned_columns(self.returning.as_ref()));
         let [_, existing, resolved] = &self.policies;
         let width = plan.table().columns.len();

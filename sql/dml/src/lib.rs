@@ -139,7 +139,7 @@ impl TablePlan {
             }
         }
         let schema: Arc<str> = Arc::from(catalog.schema_name(table.schema).unwrap_or_default());
-        let guards = binder::guards_of(table, &binder::BindContext { catalog, eval })?;
+        let guards = binder::guards_of(table, &resolver::BindContext { catalog, eval })?;
         let mut computed = indexes
             .iter()
             .flat_map(|index| index.expressions.iter().chain(&index.predicate))

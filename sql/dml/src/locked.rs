@@ -32,7 +32,7 @@ impl LockedSelect {
         }
         let target = TargetPlan::new(scan, Some(&condition))?;
         let fits = target.is_point() && lock.references == [scan.reference];
-        let wanted = target.wanted(exprs.iter().flat_map(binder::columns_of).collect());
+        let wanted = target.wanted(exprs.iter().flat_map(plan::visit::columns_of).collect());
         Ok(fits.then(|| Self { target, lock: lock.into(), exprs: exprs.to_vec(), wanted }))
     }
 }

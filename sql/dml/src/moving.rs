@@ -128,7 +128,7 @@ impl Dml<'_> {
     /// All partitions of the highest table above a partition.
     fn tree_around(&self, partition: &Arc<TableDescriptor>) -> SqlResult<Arc<Tree>> {
         let root = partitions::root_of(partition, self.catalog);
-        let context = binder::BindContext { catalog: self.catalog, eval: self.eval };
+        let context = resolver::BindContext { catalog: self.catalog, eval: self.eval };
         let members = binder::members_of(&root, &context)?;
         members.map(|members| Tree::new(&members)).ok_or_else(|| SqlError::internal("a partition of no table"))
     }

@@ -48,7 +48,7 @@ impl RowPolicies {
         if self.asks {
             return (0..width).collect();
         }
-        self.plain.iter().flat_map(|check| binder::columns_of(&check.condition)).collect()
+        self.plain.iter().flat_map(|check| plan::visit::columns_of(&check.condition)).collect()
     }
 
     pub fn new(checks: &[RowCheck]) -> Self {

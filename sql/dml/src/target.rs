@@ -84,7 +84,7 @@ pub(crate) struct Candidates {
 impl TargetPlan {
     pub fn new(scan: &TableScan, condition: Option<&Expr>) -> SqlResult<Self> {
         let table = Arc::clone(&scan.table);
-        let condition = condition.map(binder::in_order);
+        let condition = condition.map(plan::in_order);
         let (indexed, decoder) = (Indexed::of(scan), RowDecoder::all(&table)?);
         let (point, residual) = condition.as_ref().and_then(|condition| Point::of(indexed, condition)).unzip();
         let paths = Paths::new(indexed, &condition.iter().flat_map(demands).collect::<Vec<_>>(), &[]);
@@ -93,7 +93,7 @@ impl TargetPlan {
 
     /// The columns at some positions, and those that the condition reads.
     pub(crate) fn wanted(&self, positions: Vec<usize>) -> Vec<ColumnId> {
-        column_ids(&self.table, self.condition.iter().flat_map(binder::columns_of).chain(positions))
+        column_ids(&self.table, self.condition.iter().flat_map(plan::visit::columns_of).chain(positions))
     }
 
     /// Every column of the table.
@@ -315,7 +315,7 @@ impl Dml<'_> {
             return Ok(stored);
         }
         // Large values beside these columns are not decoded.
-        let columns: BTreeSet<usize> = residual.iter().flat_map(|part| binder::columns_of(part)).collect();
+        let columns: BTreeSet<usize> = residual.iter().flat_map(|part| plan::visit::columns_of(part)).collect();
         let (mut decoder, mut rows) = (PartDecoder::new(&plan.table, columns)?, Vec::with_capacity(stored.len()));
         for (key, value) in stored {
             yield_point().await?;

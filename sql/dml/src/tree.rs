@@ -76,7 +76,7 @@ impl Tree {
     pub(crate) fn may_move(&self, columns: &[usize]) -> bool {
         let guarded = self.members.guards.iter().flat_map(|guard| &guard.keys);
         let mut keys = self.members.levels.iter().flat_map(|level| &level.keys).chain(guarded);
-        keys.any(|key| binder::columns_of(key).iter().any(|column| columns.contains(column)))
+        keys.any(|key| plan::visit::columns_of(key).iter().any(|column| columns.contains(column)))
     }
 }
 

@@ -26,7 +26,11 @@ pub(crate) fn assigned_columns(assignments: &[(usize, Expr)]) -> Vec<usize> {
 /// Positions of the columns that RETURNING reads.
 pub(crate) fn returned_columns(returning: Option<&Returning>) -> Vec<usize> {
     let Some(Returning { exprs, versions, .. }) = returning else { return Vec::new() };
-    exprs.iter().flat_map(binder::columns_of).map(|at| versions.map_or(at, |versions| versions.column(at))).collect()
+    exprs
+        .iter()
+        .flat_map(plan::visit::columns_of)
+        .map(|at| versions.map_or(at, |versions| versions.column(at)))
+        .collect()
 }
 
 impl TablePlan {
@@ -48,8 +52,8 @@ impl TablePlan {
         }
         let mut columns = self.writer.indexed_columns(&|at| changed.contains(&at));
         columns.extend(self.writer.checked_columns());
-        columns.extend(outdated.iter().flat_map(|(_, expr)| binder::columns_of(expr)));
-        columns.extend(self.guards.iter().flat_map(|guard| &guard.keys).flat_map(binder::columns_of));
+        columns.extend(outdated.iter().flat_map(|(_, expr)| plan::visit::columns_of(expr)));
+        columns.extend(self.guards.iter().flat_map(|guard| &guard.keys).flat_map(plan::visit::columns_of));
         columns.extend(self.outgoing.iter().flat_map(|key| &key.columns));
         columns.extend(self.incoming.iter().flat_map(|key| &key.referenced));
         // The writer compares them with their old values, which need not be written again if they are the same.
@@ -60,7 +64,7 @@ impl TablePlan {
     /// The same with what the new values are computed from.
     pub(crate) fn read_by_assignments(&self, assignments: &[(usize, Expr)]) -> Vec<usize> {
         let mut columns = self.read_by_update(&assigned_columns(assignments));
-        columns.extend(assignments.iter().flat_map(|(_, expr)| binder::columns_of(expr)));
+        columns.extend(assignments.iter().flat_map(|(_, expr)| plan::visit::columns_of(expr)));
         columns
     }
 
@@ -70,7 +74,7 @@ impl TablePlan {
         let is_assigned = |at: usize| assigned.contains(&at);
         let generated = self.generated.iter();
         generated
-            .filter(|(at, expr)| is_assigned(*at) || binder::columns_of(expr).into_iter().any(is_assigned))
+            .filter(|(at, expr)| is_assigned(*at) || plan::visit::columns_of(expr).into_iter().any(is_assigned))
             .collect()
     }
 

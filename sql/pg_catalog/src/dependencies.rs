@@ -131,7 +131,7 @@ impl Writer<'_, '_> {
     fn columns_of_key(&self, table: &TableDescriptor, key: &PartitionKey) -> Vec<ColumnId> {
         let Some(text) = &key.expression else { return key.column.into_iter().collect() };
         let bound = bind::row_expression(self.source.catalog, self.source.eval, table, text);
-        let places = bound.map(|expr| binder::columns_of(&expr)).unwrap_or_default();
+        let places = bound.map(|expr| plan::visit::columns_of(&expr)).unwrap_or_default();
         places.into_iter().filter_map(|place| table.columns.get(place)).map(|column| column.id).collect()
     }
 
@@ -143,7 +143,7 @@ impl Writer<'_, '_> {
         }
         for name in called_names(text) {
             let named: Vec<Oid> = source.catalog.routines_named(&name).map(|routine| routine.oid).collect();
-            let context = binder::BindContext { catalog: source.catalog, eval: source.eval };
+            let context = resolver::BindContext { catalog: source.catalog, eval: source.eval };
             let calls = |routine: &Oid| binder::row_expression_calls(text, table, *routine, &context);
             for routine in named.into_iter().filter(|routine| calls(routine).unwrap_or(true)) {
                 self.add(from, (ROUTINE, routine, 0), 'n');
@@ -155,7 +155,7 @@ impl Writer<'_, '_> {
         if let Some(kind) = columns
             && let Ok(expr) = bind::row_expression(source.catalog, source.eval, table, text)
         {
-            for column in binder::columns_of(&expr).into_iter().filter_map(|place| table.columns.get(place)) {
+            for column in plan::visit::columns_of(&expr).into_iter().filter_map(|place| table.columns.get(place)) {
                 self.add(from, (CLASS, table.oid, column.id.0), kind);
             }
         }

@@ -4,11 +4,9 @@
 
 use std::sync::{Arc, LazyLock};
 
-use binder::{BindContext, bind};
-use catalog::{
-    Catalog, ColumnDescriptor, ColumnId, Descriptor, IndexColumn, IndexDescriptor, IndexId, SchemaDescriptor,
-    TableDescriptor,
-};
+use resolver::BindContext;
+use binder::bind;
+use catalog::{Catalog, ColumnDescriptor, ColumnId, Descriptor, IndexColumn, IndexDescriptor, IndexId, SchemaDescriptor, TableDescriptor};
 use functions::EvalContext;
 use libfuzzer_sys::fuzz_target;
 use parser::{conforming_text, parse, shape};

@@ -5,10 +5,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use binder::BindContext;
 use catalog_store::Snapshot;
 use plan::Statement;
 use proto::Timestamp;
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 

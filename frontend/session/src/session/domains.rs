@@ -2,11 +2,11 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use binder::BindContext;
 use catalog::Catalog;
 use functions::EvalContext;
 use parking_lot::Mutex;
 use plan::Expr;
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, type_names::type_name};
 

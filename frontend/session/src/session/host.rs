@@ -443,12 +443,12 @@ impl Deparser for SessionHost {
         expected: Option<SqlType>,
         pretty: bool,
     ) -> Option<String> {
-        let context = binder::BindContext { catalog: &self.catalog(), eval: env };
-        binder::show_expression(text, table, expected, pretty, &context).ok()
+        let context = resolver::BindContext { catalog: &self.catalog(), eval: env };
+        printer::show_expression(text, table, expected, pretty, &context).ok()
     }
 
     fn view_text(&self, env: &EvalContext, view: &ViewDescriptor, pretty: bool) -> Option<String> {
-        binder::show_view(view, pretty, &binder::BindContext { catalog: &self.catalog(), eval: env }).ok()
+        printer::show_view(view, pretty, &resolver::BindContext { catalog: &self.catalog(), eval: env }).ok()
     }
 
     fn domain_expression(
@@ -459,19 +459,19 @@ impl Deparser for SessionHost {
         check: bool,
         pretty: bool,
     ) -> Option<String> {
-        let context = binder::BindContext { catalog: &self.catalog(), eval: env };
+        let context = resolver::BindContext { catalog: &self.catalog(), eval: env };
         match check {
-            true => binder::show_domain_check(text, domain.base, pretty, &context).ok(),
-            false => binder::show_domain_default(text, domain.base, &context).ok(),
+            true => printer::show_domain_check(text, domain.base, pretty, &context).ok(),
+            false => printer::show_domain_default(text, domain.base, &context).ok(),
         }
     }
 
     fn columns_shown(&self, env: &EvalContext, view: &ViewDescriptor) -> Option<(Oid, Vec<Option<ColumnId>>)> {
-        binder::columns_shown(view, &binder::BindContext { catalog: &self.catalog(), eval: env }).ok()
+        binder::columns_shown(view, &resolver::BindContext { catalog: &self.catalog(), eval: env }).ok()
     }
 
     fn argument_default(&self, env: &EvalContext, text: &str, of: SqlType) -> Option<String> {
-        binder::show_default(text, of, &binder::BindContext { catalog: &self.catalog(), eval: env }).ok()
+        printer::show_default(text, of, &resolver::BindContext { catalog: &self.catalog(), eval: env }).ok()
     }
 
     fn trigger_condition(
@@ -482,9 +482,9 @@ impl Deparser for SessionHost {
         pretty: bool,
     ) -> Option<String> {
         let catalog = self.catalog();
-        let context = binder::BindContext { catalog: &catalog, eval: env };
-        let columns = binder::relation_columns(relation, &context);
-        binder::show_trigger_condition(trigger.condition.as_ref()?, columns, pretty, &context).ok()
+        let context = resolver::BindContext { catalog: &catalog, eval: env };
+        let columns = resolver::relation_columns(relation, &context);
+        printer::show_trigger_condition(trigger.condition.as_ref()?, columns, pretty, &context).ok()
     }
 }
 

@@ -122,7 +122,7 @@ impl Session {
             _ => None,
         };
         let view = view.ok_or_else(|| SqlError::internal("the materialized view is missing"))?;
-        let context = binder::BindContext { catalog: &snapshot.catalog, eval };
+        let context = resolver::BindContext { catalog: &snapshot.catalog, eval };
         let query = binder::bind_view_query(&view, &context)?;
         self.fill_created_table(name, &query, None, eval, &[]).await.map(drop)
     }

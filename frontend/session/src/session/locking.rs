@@ -75,7 +75,7 @@ impl Session {
         let mut stripped = query.clone();
         stripped.locks.clear();
         if let Relation::Limit { limit, offset, .. } = &mut stripped.body {
-            for bound in limit.iter_mut().chain(offset).filter(|bound| binder::has_subquery(bound)) {
+            for bound in limit.iter_mut().chain(offset).filter(|bound| plan::visit::has_subquery(bound)) {
                 let value = Box::pin(self.scalar(bound.clone(), &query.ctes, params)).await?;
                 *bound = Expr::Constant { value, sql_type: bound.sql_type() };
                 kept = None;
@@ -110,9 +110,9 @@ pub(super) fn rows_taken_of(position: usize, reader: &Query, context: &eval::Con
             Relation::CteScan { depth: 0, index, .. } if *index == position && position + 1 == reader.ctes.len() => {
                 return Ok(taken);
             }
-            Relation::Project { input, exprs, .. } if !exprs.iter().any(binder::has_subquery) => input,
+            Relation::Project { input, exprs, .. } if !exprs.iter().any(plan::visit::has_subquery) => input,
             Relation::Limit { input, limit, offset, with_ties: None }
-                if !limit.iter().chain(offset).any(binder::has_subquery) =>
+                if !limit.iter().chain(offset).any(plan::visit::has_subquery) =>
             {
                 let limit = count(limit.as_ref(), context, "LIMIT")?.unwrap_or(usize::MAX);
                 taken = taken.min(limit).saturating_add(count(offset.as_ref(), context, "OFFSET")?.unwrap_or(0));
@@ -128,7 +128,7 @@ pub(super) fn rows_taken_of(position: usize, reader: &Query, context: &eval::Con
 fn take_window(body: &mut Relation, context: &eval::Context<'_>) -> SqlResult<Window> {
     match body {
         Relation::Limit { input, limit, offset, with_ties: None }
-            if !limit.iter().chain(offset.iter()).any(binder::has_subquery) =>
+            if !limit.iter().chain(offset.iter()).any(plan::visit::has_subquery) =>
         {
             let own = Window {
                 limit: count(limit.as_ref(), context, "LIMIT")?.unwrap_or(usize::MAX),

@@ -4,13 +4,14 @@ use std::sync::{Arc, OnceLock};
 
 use access::{handover::is_long, paths::needs_session_over, point_get::KeyedSelect};
 use arc_swap::ArcSwap;
-use binder::{BindContext, Bound};
+use binder::Bound;
 use catalog::Catalog;
 use catalog_store::Snapshot;
 use dml::{DeletePlan, InsertPlan, LockedSelect, ParentChange, UpdatePlan};
 use functions::EvalContext;
 use plan::{Access, Ddl, Delete, Expr, Field, InsertSource, Query, Relation, Statement, Update};
 use query::interpreter::RowPlan;
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
@@ -117,7 +118,7 @@ impl Session {
             text: text.clone(),
             shared: Arc::new(shared),
             literals: Vec::new(),
-            computes_parameters: binder::computes_parameters(&plan.statement),
+            computes_parameters: plan::constants::computes_parameters(&plan.statement),
         });
         self.state.keep_plan(&text, declared, &prepared);
         Ok(prepared)
@@ -224,7 +225,7 @@ impl SessionState {
         let context = BindContext { catalog: &snapshot.catalog, eval: &eval };
         let bound = binder::bind(tree, &context, declared)?;
         let Bound { mut statement, parameters, fields, reads_clock, accesses, of_transaction, fails } = bound;
-        let failed = binder::fold_constants(&mut statement, &eval)?;
+        let failed = plan::constants::fold_constants(&mut statement, &eval)?;
         let denied = denial(&statement, &accesses, &eval.user, &snapshot.catalog).or(fails).or(failed);
         let work = work_of(&statement, &snapshot.catalog, &eval)?;
         let fields = fields.map(Into::into);
@@ -293,7 +294,7 @@ pub(super) fn work_of(statement: &Statement, catalog: &Catalog, eval: &EvalConte
         },
         Statement::Insert(insert) => {
             let subqueries = match &insert.source {
-                InsertSource::Values(rows) => rows.iter().flatten().any(binder::has_subquery),
+                InsertSource::Values(rows) => rows.iter().flatten().any(plan::visit::has_subquery),
                 InsertSource::Query(_) | InsertSource::Defaults => false,
             };
             match insert.source {
@@ -333,7 +334,7 @@ pub(super) fn is_simple_update(update: &Update) -> bool {
         && update.cursor.is_none()
         && update.ctes.is_empty()
         && !update.condition.iter().any(|condition| needs_session_over(condition, &update.target))
-        && !update.assignments.iter().any(|(_, expr)| binder::has_subquery(expr))
+        && !update.assignments.iter().any(|(_, expr)| plan::visit::has_subquery(expr))
 }
 
 /// The same for a DELETE.

@@ -1,7 +1,7 @@
 //! Locking the rows behind a query's result, for UPDATE, DELETE and MERGE that a query feeds and for SELECT … FOR UPDATE.
 //!
 //! The query runs once, at the statement's snapshot. Where a locked row has a newer version, READ COMMITTED computes that one
-//! result row again (`binder::Recheck`); the stricter levels fail with 40001.
+//! result row again (`optimizer::recheck::Recheck`); the stricter levels fail with 40001.
 
 use std::sync::Arc;
 
@@ -9,7 +9,6 @@ use access::{
     partitions,
     rows::{Latest, expand_locked, expand_seen, lock_latest, yield_point},
 };
-use binder::{Recheck, StaleRow, Versions};
 use bytes::Bytes;
 use catalog::{
     ColumnId,
@@ -17,6 +16,7 @@ use catalog::{
     system_column::WrittenRow,
 };
 use dml::{LockRequest, concurrent_change};
+use optimizer::recheck::{Recheck, StaleRow, Versions};
 use plan::{Query, TableScan};
 use proto::kv::WaitPolicy;
 use query::interpreter::{KeptRowPlan, RowPlan};
@@ -302,7 +302,7 @@ impl SessionState {
             versions: Vec::new(),
         };
         let mut versioned: Vec<StaleRow> = stale.iter().map(unversioned).collect();
-        let scans = binder::scans_of(running.query);
+        let scans = plan::visit::scans_of(running.query);
         for reference in &running.locked {
             let scan = scans.iter().find(|scan| scan.reference == *reference);
             let place = running.references.iter().position(|known| known == reference);

@@ -154,7 +154,7 @@ impl RelatedTables {
             Statement::Delete(delete) => (&delete.target.table, false),
             Statement::Merge(merge) => (&merge.target.table, false),
             Statement::Query(query) if !query.locks.is_empty() => {
-                return Ok(Some(Self { written: binder::tables_of(query), referenced: Vec::new() }));
+                return Ok(Some(Self { written: plan::visit::tables_of(query), referenced: Vec::new() }));
             }
             _ => return Ok(None),
         };

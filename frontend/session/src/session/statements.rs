@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use binder::BindContext;
 use catalog::{Catalog, rights::Rights};
 use functions::EvalContext;
 use plan::{CreateAsExecute, Ddl, Statement};
 use proto::meta::Setting;
+use resolver::BindContext;
 use settings::{check_value, cluster_value, invalid_value, normalize, parameter, parameters, show_value};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};

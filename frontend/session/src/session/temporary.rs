@@ -123,6 +123,6 @@ impl SessionState {
     pub(super) fn note_temporary(&mut self, plan: &Plan, eval: &EvalContext) {
         let (Statement::Query(query), Some(txn)) = (&plan.statement, &mut self.txn) else { return };
         let schema = plan.snapshot.catalog.schema(&eval.temp_schema()).map(|schema| schema.oid);
-        txn.temporary |= binder::tables_of(query).iter().any(|table| Some(table.schema) == schema);
+        txn.temporary |= plan::visit::tables_of(query).iter().any(|table| Some(table.schema) == schema);
     }
 }

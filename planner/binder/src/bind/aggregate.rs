@@ -3,29 +3,27 @@
 use std::collections::BTreeSet;
 
 use parser::{fold, pg_syntax::PgGroupBy};
-use plan::{AggregateCall, Expr, Field, Relation, WindowCall};
+use plan::{AggregateCall, Expr, Field, Relation, WindowCall, same, visit};
+use resolver::data_types::check_equality;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Spanned};
 
-use super::{
-    Binder, Resolver,
+use crate::bind::{
+    Binder,
+    causes::UngroupedColumn,
     query::output_position,
-    same,
     scope::{CallKind, Clause, Scope},
     select::{Item, grouping_field},
     sets::Sets,
-    types::check_equality,
-    visit,
 };
-use crate::bind::causes::UngroupedColumn;
 
 /// Most grouping sets that CUBE and ROLLUP may make, as in PostgreSQL.
 const GROUPING_SET_LIMIT: usize = 4096;
 
 /// A bound GROUP BY.
 #[derive(Default)]
-pub(super) struct Grouping {
-    pub(super) exprs: Vec<Expr>,
+pub struct Grouping {
+    pub exprs: Vec<Expr>,
     /// For each of them the item of the select list that it was found as. Of equal items each is a group of its own, so that
     /// grouping sets can leave out one of them.
     items: Vec<Option<usize>>,
@@ -38,7 +36,7 @@ impl Grouping {
     fn add(&mut self, expr: Expr, item: Option<usize>) -> usize {
         let known = match item {
             Some(_) => self.items.iter().position(|known| *known == item),
-            None => self.exprs.iter().position(|known| same(known, &expr)),
+            None => self.exprs.iter().position(|known| same::same(known, &expr)),
         };
         known.unwrap_or_else(|| {
             self.exprs.push(expr);
@@ -51,7 +49,7 @@ impl Grouping {
     fn merge_equal(&mut self) {
         let mut exprs: Vec<Expr> = Vec::with_capacity(self.exprs.len());
         for expr in std::mem::take(&mut self.exprs) {
-            if !exprs.iter().any(|known| same(known, &expr)) {
+            if !exprs.iter().any(|known| same::same(known, &expr)) {
                 exprs.push(expr);
             }
         }
@@ -162,7 +160,7 @@ impl Binder<'_> {
     }
 
     /// One expression: a column of the input, else an output column by name or number, else anything.
-    pub(super) fn group_expr(
+    pub fn group_expr(
         &mut self,
         tree: &ast::Expr,
         items: &[Item],
@@ -212,82 +210,77 @@ impl Binder<'_> {
         }
         let expr = self.known_type(expr)?;
         check_equality(expr.sql_type()).map_err(|error| self.resolver.at(tree.span(), error))?;
-        let item = named.or_else(|| items.iter().position(|item| same(&item.expr, &expr)));
+        let item = named.or_else(|| items.iter().position(|item| same::same(&item.expr, &expr)));
         Ok(groups.add(expr, item))
     }
 }
 
-impl Resolver<'_> {
-    /// Puts the aggregation and HAVING on top of a relation and rewrites what comes after to its columns. Answers the
-    /// relation and its width.
-    #[allow(clippy::too_many_arguments, reason = "everything that a select computes after grouping")]
-    pub(super) fn aggregate_step(
-        &mut self,
-        input: Relation,
-        scope: &Scope<'_>,
-        mut grouping: Grouping,
-        aggregates: Vec<AggregateCall>,
-        direct: Vec<Expr>,
-        grouping_calls: Vec<Vec<Expr>>,
-        having: Option<Expr>,
-        exprs: &mut [Expr],
-        windows: &mut [WindowCall],
-        sets: &mut Sets,
-    ) -> SqlResult<(Relation, usize)> {
-        if grouping.sets.is_empty() {
-            grouping.sets.push(Vec::new());
-        }
-        let mut read = BTreeSet::new();
-        for expr in exprs.iter().chain(&having).chain(&direct).chain(sets.values().flat_map(|(_, args, _)| args)) {
-            read.extend(visit::columns_of(expr));
-        }
-        for window in &*windows {
-            visit::window_exprs_mut(&mut window.clone(), 0, &mut |expr, _| read.extend(visit::columns_of(expr)));
-        }
-        add_dependent_columns(&mut grouping, scope, &read);
-        let groupings = grouping_calls
-            .iter()
-            .map(|args| grouping_positions(args, &grouping.exprs))
-            .collect::<SqlResult<Vec<_>>>()?;
-        let step = Step { groups: &grouping.exprs, aggregates: aggregates.len(), scope };
-        for mut expr in direct {
-            if grouping.sets.len() > 1 {
-                return Err(SqlError::unsupported("direct arguments over columns with several grouping sets"));
-            }
-            step.rewrite(&mut expr).map_err(|error| {
-                let detail = "Direct arguments of an ordered-set aggregate must use only grouped columns.";
-                error.with_detail(detail)
-            })?;
-        }
-        let mut having = having;
-        for (item, expr) in exprs.iter_mut().enumerate() {
-            match grouping.items.iter().position(|group| *group == Some(item)) {
-                Some(index) => *expr = Expr::Column { index, sql_type: grouping.exprs[index].sql_type() },
-                None => step.rewrite(expr)?,
-            }
-        }
-        having.iter_mut().try_for_each(|having| step.rewrite(having))?;
-        for expr in sets.values_mut().flat_map(|(_, args, _)| args) {
-            step.rewrite(expr)?;
-        }
-        for window in windows {
-            step.rewrite_window(window)?;
-        }
-        let fields = output_fields(&grouping.exprs, &aggregates, &groupings);
-        let width = fields.len();
-        let mut relation = Relation::Aggregate {
-            input: Box::new(input),
-            group_by: grouping.exprs,
-            grouping_sets: grouping.sets,
-            aggregates,
-            groupings,
-            fields,
-        };
-        if let Some(condition) = having {
-            relation = Relation::Filter { input: Box::new(relation), condition };
-        }
-        Ok((relation, width))
+/// Puts the aggregation and HAVING on top of a relation and rewrites what comes after to its columns. Answers the
+/// relation and its width.
+#[allow(clippy::too_many_arguments, reason = "everything that a select computes after grouping")]
+pub(super) fn aggregate_step(
+    input: Relation,
+    scope: &Scope<'_>,
+    mut grouping: Grouping,
+    aggregates: Vec<AggregateCall>,
+    direct: Vec<Expr>,
+    grouping_calls: Vec<Vec<Expr>>,
+    having: Option<Expr>,
+    exprs: &mut [Expr],
+    windows: &mut [WindowCall],
+    sets: &mut Sets,
+) -> SqlResult<(Relation, usize)> {
+    if grouping.sets.is_empty() {
+        grouping.sets.push(Vec::new());
     }
+    let mut read = BTreeSet::new();
+    for expr in exprs.iter().chain(&having).chain(&direct).chain(sets.values().flat_map(|(_, args, _)| args)) {
+        read.extend(visit::columns_of(expr));
+    }
+    for window in &*windows {
+        visit::window_exprs_mut(&mut window.clone(), 0, &mut |expr, _| read.extend(visit::columns_of(expr)));
+    }
+    add_dependent_columns(&mut grouping, scope, &read);
+    let groupings =
+        grouping_calls.iter().map(|args| grouping_positions(args, &grouping.exprs)).collect::<SqlResult<Vec<_>>>()?;
+    let step = Step { groups: &grouping.exprs, aggregates: aggregates.len(), scope };
+    for mut expr in direct {
+        if grouping.sets.len() > 1 {
+            return Err(SqlError::unsupported("direct arguments over columns with several grouping sets"));
+        }
+        step.rewrite(&mut expr).map_err(|error| {
+            let detail = "Direct arguments of an ordered-set aggregate must use only grouped columns.";
+            error.with_detail(detail)
+        })?;
+    }
+    let mut having = having;
+    for (item, expr) in exprs.iter_mut().enumerate() {
+        match grouping.items.iter().position(|group| *group == Some(item)) {
+            Some(index) => *expr = Expr::Column { index, sql_type: grouping.exprs[index].sql_type() },
+            None => step.rewrite(expr)?,
+        }
+    }
+    having.iter_mut().try_for_each(|having| step.rewrite(having))?;
+    for expr in sets.values_mut().flat_map(|(_, args, _)| args) {
+        step.rewrite(expr)?;
+    }
+    for window in windows {
+        step.rewrite_window(window)?;
+    }
+    let fields = output_fields(&grouping.exprs, &aggregates, &groupings);
+    let width = fields.len();
+    let mut relation = Relation::Aggregate {
+        input: Box::new(input),
+        group_by: grouping.exprs,
+        grouping_sets: grouping.sets,
+        aggregates,
+        groupings,
+        fields,
+    };
+    if let Some(condition) = having {
+        relation = Relation::Filter { input: Box::new(relation), condition };
+    }
+    Ok((relation, width))
 }
 
 fn output_fields(groups: &[Expr], aggregates: &[AggregateCall], groupings: &[Vec<usize>]) -> Vec<Field> {
@@ -306,7 +299,7 @@ fn add_dependent_columns(grouping: &mut Grouping, scope: &Scope<'_>, read: &BTre
         let everywhere = |group: usize| grouping.sets.iter().all(|set| set.contains(&group));
         let grouped = |position: &usize| {
             let is_it = |column: &&Expr| {
-                grouping.exprs.iter().enumerate().any(|(at, group)| same(group, column) && everywhere(at))
+                grouping.exprs.iter().enumerate().any(|(at, group)| same::same(group, column) && everywhere(at))
             };
             columns.get(*position).is_some_and(is_it)
         };
@@ -315,7 +308,7 @@ fn add_dependent_columns(grouping: &mut Grouping, scope: &Scope<'_>, read: &BTre
         }
         let is_read = |column: &&Expr| visit::columns_of(column).iter().all(|column| read.contains(column));
         for column in columns.into_iter().filter(is_read) {
-            if !grouping.exprs.iter().any(|group| same(group, column)) {
+            if !grouping.exprs.iter().any(|group| same::same(group, column)) {
                 let position = grouping.add(column.clone(), None);
                 grouping.sets.iter_mut().for_each(|set| set.push(position));
             }
@@ -325,7 +318,7 @@ fn add_dependent_columns(grouping: &mut Grouping, scope: &Scope<'_>, read: &BTre
 
 fn grouping_positions(args: &[Expr], groups: &[Expr]) -> SqlResult<Vec<usize>> {
     let position = |arg: &Expr| {
-        groups.iter().position(|group| same(group, arg)).ok_or_else(|| {
+        groups.iter().position(|group| same::same(group, arg)).ok_or_else(|| {
             let message = "arguments to GROUPING must be grouping expressions of the associated query level";
             SqlError::new(SqlState::GroupingError, message)
         })

@@ -8,11 +8,10 @@ use std::cell::Cell;
 use plan::{
     Expr, Relation,
     limits::{COLUMNS_MAX, JOINED_TABLES_MAX, too_many},
+    visit::{self, inputs},
 };
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::interrupt;
-
-use super::{recursion::inputs, visit};
 
 /// Nodes that one written node may become without being counted: conversions around it, or a few copies.
 const NODES_OF_WRITTEN: usize = 16;

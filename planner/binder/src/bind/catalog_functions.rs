@@ -4,7 +4,7 @@ use plan::{Expr, Field, Relation};
 use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
-use super::Binder;
+use crate::bind::Binder;
 
 /// Each function, its view in `pg_catalog`, and its columns of that.
 const FUNCTIONS: [(&str, &str, &str); 8] = [

@@ -9,7 +9,7 @@ use plan::{Cte, Field, Query, Relation, Statement, WithChanges};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
 
-use super::{Binder, nested_locks, rules, scope::Scope, statement, with::VisibleCte};
+use crate::bind::{Binder, nested_locks, rules, scope::Scope, statement, with::VisibleCte};
 
 /// A data-modifying statement of a WITH.
 pub(super) struct Change {

@@ -2,12 +2,13 @@
 
 use std::ops::ControlFlow;
 
+use parser::visit::{Visit, Visitor};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
 /// The part of a statement that is being bound, which decides what may be called in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Clause {
+pub enum Clause {
     SelectList,
     Where,
     JoinOn,
@@ -71,11 +72,9 @@ impl Clause {
 }
 
 /// 0A000 for a subquery at a place that takes none, whatever else is wrong with it.
-pub(super) fn refuse_subquery(tree: &impl ast::Visit, place: &str) -> SqlResult<()> {
+pub(super) fn refuse_subquery(tree: &impl Visit, place: &str) -> SqlResult<()> {
     struct Finder;
-    impl ast::Visitor for Finder {
-        type Break = ();
-
+    impl Visitor for Finder {
         fn pre_visit_query(&mut self, _: &ast::Query) -> ControlFlow<()> {
             ControlFlow::Break(())
         }

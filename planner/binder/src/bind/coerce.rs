@@ -2,18 +2,16 @@
 
 use catalog::temporary::TEMP_SCHEMA_PREFIX;
 use functions::cast::{cast, cast_context};
-use plan::Expr;
+use plan::{Expr, constants::folds};
+use resolver::{
+    data_types::type_name,
+    names::{single_name, split_name},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
-use types::{CastContext, Category, Datum, Oid, SqlType, datetime::Now, text::parse_datum};
+use types::{CastContext, Datum, Oid, SqlType, datetime::Now, text::parse_datum};
 
-use super::{
-    Binder,
-    expr::row_items,
-    names::{single_name, split_name},
-    types::type_name,
-};
-use crate::bind::causes::InvalidLiteral;
+use crate::bind::{Binder, causes::InvalidLiteral, expr::row_items};
 
 impl Binder<'_> {
     /// Converts as far as a context allows.
@@ -245,7 +243,7 @@ impl Binder<'_> {
     }
 
     /// A select list's untyped literals and parameters are text in the end.
-    pub(super) fn known_type(&mut self, expr: Expr) -> SqlResult<Expr> {
+    pub fn known_type(&mut self, expr: Expr) -> SqlResult<Expr> {
         if expr.sql_type().oid != Oid::UNKNOWN {
             return Ok(expr);
         }
@@ -294,13 +292,4 @@ fn no_cast(from: SqlType, target: SqlType, context: CastContext) -> SqlError {
             SqlError::new(SqlState::DatatypeMismatch, message)
         }
     }
-}
-
-/// Whether a constant may be converted now: the result depends on nothing but the value.
-pub(super) fn folds(from: Oid, to: Oid) -> bool {
-    let category = |oid: Oid| oid.category().map(|(category, _)| category);
-    matches!(
-        (category(from), category(to)),
-        (Some(Category::Numeric), Some(Category::Numeric)) | (Some(Category::String), Some(Category::String))
-    )
 }

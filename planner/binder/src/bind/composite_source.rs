@@ -1,10 +1,10 @@
 //! Functions of FROM that answer composite values: their fields are the columns.
 
-use plan::{Expr, Field, Query, Relation};
+use plan::{Expr, Field, Query, Relation, visit};
 use sql_error::SqlResult;
 use types::Oid;
 
-use super::{Binder, visit};
+use crate::bind::Binder;
 
 impl Binder<'_> {
     /// A function's output with every composite column replaced by its fields, and the type of whole rows if it was the only one.

@@ -3,25 +3,29 @@
 use catalog::{PolicyCommand, TableDescriptor, rights::Privileges};
 use copy::{CopyFormat, CopyOptions};
 use parser::{Copy, CopySource, RawCopyOptions};
-use plan::{CopyFrom, CopyTo, Expr, Field, Insert, InsertSource, Query, Relation, Statement};
+use plan::{CopyFrom, CopyTo, Expr, Field, Insert, InsertSource, Query, Relation, Statement, visit::has_subquery};
+use resolver::{
+    Resolver,
+    names::{Wanted, table_fields},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{Encoding, SqlType};
 
-use super::{
-    Binder, Resolver,
+use crate::bind::{
+    Binder,
     ddl::makes_table,
-    has_subquery,
-    names::Wanted,
+    dml::{check_constraints, column_defaults, generated_columns, instead::view_with_triggers},
+    from::members,
     output_fields,
-    scope::{Clause, Scope, ScopeTable, table_fields},
+    scope::{Clause, Scope, ScopeTable},
 };
 
 impl Binder<'_> {
     pub(super) fn copy(&mut self, copy: &Copy) -> SqlResult<Statement> {
         self.copy_of(copy).map_err(|error| match error.state() {
             SqlState::WrongObjectType | SqlState::InvalidColumnReference => {
-                self.resolver.unknown_copied(copy).unwrap_or(error)
+                unknown_copied(&self.resolver, copy).unwrap_or(error)
             }
             _ => error,
         })
@@ -44,7 +48,7 @@ impl Binder<'_> {
             (CopySource::Change(change), true) => copy_to(self.sql_plain(change)?, copy),
             (CopySource::Table { name, columns }, false) => {
                 let name = self.resolver.name_of_parts(name.clone(), Span::empty())?;
-                let table = match self.resolver.view_with_triggers(&name) {
+                let table = match view_with_triggers(&self.resolver, &name) {
                     Some(view) => view,
                     None => self.resolver.table(&name, Wanted::CopyFrom)?,
                 };
@@ -80,7 +84,7 @@ impl Binder<'_> {
         let input = Box::new(match visible {
             None => scan,
             Some(condition) => {
-                Relation::Filter { input: Box::new(scan), condition: super::policies::barrier(condition) }
+                Relation::Filter { input: Box::new(scan), condition: crate::bind::policies::barrier(condition) }
             }
         });
         let body = Relation::Project { input, exprs, fields: fields.clone() };
@@ -110,9 +114,9 @@ impl Binder<'_> {
             ctes: Vec::new(),
             columns: positions,
             source: InsertSource::Values(Vec::new()),
-            defaults: self.resolver.column_defaults(&table)?,
-            generated: self.resolver.generated_columns(&table)?,
-            checks: self.resolver.check_constraints(&table)?,
+            defaults: column_defaults(&self.resolver, &table)?,
+            generated: generated_columns(&self.resolver, &table)?,
+            checks: check_constraints(&self.resolver, &table)?,
             row_checks: Vec::new(),
             view_checks: Vec::new(),
             overriding_system: true,
@@ -120,7 +124,7 @@ impl Binder<'_> {
             on_conflict: None,
             returning: None,
             system: catalog::SystemColumns::default(),
-            members: self.resolver.members(&table, false)?,
+            members: members(&self.resolver, &table, false)?,
             table,
         };
         let file = copy.file.clone();
@@ -140,18 +144,16 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// 42703 for a column that the relation does not have at all: that is said before what cannot be done with it.
-    fn unknown_copied(&self, copy: &Copy) -> Option<SqlError> {
-        let CopySource::Table { name, columns } = &copy.source else { return None };
-        let name = self.name_of_parts(name.clone(), Span::empty()).ok()?;
-        let known = self.relation_columns(&name).ok().filter(|known| !known.is_empty())?;
-        let RawCopyOptions { force_quote, force_not_null, force_null, .. } = &copy.options;
-        let mut named = columns.iter().chain([force_quote, force_not_null, force_null].into_iter().flatten().flatten());
-        let unknown = named.find(|column| !known.iter().any(|(known, _)| known == *column))?;
-        let message = format!("column \"{unknown}\" of relation \"{}\" does not exist", name.name);
-        Some(SqlError::new(SqlState::UndefinedColumn, message))
-    }
+/// 42703 for a column that the relation does not have at all: that is said before what cannot be done with it.
+fn unknown_copied(resolver: &Resolver<'_>, copy: &Copy) -> Option<SqlError> {
+    let CopySource::Table { name, columns } = &copy.source else { return None };
+    let name = resolver.name_of_parts(name.clone(), Span::empty()).ok()?;
+    let known = resolver.relation_columns(&name).ok().filter(|known| !known.is_empty())?;
+    let RawCopyOptions { force_quote, force_not_null, force_null, .. } = &copy.options;
+    let mut named = columns.iter().chain([force_quote, force_not_null, force_null].into_iter().flatten().flatten());
+    let unknown = named.find(|column| !known.iter().any(|(known, _)| known == *column))?;
+    let message = format!("column \"{unknown}\" of relation \"{}\" does not exist", name.name);
+    Some(SqlError::new(SqlState::UndefinedColumn, message))
 }
 
 fn copy_to(statement: Statement, copy: &Copy) -> SqlResult<Statement> {

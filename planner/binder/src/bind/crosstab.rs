@@ -12,7 +12,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{CastContext, Datum, Oid, SqlType};
 
-use super::{Binder, expr::Shape};
+use crate::bind::{Binder, expr::Shape, json_records::definitions};
 
 /// Columns of `crosstab2` and its like: a name and so many texts.
 fn texts(count: usize) -> Shape {
@@ -47,7 +47,7 @@ impl Binder<'_> {
         }
         let shape = match usual {
             Some(shape) => shape,
-            None => self.resolver.definitions(alias)?.ok_or_else(|| {
+            None => definitions(&self.resolver, alias)?.ok_or_else(|| {
                 let message = "a column definition list is required for functions returning \"record\"";
                 SqlError::new(SqlState::SyntaxError, message)
             })?,

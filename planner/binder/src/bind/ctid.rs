@@ -9,7 +9,7 @@ use catalog::SystemColumn;
 use plan::{Expr, Field, Query, Relation, SubqueryKind, TableScan, fields_of};
 use types::{Oid, SqlType};
 
-use super::Binder;
+use crate::bind::Binder;
 
 impl Binder<'_> {
     /// Rewrites the WHERE of a query over the rows of `from`.

@@ -5,7 +5,7 @@ use plan::{DeclareCursor, Relation, Statement};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
-use super::Binder;
+use crate::bind::Binder;
 
 impl Binder<'_> {
     pub(super) fn declare(&mut self, name: &str, options: &CursorOptions, tree: &ast::Query) -> SqlResult<Statement> {

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use functions::{Extensions, extension_named};
 use plan::Expr;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::Subscript;
-use types::{ArrayValue, CastContext, Datum, Oid, SqlType, UserType};
+use types::{ArrayValue, CastContext, Datum, Oid, SqlType};
 
-use super::{Binder, Resolver, names::Name, scope::Scope};
+use crate::bind::{Binder, scope::Scope};
 
 impl Binder<'_> {
     /// Calls that need to know names of a row's fields: `hstore(row)` and `populate_record(row, hstore)`.
@@ -48,31 +47,5 @@ impl Binder<'_> {
         };
         let key = self.expr(index, scope)?;
         self.coerce(key, SqlType::new(Oid::TEXT), CastContext::Assignment)
-    }
-}
-
-impl Resolver<'_> {
-    /// The extensions that the database has.
-    pub(super) fn extensions(&self) -> Extensions {
-        Extensions::created_in(self.catalog())
-    }
-
-    /// The bare name of a function that is named with the schema of its extension; `None` for any other.
-    pub(super) fn extension_function(&self, name: &Name) -> Option<String> {
-        let schema = self.catalog().schema(name.schema.as_deref()?)?;
-        let mut known = schema.extensions.iter().filter_map(|extension| extension_named(&extension.name));
-        known.any(|extension| extension.has_function(&name.name)).then(|| name.name.clone())
-    }
-
-    fn has_hstore(&self) -> bool {
-        self.catalog().extension("hstore").is_some()
-    }
-
-    /// `citext('text')`: a type of an extension called as a function.
-    pub(super) fn type_called(&self, name: &str) -> Option<SqlType> {
-        if self.extensions() == Extensions::default() {
-            return None;
-        }
-        self.user_type(None, name).filter(|found| found.oid.user_type() == Some(UserType::Base))
     }
 }

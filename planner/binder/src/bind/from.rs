@@ -8,17 +8,21 @@ use catalog::{
 };
 use parser::{fold, pg_syntax::PgTableFactor};
 use plan::{Expr, Field, Members, Query, Relation, TableScan, fields_of, system_catalog::VirtualTable};
+use resolver::{
+    Resolver,
+    names::{self, Name, table_fields},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 use types::{Oid, SqlType};
 
-use super::{
-    Binder, Resolver,
-    names::{self, Name},
+use crate::bind::{
+    Binder,
+    index_shapes::index_shapes,
     policies,
-    routines::RoutineSource,
+    routines::{RoutineSource, call::may_be_routine},
     row_locks::Lockable,
-    scope::{Clause, Scope, ScopeColumn, ScopeTable, system_field, table_fields},
+    scope::{Clause, Scope, ScopeColumn, ScopeTable, system_field},
     stored::stored_source,
 };
 
@@ -31,18 +35,14 @@ struct Hidden {
 }
 
 /// A relation of FROM with the names it brings. The scope's columns count from 0.
-pub(super) struct Source<'s> {
+pub struct Source<'s> {
     pub(super) relation: Relation,
-    pub(super) scope: Scope<'s>,
+    pub scope: Scope<'s>,
 }
 
 impl Binder<'_> {
     /// The whole FROM clause; one row without columns when there is none.
-    pub(super) fn from<'s>(
-        &mut self,
-        from: &[ast::TableWithJoins],
-        parent: Option<&'s Scope<'s>>,
-    ) -> SqlResult<Source<'s>> {
+    pub fn from<'s>(&mut self, from: &[ast::TableWithJoins], parent: Option<&'s Scope<'s>>) -> SqlResult<Source<'s>> {
         let mut result: Option<Source<'s>> = None;
         for item in from {
             result = Some(match result {
@@ -106,7 +106,7 @@ impl Binder<'_> {
     }
 
     /// An item with its joins; `left` is what stands before it when it refers to that.
-    pub(super) fn joined<'s>(
+    pub fn joined<'s>(
         &mut self,
         left: Option<Source<'s>>,
         item: &ast::TableWithJoins,
@@ -150,7 +150,7 @@ impl Binder<'_> {
                 if let Some(source) = self.own_source((name, args), *with_ordinality, alias.as_ref(), left, parent)? {
                     return Ok(source);
                 }
-                let name = super::expr::function_name(name)?;
+                let name = crate::bind::expr::function_name(name)?;
                 let exprs = function_args(&name, args)?;
                 self.function_source(&name, &exprs, *with_ordinality, alias.as_ref(), left, parent)
             }
@@ -159,7 +159,7 @@ impl Binder<'_> {
                 if let Some(source) = self.own_source((name, args), *with_ordinality, alias.as_ref(), left, parent)? {
                     return Ok(source);
                 }
-                let name = super::expr::function_name(name)?;
+                let name = crate::bind::expr::function_name(name)?;
                 let exprs = function_args(&name, args)?;
                 self.function_source(&name, &exprs, *with_ordinality, alias.as_ref(), left, parent)
             }
@@ -335,8 +335,8 @@ impl Binder<'_> {
         let system = self.system_columns();
         let mut fields = table_fields(&table);
         fields.extend(system.iter().map(system_field));
-        let members = self.resolver.members(&table, only)?;
-        let shapes = self.resolver.index_shapes(&table).into();
+        let members = members(&self.resolver, &table, only)?;
+        let shapes = index_shapes(&table, self.resolver.context).into();
         Ok((TableScan { table, alias: name, reference, fields, shapes, system, members }, named))
     }
 
@@ -459,16 +459,18 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The tables behind a parent. A partitioned table has no rows itself, so that ONLY leaves none.
-    pub(super) fn members(&self, table: &Arc<TableDescriptor>, only: bool) -> SqlResult<Option<Arc<Members>>> {
-        match only {
-            true if table.family.is_partitioned() => {
-                Ok(Some(Arc::new(Members { tables: Vec::new(), levels: Vec::new(), guards: Vec::new() })))
-            }
-            true => Ok(None),
-            false => super::members_of(table, self.context),
+/// The tables behind a parent. A partitioned table has no rows itself, so that ONLY leaves none.
+pub(super) fn members(
+    resolver: &Resolver<'_>,
+    table: &Arc<TableDescriptor>,
+    only: bool,
+) -> SqlResult<Option<Arc<Members>>> {
+    match only {
+        true if table.family.is_partitioned() => {
+            Ok(Some(Arc::new(Members { tables: Vec::new(), levels: Vec::new(), guards: Vec::new() })))
         }
+        true => Ok(None),
+        false => crate::bind::members_of(table, resolver.context),
     }
 }
 
@@ -483,7 +485,7 @@ impl Binder<'_> {
         parent: Option<&'s Scope<'s>>,
     ) -> SqlResult<Option<Source<'s>>> {
         let name = self.resolver.object_name(name)?;
-        if !self.resolver.may_be_routine(&name) {
+        if !may_be_routine(&self.resolver, &name) {
             return Ok(None);
         }
         let beside = Scope::new(Vec::new(), Vec::new(), 0, parent, Clause::From);

@@ -5,12 +5,13 @@
 
 use catalog::{ColumnId, Descriptor, NamedRelation};
 use plan::{Field, Relation};
+use resolver::Resolver;
 use sql_error::SqlResult;
 use sqlparser::ast;
 use types::{Oid, SqlType};
 
-use super::{
-    Binder, Resolver,
+use crate::bind::{
+    Binder,
     from::{Source, source},
     scope::{Scope, ScopeTable},
     stored::stored_source,
@@ -35,7 +36,7 @@ impl Binder<'_> {
         }
         let known = match row_type.row_relation() {
             Some(of) if self.is_kept() => {
-                self.resolver.number_fields(of, &mut fields);
+                number_fields(&self.resolver, of, &mut fields);
                 self.known_rows(of, name, &fields)
             }
             _ => None,
@@ -61,17 +62,15 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// Says which columns of a relation the first fields are.
-    fn number_fields(&self, relation: Oid, fields: &mut [Field]) {
-        let numbers: Vec<ColumnId> = match self.catalog().get(relation) {
-            Some(Descriptor::Table(table)) => table.columns.iter().map(|column| column.id).collect(),
-            Some(Descriptor::Type(found)) => found.attributes().iter().map(|attribute| attribute.id).collect(),
-            Some(Descriptor::View(view)) => (1..).take(view.columns.len()).map(ColumnId).collect(),
-            _ => Vec::new(),
-        };
-        for (field, number) in fields.iter_mut().zip(numbers) {
-            field.origin = (relation.0, number.0);
-        }
+/// Says which columns of a relation the first fields are.
+fn number_fields(resolver: &Resolver<'_>, relation: Oid, fields: &mut [Field]) {
+    let numbers: Vec<ColumnId> = match resolver.catalog().get(relation) {
+        Some(Descriptor::Table(table)) => table.columns.iter().map(|column| column.id).collect(),
+        Some(Descriptor::Type(found)) => found.attributes().iter().map(|attribute| attribute.id).collect(),
+        Some(Descriptor::View(view)) => (1..).take(view.columns.len()).map(ColumnId).collect(),
+        _ => Vec::new(),
+    };
+    for (field, number) in fields.iter_mut().zip(numbers) {
+        field.origin = (relation.0, number.0);
     }
 }

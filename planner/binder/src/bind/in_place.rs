@@ -1,9 +1,8 @@
 //! Expressions that are computed where nothing can wait for the session: keys of indexes, conditions of domains.
 
-use plan::{Expr, RoutineCall};
+use plan::{Expr, RoutineCall, visit};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult};
-
-use super::{BindContext, visit};
 
 /// Refuses functions of the catalog that do more than compute.
 ///

@@ -2,14 +2,9 @@
 
 use catalog::{IndexDescriptor, TableDescriptor};
 use plan::{Expr, IndexShape};
+use resolver::BindContext;
 
-use super::{BindContext, Resolver, bind_row_expression};
-
-impl Resolver<'_> {
-    pub(super) fn index_shapes(&self, table: &TableDescriptor) -> Vec<IndexShape> {
-        index_shapes(table, self.context)
-    }
-}
+use crate::bind::bind_row_expression;
 
 /// What indexes are made of that are not just over columns. An index whose text does not bind is left out: it finds nothing
 /// then, and whoever writes the table is told.

@@ -1,17 +1,16 @@
 //! Joins: the names of both sides, conditions, and columns that USING merges.
 
 use parser::{fold, pg_syntax::PgUsing};
-use plan::{Expr, JoinKind, Relation};
+use plan::{Expr, JoinKind, Relation, visit};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned};
 
-use super::{
+use crate::bind::{
     Binder, budget,
+    causes::{DuplicateAlias, UnknownQualifier},
     from::Source,
     scope::{Clause, Scope, ScopeColumn, ScopeTable},
-    visit,
 };
-use crate::bind::causes::{DuplicateAlias, UnknownQualifier};
 
 impl Binder<'_> {
     pub(super) fn cross<'s>(&mut self, left: Source<'s>, right: Source<'s>) -> SqlResult<Source<'s>> {

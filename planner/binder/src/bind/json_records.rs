@@ -3,11 +3,12 @@
 
 use parser::fold;
 use plan::{Expr, Field, Query, Relation};
+use resolver::Resolver;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Datum, Oid, SqlType};
 
-use super::{Binder, Resolver, composite_source::one_level_deeper, expr::Shape};
+use crate::bind::{Binder, composite_source::one_level_deeper, expr::Shape};
 
 /// What a function of this kind takes and makes.
 #[derive(Clone, Copy)]
@@ -47,7 +48,7 @@ impl Binder<'_> {
         let Some((sql_type, shape)) = self.base_shape(name, base)? else { return Ok(None) };
         let value = self.coerce(value.clone(), SqlType::new(json), types::CastContext::Implicit)?;
         let row = record(value, base.clone(), sql_type, &shape);
-        Ok(Some(self.resolver.checked_row(row, sql_type)))
+        Ok(Some(checked_row(&self.resolver, row, sql_type)))
     }
 
     /// What such a function among the output columns makes of each object; other functions' values stay as they are.
@@ -64,12 +65,12 @@ impl Binder<'_> {
                  list.",
             ));
         };
-        Ok(self.resolver.checked_row(record(value, base.clone(), sql_type, &shape), sql_type))
+        Ok(checked_row(&self.resolver, record(value, base.clone(), sql_type, &shape), sql_type))
     }
 
     /// The type of the first argument and its fields, if anything tells them: a row that is spelled out does.
     fn base_shape(&mut self, name: &str, base: &Expr) -> SqlResult<Option<(SqlType, Shape)>> {
-        let sql_type = self.resolver.base_type(name, base)?;
+        let sql_type = base_type(name, base)?;
         if let Some(shape) = self.shape_of_type(sql_type) {
             return Ok(Some((sql_type, shape)));
         }
@@ -84,7 +85,7 @@ impl Binder<'_> {
         ordinality: bool,
         alias: Option<&ast::TableAlias>,
     ) -> SqlResult<Option<(Relation, Vec<Field>, Oid)>> {
-        let defined = self.resolver.definitions(alias)?;
+        let defined = definitions(&self.resolver, alias)?;
         let Some(kind) = kind(name).filter(|kind| args.len() == 1 + usize::from(kind.has_base)) else {
             return match defined {
                 Some(_) if functions::is_scalar(name) || functions::is_set_returning(name) => Err(not_allowed(name)),
@@ -99,7 +100,7 @@ impl Binder<'_> {
             [base, value] => (base.clone(), value),
             _ => (constant(Datum::Null, Oid::RECORD), &args[0]),
         };
-        let base_type = if kind.has_base { self.resolver.base_type(name, &base)? } else { SqlType::new(Oid::RECORD) };
+        let base_type = if kind.has_base { base_type(name, &base)? } else { SqlType::new(Oid::RECORD) };
         let (sql_type, shape) = match (defined, self.shape_of_type(base_type)) {
             (Some(shape), _) if base_type.oid == Oid::RECORD => {
                 check_base(&shape, self.shape_of(&base).as_ref())?;
@@ -116,7 +117,7 @@ impl Binder<'_> {
         let numbered = kind.many && ordinality;
         let (input, value) = if kind.many { objects(name, args, value, numbered) } else { (Relation::Unit, value) };
         let row = record(value, base, sql_type, &shape);
-        let row = self.resolver.checked_row(row, sql_type);
+        let row = checked_row(&self.resolver, row, sql_type);
         let (relation, fields) = self.spread(input, row, numbered)?;
         let row_type = if sql_type.oid == Oid::RECORD { Oid::INVALID } else { sql_type.oid };
         Ok(Some((relation, fields, row_type)))
@@ -144,40 +145,38 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The columns of a definition list; `None` if there is none.
-    pub(super) fn definitions(&mut self, alias: Option<&ast::TableAlias>) -> SqlResult<Option<Shape>> {
-        let columns = alias.map_or(&[][..], |alias| &alias.columns);
-        let typed = columns.iter().filter_map(|column| Some((column, column.data_type.as_ref()?)));
-        let shape = typed.map(|(column, data_type)| Ok((fold(&column.name), self.sql_type(data_type)?)));
-        let shape: Shape = shape.collect::<SqlResult<_>>()?;
-        if let Some(at) = (1..shape.len()).find(|at| shape[..*at].iter().any(|(name, _)| *name == shape[*at].0)) {
-            let message = format!("column name \"{}\" specified more than once", shape[at].0);
-            return Err(SqlError::new(SqlState::DuplicateColumn, message));
-        }
-        Ok(Some(shape).filter(|shape| !shape.is_empty()))
+/// The columns of a definition list; `None` if there is none.
+pub(super) fn definitions(resolver: &Resolver<'_>, alias: Option<&ast::TableAlias>) -> SqlResult<Option<Shape>> {
+    let columns = alias.map_or(&[][..], |alias| &alias.columns);
+    let typed = columns.iter().filter_map(|column| Some((column, column.data_type.as_ref()?)));
+    let shape = typed.map(|(column, data_type)| Ok((fold(&column.name), resolver.sql_type(data_type)?)));
+    let shape: Shape = shape.collect::<SqlResult<_>>()?;
+    if let Some(at) = (1..shape.len()).find(|at| shape[..*at].iter().any(|(name, _)| *name == shape[*at].0)) {
+        let message = format!("column name \"{}\" specified more than once", shape[at].0);
+        return Err(SqlError::new(SqlState::DuplicateColumn, message));
     }
+    Ok(Some(shape).filter(|shape| !shape.is_empty()))
+}
 
-    /// The row, checked if its type is a domain.
-    fn checked_row(&mut self, row: Expr, sql_type: SqlType) -> Expr {
-        if sql_type.domain == Oid::INVALID {
-            return row;
-        }
-        self.checked(row, sql_type, types::CastContext::Implicit)
+/// The row, checked if its type is a domain.
+fn checked_row(resolver: &Resolver<'_>, row: Expr, sql_type: SqlType) -> Expr {
+    if sql_type.domain == Oid::INVALID {
+        return row;
     }
+    resolver.checked(row, sql_type, types::CastContext::Implicit)
+}
 
-    fn base_type(&self, name: &str, base: &Expr) -> SqlResult<SqlType> {
-        let sql_type = base.sql_type();
-        if sql_type.oid == Oid::UNKNOWN {
-            let message = "could not determine polymorphic type because input has type unknown";
-            return Err(SqlError::new(SqlState::DatatypeMismatch, message));
-        }
-        if !sql_type.oid.is_row() {
-            let message = format!("first argument of {name} must be a row type");
-            return Err(SqlError::new(SqlState::DatatypeMismatch, message));
-        }
-        Ok(sql_type)
+fn base_type(name: &str, base: &Expr) -> SqlResult<SqlType> {
+    let sql_type = base.sql_type();
+    if sql_type.oid == Oid::UNKNOWN {
+        let message = "could not determine polymorphic type because input has type unknown";
+        return Err(SqlError::new(SqlState::DatatypeMismatch, message));
     }
+    if !sql_type.oid.is_row() {
+        let message = format!("first argument of {name} must be a row type");
+        return Err(SqlError::new(SqlState::DatatypeMismatch, message));
+    }
+    Ok(sql_type)
 }
 
 /// 42804 if a row that is spelled out has other types than the column definition list.

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use catalog::{SystemColumns, TableDescriptor, large_object};
 use functions::large_object_acl;
 use plan::{Expr, Field, Relation, TableScan, system_catalog::VirtualTable};
+use resolver::names::table_fields;
 use types::{Datum, Oid, SqlType};
 
-use super::{Binder, policies::fixed_value, scope::table_fields};
+use crate::bind::{Binder, policies::fixed_value};
 
 impl Binder<'_> {
     /// The rows of a table of the system catalog that are stored, with these fields. `None` if it has none.

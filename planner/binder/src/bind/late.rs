@@ -7,16 +7,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use catalog::Volatility;
-use plan::{Expr, Field, Relation};
+use plan::{Expr, Field, Relation, visit};
 use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
-use super::{
+use crate::bind::{
     Binder,
     query::{Body, Limits},
     scope::CallKind,
     sets::{Sets, Spread, calls_set},
-    visit,
 };
 
 /// The part of a select list that is computed last.

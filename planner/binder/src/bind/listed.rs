@@ -3,21 +3,22 @@
 
 use catalog::rights::Privileges;
 use functions::builtin;
+use resolver::Resolver;
 use types::Oid;
 
-use super::{Binder, Resolver};
+use crate::bind::Binder;
 
 impl Binder<'_> {
     /// Notes the call of a built-in function, which is known by its name and the arguments that it declares.
     pub(super) fn calling(&mut self, name: &str, args: &[Oid], variadic: Option<Oid>) {
-        if self.resolver.has_lists() {
+        if has_lists(&self.resolver) {
             self.calling_listed(builtin::function_with(name, args, variadic));
         }
     }
 
     /// Notes the function behind a conversion, also of each element of an array.
     pub(super) fn converting(&mut self, source: Oid, target: Oid) {
-        if !self.resolver.has_lists() {
+        if !has_lists(&self.resolver) {
             return;
         }
         let both = match (source.element_type(), target.element_type()) {
@@ -37,8 +38,6 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    fn has_lists(&self) -> bool {
-        self.catalog().listed_functions().next().is_some()
-    }
+fn has_lists(resolver: &Resolver<'_>) -> bool {
+    resolver.catalog().listed_functions().next().is_some()
 }

@@ -13,20 +13,16 @@ mod clause;
 mod coerce;
 mod collate;
 mod composite_source;
-mod constants;
 mod copy;
 mod crosstab;
 mod ctid;
 mod cursors;
 mod ddl;
-mod definition;
 mod dml;
-mod edits;
 mod expr;
 mod extensions;
 mod from;
 mod function_rows;
-mod implied;
 mod in_place;
 mod index_shapes;
 mod joins;
@@ -34,87 +30,57 @@ mod json_records;
 mod large_objects;
 mod late;
 mod listed;
-mod names;
 mod nested_locks;
-mod nullable_rows;
 mod partition_key;
 mod partitions;
 mod policies;
-mod qualified_names;
 mod query;
-mod recheck;
-mod recursion;
 mod routines;
 mod row_locks;
 mod rows_from;
 mod rules;
-pub(crate) mod same;
 mod scope;
 mod search;
 mod select;
 mod sets;
 mod standalone;
 mod statement;
+pub mod stepwise;
 mod stored;
-mod types;
 mod ungrouped;
 mod user_types;
 mod uses;
-mod visit;
 mod window;
 mod window_order;
 mod with;
 
-use std::{cell::Cell, rc::Rc, sync::Arc};
+use std::{cell::Cell, rc::Rc};
 
-use ::types::{Oid, SqlType};
-use catalog::{Catalog, SystemColumns, ViewDescriptor};
-pub use collate::{key_collation, sort_key_of};
-pub use constants::{computes_parameters, fold_constants};
-pub use ddl::{bind_domain_check, check_index_options};
-pub use definition::show_view;
+use catalog::SystemColumns;
+pub use collate::key_collation;
+pub use ddl::bind_domain_check;
 pub use dml::implied_indexes;
-use functions::EvalContext;
-pub use implied::{conjuncts, implied_by_all, mirrored};
-pub use nullable_rows::{is_null_with, rejects_nulls};
-use parser::{Parsed, Positions};
+use parser::Parsed;
 pub use partition_key::{check_partition_hash, check_partition_key, generated_key};
 pub use partitions::{guard_of, guards_of, members_of};
 use plan::{
     Access, Field, Statement,
     limits::{DEPTH_MAX, QUERY_DEPTH_MAX, too_deep},
 };
-pub use policies::{PolicyCondition, bind_policy, in_order, policy_condition, policy_part, rename_in_policy};
-pub use qualified_names::move_function;
-pub use recheck::{Recheck, StaleRow, Versions};
-pub(crate) use routines::bind_shown_condition;
+pub use policies::{PolicyCondition, bind_policy, policy_condition, rename_in_policy};
+use resolver::{BindContext, Resolver};
 pub use routines::{
-    BoundValue, NameConflict, Variable, VariableType, Variables, bind_sql_body, bind_trigger_condition, bind_value,
-    check_sql_body, column_type, declared_type, relation_columns, row_type,
+    BoundValue, NameConflict, Variable, Variables, bind_sql_body, bind_trigger_condition, bind_value, check_sql_body,
 };
-pub use same::same;
 use sql_error::{SqlError, SqlResult, SqlState};
-use sqlparser::tokenizer::Span;
 pub use standalone::{
     RowUse, bind_constant_expression, bind_conversion, bind_row_expression, bind_users_expression,
-    check_row_expression, is_constant, names_row, rename_in_expression, row_expression_calls,
+    check_row_expression, names_row, rename_in_expression, row_expression_calls,
 };
-pub(crate) use standalone::{bind_shown, bind_value_shown};
 pub use statement::fields as output_fields;
 pub use stored::{bind_view_query, check_updatable_view, columns_shown};
-pub use user_types::{bind_default, names_type, rename_label};
-pub use visit::{
-    bind_row, calls_routine_with, columns_of, each_subquery, has_subquery, remap_columns, scans_of, tables_of,
-};
-
-/// What statements are bound against.
-#[derive(Clone, Copy)]
-pub struct BindContext<'a> {
-    /// The catalog as the statement sees it.
-    pub catalog: &'a Catalog,
-    /// Search path, role, database, time zone and formats.
-    pub eval: &'a EvalContext,
-}
+use types::{Oid, SqlType};
+pub use user_types::bind_default;
 
 /// A bound statement.
 #[derive(Clone, Debug)]
@@ -199,9 +165,9 @@ fn announced(mut fields: Vec<Field>) -> Vec<Field> {
 }
 
 /// Binds one statement.
-pub(crate) struct Binder<'a> {
+pub struct Binder<'a> {
     /// Looks names up.
-    resolver: Resolver<'a>,
+    pub resolver: Resolver<'a>,
     /// Types of parameters as far as they are decided.
     parameters: Vec<Option<SqlType>>,
     /// The text is a client's, who can give values for parameters. Nobody can for those of routines and of the catalog.
@@ -209,7 +175,7 @@ pub(crate) struct Binder<'a> {
     /// Variables of the routine that the statement stands in.
     variables: Option<&'a dyn Variables>,
     /// WITH queries that can be seen: one frame for each query around the present place.
-    ctes: Vec<Vec<with::VisibleCte>>,
+    pub ctes: Vec<Vec<with::VisibleCte>>,
     /// Number of the next table reference.
     next_reference: usize,
     /// Names and types of the fields of row types: what a record's modifier numbers.
@@ -246,15 +212,15 @@ pub(crate) struct Binder<'a> {
     rule_rows: Option<rules::RuleRows>,
     /// Constants are not converted at once and nested conditions stay nested, so that an expression can be shown as it
     /// was written.
-    keeps_conversions: bool,
+    pub keeps_conversions: bool,
     /// Simple functions in SQL become the expression that they are: nobody looks for the call.
     inlines: bool,
     /// The functions whose bodies this one stands in for that reason.
     inlining: Vec<Oid>,
     /// How subqueries of expressions are shown, if they are.
-    showing: Option<definition::Showing>,
+    pub printer: Option<Rc<dyn stepwise::Printer>>,
     /// Queries written so far.
-    shown: usize,
+    pub shown: usize,
     /// A view in it locks rows.
     views_lock: bool,
     /// A query with a locking clause is being bound, or has been.
@@ -267,24 +233,11 @@ pub(crate) struct Binder<'a> {
     system_columns: Cell<Option<SystemColumns>>,
 }
 
-/// Resolves names of relations, types, functions and other objects against the catalog. It binds no expression and has
-/// no scope, so nothing that it does can recurse into a statement.
-pub(crate) struct Resolver<'a> {
-    context: &'a BindContext<'a>,
-    /// The whole query string, for positions of errors.
-    source: &'a str,
-    /// The view whose query is being bound: names in it mean what they meant when it was made.
-    stored: Option<Arc<ViewDescriptor>>,
-    /// What is bound right now was resolved when it was made: nobody is asked for privileges on schemas again.
-    resolved: bool,
-    /// Where functions of the catalog are called by the bare name of a built-in one, and their schemas.
-    own_calls: Vec<(Span, Oid)>,
-}
-
 impl<'a> Binder<'a> {
-    fn new(context: &'a BindContext<'a>, source: &'a str) -> Self {
+    /// For a text outside of any routine or view.
+    pub fn new(context: &'a BindContext<'a>, source: &'a str) -> Self {
         Self {
-            resolver: Resolver { context, source, stored: None, resolved: false, own_calls: Vec::new() },
+            resolver: Resolver::new(context, source),
             parameters: Vec::new(),
             takes_parameters: false,
             variables: None,
@@ -310,7 +263,7 @@ impl<'a> Binder<'a> {
             keeps_conversions: false,
             inlines: false,
             inlining: Vec::new(),
-            showing: None,
+            printer: None,
             shown: 0,
             views_lock: false,
             locks_rows: false,
@@ -350,24 +303,6 @@ impl<'a> Binder<'a> {
         };
         self.query_depth.set(self.query_depth.get() - 1);
         result
-    }
-}
-
-impl<'a> Resolver<'a> {
-    fn catalog(&self) -> &'a Catalog {
-        self.context.catalog
-    }
-
-    fn eval_context(&self) -> &'a EvalContext {
-        self.context.eval
-    }
-
-    /// The error, with the position of what it is about.
-    fn at(&self, span: Span, error: SqlError) -> SqlError {
-        if span == Span::empty() || error.fields().position.is_some() {
-            return error;
-        }
-        error.with_position(Positions::new(self.source).of(span.start))
     }
 }
 

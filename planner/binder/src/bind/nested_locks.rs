@@ -5,9 +5,12 @@
 
 use std::ops::ControlFlow;
 
-use parser::parse_query;
+use parser::{
+    parse_query,
+    visit::{Visit, VisitMut, Visitor, VisitorMut},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
-use sqlparser::ast::{self, SetExpr, Statement, Visit, VisitMut, Visitor, VisitorMut};
+use sqlparser::ast::{self, SetExpr, Statement};
 
 use crate::bind::causes::{CorrelatedLock, UnknownQualifier};
 
@@ -33,7 +36,7 @@ pub(super) fn lift(statement: &Statement) -> SqlResult<Option<Statement>> {
         }
         other => taker.take_nested(other)?,
     }
-    let Taker { found, count } = taker;
+    let Taker { found, count, .. } = taker;
     if found.is_empty() {
         return Ok((count > 0).then_some(lifted));
     }
@@ -89,8 +92,6 @@ pub(super) fn is_correlated(error: &SqlError) -> bool {
 struct Finder;
 
 impl Visitor for Finder {
-    type Break = ();
-
     fn pre_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
         if query.locks.is_empty() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     }
@@ -102,15 +103,15 @@ struct Taker {
     found: Vec<ast::Cte>,
     /// All that were taken, which numbers their names.
     count: usize,
+    /// What has ended the walk.
+    failure: Option<SqlError>,
 }
 
 impl Taker {
     /// Takes every locking query out of a tree, inner ones first.
     fn take_nested(&mut self, tree: &mut impl VisitMut) -> SqlResult<()> {
-        match tree.visit(self) {
-            ControlFlow::Continue(()) => Ok(()),
-            ControlFlow::Break(error) => Err(*error),
-        }
+        let _ = tree.visit_mut(self);
+        self.failure.take().map_or(Ok(()), Err)
     }
 
     /// Puts those that are nested in a WITH query right before it, where they see the same queries as it does.
@@ -139,15 +140,11 @@ impl Taker {
 }
 
 impl VisitorMut for Taker {
-    type Break = Box<SqlError>;
-
-    fn post_visit_query(&mut self, query: &mut ast::Query) -> ControlFlow<Self::Break> {
+    fn post_visit_query(&mut self, query: &mut ast::Query) -> ControlFlow<()> {
         if query.locks.is_empty() {
             return ControlFlow::Continue(());
         }
-        match self.take(query) {
-            Ok(()) => ControlFlow::Continue(()),
-            Err(error) => ControlFlow::Break(Box::new(error)),
-        }
+        self.failure = self.take(query).err();
+        if self.failure.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 }

@@ -1,14 +1,15 @@
 //! Expressions of partition keys, before a descriptor keeps them.
 
 use catalog::{TableDescriptor, Volatility};
-use plan::Expr;
+use plan::{
+    Expr,
+    visit::{self, columns_of},
+};
+use resolver::{BindContext, data_types::type_name};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Category, Oid, SqlType};
 
-use super::{
-    BindContext, Binder, clause::refuse_subquery, columns_of, in_place::check_in_place, scope::Clause,
-    standalone::row_scope, types::type_name, visit,
-};
+use crate::bind::{Binder, clause::refuse_subquery, in_place::check_in_place, scope::Clause, standalone::row_scope};
 
 /// Checks an expression of PARTITION BY and answers its type. `number` is its place in the key, from 1.
 ///

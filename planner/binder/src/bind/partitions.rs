@@ -7,9 +7,10 @@ use catalog::{
     partition::{Bounds, PartitionBound, Partitioning},
 };
 use plan::{Expr, Guard, Level, Member, Members, Part};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult};
 
-use super::{BindContext, bind_row_expression, index_shapes::index_shapes};
+use crate::bind::{bind_row_expression, index_shapes::index_shapes};
 
 /// The tables that hold a table's rows; `None` for one that has no children.
 pub fn members_of(table: &Arc<TableDescriptor>, context: &BindContext<'_>) -> SqlResult<Option<Arc<Members>>> {
@@ -141,7 +142,7 @@ fn keys_over(
             }
             (None, text) => bind_row_expression(text.as_deref().unwrap_or_default(), table, None, context)?,
         };
-        super::remap_columns(&mut expr, &|at| places[at]);
+        plan::visit::remap_columns(&mut expr, &|at| places[at]);
         keys.push(expr);
     }
     Ok(keys)

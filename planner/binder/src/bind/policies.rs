@@ -10,15 +10,19 @@ use catalog::{
     PolicyCommand, PolicyDescriptor, TableDescriptor,
     rights::{PUBLIC, Rights},
 };
-use parser::fold;
-use plan::{Expr, Relation, RowCheck};
+use parser::{
+    edits::Edits,
+    fold,
+    visit::{Visit, Visitor},
+};
+use plan::{Expr, Relation, RowCheck, all_of};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
-use sqlparser::ast::{self, Visit};
+use sqlparser::ast::{self};
 use types::{Oid, SqlType};
 
-use super::{
-    BindContext, Binder,
-    edits::Edits,
+use crate::bind::{
+    Binder,
     scope::{Clause, Scope},
 };
 
@@ -70,9 +74,7 @@ struct Renaming<'r> {
     depth: usize,
 }
 
-impl ast::Visitor for Renaming<'_> {
-    type Break = ();
-
+impl Visitor for Renaming<'_> {
     fn pre_visit_query(&mut self, _: &ast::Query) -> ControlFlow<()> {
         self.depth += 1;
         ControlFlow::Continue(())
@@ -290,11 +292,6 @@ pub(super) fn fixed_value(value: types::Datum, oid: Oid) -> Expr {
     Expr::Constant { value, sql_type: SqlType::new(oid) }
 }
 
-/// All of some conditions.
-fn all_of(mut conditions: Vec<Expr>) -> Expr {
-    if conditions.len() == 1 { conditions.swap_remove(0) } else { Expr::And(conditions) }
-}
-
 /// Any of some conditions; none of none.
 fn one_of(mut conditions: Vec<Expr>) -> Expr {
     match conditions.len() {
@@ -327,30 +324,6 @@ pub(super) fn barred(visible: Option<Expr>, views: &[Expr]) -> Option<Expr> {
 /// Rows about which nothing is computed before they are known to exist: conditions on them could tell of others.
 pub(super) fn behind_barrier(rows: Relation) -> Relation {
     Relation::Filter { input: Box::new(rows), condition: barrier(fixed(true)) }
-}
-
-/// Conditions of policies behind which others stand, and these.
-pub fn policy_part(condition: &Expr) -> (Vec<&Expr>, Vec<&Expr>) {
-    let parts = conjuncts(condition);
-    match parts.first() {
-        Some(Expr::Call { function, args, .. }) if std::ptr::eq(*function, functions::row_barrier()) => {
-            (args.iter().flat_map(conjuncts).collect(), parts[1..].to_vec())
-        }
-        _ => (Vec::new(), parts),
-    }
-}
-
-/// The condition for who looks at one row after the other: parts are computed in order, until one is false.
-pub fn in_order(condition: &Expr) -> Expr {
-    let (policies, others) = policy_part(condition);
-    all_of(policies.into_iter().chain(others).cloned().collect())
-}
-
-fn conjuncts(condition: &Expr) -> Vec<&Expr> {
-    match condition {
-        Expr::And(parts) => parts.iter().collect(),
-        other => vec![other],
-    }
 }
 
 /// Adds a condition to the rows of one table reference of a FROM.

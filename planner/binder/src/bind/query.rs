@@ -1,7 +1,8 @@
 //! Queries: set operations, VALUES, ORDER BY, LIMIT and row locks.
 
 use parser::fold;
-use plan::{Expr, Field, Query, Relation, RowLock, SetOperator, SortKey, limits::check_items};
+use plan::{Expr, Field, Query, Relation, RowLock, SetOperator, SortKey, limits::check_items, visit};
+use resolver::data_types::{check_equality, type_name};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, SetExpr, SetQuantifier, Spanned},
@@ -9,12 +10,10 @@ use sqlparser::{
 };
 use types::{CastContext, Oid, SqlType};
 
-use super::{
-    Binder, Resolver, budget, nested_locks,
+use crate::bind::{
+    Binder, budget, nested_locks,
     row_locks::Lockable,
     scope::{Clause, Scope, ScopeTable},
-    types::{check_equality, type_name},
-    visit,
 };
 
 /// A query's body while types of its columns may still be unknown.
@@ -58,7 +57,7 @@ fn sort_keys(relation: &Relation) -> Option<Vec<SortKey>> {
 
 impl Binder<'_> {
     /// Binds a query. Columns of unknown type become text.
-    pub(super) fn query(&mut self, query: &ast::Query, parent: Option<&Scope<'_>>) -> SqlResult<Query> {
+    pub fn query(&mut self, query: &ast::Query, parent: Option<&Scope<'_>>) -> SqlResult<Query> {
         self.with_collations(|binder| {
             let mut bound = binder.open_query(query, parent)?;
             binder.close_types(&mut bound)?;
@@ -347,7 +346,7 @@ impl Binder<'_> {
                 }
             };
             let expr = Expr::Column { index: column, sql_type: body.fields[column].sql_type };
-            keys.push(self.resolver.sort_key(expr, &item.options)?);
+            keys.push(sort_key(expr, &item.options)?);
         }
         Ok(Body { relation: Relation::Sort { input: Box::new(body.relation), keys }, ..body })
     }
@@ -404,21 +403,18 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// A sort key with PostgreSQL's NULL order. The type must have an order.
-    pub(super) fn sort_key(&mut self, expr: Expr, options: &ast::OrderByOptions) -> SqlResult<SortKey> {
-        let sql_type = SqlType::new(known(expr.sql_type()).oid);
-        // hstore has an order, but other signs for it.
-        let compares =
-            || sql_type.oid == Oid::HSTORE || functions::resolve_operator("<", Some(sql_type), sql_type).is_ok();
-        if !sql_type.oid.has_order() || !compares() {
-            let message = format!("could not identify an ordering operator for type {}", type_name(sql_type));
-            let hint = "Use an explicit ordering operator or modify the query.";
-            return Err(SqlError::new(SqlState::UndefinedFunction, message).with_hint(hint));
-        }
-        let descending = options.asc == Some(false);
-        Ok(SortKey { expr, descending, nulls_first: options.nulls_first.unwrap_or(descending) })
+/// A sort key with PostgreSQL's NULL order. The type must have an order.
+pub fn sort_key(expr: Expr, options: &ast::OrderByOptions) -> SqlResult<SortKey> {
+    let sql_type = SqlType::new(known(expr.sql_type()).oid);
+    // hstore has an order, but other signs for it.
+    let compares = || sql_type.oid == Oid::HSTORE || functions::resolve_operator("<", Some(sql_type), sql_type).is_ok();
+    if !sql_type.oid.has_order() || !compares() {
+        let message = format!("could not identify an ordering operator for type {}", type_name(sql_type));
+        let hint = "Use an explicit ordering operator or modify the query.";
+        return Err(SqlError::new(SqlState::UndefinedFunction, message).with_hint(hint));
     }
+    let descending = options.asc == Some(false);
+    Ok(SortKey { expr, descending, nulls_first: options.nulls_first.unwrap_or(descending) })
 }
 
 /// Where a column of a query is written.
@@ -498,7 +494,7 @@ fn is_number(tree: &ast::Expr) -> bool {
 }
 
 /// Items of an ORDER BY clause.
-pub(super) fn order_items(order_by: Option<&ast::OrderBy>) -> SqlResult<&[ast::OrderByExpr]> {
+pub fn order_items(order_by: Option<&ast::OrderBy>) -> SqlResult<&[ast::OrderByExpr]> {
     match order_by.map(|order_by| &order_by.kind) {
         None => Ok(&[]),
         Some(ast::OrderByKind::Expressions(items)) => {
@@ -518,7 +514,7 @@ fn refuse_foreign_clauses(query: &ast::Query) -> SqlResult<()> {
 }
 
 /// A query with no clauses, for a SELECT that stands inside a set operation.
-pub(super) fn plain_query() -> ast::Query {
+pub fn plain_query() -> ast::Query {
     let nothing = ast::Values { explicit_row: false, value_keyword: false, rows: Vec::new() };
     parser::grammar::bare_query(None, SetExpr::Values(nothing))
 }

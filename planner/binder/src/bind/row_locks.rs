@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use catalog::{PolicyCommand, TableDescriptor};
 use parser::{fold, lock_target};
-use plan::{Ddl, LockStrength, LockWait, Relation, RowLock, Statement};
+use plan::{Ddl, LockStrength, LockWait, Relation, RowLock, Statement, nullable_rows};
+use resolver::Resolver;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
-use super::{Binder, Resolver, nested_locks, nullable_rows, policies, query::Body, recursion};
+use crate::bind::{Binder, nested_locks, policies, query::Body};
 
 /// What a clause that means a relation of FROM locks.
 #[derive(Clone, Debug)]
@@ -75,7 +76,7 @@ fn rows_behind(relation: &Relation, references: &mut Vec<usize>) -> Result<(), &
         Relation::Sample { table, .. } => references.push(table.reference),
         Relation::Derived { query, .. } => rows_behind(&query.body, references)?,
         other => {
-            for input in recursion::inputs(other) {
+            for input in plan::visit::inputs(other) {
                 rows_behind(input, references)?;
             }
         }
@@ -98,7 +99,7 @@ impl Binder<'_> {
             }
             let references = match table {
                 None => every(&body.lockable, strength)?,
-                Some(table) => self.resolver.rows_named(table, &body.lockable, strength)?,
+                Some(table) => rows_named(&self.resolver, table, &body.lockable, strength)?,
             };
             self.using_locks(&references);
             self.narrow_to_changeable(&mut body.relation, &references)?;
@@ -153,25 +154,23 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The rows behind a relation that the clause names.
-    fn rows_named(
-        &self,
-        table: &ast::Ident,
-        known: &[(String, Lockable)],
-        strength: LockStrength,
-    ) -> SqlResult<Vec<usize>> {
-        let name = fold(table);
-        let error = match known.iter().find(|(alias, _)| *alias == name) {
-            Some((_, Lockable::Nothing(what))) => refused(strength, &format!("cannot be applied to {what}")),
-            Some((alias, lockable)) => return rows_of(alias, lockable, strength),
-            None => {
-                let message = format!("relation \"{name}\" in {} clause not found in FROM clause", strength.clause());
-                SqlError::new(SqlState::UndefinedTable, message)
-            }
-        };
-        Err(self.at(table.span, error))
-    }
+/// The rows behind a relation that the clause names.
+fn rows_named(
+    resolver: &Resolver<'_>,
+    table: &ast::Ident,
+    known: &[(String, Lockable)],
+    strength: LockStrength,
+) -> SqlResult<Vec<usize>> {
+    let name = fold(table);
+    let error = match known.iter().find(|(alias, _)| *alias == name) {
+        Some((_, Lockable::Nothing(what))) => refused(strength, &format!("cannot be applied to {what}")),
+        Some((alias, lockable)) => return rows_of(alias, lockable, strength),
+        None => {
+            let message = format!("relation \"{name}\" in {} clause not found in FROM clause", strength.clause());
+            SqlError::new(SqlState::UndefinedTable, message)
+        }
+    };
+    Err(resolver.at(table.span, error))
 }
 
 fn take_locks(relation: &mut Relation, keeps_rows: bool, locks: &mut Vec<RowLock>) -> SqlResult<()> {
@@ -242,6 +241,6 @@ fn tables_of(relation: &Relation, references: &[usize]) -> Vec<(Arc<TableDescrip
             vec![(Arc::clone(&scan.table), scan.reference)]
         }
         Relation::Derived { query, .. } => tables_of(&query.body, references),
-        other => recursion::inputs(other).into_iter().flat_map(|input| tables_of(input, references)).collect(),
+        other => plan::visit::inputs(other).into_iter().flat_map(|input| tables_of(input, references)).collect(),
     }
 }

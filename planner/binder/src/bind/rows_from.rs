@@ -5,14 +5,16 @@ use std::sync::Arc;
 
 use parser::{fold, pg_syntax::PgExpr};
 use plan::{Expr, Field, JoinKind, Query, Relation, SortKey};
+use resolver::output_names::output_name;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Spanned, TableFactor};
 use types::{ArrayValue, CastContext, Datum, Oid, SqlType};
 
-use super::{
+use crate::bind::{
     Binder,
-    expr::{Shape, output_name},
+    expr::Shape,
     from::{Source, function_args, source},
+    json_records::definitions,
     scope::{Clause, Scope, ScopeTable},
 };
 
@@ -29,7 +31,7 @@ impl Binder<'_> {
         let inside = Scope::new(Vec::new(), Vec::new(), 0, Some(left.unwrap_or(&beside)), Clause::From);
         let expr = self.expr(tree, &inside)?;
         let expr = self.known_type(expr)?;
-        let defined = self.resolver.definitions(alias)?;
+        let defined = definitions(&self.resolver, alias)?;
         if defined.is_some() || expr.sql_type().oid.is_row() {
             return self.row_source(expr, defined, (tree, alias), parent);
         }
@@ -159,7 +161,7 @@ impl Binder<'_> {
         let found = match self.own_source((&function.name, given), true, columns, None, Some(outside))? {
             Some(own) => own,
             None => {
-                let name = super::expr::function_name(&function.name)?;
+                let name = crate::bind::expr::function_name(&function.name)?;
                 self.function_source(&name, &function_args(&name, given)?, true, columns, None, Some(outside))?
             }
         };

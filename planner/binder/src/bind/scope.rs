@@ -12,11 +12,12 @@ use std::{
 
 use catalog::{SystemColumn, SystemColumns, TableDescriptor};
 use plan::{AggregateCall, Expr, Field, WindowCall};
+use resolver::names::table_fields;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
-pub(super) use super::clause::Clause;
-use super::{
+pub(super) use crate::bind::clause::Clause;
+use crate::bind::{
     row_locks::Lockable,
     uses::{Read, Uses},
 };
@@ -33,19 +34,19 @@ pub(super) fn system_field(column: SystemColumn) -> Field {
 
 /// A column that an expression can name.
 #[derive(Clone, Debug)]
-pub(super) struct ScopeColumn {
+pub struct ScopeColumn {
     /// Position in `Scope::tables`; `None` for a column merged by USING.
-    pub(super) table: Option<usize>,
-    pub(super) name: String,
+    pub table: Option<usize>,
+    pub name: String,
     /// What it stands for, over the scope's row.
-    pub(super) expr: Expr,
+    pub expr: Expr,
     pub(super) origin: (u32, u16),
     /// Found by its name alone and part of `*`; false for what USING has merged.
-    pub(super) bare: bool,
+    pub bare: bool,
     /// Which column of which relation is read by it, for privileges.
     pub(super) read: Option<Read>,
     /// What it is called when the query is shown, if that is something else.
-    pub(super) shown: Option<String>,
+    pub shown: Option<String>,
 }
 
 impl ScopeColumn {
@@ -57,15 +58,15 @@ impl ScopeColumn {
     }
 
     /// Part of no `*`: system columns, and what SEARCH and CYCLE add.
-    pub(super) fn is_hidden(&self) -> bool {
+    pub fn is_hidden(&self) -> bool {
         self.name.starts_with(super::search::HIDDEN) || (!self.bare && SystemColumn::named(&self.name).is_some())
     }
 }
 
 /// A relation of FROM.
 #[derive(Clone, Debug)]
-pub(super) struct ScopeTable {
-    pub(super) alias: String,
+pub struct ScopeTable {
+    pub alias: String,
     /// Schema by which it can be named too; `None` once it has an alias.
     pub(super) schema: Option<String>,
     /// What FOR UPDATE locks of it.
@@ -85,31 +86,31 @@ pub(super) struct ScopeTable {
     /// The type of its rows, if they are those of a relation.
     pub(super) row_type: Oid,
     /// All columns of a row, where a stored query knows only some of them by name.
-    pub(super) row: Vec<Expr>,
+    pub row: Vec<Expr>,
     /// What it is called when the query is shown, if that is something else.
-    pub(super) shown: Option<String>,
+    pub shown: Option<String>,
     /// Its own name, if an alias has taken the place of that.
     pub(super) own_name: Option<String>,
 }
 
 /// Calls met in a select list.
 #[derive(Debug, Default)]
-pub(super) struct Calls {
-    pub(super) aggregates: Vec<AggregateCall>,
+pub struct Calls {
+    pub aggregates: Vec<AggregateCall>,
     /// Direct arguments of ordered-set aggregates that read columns.
     pub(super) direct: Vec<Expr>,
     /// Arguments of GROUPING calls.
-    pub(super) groupings: Vec<Vec<Expr>>,
-    pub(super) windows: Vec<WindowCall>,
+    pub groupings: Vec<Vec<Expr>>,
+    pub windows: Vec<WindowCall>,
     /// What stands behind the OVER of each, where it is shown.
-    pub(super) shown_windows: Vec<Option<Box<str>>>,
+    pub shown_windows: Vec<Option<Box<str>>>,
     /// Function, arguments and result column.
-    pub(super) sets: Vec<(String, Vec<Expr>, Field)>,
+    pub sets: Vec<(String, Vec<Expr>, Field)>,
 }
 
 /// The kinds of collected calls, each with a range of column indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CallKind {
+pub enum CallKind {
     Aggregate,
     Grouping,
     Window,
@@ -123,7 +124,7 @@ impl CallKind {
     }
 
     /// Kind and number of the call that a column stands for; `None` for a column of the row.
-    pub(super) fn of(index: usize) -> Option<(Self, usize)> {
+    pub fn of(index: usize) -> Option<(Self, usize)> {
         let beyond = index.checked_sub(CALLS)?;
         let kind = match beyond / CALL_KIND {
             0 => Self::Aggregate,
@@ -137,25 +138,25 @@ impl CallKind {
 
 /// The names that an expression can see.
 #[derive(Debug)]
-pub(super) struct Scope<'a> {
-    pub(super) tables: Vec<ScopeTable>,
-    pub(super) columns: Vec<ScopeColumn>,
+pub struct Scope<'a> {
+    pub tables: Vec<ScopeTable>,
+    pub columns: Vec<ScopeColumn>,
     /// Columns of the row.
     pub(super) width: usize,
-    pub(super) parent: Option<&'a Scope<'a>>,
-    pub(super) clause: Cell<Clause>,
-    pub(super) calls: RefCell<Calls>,
+    pub parent: Option<&'a Scope<'a>>,
+    pub clause: Cell<Clause>,
+    pub calls: RefCell<Calls>,
     /// Named windows of the select.
     pub(super) windows: RefCell<Vec<(String, sqlparser::ast::WindowSpec)>>,
 }
 
 impl<'a> Scope<'a> {
     /// No columns.
-    pub(super) fn empty(clause: Clause) -> Self {
+    pub fn empty(clause: Clause) -> Self {
         Self::new(Vec::new(), Vec::new(), 0, None, clause)
     }
 
-    pub(super) fn new(
+    pub fn new(
         tables: Vec<ScopeTable>,
         columns: Vec<ScopeColumn>,
         width: usize,
@@ -346,7 +347,7 @@ impl ScopeTable {
 /// A column's expression as seen from `depth` scopes further in.
 pub(super) fn outer(expr: Expr, depth: usize) -> Expr {
     let mut expr = expr;
-    super::visit::walk_mut(&mut expr, 0, &mut |node, inside| {
+    plan::visit::walk_mut(&mut expr, 0, &mut |node, inside| {
         *node = match std::mem::replace(node, Expr::Default) {
             Expr::Column { index, sql_type } if inside == 0 => Expr::Outer { depth, index, sql_type },
             // Rows that only a subquery inside the expression has stay where they are.
@@ -357,14 +358,4 @@ pub(super) fn outer(expr: Expr, depth: usize) -> Expr {
         };
     });
     expr
-}
-
-/// Fields of a table's live columns.
-pub(super) fn table_fields(table: &TableDescriptor) -> Vec<Field> {
-    let fields = table.columns.iter().map(|column| Field {
-        name: column.name.clone(),
-        sql_type: column.sql_type,
-        origin: (table.oid.0, column.id.0),
-    });
-    fields.collect()
 }

@@ -4,16 +4,15 @@
 //! path of rows from the start, to which every round adds its own. CYCLE keeps such a path, too, and ends where a row is
 //! in it already. Inside of the second term the added columns have names that nobody can write.
 
-use parser::{fold, parse_expression, parse_query, pg_syntax::PgQuery};
+use parser::{fold, parse_expression, parse_query, pg_syntax::PgQuery, recursion::Terms};
+use resolver::data_types::check_equality;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Expr, SelectItem, SetExpr, TableFactor};
 use types::quote::quote_identifier;
 
-use super::{
+use crate::bind::{
     Binder,
-    recursion::Terms,
     scope::{Clause, Scope},
-    types::check_equality,
 };
 
 /// In front of the added columns' names in the second term.

@@ -5,28 +5,32 @@
 //! one before, and expressions are rewritten to the columns which that step has.
 
 use parser::fold;
-use plan::{Expr, Field, Relation, SortKey, limits::check_items};
+use plan::{Expr, Field, Relation, SortKey, limits::check_items, same, visit};
+use resolver::{
+    data_types::check_equality,
+    output_names::{expression_name, output_name},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SelectItem, SelectItemQualifiedWildcardKind, Spanned};
 use types::{Oid, SqlType};
 
-use super::{
-    Binder, Resolver,
-    expr::{expression_name, output_name},
+use crate::bind::{
+    Binder,
+    aggregate::aggregate_step,
+    expr::columns::missing_table,
     late::{Items, Late},
-    query::{Body, Limits, output_position},
-    same,
+    query::{Body, Limits, output_position, sort_key},
     scope::{CallKind, Clause, Scope, ScopeColumn},
     sets::{self, Sets, Spread},
-    types::check_equality,
-    visit,
+    ungrouped::at_ungrouped,
+    window::extend_window,
     window_order::windowed,
 };
 
 /// An item of the select list.
-pub(super) struct Item {
-    pub(super) expr: Expr,
-    pub(super) field: Field,
+pub struct Item {
+    pub expr: Expr,
+    pub field: Field,
 }
 
 /// What DISTINCT asks for.
@@ -64,7 +68,7 @@ impl Binder<'_> {
         if let Some(selection) = &select.selection {
             relation = self.where_clause(relation, selection, &scope)?;
         }
-        self.resolver.named_windows(&select.named_window, &scope)?;
+        named_windows(&select.named_window, &scope)?;
         scope.clause.set(Clause::SelectList);
         let mut items = self.select_items(&select.projection, &scope)?;
         let visible = items.len();
@@ -74,7 +78,7 @@ impl Binder<'_> {
         scope.clause.set(Clause::OrderBy);
         let mut keys = self.order_by(order_by, &mut items, visible, &scope)?;
         let distinct = self.distinct(select.distinct.as_ref(), &mut items, visible, &keys, &scope)?;
-        self.resolver.sort_by_distinct(&distinct, &items, &mut keys)?;
+        sort_by_distinct(&distinct, &items, &mut keys)?;
 
         let calls = scope.calls.take();
         let grouped =
@@ -95,7 +99,7 @@ impl Binder<'_> {
             grouping.exprs.iter_mut().for_each(|expr| spread.place(expr));
             spread.place_all(&mut exprs, &mut windows, &mut sets);
             relation = spread.relation;
-            let grouped = self.resolver.aggregate_step(
+            let grouped = aggregate_step(
                 relation,
                 &scope,
                 grouping,
@@ -107,7 +111,7 @@ impl Binder<'_> {
                 &mut windows,
                 &mut sets,
             );
-            let grouped = grouped.map_err(|error| self.resolver.at_ungrouped(error, select, order_by))?;
+            let grouped = grouped.map_err(|error| at_ungrouped(&self.resolver, error, select, order_by))?;
             relation = grouped.0;
             width = grouped.1;
         }
@@ -185,13 +189,13 @@ impl Binder<'_> {
 
     /// The body without unknown types: rows are going to be compared.
     fn typed(&mut self, mut body: Body) -> SqlResult<Body> {
-        let targets: Vec<SqlType> = body.fields.iter().map(|field| super::query::known(field.sql_type)).collect();
+        let targets: Vec<SqlType> = body.fields.iter().map(|field| crate::bind::query::known(field.sql_type)).collect();
         self.convert_body(&mut body, &targets, types::CastContext::Implicit)?;
         Ok(body)
     }
 
     /// The select list with stars expanded; also RETURNING lists.
-    pub(super) fn select_items(&mut self, projection: &[SelectItem], scope: &Scope<'_>) -> SqlResult<Vec<Item>> {
+    pub fn select_items(&mut self, projection: &[SelectItem], scope: &Scope<'_>) -> SqlResult<Vec<Item>> {
         let mut items = Vec::with_capacity(projection.len());
         for item in projection {
             match item {
@@ -230,7 +234,7 @@ impl Binder<'_> {
                     return Err(SqlError::unsupported("several aliases for one column"));
                 }
             }
-            super::budget::check_columns(items.len())?;
+            crate::bind::budget::check_columns(items.len())?;
         }
         Ok(items)
     }
@@ -247,7 +251,7 @@ impl Binder<'_> {
         let name = self.resolver.object_name(name)?;
         let Some((depth, table, found)) = scope.find_table(&name.schema, &name.name) else {
             let Some(row) = self.row_variable(&name)? else {
-                return Err(self.resolver.missing_table(&name.name, name.span, scope));
+                return Err(missing_table(&self.resolver, &name.name, name.span, scope));
             };
             items.extend(self.row_fields(&row)?.into_iter().map(|(field, expr)| Item { expr, field }));
             return Ok(());
@@ -277,7 +281,7 @@ impl Binder<'_> {
     }
 
     /// Sort keys over the items; expressions that are no items are added as hidden ones.
-    pub(super) fn order_by(
+    pub fn order_by(
         &mut self,
         order_by: &[ast::OrderByExpr],
         items: &mut Vec<Item>,
@@ -288,13 +292,13 @@ impl Binder<'_> {
         for tree in order_by {
             let index = self.item_of_clause(&tree.expr, items, visible, "ORDER BY", scope)?;
             let expr = Expr::Column { index, sql_type: items[index].expr.sql_type() };
-            keys.push(self.resolver.sort_key(expr, &tree.options)?);
+            keys.push(sort_key(expr, &tree.options)?);
         }
         Ok(keys)
     }
 
     /// Position of the item that an ORDER BY or DISTINCT ON expression names, numbers, equals or becomes.
-    pub(super) fn item_of_clause(
+    pub fn item_of_clause(
         &mut self,
         tree: &ast::Expr,
         items: &mut Vec<Item>,
@@ -375,45 +379,40 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    pub(super) fn named_windows(&mut self, windows: &[ast::NamedWindowDefinition], scope: &Scope<'_>) -> SqlResult<()> {
-        for ast::NamedWindowDefinition(name, definition) in windows {
-            let name = fold(name);
-            if scope.windows.borrow().iter().any(|(known, _)| *known == name) {
-                let message = format!("window \"{name}\" is already defined");
-                return Err(SqlError::new(SqlState::WindowingError, message));
-            }
-            let known = |base: &ast::Ident| {
-                let base = fold(base);
-                let found =
-                    scope.windows.borrow().iter().find(|(known, _)| *known == base).map(|(_, spec)| spec.clone());
-                found.ok_or_else(|| {
-                    SqlError::new(SqlState::UndefinedObject, format!("window \"{base}\" does not exist"))
-                })
-            };
-            let spec = match definition {
-                ast::NamedWindowExpr::NamedWindow(base) => known(base)?,
-                ast::NamedWindowExpr::WindowSpec(spec) => match &spec.window_name {
-                    Some(base) => self.extend_window(known(base)?, spec, &fold(base))?,
-                    None => spec.clone(),
-                },
-            };
-            scope.windows.borrow_mut().push((name, spec));
+pub fn named_windows(windows: &[ast::NamedWindowDefinition], scope: &Scope<'_>) -> SqlResult<()> {
+    for ast::NamedWindowDefinition(name, definition) in windows {
+        let name = fold(name);
+        if scope.windows.borrow().iter().any(|(known, _)| *known == name) {
+            let message = format!("window \"{name}\" is already defined");
+            return Err(SqlError::new(SqlState::WindowingError, message));
         }
-        Ok(())
+        let known = |base: &ast::Ident| {
+            let base = fold(base);
+            let found = scope.windows.borrow().iter().find(|(known, _)| *known == base).map(|(_, spec)| spec.clone());
+            found.ok_or_else(|| SqlError::new(SqlState::UndefinedObject, format!("window \"{base}\" does not exist")))
+        };
+        let spec = match definition {
+            ast::NamedWindowExpr::NamedWindow(base) => known(base)?,
+            ast::NamedWindowExpr::WindowSpec(spec) => match &spec.window_name {
+                Some(base) => extend_window(known(base)?, spec, &fold(base))?,
+                None => spec.clone(),
+            },
+        };
+        scope.windows.borrow_mut().push((name, spec));
     }
+    Ok(())
+}
 
-    /// DISTINCT ON sorts by what ORDER BY leaves out of it, so that the same row of each group is kept.
-    fn sort_by_distinct(&mut self, distinct: &Distinct, items: &[Item], keys: &mut Vec<SortKey>) -> SqlResult<()> {
-        let Distinct::On(positions) = distinct else { return Ok(()) };
-        for position in positions {
-            if !keys.iter().any(|key| item_of_key(key) == Some(*position)) {
-                let expr = Expr::Column { index: *position, sql_type: items[*position].expr.sql_type() };
-                keys.push(self.sort_key(expr, &ast::OrderByOptions::default())?);
-            }
+/// DISTINCT ON sorts by what ORDER BY leaves out of it, so that the same row of each group is kept.
+fn sort_by_distinct(distinct: &Distinct, items: &[Item], keys: &mut Vec<SortKey>) -> SqlResult<()> {
+    let Distinct::On(positions) = distinct else { return Ok(()) };
+    for position in positions {
+        if !keys.iter().any(|key| item_of_key(key) == Some(*position)) {
+            let expr = Expr::Column { index: *position, sql_type: items[*position].expr.sql_type() };
+            keys.push(sort_key(expr, &ast::OrderByOptions::default())?);
         }
-        Ok(())
     }
+    Ok(())
 }
 
 /// The row of `(row).*`.
@@ -434,7 +433,7 @@ fn is_star(field: &ast::Ident) -> bool {
 fn item_of(expr: Expr, name: String, scope: &Scope<'_>) -> Item {
     let origin = match &expr {
         Expr::Column { index, .. } => {
-            let same = |column: &&super::scope::ScopeColumn| matches!(&column.expr, Expr::Column { index: other, .. } if other == index);
+            let same = |column: &&crate::bind::scope::ScopeColumn| matches!(&column.expr, Expr::Column { index: other, .. } if other == index);
             scope.columns.iter().find(same).map_or((0, 0), |column| column.origin)
         }
         _ => (0, 0),

@@ -5,14 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use plan::{Expr, Field, Relation, WindowCall};
+use plan::{Expr, Field, Relation, WindowCall, same, visit};
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use super::{
+use crate::bind::{
     late::is_volatile,
-    same,
     scope::{CallKind, Clause, Scope},
-    visit,
 };
 
 /// A set-returning function of a select list: its name, arguments and column.

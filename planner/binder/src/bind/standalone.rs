@@ -1,24 +1,22 @@
 //! Expressions that stand in the catalog and not in a statement.
 
-use std::ops::ControlFlow;
+use std::{ops::ControlFlow, rc::Rc};
 
 use catalog::{ColumnDescriptor, SystemColumn, TableDescriptor, Volatility};
-use parser::fold;
-use plan::{Expr, Using};
+use parser::{edits::Edits, fold, visit::visit_expressions};
+use plan::{Expr, Using, visit};
+use resolver::{BindContext, data_types::type_name};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{CastContext, Category, Oid, SqlType};
 
-use super::{
-    BindContext, Binder,
+use crate::bind::{
+    Binder,
     clause::refuse_subquery,
     collate::Over,
-    definition::Showing,
-    edits::Edits,
     in_place::check_in_place,
     scope::{Clause, Scope},
-    types::type_name,
-    visit,
+    stepwise::Printer,
 };
 
 /// Binds a condition or value over a table's row: CHECK, a generated column, the predicate of an index. Columns are
@@ -54,7 +52,7 @@ pub(super) fn row_scope(table: &TableDescriptor, context: &BindContext<'_>) -> S
 /// The error for a column that tables do not show where it cannot stand.
 fn refused_system_column(tree: &ast::Expr, purpose: RowUse) -> Option<SqlError> {
     let mut found = None;
-    let _ = ast::visit_expressions(tree, |expr| {
+    let _ = visit_expressions(tree, |expr| {
         let ident = match expr {
             ast::Expr::Identifier(ident) => Some(ident),
             ast::Expr::CompoundIdentifier(parts) => parts.last(),
@@ -94,17 +92,17 @@ pub fn row_expression_calls(
 }
 
 /// Binds an expression over a table's row to be shown: what was written stays apart from the conversions around it.
-pub(crate) fn bind_shown(
+pub fn bind_shown(
     text: &str,
     table: &TableDescriptor,
     expected: Option<SqlType>,
-    pretty: bool,
+    printer: Rc<dyn Printer>,
     context: &BindContext<'_>,
 ) -> SqlResult<Expr> {
     let tree = parser::parse_expression(text)?;
     let mut binder = Binder::new(context, text);
     binder.keeps_conversions = true;
-    binder.showing = Some(Showing::beside(&table.name, pretty));
+    binder.printer = Some(printer);
     let mut scope = Scope::of_table(table, &table.name, 0, None);
     let column = SystemColumn::TableOid;
     scope.add_computed(column, Expr::Column { index: table.columns.len(), sql_type: column.sql_type() });
@@ -116,7 +114,7 @@ pub(crate) fn bind_shown(
 }
 
 /// As `bind_shown` for an expression of a domain: over VALUE of type `value`, or a DEFAULT of type `expected`.
-pub(crate) fn bind_value_shown(
+pub fn bind_value_shown(
     text: &str,
     value: Option<SqlType>,
     expected: Option<SqlType>,
@@ -269,8 +267,7 @@ pub fn names_row(using: &Using, table: &TableDescriptor) -> bool {
         _ => ControlFlow::Continue(()),
     };
     let tree = parser::parse_expression(&using.text);
-    table.position_by_name(&using.table).is_none()
-        && tree.is_ok_and(|tree| ast::visit_expressions(&tree, found).is_break())
+    table.position_by_name(&using.table).is_none() && tree.is_ok_and(|tree| visit_expressions(&tree, found).is_break())
 }
 
 /// The value of a column that gets another type, over the old row: USING if given, else the column itself, converted
@@ -311,20 +308,10 @@ pub fn bind_conversion(
     })
 }
 
-/// Whether an expression has one value within a statement, whatever the row: no column, no subquery, nothing volatile.
-pub fn is_constant(expr: &Expr) -> bool {
-    let varies = |node: &Expr, _: usize| match node {
-        Expr::Column { .. } | Expr::Outer { .. } | Expr::Subquery { .. } | Expr::Routine(_) | Expr::Default => true,
-        Expr::Call { function, .. } => function.volatility == Volatility::Volatile,
-        _ => false,
-    };
-    !visit::any(expr, &varies)
-}
-
 /// An expression's text with a column renamed.
 pub fn rename_in_expression(text: &str, name: &str, new_name: &str) -> SqlResult<String> {
     let mut edits = Edits::new(text);
-    let _ = ast::visit_expressions(&parser::parse_expression(text)?, |expr| {
+    let _ = visit_expressions(&parser::parse_expression(text)?, |expr| {
         let ident = match expr {
             ast::Expr::Identifier(ident) => Some(ident),
             ast::Expr::CompoundIdentifier(parts) => parts.last(),

@@ -5,6 +5,10 @@ use std::sync::Arc;
 use catalog::{Descriptor, TableDescriptor, ViewDescriptor};
 use parser::{Command, Maintained, RelationName};
 use plan::{Ddl, Explain, ExplainFormat, Field, Statement};
+use resolver::{
+    Resolver,
+    names::{Name, Relation, Wanted},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, SetExpr},
@@ -12,14 +16,7 @@ use sqlparser::{
 };
 use types::{Oid, SqlType};
 
-use super::{
-    Binder, Resolver,
-    clause::refuse_subquery,
-    names::{Name, Relation, Wanted},
-    nested_locks,
-    rules::Change,
-    scope,
-};
+use crate::bind::{Binder, clause::refuse_subquery, nested_locks, rules::Change, scope};
 
 impl Binder<'_> {
     /// Binds any statement.
@@ -33,16 +30,18 @@ impl Binder<'_> {
             Command::CreateTableAs { statement, with_data, unlogged } => {
                 Statement::Ddl(Box::new(self.create_table_as(statement, (*with_data, *unlogged))?))
             }
-            Command::Vacuum { tables, .. } if self.resolver.are_computed(tables)? => {
+            Command::Vacuum { tables, .. } if are_computed(&self.resolver, tables)? => {
                 Statement::Nothing { tag: "VACUUM" }
             }
-            Command::Analyze { tables } if self.resolver.are_computed(tables)? => Statement::Nothing { tag: "ANALYZE" },
-            Command::Vacuum { tables, analyze } => {
-                Statement::Vacuum { tables: self.resolver.maintained(tables)?, analyze: *analyze }
+            Command::Analyze { tables } if are_computed(&self.resolver, tables)? => {
+                Statement::Nothing { tag: "ANALYZE" }
             }
-            Command::Analyze { tables } => Statement::Analyze(self.resolver.maintained(tables)?),
+            Command::Vacuum { tables, analyze } => {
+                Statement::Vacuum { tables: maintained(&self.resolver, tables)?, analyze: *analyze }
+            }
+            Command::Analyze { tables } => Statement::Analyze(maintained(&self.resolver, tables)?),
             Command::LockTable { tables, only, mode, nowait, privileges } => Statement::LockTable {
-                tables: self.resolver.locked_tables(tables)?,
+                tables: locked_tables(&self.resolver, tables)?,
                 only: *only,
                 mode: *mode,
                 nowait: *nowait,
@@ -133,61 +132,59 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    fn maintained(&self, tables: &[Maintained]) -> SqlResult<Vec<Arc<TableDescriptor>>> {
-        let mut found = Vec::with_capacity(tables.len());
-        for Maintained { name, columns } in tables {
-            let name = self.name_of_parts(name.clone(), Span::empty())?;
-            if self.is_computed(&name) {
-                continue;
-            }
-            let table = self.table(&name, Wanted::Maintenance)?;
-            for (at, column) in columns.iter().enumerate() {
-                let wrong = |state, what: &str| {
-                    let message = format!("column \"{column}\" of relation \"{}\" {what}", table.name);
-                    Err(SqlError::new(state, message))
-                };
-                if table.position_by_name(column).is_none() {
-                    return wrong(SqlState::UndefinedColumn, "does not exist");
-                }
-                if columns[..at].contains(column) {
-                    return wrong(SqlState::DuplicateColumn, "appears more than once");
-                }
-            }
-            found.push(table);
+fn maintained(resolver: &Resolver<'_>, tables: &[Maintained]) -> SqlResult<Vec<Arc<TableDescriptor>>> {
+    let mut found = Vec::with_capacity(tables.len());
+    for Maintained { name, columns } in tables {
+        let name = resolver.name_of_parts(name.clone(), Span::empty())?;
+        if is_computed(resolver, &name) {
+            continue;
         }
-        Ok(found)
-    }
-
-    /// Whether a statement names only system tables, which store nothing to vacuum or analyze.
-    fn are_computed(&self, tables: &[Maintained]) -> SqlResult<bool> {
-        Ok(!tables.is_empty() && self.maintained(tables)?.is_empty())
-    }
-
-    fn is_computed(&self, name: &Name) -> bool {
-        matches!(self.find_relation(name), Some(Relation::Virtual(_)))
-    }
-
-    /// Tables to lock; a view stands for all that it reads.
-    fn locked_tables(&self, names: &[RelationName]) -> SqlResult<Vec<Arc<TableDescriptor>>> {
-        let mut tables = Vec::with_capacity(names.len());
-        for name in names {
-            let name = self.name_of_parts(name.clone(), Span::empty())?;
-            match self.find_relation(&name) {
-                Some(Relation::Object(Descriptor::View(view))) => self.tables_below(view, &mut tables),
-                _ => tables.push(self.table(&name, Wanted::Lock)?),
+        let table = resolver.table(&name, Wanted::Maintenance)?;
+        for (at, column) in columns.iter().enumerate() {
+            let wrong = |state, what: &str| {
+                let message = format!("column \"{column}\" of relation \"{}\" {what}", table.name);
+                Err(SqlError::new(state, message))
+            };
+            if table.position_by_name(column).is_none() {
+                return wrong(SqlState::UndefinedColumn, "does not exist");
+            }
+            if columns[..at].contains(column) {
+                return wrong(SqlState::DuplicateColumn, "appears more than once");
             }
         }
-        Ok(tables)
+        found.push(table);
     }
+    Ok(found)
+}
 
-    fn tables_below(&self, view: &ViewDescriptor, tables: &mut Vec<Arc<TableDescriptor>>) {
-        for oid in &view.depends_on {
-            match self.catalog().get(*oid) {
-                Some(Descriptor::Table(table)) if table.materialized.is_none() => tables.push(Arc::clone(table)),
-                Some(Descriptor::View(view)) => self.tables_below(view, tables),
-                _ => {}
-            }
+/// Whether a statement names only system tables, which store nothing to vacuum or analyze.
+fn are_computed(resolver: &Resolver<'_>, tables: &[Maintained]) -> SqlResult<bool> {
+    Ok(!tables.is_empty() && maintained(resolver, tables)?.is_empty())
+}
+
+fn is_computed(resolver: &Resolver<'_>, name: &Name) -> bool {
+    matches!(resolver.find_relation(name), Some(Relation::Virtual(_)))
+}
+
+/// Tables to lock; a view stands for all that it reads.
+fn locked_tables(resolver: &Resolver<'_>, names: &[RelationName]) -> SqlResult<Vec<Arc<TableDescriptor>>> {
+    let mut tables = Vec::with_capacity(names.len());
+    for name in names {
+        let name = resolver.name_of_parts(name.clone(), Span::empty())?;
+        match resolver.find_relation(&name) {
+            Some(Relation::Object(Descriptor::View(view))) => tables_below(resolver, view, &mut tables),
+            _ => tables.push(resolver.table(&name, Wanted::Lock)?),
+        }
+    }
+    Ok(tables)
+}
+
+fn tables_below(resolver: &Resolver<'_>, view: &ViewDescriptor, tables: &mut Vec<Arc<TableDescriptor>>) {
+    for oid in &view.depends_on {
+        match resolver.catalog().get(*oid) {
+            Some(Descriptor::Table(table)) if table.materialized.is_none() => tables.push(Arc::clone(table)),
+            Some(Descriptor::View(view)) => tables_below(resolver, view, tables),
+            _ => {}
         }
     }
 }

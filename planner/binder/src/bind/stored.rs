@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use catalog::{ColumnId, NamedRelation, QueryNames, SystemColumns, ViewDescriptor};
 use parser::fold;
-use plan::{Expr, Field, system_catalog::virtual_table_by_oid};
+use plan::{Expr, Field};
+use resolver::{BindContext, names::Name};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{CastContext, Oid};
 
-use super::{
-    BindContext, Binder, Resolver,
+use crate::bind::{
+    Binder,
     from::{Source, too_many_aliases},
-    names::{Name, Relation},
     scope::{Clause, Scope, ScopeColumn, ScopeTable},
     uses::Read,
 };
@@ -123,22 +123,6 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The relation that a name stands for in the stored query that is being bound.
-    pub(super) fn stored_relation(&self, name: &Name) -> Option<Relation<'_>> {
-        let known = self.known_as(name)?;
-        match self.context.catalog.get(known.oid) {
-            Some(object) => Some(Relation::Object(object)),
-            None => virtual_table_by_oid(known.oid).map(Relation::Virtual),
-        }
-    }
-
-    /// What the stored query that is being bound knows of a relation.
-    pub(super) fn known_as(&self, name: &Name) -> Option<&NamedRelation> {
-        self.stored.as_ref()?.names.relation(name.schema.as_deref(), &name.name)
-    }
-}
-
 /// The query of a view, with columns of the view's types.
 pub fn bind_view_query(view: &ViewDescriptor, context: &BindContext<'_>) -> SqlResult<plan::Query> {
     let mut binder = Binder::new(context, &view.query);
@@ -152,7 +136,7 @@ impl Binder<'_> {
     /// 55000 if the session does not want to use views that somebody made (`restrict_nonsystem_relation_kind`). Showing their
     /// definitions uses none.
     pub(super) fn check_not_restricted(&self, view: &ViewDescriptor) -> SqlResult<()> {
-        let Some(host) = self.resolver.eval_context().host.as_deref().filter(|_| self.showing.is_none()) else {
+        let Some(host) = self.resolver.eval_context().host.as_deref().filter(|_| self.printer.is_none()) else {
             return Ok(());
         };
         let kinds = host.setting("restrict_nonsystem_relation_kind").unwrap_or_default();

@@ -5,30 +5,31 @@
 use std::ops::ControlFlow;
 
 use functions::is_aggregate;
-use parser::fold;
+use parser::{
+    fold,
+    visit::{Visit, visit_expressions},
+};
+use resolver::Resolver;
 use sql_error::SqlError;
 use sqlparser::{
-    ast::{self, Expr, Visit, visit_expressions},
+    ast::{self, Expr},
     tokenizer::Span,
 };
 
-use super::Resolver;
 use crate::bind::causes::UngroupedColumn;
 
-impl Resolver<'_> {
-    /// The error with the place of the column that it names.
-    pub(super) fn at_ungrouped(
-        &self,
-        error: SqlError,
-        select: &ast::Select,
-        order_by: &[ast::OrderByExpr],
-    ) -> SqlError {
-        let Some(UngroupedColumn(name)) = error.cause() else { return error };
-        let found = place_in(&select.projection, name)
-            .or_else(|| place_in(&select.having, name))
-            .or_else(|| order_by.iter().find_map(|item| place_in(&item.expr, name)));
-        self.at(found.unwrap_or_else(Span::empty), error)
-    }
+/// The error with the place of the column that it names.
+pub(super) fn at_ungrouped(
+    resolver: &Resolver<'_>,
+    error: SqlError,
+    select: &ast::Select,
+    order_by: &[ast::OrderByExpr],
+) -> SqlError {
+    let Some(UngroupedColumn(name)) = error.cause() else { return error };
+    let found = place_in(&select.projection, name)
+        .or_else(|| place_in(&select.having, name))
+        .or_else(|| order_by.iter().find_map(|item| place_in(&item.expr, name)));
+    resolver.at(found.unwrap_or_else(Span::empty), error)
 }
 
 /// The first place of a column outside of aggregates.

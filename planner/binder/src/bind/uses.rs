@@ -14,7 +14,7 @@ use catalog::rights::Privileges;
 use plan::Access;
 use types::Oid;
 
-use super::Binder;
+use crate::bind::Binder;
 
 /// What is done to one relation of a statement.
 #[derive(Debug)]

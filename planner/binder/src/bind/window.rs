@@ -1,24 +1,27 @@
 //! Window functions and their frames.
 
 use parser::{fold, pg_syntax::PgWindow};
-use plan::{Expr, FrameBound, FrameExclusion, FrameUnit, SortKey, WindowCall, WindowFrame, WindowFunction};
+use plan::{Expr, FrameBound, FrameExclusion, FrameUnit, SortKey, WindowCall, WindowFrame, WindowFunction, visit};
+use resolver::{
+    Resolver,
+    data_types::{check_equality, type_name},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Spanned};
 use types::{Category, Oid, SqlType};
 
-use super::{
-    Binder, Resolver,
+use crate::bind::{
+    Binder,
+    query::sort_key,
     scope::{CallKind, Scope},
     sets::calls_set,
-    types::{check_equality, type_name},
-    visit,
 };
 
 /// The rows that a window function looks at.
-pub(super) struct WindowParts {
-    pub(super) partition_by: Vec<Expr>,
-    pub(super) order_by: Vec<SortKey>,
-    pub(super) frame: WindowFrame,
+pub struct WindowParts {
+    pub partition_by: Vec<Expr>,
+    pub order_by: Vec<SortKey>,
+    pub frame: WindowFrame,
 }
 
 impl Binder<'_> {
@@ -50,8 +53,8 @@ impl Binder<'_> {
     }
 
     /// A window with what it takes over from a named one.
-    pub(super) fn window_parts(&mut self, over: &ast::WindowType, scope: &Scope<'_>) -> SqlResult<WindowParts> {
-        let spec = self.resolver.window_spec(over, scope)?;
+    pub fn window_parts(&mut self, over: &ast::WindowType, scope: &Scope<'_>) -> SqlResult<WindowParts> {
+        let spec = window_spec(&self.resolver, over, scope)?;
         plan::limits::check_items(spec.partition().len(), "items in PARTITION BY")?;
         plan::limits::check_items(spec.order_by.len(), "items in ORDER BY")?;
         let partition_by = self.exprs(spec.partition(), scope)?;
@@ -61,7 +64,7 @@ impl Binder<'_> {
         for item in &spec.order_by {
             let expr = self.expr(&item.expr, scope)?;
             let expr = self.known_type(expr)?;
-            order_by.push(self.resolver.sort_key(expr, &item.options)?);
+            order_by.push(sort_key(expr, &item.options)?);
         }
         let mut frame = self.frame(spec.window_frame.as_ref(), &order_by, scope)?;
         frame.exclusion = spec.exclusion();
@@ -78,7 +81,8 @@ impl Binder<'_> {
             return Ok(found);
         }
         if !functions::is_aggregate(name) {
-            if !super::expr::is_hypothetical(name) && (functions::is_window(name) || args.is_empty() && name == "mode")
+            if !crate::bind::expr::is_hypothetical(name)
+                && (functions::is_window(name) || args.is_empty() && name == "mode")
             {
                 functions::resolve_ordered_set(name, &args.iter().map(Expr::sql_type).collect::<Vec<_>>(), &[])?;
             }
@@ -248,56 +252,49 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The window of an OVER clause with what it takes over from a named one.
-    fn window_spec(&self, over: &ast::WindowType, scope: &Scope<'_>) -> SqlResult<ast::WindowSpec> {
-        match over {
-            ast::WindowType::NamedWindow(name) => self.named_window(name, scope),
-            ast::WindowType::WindowSpec(spec) => {
-                let Some(base) = &spec.window_name else { return Ok(spec.clone()) };
-                self.extend_window(self.named_window(base, scope)?, spec, &fold(base))
-            }
+/// The window of an OVER clause with what it takes over from a named one.
+fn window_spec(resolver: &Resolver<'_>, over: &ast::WindowType, scope: &Scope<'_>) -> SqlResult<ast::WindowSpec> {
+    match over {
+        ast::WindowType::NamedWindow(name) => named_window(resolver, name, scope),
+        ast::WindowType::WindowSpec(spec) => {
+            let Some(base) = &spec.window_name else { return Ok(spec.clone()) };
+            extend_window(named_window(resolver, base, scope)?, spec, &fold(base))
         }
     }
+}
 
-    fn named_window(&self, name: &ast::Ident, scope: &Scope<'_>) -> SqlResult<ast::WindowSpec> {
-        let folded = fold(name);
-        let windows = scope.windows.borrow();
-        let found = windows.iter().find(|(known, _)| *known == folded).map(|(_, spec)| spec.clone());
-        found.ok_or_else(|| {
-            let message = format!("window \"{folded}\" does not exist");
-            self.at(name.span, SqlError::new(SqlState::UndefinedObject, message))
-        })
-    }
+fn named_window(resolver: &Resolver<'_>, name: &ast::Ident, scope: &Scope<'_>) -> SqlResult<ast::WindowSpec> {
+    let folded = fold(name);
+    let windows = scope.windows.borrow();
+    let found = windows.iter().find(|(known, _)| *known == folded).map(|(_, spec)| spec.clone());
+    found.ok_or_else(|| {
+        let message = format!("window \"{folded}\" does not exist");
+        resolver.at(name.span, SqlError::new(SqlState::UndefinedObject, message))
+    })
+}
 
-    /// A window that copies another one and adds to it.
-    pub(super) fn extend_window(
-        &self,
-        base: ast::WindowSpec,
-        spec: &ast::WindowSpec,
-        name: &str,
-    ) -> SqlResult<ast::WindowSpec> {
-        let refuse = |what: &str| {
-            Err(SqlError::new(SqlState::WindowingError, format!("cannot override {what} clause of window \"{name}\"")))
-        };
-        if !spec.partition().is_empty() {
-            return refuse("PARTITION BY");
-        }
-        if !spec.order_by.is_empty() && !base.order_by.is_empty() {
-            return refuse("ORDER BY");
-        }
-        if base.window_frame.is_some() {
-            let message = format!("cannot copy window \"{name}\" because it has a frame clause");
-            return Err(SqlError::new(SqlState::WindowingError, message));
-        }
-        let order_by = if base.order_by.is_empty() { spec.order_by.clone() } else { base.order_by };
-        Ok(ast::WindowSpec {
-            window_name: None,
-            partition_by: [base.partition_by, spec.partition_by.clone()].concat(),
-            order_by,
-            window_frame: spec.window_frame.clone(),
-        })
+/// A window that copies another one and adds to it.
+pub(super) fn extend_window(base: ast::WindowSpec, spec: &ast::WindowSpec, name: &str) -> SqlResult<ast::WindowSpec> {
+    let refuse = |what: &str| {
+        Err(SqlError::new(SqlState::WindowingError, format!("cannot override {what} clause of window \"{name}\"")))
+    };
+    if !spec.partition().is_empty() {
+        return refuse("PARTITION BY");
     }
+    if !spec.order_by.is_empty() && !base.order_by.is_empty() {
+        return refuse("ORDER BY");
+    }
+    if base.window_frame.is_some() {
+        let message = format!("cannot copy window \"{name}\" because it has a frame clause");
+        return Err(SqlError::new(SqlState::WindowingError, message));
+    }
+    let order_by = if base.order_by.is_empty() { spec.order_by.clone() } else { base.order_by };
+    Ok(ast::WindowSpec {
+        window_name: None,
+        partition_by: [base.partition_by, spec.partition_by.clone()].concat(),
+        order_by,
+        window_frame: spec.window_frame.clone(),
+    })
 }
 
 /// The distance of a frame's bound is the same for all rows.

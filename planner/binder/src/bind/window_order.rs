@@ -5,12 +5,11 @@
 
 use std::cmp::Ordering;
 
-use plan::{Expr, Relation, SortKey, WindowCall};
+use plan::{Expr, Relation, SortKey, WindowCall, same::same};
 use sql_error::SqlResult;
 use types::interrupt;
 
-use super::{
-    same::same,
+use crate::bind::{
     scope::CallKind,
     select::place_calls,
     sets::{self, Sets, Spread},

@@ -2,17 +2,18 @@
 
 use std::{cell::Cell, rc::Rc};
 
-use parser::fold;
-use plan::{Cte, Field, Query, Relation};
+use parser::{fold, recursion};
+use plan::{Cte, Field, Query, Relation, visit::inputs};
+use resolver::{Resolver, data_types::type_name};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
-use types::{CastContext, SqlType};
+use types::{CastContext, Oid, SqlType};
 
-use super::{Binder, Resolver, changes, recursion, scope::Scope, search, types::type_name};
+use crate::bind::{Binder, changes, scope::Scope, search};
 
 /// A WITH query that can be referred to.
 #[derive(Clone)]
-pub(super) struct VisibleCte {
+pub struct VisibleCte {
     name: String,
     fields: Vec<Field>,
     /// It is being bound right now, as the recursive term of itself.
@@ -39,7 +40,7 @@ impl Binder<'_> {
     }
 
     /// Binds WITH; the queries become visible in the innermost frame.
-    pub(super) fn with(&mut self, with: Option<&ast::With>, parent: Option<&Scope<'_>>) -> SqlResult<Vec<Cte>> {
+    pub fn with(&mut self, with: Option<&ast::With>, parent: Option<&Scope<'_>>) -> SqlResult<Vec<Cte>> {
         self.with_behind(with, parent, Vec::new())
     }
 
@@ -67,7 +68,7 @@ impl Binder<'_> {
                     recursion::refuse_own_rows(tree, &name)?;
                 }
                 let fields = self.change(tree, &ctes, parent)?;
-                let fields = self.resolver.named_fields(&fields, &tree.alias, &name)?;
+                let fields = named_fields(&self.resolver, &fields, &tree.alias, &name)?;
                 let silent = fields.is_empty() && tree.query.locks.is_empty();
                 let visible = VisibleCte { silent, ..VisibleCte::plain(&name, fields.clone(), ctes.len()) };
                 ctes.push(changes::placeholder(&name, fields));
@@ -102,7 +103,7 @@ impl Binder<'_> {
 
     fn plain_cte(&mut self, tree: &ast::Cte, name: &str, parent: Option<&Scope<'_>>) -> SqlResult<Cte> {
         let query = self.query(&tree.query, parent)?;
-        let fields = self.resolver.named_fields(&query.fields, &tree.alias, name)?;
+        let fields = named_fields(&self.resolver, &query.fields, &tree.alias, name)?;
         Ok(Cte {
             name: name.to_owned(),
             query: Box::new(query),
@@ -123,9 +124,9 @@ impl Binder<'_> {
     ) -> SqlResult<Cte> {
         let with = tree.query.with.as_ref();
         let query = self.term(with, terms.first, parent)?;
-        let mut fields = self.resolver.named_fields(&query.fields, &tree.alias, name)?;
+        let mut fields = named_fields(&self.resolver, &query.fields, &tree.alias, name)?;
         // Later rounds may put anything into a row that is spelled out.
-        for field in fields.iter_mut().filter(|field| field.sql_type.oid == ::types::Oid::RECORD) {
+        for field in fields.iter_mut().filter(|field| field.sql_type.oid == types::Oid::RECORD) {
             let shape = self.shape_of_type(field.sql_type).unwrap_or_default();
             if (1..).zip(&shape).all(|(number, (name, _))| *name == format!("f{number}")) {
                 field.sql_type.modifier = -1;
@@ -138,7 +139,7 @@ impl Binder<'_> {
         let recursive = self.untyped_term(with, terms.second, parent);
         self.cte_frame().pop();
         let mut recursive = recursive?;
-        recursion::refuse_aggregates(&recursive.body)?;
+        refuse_aggregates(&recursive.body)?;
         if recursive.fields.len() != fields.len() {
             let message = "each UNION query must have the same number of columns";
             return Err(SqlError::new(SqlState::SyntaxError, message));
@@ -161,7 +162,7 @@ impl Binder<'_> {
         let targets: Vec<SqlType> = fields.iter().map(|field| SqlType::new(field.sql_type.oid)).collect();
         self.convert_query(&mut recursive, &targets, CastContext::Implicit)?;
         if !terms.all {
-            recursion::check_hashable(&targets)?;
+            check_hashable(&targets)?;
         }
         Ok(Cte {
             name: name.to_owned(),
@@ -200,7 +201,7 @@ impl Binder<'_> {
     }
 
     /// The WITH query of this name, if one can be seen.
-    pub(super) fn visible_cte(&self, name: &str) -> SqlResult<Option<(Relation, Vec<Field>)>> {
+    pub fn visible_cte(&self, name: &str) -> SqlResult<Option<(Relation, Vec<Field>)>> {
         for (depth, frame) in self.ctes.iter().rev().enumerate() {
             if let Some(cte) = frame.iter().rev().find(|cte| cte.name == name) {
                 if cte.silent {
@@ -217,10 +218,13 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    fn named_fields(&self, fields: &[Field], alias: &ast::TableAlias, name: &str) -> SqlResult<Vec<Field>> {
-        cte_fields(fields, alias, name).map_err(|error| self.at(alias.name.span, error))
-    }
+fn named_fields(
+    resolver: &Resolver<'_>,
+    fields: &[Field],
+    alias: &ast::TableAlias,
+    name: &str,
+) -> SqlResult<Vec<Field>> {
+    cte_fields(fields, alias, name).map_err(|error| resolver.at(alias.name.span, error))
 }
 
 fn materialized(tree: &ast::Cte) -> Option<bool> {
@@ -242,4 +246,33 @@ fn cte_fields(fields: &[Field], alias: &ast::TableAlias, name: &str) -> SqlResul
         field.name = fold(&column.name);
     }
     Ok(fields)
+}
+
+/// 0A000 for UNION over types without hash functions in PostgreSQL, which knows no other way to find rows that are there already.
+fn check_hashable(types: &[SqlType]) -> SqlResult<()> {
+    let unhashed = |oid: Oid| matches!(oid, Oid::MONEY | Oid::BIT | Oid::VARBIT | Oid::TSVECTOR | Oid::TSQUERY);
+    match types.iter().any(|of| unhashed(of.oid.element_type().unwrap_or(of.oid))) {
+        true => Err(SqlError::new(SqlState::FeatureNotSupported, "could not implement recursive UNION")
+            .with_detail("All column datatypes must be hashable.")),
+        false => Ok(()),
+    }
+}
+
+/// A recursive term must not aggregate the rows that it refers to.
+fn refuse_aggregates(relation: &Relation) -> SqlResult<()> {
+    match relation {
+        Relation::Aggregate { input, .. } if reads_itself(input) => {
+            let message = "aggregate functions are not allowed in a recursive query's recursive term";
+            Err(SqlError::new(SqlState::InvalidRecursion, message))
+        }
+        Relation::Derived { query, .. } => refuse_aggregates(&query.body),
+        other => inputs(other).into_iter().try_for_each(refuse_aggregates),
+    }
+}
+
+fn reads_itself(relation: &Relation) -> bool {
+    match relation {
+        Relation::CteScan { recursive, .. } => *recursive,
+        other => inputs(other).into_iter().any(reads_itself),
+    }
 }

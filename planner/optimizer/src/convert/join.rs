@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use plan::{Expr, JoinKind, Relation, walk::any};
+use plan::{Expr, JoinKind, Relation, push_conjuncts, walk::any};
 use sql_error::{SqlError, SqlResult};
 
 use super::{
@@ -11,7 +11,7 @@ use super::{
     relation::remove_level,
 };
 use crate::{
-    expr::{collect_columns, conjuncts, is_volatile, outer_columns, remap, rewrite, rewrite_outer},
+    expr::{collect_columns, is_volatile, outer_columns, remap, rewrite, rewrite_outer},
     ir::{Call, Join, Node, Rel},
 };
 
@@ -34,7 +34,7 @@ impl Converter<'_> {
     fn join_rows(&mut self, left: Rows, right: Rows, kind: JoinKind, on: Option<&Expr>) -> SqlResult<Rows> {
         let mut conditions = Vec::new();
         if let Some(on) = on {
-            conjuncts(on.clone(), &mut conditions);
+            push_conjuncts(on.clone(), &mut conditions);
         }
         let kind = match kind {
             JoinKind::Inner => Join::Inner,
@@ -149,7 +149,7 @@ impl Converter<'_> {
         let arrangement = Arrangement::of(&left, &right);
         let mut conditions = Vec::new();
         if let Some(on) = on {
-            conjuncts(on.clone(), &mut conditions);
+            push_conjuncts(on.clone(), &mut conditions);
         }
         let (on, calls) = self.conditions_with_calls(&conditions, &arrangement)?;
         Ok(arrangement.finish(match calls.is_empty() {

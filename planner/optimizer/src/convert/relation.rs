@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use functions::row_is_sampled;
-use plan::{AggregateCall, Expr, Field, Relation, SetOperator, SortKey, TableScan, WindowCall};
+use plan::{AggregateCall, Expr, Field, Relation, SetOperator, SortKey, TableScan, WindowCall, push_conjuncts};
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
@@ -13,7 +13,7 @@ use super::{
     key_column,
 };
 use crate::{
-    expr::{calls_routine, conjuncts, fence, rewrite_outer},
+    expr::{calls_routine, fence, rewrite_outer},
     ir::{self, Column, Node, Rel, Scan, SetCall},
     virtual_tables::VirtualScan,
 };
@@ -57,7 +57,7 @@ impl Converter<'_> {
             Relation::Join { left, right, kind, on } => self.join(left, right, *kind, on.as_ref()),
             Relation::Filter { input, condition } => {
                 let input = self.relation(input)?;
-                let (policies, others) = binder::policy_part(condition);
+                let (policies, others) = plan::policy_part(condition);
                 if policies.is_empty() {
                     return self.filter(input, condition);
                 }
@@ -178,7 +178,7 @@ impl Converter<'_> {
     /// Conditions without subqueries come first, so that subqueries run for fewer rows.
     pub(crate) fn filter(&mut self, input: Rows, condition: &Expr) -> SqlResult<Rows> {
         let mut conditions = Vec::new();
-        conjuncts(condition.clone(), &mut conditions);
+        push_conjuncts(condition.clone(), &mut conditions);
         let (with, without): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(has_subquery);
         let mut calls = Calls::over(&input.rel);
         let without = self.exprs(&without, &mut calls)?;

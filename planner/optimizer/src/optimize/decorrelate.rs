@@ -7,8 +7,7 @@
 //!
 //! Anything else stays a subquery that runs for each outer row.
 
-use binder::is_null_with;
-use plan::{Expr, walk::any};
+use plan::{Expr, nullable_rows::is_null_with, walk::any};
 use sql_error::SqlResult;
 use types::Datum;
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use catalog::Volatility;
 use functions::EvalContext;
-use plan::{Expr, walk::children};
+use plan::{Expr, push_conjuncts, walk::children};
 use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
 use crate::{
-    expr::{conjuncts, rewrite},
+    expr::rewrite,
     ir::{Node, Rel, constant},
 };
 
@@ -36,7 +36,7 @@ pub(super) fn fold(folding: &Folding<'_>, rel: &mut Rel) {
     }
     if let Node::Filter { conditions, .. } | Node::Join { on: conditions, .. } = &mut rel.node {
         let mut divided = Vec::with_capacity(conditions.len());
-        std::mem::take(conditions).into_iter().for_each(|condition| conjuncts(condition, &mut divided));
+        std::mem::take(conditions).into_iter().for_each(|condition| push_conjuncts(condition, &mut divided));
         *conditions = divided;
     }
     match &mut rel.node {

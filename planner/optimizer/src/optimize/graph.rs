@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 use functions::Function;
-use plan::Expr;
+use plan::{Expr, push_conjuncts};
 
 use super::{Folding, estimate, order, pushdown::push, reduce};
 use crate::{
@@ -65,7 +65,7 @@ pub(super) fn join_tree(folding: &Folding<'_>, rel: Rel, mut above: Vec<Expr>) -
     let mut settled = Vec::with_capacity(parts.conditions.len());
     for condition in parts.conditions.drain(..) {
         let mut divided = Vec::new();
-        crate::expr::conjuncts(condition, &mut divided);
+        push_conjuncts(condition, &mut divided);
         divided.into_iter().for_each(|condition| reduce::factor(condition, &mut settled));
     }
     let outputs = parts.outputs;

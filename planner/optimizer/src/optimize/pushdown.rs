@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use plan::{Expr, SetOperator, WindowCall};
+use plan::{Expr, SetOperator, WindowCall, push_conjuncts};
 use types::Datum;
 
 use super::{Folding, cheapest, fold::fold_expr, graph, reduce};
 use crate::{
-    expr::{columns_of, conjuncts, is_fence, is_leaky, is_volatile, remap, substitute},
+    expr::{columns_of, is_fence, is_leaky, is_volatile, remap, substitute},
     ir::{Aggregate, Call, Column, Join, Node, Rel},
 };
 
@@ -94,7 +94,7 @@ fn settle(folding: &Folding<'_>, conditions: Vec<Expr>) -> Option<Vec<Expr>> {
     for mut condition in conditions {
         fold_expr(folding, &mut condition);
         let mut parts = Vec::new();
-        conjuncts(condition, &mut parts);
+        push_conjuncts(condition, &mut parts);
         for part in parts {
             match part {
                 Expr::Constant { value: Datum::Bool(false) | Datum::Null, .. } => return None,

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use binder::rejects_nulls;
-use plan::Expr;
+use plan::{Expr, nullable_rows::rejects_nulls, push_conjuncts};
 
 use crate::{
-    expr::{columns_of, conjunction, conjuncts, is_volatile},
+    expr::{columns_of, conjunction, is_volatile},
     ir::Join,
 };
 
@@ -16,7 +15,7 @@ pub(super) fn factor(condition: Expr, out: &mut Vec<Expr>) {
     let mut parts: Vec<Vec<Expr>> = Vec::with_capacity(alternatives.len());
     for alternative in &alternatives {
         let mut conditions = Vec::new();
-        conjuncts(alternative.clone(), &mut conditions);
+        push_conjuncts(alternative.clone(), &mut conditions);
         parts.push(conditions);
     }
     let first: Vec<Expr> = parts[0].clone();
@@ -45,7 +44,7 @@ pub(super) fn implied(condition: &Expr, columns: &BTreeSet<usize>) -> Option<Exp
     let Expr::Or(alternatives) = condition else { return None };
     let part = |alternative: &Expr| {
         let mut conditions = Vec::new();
-        conjuncts(alternative.clone(), &mut conditions);
+        push_conjuncts(alternative.clone(), &mut conditions);
         conditions.retain(|condition| {
             let read = columns_of(condition);
             !read.is_empty() && read.is_subset(columns) && !is_volatile(condition)

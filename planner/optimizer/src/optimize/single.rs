@@ -7,9 +7,8 @@
 //!
 //! `f` is computed above the join, so that it fails for no row that nobody asks for.
 
-use binder::is_null_with;
 use functions::FIRST;
-use plan::{AggregateCall, Expr, walk::any};
+use plan::{AggregateCall, Expr, nullable_rows::is_null_with, walk::any};
 use types::{Datum, Oid, SqlType};
 
 use super::{

@@ -5,15 +5,12 @@ use std::ops::ControlFlow;
 use plan::limits::too_many;
 use sql_error::SqlResult;
 use sqlparser::{
-    ast::{
-        BinaryOperator, CastKind, Expr, Ident, NormalizationForm, UnaryOperator, Value, ValueWithSpan,
-        visit_expressions,
-    },
+    ast::{BinaryOperator, CastKind, Expr, Ident, NormalizationForm, UnaryOperator, Value, ValueWithSpan},
     tokenizer::Token,
 };
 
 use super::operator::{Level, Prefix, binary, prefix};
-use crate::cursor::Cursor;
+use crate::{cursor::Cursor, visit::visit_expressions};
 
 /// Operands of AND or OR up to which their tree leans to the left, as it is written.
 const LEANING_MAX: usize = 8;

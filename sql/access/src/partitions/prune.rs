@@ -107,7 +107,7 @@ fn is_key(key: &Expr, expr: &Expr) -> bool {
         }
         // Partition keys are kept without lengths.
         Expr::Column { index, .. } => matches!(key, Expr::Column { index: own, .. } if own == index),
-        expr => binder::same(key, expr),
+        expr => plan::same::same(key, expr),
     }
 }
 
@@ -145,7 +145,7 @@ fn restrict(fact: &mut Fact, values: Vec<Datum>) {
 
 /// The value of an expression that reads no row.
 fn known(expr: &Expr, context: &eval::Context<'_>) -> Option<Datum> {
-    if binder::is_constant(expr) { context.value(expr, &[]).ok() } else { None }
+    if plan::constants::is_constant(expr) { context.value(expr, &[]).ok() } else { None }
 }
 
 /// A known value as one of the key's type, if it compares with the key as that.

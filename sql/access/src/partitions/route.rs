@@ -91,7 +91,7 @@ pub fn from_member(member: &Member, row: &[Datum]) -> Vec<Datum> {
 pub fn over_member(expr: &Expr, member: &Member) -> Expr {
     let mut expr = expr.clone();
     if !member.is_aligned() {
-        binder::remap_columns(&mut expr, &|at| member.places[at]);
+        plan::visit::remap_columns(&mut expr, &|at| member.places[at]);
     }
     expr
 }

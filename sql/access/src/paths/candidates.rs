@@ -167,7 +167,7 @@ struct Disjunction<'e> {
 impl<'e> Disjunction<'e> {
     fn all(indexed: Indexed<'_>, conjuncts: &[&'e Expr], known: &[Predicate<'_>]) -> Vec<Self> {
         let arm = |arm: &'e Expr| {
-            let parts = binder::conjuncts(arm);
+            let parts = plan::conjuncts(arm);
             (predicates(indexed, &parts, CONJUNCTS_MAX), parts.len())
         };
         let one = |(conjunct, condition): (usize, &&'e Expr)| match condition {
@@ -219,12 +219,12 @@ impl Finder<'_> {
         }
         let predicate = self.indexed.predicate(index)?;
         let conjuncts = || self.conjuncts.iter().copied().enumerate();
-        if binder::implied_by_all(self.conjuncts, predicate) {
-            let given = binder::conjuncts(predicate);
-            let implied = conjuncts().take(CONJUNCTS_MAX).filter(|(_, one)| binder::implied_by_all(&given, one));
+        if plan::implied::implied_by_all(self.conjuncts, predicate) {
+            let given = plan::conjuncts(predicate);
+            let implied = conjuncts().take(CONJUNCTS_MAX).filter(|(_, one)| plan::implied::implied_by_all(&given, one));
             return Some(Candidate { narrowed_by: Answered::of(implied.map(|(at, _)| at)), ..whole });
         }
-        let columns = binder::columns_of(predicate);
+        let columns = plan::visit::columns_of(predicate);
         let is_about = |node: &Expr| matches!(node, Expr::Column { index, .. } if columns.contains(index));
         let about: Vec<_> = conjuncts().filter(|(_, one)| any(one, &mut |node| is_about(node))).collect();
         let has_parameter = |one: &Expr| any(one, &mut |node| matches!(node, Expr::Parameter { .. }));

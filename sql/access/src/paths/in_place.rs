@@ -4,7 +4,7 @@ use plan::{Expr, IndexShape, RoutineCall, TableScan};
 
 /// Whether an index of the table calls the function, too: then it only computes, and is computed in place.
 pub fn computes_in_place(call: &RoutineCall, shapes: &[IndexShape]) -> bool {
-    let calls = |expr: &Expr| binder::calls_routine_with(expr, call.routine.oid);
+    let calls = |expr: &Expr| plan::visit::calls_routine_with(expr, call.routine.oid);
     call.in_place().is_some()
         && shapes.iter().any(|shape| shape.keys.iter().flatten().chain(&shape.predicate).any(calls))
 }

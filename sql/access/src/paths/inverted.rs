@@ -41,7 +41,7 @@ impl TermTest {
                     continue;
                 }
                 for (side, subject, value) in [(0, left, right), (1, right, left)] {
-                    if terms.serve(operator, side) && own.is(Key::of(subject)) && binder::is_constant(value) {
+                    if terms.serve(operator, side) && own.is(Key::of(subject)) && plan::constants::is_constant(value) {
                         return Some(Self { index: index.id, key, terms, operator, side, value: value.clone() });
                     }
                 }

@@ -33,7 +33,7 @@ pub(super) enum Value<'e> {
 impl<'e> Key<'e> {
     /// The key that has the values of an expression.
     pub(super) fn of(expr: &'e Expr) -> Self {
-        let (sorted, collator) = binder::sort_key_of(expr).unzip();
+        let (sorted, collator) = collation_pass::sort_key_of(expr).unzip();
         Self { value: Value::of(sorted.unwrap_or(expr)), collator }
     }
 
@@ -62,7 +62,7 @@ impl<'e> Value<'e> {
     pub(super) fn is(self, other: Value<'_>) -> bool {
         match (self, other) {
             (Value::Column(a), Value::Column(b)) => a == b,
-            (Value::Expression(a), Value::Expression(b)) => binder::same(a, b),
+            (Value::Expression(a), Value::Expression(b)) => plan::same::same(a, b),
             _ => false,
         }
     }
@@ -106,7 +106,7 @@ impl<'t> Indexed<'t> {
     /// Whether an index has an entry for every row that satisfies some conditions.
     pub(super) fn has_all(self, index: &IndexDescriptor, conditions: &[&Expr]) -> bool {
         index.predicate.is_none()
-            || self.predicate(index).is_some_and(|predicate| binder::implied_by_all(conditions, predicate))
+            || self.predicate(index).is_some_and(|predicate| plan::implied::implied_by_all(conditions, predicate))
     }
 
     /// The key that an index may have of an expression, and its type.
@@ -114,7 +114,7 @@ impl<'t> Indexed<'t> {
         let key = Key::of(subject);
         match key.value {
             Value::Column(at) if key.collator.is_none() => Some((key, self.table.columns.get(at)?.sql_type)),
-            Value::Expression(_) if self.shapes.is_empty() || binder::is_constant(subject) => None,
+            Value::Expression(_) if self.shapes.is_empty() || plan::constants::is_constant(subject) => None,
             _ => Some((key, subject.sql_type())),
         }
     }

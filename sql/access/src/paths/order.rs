@@ -50,7 +50,7 @@ impl Wanted<'_> {
         let (mut sorted, mut reverse) = (0, None);
         for wanted in self.keys {
             let key = Key::of(&wanted.expr);
-            if !self.is_fixed(key) && !binder::is_constant(&wanted.expr) {
+            if !self.is_fixed(key) && !plan::constants::is_constant(&wanted.expr) {
                 let Some((column, own)) = own.next() else {
                     // No two rows agree in the whole primary key, whatever comes behind it.
                     let is_total = skipped == 0

@@ -25,7 +25,7 @@ pub struct Point {
 impl Point {
     /// The point that a condition names, of the primary key if it can be, and what is left of the condition.
     pub fn of(indexed: Indexed<'_>, condition: &Expr) -> Option<(Self, Option<Expr>)> {
-        let conjuncts = binder::conjuncts(condition);
+        let conjuncts = plan::conjuncts(condition);
         let predicates = predicates(indexed, &conjuncts, 0);
         let predicates: Vec<&Predicate<'_>> = predicates.iter().collect();
         let mut unique = indexed.ordered_indexes().filter(|(_, index)| index.is_always_unique());

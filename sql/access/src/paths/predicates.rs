@@ -56,7 +56,7 @@ fn tested<'e>(indexed: Indexed<'_>, condition: &'e Expr) -> Option<(Key<'e>, Tes
     match condition {
         Expr::Call { function, args, .. } => {
             let (operator, [left, right]) = (function.operator?, args.as_slice()) else { return None };
-            let mirrored = || compared(indexed, right, binder::mirrored(operator), left);
+            let mirrored = || compared(indexed, right, plan::implied::mirrored(operator), left);
             match operator {
                 "=" | "<" | "<=" | ">" | ">=" => compared(indexed, left, operator, right).or_else(mirrored),
                 "~~" => matched(indexed, left, right, Syntax::Like),
@@ -76,7 +76,8 @@ fn tested<'e>(indexed: Indexed<'_>, condition: &'e Expr) -> Option<(Key<'e>, Tes
         }
         Expr::Quantified { input, array, operator, all: false } if operator.operator == Some("=") => {
             let (key, sql_type) = indexed.key_of(input)?;
-            let fits = binder::is_constant(array) && keeps_order(sql_type.oid, array.sql_type().oid.element_type()?);
+            let fits =
+                plan::constants::is_constant(array) && keeps_order(sql_type.oid, array.sql_type().oid.element_type()?);
             fits.then(|| (key, Test::Equal(Sought::Elements((**array).clone()))))
         }
         Expr::Or(arms) => alternatives(indexed, arms),
@@ -108,7 +109,7 @@ fn around<'e>(indexed: Indexed<'_>, subject: &'e Expr, operator: &str, value: &E
         other => other,
     };
     let (key, sql_type) = indexed.key_of(column)?;
-    let fits = is_finer_time(finer, sql_type.oid) && binder::is_constant(value);
+    let fits = is_finer_time(finer, sql_type.oid) && plan::constants::is_constant(value);
     let (lower, upper) = (!operator.starts_with('<'), !operator.starts_with('>'));
     fits.then(|| (key, Test::Within(Limit::Around { value: value.clone(), lower, upper })))
 }
@@ -116,7 +117,8 @@ fn around<'e>(indexed: Indexed<'_>, subject: &'e Expr, operator: &str, value: &E
 fn matched<'e>(indexed: Indexed<'_>, subject: &'e Expr, pattern: &Expr, syntax: Syntax) -> Option<(Key<'e>, Test)> {
     let (key, sql_type) = indexed.key_of(subject)?;
     let is_open = matches!(pattern, Expr::Constant { value: Datum::Text(text), .. } if syntax.prefix(text).is_empty());
-    let fits = is_text(sql_type.oid) && is_text(pattern.sql_type().oid) && binder::is_constant(pattern) && !is_open;
+    let fits =
+        is_text(sql_type.oid) && is_text(pattern.sql_type().oid) && plan::constants::is_constant(pattern) && !is_open;
     fits.then(|| (key, Test::Within(Limit::Prefix(pattern.clone(), syntax))))
 }
 
@@ -138,7 +140,7 @@ fn alternatives<'e>(indexed: Indexed<'_>, arms: &'e [Expr]) -> Option<(Key<'e>, 
 /// An expression without columns as a value that can stand in a key of a type.
 fn as_key(value: &Expr, key: SqlType) -> Option<Expr> {
     let own = value.sql_type().oid;
-    if !binder::is_constant(value) {
+    if !plan::constants::is_constant(value) {
         return None;
     }
     // Operators between these types convert the coarser operand in the same way.

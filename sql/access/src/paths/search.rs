@@ -59,7 +59,7 @@ impl Searcher<'_> {
     }
 
     fn arm(&self, arm: &Expr, given: &[&Expr], depth: usize) -> Option<Formula<Lookup>> {
-        let parts = binder::conjuncts(arm);
+        let parts = plan::conjuncts(arm);
         let given = [given, &parts[..]].concat();
         let own = predicates(self.indexed, &parts, CONJUNCTS_MAX);
         let all: Vec<&Predicate<'_>> = self.predicates.iter().chain(&own).collect();

@@ -123,7 +123,7 @@ impl IndexPlan {
         }
         let keys = self.index.columns.iter().filter(|key| key.expression.is_none());
         let keys = keys.filter_map(|key| table.columns.iter().position(|column| column.id == key.column));
-        let computed = self.expressions.iter().chain(&self.predicate).flat_map(binder::columns_of);
+        let computed = self.expressions.iter().chain(&self.predicate).flat_map(plan::visit::columns_of);
         keys.chain(computed).filter(|at| *at < table.columns.len()).collect()
     }
 

@@ -219,7 +219,7 @@ impl ForeignKey {
         if let Some(known) = self.partitions.get() {
             return Ok(known);
         }
-        let members = binder::members_of(&self.parent, &binder::BindContext { catalog, eval })?;
+        let members = binder::members_of(&self.parent, &resolver::BindContext { catalog, eval })?;
         let members = members.ok_or_else(|| SqlError::internal("a partitioned table without partitions"))?;
         let keys = members.tables.iter().map(|member| self.to_partition(&member.table, catalog));
         let partitions = Partitions { keys: keys.collect::<SqlResult<_>>()?, members };

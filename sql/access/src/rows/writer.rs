@@ -101,7 +101,7 @@ impl TableWriter {
 
     /// Has new rows satisfy views, too. Conditions with subqueries are the session's to check.
     pub fn check_views(&mut self, checks: &[ViewCheck]) {
-        let plain = checks.iter().filter(|check| !binder::has_subquery(&check.condition));
+        let plain = checks.iter().filter(|check| !plan::visit::has_subquery(&check.condition));
         self.view_checks = plain.cloned().collect();
     }
 
@@ -122,7 +122,7 @@ impl TableWriter {
     /// Positions of the columns that CHECK and WITH CHECK OPTION read.
     pub fn checked_columns(&self) -> Vec<usize> {
         let checks = self.checks.iter().map(|(_, condition)| condition);
-        checks.chain(self.view_checks.iter().map(|check| &check.condition)).flat_map(binder::columns_of).collect()
+        checks.chain(self.view_checks.iter().map(|check| &check.condition)).flat_map(plan::visit::columns_of).collect()
     }
 
     /// NOT NULL and CHECK.

@@ -71,7 +71,7 @@ impl Draft {
                 None => key.column == Some(id),
                 Some(text) => {
                     let expr = access::bind::row_expression(&self.catalog, &self.eval, table, text)?;
-                    binder::columns_of(&expr).contains(&at)
+                    plan::visit::columns_of(&expr).contains(&at)
                 }
             };
             if reads {

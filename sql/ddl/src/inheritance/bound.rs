@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use access::rows::{TableScanner, admits};
-use binder::BindContext;
 use catalog::{
     TableDescriptor,
     partition::{Bounds, NewBound, PartitionBound, check_new_bound},
     row,
 };
 use plan::{BoundDefinition, Guard};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 

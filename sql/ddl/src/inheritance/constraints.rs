@@ -65,7 +65,7 @@ impl Draft {
     /// A condition with the columns that it reads.
     pub(crate) fn check_kind(&self, table: &TableDescriptor, expression: &str) -> SqlResult<ConstraintKind> {
         let condition = bind::row_expression(&self.catalog, &self.eval, table, expression)?;
-        let columns = binder::columns_of(&condition).into_iter().map(|at| table.columns[at].id).collect();
+        let columns = plan::visit::columns_of(&condition).into_iter().map(|at| table.columns[at].id).collect();
         Ok(ConstraintKind::Check { expression: expression.to_owned(), columns })
     }
 

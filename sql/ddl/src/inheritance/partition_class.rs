@@ -80,7 +80,7 @@ impl Draft {
         let home = types::quote::quote_identifier(self.catalog.schema_name(routine.schema).unwrap_or_default());
         let name = types::quote::quote_identifier(&routine.name);
         let text = format!("CASE WHEN {value} IS NOT NULL THEN {home}.{name}({value}, {SEED}::bigint) END");
-        let context = binder::BindContext { catalog: &self.catalog, eval: &self.eval };
+        let context = resolver::BindContext { catalog: &self.catalog, eval: &self.eval };
         binder::check_partition_hash(&text, table, &context)?;
         Ok(Some(text))
     }

@@ -49,13 +49,13 @@ impl Draft {
                 (Some(column.id), None, column.sql_type)
             }
             None => {
-                let context = binder::BindContext { catalog: &catalog, eval: &self.eval };
+                let context = resolver::BindContext { catalog: &catalog, eval: &self.eval };
                 let sql_type = binder::check_partition_key(&key.expression, number, table, &context)?;
                 (None, Some(key.expression.clone()), sql_type)
             }
         };
         check_collation(key, sql_type, &self.catalog)?;
-        let context = binder::BindContext { catalog: &catalog, eval: &self.eval };
+        let context = resolver::BindContext { catalog: &catalog, eval: &self.eval };
         let order = binder::key_collation(
             table,
             (column, expression.as_deref()),

@@ -126,7 +126,7 @@ impl Changes<'_> {
         domain: &Domain,
         demand: &Demand<'_>,
     ) -> SqlResult<()> {
-        let context = binder::BindContext { catalog: &self.draft.catalog, eval: &self.draft.eval };
+        let context = resolver::BindContext { catalog: &self.draft.catalog, eval: &self.draft.eval };
         let condition = match demand {
             Demand::NotNull => None,
             Demand::Check(check) => Some(binder::bind_domain_check(
@@ -181,7 +181,7 @@ impl Draft {
         let Some(name) = self.catalog.routine(routine).map(|routine| routine.name.as_str()) else {
             return Ok(Vec::new());
         };
-        let context = binder::BindContext { catalog: &self.catalog, eval: &self.eval };
+        let context = resolver::BindContext { catalog: &self.catalog, eval: &self.eval };
         let mut calling = Vec::new();
         for object in self.catalog.objects() {
             let Descriptor::Type(found) = object else { continue };
@@ -189,7 +189,7 @@ impl Draft {
             for check in domain.checks.iter().filter(|check| check.expression.contains(name)) {
                 let condition =
                     binder::bind_domain_check(&check.expression, (domain.base, domain.collation.as_deref()), &context)?;
-                if binder::calls_routine_with(&condition, routine) {
+                if plan::visit::calls_routine_with(&condition, routine) {
                     calling.push(normal(Target::DomainCheck(found.oid, check.oid)));
                 }
             }

@@ -34,7 +34,7 @@ impl Changes<'_> {
                 return Ok(None);
             }
             let binds = |text: &str| changes.draft.binds(text, place);
-            binder::rename_label(text, matches!(place, Place::Query(_)), oid, (label, new_label), &binds)
+            resolver::rename_label(text, matches!(place, Place::Query(_)), oid, (label, new_label), &binds)
         })
     }
 
@@ -51,7 +51,7 @@ impl Changes<'_> {
     /// A function has got another name or schema: texts call it by that.
     pub(crate) fn move_function_in_texts(&mut self, from: (&str, &str), to: (&str, &str)) -> SqlResult<()> {
         self.edit_texts(&|_, text, place| match text.contains(from.1) {
-            true => binder::move_function(text, matches!(place, Place::Query(_)), from, to),
+            true => resolver::move_function(text, matches!(place, Place::Query(_)), from, to),
             false => Ok(None),
         })
     }
@@ -137,7 +137,7 @@ impl Changes<'_> {
 
 impl Draft {
     fn binds(&self, text: &str, place: Place<'_>) -> SqlResult<()> {
-        let context = binder::BindContext { catalog: &self.catalog, eval: &self.eval };
+        let context = resolver::BindContext { catalog: &self.catalog, eval: &self.eval };
         match place {
             Place::Default(sql_type) => binder::bind_constant_expression(text, sql_type, &context).map(drop),
             Place::Row(table, expected) => binder::bind_row_expression(text, table, expected, &context).map(drop),

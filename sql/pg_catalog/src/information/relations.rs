@@ -307,7 +307,7 @@ pub(super) fn computed_columns(source: &Source<'_>, rows: &mut Rows) {
         for column in &table.columns {
             let Some(text) = &column.generated else { continue };
             let Ok(value) = bind::row_expression(source.catalog, source.eval, table, text) else { continue };
-            for from in binder::columns_of(&value).into_iter().filter_map(|at| table.columns.get(at)) {
+            for from in plan::visit::columns_of(&value).into_iter().filter_map(|at| table.columns.get(at)) {
                 rows.add([
                     ("table_catalog", database(source)),
                     ("table_schema", schema_name(source, table.schema)),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use binder::{BindContext, bind};
+use binder::bind;
 use bytes::Bytes;
 use catalog::{
     Catalog, ColocationGroup, ColumnDescriptor, ColumnId, ConstraintDescriptor, ConstraintKind, Descriptor,
@@ -16,6 +16,7 @@ use optimizer::virtual_tables::{Extent, VirtualTables, Wanted};
 use parser::parse;
 use plan::{ConstraintDefinitionKind, CreateTable, Ddl, Field, IndexedValue, InsertSource, Query, Relation, Statement};
 use raft::log::{LogOptions, RealFiles};
+use resolver::BindContext;
 use server::Volume;
 use sql_error::{SqlError, SqlResult};
 use storage::MemoryEngine;

@@ -60,7 +60,7 @@ impl Session {
             return Err(SqlError::new(SqlState::DuplicateCursor, message));
         }
         let mut fields = query.fields.clone();
-        let scans = binder::scans_of(query);
+        let scans = plan::visit::scans_of(query);
         let mut late = None;
         let (rows, references) = if query.locks.is_empty() {
             let references: Vec<usize> = scans.iter().map(|scan| scan.reference).collect();

@@ -9,13 +9,13 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
-use binder::BindContext;
 use catalog::{Language, RoutineDescriptor};
 use catalog_store::Snapshot;
 use functions::{CatalogCall, EvalContext};
 use parking_lot::Mutex;
 use plan::{Expr, RoutineCall, Statement};
 use query::interpreter::RowPlan;
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, SqlType};
 

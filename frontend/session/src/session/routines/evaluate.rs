@@ -108,7 +108,7 @@ impl Session {
     /// An expression with subqueries as the one value of a query of its own, in which WITH may have named others.
     pub(in crate::session) async fn asked(&mut self, expr: &Expr, over: Over<'_>, ctes: &[Cte]) -> SqlResult<Datum> {
         let mut expr = expr.clone();
-        binder::bind_row(&mut expr, over.row);
+        plan::visit::bind_row(&mut expr, over.row);
         let fields = vec![Field { name: String::new(), sql_type: expr.sql_type(), origin: (0, 0) }];
         let body = Relation::Project { input: Box::new(Relation::Unit), exprs: vec![expr], fields: fields.clone() };
         let query = Query { ctes: ctes.to_vec(), body, fields, locks: Vec::new(), shown: None };

@@ -9,10 +9,12 @@ use std::{
     sync::Arc,
 };
 
-use binder::{NameConflict, Variable, VariableType, Variables};
+use binder::{NameConflict, Variable, Variables};
 use catalog::Catalog;
+use collation_pass::ParameterCollations;
 use functions::ROW_LIST;
 use plpgsql::tree::{Conflict, CursorArgument, Sql, TypeName};
+use resolver::VariableType;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
@@ -248,13 +250,15 @@ impl Variables for Frame {
         self.conflict
     }
 
-    fn collation(&self, parameter: usize) -> Option<&str> {
-        self.slots.get(parameter)?.collation.as_deref().or(self.collation.as_deref())
-    }
-
     fn table(&self, name: &str) -> Option<(usize, Vec<(String, SqlType)>)> {
         let table = self.tables.iter().find(|table| table.name == name)?;
         Some((table.slot, table.columns.to_vec()))
+    }
+}
+
+impl ParameterCollations for Frame {
+    fn collation(&self, parameter: usize) -> Option<&str> {
+        self.slots.get(parameter)?.collation.as_deref().or(self.collation.as_deref())
     }
 }
 

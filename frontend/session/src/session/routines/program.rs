@@ -8,12 +8,13 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use binder::{BindContext, Bound, BoundValue};
+use binder::{Bound, BoundValue};
 use catalog_store::Snapshot;
 use functions::EvalContext;
 use parking_lot::Mutex;
 use plan::{Expr, Query};
 use plpgsql::tree::{Function, Sql};
+use resolver::BindContext;
 use sql_error::SqlResult;
 use types::SqlType;
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use binder::BindContext;
 use functions::check_returned_row;
 use plan::{Field, RoutineAnswer, RoutineCall};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 

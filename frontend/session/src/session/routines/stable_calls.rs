@@ -208,7 +208,7 @@ impl<'r> Hoister<'r> {
         if !needs_session(&value) || any(&value, &mut |node| self.must_stay(node)) {
             return None;
         }
-        let at = match self.hoisted.iter().position(|known| binder::same(known, &value)) {
+        let at = match self.hoisted.iter().position(|known| plan::same::same(known, &value)) {
             Some(at) => at,
             None if self.hoisted.len() == HOISTED_MAX => return None,
             None => {
@@ -318,7 +318,7 @@ fn has_index(scan: &TableScan, column: usize) -> bool {
     let mut expressions = scan.shapes.iter().flat_map(|shape| shape.keys.iter().flatten());
     scan.members.is_some()
         || is_index_key(&scan.table, column)
-        || expressions.any(|key| binder::columns_of(key).contains(&column))
+        || expressions.any(|key| plan::visit::columns_of(key).contains(&column))
 }
 
 fn is_index_key(table: &TableDescriptor, column: usize) -> bool {

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use binder::BindContext;
 use functions::EvalContext;
 use plan::{Field, RoutineCall};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 

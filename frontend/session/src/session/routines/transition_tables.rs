@@ -1,7 +1,9 @@
 //! What a statement of EXECUTE sees of its function if it names a transition table: that table and the values of USING, but no
 //! variables.
 
-use binder::{NameConflict, Variable, VariableType, Variables};
+use binder::{NameConflict, Variable, Variables};
+use collation_pass::ParameterCollations;
+use resolver::VariableType;
 use types::{Oid, SqlType};
 
 use super::frame::Columns;
@@ -28,3 +30,5 @@ impl Variables for DynamicParameters<'_> {
         Some((self.using.len() + at, self.tables[at].1.to_vec()))
     }
 }
+
+impl ParameterCollations for DynamicParameters<'_> {}

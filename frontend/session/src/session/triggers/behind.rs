@@ -124,7 +124,7 @@ impl Session {
         let behind = match known {
             Some(known) => Arc::clone(known),
             None => {
-                let context = binder::BindContext { catalog: at.catalog(), eval: at.eval };
+                let context = resolver::BindContext { catalog: at.catalog(), eval: at.eval };
                 let found = Behind::of_members(binder::members_of(&root, &context)?.as_ref(), &named);
                 let behind = found.ok_or_else(|| SqlError::internal("a partition of no table"))?;
                 if let Some(known) = &mut self.trigger_state.known {

@@ -362,7 +362,7 @@ impl Session {
 
     /// An expression of DO UPDATE. Its subqueries may read what WITH has named.
     async fn resolved(&mut self, expr: &Expr, plan: &InsertPlan, over: Over<'_>) -> SqlResult<Datum> {
-        match binder::has_subquery(expr) {
+        match plan::visit::has_subquery(expr) {
             true => self.asked(expr, over, &plan.ctes).await,
             false => self.value(expr, over).await,
         }

@@ -138,7 +138,7 @@ fn may_attend(table: &TableDescriptor, members: Option<&Arc<Members>>, catalog: 
 fn asks_on_conflict(insert: &Insert) -> bool {
     match &insert.on_conflict {
         Some((_, ConflictAction::Update { assignments, condition, existing, .. })) => {
-            assignments.iter().map(|(_, expr)| expr).chain(condition).any(binder::has_subquery)
+            assignments.iter().map(|(_, expr)| expr).chain(condition).any(plan::visit::has_subquery)
                 || existing.iter().any(|check| plan::walk::needs_session(&check.condition))
         }
         _ => false,

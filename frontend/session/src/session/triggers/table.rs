@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use binder::BindContext;
 use catalog::{Catalog, Language, RoutineDescriptor, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
 use dml::{Place, TablePlan};
 use functions::EvalContext;
 use plan::{Expr, ViewCheck, walk::needs_session};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, SqlType};
 

@@ -66,7 +66,7 @@ impl<'p> Dequeue<'p> {
         let (ctes, target, condition) = match &mut statement {
             Statement::Update(update)
                 if update.from.is_none()
-                    && !update.assignments.iter().any(|(_, value)| binder::has_subquery(value)) =>
+                    && !update.assignments.iter().any(|(_, value)| plan::visit::has_subquery(value)) =>
             {
                 (&mut update.ctes, &update.target, update.condition.as_mut()?)
             }
@@ -75,15 +75,15 @@ impl<'p> Dequeue<'p> {
             }
             _ => return None,
         };
-        binder::each_subquery(condition, &mut |subquery| {
+        plan::visit::each_subquery(condition, &mut |subquery| {
             if let Some(value) = self.over_row(subquery, row) {
                 *subquery = value;
             }
         });
         ctes.clear();
         // A change by key takes the newest version of its row. In another table the snapshot may not have that row.
-        let is_locked = binder::scans_of(self.locking).iter().any(|scan| scan.table.oid == target.table.oid);
-        (is_locked && !binder::has_subquery(condition)).then_some(statement)
+        let is_locked = plan::visit::scans_of(self.locking).iter().any(|scan| scan.table.oid == target.table.oid);
+        (is_locked && !plan::visit::has_subquery(condition)).then_some(statement)
     }
 
     /// What a subquery is if it only shows a column of the row.

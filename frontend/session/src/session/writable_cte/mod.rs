@@ -49,7 +49,7 @@ pub(super) fn is_changing(statement: &Statement) -> bool {
         Statement::WithChanges(_) => true,
         Statement::Insert(insert) => {
             asks(insert.returning.as_ref())
-                || conflict_exprs(statement).any(binder::has_subquery)
+                || conflict_exprs(statement).any(plan::visit::has_subquery)
                 || looked_up(&insert.view_checks).next().is_some()
         }
         Statement::Update(update) => asks(update.returning.as_ref()) || looked_up(&update.view_checks).next().is_some(),
@@ -61,11 +61,11 @@ pub(super) fn is_changing(statement: &Statement) -> bool {
 
 /// Conditions of views that have to look at other rows.
 fn looked_up(checks: &[ViewCheck]) -> impl Iterator<Item = &ViewCheck> {
-    checks.iter().filter(|check| binder::has_subquery(&check.condition))
+    checks.iter().filter(|check| plan::visit::has_subquery(&check.condition))
 }
 
 fn asks(returning: Option<&Returning>) -> bool {
-    returning.is_some_and(|returning| returning.exprs.iter().any(binder::has_subquery))
+    returning.is_some_and(|returning| returning.exprs.iter().any(plan::visit::has_subquery))
 }
 
 fn conflict_exprs(statement: &Statement) -> impl Iterator<Item = &Expr> {
@@ -306,17 +306,17 @@ impl Session {
         };
         for expr in assignments.iter_mut().map(|(_, expr)| expr).chain(condition) {
             let mut subqueries = Vec::new();
-            binder::each_subquery(expr, &mut |subquery| subqueries.push(subquery.clone()));
+            plan::visit::each_subquery(expr, &mut |subquery| subqueries.push(subquery.clone()));
             let mut answers = Vec::with_capacity(subqueries.len());
             for subquery in subqueries {
-                if !binder::columns_of(&subquery).is_empty() {
+                if !plan::visit::columns_of(&subquery).is_empty() {
                     answers.push(None);
                     continue;
                 }
                 answers.push(Some(self.scalar(subquery, &ctes, params).await?));
             }
             let mut answers = answers.into_iter();
-            binder::each_subquery(expr, &mut |subquery| {
+            plan::visit::each_subquery(expr, &mut |subquery| {
                 if let Some(value) = answers.next().flatten() {
                     *subquery = Expr::Constant { value, sql_type: subquery.sql_type() };
                 }

@@ -3,21 +3,24 @@
 use catalog::sharding_hint::{CARRIER, ShardingHint};
 use parser::{AlterTableAction, RawViewChange, fold};
 use plan::{AlterTable, ColumnChange, Ddl, QualifiedName, RelationKind, RoleName, ShardingOptions, Using};
+use resolver::{
+    Resolver,
+    ddl::{
+        options::{LEADER_IN, REPLICAS_IN, REPLICATION_FACTOR, SHARDING_OPTIONS, replication_factor},
+        storage::{column_parameter, table_parameter},
+    },
+    names::{Name, Relation, Wanted},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, AlterColumnOperation, AlterTableOperation as Op},
     tokenizer::Span,
 };
 
-use super::{
-    super::{
-        Binder,
-        names::{Name, Relation, Wanted},
-    },
-    options::{LEADER_IN, REPLICAS_IN, REPLICATION_FACTOR, SHARDING_OPTIONS, replication_factor},
-    storage::{column_parameter, table_parameter},
+use crate::bind::{
+    Binder,
+    ddl::{identity_change, views::alter_view},
 };
-use crate::bind::Resolver;
 
 impl Binder<'_> {
     pub(super) fn alter_table(
@@ -39,7 +42,7 @@ impl Binder<'_> {
             // Options of a view: ALTER TABLE is the old way to set them.
             let parts: Vec<String> = name.schema.iter().cloned().chain([name.name.clone()]).collect();
             let mut change =
-                self.resolver.alter_view(false, &parts, if_exists, &RawViewChange::Options(changes.clone()))?;
+                alter_view(&self.resolver, false, &parts, if_exists, &RawViewChange::Options(changes.clone()))?;
             if let Ddl::AlterView { kind, .. } = &mut change {
                 *kind = RelationKind::Table;
             }
@@ -51,13 +54,13 @@ impl Binder<'_> {
                 AlterTableAction::Sql(operation) => self.alter_action(operation, &name, &mut bound)?,
                 AlterTableAction::Collated(operation, collation) => {
                     self.alter_action(operation, &name, &mut bound)?;
-                    self.resolver.collate_type(&mut bound, collation)?;
+                    collate_type(&self.resolver, &mut bound, collation)?;
                 }
                 AlterTableAction::AddExclusion(raw) => {
                     bound.push(AlterTable::AddConstraint(self.resolver.exclusion(raw, &table)?));
                 }
                 AlterTableAction::Parameters(changes) => {
-                    bound.extend(self.resolver.table_parameters(&name, changes)?);
+                    bound.extend(table_parameters(&self.resolver, &name, changes)?);
                 }
                 AlterTableAction::SplitAt(rows) => bound.push(AlterTable::SplitAt(rows.clone())),
                 AlterTableAction::SetUnlogged(unlogged) => bound.push(AlterTable::SetUnlogged(*unlogged)),
@@ -72,20 +75,20 @@ impl Binder<'_> {
                 AlterTableAction::Identity { column, change } => {
                     bound.push(AlterTable::Identity {
                         name: column.clone(),
-                        change: self.resolver.identity_change(change)?,
+                        change: identity_change(&self.resolver, change)?,
                     });
                 }
                 AlterTableAction::AttachPartition { partition, bound: raw } => {
-                    let partition = self.resolver.named_relation(partition)?;
+                    let partition = named_relation(&self.resolver, partition)?;
                     let parent = self.resolver.table(&name, Wanted::Definition)?;
                     bound.push(AlterTable::AttachPartition { partition, bound: self.partition_bound(raw, &parent)? });
                 }
                 AlterTableAction::DetachPartition { partition, mode } => {
-                    let partition = self.resolver.named_relation(partition)?;
+                    let partition = named_relation(&self.resolver, partition)?;
                     bound.push(AlterTable::DetachPartition { partition, mode: *mode });
                 }
                 AlterTableAction::Inherit { parent, no } => {
-                    bound.push(AlterTable::Inherit { parent: self.resolver.named_relation(parent)?, no: *no });
+                    bound.push(AlterTable::Inherit { parent: named_relation(&self.resolver, parent)?, no: *no });
                 }
                 AlterTableAction::AlterConstraint { name, deferrable } => {
                     bound.push(AlterTable::AlterConstraint { name: name.clone(), deferrable: *deferrable });
@@ -150,7 +153,7 @@ impl Binder<'_> {
             AlterColumnOperation::DropNotNull => AlterTable::SetNotNull { name, not_null: false },
             AlterColumnOperation::DropDefault => AlterTable::SetDefault { name, default: None },
             AlterColumnOperation::SetDefault { value } => {
-                let sql_type = self.resolver.column_type(column, table)?;
+                let sql_type = column_type(&self.resolver, column, table)?;
                 let default = self.default_text(value, column, sql_type)?;
                 AlterTable::SetDefault { name, default }
             }
@@ -167,69 +170,70 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// SET or RESET of parameters. If one is wrong, what is wrong with the relation is said first.
-    fn table_parameters(&self, table: &Name, changes: &[(String, Option<String>)]) -> SqlResult<Vec<AlterTable>> {
-        self.parameter_actions(changes).map_err(|error| {
-            self.table(table, Wanted::Definition).err().filter(|_| !self.is_index(table)).unwrap_or(error)
-        })
-    }
+/// SET or RESET of parameters. If one is wrong, what is wrong with the relation is said first.
+fn table_parameters(
+    resolver: &Resolver<'_>,
+    table: &Name,
+    changes: &[(String, Option<String>)],
+) -> SqlResult<Vec<AlterTable>> {
+    parameter_actions(resolver, changes).map_err(|error| {
+        resolver.table(table, Wanted::Definition).err().filter(|_| !resolver.is_index(table)).unwrap_or(error)
+    })
+}
 
-    /// The options of sharding make one action together, as do those of placement.
-    fn parameter_actions(&self, changes: &[(String, Option<String>)]) -> SqlResult<Vec<AlterTable>> {
-        let (mut actions, mut sharding) = (Vec::new(), ShardingOptions::default());
-        let (mut replicas_in, mut leader_in) = (None, None);
-        for (name, value) in changes {
-            let anywhere_or = || {
-                value.as_ref().map_or(Ok(String::new()), |text| catalog::Placement::localities(name, text)).map(Some)
-            };
-            match (name.as_str(), value) {
-                (name, Some(text)) if SHARDING_OPTIONS.contains(&name) => {
-                    self.sharding_option(&mut sharding, name, text)?
-                }
-                (name, None) if SHARDING_OPTIONS.contains(&name) => {
-                    let hint = "SET (shard_by = 'range') makes a table like one without options.";
-                    return Err(SqlError::unsupported(format!("RESET ({name})")).with_hint(hint));
-                }
-                (REPLICAS_IN, _) => replicas_in = anywhere_or()?,
-                (LEADER_IN, _) => leader_in = anywhere_or()?,
-                _ => actions.push(parameter(name, value.as_deref())?),
+/// The options of sharding make one action together, as do those of placement.
+fn parameter_actions(resolver: &Resolver<'_>, changes: &[(String, Option<String>)]) -> SqlResult<Vec<AlterTable>> {
+    let (mut actions, mut sharding) = (Vec::new(), ShardingOptions::default());
+    let (mut replicas_in, mut leader_in) = (None, None);
+    for (name, value) in changes {
+        let anywhere_or =
+            || value.as_ref().map_or(Ok(String::new()), |text| catalog::Placement::localities(name, text)).map(Some);
+        match (name.as_str(), value) {
+            (name, Some(text)) if SHARDING_OPTIONS.contains(&name) => {
+                resolver.sharding_option(&mut sharding, name, text)?
             }
+            (name, None) if SHARDING_OPTIONS.contains(&name) => {
+                let hint = "SET (shard_by = 'range') makes a table like one without options.";
+                return Err(SqlError::unsupported(format!("RESET ({name})")).with_hint(hint));
+            }
+            (REPLICAS_IN, _) => replicas_in = anywhere_or()?,
+            (LEADER_IN, _) => leader_in = anywhere_or()?,
+            _ => actions.push(parameter(name, value.as_deref())?),
         }
-        if replicas_in.is_some() || leader_in.is_some() {
-            actions.push(AlterTable::Placement { replicas_in, leader_in });
-        }
-        actions.extend((sharding != ShardingOptions::default()).then_some(AlterTable::Reshard(sharding)));
-        Ok(actions)
     }
+    if replicas_in.is_some() || leader_in.is_some() {
+        actions.push(AlterTable::Placement { replicas_in, leader_in });
+    }
+    actions.extend((sharding != ShardingOptions::default()).then_some(AlterTable::Reshard(sharding)));
+    Ok(actions)
+}
 
-    /// Gives the type that was bound last a collation.
-    fn collate_type(&self, actions: &mut [AlterTable], name: &[String]) -> SqlResult<()> {
-        if let Some(AlterTable::SetType { sql_type, collation, .. }) = actions.last_mut() {
-            let parts: Vec<ast::Ident> = name.iter().map(|part| ast::Ident::with_quote('"', part)).collect();
-            *collation = Some(self.column_collation(&ast::ObjectName::from(parts), *sql_type)?);
-        }
-        Ok(())
+/// Gives the type that was bound last a collation.
+fn collate_type(resolver: &Resolver<'_>, actions: &mut [AlterTable], name: &[String]) -> SqlResult<()> {
+    if let Some(AlterTable::SetType { sql_type, collation, .. }) = actions.last_mut() {
+        let parts: Vec<ast::Ident> = name.iter().map(|part| ast::Ident::with_quote('"', part)).collect();
+        *collation = Some(resolver.column_collation(&ast::ObjectName::from(parts), *sql_type)?);
     }
+    Ok(())
+}
 
-    fn named_relation(&self, parts: &[String]) -> SqlResult<QualifiedName> {
-        let name = self.name_of_parts(parts.to_vec(), Span::empty())?;
-        self.existing_name(&name)
-    }
+fn named_relation(resolver: &Resolver<'_>, parts: &[String]) -> SqlResult<QualifiedName> {
+    let name = resolver.name_of_parts(parts.to_vec(), Span::empty())?;
+    resolver.existing_name(&name)
+}
 
-    fn column_type(&self, column: &str, table: &Name) -> SqlResult<types::SqlType> {
-        if let Some(Relation::Object(catalog::Descriptor::View(view))) = self.find_relation(table)
-            && let Some((_, sql_type)) = view.columns.iter().find(|(name, _)| name == column)
-        {
-            return Ok(*sql_type);
-        }
-        let table = self.table(table, Wanted::Definition)?;
-        let position = table.position_by_name(column).ok_or_else(|| {
-            let message = format!("column \"{column}\" of relation \"{}\" does not exist", table.name);
-            SqlError::new(SqlState::UndefinedColumn, message)
-        })?;
-        Ok(table.columns[position].sql_type)
+fn column_type(resolver: &Resolver<'_>, column: &str, table: &Name) -> SqlResult<types::SqlType> {
+    if let Some(Relation::Object(catalog::Descriptor::View(view))) = resolver.find_relation(table)
+        && let Some((_, sql_type)) = view.columns.iter().find(|(name, _)| name == column)
+    {
+        return Ok(*sql_type);
     }
+    let table = resolver.table(table, Wanted::Definition)?;
+    let position = table.position_by_name(column).ok_or_else(|| {
+        let message = format!("column \"{column}\" of relation \"{}\" does not exist", table.name);
+        SqlError::new(SqlState::UndefinedColumn, message)
+    })?;
+    Ok(table.columns[position].sql_type)
 }
 
 /// 0A000 for ALTER COLUMN of one that tables do not show.

@@ -1,29 +1,27 @@
 //! Column definitions of CREATE TABLE and ADD COLUMN.
 
-use ::types::{
-    Oid, SqlType,
-    quote::{quote_identifier, quote_literal},
-};
 use catalog::{Identity, tuning::ColumnTuning};
 use functions::KeywordClass;
 use parser::{fold, pg_syntax::PgIdentity};
 use plan::{ColumnDefinition, ConstraintDefinition, SequenceOptions};
+use resolver::{
+    Resolver,
+    data_types::{self, is_pseudo},
+    names::{Relation, split_name},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, ColumnOption, DataType, GeneratedAs};
-
-use super::super::{
-    Binder,
-    clause::refuse_subquery,
-    names::{Relation, split_name},
-    scope::{Clause, Scope},
-    types,
+use types::{
+    Oid, SqlType,
+    quote::{quote_identifier, quote_literal},
 };
-use crate::bind::{Resolver, causes::UnknownQualifier};
 
-/// A type that no column may have.
-pub(super) fn is_pseudo(sql_type: SqlType) -> bool {
-    sql_type.oid == Oid::UNKNOWN || matches!(sql_type.oid.category(), Some((::types::Category::Pseudo, _)))
-}
+use crate::bind::{
+    Binder,
+    causes::UnknownQualifier,
+    clause::refuse_subquery,
+    scope::{Clause, Scope},
+};
 
 impl Binder<'_> {
     /// A column and the constraints written at it. `known` is its type where that is not written.
@@ -34,7 +32,7 @@ impl Binder<'_> {
         known: Option<SqlType>,
     ) -> SqlResult<(ColumnDefinition, Vec<ConstraintDefinition>)> {
         let name = fold(&tree.name);
-        self.resolver.check_name(&tree.name)?;
+        check_name(&self.resolver, &tree.name)?;
         check_declaration(tree)?;
         let serial = if known.is_some() { None } else { serial_type(&tree.data_type) };
         let sql_type = match known.or(serial.map(SqlType::new)) {
@@ -42,7 +40,7 @@ impl Binder<'_> {
             None => self.resolver.sql_type(&tree.data_type)?,
         };
         if is_pseudo(sql_type) {
-            let message = format!("column \"{name}\" has pseudo-type {}", types::type_name(sql_type));
+            let message = format!("column \"{name}\" has pseudo-type {}", data_types::type_name(sql_type));
             return Err(SqlError::new(SqlState::InvalidTableDefinition, message));
         }
         let mut column = ColumnDefinition {
@@ -68,7 +66,7 @@ impl Binder<'_> {
                 }
                 ColumnOption::Generated { .. } => {
                     check_once(&column, &option.option, table)?;
-                    self.resolver.set_generated(&mut column, &option.option)?;
+                    set_generated(&self.resolver, &mut column, &option.option)?;
                 }
                 ColumnOption::Collation(name) => {
                     column.tuning.collation = Some(self.resolver.column_collation(name, column.sql_type)?)
@@ -129,78 +127,76 @@ impl Binder<'_> {
         };
 
         let value = self.assign_as(value, "default expression", column, sql_type)?;
-        let sequence = self.resolver.next_of_sequence(tree);
+        let sequence = next_of_sequence(&self.resolver, tree);
         Ok((!value.is_null()).then(|| sequence.unwrap_or_else(|| self.resolver.stored_text(tree))))
     }
 }
 
-impl Resolver<'_> {
-    /// 42601 for a word that only stands for itself.
-    pub(super) fn check_name(&self, name: &ast::Ident) -> SqlResult<()> {
-        let is_kept = |known: functions::Keyword| {
-            let is_word = known.word.eq_ignore_ascii_case(&name.value);
-            is_word && matches!(known.class, KeywordClass::Reserved | KeywordClass::FunctionName)
-        };
-        if name.quote_style.is_some() || !functions::keywords().any(is_kept) {
-            return Ok(());
-        }
-        let message = format!("syntax error at or near \"{}\"", name.value);
-        Err(self.at(name.span, SqlError::new(SqlState::SyntaxError, message)))
+/// 42601 for a word that only stands for itself.
+pub(super) fn check_name(resolver: &Resolver<'_>, name: &ast::Ident) -> SqlResult<()> {
+    let is_kept = |known: functions::Keyword| {
+        let is_word = known.word.eq_ignore_ascii_case(&name.value);
+        is_word && matches!(known.class, KeywordClass::Reserved | KeywordClass::FunctionName)
+    };
+    if name.quote_style.is_some() || !functions::keywords().any(is_kept) {
+        return Ok(());
     }
+    let message = format!("syntax error at or near \"{}\"", name.value);
+    Err(resolver.at(name.span, SqlError::new(SqlState::SyntaxError, message)))
+}
 
-    /// `nextval('sequence')` with the sequence's full name, so that it means the same whatever the search path, and
-    /// what becomes of the sequence can be followed.
-    fn next_of_sequence(&self, tree: &ast::Expr) -> Option<String> {
-        let ast::Expr::Function(function) = tree else { return None };
-        let [name] = function.name.0.as_slice() else { return None };
-        let ast::FunctionArguments::List(list) = &function.args else { return None };
-        let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(argument))] = list.args.as_slice() else {
-            return None;
-        };
-        let argument = match argument {
-            // A text is looked up at every call, and whatever is called so then.
-            ast::Expr::Cast { data_type: DataType::Text | DataType::Varchar(_), .. } => return None,
-            ast::Expr::Cast { expr, .. } => expr,
-            plain => plain,
-        };
-        let ast::Expr::Value(value) = argument else { return None };
-        let ast::Value::SingleQuotedString(text) = &value.value else { return None };
-        if fold(name.as_ident()?) != "nextval" {
-            return None;
-        }
-        let name = self.name_of_parts(split_name(text).ok()?, sqlparser::tokenizer::Span::empty()).ok()?;
-        let Some(Relation::Object(catalog::Descriptor::Sequence(sequence))) = self.find_relation(&name) else {
-            return None;
-        };
-        let owner = self.schema_name(sequence.schema);
-        let full = format!("{}.{}", quote_identifier(&owner), quote_identifier(&sequence.name));
-        Some(format!("nextval({}::regclass)", quote_literal(&full)))
+/// `nextval('sequence')` with the sequence's full name, so that it means the same whatever the search path, and
+/// what becomes of the sequence can be followed.
+fn next_of_sequence(resolver: &Resolver<'_>, tree: &ast::Expr) -> Option<String> {
+    let ast::Expr::Function(function) = tree else { return None };
+    let [name] = function.name.0.as_slice() else { return None };
+    let ast::FunctionArguments::List(list) = &function.args else { return None };
+    let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(argument))] = list.args.as_slice() else {
+        return None;
+    };
+    let argument = match argument {
+        // A text is looked up at every call, and whatever is called so then.
+        ast::Expr::Cast { data_type: DataType::Text | DataType::Varchar(_), .. } => return None,
+        ast::Expr::Cast { expr, .. } => expr,
+        plain => plain,
+    };
+    let ast::Expr::Value(value) = argument else { return None };
+    let ast::Value::SingleQuotedString(text) = &value.value else { return None };
+    if fold(name.as_ident()?) != "nextval" {
+        return None;
     }
+    let name = resolver.name_of_parts(split_name(text).ok()?, sqlparser::tokenizer::Span::empty()).ok()?;
+    let Some(Relation::Object(catalog::Descriptor::Sequence(sequence))) = resolver.find_relation(&name) else {
+        return None;
+    };
+    let owner = resolver.schema_name(sequence.schema);
+    let full = format!("{}.{}", quote_identifier(&owner), quote_identifier(&sequence.name));
+    Some(format!("nextval({}::regclass)", quote_literal(&full)))
+}
 
-    fn set_generated(&mut self, column: &mut ColumnDefinition, option: &ColumnOption) -> SqlResult<()> {
-        let ColumnOption::Generated { generated_as, sequence_options, generation_expr, .. } = option else {
-            return Ok(());
-        };
-        if let Some(expr) = generation_expr {
-            column.generated = Some(self.stored_text(expr));
-            return Ok(());
-        }
-        if !matches!(column.sql_type.oid, Oid::INT2 | Oid::INT4 | Oid::INT8) {
-            let message = "identity column type must be smallint, integer, or bigint";
-            return Err(SqlError::new(SqlState::InvalidParameterValue, message));
-        }
-        let identity = match generated_as {
-            GeneratedAs::Always | GeneratedAs::ExpStored => Identity::Always,
-            GeneratedAs::ByDefault => Identity::ByDefault,
-        };
-        let options = match sequence_options {
-            Some(options) => self.sequence_options(&options.identity_options()?)?,
-            None => SequenceOptions::default(),
-        };
-        column.identity = Some((identity, options));
-        column.not_null = true;
-        Ok(())
+fn set_generated(resolver: &Resolver<'_>, column: &mut ColumnDefinition, option: &ColumnOption) -> SqlResult<()> {
+    let ColumnOption::Generated { generated_as, sequence_options, generation_expr, .. } = option else {
+        return Ok(());
+    };
+    if let Some(expr) = generation_expr {
+        column.generated = Some(resolver.stored_text(expr));
+        return Ok(());
     }
+    if !matches!(column.sql_type.oid, Oid::INT2 | Oid::INT4 | Oid::INT8) {
+        let message = "identity column type must be smallint, integer, or bigint";
+        return Err(SqlError::new(SqlState::InvalidParameterValue, message));
+    }
+    let identity = match generated_as {
+        GeneratedAs::Always | GeneratedAs::ExpStored => Identity::Always,
+        GeneratedAs::ByDefault => Identity::ByDefault,
+    };
+    let options = match sequence_options {
+        Some(options) => resolver.sequence_options(&options.identity_options()?)?,
+        None => SequenceOptions::default(),
+    };
+    column.identity = Some((identity, options));
+    column.not_null = true;
+    Ok(())
 }
 
 /// 42601 for an operator that can stand in the DEFAULT of a column only within brackets, as words behind it could be constraints.

@@ -10,15 +10,15 @@ use plan::{
     ColumnDefinition, ConstraintDefinition, ConstraintDefinitionKind, CreateIndex, CreateTable, IndexKey, IndexedValue,
     QualifiedName, SequenceOptions, StatisticsChange,
 };
+use resolver::{
+    Resolver,
+    names::{Relation, Wanted},
+};
 use sql_error::{SqlError, SqlResult};
 use sqlparser::tokenizer::Span;
 use types::SqlType;
 
-use super::super::{
-    Binder,
-    names::{Relation, Wanted},
-};
-use crate::bind::Resolver;
+use crate::bind::Binder;
 
 /// Characters of a name, when it is made.
 const NAME_MAX: usize = 63;
@@ -43,12 +43,12 @@ impl Binder<'_> {
             let source = self.resolver.table(&name, Wanted::Definition)?;
             self.relations.push(source.oid);
             self.using(source.oid, Privileges::SELECT);
-            let columns = self.resolver.copied_columns(&source, like.copied)?;
+            let columns = copied_columns(&self.resolver, &source, like.copied)?;
             moved += columns.len();
             table.columns.splice(at..at, columns);
             copy_keys(&source, like.copied, table)?;
             if like.copied.statistics {
-                self.resolver.copy_statistics(&source, table);
+                copy_statistics(&self.resolver, &source, table);
             }
         }
         for (at, column) in table.columns.iter().enumerate() {
@@ -61,62 +61,64 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    fn copied_columns(&self, source: &TableDescriptor, copied: Copied) -> SqlResult<Vec<ColumnDefinition>> {
-        let mut columns = Vec::with_capacity(source.columns.len());
-        for column in &source.columns {
-            let identity = match &column.identity {
-                Some(identity) if copied.identity => {
-                    let sequence = self.sequence_of((source.oid, column.id));
-                    Some((identity.clone(), sequence.map_or_else(SequenceOptions::default, options_of)))
-                }
-                _ => None,
-            };
-            let default = column.default.clone().filter(|_| copied.defaults && column.identity.is_none());
-            columns.push(ColumnDefinition {
-                name: column.name.clone(),
-                sql_type: column.sql_type,
-                serial: false,
-                not_null: column.not_null,
-                default,
-                identity,
-                generated: column.generated.clone().filter(|_| copied.generated),
-                comment: column.comment.clone().filter(|_| copied.comments),
-                tuning: column.tuning.inherited(),
-            });
-        }
-        Ok(columns)
-    }
-
-    /// Copies extended statistics under new names.
-    fn copy_statistics(&self, source: &TableDescriptor, table: &mut CreateTable) {
-        for object in self.catalog().objects() {
-            let Descriptor::Statistics(found) = object else { continue };
-            if found.table != source.oid {
-                continue;
+fn copied_columns(
+    resolver: &Resolver<'_>,
+    source: &TableDescriptor,
+    copied: Copied,
+) -> SqlResult<Vec<ColumnDefinition>> {
+    let mut columns = Vec::with_capacity(source.columns.len());
+    for column in &source.columns {
+        let identity = match &column.identity {
+            Some(identity) if copied.identity => {
+                let sequence = sequence_of(resolver, (source.oid, column.id));
+                Some((identity.clone(), sequence.map_or_else(SequenceOptions::default, options_of)))
             }
-            let columns = names(source, &found.columns);
-            let parts = columns.iter().map(String::as_str).chain(found.expressions.iter().map(|_| "expr"));
-            let parts = parts.collect::<Vec<_>>().join("_");
-            let name = format!("{}_{parts}_stat", table.name.name);
-            table.statistics.push(StatisticsChange::Create {
-                name: QualifiedName { schema: table.name.schema.clone(), name: name.chars().take(NAME_MAX).collect() },
-                if_not_exists: false,
-                kinds: found.kinds.clone(),
-                columns,
-                expressions: found.expressions.clone(),
-                table: table.name.clone(),
-            });
-        }
-    }
-
-    /// The sequence that a column owns.
-    fn sequence_of(&self, owner: (types::Oid, catalog::ColumnId)) -> Option<&SequenceDescriptor> {
-        self.catalog().objects().find_map(|object| match object {
-            Descriptor::Sequence(sequence) if sequence.owned_by == Some(owner) => Some(&**sequence),
             _ => None,
-        })
+        };
+        let default = column.default.clone().filter(|_| copied.defaults && column.identity.is_none());
+        columns.push(ColumnDefinition {
+            name: column.name.clone(),
+            sql_type: column.sql_type,
+            serial: false,
+            not_null: column.not_null,
+            default,
+            identity,
+            generated: column.generated.clone().filter(|_| copied.generated),
+            comment: column.comment.clone().filter(|_| copied.comments),
+            tuning: column.tuning.inherited(),
+        });
     }
+    Ok(columns)
+}
+
+/// Copies extended statistics under new names.
+fn copy_statistics(resolver: &Resolver<'_>, source: &TableDescriptor, table: &mut CreateTable) {
+    for object in resolver.catalog().objects() {
+        let Descriptor::Statistics(found) = object else { continue };
+        if found.table != source.oid {
+            continue;
+        }
+        let columns = names(source, &found.columns);
+        let parts = columns.iter().map(String::as_str).chain(found.expressions.iter().map(|_| "expr"));
+        let parts = parts.collect::<Vec<_>>().join("_");
+        let name = format!("{}_{parts}_stat", table.name.name);
+        table.statistics.push(StatisticsChange::Create {
+            name: QualifiedName { schema: table.name.schema.clone(), name: name.chars().take(NAME_MAX).collect() },
+            if_not_exists: false,
+            kinds: found.kinds.clone(),
+            columns,
+            expressions: found.expressions.clone(),
+            table: table.name.clone(),
+        });
+    }
+}
+
+/// The sequence that a column owns.
+fn sequence_of<'a>(resolver: &Resolver<'a>, owner: (types::Oid, catalog::ColumnId)) -> Option<&'a SequenceDescriptor> {
+    resolver.catalog().objects().find_map(|object| match object {
+        Descriptor::Sequence(sequence) if sequence.owned_by == Some(owner) => Some(&**sequence),
+        _ => None,
+    })
 }
 
 fn plain_column(name: &str, sql_type: SqlType) -> ColumnDefinition {

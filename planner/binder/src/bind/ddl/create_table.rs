@@ -1,25 +1,18 @@
 //! CREATE TABLE, CREATE TABLE AS and SELECT INTO.
 
-use std::sync::Arc;
-
-use catalog::{Catalog, ColumnId, Descriptor, TableDescriptor, TypeDescriptor, tuning::TableTuning};
+use catalog::{Catalog, ColumnId, TableDescriptor, TypeDescriptor, tuning::TableTuning};
 use parser::{TableClauses, fold};
-use plan::{
-    ColumnDefinition, ConstraintDefinitionKind, CreateTable, Ddl, FamilyDefinition, OnCommit, QualifiedName, Query,
-};
+use plan::{ColumnDefinition, CreateTable, Ddl, FamilyDefinition, Query};
+use resolver::ddl::storage::unrecognized;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{Oid, SqlType};
 
-use super::{
-    super::{
-        Binder,
-        names::{Name, Relation, Wanted, split_name},
-        nested_locks,
-    },
-    storage::unrecognized,
+use crate::bind::{
+    Binder,
+    ddl::{columns::check_name, inheritance::partition_by},
+    nested_locks,
 };
-use crate::bind::Resolver;
 
 impl Binder<'_> {
     /// CREATE TABLE … AS, of which the table may stay empty.
@@ -41,7 +34,7 @@ impl Binder<'_> {
     ) -> SqlResult<Ddl> {
         refuse_unsupported(create)?;
         if let Some(first) = create.name.0.first().and_then(|part| part.as_ident()) {
-            self.resolver.check_name(first)?;
+            check_name(&self.resolver, first)?;
         }
         let name = self.resolver.object_name(&create.name)?;
         let options = self.resolver.table_options(&create.table_options)?;
@@ -120,7 +113,7 @@ impl Binder<'_> {
         });
         Ok(FamilyDefinition {
             parents: parents.collect::<SqlResult<_>>()?,
-            partition_by: clauses.partition_by.as_ref().map(|by| self.resolver.partition_by(by)).transpose()?,
+            partition_by: clauses.partition_by.as_ref().map(|by| partition_by(&self.resolver, by)).transpose()?,
             bound,
             of_type: None,
         })
@@ -143,63 +136,6 @@ impl Binder<'_> {
         self.collate_columns(&mut columns)?;
         let table = CreateTable::of_columns(name, columns);
         Ok(Ddl::CreateTableAs { table: Box::new(table), query: Box::new(query), with_data: true })
-    }
-}
-
-impl Resolver<'_> {
-    /// Foreign keys of a table to itself were looked up before there was one, and not where temporary tables are.
-    fn refer_to_itself(&self, table: &mut CreateTable) {
-        for constraint in &mut table.constraints {
-            if let ConstraintDefinitionKind::ForeignKey { table: referred, .. } = &mut constraint.kind
-                && referred.name == table.name.name
-                && self.catalog().relation(&referred.schema, &referred.name).is_none()
-            {
-                referred.schema.clone_from(&table.name.schema);
-            }
-        }
-    }
-
-    /// The composite type of OF.
-    pub(super) fn table_type(&self, name: &[String]) -> SqlResult<Arc<TypeDescriptor>> {
-        let name = self.name_of_parts(name.to_vec(), Span::empty())?;
-        let (state, message) = match self.find_relation(&name) {
-            Some(Relation::Object(Descriptor::Type(found))) => return Ok(Arc::clone(found)),
-            None if let Some(error) = self.missing_schema(&name) => return Err(error),
-            Some(Relation::Object(Descriptor::Sequence(_))) | None => {
-                (SqlState::UndefinedObject, format!("type \"{}\" does not exist", name.name))
-            }
-            Some(_) => (SqlState::WrongObjectType, format!("type {} is the row type of another table", name.name)),
-        };
-        Err(SqlError::new(state, message))
-    }
-
-    /// The table of PARTITION OF.
-    fn partitioned_parent(&self, clauses: &TableClauses) -> SqlResult<Option<Arc<TableDescriptor>>> {
-        let Some(partition) = &clauses.partition_of else { return Ok(None) };
-        let name = self.name_of_parts(partition.parent.clone(), Span::empty())?;
-        self.table(&name, Wanted::Definition).map(Some)
-    }
-
-    /// The existing relation that an option names.
-    pub(super) fn named_in_text(&self, text: &str) -> SqlResult<QualifiedName> {
-        self.existing_name(&self.name_of_parts(split_name(text)?, Span::empty())?)
-    }
-
-    fn new_table_name(&self, name: &Name, temporary: bool) -> SqlResult<QualifiedName> {
-        if temporary { self.new_temporary_name(name) } else { self.new_name(name) }
-    }
-
-    fn on_commit(&self, clause: Option<&ast::OnCommit>, name: &Name, temporary: bool) -> SqlResult<OnCommit> {
-        let temporary = temporary || name.schema.as_ref() == Some(&self.eval_context().temp_schema());
-        if clause.is_some() && !temporary {
-            let message = "ON COMMIT can only be used on temporary tables";
-            return Err(SqlError::new(SqlState::InvalidTableDefinition, message));
-        }
-        Ok(match clause {
-            None | Some(ast::OnCommit::PreserveRows) => OnCommit::PreserveRows,
-            Some(ast::OnCommit::DeleteRows) => OnCommit::DeleteRows,
-            Some(ast::OnCommit::Drop) => OnCommit::Drop,
-        })
     }
 }
 
@@ -246,7 +182,7 @@ pub(super) fn columns_of_query(query: &Query, names: &[String], catalog: &Catalo
     let mut columns: Vec<ColumnDefinition> = Vec::with_capacity(query.fields.len());
     for (at, field) in query.fields.iter().enumerate() {
         let name = names.get(at).unwrap_or(&field.name).clone();
-        super::refuse_record(&name, field.sql_type)?;
+        crate::bind::ddl::refuse_record(&name, field.sql_type)?;
         if columns.iter().any(|known| known.name == name) {
             let message = format!("column \"{name}\" specified more than once");
             return Err(SqlError::new(SqlState::DuplicateColumn, message));

@@ -6,18 +6,16 @@ use catalog::{
 };
 use parser::{Positions, RawBound, RawPartitionBy, RawPartitionKey, RawRangeValue, RawValue, fold};
 use plan::{BoundDefinition, PartitionBy, PartitionKeyDefinition};
+use resolver::{Resolver, data_types::type_name, names::is_default};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::CastContext;
 
-use super::super::{
+use crate::bind::{
     Binder,
     clause::refuse_subquery,
-    expr::is_default,
     scope::{Clause, Scope},
-    types::type_name,
 };
-use crate::bind::Resolver;
 
 fn invalid(message: &str) -> SqlError {
     SqlError::new(SqlState::InvalidTableDefinition, message)
@@ -38,11 +36,11 @@ impl Binder<'_> {
                 Err(invalid("a hash-partitioned table may not have a default partition"))
             }
             (RawBound::Default(span), _) => {
-                Ok(BoundDefinition { bound: PartitionBound::Default, positions: vec![self.resolver.position(*span)] })
+                Ok(BoundDefinition { bound: PartitionBound::Default, positions: vec![position(&self.resolver, *span)] })
             }
             (RawBound::With { modulus, remainder, span }, PartitionStrategy::Hash) => {
                 let bound = hash_bound(*modulus, *remainder)?;
-                Ok(BoundDefinition { bound, positions: vec![self.resolver.position(*span)] })
+                Ok(BoundDefinition { bound, positions: vec![position(&self.resolver, *span)] })
             }
             (RawBound::In(values), PartitionStrategy::List) => self.list_bound(values, parent, partitioning),
             (RawBound::Range { from, to }, PartitionStrategy::Range) => {
@@ -72,7 +70,7 @@ impl Binder<'_> {
             let text = self.bound_value(value, parent, partitioning, 0)?;
             if !texts.contains(&text) {
                 texts.push(text);
-                positions.push(self.resolver.position(value.span));
+                positions.push(position(&self.resolver, value.span));
             }
         }
         Ok(BoundDefinition { bound: PartitionBound::List(texts), positions })
@@ -128,7 +126,7 @@ impl Binder<'_> {
                 return Err(self.resolver.at(span, SqlError::new(SqlState::DatatypeMismatch, message)));
             }
             end.push(read);
-            positions.push(self.resolver.position(span));
+            positions.push(position(&self.resolver, span));
         }
         Ok(end)
     }
@@ -168,43 +166,41 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// PARTITION BY.
-    pub(super) fn partition_by(&self, raw: &RawPartitionBy) -> SqlResult<PartitionBy> {
-        let strategy = match raw.strategy.as_str() {
-            "list" => PartitionStrategy::List,
-            "range" => PartitionStrategy::Range,
-            "hash" => PartitionStrategy::Hash,
-            other => {
-                let message = format!("unrecognized partitioning strategy \"{other}\"");
-                return Err(SqlError::new(SqlState::InvalidParameterValue, message));
-            }
-        };
-        if strategy == PartitionStrategy::List && raw.keys.len() > 1 {
-            let message = "cannot use \"list\" partition strategy with more than one column";
-            return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
+/// PARTITION BY.
+pub(super) fn partition_by(resolver: &Resolver<'_>, raw: &RawPartitionBy) -> SqlResult<PartitionBy> {
+    let strategy = match raw.strategy.as_str() {
+        "list" => PartitionStrategy::List,
+        "range" => PartitionStrategy::Range,
+        "hash" => PartitionStrategy::Hash,
+        other => {
+            let message = format!("unrecognized partitioning strategy \"{other}\"");
+            return Err(SqlError::new(SqlState::InvalidParameterValue, message));
         }
-        Ok(PartitionBy { strategy, keys: raw.keys.iter().map(|key| self.partition_key(key)).collect() })
+    };
+    if strategy == PartitionStrategy::List && raw.keys.len() > 1 {
+        let message = "cannot use \"list\" partition strategy with more than one column";
+        return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
     }
+    Ok(PartitionBy { strategy, keys: raw.keys.iter().map(|key| partition_key(resolver, key)).collect() })
+}
 
-    fn partition_key(&self, raw: &RawPartitionKey) -> PartitionKeyDefinition {
-        let column = match &raw.tree {
-            ast::Expr::Identifier(ident) if !is_default(ident) => Some(fold(ident)),
-            _ => None,
-        };
-        let last = |name: &Option<Vec<String>>| name.as_ref().and_then(|parts| parts.last().cloned());
-        PartitionKeyDefinition {
-            column,
-            expression: self.stored_text(&raw.tree),
-            collation: last(&raw.collation),
-            class: last(&raw.class),
-            position: self.position(raw.span),
-        }
+fn partition_key(resolver: &Resolver<'_>, raw: &RawPartitionKey) -> PartitionKeyDefinition {
+    let column = match &raw.tree {
+        ast::Expr::Identifier(ident) if !is_default(ident) => Some(fold(ident)),
+        _ => None,
+    };
+    let last = |name: &Option<Vec<String>>| name.as_ref().and_then(|parts| parts.last().cloned());
+    PartitionKeyDefinition {
+        column,
+        expression: resolver.stored_text(&raw.tree),
+        collation: last(&raw.collation),
+        class: last(&raw.class),
+        position: position(resolver, raw.span),
     }
+}
 
-    fn position(&self, span: Span) -> u32 {
-        Positions::new(self.source).of(span.start)
-    }
+fn position(resolver: &Resolver<'_>, span: Span) -> u32 {
+    Positions::new(resolver.source).of(span.start)
 }
 
 fn hash_bound(modulus: i64, remainder: i64) -> SqlResult<PartitionBound> {

@@ -1,29 +1,18 @@
 //! DDL. Names are resolved to schemas; whether objects exist is for the executor to say, inside the transaction.
 
 mod alter_table;
-mod collations;
 mod columns;
-mod comments;
-mod constraints;
 mod create_like;
 mod create_table;
-mod indexes;
 mod inheritance;
-mod missing;
-mod operator_classes;
-mod operators;
-mod options;
-mod range_types;
-mod statistics;
-mod storage;
 mod user_types;
 mod views;
 
 use catalog::Identity;
 pub(super) use create_table::makes_table;
-pub use indexes::check_index_options;
 use parser::{Command, RawDrop, RawIdentityChange, TableClauses};
 use plan::{AlterRule, Ddl, Grant, GrantTargets, IdentityChange, QualifiedName};
+use resolver::{Resolver, names::Wanted};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, Statement as S},
@@ -32,14 +21,21 @@ use sqlparser::{
 use types::{Oid, SqlType};
 pub use user_types::bind_domain_check;
 
-use super::{Binder, Resolver, names::Wanted};
+use crate::bind::{
+    Binder,
+    ddl::views::alter_view,
+    routines::{
+        definition::{alter_routine, comment_routine, drop_routines},
+        triggers::{alter_trigger, create_event_trigger, create_trigger, enable_triggers},
+    },
+};
 
 impl Binder<'_> {
     /// DDL that `sqlparser` reads.
     pub(super) fn ddl(&mut self, statement: &ast::Statement) -> SqlResult<Ddl> {
         match statement {
             S::CreateTable(create) => self.create_table(create, &TableClauses::default()),
-            S::Truncate(truncate) => self.resolver.truncate(truncate),
+            S::Truncate(truncate) => bind_truncate(&self.resolver, truncate),
             other => Err(unsupported_statement(other)),
         }
     }
@@ -57,10 +53,10 @@ impl Binder<'_> {
             Command::CreateRoutine(create) => self.create_routine(create)?,
             Command::CreateAggregate(create) => self.create_aggregate(create)?,
             Command::DropRoutines { word, routines, if_exists, cascade } => {
-                self.resolver.drop_routines(*word, routines, *if_exists, *cascade)?
+                drop_routines(&self.resolver, *word, routines, *if_exists, *cascade)?
             }
-            Command::AlterRoutine { word, routine, change } => self.resolver.alter_routine(*word, routine, change)?,
-            Command::CommentRoutine { word, routine, text } => self.resolver.comment_routine(*word, routine, text)?,
+            Command::AlterRoutine { word, routine, change } => alter_routine(&self.resolver, *word, routine, change)?,
+            Command::CommentRoutine { word, routine, text } => comment_routine(&self.resolver, *word, routine, text)?,
             Command::GrantOnRoutines { grant, word, routines } => {
                 let named =
                     routines.iter().map(|raw| self.resolver.routine_name(*word, raw)).collect::<SqlResult<_>>()?;
@@ -72,11 +68,11 @@ impl Binder<'_> {
                 let relation = existing(self, relation)?;
                 Ddl::AlterRule(AlterRule { relation, name: name.clone(), change: change.clone() })
             }
-            Command::CreateTrigger(create) => self.resolver.create_trigger(create)?,
-            Command::CreateEventTrigger(create) => self.resolver.create_event_trigger(create)?,
-            Command::Trigger { name, table, change } => self.resolver.alter_trigger(name, table, change)?,
+            Command::CreateTrigger(create) => create_trigger(&self.resolver, create)?,
+            Command::CreateEventTrigger(create) => create_event_trigger(&self.resolver, create)?,
+            Command::Trigger { name, table, change } => alter_trigger(&self.resolver, name, table, change)?,
             Command::EnableTriggers { table, if_exists, only, which, enabled } => {
-                self.resolver.enable_triggers(table, (*if_exists, *only), which, *enabled)?
+                enable_triggers(&self.resolver, table, (*if_exists, *only), which, *enabled)?
             }
             Command::CreateSequence(create) => {
                 let name = self.resolver.name_of_parts(create.name.clone(), Span::empty())?;
@@ -104,14 +100,14 @@ impl Binder<'_> {
             }
             Command::CreateView(create) => self.create_view(create)?,
             Command::AlterView { materialized, name, if_exists, change } => {
-                self.resolver.alter_view(*materialized, name, *if_exists, change)?
+                alter_view(&self.resolver, *materialized, name, *if_exists, change)?
             }
             Command::Refresh { name, concurrently, with_data } => {
                 Ddl::Refresh { name: existing(self, name)?, concurrently: *concurrently, with_data: *with_data }
             }
             Command::Comment(comment) => self.resolver.comment(comment)?,
             Command::Statistics(change) => self.resolver.statistics(change)?,
-            Command::Drop(drop) => self.resolver.drop(drop)?,
+            Command::Drop(drop) => bind_drop(&self.resolver, drop)?,
             Command::DropMissing(drop) => self.resolver.drop_missing(drop)?,
             Command::Type(command) => self.type_ddl(command)?,
             _ => return Err(SqlError::unsupported("this statement")),
@@ -145,53 +141,51 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    fn identity_change(&self, raw: &RawIdentityChange) -> SqlResult<IdentityChange> {
-        let kind = |always: bool| if always { Identity::Always } else { Identity::ByDefault };
-        Ok(match raw {
-            RawIdentityChange::Add { always, options } => {
-                IdentityChange::Add { identity: kind(*always), options: self.sequence_options(options)? }
-            }
-            RawIdentityChange::Alter { always, options } => {
-                IdentityChange::Alter { identity: always.map(kind), options: self.sequence_options(options)? }
-            }
-            RawIdentityChange::Drop { if_exists } => IdentityChange::Drop { if_exists: *if_exists },
-        })
-    }
+fn identity_change(resolver: &Resolver<'_>, raw: &RawIdentityChange) -> SqlResult<IdentityChange> {
+    let kind = |always: bool| if always { Identity::Always } else { Identity::ByDefault };
+    Ok(match raw {
+        RawIdentityChange::Add { always, options } => {
+            IdentityChange::Add { identity: kind(*always), options: resolver.sequence_options(options)? }
+        }
+        RawIdentityChange::Alter { always, options } => {
+            IdentityChange::Alter { identity: always.map(kind), options: resolver.sequence_options(options)? }
+        }
+        RawIdentityChange::Drop { if_exists } => IdentityChange::Drop { if_exists: *if_exists },
+    })
+}
 
-    fn drop(&self, drop: &RawDrop) -> SqlResult<Ddl> {
-        let RawDrop { kind, names, if_exists, cascade, concurrently } = drop;
-        let (if_exists, cascade, concurrently) = (*if_exists, *cascade, *concurrently);
-        let names = names.iter().map(|parts| self.name_of_parts(parts.clone(), Span::empty()));
-        let Some(kind) = *kind else {
-            let names = names.map(|name| name.map(|name| name.name));
-            return Ok(Ddl::DropSchema { names: names.collect::<SqlResult<_>>()?, if_exists, cascade });
-        };
-        let names = names.map(|name| name.and_then(|name| self.existing_name(&name)));
-        let names = names.collect::<SqlResult<Vec<_>>>()?;
-        if concurrently && names.len() > 1 {
-            let message = "DROP INDEX CONCURRENTLY does not support dropping multiple objects";
-            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-        }
-        if concurrently && cascade {
-            let message = "DROP INDEX CONCURRENTLY does not support CASCADE";
-            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-        }
-        Ok(Ddl::Drop { kind, names, if_exists, cascade, concurrently })
+fn bind_drop(resolver: &Resolver<'_>, drop: &RawDrop) -> SqlResult<Ddl> {
+    let RawDrop { kind, names, if_exists, cascade, concurrently } = drop;
+    let (if_exists, cascade, concurrently) = (*if_exists, *cascade, *concurrently);
+    let names = names.iter().map(|parts| resolver.name_of_parts(parts.clone(), Span::empty()));
+    let Some(kind) = *kind else {
+        let names = names.map(|name| name.map(|name| name.name));
+        return Ok(Ddl::DropSchema { names: names.collect::<SqlResult<_>>()?, if_exists, cascade });
+    };
+    let names = names.map(|name| name.and_then(|name| resolver.existing_name(&name)));
+    let names = names.collect::<SqlResult<Vec<_>>>()?;
+    if concurrently && names.len() > 1 {
+        let message = "DROP INDEX CONCURRENTLY does not support dropping multiple objects";
+        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
     }
+    if concurrently && cascade {
+        let message = "DROP INDEX CONCURRENTLY does not support CASCADE";
+        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+    }
+    Ok(Ddl::Drop { kind, names, if_exists, cascade, concurrently })
+}
 
-    fn truncate(&self, truncate: &ast::Truncate) -> SqlResult<Ddl> {
-        let mut tables = Vec::with_capacity(truncate.table_names.len());
-        for target in &truncate.table_names {
-            let name = self.object_name(&target.name)?;
-            tables.push((self.table(&name, Wanted::Truncate)?.oid, target.only));
-        }
-        Ok(Ddl::Truncate {
-            tables,
-            restart_identity: matches!(truncate.identity, Some(ast::TruncateIdentityOption::Restart)),
-            cascade: matches!(truncate.cascade, Some(ast::CascadeOption::Cascade)),
-        })
+fn bind_truncate(resolver: &Resolver<'_>, truncate: &ast::Truncate) -> SqlResult<Ddl> {
+    let mut tables = Vec::with_capacity(truncate.table_names.len());
+    for target in &truncate.table_names {
+        let name = resolver.object_name(&target.name)?;
+        tables.push((resolver.table(&name, Wanted::Truncate)?.oid, target.only));
     }
+    Ok(Ddl::Truncate {
+        tables,
+        restart_identity: matches!(truncate.identity, Some(ast::TruncateIdentityOption::Restart)),
+        cascade: matches!(truncate.cascade, Some(ast::CascadeOption::Cascade)),
+    })
 }
 
 /// Rows are no type that a column can have.

@@ -1,16 +1,13 @@
 //! CREATE, ALTER and DROP of types and domains.
 
-use parser::{RawAttributeChange, RawTypeChange, RelationName, TypeCommand, fold};
-use plan::{AttributeChange, Ddl, DomainDefinition, Expr, QualifiedName, TypeChange, TypeDefinition};
+use parser::{RawTypeChange, RelationName, TypeCommand, fold};
+use plan::{Ddl, DomainDefinition, Expr, QualifiedName, TypeChange, TypeDefinition};
+use resolver::data_types::type_name;
 use sql_error::{SqlError, SqlResult, SqlState};
-use sqlparser::{
-    ast::{self, ColumnOption},
-    tokenizer::Span,
-};
+use sqlparser::ast::{self, ColumnOption};
 use types::{CastContext, Category, Oid, SqlType};
 
-use super::super::{Binder, clause::refuse_subquery, in_place::check_in_place, scope::Scope, types::type_name};
-use crate::bind::{Resolver, collate::Over};
+use crate::bind::{Binder, clause::refuse_subquery, collate::Over, in_place::check_in_place, scope::Scope};
 
 impl Binder<'_> {
     pub(in crate::bind) fn type_ddl(&mut self, command: &TypeCommand) -> SqlResult<Ddl> {
@@ -79,7 +76,7 @@ impl Binder<'_> {
                     }
                     domain.not_null = refused;
                 }
-                ColumnOption::Check(check) if super::constraints::not_inherited(&check.expr).is_some() => {
+                ColumnOption::Check(check) if resolver::ddl::constraints::not_inherited(&check.expr).is_some() => {
                     let message = "check constraints for domains cannot be marked NO INHERIT";
                     return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
                 }
@@ -153,66 +150,11 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    fn new_type_name(&self, name: &RelationName) -> SqlResult<QualifiedName> {
-        self.new_name(&self.name_of_parts(name.clone(), Span::empty())?)
-    }
-
-    pub(super) fn existing_type_parts(&self, name: &RelationName) -> SqlResult<QualifiedName> {
-        self.existing_type_name(&self.name_of_parts(name.clone(), Span::empty())?)
-    }
-
-    fn attribute_type(&self, name: &str, data_type: &ast::DataType) -> SqlResult<SqlType> {
-        let sql_type = self.sql_type(data_type)?;
-        if super::columns::is_pseudo(sql_type) {
-            let message = format!("column \"{name}\" has pseudo-type {}", type_name(sql_type));
-            return Err(SqlError::new(SqlState::InvalidTableDefinition, message));
-        }
-        Ok(sql_type)
-    }
-
-    fn attribute_change(&self, change: &RawAttributeChange) -> SqlResult<AttributeChange> {
-        Ok(match change {
-            RawAttributeChange::Add { name, data_type } => {
-                AttributeChange::Add { name: name.clone(), sql_type: self.attribute_type(name, data_type)? }
-            }
-            RawAttributeChange::Drop { name, if_exists } => {
-                AttributeChange::Drop { name: name.clone(), if_exists: *if_exists }
-            }
-            RawAttributeChange::SetType { name, data_type } => {
-                AttributeChange::SetType { name: name.clone(), sql_type: self.attribute_type(name, data_type)? }
-            }
-        })
-    }
-
-    /// The type that a domain's values have. What is no domain has none: the executor says so.
-    fn base_of_domain(&self, name: &QualifiedName) -> SqlResult<SqlType> {
-        let found = self.catalog().type_named(&name.schema, &name.name);
-        match found {
-            Some(oid) => {
-                let domain = self.catalog().user_type(oid).and_then(|found| found.domain());
-                let refused = || SqlError::new(SqlState::WrongObjectType, format!("{} is not a domain", name.name));
-                domain.map(|domain| domain.base).ok_or_else(refused)
-            }
-            None if self.catalog().schema(&name.schema).is_none() => {
-                Err(SqlError::new(SqlState::InvalidSchemaName, format!("schema \"{}\" does not exist", name.schema)))
-            }
-            None if let Some(info) = types::all_types().find(|info| info.name == name.name) => {
-                Err(SqlError::new(SqlState::WrongObjectType, format!("{} is not a domain", info.sql_name)))
-            }
-            None => {
-                let message = format!("type \"{}\" does not exist", name.name);
-                Err(SqlError::new(SqlState::UndefinedObject, message))
-            }
-        }
-    }
-}
-
 /// Binds the condition of a domain's CHECK over a row whose only column is the value.
 pub fn bind_domain_check(
     text: &str,
     (base, collation): (SqlType, Option<&str>),
-    context: &super::super::BindContext<'_>,
+    context: &resolver::BindContext<'_>,
 ) -> SqlResult<Expr> {
     let tree = parser::parse_expression(text)?;
     let mut binder = Binder::new(context, text);

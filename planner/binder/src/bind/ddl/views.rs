@@ -3,16 +3,16 @@
 use catalog::{CheckOption, tuning::TableTuning};
 use parser::{RawView, RawViewChange, RawViewKind};
 use plan::{CreateTable, CreateView, Ddl, QualifiedName, Query, RelationKind, ViewChange};
+use resolver::{Resolver, ddl::storage::storage_parameter};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::Oid;
 
-use super::{
-    super::{Binder, stored::Noted},
-    create_table::{columns_of_query, makes_table},
-    storage::storage_parameter,
+use crate::bind::{
+    Binder,
+    ddl::create_table::{columns_of_query, makes_table},
+    stored::Noted,
 };
-use crate::bind::Resolver;
 
 /// Options of a view.
 #[derive(Default)]
@@ -151,46 +151,44 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// ALTER VIEW and ALTER MATERIALIZED VIEW.
-    pub(super) fn alter_view(
-        &self,
-        materialized: bool,
-        name: &[String],
-        if_exists: bool,
-        change: &RawViewChange,
-    ) -> SqlResult<Ddl> {
-        let kind = if materialized { RelationKind::MaterializedView } else { RelationKind::View };
-        let name: QualifiedName = self.existing_name(&self.name_of_parts(name.to_vec(), Span::empty())?)?;
-        let change = match change {
-            RawViewChange::Options(options) if materialized => {
-                options.iter().try_for_each(|(name, value)| storage_parameter(name, value.as_deref()))?;
-                ViewChange::Several(Vec::new())
+/// ALTER VIEW and ALTER MATERIALIZED VIEW.
+pub(super) fn alter_view(
+    resolver: &Resolver<'_>,
+    materialized: bool,
+    name: &[String],
+    if_exists: bool,
+    change: &RawViewChange,
+) -> SqlResult<Ddl> {
+    let kind = if materialized { RelationKind::MaterializedView } else { RelationKind::View };
+    let name: QualifiedName = resolver.existing_name(&resolver.name_of_parts(name.to_vec(), Span::empty())?)?;
+    let change = match change {
+        RawViewChange::Options(options) if materialized => {
+            options.iter().try_for_each(|(name, value)| storage_parameter(name, value.as_deref()))?;
+            ViewChange::Several(Vec::new())
+        }
+        RawViewChange::Options(options) => {
+            let mut changes = Vec::with_capacity(options.len());
+            // What nobody knows is not set.
+            let known = |name: &str| matches!(name, "check_option" | "security_barrier" | "security_invoker");
+            for (name, value) in options.iter().filter(|(name, value)| value.is_some() || known(name)) {
+                let mut set = Options::default();
+                set.set(name, value.as_deref())?;
+                changes.push(match name.as_str() {
+                    "check_option" => ViewChange::CheckOption(set.check_option),
+                    "security_barrier" => ViewChange::SecurityBarrier(set.security_barrier),
+                    _ => ViewChange::SecurityInvoker(set.security_invoker),
+                });
             }
-            RawViewChange::Options(options) => {
-                let mut changes = Vec::with_capacity(options.len());
-                // What nobody knows is not set.
-                let known = |name: &str| matches!(name, "check_option" | "security_barrier" | "security_invoker");
-                for (name, value) in options.iter().filter(|(name, value)| value.is_some() || known(name)) {
-                    let mut set = Options::default();
-                    set.set(name, value.as_deref())?;
-                    changes.push(match name.as_str() {
-                        "check_option" => ViewChange::CheckOption(set.check_option),
-                        "security_barrier" => ViewChange::SecurityBarrier(set.security_barrier),
-                        _ => ViewChange::SecurityInvoker(set.security_invoker),
-                    });
-                }
-                ViewChange::Several(changes)
-            }
-            RawViewChange::Default { column, default } => {
-                ViewChange::Default { column: column.clone(), default: default.clone() }
-            }
-            RawViewChange::RenameColumn { name, new_name } => {
-                ViewChange::RenameColumn { name: name.clone(), new_name: new_name.clone() }
-            }
-        };
-        Ok(Ddl::AlterView { kind, name, if_exists, change })
-    }
+            ViewChange::Several(changes)
+        }
+        RawViewChange::Default { column, default } => {
+            ViewChange::Default { column: column.clone(), default: default.clone() }
+        }
+        RawViewChange::RenameColumn { name, new_name } => {
+            ViewChange::RenameColumn { name: name.clone(), new_name: new_name.clone() }
+        }
+    };
+    Ok(Ddl::AlterView { kind, name, if_exists, change })
 }
 
 impl Options {
@@ -241,7 +239,7 @@ fn view_columns(given: &[String], query: &Query) -> SqlResult<Vec<String>> {
     let own = query.fields.iter().skip(given.len()).map(|field| field.name.clone());
     let names: Vec<String> = given.iter().cloned().chain(own).collect();
     for (at, name) in names.iter().enumerate() {
-        super::refuse_record(name, query.fields[at].sql_type)?;
+        crate::bind::ddl::refuse_record(name, query.fields[at].sql_type)?;
         if names[..at].contains(name) {
             let message = format!("column \"{name}\" specified more than once");
             return Err(SqlError::new(SqlState::DuplicateColumn, message));

@@ -3,23 +3,23 @@
 use catalog::{IndexDescriptor, IndexId, IndexState, PolicyCommand, TableDescriptor, rights::Privileges};
 use functions::EvalContext;
 use parser::InsertClauses;
-use plan::{ConflictAction, ConflictTarget, Expr, IndexShape};
+use plan::{
+    ConflictAction, ConflictTarget, Expr, IndexShape,
+    constants::with_values,
+    implied::implies,
+    same::same,
+    visit::{self, columns_of},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::Datum;
 
-use super::{
-    super::{
-        Binder,
-        constants::with_values,
-        implied::implies,
-        joins,
-        same::same,
-        scope::{Clause, ScopeColumn, ScopeTable},
-        visit::{self, columns_of},
-    },
-    Event, Target,
-    update::assigned_columns,
+use crate::bind::{
+    Binder,
+    dml::{Event, Target, update::assigned_columns},
+    index_shapes::index_shapes,
+    joins,
+    scope::{Clause, ScopeColumn, ScopeTable},
 };
 
 impl Binder<'_> {
@@ -135,7 +135,7 @@ impl Binder<'_> {
                 wanted.push(key);
             }
         }
-        let shapes = self.resolver.index_shapes(table);
+        let shapes = index_shapes(table, self.resolver.context);
         let shape = |index: &IndexDescriptor| shapes.iter().find(|shape| shape.index == index.id);
         let fits = |index: &&IndexDescriptor| {
             index.unique && index.state != IndexState::Building && has_keys(index, shape(index), &wanted, table)

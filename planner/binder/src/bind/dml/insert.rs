@@ -3,8 +3,9 @@
 use std::{borrow::Cow, ops::ControlFlow, sync::Arc};
 
 use catalog::{ColumnDescriptor, Identity, PolicyCommand, SystemColumns, TableDescriptor};
-use parser::{InsertClauses, fold, parse_query};
+use parser::{InsertClauses, fold, parse_query, visit::visit_expressions};
 use plan::{Expr, Insert, InsertSource, Query};
+use resolver::Resolver;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, SetExpr, Spanned},
@@ -12,16 +13,13 @@ use sqlparser::{
 };
 use types::CastContext;
 
-use super::{
-    super::{
-        Binder,
-        query::column_span,
-        scope::{Clause, Scope},
-    },
-    Event, Shown, Target, is_default,
-    parts::Place,
+use crate::bind::{
+    Binder,
+    dml::{Event, Shown, Target, check_constraints, generated_columns, is_default, parts::Place, target_defaults},
+    from::members,
+    query::column_span,
+    scope::{Clause, Scope},
 };
-use crate::bind::Resolver;
 
 impl Binder<'_> {
     /// INSERT; `with` is the WITH in front of it.
@@ -72,9 +70,9 @@ impl Binder<'_> {
             ctes,
             columns,
             source,
-            defaults: self.resolver.insert_defaults(&target)?,
-            generated: self.resolver.generated_columns(&table)?,
-            checks: self.resolver.check_constraints(&table)?,
+            defaults: insert_defaults(&self.resolver, &target)?,
+            generated: generated_columns(&self.resolver, &table)?,
+            checks: check_constraints(&self.resolver, &table)?,
             row_checks: self.acting_as(target.shown.writer(), |binder| {
                 binder.row_checks(&table, PolicyCommand::Insert, target.shown.is_read())
             })?,
@@ -84,7 +82,7 @@ impl Binder<'_> {
             on_conflict,
             returning,
             system,
-            members: self.resolver.members(&table, false)?,
+            members: members(&self.resolver, &table, false)?,
             table,
         })
     }
@@ -154,7 +152,7 @@ impl Binder<'_> {
         let body = &*query.body;
         let mut query = match (body, plain) {
             (SetExpr::Values(values), true) => match values.rows.as_slice() {
-                [row] if self.resolver.returns_sets(&row.content) || spreads_row(&row.content) => {
+                [row] if returns_sets(&self.resolver, &row.content) || spreads_row(&row.content) => {
                     let select = select_of(&row.content)?;
                     self.open_query(&select, None)?
                 }
@@ -216,33 +214,30 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// Default values of all columns. A view has none to give where the table makes the values itself.
-    fn insert_defaults(&self, target: &Target) -> SqlResult<Vec<Expr>> {
-        for column in target.shown.columns.iter().filter(|column| column.default.is_some()) {
-            if let Ok(at) = column.position
-                && target.shown.table.columns[at].generated.is_some()
-            {
-                return Err(not_default(&target.shown.table.columns[at]));
-            }
+/// Default values of all columns. A view has none to give where the table makes the values itself.
+fn insert_defaults(resolver: &Resolver<'_>, target: &Target) -> SqlResult<Vec<Expr>> {
+    for column in target.shown.columns.iter().filter(|column| column.default.is_some()) {
+        if let Ok(at) = column.position
+            && target.shown.table.columns[at].generated.is_some()
+        {
+            return Err(not_default(&target.shown.table.columns[at]));
         }
-        self.target_defaults(target)
     }
+    target_defaults(resolver, target)
+}
 
-    /// Whether values may be several rows: a single row of VALUES takes set-returning functions.
-    fn returns_sets(&self, values: &[ast::Expr]) -> bool {
-        let returns_set = |expr: &ast::Expr| {
-            let ast::Expr::Function(call) = expr else { return ControlFlow::Continue(()) };
-            let name = call.name.0.last().and_then(|part| part.as_ident()).map(fold).unwrap_or_default();
-            match functions::is_set_returning(&name) || self.catalog().routines_named(&name).any(|own| own.returns_set)
-            {
-                true => ControlFlow::Break(()),
-                false => ControlFlow::Continue(()),
-            }
-        };
-        !values.iter().any(is_default)
-            && values.iter().any(|value| ast::visit_expressions(value, returns_set).is_break())
-    }
+/// Whether values may be several rows: a single row of VALUES takes set-returning functions.
+fn returns_sets(resolver: &Resolver<'_>, values: &[ast::Expr]) -> bool {
+    let returns_set = |expr: &ast::Expr| {
+        let ast::Expr::Function(call) = expr else { return ControlFlow::Continue(()) };
+        let name = call.name.0.last().and_then(|part| part.as_ident()).map(fold).unwrap_or_default();
+        match functions::is_set_returning(&name) || resolver.catalog().routines_named(&name).any(|own| own.returns_set)
+        {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    };
+    !values.iter().any(is_default) && values.iter().any(|value| visit_expressions(value, returns_set).is_break())
 }
 
 /// The columns that an INSERT names, by the first of the names that a view has for each.

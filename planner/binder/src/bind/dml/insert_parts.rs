@@ -6,15 +6,10 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
 use types::{CastContext, Oid, SqlType};
 
-use super::{
-    super::{
-        Binder,
-        scope::{Clause, Scope},
-    },
-    insert::check_width,
-    is_default,
-    parts::Place,
-    update::Assigned,
+use crate::bind::{
+    Binder,
+    dml::{insert::check_width, is_default, parts::Place, update::Assigned},
+    scope::{Clause, Scope},
 };
 
 impl Binder<'_> {

@@ -5,18 +5,14 @@ use std::sync::Arc;
 use catalog::{Descriptor, SystemColumns, TableDescriptor, TriggerEvent, TriggerTiming, ViewDescriptor};
 use parser::fold;
 use plan::{Relation, TableScan};
+use resolver::{
+    Resolver,
+    names::{self, Name, table_fields},
+};
 use sql_error::{SqlError, SqlResult};
 use sqlparser::ast;
 
-use super::{
-    super::{
-        Binder,
-        names::{self, Name},
-        scope::table_fields,
-    },
-    Event,
-};
-use crate::bind::Resolver;
+use crate::bind::{Binder, dml::Event};
 
 /// Whether triggers do what a statement wants done to a view.
 pub(in crate::bind) fn replaces(view: &ViewDescriptor, event: Event) -> bool {
@@ -65,12 +61,10 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The view of this name as a table, if its triggers take new rows.
-    pub(in crate::bind) fn view_with_triggers(&self, name: &Name) -> Option<Arc<TableDescriptor>> {
-        match self.find_relation(name) {
-            Some(names::Relation::Object(Descriptor::View(view))) => as_table(view, Event::Insert),
-            _ => None,
-        }
+/// The view of this name as a table, if its triggers take new rows.
+pub(in crate::bind) fn view_with_triggers(resolver: &Resolver<'_>, name: &Name) -> Option<Arc<TableDescriptor>> {
+    match resolver.find_relation(name) {
+        Some(names::Relation::Object(Descriptor::View(view))) => as_table(view, Event::Insert),
+        _ => None,
     }
 }

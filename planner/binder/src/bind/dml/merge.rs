@@ -7,19 +7,24 @@ use parser::pg_syntax::PgTableFactor;
 use plan::{
     Expr, Field, Insert, InsertSource, JoinKind, Merge, MergeAction, MergePolicies, Query, Relation as Rows, Returning,
     TableScan, fields_of,
+    visit::{columns_of, remap_columns},
+};
+use resolver::{
+    Resolver,
+    names::{Relation, Wanted, table_fields},
 };
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, MergeClauseKind};
 use types::{Datum, Oid, SqlType};
 
-use super::super::{
-    Binder, columns_of, joins,
-    names::{Relation, Wanted},
-    policies, remap_columns,
-    scope::{Clause, Scope, table_fields},
+use crate::bind::{
+    Binder,
+    causes::DuplicateAlias,
+    dml::{check_constraints, column_defaults, generated_columns},
+    joins, policies,
+    scope::{Clause, Scope},
     uses::Uses,
 };
-use crate::bind::{Resolver, causes::DuplicateAlias};
 
 /// An action with its number, and the values that it takes.
 struct Bound {
@@ -56,7 +61,7 @@ impl Binder<'_> {
         }
         check_reach(&merge.clauses)?;
         let ctes = self.with_inherited(with)?;
-        let (table, alias) = self.resolver.merge_target(&merge.table)?;
+        let (table, alias) = merge_target(&self.resolver, &merge.table)?;
         let (target, named) = self.scan(table, alias, merge.table.is_only(), Privileges::NONE)?;
         let uses = named.uses.clone();
         let mut scope = Scope::new(Vec::new(), Vec::new(), 0, None, Clause::From);
@@ -145,7 +150,7 @@ impl Binder<'_> {
         let width = target.table.columns.len();
         // `*` begins with the source.
         scope.columns.sort_by_key(|column| column.table == Some(0));
-        super::returning::add_merge_action(&mut scope, width);
+        crate::bind::dml::returning::add_merge_action(&mut scope, width);
         self.returning(Some(select_items), scope, width)
     }
 
@@ -165,7 +170,7 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> SqlResult<Option<Bound>> {
         let table = &target.table;
-        let defaults = self.resolver.column_defaults(table)?;
+        let defaults = column_defaults(&self.resolver, table)?;
         let or_default = |(column, value): (usize, Expr)| match value {
             Expr::Default => defaults[column].clone(),
             value => value,
@@ -187,7 +192,7 @@ impl Binder<'_> {
                     .insert_predicate
                     .as_ref()
                     .map(|whose| matches!(whose, ast::Expr::Identifier(whose) if whose.value == "system"));
-                super::insert::check_generated(&mut source, table, &columns, overriding)?;
+                crate::bind::dml::insert::check_generated(&mut source, table, &columns, overriding)?;
                 let values = match source {
                     InsertSource::Values(mut rows) => rows.pop().unwrap_or_default(),
                     _ => Vec::new(),
@@ -197,8 +202,8 @@ impl Binder<'_> {
                     ctes: Vec::new(),
                     columns,
                     source: InsertSource::Values(Vec::new()),
-                    generated: self.resolver.generated_columns(table)?,
-                    checks: self.resolver.check_constraints(table)?,
+                    generated: generated_columns(&self.resolver, table)?,
+                    checks: check_constraints(&self.resolver, table)?,
                     row_checks: Vec::new(),
                     view_checks: Vec::new(),
                     overriding_system: overriding == Some(true),
@@ -236,7 +241,7 @@ impl Binder<'_> {
             Some(places) => places.iter().map(|place| place.column).collect(),
             None => (0..table.columns.len()).collect(),
         };
-        super::insert::check_width(values.len(), columns.len(), listed)?;
+        crate::bind::dml::insert::check_width(values.len(), columns.len(), listed)?;
         columns.truncate(values.len());
         let exprs = values.iter().zip(&columns).map(|(tree, column)| self.column_value(tree, table, *column, scope));
         let row = exprs.collect::<SqlResult<Vec<_>>>()?;
@@ -273,26 +278,24 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The table that is changed, with its alias. Views cannot be merged into.
-    fn merge_target<'t>(
-        &self,
-        factor: &'t ast::TableFactor,
-    ) -> SqlResult<(Arc<TableDescriptor>, Option<&'t ast::TableAlias>)> {
-        let ast::TableFactor::Table { name, alias, .. } = factor else {
-            return Err(SqlError::new(SqlState::SyntaxError, "syntax error: a table is expected here"));
-        };
-        let name = self.object_name(name)?;
-        let kind = match self.find_relation(&name) {
-            Some(Relation::Object(Descriptor::View(_))) => "views",
-            Some(Relation::Object(Descriptor::Table(table))) if table.materialized.is_some() => "materialized views",
-            Some(Relation::Object(Descriptor::Sequence(_))) => "sequences",
-            _ => return Ok((self.table(&name, Wanted::Change)?, alias.as_ref())),
-        };
-        let message = format!("cannot execute MERGE on relation \"{}\"", name.name);
-        let detail = format!("This operation is not supported for {kind}.");
-        Err(SqlError::new(SqlState::FeatureNotSupported, message).with_detail(detail))
-    }
+/// The table that is changed, with its alias. Views cannot be merged into.
+fn merge_target<'t>(
+    resolver: &Resolver<'_>,
+    factor: &'t ast::TableFactor,
+) -> SqlResult<(Arc<TableDescriptor>, Option<&'t ast::TableAlias>)> {
+    let ast::TableFactor::Table { name, alias, .. } = factor else {
+        return Err(SqlError::new(SqlState::SyntaxError, "syntax error: a table is expected here"));
+    };
+    let name = resolver.object_name(name)?;
+    let kind = match resolver.find_relation(&name) {
+        Some(Relation::Object(Descriptor::View(_))) => "views",
+        Some(Relation::Object(Descriptor::Table(table))) if table.materialized.is_some() => "materialized views",
+        Some(Relation::Object(Descriptor::Sequence(_))) => "sequences",
+        _ => return Ok((resolver.table(&name, Wanted::Change)?, alias.as_ref())),
+    };
+    let message = format!("cannot execute MERGE on relation \"{}\"", name.name);
+    let detail = format!("This operation is not supported for {kind}.");
+    Err(SqlError::new(SqlState::FeatureNotSupported, message).with_detail(detail))
 }
 
 fn truth() -> Expr {

@@ -3,7 +3,7 @@
 mod conflict;
 mod insert;
 mod insert_parts;
-mod instead;
+pub(super) mod instead;
 mod merge;
 mod parts;
 mod returning;
@@ -20,17 +20,17 @@ pub use conflict::implied_indexes;
 pub(super) use instead::replaces;
 use parser::{fold, pg_syntax::PgTableFactor};
 use plan::Expr;
+use resolver::{
+    Resolver,
+    names::{Name, Relation, Wanted},
+};
 pub(super) use returning::merge_action;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, TableFactor};
 pub(super) use through_view::{Event, Shown, cannot as not_updatable};
 use types::SqlType;
 
-use super::{
-    Binder, Resolver, bind_constant_expression, bind_default, bind_row_expression,
-    names::{Name, Relation, Wanted},
-    scope::Scope,
-};
+use crate::bind::{Binder, bind_constant_expression, bind_default, bind_row_expression, scope::Scope};
 
 /// What a statement writes to.
 struct Target {
@@ -92,59 +92,60 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// Default values of all columns as the target has them: those of a view come first.
-    fn target_defaults(&self, target: &Target) -> SqlResult<Vec<Expr>> {
-        let mut defaults = self.column_defaults(&target.shown.table)?;
-        for column in &target.shown.columns {
-            if let (Some(text), Ok(at)) = (&column.default, column.position) {
-                defaults[at] = bind_constant_expression(text, target.shown.table.columns[at].sql_type, self.context)?;
-            }
+/// Default values of all columns as the target has them: those of a view come first.
+fn target_defaults(resolver: &Resolver<'_>, target: &Target) -> SqlResult<Vec<Expr>> {
+    let mut defaults = column_defaults(resolver, &target.shown.table)?;
+    for column in &target.shown.columns {
+        if let (Some(text), Ok(at)) = (&column.default, column.position) {
+            defaults[at] = bind_constant_expression(text, target.shown.table.columns[at].sql_type, resolver.context)?;
         }
-        Ok(defaults)
     }
+    Ok(defaults)
+}
 
-    /// Default values of all columns; NULL for one without.
-    pub(super) fn column_defaults(&self, table: &TableDescriptor) -> SqlResult<Vec<Expr>> {
-        table.columns.iter().map(|column| bind_default(column, self.context)).collect()
-    }
+/// Default values of all columns; NULL for one without.
+pub(super) fn column_defaults(resolver: &Resolver<'_>, table: &TableDescriptor) -> SqlResult<Vec<Expr>> {
+    table.columns.iter().map(|column| bind_default(column, resolver.context)).collect()
+}
 
-    /// Generated columns with their values over the row.
-    pub(super) fn generated_columns(&self, table: &TableDescriptor) -> SqlResult<Vec<(usize, Expr)>> {
-        let generated = table.columns.iter().enumerate();
-        generated
-            .filter_map(|(at, column)| Some((at, column.generated.as_ref()?, column.sql_type)))
-            .map(|(at, text, sql_type)| Ok((at, bind_row_expression(text, table, Some(sql_type), self.context)?)))
-            .collect()
-    }
+/// Generated columns with their values over the row.
+pub(super) fn generated_columns(resolver: &Resolver<'_>, table: &TableDescriptor) -> SqlResult<Vec<(usize, Expr)>> {
+    let generated = table.columns.iter().enumerate();
+    generated
+        .filter_map(|(at, column)| Some((at, column.generated.as_ref()?, column.sql_type)))
+        .map(|(at, text, sql_type)| Ok((at, bind_row_expression(text, table, Some(sql_type), resolver.context)?)))
+        .collect()
+}
 
-    /// CHECK constraints over the row.
-    pub(super) fn check_constraints(&self, table: &TableDescriptor) -> SqlResult<Vec<(ConstraintDescriptor, Expr)>> {
-        let boolean = SqlType::new(types::Oid::BOOL);
-        table
-            .constraints
-            .iter()
-            .filter_map(|constraint| match &constraint.kind {
-                ConstraintKind::Check { expression, .. } => Some((constraint, expression)),
-                _ => None,
-            })
-            .map(|(constraint, text)| {
-                Ok((constraint.clone(), bind_row_expression(text, table, Some(boolean), self.context)?))
-            })
-            .collect()
-    }
-
-    /// Position of the column that an INSERT or SET names.
-    fn target_column(&self, table: &TableDescriptor, ident: &ast::Ident) -> SqlResult<usize> {
-        let name = fold(ident);
-        table.position_by_name(&name).ok_or_else(|| {
-            let message = format!("column \"{name}\" of relation \"{}\" does not exist", table.name);
-            self.at(ident.span, SqlError::new(SqlState::UndefinedColumn, message))
+/// CHECK constraints over the row.
+pub(super) fn check_constraints(
+    resolver: &Resolver<'_>,
+    table: &TableDescriptor,
+) -> SqlResult<Vec<(ConstraintDescriptor, Expr)>> {
+    let boolean = SqlType::new(types::Oid::BOOL);
+    table
+        .constraints
+        .iter()
+        .filter_map(|constraint| match &constraint.kind {
+            ConstraintKind::Check { expression, .. } => Some((constraint, expression)),
+            _ => None,
         })
-    }
+        .map(|(constraint, text)| {
+            Ok((constraint.clone(), bind_row_expression(text, table, Some(boolean), resolver.context)?))
+        })
+        .collect()
+}
+
+/// Position of the column that an INSERT or SET names.
+fn target_column(resolver: &Resolver<'_>, table: &TableDescriptor, ident: &ast::Ident) -> SqlResult<usize> {
+    let name = fold(ident);
+    table.position_by_name(&name).ok_or_else(|| {
+        let message = format!("column \"{name}\" of relation \"{}\" does not exist", table.name);
+        resolver.at(ident.span, SqlError::new(SqlState::UndefinedColumn, message))
+    })
 }
 
 /// Whether an expression is the bare word DEFAULT.
 pub(super) fn is_default(tree: &ast::Expr) -> bool {
-    matches!(tree, ast::Expr::Identifier(name) if super::expr::is_default(name))
+    matches!(tree, ast::Expr::Identifier(name) if resolver::names::is_default(name))
 }

@@ -5,11 +5,12 @@
 use catalog::TableDescriptor;
 use parser::{fold, pg_syntax::PgNamePart};
 use plan::Expr;
+use resolver::data_types::type_name;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{Datum, Oid, SqlType};
 
-use super::super::{Binder, scope::Scope, types::type_name};
+use crate::bind::{Binder, dml::target_column, expr::whole_row::field_at, scope::Scope};
 
 /// Bounds of a subscript as expressions have them: one index, or the ends of a slice.
 type Bounds = (Option<Expr>, Option<Option<Expr>>);
@@ -53,7 +54,7 @@ impl Binder<'_> {
         let mut parts = name.0.iter();
         let first = parts.next().and_then(|part| part.as_ident());
         let first = first.ok_or_else(|| SqlError::unsupported("computed names"))?;
-        let column = self.resolver.target_column(table, first)?;
+        let column = target_column(&self.resolver, table, first)?;
         let mut steps: Vec<Step> = Vec::new();
         for part in parts {
             if let Some(field) = part.as_ident() {
@@ -177,7 +178,7 @@ impl Binder<'_> {
             );
             return Err(SqlError::new(SqlState::UndefinedColumn, message));
         };
-        let inside = self.resolver.field_at(before.clone(), at, shape[at].1)?;
+        let inside = field_at(before.clone(), at, shape[at].1)?;
         let value = self.assign_inside(rest, inside, value, field)?;
         let args = vec![before, constant(Datum::Int4(at as i32)), value, constant(Datum::Oid(sql_type.oid.0))];
         Ok(Expr::Call { function: functions::record_assign(), args, sql_type: sql_type.base() })

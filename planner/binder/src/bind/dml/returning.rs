@@ -1,13 +1,13 @@
 //! RETURNING, with OLD, NEW and `merge_action()`.
 
 use parser::{VERSION_ALIASES, fold};
-use plan::{Expr, Field, Returning, RowVersions};
+use plan::{Expr, Field, Returning, RowVersions, visit::columns_of};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SelectItem};
 use types::{Datum, Oid, SqlType};
 
 use crate::bind::{
-    Binder, columns_of, joins,
+    Binder, joins,
     scope::{Clause, Scope, ScopeColumn, ScopeTable},
     search::HIDDEN,
 };

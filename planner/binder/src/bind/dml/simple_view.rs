@@ -2,7 +2,7 @@
 
 use sqlparser::ast::{self, SetExpr, TableFactor};
 
-use super::super::scope::Calls;
+use crate::bind::scope::Calls;
 
 /// Why a column cannot be written to.
 pub(super) const NO_COLUMN: &str = "View columns that are not columns of their base relation are not updatable.";

@@ -9,21 +9,20 @@ use catalog::{
     CheckOption, ColumnId, Descriptor, NamedRelation, SystemColumns, TableDescriptor, TriggerEvent, ViewDescriptor,
 };
 use parser::{fold, pg_syntax::PgTableFactor};
-use plan::{Expr, ViewCheck};
+use plan::{Expr, ViewCheck, same::same};
+use resolver::names::Relation;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::Oid;
 
-use super::{
-    super::{
-        Binder,
-        names::Relation,
-        same::same,
-        scope::{Clause, Scope, ScopeColumn, ScopeTable},
+use crate::bind::{
+    Binder,
+    dml::{
+        instead,
+        simple_view::{NO_COLUMN, NO_COLUMNS, SEVERAL, SYSTEM_COLUMN, called, only_relation, plain_select},
+        writer::Level,
     },
-    instead,
-    simple_view::{NO_COLUMN, NO_COLUMNS, SEVERAL, SYSTEM_COLUMN, called, only_relation, plain_select},
-    writer::Level,
+    scope::{Clause, Scope, ScopeColumn, ScopeTable},
 };
 
 /// What a statement does to a view.

@@ -5,20 +5,21 @@ use std::{borrow::Cow, sync::Arc};
 use catalog::{Identity, PolicyCommand, SystemColumn, TableDescriptor, rights::Privileges};
 use parser::{fold, pg_syntax::PgExpr};
 use plan::{Delete, Expr, Field, JoinKind, Query, Relation, SHARED_ROW, SubqueryKind, TableScan, Update};
+use resolver::Resolver;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, AssignmentTarget};
 use types::SqlType;
 
-use super::{
-    super::{
-        Binder, from, joins, policies,
-        scope::{Clause, Scope, ScopeColumn, ScopeTable},
+use crate::bind::{
+    Binder,
+    dml::{
+        Event, Shown, Target, check_constraints, generated_columns, is_default, parts::Place, target_defaults,
+        through_view::parts,
     },
-    Event, Shown, Target, is_default,
-    parts::Place,
-    through_view::parts,
+    expr::{columns::missing_table, whole_row::field_at},
+    from, joins, policies,
+    scope::{Clause, Scope, ScopeColumn, ScopeTable},
 };
-use crate::bind::Resolver;
 
 impl Binder<'_> {
     pub(in crate::bind) fn update(&mut self, update: &ast::Update, with: Option<&ast::With>) -> SqlResult<Update> {
@@ -65,11 +66,11 @@ impl Binder<'_> {
                 binder.row_checks(&target.table, PolicyCommand::Update, written.shown.is_read())
             })?,
             assignments,
-            defaults: self.resolver.target_defaults(&written)?,
+            defaults: target_defaults(&self.resolver, &written)?,
             condition,
             view_checks: written.shown.checks,
-            generated: self.resolver.generated_columns(&target.table)?,
-            checks: self.resolver.check_constraints(&target.table)?,
+            generated: generated_columns(&self.resolver, &target.table)?,
+            checks: check_constraints(&self.resolver, &target.table)?,
             returning,
             target,
         })
@@ -204,7 +205,7 @@ impl Binder<'_> {
                     self.assign_subquery(names, &assignment.value, table, scope, &mut bound)?;
                 }
                 AssignmentTarget::Tuple(names) => {
-                    let values = self.resolver.row_values(&assignment.value, scope)?;
+                    let values = row_values(&self.resolver, &assignment.value, scope)?;
                     if values.len() != names.len() {
                         let message = "number of columns does not match number of values";
                         return Err(SqlError::new(SqlState::SyntaxError, message));
@@ -260,7 +261,7 @@ impl Binder<'_> {
         let row = Expr::Subquery { kind: SubqueryKind::Scalar, query, sql_type };
         for (at, name) in names.iter().enumerate() {
             let target = self.assigned(name, table, scope)?;
-            let value = self.resolver.field_at(row.clone(), at, types[at])?;
+            let value = field_at(row.clone(), at, types[at])?;
             self.set_value(&target, value, table, bound)?;
         }
         Ok(())
@@ -379,45 +380,43 @@ fn subquery_of(tree: &ast::Expr) -> Option<&ast::Query> {
     }
 }
 
-impl Resolver<'_> {
-    /// The values of `(a, b) = …`.
-    fn row_values(&self, tree: &ast::Expr, scope: &Scope<'_>) -> SqlResult<Vec<ast::Expr>> {
-        let refused = || {
-            let message = "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression";
-            Err(SqlError::new(SqlState::FeatureNotSupported, message))
-        };
-        match tree {
+/// The values of `(a, b) = …`.
+fn row_values(resolver: &Resolver<'_>, tree: &ast::Expr, scope: &Scope<'_>) -> SqlResult<Vec<ast::Expr>> {
+    let refused = || {
+        let message = "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression";
+        Err(SqlError::new(SqlState::FeatureNotSupported, message))
+    };
+    match tree {
+        ast::Expr::Tuple(values) => Ok(values.clone()),
+        ast::Expr::Nested(inner) => match &**inner {
             ast::Expr::Tuple(values) => Ok(values.clone()),
-            ast::Expr::Nested(inner) => match &**inner {
-                ast::Expr::Tuple(values) => Ok(values.clone()),
-                _ => refused(),
-            },
-            ast::Expr::Function(ast::Function { args: ast::FunctionArguments::List(list), .. }) => {
-                let mut values = Vec::with_capacity(list.args.len());
-                for arg in &list.args {
-                    match arg {
-                        ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(expr)) => values.push(expr.clone()),
-                        ast::FunctionArg::Unnamed(ast::FunctionArgExpr::QualifiedWildcard(name)) => {
-                            values.extend(self.columns_named(name, scope)?);
-                        }
-                        _ => return refused(),
-                    }
-                }
-                Ok(values)
-            }
-            tree if is_default(tree) => Ok(vec![tree.clone()]),
             _ => refused(),
+        },
+        ast::Expr::Function(ast::Function { args: ast::FunctionArguments::List(list), .. }) => {
+            let mut values = Vec::with_capacity(list.args.len());
+            for arg in &list.args {
+                match arg {
+                    ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(expr)) => values.push(expr.clone()),
+                    ast::FunctionArg::Unnamed(ast::FunctionArgExpr::QualifiedWildcard(name)) => {
+                        values.extend(columns_named(resolver, name, scope)?);
+                    }
+                    _ => return refused(),
+                }
+            }
+            Ok(values)
         }
+        tree if is_default(tree) => Ok(vec![tree.clone()]),
+        _ => refused(),
     }
+}
 
-    /// `table.*` as its columns.
-    fn columns_named(&self, name: &ast::ObjectName, scope: &Scope<'_>) -> SqlResult<Vec<ast::Expr>> {
-        let found = self.object_name(name)?;
-        let Some((0, table, within)) = scope.find_table(&found.schema, &found.name) else {
-            return Err(self.missing_table(&found.name, found.span, scope));
-        };
-        let part = |text: &str| ast::Ident::with_quote('"', text);
-        let column = |column: &ScopeColumn| ast::Expr::CompoundIdentifier(vec![part(&found.name), part(&column.name)]);
-        Ok(within.shown_columns(table).map(column).collect())
-    }
+/// `table.*` as its columns.
+fn columns_named(resolver: &Resolver<'_>, name: &ast::ObjectName, scope: &Scope<'_>) -> SqlResult<Vec<ast::Expr>> {
+    let found = resolver.object_name(name)?;
+    let Some((0, table, within)) = scope.find_table(&found.schema, &found.name) else {
+        return Err(missing_table(resolver, &found.name, found.span, scope));
+    };
+    let part = |text: &str| ast::Ident::with_quote('"', text);
+    let column = |column: &ScopeColumn| ast::Expr::CompoundIdentifier(vec![part(&found.name), part(&column.name)]);
+    Ok(within.shown_columns(table).map(column).collect())
 }

@@ -7,9 +7,9 @@ use std::rc::Rc;
 use catalog::rights::Privileges;
 use types::Oid;
 
-use super::{Event, Shown};
 use crate::bind::{
     Binder,
+    dml::{Event, Shown},
     uses::{Read, Uses},
 };
 

@@ -1,14 +1,11 @@
 //! Which columns of a view a statement can write, and what they are in the table below.
 
 use parser::fold;
-use plan::Expr;
+use plan::{Expr, visit::columns_of};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 
-use super::{
-    super::visit::columns_of,
-    through_view::{Event, Shown, ShownColumn},
-};
+use crate::bind::dml::through_view::{Event, Shown, ShownColumn};
 
 impl Shown {
     /// 0A000 if a column of the view is named that is none of the table.

@@ -1,10 +1,11 @@
 //! Arguments given by name, and arrays of arguments (VARIADIC).
 
 use plan::Expr;
+use resolver::data_types::array_of;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
-use super::super::{Binder, types::array_of};
+use crate::bind::Binder;
 
 /// Names of a function's parameters, with the defaults of those that have one.
 type Parameters = &'static [(&'static str, Option<Default>)];

@@ -1,15 +1,13 @@
 //! Arrays: constructors, subscripts, ANY and ALL.
 
-use ::types::{Oid, SqlType};
 use parser::fold;
 use plan::Expr;
+use resolver::data_types;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, AccessExpr, BinaryOperator, Subscript};
+use types::{Oid, SqlType};
 
-use super::{
-    super::{Binder, scope::Scope, types},
-    operator::symbol,
-};
+use crate::bind::{Binder, expr::operator::symbol, scope::Scope};
 
 /// Dimensions that an array may have.
 const DIMENSIONS_MAX: usize = 6;
@@ -23,7 +21,7 @@ impl Binder<'_> {
         let elements = self.exprs(elements, scope)?;
         let (elements, common) = self.unify(elements, "ARRAY")?;
         let elements = elements.into_iter().map(|element| self.keep_names(element)).collect();
-        let sql_type = types::array_of(SqlType { modifier: -1, ..common })?;
+        let sql_type = data_types::array_of(SqlType { modifier: -1, ..common })?;
         Ok(Expr::Array { elements, sql_type })
     }
 
@@ -47,7 +45,7 @@ impl Binder<'_> {
         let target_of_each = if is_nested { target } else { element };
         let coerced = values.into_iter().map(|value| match value.sql_type() == target {
             true => Ok(value),
-            false => self.coerce(value, target_of_each, ::types::CastContext::Explicit),
+            false => self.coerce(value, target_of_each, types::CastContext::Explicit),
         });
         Ok(Expr::Array { elements: coerced.collect::<SqlResult<_>>()?, sql_type: target })
     }
@@ -56,7 +54,7 @@ impl Binder<'_> {
     pub(super) fn vector(&mut self, elements: &[ast::Expr], target: SqlType, scope: &Scope<'_>) -> SqlResult<Expr> {
         let array = functions::element_of(target.oid).and_then(Oid::array_type).map_or(target, SqlType::new);
         let input = Box::new(self.array_of_type(elements, array, scope)?);
-        Ok(Expr::Cast { input, sql_type: target, context: ::types::CastContext::Explicit })
+        Ok(Expr::Cast { input, sql_type: target, context: types::CastContext::Explicit })
     }
 
     pub(super) fn subscript(&mut self, root: &ast::Expr, chain: &[AccessExpr], scope: &Scope<'_>) -> SqlResult<Expr> {
@@ -150,7 +148,7 @@ impl Binder<'_> {
         let Some(element) = array.sql_type().element().or_else(of_type) else {
             let message = format!(
                 "cannot subscript type {} because it does not support subscripting",
-                types::type_name(array.sql_type())
+                data_types::type_name(array.sql_type())
             );
             return Err(SqlError::new(SqlState::DatatypeMismatch, message));
         };
@@ -179,7 +177,7 @@ impl Binder<'_> {
     ) -> SqlResult<(Option<Expr>, Option<Option<Expr>>)> {
         let mut bound = |tree: &ast::Expr| {
             let expr = self.expr(tree, scope)?;
-            self.coerce(expr, SqlType::new(Oid::INT4), ::types::CastContext::Assignment)
+            self.coerce(expr, SqlType::new(Oid::INT4), types::CastContext::Assignment)
         };
         match subscript {
             Subscript::Index { index } => Ok((Some(bound(index)?), None)),
@@ -210,7 +208,7 @@ impl Binder<'_> {
             Oid::UNKNOWN => {
                 let element =
                     if input.sql_type().oid == Oid::UNKNOWN { SqlType::new(Oid::TEXT) } else { input.sql_type() };
-                self.implicit(array, types::array_of(SqlType::new(element.oid))?.oid)?
+                self.implicit(array, data_types::array_of(SqlType::new(element.oid))?.oid)?
             }
             _ => array,
         };
@@ -224,7 +222,7 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::WrongObjectType, message));
         }
         let input = Box::new(self.argument(input, found.args[0])?);
-        let array_type = types::array_of(SqlType::new(found.args[1].oid))?;
+        let array_type = data_types::array_of(SqlType::new(found.args[1].oid))?;
         let array = Box::new(self.argument(array, array_type)?);
         Ok(Expr::Quantified { input, array, operator: found.function, all })
     }

@@ -1,28 +1,29 @@
 //! Function calls: scalar functions, aggregates, window functions and set-returning functions.
 
 use parser::{VARIADIC, fold, pg_syntax::PgFunction};
-use plan::{AggregateCall, Expr, Field};
+use plan::{
+    AggregateCall, Expr, Field, same,
+    worded::{in_words, keyword},
+};
+use resolver::{data_types::check_equality, names::Name};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments, Spanned};
 use types::{Oid, SqlType};
 
-use super::{
-    super::{
-        Binder,
-        names::Name,
-        routines::Given,
-        same,
-        scope::{CallKind, Clause, Scope},
-        sets,
-        types::check_equality,
+use crate::bind::{
+    Binder,
+    expr::{
+        arguments::{in_order, inputs, spread, spread_for},
+        levels::{collect_aggregate, collect_grouping},
+        operator::is_row,
+        ordered_set::{is_hypothetical, is_ordered_set},
+        predicate::refuse_sets,
     },
-    arguments::{in_order, inputs, spread, spread_for},
-    levels::collect_grouping,
-    operator::is_row,
-    ordered_set::{is_hypothetical, is_ordered_set},
-    predicate::refuse_sets,
+    query::sort_key,
+    routines::{Given, call::may_be_routine},
+    scope::{CallKind, Clause, Scope},
+    sets,
 };
-use crate::show::{in_words, keyword};
 
 /// Functions that write whatever they are given as text.
 const WRITERS: [&str; 15] = [
@@ -73,7 +74,7 @@ impl Binder<'_> {
             // What is wrong with the arguments is said before the schema is looked for.
             arguments(call)?;
         }
-        if self.resolver.may_be_routine(&written) {
+        if may_be_routine(&self.resolver, &written) {
             if let Some(found) = self.own_aggregate(&written, call, scope)? {
                 return Ok(found);
             }
@@ -265,7 +266,7 @@ impl Binder<'_> {
 
     /// Calls a scalar function. A type's name called with one argument is a cast.
     pub(in crate::bind) fn call(&mut self, name: &str, args: Vec<Expr>) -> SqlResult<Expr> {
-        if let Some(form) = super::sql_json::form_of(name, args.len()) {
+        if let Some(form) = crate::bind::expr::sql_json::form_of(name, args.len()) {
             return self.sql_json(name, form, args);
         }
         let args = self.shown_arguments(name, args)?;
@@ -433,7 +434,7 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> SqlResult<Expr> {
         let call = self.in_aggregate(scope, |binder| binder.aggregate_call(name, args, filter, scope))?;
-        self.resolver.collect_aggregate(call, scope)
+        collect_aggregate(call, scope)
     }
 
     /// Binds the inside of an aggregate call.
@@ -492,7 +493,7 @@ impl Binder<'_> {
                 }
                 None => self.known_type(expr)?,
             };
-            order_by.push(self.resolver.sort_key(expr, &item.options)?);
+            order_by.push(sort_key(expr, &item.options)?);
         }
         if args.distinct {
             exprs.iter().try_for_each(|arg| check_equality(arg.sql_type()))?;
@@ -534,7 +535,7 @@ impl Binder<'_> {
     }
 
     /// Arguments and columns of a set-returning function.
-    pub(in crate::bind) fn set_call(&mut self, name: &str, args: Vec<Expr>) -> SqlResult<(Vec<Expr>, Vec<Field>)> {
+    pub fn set_call(&mut self, name: &str, args: Vec<Expr>) -> SqlResult<(Vec<Expr>, Vec<Field>)> {
         let given: Vec<SqlType> = args.iter().map(Expr::sql_type).collect();
         let found = functions::resolve_set_function_with(name, &given, self.resolver.extensions())?;
         self.calling(found.function.name, found.function.args, found.function.variadic);
@@ -611,7 +612,7 @@ fn check_alone_in_group(args: &Arguments<'_>) -> SqlResult<()> {
 }
 
 /// The function's name, without `pg_catalog`.
-pub(in crate::bind) fn function_name(name: &ast::ObjectName) -> SqlResult<String> {
+pub fn function_name(name: &ast::ObjectName) -> SqlResult<String> {
     let parts: Vec<String> = name.0.iter().filter_map(|part| part.as_ident()).map(fold).collect();
     match parts.as_slice() {
         [name] => Ok(name.clone()),

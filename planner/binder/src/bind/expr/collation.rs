@@ -1,12 +1,12 @@
 //! COLLATION FOR: which collation an expression has. The answer is put in when [collations are derived](crate::bind::collate).
 
-use plan::Expr;
-use sql_error::{SqlError, SqlResult, SqlState};
+use plan::{Expr, worded::ask_collation};
+use resolver::data_types::check_collatable;
+use sql_error::SqlResult;
 use sqlparser::ast;
-use types::{Oid, SqlType, collation};
+use types::{Oid, SqlType};
 
-use super::super::{Binder, collate::Over, scope::Scope, types::type_name};
-use crate::show::ask_collation;
+use crate::bind::{Binder, collate::Over, scope::Scope};
 
 impl Binder<'_> {
     pub(super) fn collation_for(&mut self, tree: &ast::Expr, scope: &Scope<'_>) -> SqlResult<Expr> {
@@ -25,13 +25,4 @@ impl Binder<'_> {
         self.note_collation();
         Ok(ask_collation(expr))
     }
-}
-
-/// 42804 for a type whose values have no collation.
-pub(in crate::bind) fn check_collatable(sql_type: SqlType) -> SqlResult<()> {
-    if collation::of_type(sql_type.oid).is_some() {
-        return Ok(());
-    }
-    let message = format!("collations are not supported by type {}", type_name(sql_type));
-    Err(SqlError::new(SqlState::DatatypeMismatch, message))
 }

@@ -2,24 +2,17 @@
 
 use catalog::SystemColumn;
 use parser::fold;
-use plan::Expr;
+use plan::{Expr, worded::keyword};
+use resolver::Resolver;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::Oid;
 
-use super::{
-    super::{
-        Binder,
-        scope::{Clause, Scope, ScopeColumn},
-    },
-    similar::similar_column,
-};
-use crate::{
-    bind::{
-        Resolver,
-        causes::{UnknownColumn, UnknownQualifier},
-    },
-    show::keyword,
+use crate::bind::{
+    Binder,
+    causes::{UnknownColumn, UnknownQualifier},
+    expr::similar::similar_column,
+    scope::{Clause, Scope, ScopeColumn},
 };
 
 impl Binder<'_> {
@@ -36,7 +29,7 @@ impl Binder<'_> {
             return self.call(function, Vec::new());
         }
         let found = self.with_variable(std::slice::from_ref(ident), ident.span, |binder| {
-            let found = binder.resolver.find_column(None, &name, ident.span, scope)?;
+            let found = find_column(&binder.resolver, None, &name, ident.span, scope)?;
             Ok(found.map(|column| binder.read_column(column)))
         })?;
         match found {
@@ -78,7 +71,7 @@ impl Binder<'_> {
                 return Err(self.resolver.at(span, SqlError::new(SqlState::SyntaxError, message)));
             }
         };
-        match self.resolver.find_column(Some((&schema, table)), name, span, scope)? {
+        match find_column(&self.resolver, Some((&schema, table)), name, span, scope)? {
             Some(column) => Ok(self.read_column(column)),
             None if scope.find_table(&schema, table).is_some() => {
                 let row = self.whole_row(&schema, table, scope);
@@ -90,44 +83,42 @@ impl Binder<'_> {
                 let message = format!("column {table}.{name} does not exist");
                 Err(self.resolver.at(span, missing_column(message, similar_column(Some(table), name, scope))))
             }
-            None => Err(self.resolver.missing_table(table, span, scope)),
+            None => Err(missing_table(&self.resolver, table, span, scope)),
         }
     }
 }
 
-impl Resolver<'_> {
-    fn find_column(
-        &self,
-        qualifier: Option<(&Option<String>, &str)>,
-        name: &str,
-        span: Span,
-        scope: &Scope<'_>,
-    ) -> SqlResult<Option<ScopeColumn>> {
-        let found = scope.find(qualifier, name).map_err(|error| self.at(span, error))?;
-        let is_system = |column: &ScopeColumn| column.is_hidden() && SystemColumn::named(name).is_some();
-        if scope.clause.get() == Clause::MergeWhen && name != "tableoid" && found.as_ref().is_some_and(is_system) {
-            let message = format!("cannot use system column \"{name}\" in MERGE WHEN condition");
-            return Err(self.at(span, SqlError::new(SqlState::InvalidColumnReference, message)));
-        }
-        Ok(found)
+fn find_column(
+    resolver: &Resolver<'_>,
+    qualifier: Option<(&Option<String>, &str)>,
+    name: &str,
+    span: Span,
+    scope: &Scope<'_>,
+) -> SqlResult<Option<ScopeColumn>> {
+    let found = scope.find(qualifier, name).map_err(|error| resolver.at(span, error))?;
+    let is_system = |column: &ScopeColumn| column.is_hidden() && SystemColumn::named(name).is_some();
+    if scope.clause.get() == Clause::MergeWhen && name != "tableoid" && found.as_ref().is_some_and(is_system) {
+        let message = format!("cannot use system column \"{name}\" in MERGE WHEN condition");
+        return Err(resolver.at(span, SqlError::new(SqlState::InvalidColumnReference, message)));
     }
+    Ok(found)
+}
 
-    /// 42P01 for a qualifier that names no relation of FROM.
-    pub(in crate::bind) fn missing_table(&self, table: &str, span: Span, scope: &Scope<'_>) -> SqlError {
-        let hint = scope.hint_for(table);
-        let cause = UnknownQualifier { name: table.to_owned(), is_hidden: hint.is_some() };
-        let error = match hint {
-            Some(hint) => {
-                let message = format!("invalid reference to FROM-clause entry for table \"{table}\"");
-                SqlError::new(SqlState::UndefinedTable, message).with_hint(hint)
-            }
-            None => {
-                let message = format!("missing FROM-clause entry for table \"{table}\"");
-                SqlError::new(SqlState::UndefinedTable, message)
-            }
-        };
-        self.at(span, error.with_cause(cause))
-    }
+/// 42P01 for a qualifier that names no relation of FROM.
+pub(in crate::bind) fn missing_table(resolver: &Resolver<'_>, table: &str, span: Span, scope: &Scope<'_>) -> SqlError {
+    let hint = scope.hint_for(table);
+    let cause = UnknownQualifier { name: table.to_owned(), is_hidden: hint.is_some() };
+    let error = match hint {
+        Some(hint) => {
+            let message = format!("invalid reference to FROM-clause entry for table \"{table}\"");
+            SqlError::new(SqlState::UndefinedTable, message).with_hint(hint)
+        }
+        None => {
+            let message = format!("missing FROM-clause entry for table \"{table}\"");
+            SqlError::new(SqlState::UndefinedTable, message)
+        }
+    };
+    resolver.at(span, error.with_cause(cause))
 }
 
 fn missing_column(message: String, hint: Option<String>) -> SqlError {

@@ -2,43 +2,38 @@
 //!
 //! `SELECT (SELECT max(t.a)) FROM t` aggregates the rows of `t`, and the inner query has one row whatever they are.
 
-use plan::{AggregateCall, Expr, Query, Relation};
+use plan::{
+    AggregateCall, Expr, Query, Relation, same,
+    visit::{self, inputs},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
-use super::super::{
-    recursion::inputs,
-    same,
-    scope::{CallKind, Clause, Scope, outer},
-    visit,
-};
-use crate::bind::Resolver;
+use crate::bind::scope::{CallKind, Clause, Scope, outer};
 
-impl Resolver<'_> {
-    /// The column of an aggregate call, in the query that it belongs to; equal calls share one.
-    pub(super) fn collect_aggregate(&mut self, mut call: AggregateCall, scope: &Scope<'_>) -> SqlResult<Expr> {
-        let levels = level(parts(&mut call).map(|part| &*part)).unwrap_or(0);
-        let owner = owner(scope, levels)?;
-        check_place(owner.clause.get())?;
-        if levels > 0 {
-            parts(&mut call).try_for_each(|part| raise(part, levels))?;
-            let is_call = |index: usize| matches!(CallKind::of(index), Some((CallKind::Aggregate, _)));
-            if parts(&mut call).any(|part| visit::columns_of(part).into_iter().any(is_call)) {
-                check_place(Clause::AggregateArgument)?;
-            }
+/// The column of an aggregate call, in the query that it belongs to; equal calls share one.
+pub(super) fn collect_aggregate(mut call: AggregateCall, scope: &Scope<'_>) -> SqlResult<Expr> {
+    let levels = level(parts(&mut call).map(|part| &*part)).unwrap_or(0);
+    let owner = owner(scope, levels)?;
+    check_place(owner.clause.get())?;
+    if levels > 0 {
+        parts(&mut call).try_for_each(|part| raise(part, levels))?;
+        let is_call = |index: usize| matches!(CallKind::of(index), Some((CallKind::Aggregate, _)));
+        if parts(&mut call).any(|part| visit::columns_of(part).into_iter().any(is_call)) {
+            check_place(Clause::AggregateArgument)?;
         }
-        let sql_type = call.sql_type;
-        let mut calls = owner.calls.borrow_mut();
-        let number = match calls.aggregates.iter().position(|known| same::aggregate(known, &call)) {
-            Some(number) => number,
-            None => {
-                calls.aggregates.push(call);
-                calls.aggregates.len() - 1
-            }
-        };
-        let column = CallKind::Aggregate.column(number, sql_type);
-        Ok(if levels > 0 { outer(column, levels) } else { column })
     }
+    let sql_type = call.sql_type;
+    let mut calls = owner.calls.borrow_mut();
+    let number = match calls.aggregates.iter().position(|known| same::aggregate(known, &call)) {
+        Some(number) => number,
+        None => {
+            calls.aggregates.push(call);
+            calls.aggregates.len() - 1
+        }
+    };
+    let column = CallKind::Aggregate.column(number, sql_type);
+    Ok(if levels > 0 { outer(column, levels) } else { column })
 }
 
 /// Notes direct arguments of an ordered-set aggregate, which are values of a whole group; `rest` decides whose it is.

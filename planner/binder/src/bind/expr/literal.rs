@@ -1,14 +1,15 @@
 //! Literals and parameters.
 
-use ::types::{CastContext, Datum, IntervalFields, Numeric, Oid, SqlType};
 use plan::Expr;
+use resolver::data_types;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{self, DateTimeField, Value},
     tokenizer::Span,
 };
+use types::{CastContext, Datum, IntervalFields, Numeric, Oid, SqlType};
 
-use super::super::{Binder, types};
+use crate::bind::Binder;
 
 /// Highest parameter number: the protocol counts them in 16 bits.
 const MAX_PARAMETERS: usize = 65_535;
@@ -83,7 +84,7 @@ impl Binder<'_> {
         let text = value.value.clone().into_string().unwrap_or_default();
         let fields = interval_fields(interval.leading_field.as_ref(), interval.last_field.as_ref())?;
         let precision = interval.leading_precision.or(interval.fractional_seconds_precision);
-        let target = types::interval_of(fields, precision);
+        let target = data_types::interval_of(fields, precision);
         self.literal(Datum::text(text), target, CastContext::Explicit)
             .map_err(|error| self.resolver.at(value.span, error))
     }

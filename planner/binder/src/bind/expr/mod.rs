@@ -4,11 +4,10 @@ mod arguments;
 mod arrays;
 mod call;
 mod collation;
-mod columns;
+pub(super) mod columns;
 mod json_parts;
 mod levels;
 mod literal;
-mod naming;
 mod operator;
 mod ordered_set;
 mod own_operators;
@@ -19,28 +18,34 @@ mod similar;
 mod special;
 mod sql_json;
 mod subquery;
-mod whole_row;
+pub(super) mod whole_row;
 
-use ::types::{CastContext, Oid, SqlType};
-pub(super) use call::function_name;
-pub(super) use collation::check_collatable;
-pub(super) use naming::{expression_name, output_name};
-pub(super) use ordered_set::is_hypothetical;
+pub use call::function_name;
+pub use ordered_set::is_hypothetical;
 use parser::fold;
-use plan::Expr;
+use plan::{Expr, worded::collated};
+use resolver::{
+    data_types::{self, check_collatable},
+    names::is_default,
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, Spanned};
-pub(super) use whole_row::{Shape, row_items};
+use types::{CastContext, Oid, SqlType};
+pub use whole_row::Shape;
+pub(super) use whole_row::row_items;
 
-use super::{Binder, scope::Scope, types};
-use crate::show::collated;
+use crate::bind::{
+    Binder,
+    expr::{columns::missing_table, places::placed},
+    scope::Scope,
+};
 
 impl Binder<'_> {
     /// Binds an expression. Its type may be unknown when it is an untyped literal or parameter.
-    pub(super) fn expr(&mut self, tree: &ast::Expr, scope: &Scope<'_>) -> SqlResult<Expr> {
+    pub fn expr(&mut self, tree: &ast::Expr, scope: &Scope<'_>) -> SqlResult<Expr> {
         let mark = self.budget.begin_expr()?;
         let mut bound =
-            self.nested(|binder| binder.expr_node(tree, scope)).map_err(|error| self.resolver.placed(tree, error))?;
+            self.nested(|binder| binder.expr_node(tree, scope)).map_err(|error| placed(&self.resolver, tree, error))?;
         // An operator repeats no operand, and to measure each link of a chain would be quadratic.
         if !matches!((tree, &bound), (ast::Expr::BinaryOp { .. }, Expr::Call { .. }) | (ast::Expr::Nested(_), _)) {
             self.budget.end_expr(mark, &mut bound)?;
@@ -49,7 +54,7 @@ impl Binder<'_> {
     }
 
     /// Binds several expressions.
-    pub(super) fn exprs<'t>(
+    pub fn exprs<'t>(
         &mut self,
         trees: impl IntoIterator<Item = &'t ast::Expr>,
         scope: &Scope<'_>,
@@ -92,7 +97,7 @@ impl Binder<'_> {
                     Some(row) => Ok(row),
                     None => self
                         .row_variable(&name)?
-                        .ok_or_else(|| self.resolver.missing_table(&name.name, name.span, scope)),
+                        .ok_or_else(|| missing_table(&self.resolver, &name.name, name.span, scope)),
                 }
             }
             _ => match self.predicate(tree, scope)? {
@@ -115,7 +120,7 @@ impl Binder<'_> {
                     let name = self.resolver.object_name(name)?;
                     let Some((depth, table, found)) = scope.find_table(&name.schema, &name.name) else {
                         let row = self.row_variable(&name)?;
-                        let row = row.ok_or_else(|| self.resolver.missing_table(&name.name, name.span, scope))?;
+                        let row = row.ok_or_else(|| missing_table(&self.resolver, &name.name, name.span, scope))?;
                         bound.extend(self.row_fields(&row)?.into_iter().map(|(_, field)| field));
                         continue;
                     };
@@ -128,7 +133,7 @@ impl Binder<'_> {
     }
 
     /// An expression that must be boolean.
-    pub(in crate::bind) fn boolean(&mut self, tree: &ast::Expr, clause: &str, scope: &Scope<'_>) -> SqlResult<Expr> {
+    pub fn boolean(&mut self, tree: &ast::Expr, clause: &str, scope: &Scope<'_>) -> SqlResult<Expr> {
         let expr = self.expr(tree, scope)?;
         self.condition(expr, clause).map_err(|error| self.resolver.at(tree.span(), error))
     }
@@ -153,7 +158,7 @@ impl Binder<'_> {
                 self.array_of_type(&array.elem, target, scope)?
             }
             (ast::Expr::Array(array), None) if array.elem.is_empty() && functions::element_of(target.oid).is_some() => {
-                let message = format!("array is not a valid {}", types::type_name(target));
+                let message = format!("array is not a valid {}", data_types::type_name(target));
                 return Err(SqlError::new(SqlState::DatatypeMismatch, message));
             }
             (ast::Expr::Array(array), None) if functions::element_of(target.oid).is_some() => {
@@ -182,9 +187,4 @@ impl Binder<'_> {
     pub(super) fn implicit(&mut self, expr: Expr, oid: Oid) -> SqlResult<Expr> {
         self.coerce(expr, SqlType::new(oid), CastContext::Implicit)
     }
-}
-
-/// Whether a name is the bare word DEFAULT.
-pub(super) fn is_default(name: &ast::Ident) -> bool {
-    name.quote_style.is_none() && name.value.eq_ignore_ascii_case("default")
 }

@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 
 use parser::fold;
-use plan::{Expr, limits::check_items};
+use plan::{Expr, limits::check_items, worded::in_words};
+use resolver::Resolver;
 use sql_error::{SqlError, SqlResult};
 use sqlparser::ast::{self, BinaryOperator, UnaryOperator};
 use types::{Datum, Oid, SqlType};
 
-use super::super::{Binder, scope::Scope};
-use crate::{bind::Resolver, show::in_words};
+use crate::bind::{Binder, scope::Scope};
 
 impl Binder<'_> {
     pub(super) fn binary(
@@ -150,7 +150,7 @@ impl Binder<'_> {
         if let ("-", ast::Expr::Value(ast::ValueWithSpan { value: ast::Value::Number(digits, _), .. })) = (symbol, tree)
             && matches!(digits.as_str(), "2147483648" | "9223372036854775808")
         {
-            return super::literal::number(&format!("-{digits}"));
+            return crate::bind::expr::literal::number(&format!("-{digits}"));
         }
         let operand = self.expr(tree, scope)?;
         if symbol == "-"

@@ -3,16 +3,17 @@
 //! percentile_cont, percentile_disc and mode take their direct arguments and then the sorted values. The hypothetical
 //! ones (rank and its like) ask where a row would stand: they are spelled out as counts of the rows before it.
 
-use plan::{AggregateCall, Expr, SortKey};
+use plan::{AggregateCall, Expr, SortKey, worded::hypothetical};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Datum, Oid, SqlType};
 
-use super::{
-    super::{Binder, scope::Scope},
-    levels::collect_direct,
+use crate::bind::{
+    Binder,
+    expr::levels::{collect_aggregate, collect_direct},
+    query::sort_key,
+    scope::Scope,
 };
-use crate::{bind::Resolver, show::hypothetical};
 
 /// Whether a name stands for an aggregate that needs WITHIN GROUP.
 pub(super) fn is_ordered_set(name: &str) -> bool {
@@ -20,7 +21,7 @@ pub(super) fn is_ordered_set(name: &str) -> bool {
 }
 
 /// Whether WITHIN GROUP gives the name its second meaning.
-pub(in crate::bind) fn is_hypothetical(name: &str) -> bool {
+pub fn is_hypothetical(name: &str) -> bool {
     matches!(name, "rank" | "dense_rank" | "percent_rank" | "cume_dist")
 }
 
@@ -66,11 +67,11 @@ impl Binder<'_> {
         let order_by = args[first..]
             .iter()
             .zip(&keys)
-            .map(|(arg, (_, options))| self.resolver.sort_key(arg.clone(), options))
+            .map(|(arg, (_, options))| sort_key(arg.clone(), options))
             .collect::<SqlResult<Vec<_>>>()?;
         let sql_type = found.result;
         let call = AggregateCall { function: found.function, args, distinct: false, filter, order_by, sql_type };
-        self.resolver.collect_aggregate(call, scope)
+        collect_aggregate(call, scope)
     }
 
     fn hypothetical(
@@ -95,27 +96,27 @@ impl Binder<'_> {
         for (value, (key, options)) in direct.into_iter().zip(keys) {
             let (mut both, _) = self.unify(vec![value, key], "WITHIN GROUP")?;
             let (key, value) = (both.pop().unwrap_or(Expr::Default), both.pop().unwrap_or(Expr::Default));
-            pairs.push((value, self.resolver.sort_key(key, &options)?));
+            pairs.push((value, sort_key(key, &options)?));
         }
         if self.keeps_conversions {
-            return self.resolver.shown_hypothetical(name, pairs, filter, scope);
+            return shown_hypothetical(name, pairs, filter, scope);
         }
         let row = Expr::Row(pairs.iter().map(|(_, key)| key.expr.clone()).collect());
         let before = self.before(&pairs, name == "cume_dist")?;
         let counted = with_condition(before, filter.clone());
         let one = integer(1);
         if name == "dense_rank" {
-            let count = self.resolver.count(Some(row), Some(counted), scope)?;
+            let count = count_rows(Some(row), Some(counted), scope)?;
             return self.operator("+", count, one);
         }
-        let count = self.resolver.count(None, Some(counted), scope)?;
+        let count = count_rows(None, Some(counted), scope)?;
         let float =
             |binder: &mut Self, expr| binder.coerce(expr, SqlType::new(Oid::FLOAT8), types::CastContext::Explicit);
         match name {
             "rank" => self.operator("+", count, one),
             "percent_rank" => {
                 // A group without rows has nothing that the row could be behind.
-                let all = self.resolver.count(None, filter, scope)?;
+                let all = count_rows(None, filter, scope)?;
                 let (count, all) = (float(self, count)?, float(self, all)?);
                 let zero = Expr::Constant { value: Datum::Float8(0.0), sql_type: SqlType::new(Oid::FLOAT8) };
                 let none = self.operator("=", all.clone(), zero.clone())?;
@@ -124,7 +125,7 @@ impl Binder<'_> {
                 Ok(Expr::Case { branches: vec![(none, zero)], otherwise: Box::new(share), sql_type })
             }
             _ => {
-                let all = self.resolver.count(None, filter, scope)?;
+                let all = count_rows(None, filter, scope)?;
                 let (count, all) = (self.operator("+", count, one.clone())?, self.operator("+", all, one)?);
                 let (count, all) = (float(self, count)?, float(self, all)?);
                 self.operator("/", count, all)
@@ -159,36 +160,33 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The call as it was written, in a query that is only shown.
-    fn shown_hypothetical(
-        &mut self,
-        name: &str,
-        pairs: Vec<(Expr, SortKey)>,
-        filter: Option<Expr>,
-        scope: &Scope<'_>,
-    ) -> SqlResult<Expr> {
-        let function = hypothetical(name).ok_or_else(|| SqlError::internal("an unknown hypothetical-set aggregate"))?;
-        let (mut args, order_by): (Vec<Expr>, Vec<SortKey>) = pairs.into_iter().unzip();
-        args.extend(order_by.iter().map(|key| key.expr.clone()));
-        let sql_type = SqlType::new(function.result);
-        self.collect_aggregate(AggregateCall { function, args, distinct: false, filter, order_by, sql_type }, scope)
-    }
+/// The call as it was written, in a query that is only shown.
+fn shown_hypothetical(
+    name: &str,
+    pairs: Vec<(Expr, SortKey)>,
+    filter: Option<Expr>,
+    scope: &Scope<'_>,
+) -> SqlResult<Expr> {
+    let function = hypothetical(name).ok_or_else(|| SqlError::internal("an unknown hypothetical-set aggregate"))?;
+    let (mut args, order_by): (Vec<Expr>, Vec<SortKey>) = pairs.into_iter().unzip();
+    args.extend(order_by.iter().map(|key| key.expr.clone()));
+    let sql_type = SqlType::new(function.result);
+    collect_aggregate(AggregateCall { function, args, distinct: false, filter, order_by, sql_type }, scope)
+}
 
-    /// `count(*)` or `count(DISTINCT row)` of the rows that pass a condition.
-    fn count(&mut self, row: Option<Expr>, filter: Option<Expr>, scope: &Scope<'_>) -> SqlResult<Expr> {
-        let args: Vec<Expr> = row.into_iter().collect();
-        let found = functions::resolve_aggregate("count", &args.iter().map(Expr::sql_type).collect::<Vec<_>>())?;
-        let call = AggregateCall {
-            function: found.function,
-            distinct: !args.is_empty(),
-            args,
-            filter,
-            order_by: Vec::new(),
-            sql_type: found.result,
-        };
-        self.collect_aggregate(call, scope)
-    }
+/// `count(*)` or `count(DISTINCT row)` of the rows that pass a condition.
+fn count_rows(row: Option<Expr>, filter: Option<Expr>, scope: &Scope<'_>) -> SqlResult<Expr> {
+    let args: Vec<Expr> = row.into_iter().collect();
+    let found = functions::resolve_aggregate("count", &args.iter().map(Expr::sql_type).collect::<Vec<_>>())?;
+    let call = AggregateCall {
+        function: found.function,
+        distinct: !args.is_empty(),
+        args,
+        filter,
+        order_by: Vec::new(),
+        sql_type: found.result,
+    };
+    collect_aggregate(call, scope)
 }
 
 /// Why a function cannot have WITHIN GROUP: there is none with these arguments, or it is of another kind.

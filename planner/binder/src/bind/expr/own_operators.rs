@@ -3,20 +3,19 @@
 //! A built-in operator for exactly the given types comes first, then one of these for them, then whatever built-in one the
 //! operands can be converted for, and last one of these that they can be.
 
-use catalog::{CastDescriptor, CastMethod, OperatorDescriptor};
+use catalog::CastMethod;
 use functions::{builtin, cast::cast_context};
 use plan::Expr;
+use resolver::data_types::type_name;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::{CastContext, Oid, SqlType};
 
-use super::super::{
+use crate::bind::{
     Binder,
     routines::Given,
     scope::{Clause, Scope},
-    types::type_name,
 };
-use crate::bind::Resolver;
 
 impl Binder<'_> {
     /// The call of an operator that the catalog defines. `exact`: for operands of these types only.
@@ -165,28 +164,5 @@ impl Binder<'_> {
                 Ok(Some(Expr::Cast { input: Box::new(shown), sql_type: target, context: CastContext::Explicit }))
             }
         }
-    }
-}
-
-impl Resolver<'_> {
-    /// The operators of a symbol, with the schemas that they are in.
-    pub(in crate::bind) fn own_operators(&self, symbol: &str) -> impl Iterator<Item = (Oid, &OperatorDescriptor)> {
-        self.catalog().extended_schemas().flat_map(move |schema| {
-            let named = schema.operators.iter().filter(move |operator| operator.name == symbol);
-            named.map(move |operator| (schema.oid, operator))
-        })
-    }
-
-    /// Whether a built-in operator takes exactly these operands.
-    pub(super) fn is_builtin_operator(symbol: &str, left: Oid, right: Oid) -> bool {
-        builtin::operators_named(symbol).any(|known| (known.left, known.right) == (left, right))
-    }
-
-    /// The cast between two types that the catalog defines, with its schema.
-    pub(in crate::bind) fn own_cast_between(&self, source: Oid, target: Oid) -> Option<(Oid, &CastDescriptor)> {
-        self.catalog().extended_schemas().find_map(|schema| {
-            let found = schema.casts.iter().find(|cast| (cast.source, cast.target) == (source, target))?;
-            Some((schema.oid, found))
-        })
     }
 }

@@ -1,11 +1,12 @@
 //! Constructors of user-defined range types: calls of the type's name, or of its multirange type's.
 
 use plan::Expr;
+use resolver::names::Name;
 use sql_error::SqlResult;
 use sqlparser::ast;
 use types::{Datum, Oid, SqlType};
 
-use super::super::{Binder, names::Name, scope::Scope};
+use crate::bind::{Binder, scope::Scope};
 
 impl Binder<'_> {
     /// A range or multirange of a user-defined type; `None` if the name is not that of one.

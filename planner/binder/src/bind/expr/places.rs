@@ -3,98 +3,96 @@
 
 use std::ops::ControlFlow;
 
-use parser::Positions;
+use parser::{Positions, visit::visit_expressions};
+use resolver::Resolver;
 use sql_error::{SqlError, SqlState};
 use sqlparser::{
     ast::{self, Expr as E, Spanned, Value},
     tokenizer::Span,
 };
 
-use super::operator::symbol;
-use crate::bind::{Resolver, causes::InvalidLiteral};
+use crate::bind::{causes::InvalidLiteral, expr::operator::symbol};
 
-impl Resolver<'_> {
-    /// The error with its place. Errors from further inside have theirs already.
-    pub(super) fn placed(&self, tree: &E, error: SqlError) -> SqlError {
-        if error.fields().position.is_some() {
-            return error;
-        }
-        match error.state() {
-            SqlState::UndefinedFunction | SqlState::AmbiguousFunction => self.at_operator(tree, error),
-            // The type is there, and does not take the text.
-            state
-                if let E::Cast { expr, .. } = tree
-                    && is_text(expr)
-                    && (state.code().starts_with("22") || state == SqlState::InvalidSchemaName) =>
-            {
-                self.at(expr.span(), error)
-            }
-            SqlState::WrongObjectType | SqlState::SyntaxError | SqlState::DatatypeMismatch
-                if matches!(tree, E::AnyOp { .. } | E::AllOp { .. } | E::InSubquery { .. } | E::Collate { .. }) =>
-            {
-                self.at_operator(tree, error)
-            }
-            SqlState::SyntaxError if let E::Subquery(query) = tree => self.at_word("(", query.span(), error),
-            SqlState::InvalidTextRepresentation
-            | SqlState::InvalidDatetimeFormat
-            | SqlState::DatetimeFieldOverflow
-            | SqlState::IntervalFieldOverflow
-            | SqlState::InvalidTimeZoneDisplacement
-            | SqlState::NumericValueOutOfRange => self.at(literal_in(tree, error.cause()), error),
-            SqlState::CannotCoerce if let E::Cast { kind, expr, .. } = tree => match kind {
-                ast::CastKind::DoubleColon => self.at_next("::", expr.span(), error),
-                _ => self.at_word("cast", expr.span(), error),
-            },
-            SqlState::DatatypeMismatch
-            | SqlState::CannotCoerce
-            | SqlState::WrongObjectType
-            | SqlState::SyntaxError
-            | SqlState::UndefinedObject
-            | SqlState::InvalidName => self.at(tree.span(), error),
-            _ => error,
-        }
+/// The error with its place. Errors from further inside have theirs already.
+pub(super) fn placed(resolver: &Resolver<'_>, tree: &E, error: SqlError) -> SqlError {
+    if error.fields().position.is_some() {
+        return error;
     }
-
-    /// The error at the operator of an expression, or where the expression begins.
-    fn at_operator(&self, tree: &E, error: SqlError) -> SqlError {
-        let behind = |word: &str, before: &E, error| self.at_next(word, before.span(), error);
-        match tree {
-            E::IsDistinctFrom(left, _) | E::IsNotDistinctFrom(left, _) | E::IsNormalized { expr: left, .. } => {
-                behind("is", left, error)
-            }
-            E::AtTimeZone { timestamp, .. } => behind("at", timestamp, error),
-            E::Collate { expr, .. } => behind("collate", expr, error),
-            _ => match operator_of(tree) {
-                Some((word, after)) => self.at_word(&word, after, error),
-                None => self.at(tree.span(), error),
-            },
+    match error.state() {
+        SqlState::UndefinedFunction | SqlState::AmbiguousFunction => at_operator(resolver, tree, error),
+        // The type is there, and does not take the text.
+        state
+            if let E::Cast { expr, .. } = tree
+                && is_text(expr)
+                && (state.code().starts_with("22") || state == SqlState::InvalidSchemaName) =>
+        {
+            resolver.at(expr.span(), error)
         }
+        SqlState::WrongObjectType | SqlState::SyntaxError | SqlState::DatatypeMismatch
+            if matches!(tree, E::AnyOp { .. } | E::AllOp { .. } | E::InSubquery { .. } | E::Collate { .. }) =>
+        {
+            at_operator(resolver, tree, error)
+        }
+        SqlState::SyntaxError if let E::Subquery(query) = tree => at_word(resolver, "(", query.span(), error),
+        SqlState::InvalidTextRepresentation
+        | SqlState::InvalidDatetimeFormat
+        | SqlState::DatetimeFieldOverflow
+        | SqlState::IntervalFieldOverflow
+        | SqlState::InvalidTimeZoneDisplacement
+        | SqlState::NumericValueOutOfRange => resolver.at(literal_in(tree, error.cause()), error),
+        SqlState::CannotCoerce if let E::Cast { kind, expr, .. } = tree => match kind {
+            ast::CastKind::DoubleColon => at_next(resolver, "::", expr.span(), error),
+            _ => at_word(resolver, "cast", expr.span(), error),
+        },
+        SqlState::DatatypeMismatch
+        | SqlState::CannotCoerce
+        | SqlState::WrongObjectType
+        | SqlState::SyntaxError
+        | SqlState::UndefinedObject
+        | SqlState::InvalidName => resolver.at(tree.span(), error),
+        _ => error,
     }
+}
 
-    /// The error at the first place of a sign or word behind something.
-    fn at_next(&self, sign: &str, before: Span, error: SqlError) -> SqlError {
-        if before == Span::empty() {
-            return error;
+/// The error at the operator of an expression, or where the expression begins.
+fn at_operator(resolver: &Resolver<'_>, tree: &E, error: SqlError) -> SqlError {
+    let behind = |word: &str, before: &E, error| at_next(resolver, word, before.span(), error);
+    match tree {
+        E::IsDistinctFrom(left, _) | E::IsNotDistinctFrom(left, _) | E::IsNormalized { expr: left, .. } => {
+            behind("is", left, error)
         }
-        let positions = Positions::new(self.source);
-        let start = positions.offset(before.end);
-        match self.source.get(start..).and_then(|behind| behind.to_ascii_lowercase().find(sign)) {
-            Some(at) => error.with_position(positions.position(start + at)),
-            None => error,
-        }
+        E::AtTimeZone { timestamp, .. } => behind("at", timestamp, error),
+        E::Collate { expr, .. } => behind("collate", expr, error),
+        _ => match operator_of(tree) {
+            Some((word, after)) => at_word(resolver, &word, after, error),
+            None => resolver.at(tree.span(), error),
+        },
     }
+}
 
-    /// The error at the last place of a word before something.
-    pub(super) fn at_word(&self, word: &str, behind: Span, error: SqlError) -> SqlError {
-        if behind == Span::empty() {
-            return error;
-        }
-        let positions = Positions::new(self.source);
-        let before = self.source.get(..positions.offset(behind.start)).unwrap_or_default();
-        match before.to_ascii_lowercase().rfind(word) {
-            Some(at) => error.with_position(positions.position(at)),
-            None => error,
-        }
+/// The error at the first place of a sign or word behind something.
+fn at_next(resolver: &Resolver<'_>, sign: &str, before: Span, error: SqlError) -> SqlError {
+    if before == Span::empty() {
+        return error;
+    }
+    let positions = Positions::new(resolver.source);
+    let start = positions.offset(before.end);
+    match resolver.source.get(start..).and_then(|behind| behind.to_ascii_lowercase().find(sign)) {
+        Some(at) => error.with_position(positions.position(start + at)),
+        None => error,
+    }
+}
+
+/// The error at the last place of a word before something.
+pub(super) fn at_word(resolver: &Resolver<'_>, word: &str, behind: Span, error: SqlError) -> SqlError {
+    if behind == Span::empty() {
+        return error;
+    }
+    let positions = Positions::new(resolver.source);
+    let before = resolver.source.get(..positions.offset(behind.start)).unwrap_or_default();
+    match before.to_ascii_lowercase().rfind(word) {
+        Some(at) => error.with_position(positions.position(at)),
+        None => error,
     }
 }
 
@@ -123,7 +121,7 @@ fn is_text(expr: &E) -> bool {
 /// The literal that was refused, or else the only one that there is.
 fn literal_in(tree: &E, refused: Option<&InvalidLiteral>) -> Span {
     let mut literals = Vec::new();
-    let quoted = ast::visit_expressions(tree, |expr| {
+    let quoted = visit_expressions(tree, |expr| {
         if let E::Value(ast::ValueWithSpan { value: Value::SingleQuotedString(text), span }) = expr {
             if refused.is_some_and(|refused| *refused.0 == **text) {
                 return ControlFlow::Break(*span);

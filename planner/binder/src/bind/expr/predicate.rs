@@ -1,17 +1,17 @@
 //! IS, BETWEEN, IN, LIKE and CASE.
 
-use plan::Expr;
+use plan::{Expr, visit};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Datum, Oid, SqlType};
 
-use super::{
-    super::{
-        Binder,
-        scope::{CallKind, Scope},
-        visit,
+use crate::bind::{
+    Binder,
+    expr::{
+        operator::{RowItem, combine, row_of},
+        whole_row::record_null_test,
     },
-    operator::{RowItem, combine, row_of},
+    scope::{CallKind, Scope},
 };
 
 impl Binder<'_> {
@@ -73,7 +73,7 @@ impl Binder<'_> {
         }
         let input = self.expr(tree, scope)?;
         if input.sql_type().oid.is_row() {
-            return self.resolver.record_null_test(input, negated);
+            return record_null_test(input, negated);
         }
         // What is only tested for NULL may be of any type: a parameter's is decided elsewhere.
         let input = if matches!(input, Expr::Parameter { .. }) { input } else { self.known_type(input)? };

@@ -5,7 +5,7 @@
 
 use types::edit_distance::distance;
 
-use super::super::scope::Scope;
+use crate::bind::scope::Scope;
 
 /// Mistakes in a name before it is another one.
 const MISTAKES_MAX: usize = 3;

@@ -1,12 +1,11 @@
 //! Calls that SQL writes with a syntax of their own: EXTRACT, SUBSTRING, TRIM and so on.
 
-use plan::Expr;
+use plan::{Expr, worded::in_words};
 use sql_error::{SqlError, SqlResult};
 use sqlparser::ast::{self, Expr as E, TrimWhereField};
 use types::{Datum, Oid, SqlType};
 
-use super::super::{Binder, scope::Scope};
-use crate::show::in_words;
+use crate::bind::{Binder, scope::Scope};
 
 impl Binder<'_> {
     /// Everything that no other part of the binder takes.

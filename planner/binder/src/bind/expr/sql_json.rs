@@ -5,10 +5,11 @@
 use functions::sql_json::{self, Options};
 use parser::SQL_JSON;
 use plan::Expr;
+use resolver::data_types::type_name;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Category, Datum, Oid, SqlType};
 
-use crate::bind::{Binder, types::type_name};
+use crate::bind::Binder;
 
 fn constant(value: Datum, oid: Oid) -> Expr {
     Expr::Constant { value, sql_type: SqlType::new(oid) }

@@ -1,19 +1,16 @@
 //! Subqueries as values and conditions.
 
-use ::types::{Datum, Oid, SqlType};
 use plan::{Expr, Field, Query, Relation, SubqueryKind};
+use resolver::{Resolver, data_types};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
+use types::{Datum, Oid, SqlType};
 
-use super::{
-    super::{
-        Binder,
-        scope::{Scope, outer},
-        types,
-    },
-    operator::row_of,
+use crate::bind::{
+    Binder,
+    expr::operator::row_of,
+    scope::{Scope, outer},
 };
-use crate::bind::Resolver;
 
 impl Binder<'_> {
     pub(super) fn exists(&mut self, query: &ast::Query, negated: bool, scope: &Scope<'_>) -> SqlResult<Expr> {
@@ -35,7 +32,7 @@ impl Binder<'_> {
         let shown = self.shown_query(query, scope)?;
         let mut query = Query { shown, ..self.one_column(query, scope)? };
         self.keep_column_names(&mut query);
-        let sql_type = types::array_of(query.fields[0].sql_type)?;
+        let sql_type = data_types::array_of(query.fields[0].sql_type)?;
         Ok(Expr::Subquery { kind: SubqueryKind::Array, query: Box::new(query), sql_type })
     }
 
@@ -112,7 +109,7 @@ impl Binder<'_> {
             targets.push(found.args[1]);
             operators.push(found.function);
         }
-        self.convert_query(&mut query, &targets, ::types::CastContext::Implicit)?;
+        self.convert_query(&mut query, &targets, types::CastContext::Implicit)?;
         let kind = match all {
             true => SubqueryKind::All { inputs: converted, operators },
             false => SubqueryKind::Any { inputs: converted, operators },
@@ -155,7 +152,7 @@ impl Binder<'_> {
             _ => field.sql_type,
         };
         let types: Vec<SqlType> = query.fields.iter().zip(&inputs).map(known).collect();
-        self.convert_query(&mut query, &types, ::types::CastContext::Implicit)?;
+        self.convert_query(&mut query, &types, types::CastContext::Implicit)?;
         let boolean = SqlType::new(Oid::BOOL);
         let mut operator = functions::resolve_operator("=", Some(boolean), boolean)?.function;
         let column = |(index, sql_type): (usize, &SqlType)| Expr::Column { index, sql_type: *sql_type };

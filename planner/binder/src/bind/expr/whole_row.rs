@@ -6,22 +6,21 @@
 
 use std::sync::Arc;
 
-use ::types::{ArrayValue, Datum, Oid, SqlType};
 use parser::fold;
 use plan::{Expr, Field};
+use resolver::data_types;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
+use types::{ArrayValue, Datum, Oid, SqlType};
 
-use super::super::{
+use crate::bind::{
     Binder,
-    routines::Given,
+    routines::{Given, call::may_be_routine},
     scope::{Scope, outer},
-    types,
 };
-use crate::bind::Resolver;
 
 /// Names and types of a row's fields.
-pub(in crate::bind) type Shape = Vec<(String, SqlType)>;
+pub type Shape = Vec<(String, SqlType)>;
 
 impl Binder<'_> {
     /// The type of rows with these fields.
@@ -34,7 +33,7 @@ impl Binder<'_> {
     }
 
     /// The fields of a row, as far as their names are known.
-    pub(in crate::bind) fn shape_of(&self, expr: &Expr) -> Option<Shape> {
+    pub fn shape_of(&self, expr: &Expr) -> Option<Shape> {
         if let Expr::Row(items) = expr {
             let fields = items.iter().enumerate();
             return Some(fields.map(|(at, item)| (format!("f{}", at + 1), item.sql_type())).collect());
@@ -105,17 +104,19 @@ impl Binder<'_> {
         if !record.sql_type().oid.is_row() {
             let message = format!(
                 "column notation .{name} applied to type {}, which is not a composite type",
-                types::type_name(record.sql_type())
+                data_types::type_name(record.sql_type())
             );
             return Err(SqlError::new(SqlState::WrongObjectType, message));
         }
         let shape = self.shape_of(&record).unwrap_or_default();
         match shape.iter().position(|(field, _)| field == name) {
-            Some(at) => self.resolver.field_at(record, at, shape[at].1),
+            Some(at) => field_at(record, at, shape[at].1),
             None => {
                 let message = match record.sql_type().oid {
                     Oid::RECORD => format!("could not identify column \"{name}\" in record data type"),
-                    _ => format!("column \"{name}\" not found in data type {}", types::type_name(record.sql_type())),
+                    _ => {
+                        format!("column \"{name}\" not found in data type {}", data_types::type_name(record.sql_type()))
+                    }
                 };
                 Err(SqlError::new(SqlState::UndefinedColumn, message))
             }
@@ -134,7 +135,7 @@ impl Binder<'_> {
     /// The call of a function that the catalog defines for rows of this type.
     pub(super) fn function_of_row(&mut self, record: Expr, name: &ast::Ident, scope: &Scope<'_>) -> Option<Expr> {
         let name = self.resolver.name_of_parts(vec![fold(name)], name.span).ok()?;
-        if !self.resolver.may_be_routine(&name) {
+        if !may_be_routine(&self.resolver, &name) {
             return None;
         }
         let given = Given { args: vec![record], names: Vec::new(), variadic: false };
@@ -151,10 +152,7 @@ impl Binder<'_> {
             .into_iter()
             .enumerate()
             .map(|(at, (name, sql_type))| {
-                Ok((
-                    Field { name, sql_type, origin: (0, 0) },
-                    self.resolver.field_at(self.budget.copy(record)?, at, sql_type)?,
-                ))
+                Ok((Field { name, sql_type, origin: (0, 0) }, field_at(self.budget.copy(record)?, at, sql_type)?))
             })
             .collect()
     }
@@ -195,7 +193,7 @@ impl Binder<'_> {
             let oid = arg.sql_type().oid;
             let by_settings =
                 matches!(oid.element_type().unwrap_or(oid), Oid::TIMESTAMPTZ | Oid::INTERVAL | Oid::BYTEA);
-            !matches!(arg, Expr::Row(_)) && (by_settings || ::types::names::needs_names(arg.sql_type()))
+            !matches!(arg, Expr::Row(_)) && (by_settings || types::names::needs_names(arg.sql_type()))
         };
         let structured = |arg: &Expr| arg.sql_type().oid.is_row() || arg.sql_type().oid.element_type().is_some();
         let of_rows =
@@ -256,24 +254,22 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    pub(in crate::bind) fn field_at(&mut self, record: Expr, at: usize, sql_type: SqlType) -> SqlResult<Expr> {
-        if let Some(items) = row_items(&record) {
-            return Ok(items[at].clone());
-        }
-        let position = Expr::Constant { value: Datum::Int4(at as i32), sql_type: SqlType::new(Oid::INT4) };
-        Ok(Expr::Call { function: functions::record_field(), args: vec![record, position], sql_type })
+pub(in crate::bind) fn field_at(record: Expr, at: usize, sql_type: SqlType) -> SqlResult<Expr> {
+    if let Some(items) = row_items(&record) {
+        return Ok(items[at].clone());
     }
+    let position = Expr::Constant { value: Datum::Int4(at as i32), sql_type: SqlType::new(Oid::INT4) };
+    Ok(Expr::Call { function: functions::record_field(), args: vec![record, position], sql_type })
+}
 
-    /// IS NULL and IS NOT NULL of a row that is not spelled out.
-    pub(super) fn record_null_test(&mut self, record: Expr, negated: bool) -> SqlResult<Expr> {
-        let negated = Expr::Constant { value: Datum::Bool(negated), sql_type: SqlType::new(Oid::BOOL) };
-        Ok(Expr::Call {
-            function: functions::record_is_null(),
-            args: vec![record, negated],
-            sql_type: SqlType::new(Oid::BOOL),
-        })
-    }
+/// IS NULL and IS NOT NULL of a row that is not spelled out.
+pub(super) fn record_null_test(record: Expr, negated: bool) -> SqlResult<Expr> {
+    let negated = Expr::Constant { value: Datum::Bool(negated), sql_type: SqlType::new(Oid::BOOL) };
+    Ok(Expr::Call {
+        function: functions::record_is_null(),
+        args: vec![record, negated],
+        sql_type: SqlType::new(Oid::BOOL),
+    })
 }
 
 fn is_null(expr: Expr) -> Expr {

@@ -11,21 +11,23 @@ use catalog::{
 };
 use functions::polymorphic;
 use parser::{AggregateOptions, CreateAggregate, RawArgument, RawParts, RelationName, fold};
-use plan::{Ddl, Expr, Fold, FrameBound, RoutineAnswer, RoutineCall, WindowFunction};
+use plan::{Ddl, Expr, Fold, FrameBound, RoutineAnswer, RoutineCall, WindowFunction, visit::has_subquery};
+use resolver::{
+    data_types::{array_of, type_name},
+    names::Name,
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{CastContext, Datum, Oid, SqlType, quote::quote_identifier, type_names::format_type};
 
-use super::{
-    super::{
-        Binder, has_subquery,
-        late::is_volatile,
-        names::Name,
-        scope::{CallKind, Clause, Scope},
-        types::{array_of, type_name},
+use crate::bind::{
+    Binder,
+    late::is_volatile,
+    routines::{
+        body::ArgumentNames,
+        inputs::{Chosen, Given},
     },
-    body::ArgumentNames,
-    inputs::{Chosen, Given},
+    scope::{CallKind, Clause, Scope},
 };
 
 /// Stands for whatever a polymorphic argument will be while an aggregate is defined. Hardly a function takes it that does

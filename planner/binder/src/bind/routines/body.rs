@@ -1,15 +1,18 @@
 //! Bodies in SQL: their statements, the names of arguments in them, and what the last one answers.
 
 use catalog::{Language, RoutineArgument, RoutineDescriptor};
+use collation_pass::ParameterCollations;
 use functions::polymorphic;
-use parser::{Command, Parsed, parse};
+use parser::{Command, Parsed, edits::Edits, parse};
 use plan::{Expr, Field, Returning, RoutineCall, Statement};
+use resolver::{BindContext, VariableType, data_types::type_name};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Oid, SqlType, type_names::format_type};
 
-use super::{
-    super::{BindContext, Binder, Bound, edits::Edits, statement, types::type_name},
-    variables::{NameConflict, Variable, VariableType, Variables},
+use crate::bind::{
+    Binder, Bound,
+    routines::variables::{NameConflict, Variable, Variables},
+    statement,
 };
 
 /// Names of a SQL routine's arguments; columns of the same names hide them.
@@ -60,7 +63,9 @@ impl Variables for ArgumentNames<'_> {
     fn conflict(&self) -> NameConflict {
         NameConflict::UseColumn
     }
+}
 
+impl ParameterCollations for ArgumentNames<'_> {
     fn collation(&self, _: usize) -> Option<&str> {
         self.collation
     }
@@ -71,7 +76,7 @@ pub(super) fn statements(routine: &RoutineDescriptor) -> SqlResult<Vec<Parsed>> 
     let body = routine.body.as_str();
     match routine.language {
         Language::Sql => return parse(body),
-        Language::Internal => return parse(&super::internal::call(routine)?),
+        Language::Internal => return parse(&crate::bind::routines::internal::call(routine)?),
         Language::StandardSql | Language::PlPgSql => {}
     }
     match body.strip_prefix("RETURN ") {
@@ -103,7 +108,7 @@ pub fn check_sql_body(routine: &RoutineDescriptor, context: &BindContext<'_>) ->
         return statements(routine).map(drop);
     }
     let binder = Binder::new(context, "");
-    let columns = super::result::declared_columns(&binder, routine);
+    let columns = crate::bind::routines::result::declared_columns(&binder, routine);
     let columns = columns.map(|columns| columns.into_iter().map(|(_, sql_type)| sql_type).collect::<Vec<_>>());
     bind_body(routine, None, columns.as_deref(), context).map(drop)
 }

@@ -7,16 +7,20 @@ use std::sync::Arc;
 
 use catalog::{ArgumentMode, RoutineDescriptor, RoutineKind, rights::Privileges, session_functions::functions_named};
 use plan::{Expr, Field, Relation, RoutineAnswer, RoutineCall};
+use resolver::{Resolver, names::Name};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast;
 use types::{Oid, SqlType};
 
-use super::{
-    super::{Binder, names::Name, scope::Scope, sets},
-    inputs::Given,
-    result::Columns,
+use crate::bind::{
+    Binder,
+    routines::{
+        inputs::Given,
+        result::{Columns, as_relation, defined_columns},
+    },
+    scope::Scope,
+    sets,
 };
-use crate::bind::Resolver;
 
 /// A call that is bound but for what becomes of its result.
 pub(super) struct Found {
@@ -68,10 +72,10 @@ impl Binder<'_> {
             Ok(found) => found,
             Err(given) => return Ok(Err(given)),
         };
-        let defined = self.resolver.defined_columns(alias)?;
+        let defined = defined_columns(&self.resolver, alias)?;
         let shown = alias.map_or_else(|| name.name.clone(), |alias| parser::fold(&alias.name));
         let row_type = if let Columns::Row(_, named) = &found.columns { *named } else { None };
-        let (relation, fields) = self.resolver.as_relation(found.call, found.columns, defined, &shown)?;
+        let (relation, fields) = as_relation(found.call, found.columns, defined, &shown)?;
         Ok(Ok(RoutineSource { relation, fields, row_type }))
     }
 
@@ -80,7 +84,7 @@ impl Binder<'_> {
         let shown = name.display();
         let missing = |binder: &Self, given: &Given| {
             let types: Vec<String> =
-                given.args.iter().map(|arg| super::super::types::type_name(arg.sql_type())).collect();
+                given.args.iter().map(|arg| resolver::data_types::type_name(arg.sql_type())).collect();
             let message = format!("procedure {shown}({}) does not exist", types.join(", "));
             binder.resolver.at(name.span, SqlError::new(SqlState::UndefinedFunction, message)).with_hint(
                 "No procedure matches the given name and argument types. You might need to add explicit type casts.",
@@ -155,7 +159,7 @@ impl Binder<'_> {
                         let chosen = self.choose_routine(name, others.clone(), &given, kind);
                         chosen.map_err(|error| rename(error, kind))?;
                     }
-                    Err(self.resolver.wrong_kind(other, &given))
+                    Err(wrong_kind(other, &given))
                 }
                 _ => Ok(Err(given)),
             };
@@ -206,27 +210,25 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// Whether the catalog has a routine that a call of this name can mean.
-    pub(in crate::bind) fn may_be_routine(&self, name: &Name) -> bool {
-        let mut named = self.catalog().routines_named(&name.name).chain(functions_named(&name.name));
-        named.next().is_some() && !self.routines_of(name.schema.as_deref(), &name.name).is_empty()
-    }
+/// Whether the catalog has a routine that a call of this name can mean.
+pub(in crate::bind) fn may_be_routine(resolver: &Resolver<'_>, name: &Name) -> bool {
+    let mut named = resolver.catalog().routines_named(&name.name).chain(functions_named(&name.name));
+    named.next().is_some() && !resolver.routines_of(name.schema.as_deref(), &name.name).is_empty()
+}
 
-    /// 42809: a procedure in an expression, or a function behind CALL.
-    fn wrong_kind(&self, routine: &catalog::RoutineDescriptor, given: &Given) -> SqlError {
-        let types: Vec<String> = given.args.iter().map(|arg| super::super::types::type_name(arg.sql_type())).collect();
-        let shown = format!("{}({})", routine.name, types.join(", "));
-        match routine.kind {
-            RoutineKind::Procedure => SqlError::new(SqlState::WrongObjectType, format!("{shown} is a procedure"))
-                .with_hint("To call a procedure, use CALL."),
-            RoutineKind::Aggregate if given.names.is_empty() && !given.variadic => {
-                SqlError::new(SqlState::WrongObjectType, format!("{shown} is an aggregate function"))
-            }
-            RoutineKind::Function | RoutineKind::Aggregate => {
-                SqlError::new(SqlState::WrongObjectType, format!("{shown} is not a procedure"))
-                    .with_hint("To call a function, use SELECT.")
-            }
+/// 42809: a procedure in an expression, or a function behind CALL.
+fn wrong_kind(routine: &catalog::RoutineDescriptor, given: &Given) -> SqlError {
+    let types: Vec<String> = given.args.iter().map(|arg| resolver::data_types::type_name(arg.sql_type())).collect();
+    let shown = format!("{}({})", routine.name, types.join(", "));
+    match routine.kind {
+        RoutineKind::Procedure => SqlError::new(SqlState::WrongObjectType, format!("{shown} is a procedure"))
+            .with_hint("To call a procedure, use CALL."),
+        RoutineKind::Aggregate if given.names.is_empty() && !given.variadic => {
+            SqlError::new(SqlState::WrongObjectType, format!("{shown} is an aggregate function"))
+        }
+        RoutineKind::Function | RoutineKind::Aggregate => {
+            SqlError::new(SqlState::WrongObjectType, format!("{shown} is not a procedure"))
+                .with_hint("To call a function, use SELECT.")
         }
     }
 }

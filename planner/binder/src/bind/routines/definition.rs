@@ -1,20 +1,22 @@
 //! CREATE, ALTER and DROP of functions and procedures, and CALL.
 
-use ::types::{CastContext, Category, Oid, SqlType};
 use catalog::{ArgumentMode, Language, RoutineArgument, RoutineDescriptor, RoutineKind, Volatility, rights::Rights};
 use functions::{Polymorphic, polymorphic};
 use parser::{CreateRoutine, RawArgument, RawBody, RawResult, RawRoutineChange, RawRoutineOptions, RawSignature};
 use plan::{Ddl, RoutineCall, RoutineChange, RoutineOptions, RoutineWord, SettingChange};
+use resolver::{
+    Resolver,
+    data_types::{self, type_name},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
+use types::{CastContext, Category, Oid, SqlType};
 
-use super::super::{
+use crate::bind::{
     Binder,
     clause::refuse_subquery,
     scope::{Clause, Scope},
-    types::{self, type_name},
 };
-use crate::bind::Resolver;
 
 /// Most arguments of a routine, as in PostgreSQL.
 const ARGUMENTS_MAX: usize = 100;
@@ -33,20 +35,20 @@ impl Binder<'_> {
         }
         let (language, body) = language(&create.options)?;
         let mut arguments = self.arguments(&create.arguments)?;
-        let (result, returns_set) = self.resolver.result(create, &mut arguments)?;
+        let (result, returns_set) = routine_result(&self.resolver, create, &mut arguments)?;
         check_names(&arguments)?;
         check_polymorphic(&arguments, result)?;
         check_language(language, &arguments, result)?;
         let body = match body {
             RawBody::Text(text) if language == Language::Internal => {
-                super::internal::check(text, &arguments)?;
+                crate::bind::routines::internal::check(text, &arguments)?;
                 text.clone()
             }
             RawBody::Text(text) => text.clone(),
             other => self.standard_body(other, &arguments, &name.name)?,
         };
         let options = &create.options;
-        let settings = self.resolver.routine_settings(&options.settings)?;
+        let settings = routine_settings(&self.resolver, &options.settings)?;
         let routine = RoutineDescriptor {
             oid: Oid::INVALID,
             schema: Oid::INVALID,
@@ -165,135 +167,131 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// Type of the result, with the columns of RETURNS TABLE among the arguments.
-    fn result(&mut self, create: &CreateRoutine, arguments: &mut Vec<RoutineArgument>) -> SqlResult<(SqlType, bool)> {
-        let outputs: Vec<SqlType> =
-            arguments.iter().filter(|argument| argument.mode.is_output()).map(|argument| argument.of).collect();
-        let record = SqlType::new(Oid::RECORD);
-        let of_outputs = match outputs.as_slice() {
-            [] => None,
-            [only] if create.kind == RoutineKind::Function => Some(*only),
-            _ => Some(record),
-        };
-        match &create.returns {
-            RawResult::Absent if create.kind == RoutineKind::Procedure => Ok((of_outputs.unwrap_or(plan::VOID), false)),
-            RawResult::Absent => match of_outputs {
-                Some(result) => Ok((result, false)),
-                None => invalid("function result type must be specified"),
-            },
-            RawResult::Type { set, data_type } => {
-                let declared = self.routine_type(data_type)?;
-                if let Some(result) = of_outputs.filter(|result| *result != declared) {
-                    let name = type_name(result);
-                    return invalid(format!("function result type must be {name} because of OUT parameters"));
-                }
-                Ok((declared, *set))
+/// Type of the result, with the columns of RETURNS TABLE among the arguments.
+fn routine_result(
+    resolver: &Resolver<'_>,
+    create: &CreateRoutine,
+    arguments: &mut Vec<RoutineArgument>,
+) -> SqlResult<(SqlType, bool)> {
+    let outputs: Vec<SqlType> =
+        arguments.iter().filter(|argument| argument.mode.is_output()).map(|argument| argument.of).collect();
+    let record = SqlType::new(Oid::RECORD);
+    let of_outputs = match outputs.as_slice() {
+        [] => None,
+        [only] if create.kind == RoutineKind::Function => Some(*only),
+        _ => Some(record),
+    };
+    match &create.returns {
+        RawResult::Absent if create.kind == RoutineKind::Procedure => Ok((of_outputs.unwrap_or(plan::VOID), false)),
+        RawResult::Absent => match of_outputs {
+            Some(result) => Ok((result, false)),
+            None => invalid("function result type must be specified"),
+        },
+        RawResult::Type { set, data_type } => {
+            let declared = resolver.routine_type(data_type)?;
+            if let Some(result) = of_outputs.filter(|result| *result != declared) {
+                let name = type_name(result);
+                return invalid(format!("function result type must be {name} because of OUT parameters"));
             }
-            RawResult::Table(_) if !outputs.is_empty() => {
-                invalid("OUT and INOUT arguments aren't allowed in TABLE functions")
+            Ok((declared, *set))
+        }
+        RawResult::Table(_) if !outputs.is_empty() => {
+            invalid("OUT and INOUT arguments aren't allowed in TABLE functions")
+        }
+        RawResult::Table(columns) => {
+            for (name, data_type) in columns {
+                let of = resolver.routine_type(data_type)?;
+                arguments.push(RoutineArgument { name: name.clone(), mode: ArgumentMode::Table, of, default: None });
             }
-            RawResult::Table(columns) => {
-                for (name, data_type) in columns {
-                    let of = self.routine_type(data_type)?;
-                    arguments.push(RoutineArgument {
-                        name: name.clone(),
-                        mode: ArgumentMode::Table,
-                        of,
-                        default: None,
-                    });
-                }
-                let result = if let [(_, only)] = columns.as_slice() { self.routine_type(only)? } else { record };
-                Ok((result, true))
+            let result = if let [(_, only)] = columns.as_slice() { resolver.routine_type(only)? } else { record };
+            Ok((result, true))
+        }
+    }
+}
+
+/// The parameters that a routine sets, with their values; those that it resets have none.
+fn routine_settings(resolver: &Resolver<'_>, changes: &[SettingChange]) -> SqlResult<Vec<(String, Option<String>)>> {
+    let (eval, mut settings) = (resolver.eval_context(), Vec::new());
+    for change in changes {
+        match change {
+            SettingChange::Set { name, value } => settings.push((name.clone(), Some(value.clone()))),
+            SettingChange::Reset(name) => settings.extend(name.clone().map(|name| (name, None))),
+            SettingChange::SetFromCurrent(name) => {
+                Rights::of(resolver.catalog(), &eval.user).check_reads_setting(name)?;
+                let message = || format!("unrecognized configuration parameter \"{name}\"");
+                let value = eval.host.as_ref().and_then(|host| host.setting(name));
+                let value = value.ok_or_else(|| SqlError::new(SqlState::UndefinedObject, message()))?;
+                settings.push((name.clone(), Some(value)));
             }
         }
     }
+    Ok(settings)
+}
 
-    /// The parameters that a routine sets, with their values; those that it resets have none.
-    fn routine_settings(&self, changes: &[SettingChange]) -> SqlResult<Vec<(String, Option<String>)>> {
-        let (eval, mut settings) = (self.eval_context(), Vec::new());
-        for change in changes {
-            match change {
-                SettingChange::Set { name, value } => settings.push((name.clone(), Some(value.clone()))),
-                SettingChange::Reset(name) => settings.extend(name.clone().map(|name| (name, None))),
-                SettingChange::SetFromCurrent(name) => {
-                    Rights::of(self.catalog(), &eval.user).check_reads_setting(name)?;
-                    let message = || format!("unrecognized configuration parameter \"{name}\"");
-                    let value = eval.host.as_ref().and_then(|host| host.setting(name));
-                    let value = value.ok_or_else(|| SqlError::new(SqlState::UndefinedObject, message()))?;
-                    settings.push((name.clone(), Some(value)));
-                }
+pub(in crate::bind) fn alter_routine(
+    resolver: &Resolver<'_>,
+    word: RoutineWord,
+    routine: &RawSignature,
+    change: &RawRoutineChange,
+) -> SqlResult<Ddl> {
+    let routine = resolver.routine_name(word, routine)?;
+    let change = match change {
+        RawRoutineChange::Options(raw) => RoutineChange::Options(RoutineOptions {
+            volatility: raw.volatility,
+            strict: raw.strict,
+            security_definer: raw.security_definer,
+            leakproof: raw.leakproof,
+            parallel: raw.parallel,
+            cost: raw.cost,
+            rows: raw.rows,
+            settings: routine_settings(resolver, &raw.settings)?,
+            reset_all: raw.reset_all,
+        }),
+        RawRoutineChange::Rename(name) => RoutineChange::Rename(name.clone()),
+        RawRoutineChange::Owner(name) => RoutineChange::Owner(name.clone()),
+        RawRoutineChange::Schema(name) => RoutineChange::Schema(name.clone()),
+    };
+    Ok(Ddl::AlterRoutine { routine, change })
+}
+
+pub(in crate::bind) fn comment_routine(
+    resolver: &Resolver<'_>,
+    word: RoutineWord,
+    routine: &RawSignature,
+    text: &Option<String>,
+) -> SqlResult<Ddl> {
+    Ok(Ddl::AlterRoutine {
+        routine: resolver.routine_name(word, routine)?,
+        change: RoutineChange::Comment(text.clone()),
+    })
+}
+
+pub(in crate::bind) fn drop_routines(
+    resolver: &Resolver<'_>,
+    word: RoutineWord,
+    routines: &[RawSignature],
+    if_exists: bool,
+    cascade: bool,
+) -> SqlResult<Ddl> {
+    let (mut found, mut missing) = (Vec::new(), Vec::new());
+    for raw in routines {
+        let name = resolver.name_of_parts(raw.name.clone(), Span::empty())?;
+        let schema = name.schema.filter(|schema| if_exists && resolver.catalog().schema(schema).is_none());
+        match resolver.routine_name(word, raw) {
+            _ if schema.is_some() => {
+                let message = format!("schema \"{}\" does not exist", schema.unwrap_or_default());
+                missing.push((SqlState::InvalidSchemaName, message));
             }
-        }
-        Ok(settings)
-    }
-
-    pub(in crate::bind) fn alter_routine(
-        &mut self,
-        word: RoutineWord,
-        routine: &RawSignature,
-        change: &RawRoutineChange,
-    ) -> SqlResult<Ddl> {
-        let routine = self.routine_name(word, routine)?;
-        let change = match change {
-            RawRoutineChange::Options(raw) => RoutineChange::Options(RoutineOptions {
-                volatility: raw.volatility,
-                strict: raw.strict,
-                security_definer: raw.security_definer,
-                leakproof: raw.leakproof,
-                parallel: raw.parallel,
-                cost: raw.cost,
-                rows: raw.rows,
-                settings: self.routine_settings(&raw.settings)?,
-                reset_all: raw.reset_all,
-            }),
-            RawRoutineChange::Rename(name) => RoutineChange::Rename(name.clone()),
-            RawRoutineChange::Owner(name) => RoutineChange::Owner(name.clone()),
-            RawRoutineChange::Schema(name) => RoutineChange::Schema(name.clone()),
-        };
-        Ok(Ddl::AlterRoutine { routine, change })
-    }
-
-    pub(in crate::bind) fn comment_routine(
-        &mut self,
-        word: RoutineWord,
-        routine: &RawSignature,
-        text: &Option<String>,
-    ) -> SqlResult<Ddl> {
-        Ok(Ddl::AlterRoutine {
-            routine: self.routine_name(word, routine)?,
-            change: RoutineChange::Comment(text.clone()),
-        })
-    }
-
-    pub(in crate::bind) fn drop_routines(
-        &mut self,
-        word: RoutineWord,
-        routines: &[RawSignature],
-        if_exists: bool,
-        cascade: bool,
-    ) -> SqlResult<Ddl> {
-        let (mut found, mut missing) = (Vec::new(), Vec::new());
-        for raw in routines {
-            let name = self.name_of_parts(raw.name.clone(), Span::empty())?;
-            let schema = name.schema.filter(|schema| if_exists && self.catalog().schema(schema).is_none());
-            match self.routine_name(word, raw) {
-                _ if schema.is_some() => {
-                    let message = format!("schema \"{}\" does not exist", schema.unwrap_or_default());
-                    missing.push((SqlState::InvalidSchemaName, message));
-                }
-                Ok(name) => found.push(name),
-                Err(error)
-                    if if_exists
-                        && matches!(error.state(), SqlState::UndefinedObject | SqlState::InvalidSchemaName) =>
-                {
-                    missing.push((error.state(), error.message().to_owned()));
-                }
-                Err(error) => return Err(error),
+            Ok(name) => found.push(name),
+            Err(error)
+                if if_exists && matches!(error.state(), SqlState::UndefinedObject | SqlState::InvalidSchemaName) =>
+            {
+                missing.push((error.state(), error.message().to_owned()));
             }
+            Err(error) => return Err(error),
         }
-        Ok(Ddl::DropRoutines { word, routines: found, missing, if_exists, cascade })
     }
+    Ok(Ddl::DropRoutines { word, routines: found, missing, if_exists, cascade })
 }
 
 fn language(options: &RawRoutineOptions) -> SqlResult<(Language, &RawBody)> {
@@ -387,7 +385,7 @@ fn check_language(language: Language, arguments: &[RoutineArgument], result: Sql
         _ => ("SQL", SqlState::InvalidFunctionDefinition),
     };
     let refused = |what: &str, sql_type| {
-        Err(SqlError::new(state, format!("{of} functions cannot {what} type {}", types::type_name(sql_type))))
+        Err(SqlError::new(state, format!("{of} functions cannot {what} type {}", data_types::type_name(sql_type))))
     };
     let is_pseudo = |oid: Oid| {
         oid.type_info().is_some_and(|info| info.category == Category::Pseudo)

@@ -7,14 +7,17 @@
 use std::rc::Rc;
 
 use catalog::{Language, RoutineKind, Volatility};
-use plan::{Expr, RoutineCall, Statement};
+use plan::{Expr, RoutineCall, Statement, visit};
 use sql_error::SqlResult;
 use types::{Oid, SqlType};
 
-use super::{
-    super::{Binder, uses::Uses, visit},
-    body::{ArgumentNames, statements},
-    value::plain,
+use crate::bind::{
+    Binder,
+    routines::{
+        body::{ArgumentNames, statements},
+        value::plain,
+    },
+    uses::Uses,
 };
 
 /// Functions inside each other that are looked into.

@@ -7,13 +7,17 @@
 use std::rc::Rc;
 
 use catalog::{Language, Volatility};
-use plan::{Expr, Field, Query, Relation, RoutineCall, Statement};
+use plan::{Expr, Field, Query, Relation, RoutineCall, Statement, visit};
 use types::Oid;
 
-use super::{
-    super::{Binder, late::is_volatile, uses::Uses, visit},
-    body::{ArgumentNames, statements},
-    inline::DEPTH_MAX,
+use crate::bind::{
+    Binder,
+    late::is_volatile,
+    routines::{
+        body::{ArgumentNames, statements},
+        inline::DEPTH_MAX,
+    },
+    uses::Uses,
 };
 
 /// The query of a function over its arguments as parameters, and what its binder hands over to the statement's.

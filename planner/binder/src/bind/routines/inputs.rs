@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use ::types::{CastContext, Oid, SqlType};
 use catalog::{RoutineDescriptor, RoutineKind};
 use functions::{ActualTypes, Signature, polymorphic, resolve_signature, signatures_of};
 use plan::Expr;
+use resolver::{data_types, names::Name};
 use sql_error::{SqlError, SqlResult, SqlState};
+use types::{CastContext, Oid, SqlType};
 
-use super::super::{Binder, names::Name, types};
-use crate::bind::Resolver;
+use crate::bind::Binder;
 
 /// The arguments of a call as it gives them.
 pub(in crate::bind) struct Given {
@@ -64,7 +64,7 @@ impl Binder<'_> {
             };
         let mut ways: Vec<Way> = Vec::new();
         let mut found: Vec<(Way, Vec<Oid>)> =
-            routines.iter().flat_map(|routine| self.resolver.ways(routine, given)).collect();
+            routines.iter().flat_map(|routine| ways_to_call(routine, given)).collect();
         // A built-in function hides one with the same arguments on any search path: stored expressions call it by its bare name.
         found.retain(|(_, args)| !signatures.iter().any(|known| known.variadic.is_none() && known.args == *args));
         // Of two that take the same, the one whose arguments are written one by one is meant.
@@ -75,12 +75,11 @@ impl Binder<'_> {
             ways.push(way);
         }
         let types: Vec<SqlType> = given.args.iter().map(Expr::sql_type).collect();
-        let (signature, types, actual) = resolve_signature(name, &signatures, &types).map_err(|error| {
-            if given.names.is_empty() { error } else { self.resolver.no_such_names(name, given, error) }
-        })?;
+        let (signature, types, actual) = resolve_signature(name, &signatures, &types)
+            .map_err(|error| if given.names.is_empty() { error } else { no_such_names(name, given, error) })?;
         let Some(at) = signature.at else { return Ok(None) };
         if twins.contains(&at) {
-            let given: Vec<String> = given.args.iter().map(|arg| types::type_name(arg.sql_type())).collect();
+            let given: Vec<String> = given.args.iter().map(|arg| data_types::type_name(arg.sql_type())).collect();
             let message = format!("function {name}({}) is not unique", given.join(", "));
             return Err(SqlError::new(SqlState::AmbiguousFunction, message)
                 .with_hint("Could not choose a best candidate function. You might need to add explicit type casts."));
@@ -133,7 +132,7 @@ impl Binder<'_> {
             }
         }
         if let (Some(from), Some(first)) = (chosen.spread_from, elements.first()) {
-            let sql_type = types::array_of(SqlType::new(first.sql_type().oid))?;
+            let sql_type = data_types::array_of(SqlType::new(first.sql_type().oid))?;
             values[from] = Some(Expr::Array { elements, sql_type });
         }
         let mut all = Vec::with_capacity(values.len());
@@ -155,7 +154,7 @@ impl Binder<'_> {
     fn default_value(&mut self, text: &str) -> SqlResult<Expr> {
         let tree = parser::parse_expression(text)?;
         let variables = self.variables.take();
-        let scope = super::super::scope::Scope::empty(super::super::scope::Clause::Default);
+        let scope = crate::bind::scope::Scope::empty(super::super::scope::Clause::Default);
         let value = self.expr(&tree, &scope);
         self.variables = variables;
         value
@@ -170,62 +169,59 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// 42883 names arguments as the call does.
-    fn no_such_names(&self, name: &str, given: &Given, error: SqlError) -> SqlError {
-        if error.state() != SqlState::UndefinedFunction {
-            return error;
-        }
-        let positional = given.args.len() - given.names.len();
-        let shown = given.args.iter().enumerate().map(|(at, arg)| {
-            let of = types::type_name(arg.sql_type());
-            match at.checked_sub(positional).and_then(|at| given.names.get(at)) {
-                Some(name) => format!("{name} => {of}"),
-                None => of,
-            }
-        });
-        let message = format!("function {name}({}) does not exist", shown.collect::<Vec<_>>().join(", "));
-        SqlError::new(SqlState::UndefinedFunction, message).with_hint(
-            "No function matches the given name and argument types. You might need to add explicit type casts.",
-        )
+/// 42883 names arguments as the call does.
+fn no_such_names(name: &str, given: &Given, error: SqlError) -> SqlError {
+    if error.state() != SqlState::UndefinedFunction {
+        return error;
     }
+    let positional = given.args.len() - given.names.len();
+    let shown = given.args.iter().enumerate().map(|(at, arg)| {
+        let of = data_types::type_name(arg.sql_type());
+        match at.checked_sub(positional).and_then(|at| given.names.get(at)) {
+            Some(name) => format!("{name} => {of}"),
+            None => of,
+        }
+    });
+    let message = format!("function {name}({}) does not exist", shown.collect::<Vec<_>>().join(", "));
+    SqlError::new(SqlState::UndefinedFunction, message)
+        .with_hint("No function matches the given name and argument types. You might need to add explicit type casts.")
+}
 
-    /// The ways in which a routine takes so many arguments of these names, each with the types it declares for them.
-    fn ways(&self, routine: &Arc<RoutineDescriptor>, given: &Given) -> Vec<(Way, Vec<Oid>)> {
-        let inputs: Vec<_> = routine.inputs().collect();
-        let count = given.args.len();
-        let Some(places) = places(&inputs, given) else { return Vec::new() };
-        let mut ways = Vec::new();
-        let declared = |at: usize| inputs[at].of.oid;
-        let last = inputs.len().saturating_sub(1);
-        let all_there = (0..inputs.len()).all(|at| places.contains(&at) || inputs[at].default.is_some());
-        // Without VARIADIC, the array of a variadic input cannot be given as a whole.
-        let whole = !routine.is_variadic() || given.variadic || !places.contains(&last);
-        if all_there && whole && places.iter().all(|place| *place < inputs.len()) {
-            // A row that is spelled out can be of any type.
-            let taken = |(place, arg): (&usize, &Expr)| match (declared(*place), arg.sql_type().oid) {
-                (of, Oid::RECORD) if of.row_relation().is_some() => Oid::RECORD,
-                (of, _) => of,
-            };
-            let types = places.iter().zip(&given.args).map(taken).collect();
-            let defaulted = inputs.len() - places.len();
-            let way = Way { routine: Arc::clone(routine), places: places.clone(), spread_from: None, defaulted };
+/// The ways in which a routine takes so many arguments of these names, each with the types it declares for them.
+fn ways_to_call(routine: &Arc<RoutineDescriptor>, given: &Given) -> Vec<(Way, Vec<Oid>)> {
+    let inputs: Vec<_> = routine.inputs().collect();
+    let count = given.args.len();
+    let Some(places) = places(&inputs, given) else { return Vec::new() };
+    let mut ways = Vec::new();
+    let declared = |at: usize| inputs[at].of.oid;
+    let last = inputs.len().saturating_sub(1);
+    let all_there = (0..inputs.len()).all(|at| places.contains(&at) || inputs[at].default.is_some());
+    // Without VARIADIC, the array of a variadic input cannot be given as a whole.
+    let whole = !routine.is_variadic() || given.variadic || !places.contains(&last);
+    if all_there && whole && places.iter().all(|place| *place < inputs.len()) {
+        // A row that is spelled out can be of any type.
+        let taken = |(place, arg): (&usize, &Expr)| match (declared(*place), arg.sql_type().oid) {
+            (of, Oid::RECORD) if of.row_relation().is_some() => Oid::RECORD,
+            (of, _) => of,
+        };
+        let types = places.iter().zip(&given.args).map(taken).collect();
+        let defaulted = inputs.len() - places.len();
+        let way = Way { routine: Arc::clone(routine), places: places.clone(), spread_from: None, defaulted };
+        ways.push((way, types));
+    }
+    if routine.is_variadic() && !given.variadic && given.names.is_empty() && count >= inputs.len() {
+        let element = match declared(last) {
+            Oid::ANYARRAY => Some(Oid::ANYELEMENT),
+            Oid::ANYCOMPATIBLEARRAY => Some(Oid::ANYCOMPATIBLE),
+            other => other.element_type(),
+        };
+        let types = (0..count).map(|at| if at < last { Some(declared(at)) } else { element }).collect();
+        if let Some(types) = types {
+            let way = Way { routine: Arc::clone(routine), places, spread_from: Some(last), defaulted: 0 };
             ways.push((way, types));
         }
-        if routine.is_variadic() && !given.variadic && given.names.is_empty() && count >= inputs.len() {
-            let element = match declared(last) {
-                Oid::ANYARRAY => Some(Oid::ANYELEMENT),
-                Oid::ANYCOMPATIBLEARRAY => Some(Oid::ANYCOMPATIBLE),
-                other => other.element_type(),
-            };
-            let types = (0..count).map(|at| if at < last { Some(declared(at)) } else { element }).collect();
-            if let Some(types) = types {
-                let way = Way { routine: Arc::clone(routine), places, spread_from: Some(last), defaulted: 0 };
-                ways.push((way, types));
-            }
-        }
-        ways
     }
+    ways
 }
 
 /// Ways that stand beside another one of the same schema and types: when one of the two leaves something to defaults, nothing

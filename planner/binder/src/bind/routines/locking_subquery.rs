@@ -4,15 +4,20 @@
 
 use std::{ops::ControlFlow, sync::Arc};
 
-use ::types::{Oid, SqlType};
 use catalog::{RoutineDescriptor, RoutineKind, Volatility};
 use functions::{ROUTINE_ROWS, ROW_LIST};
-use plan::{Expr, Query, Relation, RoutineAnswer, RoutineCall};
+use parser::visit::visit_relations;
+use plan::{Expr, Query, Relation, RoutineAnswer, RoutineCall, visit};
 use sql_error::SqlResult;
 use sqlparser::ast;
+use types::{Oid, SqlType};
 
-use super::aggregate::{of, plain};
-use crate::bind::{Binder, nested_locks::refused, scope::Scope, visit};
+use crate::bind::{
+    Binder,
+    nested_locks::refused,
+    routines::aggregate::{of, plain},
+    scope::Scope,
+};
 
 impl Binder<'_> {
     /// Binds such a subquery.
@@ -21,7 +26,7 @@ impl Binder<'_> {
         tree: &ast::Query,
         parent: Option<&Scope<'_>>,
     ) -> SqlResult<Query> {
-        let names_outer_with = ast::visit_relations(tree, |name| match name.0.as_slice() {
+        let names_outer_with = visit_relations(tree, |name| match name.0.as_slice() {
             [ast::ObjectNamePart::Identifier(name)] if self.sees_with_query(&parser::fold(name)) => {
                 ControlFlow::Break(())
             }

@@ -2,25 +2,22 @@
 
 mod aggregate;
 mod body;
-mod call;
-mod definition;
+pub(super) mod call;
+pub(super) mod definition;
 mod inline;
 mod inline_rows;
 mod inputs;
 mod internal;
 mod locking_subquery;
-mod names;
-mod qualify;
 mod result;
-mod triggers;
+pub(super) mod triggers;
 mod value;
 mod variables;
 
 pub use body::{bind_sql_body, check_sql_body};
 pub(in crate::bind) use call::RoutineSource;
 pub(in crate::bind) use inputs::Given;
-pub use names::{column_type, declared_type, relation_columns, row_type};
-pub(crate) use triggers::bind_shown_condition;
+pub use triggers::bind_shown_condition;
 pub use triggers::bind_trigger_condition;
 pub use value::{BoundValue, bind_value};
-pub use variables::{NameConflict, Variable, VariableType, Variables};
+pub use variables::{NameConflict, Variable, Variables};

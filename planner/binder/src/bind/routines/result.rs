@@ -1,13 +1,13 @@
 //! What a call of a routine answers.
 
-use ::types::{CastContext, Oid, SqlType};
 use catalog::RoutineDescriptor;
 use functions::{ActualTypes, ROUTINE_ROWS, ROW_LIST};
 use plan::{Expr, Field, Relation, RoutineAnswer, RoutineCall};
+use resolver::{Resolver, data_types};
 use sql_error::{SqlError, SqlResult, SqlState};
+use types::{CastContext, Oid, SqlType};
 
-use super::super::{Binder, types};
-use crate::bind::Resolver;
+use crate::bind::Binder;
 
 /// Columns of a routine's rows.
 pub(super) enum Columns {
@@ -48,7 +48,7 @@ impl Binder<'_> {
             return Ok(Columns::Value(name, sql_type));
         }
         let columns = self.shape_of_type(sql_type).ok_or_else(|| {
-            let message = format!("type {} does not exist", types::type_name(sql_type));
+            let message = format!("type {} does not exist", data_types::type_name(sql_type));
             SqlError::new(SqlState::UndefinedObject, message)
         })?;
         Ok(Columns::Row(columns, Some(sql_type)))
@@ -89,61 +89,57 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The call as a relation of FROM. `defined` are the columns that the statement says the rows have.
-    ///
-    /// # Errors
-    /// 42601 if the statement must say so and does not, or must not and does.
-    pub(super) fn as_relation(
-        &mut self,
-        mut call: RoutineCall,
-        columns: Columns,
-        defined: Option<Vec<(String, SqlType)>>,
-        alias: &str,
-    ) -> SqlResult<(Relation, Vec<Field>)> {
-        let refuse = |message: &str| Err(SqlError::new(SqlState::SyntaxError, message));
-        call.columns = match (columns, defined) {
-            (Columns::Value(_, sql_type), None) if sql_type.oid == Oid::VOID => vec![(alias.to_owned(), sql_type)],
-            (Columns::Value(name, sql_type), None) => vec![(name.unwrap_or_else(|| alias.to_owned()), sql_type)],
-            (Columns::Row(columns, _), None) => columns,
-            (Columns::Unknown, Some(columns)) => columns,
-            (Columns::Unknown, None) => {
-                return refuse("a column definition list is required for functions returning \"record\"");
-            }
-            (Columns::Row(..), Some(_)) if call.routine.outputs().next().is_some() => {
-                return refuse("a column definition list is redundant for a function with OUT parameters");
-            }
-            (Columns::Row(..), Some(_)) => {
-                return refuse("a column definition list is redundant for a function returning a named composite type");
-            }
-            (Columns::Value(..), Some(_)) => {
-                return refuse("a column definition list is only allowed for functions returning \"record\"");
-            }
-        };
-        let field =
-            |(name, sql_type): &(String, SqlType)| Field { name: name.clone(), sql_type: *sql_type, origin: (0, 0) };
-        let fields: Vec<Field> = call.columns.iter().map(field).collect();
-        (call.answer, call.sql_type) = (RoutineAnswer::Rows, SqlType::new(ROW_LIST));
-        let args = vec![Expr::Routine(Box::new(call))];
-        let relation =
-            Relation::Function { name: ROUTINE_ROWS.to_owned(), args, fields: Vec::new(), ordinality: false };
-        Ok((relation, fields))
-    }
+/// The call as a relation of FROM. `defined` are the columns that the statement says the rows have.
+///
+/// # Errors
+/// 42601 if the statement must say so and does not, or must not and does.
+pub(super) fn as_relation(
+    mut call: RoutineCall,
+    columns: Columns,
+    defined: Option<Vec<(String, SqlType)>>,
+    alias: &str,
+) -> SqlResult<(Relation, Vec<Field>)> {
+    let refuse = |message: &str| Err(SqlError::new(SqlState::SyntaxError, message));
+    call.columns = match (columns, defined) {
+        (Columns::Value(_, sql_type), None) if sql_type.oid == Oid::VOID => vec![(alias.to_owned(), sql_type)],
+        (Columns::Value(name, sql_type), None) => vec![(name.unwrap_or_else(|| alias.to_owned()), sql_type)],
+        (Columns::Row(columns, _), None) => columns,
+        (Columns::Unknown, Some(columns)) => columns,
+        (Columns::Unknown, None) => {
+            return refuse("a column definition list is required for functions returning \"record\"");
+        }
+        (Columns::Row(..), Some(_)) if call.routine.outputs().next().is_some() => {
+            return refuse("a column definition list is redundant for a function with OUT parameters");
+        }
+        (Columns::Row(..), Some(_)) => {
+            return refuse("a column definition list is redundant for a function returning a named composite type");
+        }
+        (Columns::Value(..), Some(_)) => {
+            return refuse("a column definition list is only allowed for functions returning \"record\"");
+        }
+    };
+    let field =
+        |(name, sql_type): &(String, SqlType)| Field { name: name.clone(), sql_type: *sql_type, origin: (0, 0) };
+    let fields: Vec<Field> = call.columns.iter().map(field).collect();
+    (call.answer, call.sql_type) = (RoutineAnswer::Rows, SqlType::new(ROW_LIST));
+    let args = vec![Expr::Routine(Box::new(call))];
+    let relation = Relation::Function { name: ROUTINE_ROWS.to_owned(), args, fields: Vec::new(), ordinality: false };
+    Ok((relation, fields))
+}
 
-    /// The columns of `AS (a integer, b text)`; `None` when only names are given.
-    pub(super) fn defined_columns(
-        &self,
-        alias: Option<&sqlparser::ast::TableAlias>,
-    ) -> SqlResult<Option<Vec<(String, SqlType)>>> {
-        let Some(alias) = alias.filter(|alias| alias.columns.iter().any(|column| column.data_type.is_some())) else {
-            return Ok(None);
-        };
-        let column = |column: &sqlparser::ast::TableAliasColumnDef| match &column.data_type {
-            Some(data_type) => Ok((parser::fold(&column.name), self.sql_type(data_type)?)),
-            None => Err(SqlError::new(SqlState::SyntaxError, "syntax error: a column definition needs a type")),
-        };
-        alias.columns.iter().map(column).collect::<SqlResult<_>>().map(Some)
-    }
+/// The columns of `AS (a integer, b text)`; `None` when only names are given.
+pub(super) fn defined_columns(
+    resolver: &Resolver<'_>,
+    alias: Option<&sqlparser::ast::TableAlias>,
+) -> SqlResult<Option<Vec<(String, SqlType)>>> {
+    let Some(alias) = alias.filter(|alias| alias.columns.iter().any(|column| column.data_type.is_some())) else {
+        return Ok(None);
+    };
+    let column = |column: &sqlparser::ast::TableAliasColumnDef| match &column.data_type {
+        Some(data_type) => Ok((parser::fold(&column.name), resolver.sql_type(data_type)?)),
+        None => Err(SqlError::new(SqlState::SyntaxError, "syntax error: a column definition needs a type")),
+    };
+    alias.columns.iter().map(column).collect::<SqlResult<_>>().map(Some)
 }
 
 /// Names and types of the columns that a routine answers by its declaration; `None` if only a call can tell.

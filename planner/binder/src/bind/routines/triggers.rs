@@ -1,23 +1,24 @@
 //! CREATE TRIGGER, and conditions over OLD and NEW.
 
 use catalog::{Descriptor, TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming};
+use collation_pass::ParameterCollations;
 use parser::CreateTrigger;
-use plan::{AlterTrigger, Ddl, EnableTriggers, Expr, RoutineName, RoutineWord, TriggerChange, WhichTriggers};
+use plan::{AlterTrigger, Ddl, EnableTriggers, Expr, RoutineName, RoutineWord, TriggerChange, WhichTriggers, visit};
+use resolver::{
+    BindContext, Resolver, VariableType,
+    names::{Name, Relation, Wanted},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::{CastContext, Oid, SqlType};
 
-use super::{
-    super::{
-        BindContext, Binder,
-        clause::refuse_subquery,
-        names::{Name, Relation, Wanted},
-        scope::{Clause, Scope},
-        visit,
-    },
-    variables::{NameConflict, Variable, VariableType, Variables},
+use crate::bind::{
+    Binder,
+    causes::UnknownColumn,
+    clause::refuse_subquery,
+    routines::variables::{NameConflict, Variable, Variables},
+    scope::{Clause, Scope},
 };
-use crate::bind::{Resolver, causes::UnknownColumn};
 
 /// The rows that a trigger's condition looks at: OLD is the first parameter, NEW the second.
 struct Rows {
@@ -52,7 +53,9 @@ impl Variables for Rows {
     fn conflict(&self) -> NameConflict {
         NameConflict::UseVariable
     }
+}
 
+impl ParameterCollations for Rows {
     fn row_type(&self, _: usize) -> Option<Oid> {
         self.row_type
     }
@@ -86,11 +89,7 @@ pub fn bind_trigger_condition(
 }
 
 /// The same to be shown.
-pub(crate) fn bind_shown_condition(
-    text: &str,
-    columns: Vec<(String, SqlType)>,
-    context: &BindContext<'_>,
-) -> SqlResult<Expr> {
+pub fn bind_shown_condition(text: &str, columns: Vec<(String, SqlType)>, context: &BindContext<'_>) -> SqlResult<Expr> {
     bind_condition(text, &Rows { row_type: None, columns }, true, context)
 }
 
@@ -113,102 +112,103 @@ fn bind_condition(text: &str, rows: &Rows, keeps_conversions: bool, context: &Bi
     binder.coerce(condition, SqlType::new(Oid::BOOL), CastContext::Implicit)
 }
 
-impl Resolver<'_> {
-    pub(in crate::bind) fn create_trigger(&mut self, create: &CreateTrigger) -> SqlResult<Ddl> {
-        let table = self.name_of_parts(create.table.clone(), Span::empty())?;
-        self.check_holder(&table, create)?;
-        let table = self.existing_name(&table)?;
-        let referenced = match &create.referenced {
-            Some(name) => {
-                let name = self.name_of_parts(name.clone(), Span::empty())?;
-                Some(self.table(&name, Wanted::Definition)?.oid)
-            }
-            None => None,
-        };
-        check_form(create)?;
-        let function = self.trigger_function(&create.function)?;
-        let trigger = TriggerDescriptor {
-            oid: Oid::INVALID,
-            name: create.name.clone(),
-            function: Oid::INVALID,
-            timing: create.timing,
-            events: create.events.clone(),
-            columns: Vec::new(),
-            for_each_row: create.for_each_row,
-            condition: create.condition.clone(),
-            arguments: create.arguments.clone(),
-            old_table: create.old_table.clone(),
-            new_table: create.new_table.clone(),
-            constraint: create.constraint,
-            referenced,
-            enabled: TriggerEnabled::Origin,
-            comment: None,
-            parent: None,
-        };
-        let columns = create.columns.clone();
-        let create = plan::CreateTrigger { table, or_replace: create.or_replace, columns, function, trigger };
-        Ok(Ddl::CreateTrigger(Box::new(create)))
-    }
+pub(in crate::bind) fn create_trigger(resolver: &Resolver<'_>, create: &CreateTrigger) -> SqlResult<Ddl> {
+    let table = resolver.name_of_parts(create.table.clone(), Span::empty())?;
+    check_holder(resolver, &table, create)?;
+    let table = resolver.existing_name(&table)?;
+    let referenced = match &create.referenced {
+        Some(name) => {
+            let name = resolver.name_of_parts(name.clone(), Span::empty())?;
+            Some(resolver.table(&name, Wanted::Definition)?.oid)
+        }
+        None => None,
+    };
+    check_form(create)?;
+    let function = trigger_function(resolver, &create.function)?;
+    let trigger = TriggerDescriptor {
+        oid: Oid::INVALID,
+        name: create.name.clone(),
+        function: Oid::INVALID,
+        timing: create.timing,
+        events: create.events.clone(),
+        columns: Vec::new(),
+        for_each_row: create.for_each_row,
+        condition: create.condition.clone(),
+        arguments: create.arguments.clone(),
+        old_table: create.old_table.clone(),
+        new_table: create.new_table.clone(),
+        constraint: create.constraint,
+        referenced,
+        enabled: TriggerEnabled::Origin,
+        comment: None,
+        parent: None,
+    };
+    let columns = create.columns.clone();
+    let create = plan::CreateTrigger { table, or_replace: create.or_replace, columns, function, trigger };
+    Ok(Ddl::CreateTrigger(Box::new(create)))
+}
 
-    pub(in crate::bind) fn create_event_trigger(&self, create: &parser::CreateEventTrigger) -> SqlResult<Ddl> {
-        let function = self.trigger_function(&create.function)?;
-        let change = plan::EventTriggerChange::Create { event: create.event, tags: create.tags.clone(), function };
-        Ok(Ddl::EventTrigger { name: create.name.clone(), change: Box::new(change) })
-    }
+pub(in crate::bind) fn create_event_trigger(
+    resolver: &Resolver<'_>,
+    create: &parser::CreateEventTrigger,
+) -> SqlResult<Ddl> {
+    let function = trigger_function(resolver, &create.function)?;
+    let change = plan::EventTriggerChange::Create { event: create.event, tags: create.tags.clone(), function };
+    Ok(Ddl::EventTrigger { name: create.name.clone(), change: Box::new(change) })
+}
 
-    /// The name of a function without arguments.
-    fn trigger_function(&self, parts: &[String]) -> SqlResult<RoutineName> {
-        let name = self.name_of_parts(parts.to_vec(), Span::empty())?;
-        let schemas = match &name.schema {
-            Some(schema) => vec![schema.clone()],
-            None => self.routine_path(),
-        };
-        let arguments: Option<Vec<SqlType>> = Some(Vec::new());
-        Ok(RoutineName { word: RoutineWord::Function, schemas, shown: name.display(), name: name.name, arguments })
-    }
+/// The name of a function without arguments.
+fn trigger_function(resolver: &Resolver<'_>, parts: &[String]) -> SqlResult<RoutineName> {
+    let name = resolver.name_of_parts(parts.to_vec(), Span::empty())?;
+    let schemas = match &name.schema {
+        Some(schema) => vec![schema.clone()],
+        None => resolver.routine_path(),
+    };
+    let arguments: Option<Vec<SqlType>> = Some(Vec::new());
+    Ok(RoutineName { word: RoutineWord::Function, schemas, shown: name.display(), name: name.name, arguments })
+}
 
-    /// What a trigger's time and level demand of its relation.
-    fn check_holder(&self, name: &Name, create: &CreateTrigger) -> SqlResult<()> {
-        let is_instead = create.timing == TriggerTiming::InsteadOf;
-        let Some(Relation::Object(holder)) = self.find_relation(name) else { return Ok(()) };
-        let (what, detail) = match holder {
-            Descriptor::Table(table) if table.materialized.is_some() => {
-                ("materialized view", "Materialized views cannot have triggers.")
-            }
-            Descriptor::Table(_) if is_instead => ("table", "Tables cannot have INSTEAD OF triggers."),
-            Descriptor::View(_) if create.for_each_row && !is_instead => {
-                ("view", "Views cannot have row-level BEFORE or AFTER triggers.")
-            }
-            Descriptor::View(_) if create.events.contains(&TriggerEvent::Truncate) => {
-                ("view", "Views cannot have TRUNCATE triggers.")
-            }
-            _ => return Ok(()),
-        };
-        Err(SqlError::new(SqlState::WrongObjectType, format!("\"{}\" is a {what}", name.name)).with_detail(detail))
-    }
+/// What a trigger's time and level demand of its relation.
+fn check_holder(resolver: &Resolver<'_>, name: &Name, create: &CreateTrigger) -> SqlResult<()> {
+    let is_instead = create.timing == TriggerTiming::InsteadOf;
+    let Some(Relation::Object(holder)) = resolver.find_relation(name) else { return Ok(()) };
+    let (what, detail) = match holder {
+        Descriptor::Table(table) if table.materialized.is_some() => {
+            ("materialized view", "Materialized views cannot have triggers.")
+        }
+        Descriptor::Table(_) if is_instead => ("table", "Tables cannot have INSTEAD OF triggers."),
+        Descriptor::View(_) if create.for_each_row && !is_instead => {
+            ("view", "Views cannot have row-level BEFORE or AFTER triggers.")
+        }
+        Descriptor::View(_) if create.events.contains(&TriggerEvent::Truncate) => {
+            ("view", "Views cannot have TRUNCATE triggers.")
+        }
+        _ => return Ok(()),
+    };
+    Err(SqlError::new(SqlState::WrongObjectType, format!("\"{}\" is a {what}", name.name)).with_detail(detail))
+}
 
-    pub(in crate::bind) fn alter_trigger(
-        &mut self,
-        name: &str,
-        table: &[String],
-        change: &TriggerChange,
-    ) -> SqlResult<Ddl> {
-        let table = self.name_of_parts(table.to_vec(), Span::empty())?;
-        let table = self.existing_name(&table)?;
-        Ok(Ddl::AlterTrigger(AlterTrigger { name: name.to_owned(), table, change: change.clone() }))
-    }
+pub(in crate::bind) fn alter_trigger(
+    resolver: &Resolver<'_>,
+    name: &str,
+    table: &[String],
+    change: &TriggerChange,
+) -> SqlResult<Ddl> {
+    let table = resolver.name_of_parts(table.to_vec(), Span::empty())?;
+    let table = resolver.existing_name(&table)?;
+    Ok(Ddl::AlterTrigger(AlterTrigger { name: name.to_owned(), table, change: change.clone() }))
+}
 
-    pub(in crate::bind) fn enable_triggers(
-        &mut self,
-        table: &[String],
-        (if_exists, only): (bool, bool),
-        which: &WhichTriggers,
-        enabled: TriggerEnabled,
-    ) -> SqlResult<Ddl> {
-        let table = self.name_of_parts(table.to_vec(), Span::empty())?;
-        let table = self.existing_name(&table)?;
-        Ok(Ddl::EnableTriggers(EnableTriggers { table, if_exists, only, which: which.clone(), enabled }))
-    }
+pub(in crate::bind) fn enable_triggers(
+    resolver: &Resolver<'_>,
+    table: &[String],
+    (if_exists, only): (bool, bool),
+    which: &WhichTriggers,
+    enabled: TriggerEnabled,
+) -> SqlResult<Ddl> {
+    let table = resolver.name_of_parts(table.to_vec(), Span::empty())?;
+    let table = resolver.existing_name(&table)?;
+    Ok(Ddl::EnableTriggers(EnableTriggers { table, if_exists, only, which: which.clone(), enabled }))
 }
 
 /// What does not go together, whatever the table.

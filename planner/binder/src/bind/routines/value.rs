@@ -2,13 +2,11 @@
 
 use parser::{Command, Parsed};
 use plan::{Expr, Query, Relation, Statement};
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Oid, SqlType};
 
-use super::{
-    super::{BindContext, Binder},
-    variables::Variables,
-};
+use crate::bind::{Binder, routines::variables::Variables};
 
 /// An expression, bound.
 #[derive(Clone, Debug)]

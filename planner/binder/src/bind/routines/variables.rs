@@ -2,32 +2,24 @@
 //!
 //! Each is a parameter of the statement. The caller numbers them and gives their values when the statement runs.
 
+use collation_pass::ParameterCollations;
 use functions::{ROUTINE_ROWS, ROW_LIST};
 use parser::fold;
 use plan::{Expr, Field, Relation};
+use resolver::{VariableType, names::Name};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
 use types::{Oid, SqlType};
 
-use super::super::{Binder, names::Name};
+use crate::bind::Binder;
 
 /// What names mean inside of a routine.
-pub trait Variables {
+pub trait Variables: ParameterCollations {
     /// The variable that a name of one or more parts begins with.
     fn find(&self, name: &[String]) -> Option<Variable>;
 
     /// What a name means that is a column's, too.
     fn conflict(&self) -> NameConflict;
-
-    /// The collation of a variable, if its declaration or the routine's call gives one.
-    fn collation(&self, _parameter: usize) -> Option<&str> {
-        None
-    }
-
-    /// For a trigger's rows, which are records: the row type of the table, whose collations their fields have.
-    fn row_type(&self, _parameter: usize) -> Option<Oid> {
-        None
-    }
 
     /// The parameter that holds the rows of a relation that only the routine knows, and their columns.
     fn table(&self, name: &str) -> Option<(usize, Vec<(String, SqlType)>)> {
@@ -45,17 +37,6 @@ pub struct Variable {
     pub of: VariableType,
     /// How many parts of the name it takes; the others are fields.
     pub parts: usize,
-}
-
-/// The type of a variable.
-#[derive(Clone, Debug, PartialEq)]
-pub enum VariableType {
-    /// A plain value.
-    Value(SqlType),
-    /// A row with these fields.
-    Row(Vec<(String, SqlType)>),
-    /// A record that has no row yet.
-    Unassigned,
 }
 
 /// What a name means that is a variable's and a column's.

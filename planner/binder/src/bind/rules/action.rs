@@ -3,16 +3,21 @@
 use catalog::{RuleDescriptor, TriggerEvent};
 use parser::{Command, parse};
 use plan::{Cte, Expr, Query, Relation, Statement};
+use resolver::Resolver;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr, TableWithJoins};
 use types::CastContext;
 
-use super::{
-    super::{Binder, changes::Inherited, dml::is_default, with::VisibleCte},
-    Ruled, as_stored, names_then,
-    rows::{ROWS, RuleRows},
+use crate::bind::{
+    Binder,
+    changes::Inherited,
+    dml::is_default,
+    rules::{
+        Ruled, as_stored, names_then,
+        rows::{ROWS, RuleRows, rule_scope},
+    },
+    with::VisibleCte,
 };
-use crate::bind::Resolver;
 
 impl Ruled {
     /// How a rule knows the rows, by these names of their columns.
@@ -41,7 +46,7 @@ impl Binder<'_> {
 
     pub(super) fn condition_over(&mut self, text: &str, known: &RuleRows, rows: &Query) -> SqlResult<Expr> {
         let tree = parser::parse_expression(text)?;
-        let scope = self.resolver.rule_scope(known, &rows.fields);
+        let scope = rule_scope(known, &rows.fields);
         let condition = self.boolean(&tree, "WHERE", &scope)?;
         self.coerce(condition, types::SqlType::new(types::Oid::BOOL), CastContext::Implicit)
     }
@@ -68,7 +73,7 @@ impl Binder<'_> {
     ) -> SqlResult<Statement> {
         let parsed = parse(text)?.pop().ok_or_else(|| SqlError::internal("a rule without a statement"))?;
         let tree = match parsed.command() {
-            Command::Sql(tree) => self.resolver.with_rows(tree, returns)?,
+            Command::Sql(tree) => with_rows(&self.resolver, tree, returns)?,
             Command::Plain(statement) => return Ok(statement.clone()),
             _ => return Err(SqlError::unsupported("this action of a rule")),
         };
@@ -109,89 +114,87 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// The statement with the rows among what it reads.
-    fn with_rows(&self, tree: &ast::Statement, returns: bool) -> SqlResult<ast::Statement> {
-        let mut tree = tree.clone();
-        if !returns {
-            match &mut tree {
-                ast::Statement::Insert(insert) => insert.returning = None,
-                ast::Statement::Update(update) => update.returning = None,
-                ast::Statement::Delete(delete) => delete.returning = None,
-                _ => {}
-            }
-        }
+/// The statement with the rows among what it reads.
+fn with_rows(resolver: &Resolver<'_>, tree: &ast::Statement, returns: bool) -> SqlResult<ast::Statement> {
+    let mut tree = tree.clone();
+    if !returns {
         match &mut tree {
-            ast::Statement::Insert(insert) => self.read_rows_inserting(insert)?,
-            ast::Statement::Update(update) => {
-                let rows = rows_item()?;
-                match &mut update.from {
-                    Some(ast::UpdateTableFromKind::AfterSet(from)) => from.push(rows),
-                    from => *from = Some(ast::UpdateTableFromKind::AfterSet(vec![rows])),
-                }
+            ast::Statement::Insert(insert) => insert.returning = None,
+            ast::Statement::Update(update) => update.returning = None,
+            ast::Statement::Delete(delete) => delete.returning = None,
+            _ => {}
+        }
+    }
+    match &mut tree {
+        ast::Statement::Insert(insert) => read_rows_inserting(resolver, insert)?,
+        ast::Statement::Update(update) => {
+            let rows = rows_item()?;
+            match &mut update.from {
+                Some(ast::UpdateTableFromKind::AfterSet(from)) => from.push(rows),
+                from => *from = Some(ast::UpdateTableFromKind::AfterSet(vec![rows])),
             }
-            ast::Statement::Delete(delete) => delete.using.get_or_insert_default().push(rows_item()?),
-            ast::Statement::Query(query) => match &mut *query.body {
-                SetExpr::Insert(ast::Statement::Insert(insert)) => self.read_rows_inserting(insert)?,
-                SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_) => {
-                    return Err(SqlError::unsupported("WITH in a change that a rule makes"));
-                }
-                body => read_rows(body)?,
-            },
-            _ => return Err(SqlError::unsupported("this action of a rule")),
         }
-        Ok(tree)
+        ast::Statement::Delete(delete) => delete.using.get_or_insert_default().push(rows_item()?),
+        ast::Statement::Query(query) => match &mut *query.body {
+            SetExpr::Insert(ast::Statement::Insert(insert)) => read_rows_inserting(resolver, insert)?,
+            SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_) => {
+                return Err(SqlError::unsupported("WITH in a change that a rule makes"));
+            }
+            body => read_rows(body)?,
+        },
+        _ => return Err(SqlError::unsupported("this action of a rule")),
     }
+    Ok(tree)
+}
 
-    fn read_rows_inserting(&self, insert: &mut ast::Insert) -> SqlResult<()> {
-        let Some(query) = &mut insert.source else { return Ok(()) };
-        let SetExpr::Values(values) = &mut *query.body else { return read_rows(&mut query.body) };
-        let mut rows = std::mem::take(&mut values.rows);
-        self.drop_defaults(&mut rows, &mut insert.columns, &insert.table)?;
-        let mut selects = rows.into_iter().map(|row| selected(row.content));
-        let first = selects.next().ok_or_else(|| SqlError::internal("VALUES without rows"))??;
-        let all = selects.try_fold(first, |left, right| {
-            Ok::<_, SqlError>(SetExpr::SetOperation {
-                op: ast::SetOperator::Union,
-                set_quantifier: ast::SetQuantifier::All,
-                left: Box::new(left),
-                right: Box::new(right?),
-            })
-        })?;
-        *query.body = all;
-        Ok(())
-    }
+fn read_rows_inserting(resolver: &Resolver<'_>, insert: &mut ast::Insert) -> SqlResult<()> {
+    let Some(query) = &mut insert.source else { return Ok(()) };
+    let SetExpr::Values(values) = &mut *query.body else { return read_rows(&mut query.body) };
+    let mut rows = std::mem::take(&mut values.rows);
+    drop_defaults(resolver, &mut rows, &mut insert.columns, &insert.table)?;
+    let mut selects = rows.into_iter().map(|row| selected(row.content));
+    let first = selects.next().ok_or_else(|| SqlError::internal("VALUES without rows"))??;
+    let all = selects.try_fold(first, |left, right| {
+        Ok::<_, SqlError>(SetExpr::SetOperation {
+            op: ast::SetOperator::Union,
+            set_quantifier: ast::SetQuantifier::All,
+            left: Box::new(left),
+            right: Box::new(right?),
+        })
+    })?;
+    *query.body = all;
+    Ok(())
+}
 
-    /// A column that gets its default is not named.
-    fn drop_defaults(
-        &self,
-        rows: &mut [ast::Parens<Vec<ast::Expr>>],
-        columns: &mut Vec<ast::ObjectName>,
-        table: &ast::TableObject,
-    ) -> SqlResult<()> {
-        let [row] = rows else {
-            return match rows.iter().flat_map(|row| &row.content).any(is_default) {
-                true => Err(SqlError::unsupported("DEFAULT in one of several rows that a rule inserts")),
-                false => Ok(()),
-            };
+/// A column that gets its default is not named.
+fn drop_defaults(
+    resolver: &Resolver<'_>,
+    rows: &mut [ast::Parens<Vec<ast::Expr>>],
+    columns: &mut Vec<ast::ObjectName>,
+    table: &ast::TableObject,
+) -> SqlResult<()> {
+    let [row] = rows else {
+        return match rows.iter().flat_map(|row| &row.content).any(is_default) {
+            true => Err(SqlError::unsupported("DEFAULT in one of several rows that a rule inserts")),
+            false => Ok(()),
         };
-        if !row.content.iter().any(is_default) {
-            return Ok(());
-        }
-        if columns.is_empty()
-            && let ast::TableObject::TableName(name) = table
-        {
-            let table = self.table(&self.object_name(name)?, super::super::names::Wanted::Change)?;
-            let named = table.columns.iter().take(row.content.len());
-            let ident = |column: &catalog::ColumnDescriptor| ast::Ident::with_quote('"', &column.name);
-            columns.extend(named.map(|column| ast::ObjectName::from(vec![ident(column)])));
-        }
-        let kept: Vec<bool> = row.content.iter().map(|tree| !is_default(tree)).collect();
-        let mut flags = kept.iter();
-        columns.retain(|_| *flags.next().unwrap_or(&true));
-        row.content.retain(|tree| !is_default(tree));
-        Ok(())
+    };
+    if !row.content.iter().any(is_default) {
+        return Ok(());
     }
+    if columns.is_empty()
+        && let ast::TableObject::TableName(name) = table
+    {
+        let table = resolver.table(&resolver.object_name(name)?, resolver::names::Wanted::Change)?;
+        let named = table.columns.iter().take(row.content.len());
+        let ident = |column: &catalog::ColumnDescriptor| ast::Ident::with_quote('"', &column.name);
+        columns.extend(named.map(|column| ast::ObjectName::from(vec![ident(column)])));
+    }
+    let kept: Vec<bool> = row.content.iter().map(|tree| !is_default(tree)).collect();
+    let mut flags = kept.iter();
+    columns.retain(|_| *flags.next().unwrap_or(&true));
+    row.content.retain(|tree| !is_default(tree));
+    Ok(())
 }
 
 fn is_change(query: &ast::Query) -> bool {

@@ -7,19 +7,19 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::Oid;
 
-use super::{
-    super::{Binder, stored::Noted},
-    Ruled, returning_of,
-    rows::ROWS,
+use crate::bind::{
+    Binder,
+    causes::UnknownQualifier,
+    rules::{Ruled, relation_with_rules, returning_of, rows::ROWS},
+    stored::Noted,
 };
-use crate::bind::causes::UnknownQualifier;
 
 impl Binder<'_> {
     pub(in crate::bind) fn create_rule(&mut self, raw: &RawRule) -> SqlResult<Ddl> {
         let name = self.resolver.name_of_parts(raw.relation.clone(), Span::empty())?;
         let event = raw.event.unwrap_or(TriggerEvent::Insert);
-        let Some(ruled) = self.resolver.relation_with_rules(&name, event) else {
-            self.resolver.table(&name, super::super::names::Wanted::Definition)?;
+        let Some(ruled) = relation_with_rules(&self.resolver, &name, event) else {
+            self.resolver.table(&name, resolver::names::Wanted::Definition)?;
             return Err(SqlError::new(SqlState::FeatureNotSupported, "rules on materialized views are not supported"));
         };
         if raw.event.is_none() {

@@ -16,17 +16,22 @@ use std::sync::Arc;
 
 use catalog::{ColumnId, Descriptor, RuleDescriptor, TriggerEvent};
 use parser::InsertClauses;
-use plan::{Expr, Query, Returning, Rewritten, Statement};
+use plan::{
+    Expr, Query, Returning, Rewritten, Statement,
+    visit::{self, remap_columns},
+};
+use resolver::{
+    Resolver,
+    names::{Name, Relation},
+};
 pub(super) use rows::RuleRows;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, TableFactor};
 use types::{Oid, SqlType};
 
-use super::{
-    Binder, Resolver,
+use crate::bind::{
+    Binder,
     dml::{Event, not_updatable, replaces},
-    names::{Name, Relation},
-    remap_columns, visit,
 };
 
 /// A change as it was written.
@@ -205,7 +210,7 @@ impl Binder<'_> {
         self.inherited = inherited;
         let own = match replaced {
             true => {
-                self.inherited = super::changes::Inherited::default();
+                self.inherited = crate::bind::changes::Inherited::default();
                 None
             }
             false if ruled.is_view && !conditions.is_empty() => {
@@ -220,13 +225,11 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// A table or view with all of its rules.
-    fn relation_with_rules(&self, name: &Name, event: TriggerEvent) -> Option<Ruled> {
-        match self.find_relation(name)? {
-            Relation::Object(object) => with_rules(object, event),
-            Relation::Virtual(_) => None,
-        }
+/// A table or view with all of its rules.
+fn relation_with_rules(resolver: &Resolver<'_>, name: &Name, event: TriggerEvent) -> Option<Ruled> {
+    match resolver.find_relation(name)? {
+        Relation::Object(object) => with_rules(object, event),
+        Relation::Virtual(_) => None,
     }
 }
 

@@ -1,16 +1,15 @@
 //! The rows that a change is about: OLD and NEW of its rules.
 
-use plan::{Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan};
+use plan::{Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan, visit::remap_columns};
+use resolver::names::table_fields;
 use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
-use super::super::{
+use crate::bind::{
     Binder,
     from::Source,
-    remap_columns,
-    scope::{Clause, Scope, ScopeColumn, ScopeTable, table_fields},
+    scope::{Clause, Scope, ScopeColumn, ScopeTable},
 };
-use crate::bind::Resolver;
 
 /// What the WITH query with the rows is called.
 pub(super) const ROWS: &str = "*rule";
@@ -147,14 +146,12 @@ impl Binder<'_> {
     }
 }
 
-impl Resolver<'_> {
-    /// What the condition of a rule sees: columns also by their names alone.
-    pub(super) fn rule_scope(&self, rows: &RuleRows, fields: &[Field]) -> Scope<'static> {
-        let mut scope = Scope::new(Vec::new(), Vec::new(), fields.len(), None, Clause::Where);
-        add(&mut scope, rows, fields);
-        scope.columns.iter_mut().for_each(|column| column.bare = true);
-        scope
-    }
+/// What the condition of a rule sees: columns also by their names alone.
+pub(super) fn rule_scope(rows: &RuleRows, fields: &[Field]) -> Scope<'static> {
+    let mut scope = Scope::new(Vec::new(), Vec::new(), fields.len(), None, Clause::Where);
+    add(&mut scope, rows, fields);
+    scope.columns.iter_mut().for_each(|column| column.bare = true);
+    scope
 }
 
 /// The names of old and new rows. Their columns have to be asked for by these.

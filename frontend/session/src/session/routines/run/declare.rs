@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use binder::{BindContext, VariableType};
 use catalog::RoutineKind;
 use plan::RoutineCall;
 use plpgsql::tree::{Declaration, DeclarationKind, Sql, TypeName};
+use resolver::{BindContext, VariableType};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
@@ -180,7 +180,7 @@ impl Run {
     pub(super) fn kind_of(&self, of: &TypeName, inner: &Inner) -> SqlResult<Kind> {
         let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
         Ok(match of {
-            TypeName::Named(name) => match binder::declared_type(name, &context)? {
+            TypeName::Named(name) => match resolver::declared_type(name, &context)? {
                 VariableType::Value(sql_type) => Kind::of(sql_type, &inner.snapshot.catalog),
                 VariableType::Row(_) | VariableType::Unassigned => Kind::Record(None),
             },
@@ -189,9 +189,9 @@ impl Run {
                     [] => self.frame.slot(slot).kind.clone(),
                     [field, ..] => Kind::Value(self.frame.field(slot, field)?.1),
                 },
-                None => Kind::of(binder::column_type(path, &context)?, &inner.snapshot.catalog),
+                None => Kind::of(resolver::column_type(path, &context)?, &inner.snapshot.catalog),
             },
-            TypeName::RowOf(path) => Kind::of(binder::row_type(path, &context)?, &inner.snapshot.catalog),
+            TypeName::RowOf(path) => Kind::of(resolver::row_type(path, &context)?, &inner.snapshot.catalog),
         })
     }
 }
