@@ -24,7 +24,7 @@ use settings::AccessFile;
 use sql_error::SqlResult;
 
 use crate::{
-    LoadHistory, access_file::ClusterRules, activity::Sessions, mock_secret::MockSecret, notify, plan_cache::PlanCache,
+    LoadHistory, access_file::ClusterRules, activity::Sessions, mock_secret::MockSecret, plan_cache::PlanCache,
     transaction_numbers::TransactionNumbers,
 };
 
@@ -56,7 +56,7 @@ struct Inner {
     cluster_rules: ClusterRules,
     mock_secret: MockSecret,
     search_files: Option<PathBuf>,
-    notify: notify::Hub,
+    notify: notifications::Hub,
     sessions: Arc<Sessions>,
     statements: StatementCounts,
     relations: RelationCounts,
@@ -103,7 +103,7 @@ impl Engine {
         let queries = Arc::new(QueryEngine::new(client.clone(), fragments, &options.queries)?);
         let (plans, transactions, signals, sessions, statements, ended) = Default::default();
         let (access_file, cluster_rules) = (OnceLock::new(), ClusterRules::read(&client).await?);
-        let (began, notify) = (micros_now(), notify::Hub::new(client.clone()));
+        let (began, notify) = (micros_now(), notifications::Hub::new(client.clone()));
         let inner = Inner {
             store,
             queries,
@@ -241,7 +241,7 @@ impl Engine {
     }
 
     /// Notifications.
-    pub(crate) fn notify(&self) -> &notify::Hub {
+    pub(crate) fn notify(&self) -> &notifications::Hub {
         &self.inner.notify
     }
 

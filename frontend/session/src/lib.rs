@@ -16,16 +16,12 @@
 mod access_file;
 mod activity;
 mod auto_analyze;
-mod auto_parameterize;
-mod copy_writer;
 mod engine;
 mod failure_streak;
 mod fan_out;
 mod index_verifier;
 mod load_history;
 mod mock_secret;
-mod normalize;
-mod notify;
 mod plan_cache;
 mod reclaim;
 mod row_changes;
@@ -35,12 +31,14 @@ mod transaction_numbers;
 mod virtuals;
 
 pub use engine::{Engine, EngineOptions, Signal, Signals};
+pub use failure_streak::FailureStreak;
+pub use functions::RunAs;
 pub use index_verifier::{IndexVerifier, PutEvent};
 pub use load_history::LoadHistory;
-pub use notify::Notification;
+pub use notifications::Notification;
+pub use results::{CommandTag, RowBatch, RowStream};
 pub use session::{
-    Columns, CommandTag, CopyIn, CopyOut, Elevated, NoticeStream, Observation, Outcome, Parsed, Prepared, Replicated,
-    RowBatch, RowStream, Session, SessionStart, TransactionStatus,
+    Columns, CopyIn, CopyOut, Elevated, JobTarget, NoticeStream, Observation, Outcome, Parsed, Prepared, Replicated,
+    Session, SessionStart, TransactionStatus,
 };
 pub use task_pool::{Ended, TaskPool};
-pub use {failure_streak::FailureStreak, functions::RunAs, session::JobTarget};

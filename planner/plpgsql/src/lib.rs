@@ -15,4 +15,4 @@ pub use check::{Declared, check};
 pub use conditions::{condition_codes, condition_name};
 pub use parser::parse;
 pub use reads::only_computes;
-pub use texts::each_text;
+pub use texts::check_texts;

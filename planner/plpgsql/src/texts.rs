@@ -11,7 +11,7 @@ use crate::tree::{
 type Visit<'v> = &'v mut dyn FnMut(&Sql, bool) -> SqlResult<()>;
 
 /// Visits the texts of a block in order, up to the first error.
-pub fn each_text(block: &Block, visit: Visit<'_>) -> SqlResult<()> {
+pub(crate) fn each_text(block: &Block, visit: Visit<'_>) -> SqlResult<()> {
     for declaration in &block.declarations {
         match &declaration.kind {
             DeclarationKind::Variable { default, .. } => expressions(default, visit)?,
@@ -123,4 +123,12 @@ fn target(target: &Target, visit: Visit<'_>) -> SqlResult<()> {
         }
     }
     Ok(())
+}
+
+/// The SQL in a PL/pgSQL function must at least be SQL.
+pub fn check_texts(function: &crate::tree::Function) -> SqlResult<()> {
+    each_text(&function.block, &mut |text, is_statement| {
+        let statement = if is_statement { text.text.clone() } else { format!("SELECT {}", text.text) };
+        parser::parse(&statement).map(drop).map_err(|error| error.of_inner_query(&statement))
+    })
 }

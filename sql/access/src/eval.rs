@@ -13,6 +13,14 @@ pub struct Context<'a> {
     pub params: &'a [Datum],
 }
 
+/// What an expression is computed over.
+#[derive(Clone, Copy)]
+pub struct Over<'a> {
+    pub row: &'a [Datum],
+    pub params: &'a [Datum],
+    pub eval: &'a EvalContext,
+}
+
 impl Context<'_> {
     /// The expression's value for a row.
     pub fn value(&self, expr: &Expr, row: &[Datum]) -> SqlResult<Datum> {

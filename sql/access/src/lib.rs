@@ -20,6 +20,7 @@ pub mod paths;
 pub mod point_get;
 pub mod relation_counts;
 pub mod rows;
+pub mod stack;
 pub mod statistics;
 mod text;
 

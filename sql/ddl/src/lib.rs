@@ -107,7 +107,6 @@ pub use object_identity::ObjectIdentity;
 pub use object_locks::is_outdated;
 use plan::{Ddl, GrantTargets, OwnedObject, ReindexTarget};
 pub use retention::Retention;
-pub use routines::check_plpgsql_texts;
 use sql_error::{SqlError, SqlResult};
 pub(crate) use system_change::SystemChange;
 pub use tags::tag;

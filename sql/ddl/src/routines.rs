@@ -218,7 +218,7 @@ impl Draft {
         match routine.language {
             Language::PlPgSql => {
                 let function = plpgsql::parse(&routine.body)?;
-                check_plpgsql_texts(&function)?;
+                plpgsql::check_texts(&function)?;
                 self.check_types(&function.block)?;
                 plpgsql::check(&function, &declared(routine))
             }
@@ -310,14 +310,6 @@ impl Draft {
         let prefix = if visible { String::new() } else { format!("{}.", quote_identifier(schema)) };
         format!("function {prefix}{}({})", quote_identifier(&routine.name), self.type_list(&inputs))
     }
-}
-
-/// The SQL in a PL/pgSQL function must at least be SQL.
-pub fn check_plpgsql_texts(function: &plpgsql::tree::Function) -> SqlResult<()> {
-    plpgsql::each_text(&function.block, &mut |text, is_statement| {
-        let statement = if is_statement { text.text.clone() } else { format!("SELECT {}", text.text) };
-        parser::parse(&statement).map(drop).map_err(|error| error.of_inner_query(&statement))
-    })
 }
 
 /// What the answers of a function follow from.

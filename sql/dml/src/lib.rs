@@ -16,6 +16,7 @@ mod moving;
 mod parent;
 mod policies;
 mod references;
+pub mod source_queries;
 mod system;
 mod target;
 mod tree;

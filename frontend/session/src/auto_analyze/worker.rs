@@ -20,8 +20,11 @@ use proto::{
 use sql_error::SqlResult;
 use types::Oid;
 
-use super::{batch::Batch, policy::Policy};
-use crate::{Ended, Engine, FailureStreak, TaskPool, session::OwnerContext};
+use crate::{
+    Ended, Engine, FailureStreak, TaskPool,
+    auto_analyze::{batch::Batch, policy::Policy},
+    session::OwnerContext,
+};
 
 /// How often the task checks whether a round is due: the shortest nap that can be set.
 const TICK: Duration = Duration::from_secs(1);

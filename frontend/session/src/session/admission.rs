@@ -10,8 +10,7 @@ use catalog::{
 use proto::kv::{LockMode, WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use super::Session;
-use crate::Engine;
+use crate::{Engine, session::Session};
 
 /// The database of this name, if it takes connections.
 pub(super) async fn open_database(engine: &Engine, name: &str) -> SqlResult<Arc<DatabaseDescriptor>> {

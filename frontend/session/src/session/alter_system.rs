@@ -12,8 +12,10 @@ use proto::{
 use settings::{normalize, parameter, parameters, unrecognized};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 
-use super::{Block, SessionState};
-use crate::access_file::CLUSTER_RULES;
+use crate::{
+    access_file::CLUSTER_RULES,
+    session::{Block, SessionState},
+};
 
 /// The value of `replication_factor` that lets it follow the number of nodes.
 const FOLLOWING: &str = "auto";

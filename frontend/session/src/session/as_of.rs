@@ -12,7 +12,7 @@ use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
-use super::{Block, Mode, Prepared, Session, SessionState, Transaction, planning::in_failed_block};
+use crate::session::{Block, Mode, Prepared, Session, SessionState, Transaction, planning::in_failed_block};
 
 /// What a statement has to do with the past.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,30 +7,15 @@
 
 use std::sync::Arc;
 
-use plan::Statement;
+use executable::Plan;
+use routines::is_raised;
 use sql_error::{SqlError, SqlResult, SqlState};
 use telemetry::AUDIT;
 
-use super::{Block, SessionStart, SessionState, observed::SUCCESS, prepared::Plan, routines::is_raised};
+use crate::session::{Block, SessionStart, SessionState, observed::SUCCESS};
 
 /// Room for any of the server's own messages. RAISE can make longer ones.
 const REASON_BYTES_MAX: usize = 512;
-
-/// Whether a parameter says as which role a session acts.
-pub(super) fn names_role(parameter: &str) -> bool {
-    ["role", "session_authorization"].iter().any(|name| parameter.eq_ignore_ascii_case(name))
-}
-
-/// What the audit log will say of a statement; `None` if nothing.
-pub(super) fn audited_text(statement: &Statement, text: &str) -> Option<Arc<str>> {
-    let is_audited = match statement {
-        Statement::Ddl(_) | Statement::CreateAsExecute(_) | Statement::AlterSystem(_) | Statement::Operation(_) => true,
-        Statement::Set { name, .. } | Statement::Reset(Some(name)) => names_role(name),
-        Statement::Explain(explain) if explain.analyze => return audited_text(&explain.statement, text),
-        _ => false,
-    };
-    is_audited.then(|| parser::redact_whole(text).into())
-}
 
 /// Writes the lines of one session.
 #[derive(Debug, Default)]

@@ -12,8 +12,10 @@ use functions::{Acting, EvalContext, RunAs};
 use settings::{Settings, identity::Identities};
 use sql_error::{SqlError, SqlResult};
 
-use super::{SessionHost, advisory::AdvisoryLocks, core::apply_settings};
-use crate::Engine;
+use crate::{
+    Engine,
+    session::{SessionHost, advisory::AdvisoryLocks, core::apply_settings},
+};
 
 /// Maintenance of one table as its owner.
 pub(crate) struct OwnerContext {

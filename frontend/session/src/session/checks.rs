@@ -6,6 +6,7 @@ use std::{num::NonZeroU32, sync::Arc};
 
 use access::{
     check::{CheckReader, Conditions, Finding, TableCheck},
+    eval::Over,
     partitions::with_children,
 };
 use catalog::{
@@ -18,7 +19,7 @@ use plan::{Expr, RoutineCall};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use super::{Session, routines::Over, temporary::is_temporary};
+use crate::session::{Session, temporary::is_temporary};
 
 /// Findings of one call. Every table has a bound of its own, but a table may have thousands of partitions.
 const FINDINGS_MAX: usize = 10_000;

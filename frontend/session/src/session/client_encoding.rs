@@ -2,7 +2,7 @@
 
 use sql_error::{Notice, SqlResult};
 
-use super::{Session, SessionState};
+use crate::session::{Session, SessionState};
 
 impl Session {
     /// Has the client's text be in the encoding that a command has just set.

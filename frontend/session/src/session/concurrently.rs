@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use ddl::online_index::{Build, Patience};
+use executable::Plan;
 use plan::{CreateIndex, Ddl, Statement};
+use results::CommandTag;
 use sql_error::{SqlError, SqlResult};
+use triggers::At;
 
-use super::{CommandTag, Outcome, Session, prepared::Plan, statement_retry::stale, triggers::At};
+use crate::session::{Outcome, Session, statement_retry::stale};
 
 /// How long a statement that has failed waits for its index to be dropped. That goes on without it, behind open transactions.
 const UNDO_TIME: Duration = Duration::from_secs(1);

@@ -4,10 +4,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use catalog::{Catalog, ColumnId, ConstraintKind, Descriptor, TableDescriptor};
 use ddl::violated_by_some_row;
+use executable::Plan;
 use sql_error::{SqlError, SqlResult};
 use types::{Oid, quote::quote_identifier};
 
-use super::{Outcome, Session, prepared::Plan};
+use crate::session::{Outcome, Session};
 
 impl Session {
     /// Gives new columns their defaults. That is no UPDATE to the user: no trigger, rule or policy applies, nor a constraint that

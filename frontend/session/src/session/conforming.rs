@@ -2,7 +2,7 @@
 
 use sql_error::{Notice, Severity, SqlResult};
 
-use super::Session;
+use crate::session::Session;
 
 impl Session {
     /// What a client has sent, if it has escapes in plain strings, written so that only `E'…'` has them.

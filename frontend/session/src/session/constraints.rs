@@ -2,12 +2,21 @@
 
 use catalog::{Catalog, Deferrable, Descriptor, TableDescriptor};
 use functions::EvalContext;
+use results::CommandTag;
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use super::{Block, CommandTag, Session, planning::in_failed_block};
+use crate::session::{Block, Session, planning::in_failed_block};
 
 impl Session {
+    /// Fires the deferred triggers: all, or those that may wait no longer.
+    pub(super) async fn fire_waiting(&mut self, all: bool) -> SqlResult<()> {
+        if self.state.txn.as_ref().is_none_or(|txn| txn.waiting_triggers.is_empty()) {
+            return Ok(());
+        }
+        triggers::steps::fire_waiting(self, all).await
+    }
+
     /// SET CONSTRAINTS. Checks that waited until now are made at once when they may wait no more.
     pub(super) async fn set_constraints(
         &mut self,

@@ -3,11 +3,10 @@
 use access::clock::micros_now;
 use futures::future::BoxFuture;
 use plan::{IsolationLevel, Statement, TransactionMode};
+use results::CommandTag;
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 
-use super::{
-    Block, CommandTag, Mode, Session, SessionState, Transaction, listening::Speech, planning::in_failed_block,
-};
+use crate::session::{Block, Mode, Session, SessionState, Transaction, listening::Speech, planning::in_failed_block};
 
 impl Session {
     /// Runs a statement of transaction control; `None` for any other.

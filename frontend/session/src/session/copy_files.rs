@@ -9,6 +9,7 @@ use catalog::{
     Catalog,
     rights::{PredefinedRole, Rights},
 };
+use results::CommandTag;
 use sql_error::{SqlError, SqlResult, SqlState};
 use tokio::{
     fs::File,
@@ -16,7 +17,7 @@ use tokio::{
 };
 use types::Oid;
 
-use super::{CommandTag, CopyIn, CopyOut, Session};
+use crate::session::{CopyIn, CopyOut, Session};
 
 /// How much of a file is read at once.
 const CHUNK_BYTES: usize = 1 << 18;

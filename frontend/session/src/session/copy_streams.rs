@@ -7,22 +7,22 @@ use bytes::{Bytes, BytesMut};
 use catalog::TableDescriptor;
 use copy::{Column, CopyFormat, Reader, Writer, at_lines, in_table};
 use dml::{InsertPlan, Inserter, Written};
+use executable::Plan;
 use functions::EvalContext;
 use futures::future::BoxFuture;
 use pg_catalog::statement_counts::Run;
 use plan::{CopyFrom, CopyTo, Field, Statement, walk::needs_session};
+use results::{CommandTag, RowBatch, RowStream, copy_writer::write_rows};
 use sql_error::{Notice, Severity, SqlError, SqlResult, SqlState};
+use triggers::{At, Inserting, Triggered};
 use types::{Datum, datetime::Now};
 
-use super::{
-    CommandTag, Outcome, RowBatch, RowStream, Session, SessionState,
+use crate::session::{
+    Outcome, Session, SessionState,
     copy_files::{copy_to_file, may_use_file},
-    prepared::Plan,
     rewritten::part_of,
     staged_copy::Staged,
-    triggers::{At, Inserting, Triggered},
 };
-use crate::copy_writer::write_rows;
 
 /// Size of a piece of outgoing data.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -121,9 +121,9 @@ impl CopyIn {
             Some(Taker::Triggered(inserting, first)) => {
                 let at = At { snapshot: &self.plan.snapshot, eval: &self.eval, params: &[] };
                 let first = if inserting.has_unwritten() { first } else { 0 };
-                let written = session.end_insert(inserting, at).await;
+                let written = triggers::steps::end_insert(session, inserting, at).await;
                 let written = written.map_err(|error| at_lines(error, first, self.reader.line()))?;
-                session.end_events(true, at).await?;
+                triggers::steps::end_events(session, true, at).await?;
                 Ok(written)
             }
         }
@@ -178,7 +178,7 @@ impl CopyIn {
                     if !inserting.has_unwritten() {
                         *first = line;
                     }
-                    let taken = session.take_row(inserting, row, at).await;
+                    let taken = triggers::steps::take_row(session, inserting, row, at).await;
                     // Rows that are still unwritten cannot have caused the error.
                     taken.map_err(|error| {
                         at_lines(error, if inserting.has_unwritten() { line } else { *first }, line)
@@ -304,11 +304,11 @@ impl Session {
         let taker = match Triggered::of_insert(&copy.insert, asks, &plan.snapshot.catalog, eval)? {
             None if self.may_stage(plan, &insert) => Taker::Plain(Inserter::holding(insert)),
             None => Taker::Plain(Inserter::new(insert)),
-            Some(attended) => {
-                let attended = attended.with_plan(insert);
-                self.begin_events();
+            Some(triggered) => {
+                let triggered = triggered.with_plan(insert);
+                triggers::steps::begin_events(self);
                 let at = At { snapshot: &plan.snapshot, eval, params: &[] };
-                Taker::Triggered(self.begin_insert(&attended, at).await?, 0)
+                Taker::Triggered(triggers::steps::begin_insert(self, &triggered, at).await?, 0)
             }
         };
         let taking = Box::new(CopyIn {

@@ -14,27 +14,27 @@ use futures::future::BoxFuture;
 use proto::Timestamp;
 use settings::{Gate, Settings, TcpSettings, identity::Identities, named_configuration, parameters};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
+use triggers::TriggerState;
 use types::{FormatSettings, Oid};
 
-use super::{
-    Block, Mode, Parsed, Prepared, Transaction,
-    admission::{check_may_connect, open_database, take_connection_slot},
-    advisory::AdvisoryLocks,
-    audit::Auditor,
-    concurrently::Building,
-    cursors::Cursor,
-    host::SessionHost,
-    notice::cut_name,
-    prepared::Source,
-    routines::Routines,
-    temporary::Temporary,
-    triggers::TriggerState,
-    walsender::Walsender,
-    worker::Worker,
-};
 use crate::{
     Engine,
     activity::{Activity, Entered, Identity},
+    session::{
+        Block, Mode, Parsed, Prepared, Transaction,
+        admission::{check_may_connect, open_database, take_connection_slot},
+        advisory::AdvisoryLocks,
+        audit::Auditor,
+        concurrently::Building,
+        cursors::Cursor,
+        host::SessionHost,
+        notice::cut_name,
+        prepared::Source,
+        routines::Routines,
+        temporary::Temporary,
+        walsender::Walsender,
+        worker::Worker,
+    },
 };
 
 /// What a client says when it connects.

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use pg_catalog::statement_counts::{Key, Run};
 
-use super::{CommandTag, Outcome, Prepared, SessionState};
+use crate::session::{Outcome, Prepared, SessionState};
 
 impl SessionState {
     /// The answer to a statement that began at this time; its cost is counted now or when its rows have gone.
@@ -15,7 +15,7 @@ impl SessionState {
             Outcome::CopyOut(copy) => Outcome::CopyOut(Box::new(copy.counted_by(run))),
             Outcome::CopyIn(copy) => Outcome::CopyIn(Box::new(copy.counted_by(run))),
             Outcome::Command(tag) => {
-                run.end(rows_of(tag));
+                run.end(tag.rows());
                 outcome
             }
             Outcome::Empty => outcome,
@@ -27,19 +27,5 @@ impl SessionState {
         let shape = prepared.shared.shape.get_or_init(|| parser::shape(tree.text()).ok()).as_ref()?;
         let key = Key { role: self.acting_role(), database: self.database, statement: shape.id };
         Some(self.engine.statements().run(key, shape, began))
-    }
-}
-
-/// Rows that a command has found or changed.
-pub(super) fn rows_of(tag: CommandTag) -> u64 {
-    match tag {
-        CommandTag::Select(rows)
-        | CommandTag::Insert(rows)
-        | CommandTag::Update(rows)
-        | CommandTag::Delete(rows)
-        | CommandTag::Merge(rows)
-        | CommandTag::Copy(rows)
-        | CommandTag::Fetch(rows) => rows,
-        CommandTag::Move(_) | CommandTag::Named(_) => 0,
     }
 }

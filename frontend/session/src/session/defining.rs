@@ -4,11 +4,12 @@ use catalog::{ColumnId, TriggerTiming};
 use ddl::Changes;
 use functions::{Acting, EvalContext, RunAs};
 use plan::{Ddl, QualifiedName};
+use results::CommandTag;
 use sql_error::{SqlError, SqlResult, SqlState};
+use triggers::At;
 use types::Oid;
 
-use super::{Block, CommandTag, Session, statement_retry::stale, triggers::At};
-use crate::session::SessionState;
+use crate::session::{Block, Session, SessionState, statement_retry::stale};
 
 /// How often a statement runs. Each attempt keeps its locks, so the second one hardly fails.
 const ATTEMPTS_MAX: usize = 10;
@@ -42,10 +43,10 @@ impl Session {
         (tables, cascade): (&[(Oid, bool)], bool),
         at: At<'_>,
     ) -> SqlResult<CommandTag> {
-        let attended = self.state.truncated(tables, cascade, at);
-        self.fire_truncate(&attended, TriggerTiming::Before, at).await?;
+        let triggered = triggers::truncated(tables, cascade, at);
+        triggers::steps::fire_truncate(self, &triggered, TriggerTiming::Before, at).await?;
         let tag = self.run_ddl(ddl, at).await?;
-        self.fire_truncate(&attended, TriggerTiming::After, at).await?;
+        triggers::steps::fire_truncate(self, &triggered, TriggerTiming::After, at).await?;
         Ok(tag)
     }
 

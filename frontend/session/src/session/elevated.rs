@@ -7,7 +7,7 @@ use functions::RunAs;
 use sql_error::SqlResult;
 use types::Datum;
 
-use super::Session;
+use crate::session::Session;
 
 /// No role's objects are found by name, and no ordinary trigger or event trigger fires.
 const SETTINGS: [(&str, &str); 2] = [("search_path", ""), ("session_replication_role", "replica")];

@@ -8,7 +8,7 @@ use plan::{Ddl, RoutineCall};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use super::Session;
+use crate::session::Session;
 
 #[derive(Default)]
 pub(super) struct DdlEvents {

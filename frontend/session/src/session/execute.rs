@@ -8,9 +8,10 @@
 
 use std::{pin::pin, sync::Arc, time::Instant};
 
-use access::{clock::micros_now, eval, point_get::KeyedSelect, rows::has_left_partition};
+use access::{clock::micros_now, eval, eval::Over, point_get::KeyedSelect, rows::has_left_partition};
 use catalog::Catalog;
 use dml::{Dml, Written};
+use executable::{Plan, Work};
 use functions::EvalContext;
 use futures::future::BoxFuture;
 use plan::{Ddl, Query, Statement};
@@ -18,22 +19,19 @@ use query::{
     RunContext,
     interpreter::{RowPlan, Sources},
 };
+use results::{CommandTag, RowStream};
 use sql_error::{SqlError, SqlResult, SqlState};
+use triggers::At;
 use types::Datum;
 
-use super::{
-    Block, CommandTag, Outcome, Prepared, RowStream, Session, SessionState,
-    as_of::WentBack,
-    audit::AuditedStatement,
-    concurrently::concurrent_ddl,
-    planning::in_failed_block,
-    prepared::{Columns, Plan, Work},
-    routines::Over,
-    statement_retry::is_stale,
-    temporary::is_temporary,
-    triggers::At,
+use crate::{
+    session::{
+        Block, Outcome, Prepared, Session, SessionState, as_of::WentBack, audit::AuditedStatement,
+        concurrently::concurrent_ddl, planning::in_failed_block, prepared::Columns, statement_retry::is_stale,
+        temporary::is_temporary,
+    },
+    virtuals::Virtuals,
 };
-use crate::virtuals::Virtuals;
 
 /// How often a statement begins anew, because a table changed under it or it lost its locks.
 const REPLANS_MAX: usize = 5;
@@ -266,9 +264,9 @@ impl Session {
                 let written = Box::pin(self.dml(plan, &eval, params).delete(delete)).await?;
                 self.state.written(plan, written, CommandTag::Delete).await
             }
-            Work::Triggered(attended) => {
+            Work::Triggered(triggered) => {
                 let at = At { snapshot: &plan.snapshot, eval: &eval, params };
-                let written = Box::pin(self.run_attended(attended, &plan.statement, at)).await?;
+                let written = triggers::steps::run(self, triggered, &plan.statement, at).await?;
                 self.state.written(plan, written, tag_of(&plan.statement)).await
             }
             Work::Parent(change) => {
@@ -348,7 +346,8 @@ impl Session {
             Statement::CopyTo(copy) => self.copy_out(plan, copy, eval, params).await,
             Statement::Explain(explain) => {
                 let lines = self.explain(plan, explain, eval, params).await?;
-                let rows = lines.into_iter().map(|line| vec![super::explain::output(line, explain.format)]).collect();
+                let rows =
+                    lines.into_iter().map(|line| vec![crate::session::explain::output(line, explain.format)]).collect();
                 Ok(Outcome::Rows {
                     fields: plan.fields.clone().unwrap_or_default(),
                     rows: RowStream::ready(rows, CommandTag::Named("EXPLAIN")),

@@ -6,21 +6,18 @@ use std::{
 };
 
 use access::eval;
-use dml::TablePlan;
+use dml::{
+    TablePlan,
+    source_queries::{delete_query, update_query},
+};
+use executable::{Plan, Work, work_of};
 use functions::EvalContext;
 use plan::{Ddl, Explain, ExplainFormat, Insert, InsertSource, Query, Statement};
 use query::{Explained, Figure, Note, Showing, interpreter::Sources, path_note, point_note};
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
-use super::{
-    Session,
-    audit::AuditedStatement,
-    joined::{delete_query, update_query},
-    planning::work_of,
-    prepared::{Plan, Work},
-    rewritten::part_of,
-};
+use crate::session::{Session, audit::AuditedStatement, rewritten::part_of};
 
 impl Session {
     pub(super) async fn explain(

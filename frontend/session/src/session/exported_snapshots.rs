@@ -3,7 +3,7 @@
 use proto::Timestamp;
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use super::{Block, SessionState};
+use crate::session::{Block, SessionState};
 
 /// Snapshots that one transaction may export.
 const EXPORTED_MAX: usize = 1024;

@@ -7,7 +7,7 @@ use functions::builtin;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, quote::quote_identifier};
 
-use super::{Prepared, Session};
+use crate::session::{Prepared, Session};
 
 impl Session {
     /// The statement that calls a function with as many parameters as it takes.

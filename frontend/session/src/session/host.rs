@@ -18,33 +18,34 @@ use catalog_store::{
     Snapshot,
     sequence::{OwnSequence, Position},
 };
+use executable::names_role;
 use functions::{
     Acting, AdvisoryLock, CatalogCall, EvalContext, FunctionState, Host, Restriction, RunAs, RunningTransactions,
     host::{Coordination, Deparser, Process, Routines, Sequences, SystemRelations, Transactions},
 };
+use notifications::{Inbox, Said};
 use parking_lot::Mutex;
 use proto::kv::ForgetStatements;
 use settings::{Gate, RoleSwitch, Settings, cluster_value, identity::Identities, parameter, show_value};
 use sql_error::{Notice, Severity, SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
-use super::{
-    advisory::AdvisoryLocks,
-    audit::{Auditor, names_role},
-    domains::Domains,
-    listed::Listed,
-    notice::cut_name,
-    notice_queue::NoticeQueue,
-    pending_changes::PendingChanges,
-    routines::ComputedFunctions,
-    sizes::ReportedChanges,
-    temporary::is_temporary,
-    transaction::{HostMark, Mode},
-    weak_host::WeakHost,
-};
 use crate::{
     Engine, Signal,
-    notify::{Inbox, Said},
+    session::{
+        advisory::AdvisoryLocks,
+        audit::Auditor,
+        domains::Domains,
+        listed::Listed,
+        notice::cut_name,
+        notice_queue::NoticeQueue,
+        pending_changes::PendingChanges,
+        routines::ComputedFunctions,
+        sizes::ReportedChanges,
+        temporary::is_temporary,
+        transaction::{HostMark, Mode},
+        weak_host::WeakHost,
+    },
 };
 
 /// Shared between a session and the functions its statements call.
@@ -168,7 +169,7 @@ impl SessionHost {
     /// A statement's context as another user has it under the present settings.
     fn context_of(&self, user: Arc<str>, catalog: &Catalog, statement: &EvalContext) -> EvalContext {
         let mut eval = EvalContext { user, ..statement.clone() };
-        super::core::apply_settings(&mut eval, &self.settings.lock(), catalog);
+        crate::session::core::apply_settings(&mut eval, &self.settings.lock(), catalog);
         eval
     }
 

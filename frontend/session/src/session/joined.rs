@@ -1,54 +1,25 @@
 //! DML whose rows come from a query: INSERT … SELECT, UPDATE … FROM, DELETE … USING, and conditions with subqueries.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use ahash::AHashSet;
 use bytes::Bytes;
 use catalog_store::Snapshot;
 use dml::{
-    BATCH_ROWS, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, LockRequest, Omitted, RowPolicies,
-    TablePlan, Written,
+    BATCH_ROWS, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, LockRequest, Omitted, Written,
+    source_queries::{delete_query, source_query, update_change, update_query},
 };
+use executable::{KeptChange, KeptPlans, Plan};
 use functions::EvalContext;
-use plan::{
-    Delete, Expr, Field, Insert, InsertSource, JoinKind, QualifiedName, Query, Relation, Statement, TableScan, Update,
-};
+use plan::{Delete, Expr, Insert, InsertSource, QualifiedName, Query, Relation, Statement, Update};
 use proto::kv::LockMode;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
-use super::{
+use crate::session::{
     Session,
-    prepared::Plan,
-    recheck::{KeptPlans, Locker, Reading, key_in},
+    recheck::{Locker, Reading, key_in},
 };
-
-/// What the first run of a plan's UPDATE, DELETE or locking query prepares for the next ones.
-#[derive(Debug, Default)]
-pub(crate) struct KeptChange {
-    target: OnceLock<JoinedTarget>,
-    pub(super) rows: KeptPlans,
-    pub(super) dequeue: super::writable_cte::KeptDequeue,
-}
-
-impl KeptChange {
-    /// That of a plan, if the target is that of its own statement, and not of a part or a copy of it.
-    fn of<'p>(plan: &'p Plan, target: &TableScan) -> Option<&'p Self> {
-        let own = match &plan.statement {
-            Statement::Update(update) => &update.target,
-            Statement::Delete(delete) => &delete.target,
-            _ => return None,
-        };
-        std::ptr::eq(own, target).then_some(&plan.change).filter(|_| target.members.is_none())
-    }
-
-    fn target(&self, make: impl FnOnce() -> SqlResult<JoinedTarget>) -> SqlResult<&JoinedTarget> {
-        match self.target.get() {
-            Some(target) => Ok(target),
-            None => make().map(|target| self.target.get_or_init(|| target)),
-        }
-    }
-}
 
 impl Session {
     /// INSERT … SELECT, or VALUES with subqueries.
@@ -107,7 +78,7 @@ impl Session {
             system: catalog::SystemColumns::default(),
             members: None,
         };
-        let plan = Plan::of_part(Statement::Nothing { tag: "" }, super::prepared::Work::Statement, snapshot);
+        let plan = Plan::of_part(Statement::Nothing { tag: "" }, executable::Work::Statement, snapshot);
         self.shown_catalog = before;
         let written = self.insert_from_query(&plan, &insert, eval, params).await;
         self.shown_catalog = None;
@@ -230,107 +201,4 @@ impl Session {
         rows.retain(|row| !frozen.is_changed(&txn.kv, &row.key));
         rows
     }
-}
-
-/// The query whose rows an INSERT takes.
-pub(super) fn source_query(insert: &Insert) -> SqlResult<Query> {
-    Ok(match &insert.source {
-        InsertSource::Query(query) if insert.ctes.is_empty() => query.as_ref().clone(),
-        InsertSource::Query(query) => {
-            let fields = query.fields.clone();
-            let body = Relation::Derived { query: query.clone(), lateral: false };
-            Query { ctes: insert.ctes.clone(), body, fields, locks: Vec::new(), shown: None }
-        }
-        InsertSource::Values(rows) => values_query(insert, rows),
-        InsertSource::Defaults => return Err(SqlError::internal("DEFAULT VALUES with a query")),
-    })
-}
-
-/// What becomes of the rows of an UPDATE.
-pub(super) fn update_change(update: &Update) -> JoinedChange<'_> {
-    let columns = update.assignments.iter().map(|(column, _)| *column).collect();
-    let policies = RowPolicies::new(&update.row_checks);
-    JoinedChange::Update { columns, returning: update.returning.as_ref(), policies }
-}
-
-/// The rows of an UPDATE with the values that they get.
-pub(super) fn update_query(update: &Update, table: &TablePlan) -> Query {
-    let values = update.assignments.iter().map(|(column, value)| match value {
-        Expr::Default => table.defaults[*column].clone(),
-        value => value.clone(),
-    });
-    let sources = Sources { ctes: &update.ctes, target: &update.target, from: update.from.as_ref() };
-    joined_query(&sources, update.condition.as_ref(), values.collect())
-}
-
-/// The rows of an UPDATE as they are.
-pub(super) fn rows_of_update(update: &Update) -> Query {
-    let sources = Sources { ctes: &update.ctes, target: &update.target, from: update.from.as_ref() };
-    joined_query(&sources, update.condition.as_ref(), Vec::new())
-}
-
-/// The rows of a DELETE.
-pub(super) fn delete_query(delete: &Delete) -> Query {
-    let sources = Sources { ctes: &delete.ctes, target: &delete.target, from: delete.using.as_ref() };
-    joined_query(&sources, delete.condition.as_ref(), Vec::new())
-}
-
-/// What a joined statement reads.
-struct Sources<'s> {
-    ctes: &'s [plan::Cte],
-    target: &'s TableScan,
-    from: Option<&'s Relation>,
-}
-
-/// The target's columns, those of FROM, and further values, of the rows that a condition chooses.
-fn joined_query(sources: &Sources<'_>, condition: Option<&Expr>, values: Vec<Expr>) -> Query {
-    let target = (Relation::Scan(sources.target.clone()), sources.target.fields.clone());
-    rows_query(sources.ctes, target, (sources.from, condition), values)
-}
-
-/// The same for a target whose rows come from anywhere.
-pub(super) fn rows_query(
-    ctes: &[plan::Cte],
-    (mut body, mut fields): (Relation, Vec<Field>),
-    (from, condition): (Option<&Relation>, Option<&Expr>),
-    values: Vec<Expr>,
-) -> Query {
-    if let Some(from) = from {
-        fields.extend(plan::fields_of(from));
-        let (left, right) = (Box::new(body), Box::new(from.clone()));
-        body = Relation::Join { left, right, kind: JoinKind::Inner, on: None };
-    }
-    if let Some(condition) = condition {
-        body = Relation::Filter { input: Box::new(body), condition: condition.clone() };
-    }
-    let columns = fields.iter().enumerate().map(|(index, field)| Expr::Column { index, sql_type: field.sql_type });
-    let mut exprs: Vec<Expr> = columns.collect();
-    for value in values {
-        fields.push(Field { name: "value".to_owned(), sql_type: value.sql_type(), origin: (0, 0) });
-        exprs.push(value);
-    }
-    let body = Relation::Project { input: Box::new(body), exprs, fields: fields.clone() };
-    Query { ctes: ctes.to_vec(), body, fields, locks: Vec::new(), shown: None }
-}
-
-/// VALUES with subqueries as a query of its own.
-fn values_query(insert: &Insert, rows: &[Vec<Expr>]) -> Query {
-    let fields: Vec<Field> = insert
-        .columns
-        .iter()
-        .map(|column| {
-            let column = &insert.table.columns[*column];
-            Field { name: column.name.clone(), sql_type: column.sql_type, origin: (0, 0) }
-        })
-        .collect();
-    let row = |row: &Vec<Expr>| {
-        let values = row.iter().zip(&insert.columns).map(|(expr, column)| match expr {
-            Expr::Default => insert.defaults[*column].clone(),
-            expr => expr.clone(),
-        });
-        values.collect()
-    };
-    let rows = rows.iter().map(row).collect();
-    let body = Relation::Values { rows, fields: fields.clone() };
-    Query { ctes: insert.ctes.clone(), body, fields, locks: Vec::new(), shown: None }
 }

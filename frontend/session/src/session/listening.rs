@@ -5,11 +5,12 @@ use std::{
     task::{Context, Poll},
 };
 
+use notifications::{Notification, Said, Wish};
 use plan::Statement;
+use results::CommandTag;
 use sql_error::{SqlError, SqlResult};
 
-use super::{Block, CommandTag, Session, SessionState, Transaction};
-use crate::notify::{self, Notification, Said, Wish};
+use crate::session::{Block, Session, SessionState, Transaction};
 
 /// What a transaction has said, on the way through its commit.
 pub(super) struct Speech {
@@ -102,14 +103,14 @@ impl SessionState {
         if messages.is_empty() {
             return Ok(());
         }
-        let sender = notify::Sender { database: self.database, pid: self.process_id() };
+        let sender = notifications::Sender { database: self.database, pid: self.process_id() };
         if !txn.kv.is_past() {
-            speech.number = Some(notify::append(&mut txn.kv, sender, messages).await?);
+            speech.number = Some(notifications::append(&mut txn.kv, sender, messages).await?);
             return Ok(());
         }
         // Nothing can be written in the past.
         let mut present = self.engine.client().begin(kv::TxnOptions::default());
-        speech.number = Some(notify::append(&mut present, sender, messages).await?);
+        speech.number = Some(notifications::append(&mut present, sender, messages).await?);
         present.commit().await?;
         Ok(())
     }

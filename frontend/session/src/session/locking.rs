@@ -6,15 +6,16 @@
 //! One row by key goes a shorter way (`dml::LockedSelect`).
 
 use access::eval;
+use executable::KeptPlans;
 use functions::EvalContext;
 use plan::{Expr, Query, Relation};
 use proto::kv::WaitPolicy;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
-use super::{
+use crate::session::{
     Session,
-    recheck::{KeptPlans, Locker, Reading, TableLock},
+    recheck::{Locker, Reading, TableLock},
 };
 
 /// Rows locked with one request when no LIMIT says that fewer will do.

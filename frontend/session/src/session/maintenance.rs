@@ -13,9 +13,10 @@ use catalog::{
 };
 use functions::{EvalContext, RunAs};
 use proto::kv::WaitPolicy;
+use results::CommandTag;
 use sql_error::{Notice, SqlResult, SqlState};
 
-use super::{Block, CommandTag, Session, SessionState};
+use crate::session::{Block, Session, SessionState};
 
 /// How long VACUUM waits to store row counts. It outwaits ordinary DDL, but not a migration: its real work is done by then.
 const VACUUM_WAIT_MS: u32 = 5000;

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use dml::{BATCH_ROWS, InsertPlan, JoinedTarget, LockRequest, MergeChecks, MergePlan, MergeRow, Written};
+use executable::Plan;
 use functions::EvalContext;
 use plan::{Merge, MergeAction};
 use proto::kv::LockMode;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
-use super::{
+use crate::session::{
     Session,
-    prepared::Plan,
     recheck::{Locker, Reading, key_in},
 };
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use access::clock::micros_now;
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use super::{Prepared, Session, listed::ListedStatement};
+use crate::session::{Prepared, Session, listed::ListedStatement};
 
 /// Named statements of one session. Drivers keep hundreds; more than this is a leak.
 const NAMED_MAX: usize = 65_536;

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use sql_error::{Notice, Severity, SqlState};
 use types::Encoding;
 
-use super::{Session, SessionHost};
+use crate::session::{Session, SessionHost};
 
 /// Warnings of built-in functions that are kept for a client that does not read. Those cannot wait, so further ones are counted.
 const WARNINGS_MAX: usize = 10_000;

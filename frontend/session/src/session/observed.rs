@@ -8,7 +8,7 @@ use plan::Statement;
 use sql_error::SqlError;
 use telemetry::{metrics::StatementKind, trace::Span};
 
-use super::{Prepared, Session};
+use crate::session::{Prepared, Session};
 
 /// A client's statement from its start until its last row is sent.
 pub struct Observation {

@@ -7,10 +7,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use catalog::{Catalog, Descriptor, IndexDescriptor, IndexState, TableDescriptor};
 use catalog_store::{Snapshot, changed_concurrently};
+use executable::Plan;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use super::{SessionState, prepared::Plan, statement_retry::is_stale};
+use crate::session::{SessionState, statement_retry::is_stale};
 
 /// The newest catalog as a transaction with an older snapshot may use it.
 pub(crate) struct ForSnapshot {

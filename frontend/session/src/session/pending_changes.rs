@@ -10,7 +10,7 @@ use functions::RelationUse;
 use parking_lot::Mutex;
 use types::Oid;
 
-use super::SessionHost;
+use crate::session::SessionHost;
 
 /// By change key.
 #[derive(Default)]

@@ -5,7 +5,7 @@
 
 use plan::{Ddl, Statement};
 
-use super::{Block, Prepared, Session, defining::check_runs_in_block};
+use crate::session::{Block, Prepared, Session, defining::check_runs_in_block};
 
 impl Session {
     /// Before the first statement since a Sync, outside of a block. Answers whether an implicit block has begun; if not, the statement

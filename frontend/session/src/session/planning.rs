@@ -2,28 +2,24 @@
 
 use std::sync::{Arc, OnceLock};
 
-use access::{handover::is_long, paths::needs_session_over, point_get::KeyedSelect};
+use access::handover::is_long;
 use arc_swap::ArcSwap;
-use binder::Bound;
-use catalog::Catalog;
 use catalog_store::Snapshot;
-use dml::{DeletePlan, InsertPlan, LockedSelect, ParentChange, UpdatePlan};
-use functions::EvalContext;
-use plan::{Access, Ddl, Delete, Expr, Field, InsertSource, Query, Relation, Statement, Update};
-use query::interpreter::RowPlan;
+use executable::{
+    Plan, Work, catalog_literals,
+    integer_literals::{self, Normalized},
+};
+use plan::{Field, Statement};
 use resolver::BindContext;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use super::{
-    Block, Parsed, Prepared, Session, SessionState,
-    prepared::{Plan, Shared, Source, Work},
-    triggers::Triggered,
-};
 use crate::{
-    auto_parameterize,
-    normalize::{self, Normalized},
     plan_cache::PlanKey,
+    session::{
+        Block, Parsed, Prepared, Session, SessionState,
+        prepared::{Shared, Source},
+    },
 };
 
 impl Session {
@@ -134,7 +130,11 @@ impl Session {
     }
 
     /// The statement's plan, made anew when the catalog or the session's names have changed.
-    pub(super) async fn current_plan(&mut self, prepared: &Prepared, columns: super::Columns) -> SqlResult<Arc<Plan>> {
+    pub(super) async fn current_plan(
+        &mut self,
+        prepared: &Prepared,
+        columns: crate::session::Columns,
+    ) -> SqlResult<Arc<Plan>> {
         let plan = prepared.shared.plan.load_full();
         let own_changes = self.state.txn.as_ref().is_some_and(|txn| txn.own_catalog().is_some());
         if !own_changes
@@ -151,7 +151,7 @@ impl Session {
             fields.as_ref().map(|fields| fields.iter().map(|field| field.sql_type.oid).collect())
         };
         if types(&self.announced_fields(&plan)) != types(&prepared.fields) {
-            if columns == super::Columns::WithRows {
+            if columns == crate::session::Columns::WithRows {
                 return Ok(plan);
             }
             let message = "cached plan must not change result type";
@@ -223,32 +223,15 @@ impl SessionState {
     pub(super) fn plan(&mut self, tree: &parser::Parsed, declared: &[Oid], snapshot: Arc<Snapshot>) -> SqlResult<Plan> {
         let (eval, fingerprint) = self.environment(&snapshot);
         let context = BindContext { catalog: &snapshot.catalog, eval: &eval };
-        let bound = binder::bind(tree, &context, declared)?;
-        let Bound { mut statement, parameters, fields, reads_clock, accesses, of_transaction, fails } = bound;
-        let failed = plan::constants::fold_constants(&mut statement, &eval)?;
-        let denied = denial(&statement, &accesses, &eval.user, &snapshot.catalog).or(fails).or(failed);
-        let work = work_of(&statement, &snapshot.catalog, &eval)?;
-        let fields = fields.map(Into::into);
-        let locks = super::relation_locks::locks_of(&statement, &accesses, &snapshot.catalog);
-        Ok(Plan {
-            audited: super::audit::audited_text(&statement, tree.text()),
-            change: Default::default(),
-            fingerprint,
-            statement,
-            locks,
-            parameters,
-            fields,
-            work,
-            snapshot,
-            reads_clock,
-            of_transaction,
-            denied,
-        })
+        let mut bound = binder::bind(tree, &context, declared)?;
+        let failed = plan::constants::fold_constants(&mut bound.statement, &eval)?;
+        bound.fails = bound.fails.or(failed);
+        Plan::new(bound, tree.text(), snapshot, (&eval, fingerprint))
     }
 }
 
 fn normalized(sql: &str) -> Option<Normalized> {
-    normalize::normalize(sql).or_else(|| auto_parameterize::normalize(sql))
+    integer_literals::normalize(sql).or_else(|| catalog_literals::normalize(sql))
 }
 
 /// A prepared statement with literals for its parameters, if it means the same as the text with the literals in it.
@@ -259,91 +242,8 @@ fn with_literals(known: &Prepared, sql: &str, normalized: Normalized) -> Option<
     if known.computes_parameters || (is_quoted && !matches!(plan.work, Work::Statement | Work::Interpreted(_))) {
         return None;
     }
-    let literals = auto_parameterize::typed(normalized.values, &normalized.types, &known.parameters)?;
+    let literals = catalog_literals::typed(normalized.values, &normalized.types, &known.parameters)?;
     Some(Arc::new(Prepared { text: sql.into(), literals, ..Prepared::clone(known) }))
-}
-
-/// Why a role may not run a statement.
-pub(super) fn denial(statement: &Statement, accesses: &[Access], user: &str, catalog: &Catalog) -> Option<SqlError> {
-    // Who makes a view or a rule uses nothing yet.
-    let uses_nothing =
-        matches!(statement, Statement::Ddl(ddl) if matches!(**ddl, Ddl::CreateView(_) | Ddl::CreateRule(_)));
-    if uses_nothing { None } else { plan::check_accesses(accesses, user, catalog).err() }
-}
-
-/// How a bound statement is carried out.
-pub(super) fn work_of(statement: &Statement, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Work> {
-    if super::writable_cte::is_changing(statement) {
-        return Ok(Work::Changing);
-    }
-    if let Some(attended) = Triggered::of(statement, catalog, eval)? {
-        return Ok(Work::Triggered(Box::new(attended)));
-    }
-    Ok(match statement {
-        Statement::Query(query) if let Some(exprs) = computed(query) => Work::Computed(exprs.to_vec()),
-        Statement::Query(query) => match KeyedSelect::of(query)? {
-            Some(keyed) => Work::Keyed(Box::new(keyed)),
-            None => match LockedSelect::of(query)? {
-                Some(locked) => Work::Locked(Box::new(locked)),
-                None => {
-                    let extent = |schema: &str, name: &str| pg_catalog::extent(catalog, schema, name);
-                    RowPlan::of(query, &[], &extent)
-                        .map_or(Work::Statement, |row_plan| Work::Interpreted(Box::new(row_plan)))
-                }
-            },
-        },
-        Statement::Insert(insert) => {
-            let subqueries = match &insert.source {
-                InsertSource::Values(rows) => rows.iter().flatten().any(plan::visit::has_subquery),
-                InsertSource::Query(_) | InsertSource::Defaults => false,
-            };
-            match insert.source {
-                InsertSource::Query(_) => Work::Statement,
-                _ if subqueries => Work::Statement,
-                _ => Work::Insert(Arc::new(InsertPlan::new(insert, catalog, eval)?)),
-            }
-        }
-        Statement::Update(update) if is_simple_update(update) => match &update.target.members {
-            None => Work::Update(Box::new(UpdatePlan::new(update, catalog, eval)?)),
-            Some(_) => of_parent(ParentChange::of_update(update)),
-        },
-        Statement::Delete(delete) if is_simple_delete(delete) => match &delete.target.members {
-            None => Work::Delete(Box::new(DeletePlan::new(delete, catalog, eval)?)),
-            Some(_) => of_parent(ParentChange::of_delete(delete)),
-        },
-        _ => Work::Statement,
-    })
-}
-
-fn of_parent(change: Option<ParentChange>) -> Work {
-    change.map_or(Work::Statement, |change| Work::Parent(Box::new(change)))
-}
-
-/// The select list of a query that reads nothing.
-fn computed(query: &Query) -> Option<&[Expr]> {
-    let Relation::Project { input, exprs, .. } = &query.body else { return None };
-    let is_plain = matches!(**input, Relation::Unit) && query.ctes.is_empty() && query.locks.is_empty();
-    let asks = |expr| plan::walk::any(expr, &mut |node| matches!(node, Expr::Subquery { .. }));
-    (is_plain && !exprs.iter().any(asks)).then_some(exprs)
-}
-
-/// Whether an UPDATE looks at no other table.
-pub(super) fn is_simple_update(update: &Update) -> bool {
-    update.target.system.is_empty()
-        && update.from.is_none()
-        && update.cursor.is_none()
-        && update.ctes.is_empty()
-        && !update.condition.iter().any(|condition| needs_session_over(condition, &update.target))
-        && !update.assignments.iter().any(|(_, expr)| plan::visit::has_subquery(expr))
-}
-
-/// The same for a DELETE.
-pub(super) fn is_simple_delete(delete: &Delete) -> bool {
-    delete.target.system.is_empty()
-        && delete.using.is_none()
-        && delete.cursor.is_none()
-        && delete.ctes.is_empty()
-        && !delete.condition.iter().any(|condition| needs_session_over(condition, &delete.target))
 }
 
 fn is_worth_keeping(statement: &Statement) -> bool {

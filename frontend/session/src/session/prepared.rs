@@ -2,18 +2,12 @@
 
 use std::sync::{Arc, OnceLock};
 
-use access::{handover::before_freeing, point_get::KeyedSelect};
+use access::handover::before_freeing;
 use arc_swap::ArcSwap;
-use catalog_store::Snapshot;
-use dml::{DeletePlan, InsertPlan, LockedSelect, ParentChange, UpdatePlan};
+use executable::Plan;
 use parser::Shape;
-use plan::{Expr, Field, Statement};
-use proto::ObjectMode;
-use query::interpreter::RowPlan;
-use sql_error::{SqlError, SqlResult};
-use types::{Datum, Oid, SqlType};
-
-use super::triggers::Triggered;
+use plan::{Field, Statement};
+use types::{Datum, Oid};
 
 /// One statement of a query string.
 #[derive(Clone, Debug)]
@@ -99,83 +93,4 @@ pub(crate) struct Shared {
     pub(crate) plan: ArcSwap<Plan>,
     /// What it says apart from constants, once it has run.
     pub(crate) shape: OnceLock<Option<Shape>>,
-}
-
-/// A bound statement with everything that can be decided before it runs.
-#[derive(Debug)]
-pub(crate) struct Plan {
-    /// What it was bound against.
-    pub(crate) snapshot: Arc<Snapshot>,
-    /// It holds the time at which it was bound: a statement of the same text that comes later needs another one.
-    pub(crate) reads_clock: bool,
-    /// Its rows are made before the transaction commits.
-    pub(crate) of_transaction: bool,
-    /// Why the user may not run it. To prepare it is allowed.
-    pub(crate) denied: Option<SqlError>,
-    /// The session's names and formats when it was bound.
-    pub(crate) fingerprint: u64,
-    pub(crate) statement: Statement,
-    /// The relations that it locks before it runs.
-    pub(crate) locks: Vec<(Oid, ObjectMode)>,
-    pub(crate) parameters: Vec<SqlType>,
-    pub(crate) fields: Option<Arc<[Field]>>,
-    pub(crate) work: Work,
-    pub(crate) change: super::joined::KeptChange,
-    /// Its text for the audit log, if it goes there.
-    pub(crate) audited: Option<Arc<str>>,
-}
-
-impl Plan {
-    /// The plan of a part of a statement, whose own plan has the privileges checked and the relations locked.
-    pub(super) fn of_part(statement: Statement, work: Work, snapshot: Arc<Snapshot>) -> Self {
-        let (reads_clock, of_transaction, denied, fingerprint, locks, parameters, fields, change) = Default::default();
-        Self {
-            snapshot,
-            reads_clock,
-            of_transaction,
-            denied,
-            fingerprint,
-            statement,
-            locks,
-            parameters,
-            fields,
-            work,
-            change,
-            audited: None,
-        }
-    }
-
-    /// 42501 if the user that it was made for may not run it.
-    pub(super) fn check_allowed(&self) -> SqlResult<()> {
-        self.denied.clone().map_or(Ok(()), Err)
-    }
-}
-
-/// How a statement is carried out.
-#[derive(Debug)]
-pub(crate) enum Work {
-    /// A SELECT without FROM: one row of these.
-    Computed(Vec<Expr>),
-    /// A SELECT of at most one row by key.
-    Keyed(Box<KeyedSelect>),
-    /// A SELECT that an index may lead to few rows of one table.
-    Interpreted(Box<RowPlan>),
-    /// A SELECT of at most one row by key, with a row lock.
-    Locked(Box<LockedSelect>),
-    /// INSERT … VALUES.
-    Insert(Arc<InsertPlan>),
-    /// An UPDATE of one table.
-    Update(Box<UpdatePlan>),
-    /// A DELETE from one table.
-    Delete(Box<DeletePlan>),
-    /// An UPDATE or DELETE of a parent.
-    Parent(Box<ParentChange>),
-    /// As the statement says.
-    Statement,
-    /// Several changes in one statement.
-    Changing,
-    /// A change between whose rows triggers or other routines run.
-    Triggered(Box<Triggered>),
-    /// No statement.
-    Empty,
 }

@@ -16,14 +16,16 @@ use catalog::{
     system_column::WrittenRow,
 };
 use dml::{LockRequest, concurrent_change};
+use executable::KeptPlans;
 use optimizer::recheck::{Recheck, StaleRow, Versions};
 use plan::{Query, TableScan};
 use proto::kv::WaitPolicy;
-use query::interpreter::{KeptRowPlan, RowPlan};
+use query::interpreter::RowPlan;
+use results::Served;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use super::{Session, SessionState, routines::Served};
+use crate::session::{Session, SessionState};
 
 /// Rows among which SKIP LOCKED looks for the first free one with one request.
 const LOOKED_AT_ROWS: usize = 32;
@@ -61,13 +63,6 @@ pub(super) enum Reading<'k> {
     All(Option<&'k KeptPlans>),
     /// About so many may be all that are locked, after some that others have.
     First { kept: Option<&'k KeptPlans>, rows: usize, skipped: usize },
-}
-
-/// The row plans of a locking query, each without row marks and with them.
-#[derive(Debug, Default)]
-pub(super) struct KeptPlans {
-    all: [Arc<KeptRowPlan>; 2],
-    first: [Arc<KeptRowPlan>; 2],
 }
 
 /// The kind of statement that locks, which decides what becomes of a row that was deleted meanwhile.

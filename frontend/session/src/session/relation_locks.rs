@@ -8,34 +8,13 @@ use catalog::{
     rights::{Privileges, Rights, denied},
 };
 use catalog_store::prepared_transactions;
-use plan::{Access, Ddl, Statement};
+use executable::Plan;
 use proto::{ClusterVersion, LockedObject, ObjectMode, kv::WaitPolicy};
+use results::CommandTag;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use super::{Block, CommandTag, Session, SessionState, Transaction, prepared::Plan, statement_retry::stale};
-
-/// The weak locks that a statement takes.
-pub(super) fn locks_of(statement: &Statement, accesses: &[Access], catalog: &Catalog) -> Vec<(Oid, ObjectMode)> {
-    // Other DDL locks what it names strongly, and an upgrade from a weak lock could deadlock.
-    if let Statement::Ddl(ddl) = statement
-        && !matches!(**ddl, Ddl::CreateTableAs { .. } | Ddl::CreateView(_) | Ddl::CreateMaterializedView { .. })
-    {
-        return Vec::new();
-    }
-    let mode = |access: &Access| match access.wanted {
-        _ if !access.updated.is_empty() => ObjectMode::RowExclusive,
-        wanted if wanted.intersects(Privileges::INSERT | Privileges::DELETE) => ObjectMode::RowExclusive,
-        wanted if wanted.intersects(Privileges::UPDATE) => ObjectMode::RowShare,
-        _ => ObjectMode::AccessShare,
-    };
-    let is_relation =
-        |access: &&Access| matches!(catalog.get(access.object), Some(Descriptor::Table(_) | Descriptor::View(_)));
-    let mut locks: Vec<_> = accesses.iter().filter(is_relation).map(|access| (access.object, mode(access))).collect();
-    locks.sort_unstable_by_key(|(relation, mode)| (*relation, std::cmp::Reverse(*mode)));
-    locks.dedup();
-    locks
-}
+use crate::session::{Block, Session, SessionState, Transaction, statement_retry::stale};
 
 impl SessionState {
     fn relation(&self, oid: Oid) -> LockedObject {

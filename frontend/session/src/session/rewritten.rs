@@ -3,11 +3,13 @@
 use std::{mem::discriminant, sync::Arc};
 
 use catalog::TriggerEvent;
+use executable::{Plan, work_of};
 use functions::EvalContext;
 use plan::{Rewritten, Statement};
+use results::CommandTag;
 use sql_error::SqlResult;
 
-use super::{CommandTag, Outcome, Session, planning::work_of, prepared::Plan};
+use crate::session::{Outcome, Session};
 
 impl Session {
     /// Runs the statements one after the other; each sees what those before it have done. The answer is that of the one that

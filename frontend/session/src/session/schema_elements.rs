@@ -7,7 +7,7 @@ use functions::RunAs;
 use plan::{Ddl, Statement};
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use super::Session;
+use crate::session::Session;
 
 impl Session {
     /// Fills a schema that was just made. The elements come in an order in which they find each other.

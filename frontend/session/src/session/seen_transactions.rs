@@ -7,7 +7,7 @@ use catalog_store::prepared_transactions;
 use functions::{RunningTransactions, host::Process};
 use sql_error::SqlResult;
 
-use super::{SessionHost, host::wait};
+use crate::session::{SessionHost, host::wait};
 
 impl SessionHost {
     /// The number of the open transaction, if it has one.

@@ -13,7 +13,7 @@ use catalog::{Descriptor, IndexId, TableDescriptor, key::PRIMARY_INDEX};
 use sql_error::SqlResult;
 use types::{Oid, interrupt};
 
-use super::SessionHost;
+use crate::session::SessionHost;
 
 /// The changes that the nodes have reported. A statement asks them once, however many sizes it wants.
 pub(super) struct ReportedChanges {

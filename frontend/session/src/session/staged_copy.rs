@@ -5,10 +5,11 @@ use std::sync::Arc;
 use catalog::TableDescriptor;
 use ddl::staging::{is_empty, may_stage};
 use dml::{InsertPlan, Inserter};
+use executable::Plan;
 use functions::EvalContext;
 use sql_error::{SqlResult, SqlState};
 
-use super::{Block, Session, prepared::Plan};
+use crate::session::{Block, Session};
 
 /// Where the rows are meant to go, and where they go.
 pub(super) struct Staged {

@@ -12,11 +12,13 @@ use access::{
 use catalog::{Catalog, Descriptor, TableDescriptor, key};
 use catalog_store::{Snapshot, changed_concurrently};
 use dml::DeferralMark;
+use executable::Plan;
 use plan::{ConflictAction, Insert, Statement};
 use proto::kv::WaitPolicy;
 use sql_error::{SqlError, SqlResult, SqlState};
+use triggers::WaitingMark;
 
-use super::{Block, Session, SessionState, prepared::Plan, transaction::HostMark, triggers::WaitingMark};
+use crate::session::{Block, Session, SessionState, transaction::HostMark};
 
 /// Where a block stood before a statement, beside its writes.
 pub(super) struct StatementMark {

@@ -3,15 +3,17 @@
 use std::sync::Arc;
 
 use catalog::{Catalog, rights::Rights};
+use executable::Plan;
 use functions::EvalContext;
 use plan::{CreateAsExecute, Ddl, Statement};
 use proto::meta::Setting;
 use resolver::BindContext;
+use results::{CommandTag, RowStream};
 use settings::{check_value, cluster_value, invalid_value, normalize, parameter, parameters, show_value};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
-use super::{Block, CommandTag, Outcome, RowStream, Session, SessionState, audit::AuditedStatement, prepared::Plan};
+use crate::session::{Block, Outcome, Session, SessionState, audit::AuditedStatement};
 
 impl Session {
     /// SET, SHOW, RESET, DISCARD, DEALLOCATE and CLOSE; `None` for any other statement.
@@ -171,7 +173,7 @@ impl Session {
             params.push(plan::eval(&expr, &[], &[], eval)?);
         }
         self.note_run(name);
-        Ok((self.current_plan(&prepared, super::Columns::Described).await?, params))
+        Ok((self.current_plan(&prepared, crate::session::Columns::Described).await?, params))
     }
 
     /// CREATE TABLE … AS EXECUTE: the same statement with the named query in the place of EXECUTE.

@@ -4,12 +4,13 @@ use std::{collections::HashMap, sync::Arc};
 
 use catalog::{Catalog, Descriptor, TableDescriptor, temporary::TEMP_SCHEMA_PREFIX};
 use ddl::Changes;
+use executable::Plan;
 use functions::EvalContext;
 use plan::{CreateTable, OnCommit, Statement};
 use sql_error::SqlResult;
 use types::Oid;
 
-use super::{Block, Session, SessionState, prepared::Plan};
+use crate::session::{Block, Session, SessionState};
 
 /// What the session knows of its temporary tables.
 #[derive(Debug, Default)]

@@ -6,19 +6,18 @@ use access::rows::OwnStorage;
 use bytes::Bytes;
 use catalog_store::sequence::OwnSequence;
 use dml::{Deferral, DeferralMark};
+use notifications::SaidMark;
 use plan::{IsolationLevel, TransactionMode};
 use proto::Timestamp;
 use settings::Mark;
 use sql_error::{SqlError, SqlResult, SqlState};
+use triggers::{WaitingMark, WaitingTriggers};
 use types::Oid;
 
-use super::{
-    control::level_name,
-    own_catalog::ForSnapshot,
-    routines::Descriptors,
-    triggers::{WaitingMark, WaitingTriggers},
+use crate::{
+    Engine,
+    session::{control::level_name, own_catalog::ForSnapshot, routines::Descriptors},
 };
-use crate::{Engine, notify::SaidMark};
 
 /// How the session stands towards its transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -167,7 +166,7 @@ impl Transaction {
     pub(crate) fn set_mode(&mut self, asked: TransactionMode) -> SqlResult<()> {
         let mode = self.mode.with(asked);
         if self.mode.read_only && !mode.read_only && self.kv.is_past() {
-            return Err(super::as_of::read_write());
+            return Err(crate::session::as_of::read_write());
         }
         if self.queried || !self.savepoints.is_empty() {
             if mode.isolation != self.mode.isolation {

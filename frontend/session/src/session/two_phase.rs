@@ -5,10 +5,11 @@ use bytes::Bytes;
 use catalog::Descriptor;
 use catalog_store::{prepared_catalog::CatalogChange, prepared_transactions as prepared, prepared_transactions::Entry};
 use proto::{TxnId, kv::LockMode};
+use results::CommandTag;
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use super::{Block, CommandTag, Session, SessionState, Transaction};
+use crate::session::{Block, Session, SessionState, Transaction};
 
 impl Session {
     /// PREPARE TRANSACTION: the block ends, whatever happens.

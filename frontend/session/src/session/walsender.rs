@@ -12,12 +12,11 @@ use replication::{
     show_lsn,
     slots::{self, ActiveSlot},
 };
+use results::{CommandTag, RowStream};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Encoding, Extended, Oid, SqlType, extended::Lsn};
 
-use super::{
-    Block, CommandTag, Outcome, RowStream, Session, exported_snapshots::snapshot_name, planning::in_failed_block,
-};
+use crate::session::{Block, Outcome, Session, exported_snapshots::snapshot_name, planning::in_failed_block};
 
 /// The setting of the meta group that has the cluster's system identifier, from the first time that it is asked for.
 const SYSTEM_IDENTIFIER: &str = "replication:system_identifier";

@@ -15,7 +15,7 @@ use functions::{
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
-use super::SessionHost;
+use crate::session::SessionHost;
 
 /// A host that does not keep its session alive.
 #[derive(Debug)]

@@ -18,8 +18,10 @@ use settings::RoleSwitch;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use super::{Outcome, Prepared, Session, SessionStart};
-use crate::Engine;
+use crate::{
+    Engine,
+    session::{Outcome, Prepared, Session, SessionStart},
+};
 
 /// How many workers this process has started.
 static STARTED: AtomicI32 = AtomicI32::new(0);

@@ -27,10 +27,14 @@ use proto::kv::{LockMode, WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
-pub(crate) use self::held::ShownLock;
-use self::held::{Held, Key, mode};
-use super::host::{SessionHost, wait};
-use crate::{Engine, Signal};
+pub(crate) use crate::session::advisory::held::ShownLock;
+use crate::{
+    Engine, Signal,
+    session::{
+        advisory::held::{Held, Key, mode},
+        host::{SessionHost, wait},
+    },
+};
 
 /// Keys that a session may have locked.
 const KEYS_MAX: usize = 100_000;

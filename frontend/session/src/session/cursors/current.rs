@@ -1,15 +1,15 @@
 //! UPDATE and DELETE of the row that a cursor stands on.
 
-use dml::{JoinedChange, JoinedRow, JoinedTarget, Stored, Written};
+use access::eval::Over;
+use dml::{JoinedChange, JoinedRow, JoinedTarget, Stored, Written, source_queries::update_change};
+use executable::Plan;
 use functions::EvalContext;
-use plan::{Delete, Expr, TableScan, Update};
+use plan::{Delete, Expr, Update};
 use sql_error::{SqlError, SqlResult};
+use triggers::{At, CursorChange};
 use types::Datum;
 
-use crate::session::{Session, joined::update_change, prepared::Plan, routines::Over, triggers::At};
-
-/// The table that a statement changes, what else must be true of its row, and the values that columns get.
-type Which<'w> = (&'w TableScan, Option<&'w Expr>, &'w [(usize, Expr)]);
+use crate::session::Session;
 
 impl Session {
     pub(in crate::session) async fn update_at_cursor(
@@ -52,7 +52,7 @@ impl Session {
     pub(in crate::session) async fn row_at_cursor(
         &mut self,
         cursor: &str,
-        (scan, condition, assignments): Which<'_>,
+        (scan, condition, assignments): CursorChange<'_>,
         at: At<'_>,
     ) -> SqlResult<Vec<JoinedRow>> {
         let catalog = &at.snapshot.catalog;

@@ -6,9 +6,10 @@
 use std::sync::Arc;
 
 use query::Frozen;
+use results::Served;
 use sql_error::SqlResult;
 
-use super::super::{Session, routines::Served};
+use crate::session::Session;
 
 /// A query that waits.
 pub(super) struct Late {

@@ -6,7 +6,7 @@ use query::Frozen;
 use sql_error::SqlResult;
 use types::Datum;
 
-use super::Cursor;
+use crate::session::cursors::Cursor;
 
 impl Cursor {
     /// Moves as FETCH does, past rows that have changed.

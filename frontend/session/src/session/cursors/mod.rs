@@ -3,7 +3,6 @@
 mod current;
 mod late;
 mod locked;
-mod walk;
 
 use std::sync::Arc;
 
@@ -14,12 +13,11 @@ use functions::{EvalContext, host::Routines};
 use parking_lot::Mutex;
 use plan::{DeclareCursor, FetchDirection, Field, TableScan};
 use query::Frozen;
+use results::{CommandTag, RowStream, Walk};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
-use self::{late::Late, walk::Walk};
-use super::{CommandTag, Outcome, RowStream, Session, listed::ListedCursor};
-use crate::session::SessionState;
+use crate::session::{Outcome, Session, SessionState, cursors::late::Late, listed::ListedCursor};
 
 /// An open cursor.
 pub(crate) struct Cursor {

@@ -10,8 +10,10 @@ use proto::Timestamp;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use super::{Caller, options::Options, require_superuser};
-use crate::Session;
+use crate::{
+    Session,
+    session::operations::{Caller, options::Options, require_superuser},
+};
 
 type Rows = Vec<Vec<Datum>>;
 

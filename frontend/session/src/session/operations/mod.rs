@@ -10,10 +10,11 @@ use catalog::{Catalog, RoleDescriptor, rights::Rights};
 use catalog_store::jobs::{Job, JobState};
 use plan::{Operation, RoleName};
 use proto::ClusterVersion;
+use results::{CommandTag, RowStream};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use super::{Block, CommandTag, Outcome, RowStream, Session};
+use crate::session::{Block, Outcome, Session};
 
 /// The pause between two looks at a job doubles up to the second.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(100));

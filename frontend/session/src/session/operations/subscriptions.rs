@@ -11,8 +11,10 @@ use replication::{Publisher, slots};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use super::{Caller, options::Options, require_superuser};
-use crate::Session;
+use crate::{
+    Session,
+    session::operations::{Caller, options::Options, require_superuser},
+};
 
 /// How long a runner gets to notice that it is to stop.
 const STOP_MS: u32 = 30_000;

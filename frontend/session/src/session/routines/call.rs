@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use catalog::{Language, RoutineDescriptor, RoutineKind, Volatility};
+use catalog::{DdlEvent, Language, RoutineDescriptor, RoutineKind, Volatility};
 use functions::RunAs;
 use plan::{RoutineAnswer, RoutineCall};
 use query::Frozen;
+use routines::Link;
 use settings::{RoleSwitch, Saved};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{ArrayValue, Datum, Oid, type_names::format_type};
+use triggers::{After, Firing};
+use types::{ArrayValue, Datum, Oid};
 
-use super::{
-    super::{Session, triggers::After},
-    DEPTH_MAX, KB_OF_CALL,
-    chain::Link,
+use crate::session::{
+    Session, SessionState,
+    routines::{DEPTH_MAX, KB_OF_CALL},
 };
-use crate::session::SessionState;
 
 /// A statement in the middle of which others run.
 struct Interrupted {
@@ -57,13 +57,41 @@ impl Session {
             }
             let outside = self.enter(routine)?;
             let rows = match routine.language {
-                Language::Sql | Language::StandardSql => Box::pin(self.run_sql_routine(call, args)).await,
-                Language::PlPgSql => self.run_plpgsql_routine(call, args).await,
+                Language::Sql | Language::StandardSql => routines::run_sql(self, call, args).await,
+                Language::PlPgSql => routines::run_plpgsql(self, call, args).await,
                 Language::Internal if routine.is_of_session() => Box::pin(self.run_session_function(call, args)).await,
-                Language::Internal => Box::pin(self.run_sql_routine(call, args)).await,
+                Language::Internal => routines::run_sql(self, call, args).await,
             };
             self.leave(outside);
             Ok(shaped(call, rows?))
+        })
+    }
+
+    /// Calls a trigger's function.
+    pub(in crate::session) fn call_trigger<'s>(&'s mut self, firing: &'s Firing<'s>) -> Link<'s, SqlResult<Datum>> {
+        let chain = Arc::clone(&self.routines.chain);
+        Link::new(&chain, async move {
+            let outside = self.enter(firing.routine)?;
+            let _running = self.state.host.functions.enter_trigger();
+            let answer = routines::run_trigger(self, firing).await;
+            self.leave(outside);
+            answer
+        })
+    }
+
+    /// Calls the function of an event trigger.
+    pub(in crate::session) fn call_event_trigger<'s>(
+        &'s mut self,
+        function: &'s Arc<RoutineDescriptor>,
+        event: DdlEvent,
+        tag: &'s str,
+    ) -> Link<'s, SqlResult<()>> {
+        let chain = Arc::clone(&self.routines.chain);
+        Link::new(&chain, async move {
+            let outside = self.enter(function)?;
+            let ran = routines::run_event_trigger(self, function, event, tag).await;
+            self.leave(outside);
+            ran
         })
     }
 
@@ -129,12 +157,6 @@ impl SessionState {
         let before = self.host.gate(&catalog).enter_routine(&mut self.host.settings.lock(), &routine.settings);
         Ok((definer, before?))
     }
-}
-
-/// As error messages name a routine: with the types of its inputs.
-pub(super) fn signature(routine: &RoutineDescriptor) -> String {
-    let types: Vec<String> = routine.inputs().map(|input| format_type(input.of)).collect();
-    format!("{}({})", routine.name, types.join(","))
 }
 
 /// What a routine has answered, as the call wants it. A row is a record or NULL.

@@ -2,29 +2,23 @@
 //! domains.
 //!
 //! They do nothing but compute: one expression in SQL, which may call others of them, a query that reads no relation, or a
-//! PL/pgSQL function that can be [ready](Ready). Whoever defines an index or a domain is refused others, so a call fails only when the function has become another one since.
+//! PL/pgSQL function without SQL. Whoever defines an index or a domain is refused others, so a call fails only when the function has become another one since.
 
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
 };
 
-use catalog::{Language, RoutineDescriptor};
+use catalog::RoutineDescriptor;
 use catalog_store::Snapshot;
 use functions::{CatalogCall, EvalContext};
 use parking_lot::Mutex;
-use plan::{Expr, RoutineCall, Statement};
-use query::interpreter::RowPlan;
-use resolver::BindContext;
+use plan::RoutineCall;
+use routines::{Inner, PureBody};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, SqlType};
 
-use super::{
-    super::{core::apply_settings, host::SessionHost, prepared::Work},
-    call::signature,
-    program::{Inner, Program, plan_of},
-    run::Ready,
-};
+use crate::session::{core::apply_settings, host::SessionHost};
 
 /// Functions that a session keeps planned. A table has few of them, and a statement changes few tables.
 const KEPT_MAX: usize = 32;
@@ -46,15 +40,7 @@ struct Computed {
     types: Vec<SqlType>,
     collation: Option<String>,
     inner: Arc<Inner>,
-    body: Body,
-}
-
-enum Body {
-    /// In SQL: a value over its arguments as parameters.
-    Value(Expr),
-    /// In SQL: a query of one column.
-    Query(Box<RowPlan>),
-    PlPgSql(Box<Ready>),
+    body: PureBody,
 }
 
 impl SessionHost {
@@ -83,7 +69,7 @@ impl SessionHost {
         }
         let running = Running::begin(&self.computed.running)?;
         let mut found = self.take_computed(env, call)?.ok_or_else(|| call.refused())?;
-        let value = found.value(args);
+        let value = found.body.value(args, &found.inner);
         drop(running);
         self.computed.keep(found);
         value
@@ -122,9 +108,9 @@ impl SessionHost {
             self.gate(&snapshot.catalog).enter_routine(&mut settings, &call.routine.settings)?;
             apply_settings(&mut eval, &settings, &snapshot.catalog);
         }
-        let inner = Arc::new(Inner::apart(snapshot, eval, generation));
+        let inner = Arc::new(Inner::new(snapshot, eval, 0, generation));
         let (routine, types) = (Arc::clone(call.routine), call.types.to_vec());
-        let body = Body::of(&RoutineCall::of_value(call), &inner)?;
+        let body = PureBody::of(&RoutineCall::of_value(call), &inner)?;
         Ok(body.map(|body| Computed { routine, types, collation: call.collation.map(str::to_owned), inner, body }))
     }
 }
@@ -142,63 +128,6 @@ impl ComputedFunctions {
             idle.remove(0);
         }
         idle.push(computed);
-    }
-}
-
-impl Body {
-    fn of(call: &RoutineCall, inner: &Arc<Inner>) -> SqlResult<Option<Self>> {
-        let routine = &call.routine;
-        if routine.language == Language::PlPgSql {
-            let program = Arc::new(Program::new(signature(routine), &routine.body)?);
-            if !program.may_compute() {
-                return Ok(None);
-            }
-            return Ok(Ready::new(call, &program, Arc::clone(inner))?.map(|ready| Self::PlPgSql(Box::new(ready))));
-        }
-        if routine.is_of_session() {
-            return Ok(None);
-        }
-        let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
-        let mut statements = binder::bind_sql_body(call, &context)?;
-        let Some((tree, only)) = statements.pop().filter(|_| statements.is_empty()) else { return Ok(None) };
-        let plan = plan_of(only, tree.text(), inner)?;
-        plan.check_allowed()?;
-        Ok(match (plan.work, &plan.statement) {
-            (Work::Computed(mut values), _) if values.len() == 1 && only_computes(&values[0], &inner.eval) => {
-                values.pop().map(Self::Value)
-            }
-            (_, Statement::Query(query)) if query.fields.len() == 1 => {
-                let extent = |schema: &str, name: &str| pg_catalog::extent(context.catalog, schema, name);
-                RowPlan::of_given_rows(query, &extent).filter(RowPlan::reads_nothing).map(Box::new).map(Self::Query)
-            }
-            _ => None,
-        })
-    }
-}
-
-/// Whether an expression needs no session but for functions that only compute.
-fn only_computes(expr: &Expr, eval: &EvalContext) -> bool {
-    let in_place = |call: &RoutineCall| {
-        let call = call.in_place().zip(eval.host.as_deref());
-        call.is_some_and(|(call, host)| host.only_computes(eval, call).unwrap_or(false))
-    };
-    !plan::walk::any(expr, &mut |node| match node {
-        Expr::Subquery { .. } => true,
-        Expr::Routine(call) => !in_place(call),
-        _ => false,
-    })
-}
-
-impl Computed {
-    fn value(&mut self, args: Vec<Datum>) -> SqlResult<Datum> {
-        match &mut self.body {
-            Body::Value(value) => plan::eval(value, &[], &args, &self.inner.eval),
-            Body::Query(query) => {
-                let row = query.run_in_place(&access::eval::Context { session: &self.inner.eval, params: &args })?;
-                Ok(row.and_then(|mut row| row.pop()).unwrap_or(Datum::Null))
-            }
-            Body::PlPgSql(ready) => ready.call(args, &self.inner),
-        }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! What is not needed is not computed: branches of CASE, operands behind the one that decides.
 
-use functions::EvalContext;
+use access::{eval::Over, stack::Deep};
 use plan::{
     Cte, Expr, Field, Query, Relation,
     walk::{children_mut, needs_session},
@@ -10,15 +10,7 @@ use plan::{
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
-use super::{super::Session, stack::Deep};
-
-/// What an expression is computed over.
-#[derive(Clone, Copy)]
-pub(in crate::session) struct Over<'a> {
-    pub(in crate::session) row: &'a [Datum],
-    pub(in crate::session) params: &'a [Datum],
-    pub(in crate::session) eval: &'a EvalContext,
-}
+use crate::session::Session;
 
 impl Session {
     /// An expression's value.
@@ -68,9 +60,13 @@ impl Session {
             return Some(value(expr));
         }
         let Expr::Routine(call) = expr else { return None };
-        let ready = self.ready_call(call).filter(|_| !call.args.iter().any(needs_session))?;
+        let ready = self
+            .routines
+            .programs
+            .ready_call(call, || self.present_inner())
+            .filter(|_| !call.args.iter().any(needs_session))?;
         let args = call.args.iter().map(value).collect::<SqlResult<Vec<_>>>();
-        Some(args.and_then(|args| self.call_ready(&ready, args)))
+        Some(args.and_then(|args| self.routines.programs.call_ready(&ready, args)))
     }
 
     async fn truth(&mut self, expr: &Expr, over: Over<'_>) -> SqlResult<Option<bool>> {

@@ -7,7 +7,7 @@ use plan::{Fold, RoutineCall};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid};
 
-use super::super::Session;
+use crate::session::Session;
 
 /// A state on its way through rows.
 struct Running {
@@ -155,7 +155,7 @@ impl Session {
     }
 
     async fn part(&mut self, call: &RoutineCall, args: Vec<Datum>) -> SqlResult<Datum> {
-        let rows = self.run_sql_routine(call, args).await?;
+        let rows = routines::run_sql(self, call, args).await?;
         Ok(rows.into_iter().next().unwrap_or(Datum::Null))
     }
 }

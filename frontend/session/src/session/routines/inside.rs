@@ -4,24 +4,48 @@ use std::sync::Arc;
 
 use access::{eval, point_get::KeyedSelect};
 use catalog::Volatility;
+use executable::{Plan, Work};
 use functions::host::Routines;
 use plan::{Ddl, Query, Statement};
+use results::{CommandTag, Executed};
+use routines::Inner;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
-use super::super::{
-    CommandTag, Outcome, Session,
-    audit::AuditedStatement,
-    execute::rows_outcome,
-    prepared::{Plan, Work},
-};
-use crate::session::SessionState;
+use crate::session::{Outcome, Session, SessionState, audit::AuditedStatement, execute::rows_outcome};
 
 impl Session {
+    /// Catalog and settings as the next statement of a routine sees them.
+    pub(in crate::session) async fn inner(&mut self) -> SqlResult<Arc<Inner>> {
+        if let Some(inner) = self.present_inner() {
+            return Ok(inner);
+        }
+        let snapshot = Box::pin(self.state.snapshot()).await?;
+        let (eval, fingerprint) = self.state.environment(&snapshot);
+        let generation = self.state.host.settings.lock().generation();
+        let inner = Arc::new(Inner::new(snapshot, eval, fingerprint, generation));
+        self.routines.inner = Some(Arc::clone(&inner));
+        Ok(inner)
+    }
+
+    /// The same, if nothing has changed since the last one.
+    pub(super) fn present_inner(&self) -> Option<Arc<Inner>> {
+        let inner = self.routines.inner.as_ref()?;
+        if inner.generation != self.state.host.settings.lock().generation() {
+            return None;
+        }
+        let same = match self.state.txn.as_ref().and_then(|txn| txn.own_catalog()) {
+            Some(_) if self.state.has_own_catalog() => self.state.is_own_catalog(&inner.snapshot),
+            Some(own) => Arc::ptr_eq(own, &inner.snapshot) && !self.state.engine.catalog().has_old_privileges(own),
+            None => self.state.engine.catalog().is_current(&inner.snapshot),
+        };
+        same.then(|| Arc::clone(inner))
+    }
+
     /// Runs a statement inside of the one that is running.
-    pub(super) async fn run_inside(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
+    pub(super) async fn run_inside(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Executed> {
         let audited = AuditedStatement::begin(&self.state, plan, true);
-        let outcome = self.run_nested(plan, params).await;
+        let outcome = self.run_nested(plan, params).await.and_then(Outcome::inside_routine);
         AuditedStatement::end(audited, &outcome);
         outcome
     }
@@ -57,12 +81,7 @@ impl Session {
                 return Box::pin(self.state.read_row(plan, keyed, params)).await;
             }
         }
-        let outcome = Box::pin(self.run_work(plan, params)).await?;
-        if matches!(outcome, Outcome::CopyIn(_) | Outcome::CopyOut(_)) {
-            let message = "cannot COPY to/from client in PL/pgSQL";
-            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-        }
-        Ok(outcome)
+        Box::pin(self.run_work(plan, params)).await
     }
 
     /// The same for a reader that takes no more than `taken` rows, which is all that a query then locks.
@@ -71,7 +90,7 @@ impl Session {
         plan: &Arc<Plan>,
         params: &[Datum],
         taken: Option<usize>,
-    ) -> SqlResult<Outcome> {
+    ) -> SqlResult<Executed> {
         let is_locking = matches!(&plan.statement, Statement::Query(query) if !query.locks.is_empty());
         self.routines.rows_taken = taken.filter(|_| is_locking && matches!(plan.work, Work::Statement));
         let outcome = self.run_inside(plan, params).await;

@@ -5,21 +5,17 @@
 
 use std::sync::Arc;
 
+use access::eval::Over;
 use arrow::{compute::concat_batches, record_batch::RecordBatch};
-use datafusion::execution::SendableRecordBatchStream;
 use futures::StreamExt;
 use plan::{Expr, Query};
 use query::{Explained, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
+use results::{RowStream, Served};
 use sql_error::SqlResult;
 use tokio::sync::mpsc;
 use types::Datum;
 
-use super::{
-    super::{RowStream, Session},
-    evaluate::Over,
-    stable_calls::Hoisted,
-};
-use crate::session::SessionState;
+use crate::session::{Session, SessionState, routines::stable_calls::Hoisted};
 
 /// Small batches that are put together to one: routines with effects answer one row at a time.
 const JOINED_BATCHES: usize = 1024;
@@ -32,34 +28,6 @@ const SMALL_SHARE: usize = 8;
 
 /// Rows that a cursor is planned to give quickly, and reads at first.
 const CURSOR_ROWS: usize = 32;
-
-/// A running query that may call routines.
-pub(in crate::session) struct Served {
-    batches: SendableRecordBatchStream,
-    requests: mpsc::Receiver<RoutineRequest>,
-    /// Whether it calls any.
-    pub(in crate::session) calls_routines: bool,
-    /// References of the tables whose row keys come last.
-    pub(in crate::session) keys: Vec<usize>,
-    /// Keeps writes in the buffer, where the query's view can be told from them.
-    savepoint: Option<kv::Savepoint>,
-    pin: Option<kv::SnapshotPin>,
-    place: Option<query::Place>,
-}
-
-impl Served {
-    /// The query for whoever takes its rows only after other statements. Its savepoint stays open until the transaction ends, as
-    /// those of the client may come to lie above it.
-    pub(in crate::session) fn for_later(mut self) -> Self {
-        self.savepoint = None;
-        self
-    }
-
-    /// The rows of a query that calls no routine, for whoever takes them.
-    pub(in crate::session) fn into_stream(self) -> RowStream {
-        RowStream::arrow(self.batches, self.pin, self.place)
-    }
-}
 
 impl Session {
     /// Starts a query, with the row keys of some of its tables.

@@ -3,13 +3,11 @@
 use catalog::{Volatility, check_functions::SHARDDB_CHECK};
 use functions::XmlTable;
 use plan::RoutineCall;
+use routines::DynamicParameters;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Extended, extended::Lsn};
 
-use super::{
-    super::{Outcome, Session, checks},
-    transition_tables::DynamicParameters,
-};
+use crate::session::{Session, checks};
 
 impl Session {
     /// The rows of one of them; the arguments are not NULL.
@@ -39,7 +37,7 @@ impl Session {
     async fn query_to_xml(&mut self, query: &str, (nulls, forest): (bool, bool), namespace: &str) -> SqlResult<Datum> {
         // It must not write. Leaving the function restores the caller's volatility.
         self.routines.volatility = Some(Volatility::Stable);
-        let Outcome::Rows { fields, mut rows } =
+        let results::Executed::Rows { fields, mut rows } =
             self.run_text(query, &DynamicParameters { using: &[], tables: &[] }, &[]).await?
         else {
             return Err(SqlError::new(SqlState::DataException, "invalid query"));

@@ -8,16 +8,18 @@
 //! * An early call never fails a statement by a routine's error. The query then runs as written, and fails if a row asks.
 //! * No subquery that reads a relation runs here: EXPLAIN ANALYZE would show values that its user may not read.
 
+use access::eval::Over;
 use catalog::{TableDescriptor, Volatility};
 use functions::EvalContext;
 use plan::{
     Expr, Query, Relation, SubqueryKind, TableScan, fields_of,
     walk::{any, children_mut, needs_session},
 };
+use routines::Host;
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 
-use super::{super::Session, evaluate::Over};
+use crate::session::Session;
 
 /// Expressions that are computed early for one query, each of which is compared with all before it. Conditions and policies
 /// have a few; further ones stay where they are.
@@ -70,7 +72,7 @@ impl Session {
                 }
             }
         }
-        self.state.keep_subtransaction(&savepoint)?;
+        self.keep_subtransaction(&savepoint)?;
         Ok(Some(values))
     }
 }

@@ -2,18 +2,17 @@
 
 use std::sync::Arc;
 
+use access::eval::Over;
+use executable::Plan;
 use functions::EvalContext;
-use plan::{Field, RoutineCall};
+use plan::RoutineCall;
 use resolver::BindContext;
+use results::{CommandTag, Executed, RowStream};
+use routines::DynamicParameters;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
-use super::{
-    super::{CommandTag, Outcome, RowStream, Session, prepared::Plan},
-    evaluate::Over,
-    program::plan_of,
-    transition_tables::DynamicParameters,
-};
+use crate::session::{Outcome, Session};
 
 impl Session {
     /// CALL by a client.
@@ -69,7 +68,7 @@ impl Session {
         if self.routines.volatility.is_none() {
             self.routines.may_commit = self.owns_transaction();
         }
-        let ran = self.run_anonymous(body).await;
+        let ran = routines::run_anonymous(self, body).await;
         self.routines.may_commit = outside;
         ran.map(|()| Outcome::Command(CommandTag::Named("DO")))
     }
@@ -80,17 +79,17 @@ impl Session {
         text: &str,
         known: &DynamicParameters<'_>,
         params: &[Datum],
-    ) -> SqlResult<Outcome> {
+    ) -> SqlResult<Executed> {
         let types = known.using;
         let statements = parser::parse(text)?;
         let last = statements.len().saturating_sub(1);
-        let mut answer = Outcome::Empty;
+        let mut answer = Executed::Empty;
         for (at, tree) in statements.into_iter().enumerate() {
             let plan = match self.state.cached(text, types) {
                 _ if !known.tables.is_empty() => {
                     let inner = self.inner().await?;
                     let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
-                    Arc::new(plan_of(binder::bind_inside(&tree, &context, &[], Some(known))?, tree.text(), &inner)?)
+                    Arc::new(inner.plan(binder::bind_inside(&tree, &context, &[], Some(known))?, tree.text())?)
                 }
                 Some(known) if last == 0 => known.shared.plan.load_full(),
                 _ => {
@@ -104,9 +103,9 @@ impl Session {
             }
             let outcome = self.run_inside(&plan, params).await?;
             answer = match outcome {
-                Outcome::Rows { mut rows, .. } if at < last => {
+                Executed::Rows { mut rows, .. } if at < last => {
                     while rows.next().await?.is_some() {}
-                    Outcome::Empty
+                    Executed::Empty
                 }
                 other => other,
             };
@@ -128,17 +127,5 @@ impl Session {
         self.state.begin_transaction(mode);
         self.routines.begin_statement();
         Ok(())
-    }
-
-    /// A name for a cursor that has none.
-    pub(super) fn new_cursor_name(&mut self) -> String {
-        self.routines.cursors += 1;
-        format!("<unnamed portal {}>", self.routines.cursors)
-    }
-
-    /// The columns of an open cursor.
-    pub(super) fn cursor_columns(&self, name: &str) -> Vec<(String, types::SqlType)> {
-        let fields: &[Field] = self.cursors.get(name).map_or(&[], |cursor| &cursor.fields);
-        fields.iter().map(|field| (field.name.clone(), field.sql_type)).collect()
     }
 }

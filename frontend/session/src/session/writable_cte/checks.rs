@@ -6,7 +6,7 @@ use plan::{Cte, Expr, Field, Query, Relation, Statement, ViewCheck, fields_of};
 use sql_error::SqlResult;
 use types::Datum;
 
-use super::{super::Session, found::values};
+use crate::session::{Session, writable_cte::found::values};
 
 impl Session {
     /// 44000 if a row written through a view is none of the view's.

@@ -3,18 +3,15 @@
 //! The rows of a WITH query stand in the statement as constants, so it is planned for each run. With one row they can be parameters
 //! instead, and the plan is kept. `key = (SELECT …)` and `key IN (SELECT …)` then even become a change by key.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
+use executable::{Plan, is_changing, work_of};
 use functions::EvalContext;
 use plan::{Expr, Query, Relation, Statement, SubqueryKind, WithChanges};
 use sql_error::SqlResult;
 use types::{Oid, SqlType};
 
-use super::{found::ctes_of, is_changing};
-use crate::session::{planning::work_of, prepared::Plan};
-
-/// The plan for one row, with the number of parameters that precede the row's.
-pub(in crate::session) type KeptDequeue = OnceLock<(usize, Arc<Plan>)>;
+use crate::session::writable_cte::found::ctes_of;
 
 /// Such a statement.
 pub(super) struct Dequeue<'p> {

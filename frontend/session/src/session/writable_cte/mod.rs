@@ -13,72 +13,32 @@ use std::sync::Arc;
 
 use access::eval;
 use catalog::{SystemColumn, TriggerEvent};
-use dml::{Checked, InsertPlan, Written, asked_of};
+use dml::{InsertPlan, Written};
+use executable::{Plan, asks_subquery, looked_up};
 use functions::EvalContext;
 use plan::{
     ConflictAction, Cte, Expr, Field, InsertSource, Query, Relation, Returning, Statement, TableScan, ViewCheck,
     WithChanges, fields_of,
 };
 use query::Frozen;
+use results::{CommandTag, RowStream};
 use sql_error::{SqlError, SqlResult};
+use triggers::{At, Triggered};
 use types::Datum;
 
-pub(super) use self::dequeue::KeptDequeue;
-use self::{
-    dequeue::Dequeue,
-    found::{Found, ctes_of, fill, values},
-};
-use super::{
-    CommandTag, Outcome, RowStream, Session,
+use crate::session::{
+    Outcome, Session,
     execute::rows_outcome,
     locking::rows_taken_of,
-    prepared::Plan,
     rewritten::none_changed,
-    triggers::{At, Triggered},
+    writable_cte::{
+        dequeue::Dequeue,
+        found::{Found, ctes_of, fill, values},
+    },
 };
 
 /// A statement whose WITH has run, and the changes that wait for its end, the last of them first to run.
 type Ready = (Statement, Vec<Statement>);
-
-/// Whether a statement must be run by [`Session::run_changing`].
-pub(super) fn is_changing(statement: &Statement) -> bool {
-    if Checked::ALL.into_iter().any(|kind| asked_of(statement, kind).next().is_some()) {
-        return true;
-    }
-    match statement {
-        Statement::WithChanges(_) => true,
-        Statement::Insert(insert) => {
-            asks(insert.returning.as_ref())
-                || conflict_exprs(statement).any(plan::visit::has_subquery)
-                || looked_up(&insert.view_checks).next().is_some()
-        }
-        Statement::Update(update) => asks(update.returning.as_ref()) || looked_up(&update.view_checks).next().is_some(),
-        Statement::Delete(delete) => asks(delete.returning.as_ref()),
-        Statement::Merge(merge) => asks(merge.returning.as_ref()),
-        _ => false,
-    }
-}
-
-/// Conditions of views that have to look at other rows.
-fn looked_up(checks: &[ViewCheck]) -> impl Iterator<Item = &ViewCheck> {
-    checks.iter().filter(|check| plan::visit::has_subquery(&check.condition))
-}
-
-fn asks(returning: Option<&Returning>) -> bool {
-    returning.is_some_and(|returning| returning.exprs.iter().any(plan::visit::has_subquery))
-}
-
-fn conflict_exprs(statement: &Statement) -> impl Iterator<Item = &Expr> {
-    let action = match statement {
-        Statement::Insert(insert) => insert.on_conflict.as_ref().map(|(_, action)| action),
-        _ => None,
-    };
-    let (assignments, condition) = match action {
-        Some(ConflictAction::Update { assignments, condition, .. }) => (assignments.as_slice(), condition.as_ref()),
-        _ => (&[][..], None),
-    };
-    assignments.iter().map(|(_, expr)| expr).chain(condition)
-}
 
 impl Session {
     /// Runs the WITH statements and then the statement itself.
@@ -93,11 +53,11 @@ impl Session {
         let before = self.frozen.replace(frozen);
         // Writes stay in the buffer, where the view of before can be told from them.
         let savepoint = self.state.transaction().kv.savepoint();
-        let is_outermost = self.begin_events();
+        let is_outermost = triggers::steps::begin_events(self);
         let mut result = self.run_parts(plan, eval, params).await;
         self.frozen = before;
         let at = At { snapshot: &plan.snapshot, eval, params };
-        if is_outermost && let Err(error) = self.end_events(result.is_ok(), at).await {
+        if is_outermost && let Err(error) = triggers::steps::end_events(self, result.is_ok(), at).await {
             result = Err(error);
         }
         if result.is_ok() {
@@ -264,10 +224,12 @@ impl Session {
             _ => Vec::new(),
         };
         let asked = take_returning(&mut statement, !checks.is_empty());
-        let attended = Triggered::of(&statement, &plan.snapshot.catalog, eval)?;
+        let triggered = Triggered::of(&statement, &plan.snapshot.catalog, eval)?;
         let at = At { snapshot: &plan.snapshot, eval, params };
         let mut written = match &statement {
-            statement if let Some(attended) = &attended => self.run_attended(attended, statement, at).await?,
+            statement if let Some(triggered) = &triggered => {
+                triggers::steps::run(self, triggered, statement, at).await?
+            }
             Statement::Insert(insert) => match &insert.source {
                 InsertSource::Defaults => {
                     let insert = Arc::new(InsertPlan::new(insert, &plan.snapshot.catalog, eval)?);
@@ -386,7 +348,7 @@ fn take_returning(statement: &mut Statement, always: bool) -> Option<(Option<Ret
         Statement::Delete(delete) => (&mut delete.returning, joined(&delete.target, delete.using.as_ref())),
         _ => return None,
     };
-    if !always && !asks(returning.as_ref()) {
+    if !always && !asks_subquery(returning.as_ref()) {
         return None;
     }
     let versions = returning.as_ref().and_then(|returning| returning.versions);

@@ -4,6 +4,7 @@
 use std::io;
 
 use catalog::rights::{Privileges, Rights, SystemObject, denied};
+use routines::Inner;
 use sql_error::{SqlError, SqlResult, SqlState};
 use tokio::{
     fs::File,
@@ -11,7 +12,6 @@ use tokio::{
 };
 use types::{Datum, Oid};
 
-use super::super::program::Inner;
 use crate::session::SessionState;
 
 /// How much is copied at once.

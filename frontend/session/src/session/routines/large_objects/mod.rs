@@ -14,11 +14,11 @@ use catalog::{
 pub(in crate::session) use descriptors::Descriptors;
 use descriptors::{Access, Descriptor};
 use plan::RoutineCall;
+use routines::Inner;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use super::{super::Session, program::Inner};
-use crate::session::SessionState;
+use crate::session::{Session, SessionState};
 
 /// A value that is longer cannot be answered.
 const VALUE_BYTES_MAX: i64 = (1 << 30) - 1;

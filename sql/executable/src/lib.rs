@@ -1,0 +1,143 @@
+//! Executable plans: a bound statement with everything that can be decided before it runs.
+//!
+//! Sessions share them by text. [`integer_literals`] and [`catalog_literals`] make texts one that differ only in values.
+//!
+//! Does not: run anything; know a session or a transaction.
+
+pub mod catalog_literals;
+pub mod integer_literals;
+mod kept;
+mod work;
+
+use std::sync::Arc;
+
+use binder::Bound;
+use catalog::{Catalog, Descriptor, rights::Privileges};
+use catalog_store::Snapshot;
+use functions::EvalContext;
+pub use kept::{KeptChange, KeptPlans};
+use plan::{Access, Ddl, Field, Statement};
+use proto::ObjectMode;
+use sql_error::{SqlError, SqlResult};
+use types::{Oid, SqlType};
+pub use work::{Work, asks_subquery, conflict_exprs, is_changing, looked_up, work_of};
+
+/// A bound statement with everything that can be decided before it runs.
+#[derive(Debug)]
+pub struct Plan {
+    /// What it was bound against.
+    pub snapshot: Arc<Snapshot>,
+    /// It holds the time at which it was bound: a statement of the same text that comes later needs another one.
+    pub reads_clock: bool,
+    /// Its rows are made before the transaction commits.
+    pub of_transaction: bool,
+    /// Why the user may not run it. To prepare it is allowed.
+    pub denied: Option<SqlError>,
+    /// The session's names and formats when it was bound.
+    pub fingerprint: u64,
+    pub statement: Statement,
+    /// The relations that it locks before it runs.
+    pub locks: Vec<(Oid, ObjectMode)>,
+    pub parameters: Vec<SqlType>,
+    pub fields: Option<Arc<[Field]>>,
+    pub work: Work,
+    pub change: KeptChange,
+    /// Its text for the audit log, if it goes there.
+    pub audited: Option<Arc<str>>,
+}
+
+impl Plan {
+    /// The plan of a statement with this text that was bound against `snapshot`.
+    pub fn new(
+        bound: Bound,
+        text: &str,
+        snapshot: Arc<Snapshot>,
+        (eval, fingerprint): (&EvalContext, u64),
+    ) -> SqlResult<Self> {
+        let Bound { statement, parameters, fields, reads_clock, accesses, of_transaction, fails } = bound;
+        Ok(Self {
+            denied: denial(&statement, &accesses, &eval.user, &snapshot.catalog).or(fails),
+            work: work_of(&statement, &snapshot.catalog, eval)?,
+            locks: locks_of(&statement, &accesses, &snapshot.catalog),
+            audited: audited_text(&statement, text),
+            fields: fields.map(Into::into),
+            change: KeptChange::default(),
+            fingerprint,
+            statement,
+            parameters,
+            snapshot,
+            reads_clock,
+            of_transaction,
+        })
+    }
+
+    /// The plan of a part of a statement, whose own plan has the privileges checked and the relations locked.
+    pub fn of_part(statement: Statement, work: Work, snapshot: Arc<Snapshot>) -> Self {
+        let (reads_clock, of_transaction, denied, fingerprint, locks, parameters, fields, change) = Default::default();
+        Self {
+            snapshot,
+            reads_clock,
+            of_transaction,
+            denied,
+            fingerprint,
+            statement,
+            locks,
+            parameters,
+            fields,
+            work,
+            change,
+            audited: None,
+        }
+    }
+
+    /// 42501 if the user that it was made for may not run it.
+    pub fn check_allowed(&self) -> SqlResult<()> {
+        self.denied.clone().map_or(Ok(()), Err)
+    }
+}
+
+/// Why a role may not run a statement.
+fn denial(statement: &Statement, accesses: &[Access], user: &str, catalog: &Catalog) -> Option<SqlError> {
+    // Who makes a view or a rule uses nothing yet.
+    let uses_nothing =
+        matches!(statement, Statement::Ddl(ddl) if matches!(**ddl, Ddl::CreateView(_) | Ddl::CreateRule(_)));
+    if uses_nothing { None } else { plan::check_accesses(accesses, user, catalog).err() }
+}
+
+/// The weak locks that a statement takes.
+fn locks_of(statement: &Statement, accesses: &[Access], catalog: &Catalog) -> Vec<(Oid, ObjectMode)> {
+    // Other DDL locks what it names strongly, and an upgrade from a weak lock could deadlock.
+    if let Statement::Ddl(ddl) = statement
+        && !matches!(**ddl, Ddl::CreateTableAs { .. } | Ddl::CreateView(_) | Ddl::CreateMaterializedView { .. })
+    {
+        return Vec::new();
+    }
+    let mode = |access: &Access| match access.wanted {
+        _ if !access.updated.is_empty() => ObjectMode::RowExclusive,
+        wanted if wanted.intersects(Privileges::INSERT | Privileges::DELETE) => ObjectMode::RowExclusive,
+        wanted if wanted.intersects(Privileges::UPDATE) => ObjectMode::RowShare,
+        _ => ObjectMode::AccessShare,
+    };
+    let is_relation =
+        |access: &&Access| matches!(catalog.get(access.object), Some(Descriptor::Table(_) | Descriptor::View(_)));
+    let mut locks: Vec<_> = accesses.iter().filter(is_relation).map(|access| (access.object, mode(access))).collect();
+    locks.sort_unstable_by_key(|(relation, mode)| (*relation, std::cmp::Reverse(*mode)));
+    locks.dedup();
+    locks
+}
+
+/// What the audit log will say of a statement; `None` if nothing.
+fn audited_text(statement: &Statement, text: &str) -> Option<Arc<str>> {
+    let is_audited = match statement {
+        Statement::Ddl(_) | Statement::CreateAsExecute(_) | Statement::AlterSystem(_) | Statement::Operation(_) => true,
+        Statement::Set { name, .. } | Statement::Reset(Some(name)) => names_role(name),
+        Statement::Explain(explain) if explain.analyze => return audited_text(&explain.statement, text),
+        _ => false,
+    };
+    is_audited.then(|| parser::redact_whole(text).into())
+}
+
+/// Whether a parameter says as which role a session acts.
+pub fn names_role(parameter: &str) -> bool {
+    ["role", "session_authorization"].iter().any(|name| parameter.eq_ignore_ascii_case(name))
+}
