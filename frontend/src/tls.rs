@@ -14,7 +14,10 @@ use parking_lot::RwLock;
 use rustls::{
     RootCertStore, ServerConfig,
     crypto::CryptoProvider,
-    pki_types::CertificateDer,
+    pki_types::{
+        CertificateDer, PrivateKeyDer,
+        pem::{self, PemObject},
+    },
     server::{VerifierBuilderError, WebPkiClientVerifier, danger::ClientCertVerifier},
 };
 use tokio::{
@@ -143,8 +146,10 @@ fn load(certificate: &Path, key: &Path, authorities: Option<&Path>) -> Result<Lo
     if is_version_1(&chain[0]) {
         return Err(TlsError::Version1 { file: certificate.display().to_string() });
     }
-    let private = rustls_pemfile::private_key(&mut open(key)?).map_err(|source| unreadable(key, source))?;
-    let private = private.ok_or_else(|| missing(key, "private key"))?;
+    let private = PrivateKeyDer::from_pem_reader(open(key)?).map_err(|error| match error {
+        pem::Error::NoItemsFound => missing(key, "private key"),
+        error => unreadable(key, io::Error::other(error)),
+    })?;
     let channel_binding = ChannelBinding::new(&chain[0]);
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let clients = match authorities {
@@ -176,8 +181,8 @@ fn verifier(authorities: &Path, provider: Arc<CryptoProvider>) -> Result<Arc<dyn
 
 /// Those of a file: at least one.
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let all: Result<Vec<_>, _> = rustls_pemfile::certs(&mut open(path)?).collect();
-    let all = all.map_err(|source| unreadable(path, source))?;
+    let all: Result<Vec<_>, _> = CertificateDer::pem_reader_iter(open(path)?).collect();
+    let all = all.map_err(|error| unreadable(path, io::Error::other(error)))?;
     if all.is_empty() { Err(missing(path, "certificate")) } else { Ok(all) }
 }
 

@@ -20,6 +20,7 @@ impl Client {
     }
 
     /// What a node says of one of its shards.
+    #[boxed::future]
     pub async fn describe_shard(&self, node: NodeId, shard: ShardId) -> Result<kv::ShardDescription> {
         let header = kv::Header { shard: shard.0, ..kv::Header::default() };
         match self.exchange(node, header, request::Body::Describe(kv::Describe {})).await {
@@ -35,6 +36,7 @@ impl Client {
     }
 
     /// Drops versions below `safe_ts` that no snapshot at or above it sees, on every shard.
+    #[boxed::future]
     pub async fn collect_garbage(&self, safe_ts: Timestamp) -> Result<()> {
         let routes: Vec<_> = self.ranges().all().cloned().collect();
         for route in &routes {
@@ -46,6 +48,7 @@ impl Client {
     }
 
     /// Removes every version in a span that nothing refers to any more.
+    #[boxed::future]
     pub async fn delete_range(&self, span: kv::Span) -> Result<()> {
         let mut rest = Some(span);
         let mut attempts = Attempts::default();

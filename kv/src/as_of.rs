@@ -76,6 +76,7 @@ impl Client {
     }
 
     /// A timestamp that is older than the present by at most `staleness`, mostly without asking for it.
+    #[boxed::future]
     pub async fn stale_timestamp(&self, staleness: Duration) -> Result<Timestamp> {
         let known = *self.inner.past.sample.lock();
         let (sample, since) = match known.filter(|(_, since)| since.elapsed() < staleness / 2) {
@@ -103,6 +104,7 @@ impl Client {
 
     /// The replica to ask for a read of the past, and the index up to which it must have applied the log; `None` for the
     /// leader.
+    #[boxed::future]
     pub async fn past_route(&self, route: &Route, ts: Timestamp) -> Result<Option<(NodeId, u64)>> {
         if let Some((standby, _)) = self.inner.past.standbys.lock().get(&route.node).filter(|(_, closed)| ts <= *closed)
         {
@@ -126,7 +128,7 @@ impl Client {
             return self.send(route, at.txn, body).await;
         }
         let header = kv::Header { shard: route.shard.0, epoch: route.epoch.0, past: true, ..kv::Header::default() };
-        if let Some((node, past_index)) = Box::pin(self.past_route(route, Timestamp(at.ts))).await? {
+        if let Some((node, past_index)) = self.past_route(route, Timestamp(at.ts)).await? {
             let header = kv::Header { past_index, ..header.clone() };
             let answer = self.exchange(node, header, body.clone()).await.ok_or_else(|| unexpected("a read"))?;
             match failure_of(&answer) {

@@ -15,6 +15,7 @@ use crate::{
 impl Client {
     /// The first keys of a span that were written or deleted after `since` and up to `until`, and what is left of the span. The
     /// caller keeps `since` pinned.
+    #[boxed::future]
     pub async fn changes(
         &self,
         span: &kv::Span,

@@ -52,6 +52,7 @@ struct Closed {
 
 impl Client {
     /// Sums up what every replica of every shard holds now. Reads everything there is, so callers in one process take turns.
+    #[boxed::future]
     pub async fn check_replicas(&self) -> Result<Vec<ReplicaChecksum>> {
         let _turn = self.inner.checking.lock().await;
         let ts = self.timestamp().await?;
@@ -69,6 +70,7 @@ impl Client {
 
     /// The same for the shard that holds a key, with only differences that last. Loads and the removal of dropped tables change
     /// the past, so replicas may differ for a moment; then a second look finds other sums, and the answer is empty.
+    #[boxed::future]
     pub async fn check_replicas_at(&self, key: &Bytes) -> Result<Vec<ReplicaChecksum>> {
         let ts = self.timestamp().await?;
         let _kept = SnapshotPin::new(self.clone(), ts);

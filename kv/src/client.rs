@@ -66,6 +66,7 @@ pub(crate) enum Routed<T> {
 
 impl Client {
     /// Reads the range map and makes a client whose transactions this coordinator owns.
+    #[boxed::future]
     pub async fn open(
         transport: Arc<dyn Transport>,
         meta: Arc<dyn MetaClient>,
@@ -156,11 +157,13 @@ impl Client {
     }
 
     /// Reads the range map again.
+    #[boxed::future]
     pub async fn refresh_ranges(&self) -> Result<()> {
         self.inner.router.refresh(self.meta()).await
     }
 
     /// The latest committed value of one key, without a timestamp from meta.
+    #[boxed::future]
     pub async fn read_latest(&self, key: Bytes) -> Result<Option<Bytes>> {
         let version = self.newest_version(&key, TxnId::default()).await?;
         Ok(version.present.then_some(version.value))
@@ -184,6 +187,7 @@ impl Client {
 
     /// Asks the shard that holds the primary how a transaction ended, and the shards of its intents if that leaves it open
     /// and the question says so.
+    #[boxed::future]
     pub async fn query_txn(&self, query: kv::QueryTxn) -> Result<kv::TxnStatus> {
         let status = self.ask_primary(&query).await?;
         if status.staged && query.find_out { self.find_out(&query, status).await } else { Ok(status) }
@@ -278,6 +282,7 @@ impl Client {
 
     /// Tells every node that can be reached of the newest catalog version, so that statements that begin later anywhere see
     /// the change. One that cannot be reached hears of it with its next sign of life.
+    #[boxed::future]
     pub async fn announce_catalog(&self) {
         self.tell_others(&kv::Header::default()).await;
     }

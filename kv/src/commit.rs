@@ -27,6 +27,7 @@ const UNDONE_AT_ONCE_MAX: usize = 10_000;
 
 impl Txn {
     /// Commits. Answers the commit timestamp, or `None` if nothing was written.
+    #[boxed::future]
     pub async fn commit(mut self) -> Result<Option<Timestamp>> {
         self.finished = true;
         let committed = self.commit_writes().await;
@@ -61,6 +62,7 @@ impl Txn {
     }
 
     /// Undoes everything and frees the locks.
+    #[boxed::future]
     pub async fn rollback(mut self) {
         self.finished = true;
         self.undo().await;

@@ -26,6 +26,7 @@ impl Txn {
     /// than the newest version that this transaction has locked.
     ///
     /// A node of the first release ignores the question, and so knows of none.
+    #[boxed::future]
     pub async fn deletions(&mut self, prefixes: &[Bytes], since: Timestamp) -> Result<Vec<Vec<Deletion>>> {
         let deleted_since = since.0;
         let mut found: Vec<Option<Vec<Deletion>>> = vec![None; prefixes.len()];

@@ -49,6 +49,7 @@ impl Client {
 
 impl Export {
     /// The next versions by key, the newest of a key first; `None` at the end. A page may be empty, and may end within a key.
+    #[boxed::future]
     pub async fn next_page(&mut self) -> Result<Option<Vec<kv::Revision>>> {
         let (mode, since, until) = match self.of {
             ExportOf::Snapshot(at) => (Mode::Snapshot, at, at),

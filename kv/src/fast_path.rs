@@ -147,6 +147,7 @@ impl Client {
     }
 
     /// Serves the request of another node.
+    #[boxed::future]
     pub async fn answer_close_fast_path(&self, close: &kv::CloseFastPath) -> kv::Response {
         if let Err(error) = self.close_fast_path(close).await {
             tracing::warn!(%error, "could not transfer fast-path locks: DDL will not wait for this node's readers");

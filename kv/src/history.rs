@@ -54,6 +54,7 @@ fn oldest_kept(settings: &[Setting], now: Timestamp) -> Timestamp {
 
 impl Client {
     /// Tells meta the oldest timestamp this process still needs and answers that of the whole cluster.
+    #[boxed::future]
     pub async fn report_safe_point(&self) -> Result<Timestamp> {
         let at = tokio::time::Instant::now();
         let now = self.timestamp().await?;
@@ -73,6 +74,7 @@ impl Client {
     }
 
     /// Pins a timestamp that is not in the future. Fails with 55000 if what was there then may be gone.
+    #[boxed::future]
     pub async fn pin_past(&self, timestamp: Timestamp) -> Result<SnapshotPin> {
         let pin = SnapshotPin::new(self.clone(), timestamp);
         self.check_kept(timestamp, self.timestamp().await?).await?;
@@ -80,17 +82,20 @@ impl Client {
     }
 
     /// Keeps the history from a pinned timestamp on, beyond the pin. It replaces the protection of the same name.
+    #[boxed::future]
     pub async fn protect(&self, name: &str, pin: &SnapshotPin) -> Result<()> {
         let value = Some(pin.timestamp().0.to_string());
         self.meta().cluster().put_setting(Setting { name: format!("{PREFIX}{name}"), value }).await
     }
 
     /// Removes a protected timestamp, if there is one.
+    #[boxed::future]
     pub async fn release_protection(&self, name: &str) -> Result<()> {
         self.meta().cluster().put_setting(Setting { name: format!("{PREFIX}{name}"), value: None }).await
     }
 
     /// Every protected timestamp.
+    #[boxed::future]
     pub async fn protections(&self) -> Result<Vec<Protection>> {
         let (settings, now) = (self.meta().cluster().settings().await?, self.timestamp().await?);
         Ok(protections(&settings, now).collect())

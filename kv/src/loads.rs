@@ -42,6 +42,7 @@ impl Txn {
     /// [may not load](Self::may_load), if a key comes twice, if the transaction has written among them, and if one is
     /// larger than a load: shards refuse a load that has been long on its way. Otherwise this goes on
     /// beside the caller until it is [settled](Self::settle_claim).
+    #[boxed::future]
     pub async fn load(&mut self, new: &mut [NewKey]) -> Result<bool> {
         sort_by_key(new, |new| &new.key[..]);
         let size = |new: &NewKey| new.key.len() + new.value.len();
@@ -55,6 +56,7 @@ impl Txn {
     }
 
     /// The same for keys in order, which it takes if it answers true.
+    #[boxed::future]
     pub async fn load_sorted(&mut self, new: &mut PackedKeys) -> Result<bool> {
         if !self.settle_claim().await? {
             return Err(Error::Internal("a claim was not settled by who made it".to_owned()));

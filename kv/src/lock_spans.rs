@@ -136,6 +136,7 @@ impl Client {
     }
 
     /// Asks the process on a node which of its transactions have ended that have locks at `holder`; `None` without an answer.
+    #[boxed::future]
     pub async fn find_ended(&self, node: NodeId, holder: NodeId, txns: &[TxnId]) -> Option<Vec<TxnId>> {
         let find = kv::FindEnded { txns: txns.iter().map(|txn| txn.0).collect(), holder: holder.0 };
         match self.exchange(node, kv::Header::default(), request::Body::FindEnded(find)).await {

@@ -115,6 +115,7 @@ impl Txn {
 
     /// Waits for a transaction that writes a row, but not for one that has only locked it, and answers the newest value. Keeps no
     /// lock on the row.
+    #[boxed::future]
     pub async fn probe(&mut self, key: &Bytes, timeout_ms: u32) -> Result<LockedRow> {
         let is_shared_lock = self.client.cluster_version() < ClusterVersion::LOCK_ONLY_MODES;
         let prior = self.prior_locks(is_shared_lock.then_some(key), LockMode::Share);
@@ -218,6 +219,7 @@ impl Txn {
 
     /// Gives a lock back before the end, for a row that turned out not to be concerned. Keys that are written stay
     /// locked. One that [was held](LockedRow::was_held) before may protect what was read then.
+    #[boxed::future]
     pub async fn unlock(&mut self, key: &Bytes) -> Result<()> {
         if self.buffer.get(key).is_some() || self.locks.remove(key).is_none() {
             return Ok(());
@@ -234,6 +236,7 @@ impl Txn {
     }
 
     /// Waits for every writer of a table and keeps new ones out, on each shard of its spans.
+    #[boxed::future]
     pub async fn shut_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
         let is_shut = self.shut_tables.covers(spans);
         if wait == WaitPolicy::Block && !is_shut && !self.is_in_one_place(spans) {
@@ -262,6 +265,7 @@ impl Txn {
     }
 
     /// The same in a way that lets others lock rows, and that several transactions can share.
+    #[boxed::future]
     pub async fn freeze_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
         if self.client.cluster_version() < ClusterVersion::OBJECT_LOCKS {
             return self.shut_table(spans, wait, timeout_ms).await;
@@ -283,6 +287,7 @@ impl Txn {
     }
 
     /// Keeps a table from being shut.
+    #[boxed::future]
     pub async fn share_table(&mut self, span: kv::Span, wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
         self.lock_span(span, None, wait, timeout_ms).await
     }

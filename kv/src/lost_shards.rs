@@ -6,6 +6,7 @@ use crate::{Client, Result};
 
 impl Client {
     /// The shards whose voters are all down, and dead or decommissioned; in key order.
+    #[boxed::future]
     pub async fn lost_shards(&self) -> Result<Vec<LostShard>> {
         if self.cluster_version() < ClusterVersion::DISASTER_RECOVERY {
             return Ok(Vec::new());
@@ -14,6 +15,7 @@ impl Client {
     }
 
     /// Replaces a lost shard by an empty one, and waits until that serves.
+    #[boxed::future]
     pub async fn abandon_shard(&self, shard: ShardId) -> Result<()> {
         self.require_version(ClusterVersion::DISASTER_RECOVERY, "abandoning a shard")?;
         let empty = ShardId(self.meta().cluster().abandon_shard(shard.0).await?);

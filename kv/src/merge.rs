@@ -28,6 +28,7 @@ use crate::{
 
 impl Client {
     /// Merges a shard with its right neighbour, whose leadership first moves to the same node so that its locks stay.
+    #[boxed::future]
     pub async fn merge_shards(&self, left: ShardId, right: ShardId) -> Result<()> {
         self.require_version(ClusterVersion::SELF_SHARDING, "merging shards")?;
         let described = self.shard_at_leader(left).await?;
@@ -54,6 +55,7 @@ impl Client {
     }
 
     /// Gives up a shard's unfinished merge, if it has one, and tells meta what the shard is now. Answers that.
+    #[boxed::future]
     pub async fn settle_merge(&self, left: ShardId) -> Result<kv::Range> {
         let mut range = self.shard_at_leader(left).await?.range.unwrap_or_default();
         if let Some(merge) = range.merge {
@@ -70,6 +72,7 @@ impl Client {
     }
 
     /// Makes a shard refuse writes with 25006, or accept them again.
+    #[boxed::future]
     pub async fn set_read_only(&self, shard: ShardId, read_only: bool) -> Result<()> {
         self.require_version(ClusterVersion::SELF_SHARDING, "changing the mode of a shard")?;
         let range = self.shard_at_leader(shard).await?.range.unwrap_or_default();

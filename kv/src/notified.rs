@@ -24,6 +24,7 @@ impl Client {
     }
 
     /// Tells every node that can be reached of the newest notification.
+    #[boxed::future]
     pub async fn announce_notified(&self, newest: u64) {
         self.tell_others(&kv::Header { notified: newest, ..kv::Header::default() }).await;
     }

@@ -50,6 +50,7 @@ pub struct Preparation {
 impl Txn {
     /// Makes sure that the transaction can commit whatever happens, but for its coordinator's death. `place` is a key that
     /// nobody else uses, for a transaction that has written nothing.
+    #[boxed::future]
     pub async fn prepare(mut self, place: Bytes) -> Result<Preparation> {
         self.finished = true;
         // These cannot outlive their leader, so a prepared transaction does without them from the start.
@@ -132,6 +133,7 @@ impl Preparation {
     }
 
     /// Has the transaction wait for its end.
+    #[boxed::future]
     pub async fn finish(self) -> Result<()> {
         let client = &self.task.client;
         let beat = kv::Heartbeat { primary: self.task.primary.clone(), expires_ms: NEVER_MS };
@@ -150,6 +152,7 @@ impl Preparation {
     }
 
     /// Rolls the transaction back. Answers whether that is sure.
+    #[boxed::future]
     pub async fn give_up(self) -> bool {
         let Self { task: TwoPhase { client, id, primary, holdings, .. }, prepared } = self;
         let decided = record_abort(&client, id, &primary, prepared.spans.clone()).await;
@@ -163,6 +166,7 @@ impl Preparation {
 
 impl Client {
     /// How a transaction stands that was to be prepared.
+    #[boxed::future]
     pub async fn standing(&self, prepared: &PreparedTxn) -> Result<Standing> {
         let (txn, primary) = (prepared.txn, prepared.primary.clone());
         let status = self.ask_primary(&kv::QueryTxn { txn, primary, push: true, ..kv::QueryTxn::default() }).await?;
@@ -174,6 +178,7 @@ impl Client {
     }
 
     /// COMMIT PREPARED and ROLLBACK PREPARED. Nobody else may end the transaction meanwhile.
+    #[boxed::future]
     pub async fn end_prepared(&self, prepared: &PreparedTxn, commit: bool) -> Result<()> {
         let (id, primary, spans) = (TxnId(prepared.txn), &prepared.primary, &prepared.spans);
         let outcome = if commit {

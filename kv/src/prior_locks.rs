@@ -86,6 +86,7 @@ impl Txn {
     }
 
     /// Keeps the lock on a row that was locked for a write which will not come, as a locking read would have it.
+    #[boxed::future]
     pub async fn only_lock(&mut self, key: &Bytes) {
         let Some(grant) = self.locks.get(key) else { return };
         let mode = grant.mode.only_locking();

@@ -34,6 +34,7 @@ pub(crate) fn group_by_route<'k>(
 
 impl Txn {
     /// Values at the statement's snapshot, own writes first. One for each key, in order.
+    #[boxed::future]
     pub async fn get(&mut self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
         let read_ts = if keys.iter().all(|key| self.buffer.get(key).is_some()) { 0 } else { self.snapshot().await?.0 };
         for key in keys {
@@ -44,11 +45,13 @@ impl Txn {
 
     /// The latest committed value of one key, or the own write. For a READ COMMITTED statement that reads nothing
     /// else: it needs no timestamp.
+    #[boxed::future]
     pub async fn get_latest(&mut self, key: &Bytes) -> Result<Option<Bytes>> {
         Ok(self.latest_version(key).await?.map(|(value, _)| value))
     }
 
     /// The same with its commit timestamp, which is zero for an own write.
+    #[boxed::future]
     pub async fn latest_version(&mut self, key: &Bytes) -> Result<Option<(Bytes, Timestamp)>> {
         if let Some(own) = self.buffer.get(key) {
             return Ok(own.clone().map(|own| (own, Timestamp::ZERO)));
@@ -60,6 +63,7 @@ impl Txn {
 
     /// Values as committed now, whatever the transaction's snapshot, own writes first. Several are seen as of one moment,
     /// which must not lie before what others have been told is committed: a shard alone may know only of an older one.
+    #[boxed::future]
     pub async fn get_newest(&mut self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
         self.snapshot_if_validated().await?;
         for key in keys {
@@ -70,6 +74,7 @@ impl Txn {
     }
 
     /// Values as of the same moment as a scan, own writes first: the rows that the entries of an index lead to.
+    #[boxed::future]
     pub async fn get_beside(&mut self, scanner: &Scanner, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
         for key in keys {
             self.note_read(point_span(key));

@@ -32,6 +32,7 @@ impl Client {
     /// Makes these nodes the voters of a shard: brings up replicas where there are none, and removes those on other nodes
     /// that can be reached. Fails with the first step before that does; what was done stays. `progress` hears how many bytes
     /// are copied, and of how many.
+    #[boxed::future]
     pub async fn place_replicas(
         &self,
         shard: ShardId,
@@ -71,6 +72,7 @@ impl Client {
     }
 
     /// Ends a change of a shard's voters that broke off, with all that vote now, and tells meta who they are.
+    #[boxed::future]
     pub async fn settle_replicas(&self, shard: ShardId) -> Result<()> {
         let leader = self.shard_at_leader(shard).await?;
         if leader.joint {
@@ -81,6 +83,7 @@ impl Client {
     }
 
     /// Hands a shard's leadership to one of its voters; nothing happens if it has it.
+    #[boxed::future]
     pub async fn place_leader(&self, shard: ShardId, node: NodeId) -> Result<()> {
         if self.shard_at_leader(shard).await?.leader_node == node.0 {
             return Ok(());
@@ -89,6 +92,7 @@ impl Client {
     }
 
     /// What a shard's leader says of it.
+    #[boxed::future]
     pub async fn shard_at_leader(&self, shard: ShardId) -> Result<kv::ShardDescription> {
         let mut attempts = Attempts::default();
         loop {

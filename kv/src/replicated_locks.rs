@@ -21,6 +21,7 @@ const KEYS_MAX: usize = 1024;
 
 impl Txn {
     /// Gives locks back, or keeps only a share of the keys.
+    #[boxed::future]
     pub async fn give_back(&mut self, keys: &[Bytes], keep_share: bool) {
         if !keep_share {
             for key in keys {
@@ -44,6 +45,7 @@ impl Txn {
 impl Txn {
     /// Takes over locks of another transaction of the same session, on keys that have no value and that it has not locked itself.
     /// Fails if one was lost.
+    #[boxed::future]
     pub async fn inherit(&mut self, from: TxnId, keys: &[Bytes], mode: LockMode) -> Result<()> {
         for (route, positions) in group_by_route(&self.client, keys.iter().enumerate()) {
             self.holdings.note(&self.client, self.id, route.node);
@@ -65,6 +67,7 @@ impl Txn {
 
 impl Client {
     /// Gives back the lock that a transaction has on a key.
+    #[boxed::future]
     pub async fn release(&self, txn: TxnId, key: &Bytes) -> Result<()> {
         let release = kv::ReleaseLocks { keys: vec![key.clone()], ..kv::ReleaseLocks::default() };
         self.send_to_key(key, txn, request::Body::ReleaseLocks(release)).await.map(drop)

@@ -78,12 +78,13 @@ impl Client {
         // A shard without a known leader may have moved altogether.
         if stale.map_is_old || attempts.made.is_multiple_of(BACKOFF_DOUBLINGS) {
             // Boxed, or it would be a part of the future of every request.
-            Box::pin(self.refresh_ranges()).await?;
+            self.refresh_ranges().await?;
         }
         Ok(())
     }
 
     /// Learns from a fragment's refusal; answers whether it may be sent again, after a pause.
+    #[boxed::future]
     pub async fn reroute_fragment(&self, attempts: &mut Attempts, route: &Route, kind: &Kind) -> Result<bool> {
         let Some(stale) = Stale::of(route, kind) else { return Ok(false) };
         self.learn(route, kind);

@@ -61,6 +61,7 @@ pub type KeyValue = (Bytes, Bytes);
 
 impl Txn {
     /// Starts a scan of `[start, end)` at the statement's snapshot.
+    #[boxed::future]
     pub async fn scan(&mut self, start: Bytes, end: Bytes, options: ScanOptions) -> Result<Scanner> {
         self.scan_spans([kv::Span { start, end }], options).await
     }
@@ -89,6 +90,7 @@ impl Txn {
     }
 
     /// The same for one span from its end on, a few rows at a time.
+    #[boxed::future]
     pub async fn scan_newest_backwards(&mut self, span: kv::Span, batch_rows: u32) -> Result<Scanner> {
         let scanner = self.scan_newest([span]).await?;
         Ok(Scanner { options: ScanOptions { reverse: true, batch_rows }, ..scanner })
@@ -130,6 +132,7 @@ impl Txn {
     }
 
     /// The first rows of a span at the statement's snapshot, own writes included, and what is left of the span.
+    #[boxed::future]
     pub async fn scan_part(&mut self, span: kv::Span, batch_rows: u32) -> Result<Batch> {
         let read_ts = self.snapshot().await?.0;
         self.note_read(span.clone());
@@ -138,6 +141,7 @@ impl Txn {
     }
 
     /// Every row of a span; for spans known to be small.
+    #[boxed::future]
     pub async fn scan_all(&mut self, start: Bytes, end: Bytes) -> Result<Vec<KeyValue>> {
         let mut scanner = self.scan(start, end, ScanOptions::default()).await?;
         let mut rows = Vec::new();

@@ -31,11 +31,13 @@ impl Client {
     }
 
     /// The sessions of every other node that answers.
+    #[boxed::future]
     pub async fn other_sessions(&self) -> Vec<kv::SessionReport> {
         self.ask_others(Wish::List(kv::Done {})).await.into_iter().flat_map(|answer| answer.sessions).collect()
     }
 
     /// The requests that wait for locks at every node that answers, this one included.
+    #[boxed::future]
     pub async fn lock_waits(&self) -> Vec<kv::LockWait> {
         if self.cluster_version() < ClusterVersion::OBJECT_LOCKS {
             return Vec::new();
@@ -46,37 +48,44 @@ impl Client {
     }
 
     /// Numbers of other nodes' transactions that run, or did at a time (microseconds since 1970).
+    #[boxed::future]
     pub async fn other_transactions(&self, time: i64) -> Vec<u64> {
         self.ask_others(Wish::RunningSince(time)).await.into_iter().flat_map(|answer| answer.transactions).collect()
     }
 
     /// Whether a transaction of another node has committed; `None` if nobody knows.
+    #[boxed::future]
     pub async fn outcome_elsewhere(&self, number: u64) -> Option<bool> {
         self.ask_others(Wish::OutcomeOf(number)).await.into_iter().find_map(|answer| answer.committed)
     }
 
     /// What the statements of every other node that answers have cost.
+    #[boxed::future]
     pub async fn other_statements(&self) -> Vec<kv::StatementReports> {
         let answers = self.ask_others(Wish::Statements(kv::Done {})).await;
         answers.into_iter().filter_map(|answer| answer.statements).collect()
     }
 
     /// Lets every other node forget what statements have cost.
+    #[boxed::future]
     pub async fn forget_statements(&self, which: kv::ForgetStatements) {
         self.ask_others(Wish::ForgetStatements(which)).await;
     }
 
     /// How every other node that answers has used the relations of a database.
+    #[boxed::future]
     pub async fn other_relations(&self, database: u32) -> Vec<kv::RelationReport> {
         self.ask_others(Wish::RelationsOf(database)).await.into_iter().flat_map(|answer| answer.relations).collect()
     }
 
     /// Lets every other node forget that.
+    #[boxed::future]
     pub async fn forget_relations(&self, database: u32) {
         self.ask_others(Wish::ForgetRelationsOf(database)).await;
     }
 
     /// The recent load of every other node that answers.
+    #[boxed::future]
     pub async fn other_histories(&self) -> Vec<(NodeId, Vec<kv::LoadSample>)> {
         if self.cluster_version() < ClusterVersion::MONITORING {
             return Vec::new();
@@ -89,6 +98,7 @@ impl Client {
     }
 
     /// The certificates of every node that answers, this one included.
+    #[boxed::future]
     pub async fn certificates(&self) -> Vec<(NodeId, kv::CertificateReport)> {
         let wish = Wish::Certificates(kv::Done {});
         let mut answers = vec![(NodeId(self.node()), self.answer_for_sessions(kv::AskSessions { wish: Some(wish) }))];
@@ -109,6 +119,7 @@ impl Client {
     }
 
     /// Reaches a session of another node, which is given modulo 4096. Answers whether there is such a session.
+    #[boxed::future]
     pub async fn signal_session(&self, node: u64, signal: kv::SignalSession) -> bool {
         let others = self.inner.transport.others();
         let Some(node) = others.into_iter().find(|other| Coordinator::new(*other, 0).node == node) else {

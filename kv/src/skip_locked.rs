@@ -13,6 +13,7 @@ use crate::{
 
 impl Txn {
     /// How many of the first keys others have locked against a mode. It may answer too few, and locks nothing.
+    #[boxed::future]
     pub async fn count_locked(&self, mut keys: Vec<Bytes>, mode: LockMode) -> Result<usize> {
         // A row with its own intent is a large transaction's, whoever has the lock.
         if keys.len() < 2 || self.is_large() || self.client.cluster_version() < ClusterVersion::LOCK_ONLY_MODES {

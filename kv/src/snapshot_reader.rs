@@ -27,6 +27,7 @@ pub struct SnapshotReader {
 
 impl Txn {
     /// A reader at the statement's snapshot that sees these own writes. Hand it to [`Self::note_reads`] before its rows are used.
+    #[boxed::future]
     pub async fn reader(&mut self, own: OwnWrites) -> Result<SnapshotReader> {
         let read_ts = self.snapshot().await?.0;
         let reads = self.tracks_reads().then(Arc::default);
@@ -39,6 +40,7 @@ impl Txn {
     }
 
     /// The same for what is committed now, whatever the transaction's snapshot. It is good for as long as the pin lives.
+    #[boxed::future]
     pub async fn newest_reader(&mut self) -> Result<(SnapshotReader, SnapshotPin)> {
         let now = self.client.timestamp().await?;
         // The commit lands above what the reader sees.
@@ -76,6 +78,7 @@ impl SnapshotReader {
     }
 
     /// Values of keys, in order.
+    #[boxed::future]
     pub async fn get(&self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
         if let Some(reads) = &self.reads {
             reads.lock().extend(keys.iter().map(point_span));
@@ -85,11 +88,13 @@ impl SnapshotReader {
     }
 
     /// The latest committed value of a key, whatever the reader's timestamp and own writes.
+    #[boxed::future]
     pub async fn get_committed(&self, key: Bytes) -> Result<Option<Bytes>> {
         self.client.read_latest(key).await
     }
 
     /// The first rows of a span, and what is left of it.
+    #[boxed::future]
     pub async fn scan(&self, span: &kv::Span, options: ScanOptions) -> Result<Batch> {
         let (rows, rest) = fetch_with_own(&self.client, (self.at, &self.own), span, options).await?;
         if let Some(reads) = &self.reads {
@@ -99,6 +104,7 @@ impl SnapshotReader {
     }
 
     /// The same for many spans, with one request to each shard. Some, but never all, may be left whole for another call.
+    #[boxed::future]
     pub async fn scan_each(&self, scans: &[(kv::Span, ScanOptions)]) -> Result<Vec<Batch>> {
         let answers = fetch_each(&self.client, (self.at, &self.own), scans).await?;
         if let Some(reads) = &self.reads {

@@ -32,6 +32,7 @@ pub enum SplitBy {
 
 impl Client {
     /// Splits shards so that each of these keys starts one, and pins those borders.
+    #[boxed::future]
     pub async fn split_at(&self, keys: &[Bytes]) -> Result<()> {
         let mut attempts = Attempts::default();
         loop {
@@ -63,6 +64,7 @@ impl Client {
     }
 
     /// Splits a shard at keys that its leader chooses. Answers the new shards.
+    #[boxed::future]
     pub async fn split_shard(&self, shard: ShardId, by: SplitBy) -> Result<Vec<ShardId>> {
         self.require_version(ClusterVersion::SELF_SHARDING, "splitting a shard")?;
         let epoch = self.shard_at_leader(shard).await?.range.unwrap_or_default().epoch;

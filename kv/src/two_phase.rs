@@ -297,6 +297,7 @@ pub(crate) async fn record_abort(
 
 impl Client {
     /// Does what is left to do for a decided transaction: resolves its intents and forgets its record.
+    #[boxed::future]
     pub async fn finish_txn(&self, txn: TxnId, primary: &Bytes, status: kv::TxnStatus) {
         let committed = status.state() == txn_status::State::Committed;
         let outcome = committed.then_some(Timestamp(status.commit_ts));
@@ -316,8 +317,7 @@ pub(crate) async fn resolve_spans(
     // Resolving a load fills its shard, which is split meanwhile. The sweep would take far longer for the rest.
     for _ in 0..RESOLVE_SPLITS_MAX {
         let before = client.ranges().clone();
-        if resolve_once(client, id, outcome, &spans, primary).await || Box::pin(client.refresh_ranges()).await.is_err()
-        {
+        if resolve_once(client, id, outcome, &spans, primary).await || client.refresh_ranges().await.is_err() {
             return;
         }
         let now = client.ranges();

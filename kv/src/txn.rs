@@ -208,6 +208,7 @@ impl Txn {
     }
 
     /// Reads at a timestamp of the past, to the end. Fails if what was there then may be gone.
+    #[boxed::future]
     pub async fn go_back(&mut self, snapshot: Timestamp, now: Timestamp) -> Result<()> {
         self.forget_snapshot();
         self.client.inner.snapshots.register(snapshot);
@@ -217,6 +218,7 @@ impl Txn {
     }
 
     /// Takes another transaction's snapshot for its own. Unlike one of the past, it may go on to write.
+    #[boxed::future]
     pub async fn adopt_snapshot(&mut self, snapshot: Timestamp, now: Timestamp) -> Result<()> {
         self.go_back(snapshot, now).await?;
         (self.past, self.handed_out) = (false, now);

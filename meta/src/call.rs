@@ -77,9 +77,7 @@ impl Meta {
             call::Body::Plan(_) => Ok(Body::Jobs(Jobs { jobs: self.forecast() })),
             call::Body::Jobs(_) => Ok(Body::Jobs(Jobs { jobs: self.inner.jobs.lock().list() })),
             call::Body::ClaimVolume(claim) => Box::pin(self.claim_volume(claim)).await.map(Body::Claimed),
-            call::Body::Damage(damage) => {
-                Ok(Box::pin(self.note_damage(damage)).await?.map_or(done(0), Body::Successor))
-            }
+            call::Body::Damage(damage) => Ok(self.note_damage(damage).await?.map_or(done(0), Body::Successor)),
             call::Body::PutEvent(job) => Box::pin(self.put_event(job)).await.map(done),
         }
     }

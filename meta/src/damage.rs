@@ -178,6 +178,7 @@ fn works(id: u64, state: &State, registry: &Registry, now_ms: u64) -> bool {
 impl Meta {
     /// Takes a report, and answers the volume's successor once it has one. Answers 55006 while the surveys go well and are not
     /// complete, so that a node which cannot run without the volume knows that waiting is worth it.
+    #[boxed::future]
     pub(crate) async fn note_damage(&self, mut damage: Damage) -> Result<Option<Node>, Error> {
         self.check_storage_options()?;
         let volume = damage.volume;

@@ -111,6 +111,7 @@ impl Inner {
 
 impl Meta {
     /// Starts a member that this volume holds. The only member leads when this returns.
+    #[boxed::future]
     pub async fn start(host: &RaftHost, engine: Arc<dyn Engine>, clock: Arc<dyn Clock>) -> Result<Self, Error> {
         let machine = Machine::open(engine)?;
         let shared = machine.shared();
@@ -119,6 +120,7 @@ impl Meta {
     }
 
     /// Starts the group of a cluster that this node founds.
+    #[boxed::future]
     pub async fn found(host: &RaftHost, engine: Arc<dyn Engine>, clock: Arc<dyn Clock>) -> Result<Self, Error> {
         let machine = Machine::open(engine)?;
         let shared = machine.shared();
@@ -140,6 +142,7 @@ impl Meta {
     }
 
     /// Starts an empty member, which its leader brings up.
+    #[boxed::future]
     pub async fn join(host: &RaftHost, engine: Arc<dyn Engine>, clock: Arc<dyn Clock>) -> Result<Self, Error> {
         // A former membership may have ended between its log and its state.
         erase(engine.as_ref())?;
@@ -150,6 +153,7 @@ impl Meta {
     }
 
     /// Ends the membership of this volume: stops the member and forgets its log and state.
+    #[boxed::future]
     pub async fn leave(host: &RaftHost, engine: &dyn Engine) -> Result<(), Error> {
         host.remove_group(GROUP).await?;
         Ok(erase(engine)?)
@@ -176,6 +180,7 @@ impl Meta {
     }
 
     /// Gives a new cluster its id, first node and first ranges. Refused for one that has them.
+    #[boxed::future]
     pub async fn bootstrap(&self, cluster_id: String, node: Node, ranges: Vec<RangeDescriptor>) -> Result<(), Error> {
         let bootstrap = Bootstrap { cluster_id, node: Some(node), ranges };
         self.propose(command::Body::Bootstrap(bootstrap)).await.map(drop)
@@ -237,41 +242,49 @@ impl Meta {
     }
 
     /// Adds or replaces a node. Its state stays.
+    #[boxed::future]
     pub async fn put_node(&self, node: Node) -> Result<(), Error> {
         self.propose(command::Body::PutNode(node)).await.map(drop)
     }
 
     /// Replaces the ranges that these cover. Refused if the map would get a gap.
+    #[boxed::future]
     pub async fn put_ranges(&self, ranges: Vec<RangeDescriptor>) -> Result<(), Error> {
         self.propose(command::Body::PutRanges(PutRanges { ranges })).await.map(drop)
     }
 
     /// Sets a cluster setting, or resets it.
+    #[boxed::future]
     pub async fn put_setting(&self, name: String, value: Option<String>) -> Result<(), Error> {
         self.propose(command::Body::PutSetting(Setting { name, value })).await.map(drop)
     }
 
     /// Raises the cluster version. Every node must run a binary that knows it.
+    #[boxed::future]
     pub async fn raise_version(&self, version: ClusterVersion) -> Result<(), Error> {
         self.propose(command::Body::PutSetting(crate::upgrade::setting(version))).await.map(drop)
     }
 
     /// Takes shard ids and answers the first.
+    #[boxed::future]
     pub async fn allocate_shards(&self, count: u64) -> Result<u64, Error> {
         self.propose(command::Body::AllocateShards(count)).await
     }
 
     /// Takes object ids and answers the first.
+    #[boxed::future]
     pub async fn allocate_object_ids(&self, count: u64) -> Result<u64, Error> {
         self.propose(command::Body::AllocateObjectIds(count)).await
     }
 
     /// Raises the catalog's version and answers it.
+    #[boxed::future]
     pub async fn bump_catalog(&self) -> Result<CatalogVersion, Error> {
         self.propose(command::Body::BumpCatalog(0)).await.map(CatalogVersion)
     }
 
     /// Raises the safe point.
+    #[boxed::future]
     pub async fn raise_safe_point(&self, timestamp: Timestamp) -> Result<(), Error> {
         self.propose(command::Body::RaiseSafePoint(timestamp.0)).await.map(drop)
     }

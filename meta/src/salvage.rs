@@ -24,6 +24,7 @@ pub struct Survivor {
 }
 
 /// Finishes installing a snapshot that a crash has interrupted.
+#[boxed::future]
 pub async fn finish_restore(host: &RaftHost, engine: Arc<dyn Engine>) -> Result<(), Error> {
     if host.known_groups().contains(&GROUP) {
         host.finish_restore(GROUP, Arc::new(Machine::open(engine)?)).await?;
@@ -41,6 +42,7 @@ pub fn survey(host: &RaftHost, scratch: Arc<dyn Engine>) -> Result<Option<Surviv
 
 /// Makes this volume the only member, with a state that counts as brought by the entry at `index`. After a crash on the way the member
 /// must not start before this was repeated.
+#[boxed::future]
 pub async fn found_from(host: &RaftHost, engine: &dyn Engine, state: Snapshot, index: u64) -> Result<(), Error> {
     let versions = [state.ranges_version, state.nodes_version, state.settings_version];
     assert!(versions.iter().all(|version| *version <= index), "versions are indexes of the log, and never go back");

@@ -53,6 +53,7 @@ pub struct Survey {
 
 impl Survey {
     /// Reads every replica of a shard.
+    #[boxed::future]
     pub async fn of_shard(client: &Client, shard: ShardId) -> Result<Self, String> {
         let leader = client.shard_at_leader(shard).await.map_err(|error| error.to_string())?;
         let start = leader.range.and_then(|range| range.span).map_or_else(Bytes::new, |span| span.start);

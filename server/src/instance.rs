@@ -132,6 +132,7 @@ pub struct Instance {
 
 impl Instance {
     /// Starts a server; clients are served when this returns.
+    #[boxed::future]
     pub async fn start(config: Config) -> Result<Self, InstanceError> {
         let integrity = Arc::new(Integrity::new(config.storage.clone()));
         match Box::pin(Self::assemble(config, &integrity)).await {
@@ -264,16 +265,19 @@ impl Instance {
     }
 
     /// Returns once a damaged volume has a successor, for which the process must start again.
+    #[boxed::future]
     pub async fn replaced(&self) {
         self.status.volumes.integrity.replaced().await;
     }
 
     /// Takes volumes offline as they fail, and says how once all have. The server then acknowledges no write any more.
+    #[boxed::future]
     pub async fn failed(&self) -> LogError {
         self.status.volumes.failed().await
     }
 
     /// Stops in order: clients first, storage last.
+    #[boxed::future]
     pub async fn stop(self) {
         self.status.ready.store(false, Ordering::Release);
         drop(self.background);

@@ -96,6 +96,7 @@ pub(crate) fn is_pending(directory: &Path) -> bool {
 }
 
 impl Recover {
+    #[boxed::future]
     pub async fn run(&self) -> Result<(), RecoverError> {
         let masters = master_keys(self.key_file.as_deref())?;
         let survivors = self.data.iter().map(|path| Survivor::lock(path, masters.as_ref()));

@@ -236,6 +236,7 @@ pub struct Volume {
 
 impl Volume {
     /// Puts the layers of a node that stands alone together over an engine and a log's files.
+    #[boxed::future]
     pub async fn assemble(engine: Arc<dyn Engine>, files: Arc<dyn Files>, log: LogOptions) -> Result<Self, StartError> {
         let record = NodeRecord { id: FIRST_NODE, ..NodeRecord::default() };
         let hub =
@@ -309,6 +310,7 @@ impl Volume {
     }
 
     /// Returns once a failure of the Raft log or of a state machine has stopped the node. Only a restart helps.
+    #[boxed::future]
     pub async fn failed(&self) -> LogError {
         self.layers.failed().await
     }
@@ -320,12 +322,14 @@ impl Volume {
     }
 
     /// Stops in order: log entries are applied and flushed, so that the next start replays nothing.
+    #[boxed::future]
     pub async fn shutdown(&self) {
         self.end_tasks();
         self.layers.shutdown().await;
     }
 
     /// Stops without flushing anything, as a crash would.
+    #[boxed::future]
     pub async fn halt(self) {
         self.end_tasks();
         self.layers.halt().await;

@@ -81,6 +81,7 @@ fn provider(volume: &str) -> Result<(Box<dyn VolumeProvider>, String)> {
 
 impl VolumeCommand {
     /// Answers the id of what it has made.
+    #[boxed::future]
     pub async fn run(self) -> Result<Option<String>> {
         match self {
             Self::Create { name, directory, zone, size_gib, iops, lease_ms } => {

@@ -89,7 +89,7 @@ impl Replica {
             if checked.version != LOCKED_ELSEWHERE {
                 let id = proto::table_id(checked.key);
                 self.check_guards(header.guards.iter().filter(|guard| guard.only_locks && Some(guard.table) == id))?;
-                Box::pin(self.make_up_for_lock(txn, &checked, relocked)).await?;
+                self.make_up_for_lock(txn, &checked, relocked).await?;
             }
         }
         Ok(())
@@ -110,6 +110,7 @@ impl Replica {
         Ok(false)
     }
 
+    #[boxed::future]
     async fn make_up_for_lock(&self, txn: TxnId, lost: &Checked<'_>, relocked: &mut Vec<Bytes>) -> Result<(), Failure> {
         let key = lost.key;
         // Of another attempt that is under way, or of this tenure: not this commit's to release.

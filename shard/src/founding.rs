@@ -13,6 +13,7 @@ use crate::{
 impl Node {
     /// Starts a shard without data, with this volume as its only voter. Answers false, and changes nothing, if the volume has or
     /// has had a replica of it, or still has another one among its keys.
+    #[boxed::future]
     pub async fn found_empty(&self, range: kv::Range) -> Result<bool, OpenError> {
         let (environment, shard) = (&self.inner.environment, ShardId(range.shard));
         assert_eq!(range.replicas, [environment.raft.node()], "only its one voter founds a shard");

@@ -61,7 +61,7 @@ impl Replica {
                 break;
             }
             still = still.or_else(|| self.shared.locks.stand_beside(TxnId(lock.beside), txn));
-            match Box::pin(self.lock_key(txn, key, mode, wait)).await {
+            match self.lock_key(txn, key, mode, wait).await {
                 Ok(newest) => {
                     let may_be_replaced = self.shared.locks.had_key_writer(key);
                     rows.push(kv::LockedRow { locked: true, newest: Some(newest), may_be_replaced });
@@ -127,6 +127,7 @@ impl Replica {
         Ok((0..rows.len()).find(is_taken).map(|at| &keys[at]))
     }
 
+    #[boxed::future]
     async fn lock_key(&self, txn: TxnId, key: &Bytes, mode: LockMode, wait: Wait) -> Result<kv::Version, Failure> {
         // Its own intent keeps others out. Somebody may hold the lock and wait until the intent goes: to ask for the lock
         // would close a cycle.

@@ -269,6 +269,7 @@ impl Environment {
 
 impl Node {
     /// Opens every shard that the volume has a descriptor of. Those with one replica serve when this returns.
+    #[boxed::future]
     pub async fn open(environment: Environment) -> Result<Self, OpenError> {
         let inner = Inner {
             environment: Arc::new(environment),
@@ -333,6 +334,7 @@ impl Node {
 
     /// Makes a shard of one replica on this volume, for a new cluster. Its log may be there already, and with it shards
     /// that were cut off it.
+    #[boxed::future]
     pub async fn create_shard(&self, range: kv::Range) -> Result<(), OpenError> {
         {
             let _one_at_a_time = self.inner.starting.lock().await;
@@ -390,6 +392,7 @@ impl Node {
 
     /// Drops versions that no snapshot at or above `safe` sees from every replica here, and ended records from the shards
     /// that this node serves. Sparse garbage in large shards is left for later calls.
+    #[boxed::future]
     pub async fn collect_garbage(&self, safe: Timestamp) {
         for replica in self.inner.replicas() {
             if let Err(failure) = housekeeping::collect_garbage(&replica, Purpose::CollectPaced, safe).await {
@@ -422,6 +425,7 @@ impl Node {
 
     /// Returns once locks have come here with the lead of their shard since the last call. Those of transactions that have
     /// ended meanwhile would stay: their release went to the leader before.
+    #[boxed::future]
     pub async fn inherits_locks(&self) {
         self.inner.environment.inherited.notified().await;
     }

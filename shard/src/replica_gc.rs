@@ -36,6 +36,7 @@ impl Node {
 
     /// Removes the replica of a shard that was merged away, as the caller has learned from the range map. One that its left
     /// neighbour here is still to take over stays. Answers whether it is gone.
+    #[boxed::future]
     pub async fn remove_merged(&self, shard: ShardId) -> Result<bool, OpenError> {
         let _one_at_a_time = self.inner.starting.lock().await;
         let stored = read_descriptors(self.inner.environment.engine.as_ref())?;
@@ -49,6 +50,7 @@ impl Node {
     }
 
     /// Notes a replica as it is now; `None` if there is none or it leads.
+    #[boxed::future]
     pub async fn suspect(&self, shard: ShardId) -> Result<Option<Suspect>, OpenError> {
         let Some(replica) = self.replica(shard.0).filter(|replica| !replica.group.is_leader()) else { return Ok(None) };
         let wanted = replica.wanted.load(Ordering::SeqCst);
@@ -58,6 +60,7 @@ impl Node {
 
     /// Removes a replica with everything it has, unless something has happened to it since it was noted. Whoever calls this
     /// has learned from the leader, after it was noted, that this node is no member of the group. Answers whether it is gone.
+    #[boxed::future]
     pub async fn remove_stray(&self, suspect: &Suspect) -> Result<bool, OpenError> {
         let shard = suspect.shard;
         {

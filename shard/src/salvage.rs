@@ -88,6 +88,7 @@ impl Salvage {
     }
 
     /// Finishes installing the snapshots that a crash has interrupted.
+    #[boxed::future]
     pub async fn finish_restores(&self) -> Result<(), OpenError> {
         let replicas = self.load_new(&mut BTreeSet::new())?;
         for shared in &replicas {

@@ -94,6 +94,7 @@ type Certificates = dyn Fn() -> Vec<CertificateReport> + Send + Sync;
 
 impl Engine {
     /// Opens the catalog, which a fresh cluster gets now.
+    #[boxed::future]
     pub async fn open(
         client: kv::Client,
         fragments: Arc<dyn FragmentTransport>,
@@ -158,6 +159,7 @@ impl Engine {
     }
 
     /// The access rules that were set for all nodes, as lines of their file.
+    #[boxed::future]
     pub async fn cluster_rules(&self) -> Option<Arc<str>> {
         self.inner.cluster_rules.get(self.client()).await
     }
@@ -259,11 +261,13 @@ impl Engine {
     }
 
     /// The role of this name, for authentication.
+    #[boxed::future]
     pub async fn role(&self, name: &str) -> SqlResult<Option<Arc<RoleDescriptor>>> {
         Ok(self.catalog().roles().await?.into_iter().find(|role| role.name == name))
     }
 
     /// Names of a role and of all that it is a member of, at any distance.
+    #[boxed::future]
     pub async fn role_names(&self, role: &RoleDescriptor) -> SqlResult<Vec<String>> {
         let all = self.catalog().roles().await?;
         let mut found = vec![role];
@@ -285,6 +289,7 @@ impl Engine {
     }
 
     /// Whether any role has a password, so that connections must prove who they are.
+    #[boxed::future]
     pub async fn has_passwords(&self) -> SqlResult<bool> {
         Ok(self.catalog().roles().await?.iter().any(|role| role.password.is_some()))
     }
@@ -322,16 +327,19 @@ impl Engine {
     }
 
     /// Drops the indexes whose builders are gone.
+    #[boxed::future]
     pub async fn drop_abandoned_indexes(&self) -> SqlResult<()> {
         ddl::online_index::drop_abandoned(self).await
     }
 
     /// Replaces lost shards in which no table has keys by empty ones.
+    #[boxed::future]
     pub async fn abandon_unused_shards(&self) -> SqlResult<()> {
         ddl::lost_shards::abandon_unused(self).await
     }
 
     /// Lets the shards of dropped tables be merged away.
+    #[boxed::future]
     pub async fn release_unused_shards(&self) -> SqlResult<()> {
         ddl::borders::release_unused(self).await
     }

@@ -115,6 +115,7 @@ impl Engine {
     }
 
     /// Reaches a session wherever it is; answers whether there is one.
+    #[boxed::future]
     pub async fn signal(&self, pid: i32, signal: Signal) -> bool {
         if self.signal_own(pid, signal) {
             return true;

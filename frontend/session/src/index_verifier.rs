@@ -71,6 +71,7 @@ impl IndexVerifier {
     }
 
     /// Verifies the smaller tables at full speed, and begins none after [`Self::FIRST_ROUND_TIME`].
+    #[boxed::future]
     pub async fn run_first_round(&mut self) {
         let end = Instant::now() + Self::FIRST_ROUND_TIME;
         if let Err(error) = self.run_round(None, |due| due.rows <= FIRST_ROUND_ROWS_MAX && Instant::now() < end).await {

@@ -29,6 +29,7 @@ const ALONE: RowLock = RowLock { mode: LockMode::Update, wait: WaitPolicy::Skip,
 
 impl Engine {
     /// Removes what no snapshot at or above `safe` sees any more. Answers how many storage ids were emptied.
+    #[boxed::future]
     pub async fn reclaim(&self, safe: Timestamp) -> SqlResult<usize> {
         // Not every node has reported yet. To a reader, zero would mean the latest state.
         if safe == Timestamp::ZERO {

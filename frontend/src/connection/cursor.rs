@@ -45,6 +45,7 @@ impl Connection {
     }
 
     /// Carries out FETCH, MOVE and CLOSE of a portal; `None` for every other statement.
+    #[boxed::future]
     pub(super) async fn use_portal(&mut self, prepared: &Prepared) -> Result<Option<Outcome>, Stop> {
         match prepared.statement().as_ref() {
             Statement::CloseCursor(Some(name)) if self.portals.contains(name) => {

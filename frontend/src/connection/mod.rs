@@ -266,7 +266,7 @@ impl Connection {
             tracing::error!(error = error.message(), "internal error");
         }
         self.write_notices();
-        Box::pin(self.session.abort()).await;
+        self.session.abort().await;
         if self.session.status() == TransactionStatus::Idle {
             self.portals.clear();
         }

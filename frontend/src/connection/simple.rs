@@ -92,7 +92,7 @@ impl Connection {
         columns: session::Columns,
     ) -> Result<Outcome, Stop> {
         if self.portals.any_named()
-            && let Some(outcome) = Box::pin(self.use_portal(prepared)).await?
+            && let Some(outcome) = self.use_portal(prepared).await?
         {
             return Ok(outcome);
         }

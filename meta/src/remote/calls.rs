@@ -36,11 +36,13 @@ macro_rules! ask {
 
 impl RemoteMeta {
     /// Asks for a node id. A store that has one gets it again.
+    #[boxed::future]
     pub async fn join(&self, node: Node) -> kv::Result<Joined> {
         ask!(self, call::Body::Join(node), Joined)
     }
 
     /// Gives a sign of life; notes the members that the answer names.
+    #[boxed::future]
     pub async fn heartbeat(&self, heartbeat: NodeHeartbeat) -> kv::Result<HeartbeatAnswer> {
         let answer: kv::Result<HeartbeatAnswer> = ask!(self, call::Body::Heartbeat(heartbeat), Heartbeat);
         if let Ok(answer) = &answer {
@@ -50,16 +52,19 @@ impl RemoteMeta {
     }
 
     /// Every node, with what the leader knows of it.
+    #[boxed::future]
     pub async fn nodes(&self) -> kv::Result<Nodes> {
         ask!(self, call::Body::Nodes(Empty {}), Nodes)
     }
 
     /// Renews the lease of a shared volume's primary, or asks for a promotion.
+    #[boxed::future]
     pub async fn claim_volume(&self, claim: ClaimVolume) -> kv::Result<Claimed> {
         ask!(self, call::Body::ClaimVolume(claim), Claimed)
     }
 
     /// Reports a damaged volume; answers its successor once it has one.
+    #[boxed::future]
     pub async fn report_damage(&self, damage: Damage) -> kv::Result<Option<Node>> {
         match self.call(call::Body::Damage(damage)).await? {
             answer::Body::Successor(successor) => Ok(Some(successor)),
@@ -69,16 +74,19 @@ impl RemoteMeta {
     }
 
     /// Adds to the events.
+    #[boxed::future]
     pub async fn put_event(&self, job: Job) -> kv::Result<()> {
         ask!(self, call::Body::PutEvent(job), Done).map(|Empty {}| ())
     }
 
     /// The cluster settings that are set.
+    #[boxed::future]
     pub async fn settings(&self) -> kv::Result<Settings> {
         ask!(self, call::Body::Settings(Empty {}), Settings)
     }
 
     /// The cluster version as the leader has it now.
+    #[boxed::future]
     pub async fn read_cluster_version(&self) -> kv::Result<ClusterVersion> {
         let settings = self.settings().await?.settings;
         let stored = settings.iter().find(|setting| setting.name == upgrade::CLUSTER_VERSION);
@@ -86,64 +94,76 @@ impl RemoteMeta {
     }
 
     /// Sets a cluster setting, or resets it.
+    #[boxed::future]
     pub async fn put_setting(&self, name: String, value: Option<String>) -> kv::Result<()> {
         ask!(self, call::Body::PutSetting(Setting { name, value }), Done).map(|Empty {}| ())
     }
 
     /// Drains or decommissions a node or a volume, or takes it back.
+    #[boxed::future]
     pub async fn set_node_state(&self, set: SetNodeState) -> kv::Result<()> {
         ask!(self, call::Body::SetNodeState(set), Done).map(|Empty {}| ())
     }
 
     /// Sets the replication factor of the ranges in a span.
+    #[boxed::future]
     pub async fn put_replication(&self, put: PutReplication) -> kv::Result<()> {
         ask!(self, call::Body::PutReplication(put), Done).map(|Empty {}| ())
     }
 
     /// Reports this node's waits; answers those to end.
+    #[boxed::future]
     pub async fn report_waits(&self, report: WaitReport) -> kv::Result<WaitAnswer> {
         ask!(self, call::Body::Waits(report), Waits)
     }
 
     /// Changes of placement under way or ended not long ago.
+    #[boxed::future]
     pub async fn jobs(&self) -> kv::Result<Vec<Job>> {
         let jobs: kv::Result<proto::meta::Jobs> = ask!(self, call::Body::Jobs(Empty {}), Jobs);
         Ok(jobs?.jobs)
     }
 
     /// What placement would do from now on, if nothing changed.
+    #[boxed::future]
     pub async fn plan(&self) -> kv::Result<Vec<Job>> {
         let jobs: kv::Result<proto::meta::Jobs> = ask!(self, call::Body::Plan(Empty {}), Jobs);
         Ok(jobs?.jobs)
     }
 
     /// The latest changes of placement.
+    #[boxed::future]
     pub async fn events(&self) -> kv::Result<Vec<Event>> {
         let events: kv::Result<Events> = ask!(self, call::Body::Events(Empty {}), Events);
         Ok(events?.events)
     }
 
     /// Gives placement an order; answers the number of its job.
+    #[boxed::future]
     pub async fn order(&self, order: Order) -> kv::Result<u64> {
         ask!(self, call::Body::Order(order), First)
     }
 
     /// The shards that have no replica left.
+    #[boxed::future]
     pub async fn lost_shards(&self) -> kv::Result<proto::meta::LostShards> {
         ask!(self, call::Body::LostShards(Empty {}), LostShards)
     }
 
     /// Pins borders between shards, or lets them be merged away.
+    #[boxed::future]
     pub async fn pin_borders(&self, pin: PinBorders) -> kv::Result<()> {
         ask!(self, call::Body::PinBorders(pin), Done).map(|Empty {}| ())
     }
 
     /// A copy of the whole range map.
+    #[boxed::future]
     pub async fn ranges(&self) -> kv::Result<Vec<RangeDescriptor>> {
         Ok(self.range_table().await?.to_vec())
     }
 
     /// The whole range map of the leader, with the leaders, loads and states of shards that it heard of last.
+    #[boxed::future]
     pub async fn range_reports(&self) -> kv::Result<Vec<RangeDescriptor>> {
         let ranges: kv::Result<proto::meta::Ranges> =
             ask!(self, call::Body::Ranges(ReadRanges { report: true, ..ReadRanges::default() }), Ranges);
@@ -151,6 +171,7 @@ impl RemoteMeta {
     }
 
     /// The range map. Only what changed since the last call is sent.
+    #[boxed::future]
     pub async fn range_table(&self) -> kv::Result<RangeTable> {
         let read = ReadRanges { known_version: self.inner.ranges.lock().version(), ..ReadRanges::default() };
         let of_leader = self.call_until(call::Body::Ranges(read), Instant::now() + RANGES_PATIENCE).await;

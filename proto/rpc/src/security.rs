@@ -17,7 +17,10 @@ use rustls::{
     ClientConfig, RootCertStore, ServerConfig,
     client::{verify_server_cert_signed_by_trust_anchor, verify_server_name},
     crypto::{CryptoProvider, ring},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime},
+    pki_types::{
+        CertificateDer, PrivateKeyDer, ServerName, UnixTime,
+        pem::{self, PemObject},
+    },
     server::{ParsedCertificate, WebPkiClientVerifier},
     version::TLS13,
 };
@@ -164,7 +167,7 @@ fn require_node(chain: Option<&[CertificateDer<'_>]>) -> io::Result<()> {
 /// Whether the authority signed the certificate and it is valid now.
 pub(crate) fn signed_by(certificate: &CertificateDer<'_>, authority_pem: &str, now: SystemTime) -> bool {
     let mut roots = RootCertStore::empty();
-    for authority in rustls_pemfile::certs(&mut authority_pem.as_bytes()).flatten() {
+    for authority in CertificateDer::pem_slice_iter(authority_pem.as_bytes()).flatten() {
         // One that cannot be used signed nothing.
         let _ = roots.add(authority);
     }
@@ -177,8 +180,8 @@ pub(crate) fn signed_by(certificate: &CertificateDer<'_>, authority_pem: &str, n
 }
 
 fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, SecurityError> {
-    let found: Result<Vec<_>, _> = rustls_pemfile::certs(&mut open(file)?).collect();
-    let found = found.map_err(|source| SecurityError::Read { file: file.to_owned(), source })?;
+    let found: Result<Vec<_>, _> = CertificateDer::pem_reader_iter(open(file)?).collect();
+    let found = found.map_err(|error| malformed(file, error))?;
     if found.is_empty() {
         return Err(SecurityError::Missing { file: file.to_owned(), what: "certificate" });
     }
@@ -186,9 +189,14 @@ fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, SecurityErr
 }
 
 fn private_key(file: &Path) -> Result<PrivateKeyDer<'static>, SecurityError> {
-    let found = rustls_pemfile::private_key(&mut open(file)?);
-    let found = found.map_err(|source| SecurityError::Read { file: file.to_owned(), source })?;
-    found.ok_or_else(|| SecurityError::Missing { file: file.to_owned(), what: "private key" })
+    PrivateKeyDer::from_pem_reader(open(file)?).map_err(|error| match error {
+        pem::Error::NoItemsFound => SecurityError::Missing { file: file.to_owned(), what: "private key" },
+        error => malformed(file, error),
+    })
+}
+
+fn malformed(file: &Path, error: pem::Error) -> SecurityError {
+    SecurityError::Read { file: file.to_owned(), source: std::io::Error::other(error) }
 }
 
 fn open(file: &Path) -> Result<BufReader<File>, SecurityError> {

@@ -15,7 +15,10 @@ use rustls::{
     ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, ServerName, UnixTime},
+    pki_types::{
+        CertificateDer, PrivateKeyDer, ServerName, UnixTime,
+        pem::{self, PemObject},
+    },
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -72,16 +75,19 @@ fn config(ca: Option<&Path>, own: Option<&(PathBuf, PathBuf)>) -> io::Result<Cli
         None => builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate(provider))),
         Some(ca) => {
             let mut roots = RootCertStore::empty();
-            for certificate in rustls_pemfile::certs(&mut open(ca)?) {
-                roots.add(certificate?).map_err(io::Error::other)?;
+            for certificate in CertificateDer::pem_reader_iter(open(ca)?) {
+                roots.add(certificate.map_err(io::Error::other)?).map_err(io::Error::other)?;
             }
             builder.with_root_certificates(roots)
         }
     };
     let Some((certificate, key)) = own else { return Ok(builder.with_no_client_auth()) };
-    let chain = rustls_pemfile::certs(&mut open(certificate)?).collect::<io::Result<Vec<_>>>()?;
-    let no_key = || io::Error::other(format!("there is no key in {}", key.display()));
-    let key = rustls_pemfile::private_key(&mut open(key)?)?.ok_or_else(no_key)?;
+    let chain: Result<_, _> = CertificateDer::pem_reader_iter(open(certificate)?).collect();
+    let chain = chain.map_err(io::Error::other)?;
+    let key = PrivateKeyDer::from_pem_reader(open(key)?).map_err(|error| match error {
+        pem::Error::NoItemsFound => io::Error::other(format!("there is no key in {}", key.display())),
+        error => io::Error::other(error),
+    })?;
     builder.with_client_auth_cert(chain, key).map_err(|error| io::Error::other(explained(&error)))
 }
 

@@ -63,6 +63,7 @@ impl Console {
     }
 
     /// Runs until it is dropped.
+    #[boxed::future]
     pub async fn expire_sessions(&self) {
         loop {
             tokio::time::sleep(EXPIRY_INTERVAL).await;

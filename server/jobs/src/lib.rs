@@ -32,6 +32,7 @@ const HEAD_START_MS: u64 = 5_000;
 const ENDED_MAX: usize = 100;
 
 /// Runs this node's share of the jobs until it is dropped.
+#[boxed::future]
 pub async fn run(engine: Engine) {
     let (mut runners, mut running) = (JoinSet::new(), HashMap::new());
     let (mut looks, mut failures) = (FailureStreak::default(), HashMap::<u64, FailureStreak>::new());

@@ -53,6 +53,7 @@ struct Server {
 }
 
 /// Serves until it is dropped. With a certificate, clients must use TLS.
+#[boxed::future]
 pub async fn serve(listener: TcpListener, tls: Option<Tls>, relay: Relay, engine: Engine) {
     let (reporter, health) = tonic_health::server::health_reporter();
     reporter.set_serving::<KeyValueServer<Call>>().await;

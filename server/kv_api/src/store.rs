@@ -65,6 +65,7 @@ pub struct Store {
 }
 
 impl Store {
+    #[boxed::future]
     pub async fn new(mut connection: Connection) -> Result<Self, Status> {
         connection.query(SETTINGS).await.map_err(of_client)?;
         Ok(Self { connection, is_busy: false, in_transaction: false, closed: None })
@@ -93,6 +94,7 @@ impl Store {
     }
 
     /// Begins a transaction on a shard. One that reads keeps its snapshot.
+    #[boxed::future]
     pub async fn begin(&mut self, shard: u64, access: Access) -> Result<(), Status> {
         self.check_shard(shard, access).await?;
         self.in_transaction = true;
@@ -100,6 +102,7 @@ impl Store {
         self.run(begin, &[]).await.map(drop)
     }
 
+    #[boxed::future]
     pub async fn commit(&mut self) -> Result<(), Status> {
         self.run("COMMIT", &[]).await.map(|_| self.in_transaction = false)
     }
@@ -109,6 +112,7 @@ impl Store {
     }
 
     /// Writes entries atomically.
+    #[boxed::future]
     pub async fn put(&mut self, shard: u64, entries: &[Entry]) -> Result<(), Status> {
         check_batch(entries.len())?;
         entries.iter().try_for_each(check_entry)?;
@@ -168,6 +172,7 @@ impl Store {
     }
 
     /// The first entries of a range: at most `limit`, unless that is 0.
+    #[boxed::future]
     pub async fn page(&mut self, shard: u64, range: &Range, limit: usize) -> Result<Page, Status> {
         range.index_key.iter().try_for_each(|key| check_key(key))?;
         if !range.end.is_empty() && range.end < range.start {

@@ -185,12 +185,14 @@ impl Layers {
     }
 
     /// Returns once a failure of the Raft log or of a state machine has stopped the node. Only a restart helps.
+    #[boxed::future]
     pub async fn failed(&self) -> LogError {
         self.raft.failed().await
     }
 
     /// Gives up the replicas of a volume that has [failed](Self::failed). Its client goes on working through other volumes, and its
     /// heartbeats tell the meta group of the failure.
+    #[boxed::future]
     pub async fn go_offline(&self) {
         self.replica_tasks.iter().for_each(AbortHandle::abort);
         self.meta.set_local(None);
@@ -204,6 +206,7 @@ impl Layers {
     }
 
     /// Stops in order: log entries are applied and flushed, so that the next start replays nothing.
+    #[boxed::future]
     pub async fn shutdown(&self) {
         self.end_tasks();
         compact(&self.raft).await;
@@ -211,6 +214,7 @@ impl Layers {
     }
 
     /// Stops without flushing anything, as a crash would.
+    #[boxed::future]
     pub async fn halt(&self) {
         self.end_tasks();
         self.raft.shutdown().await;

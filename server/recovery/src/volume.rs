@@ -28,6 +28,7 @@ pub struct Volume {
 
 impl Volume {
     /// Says what the volume has. Changes only what its next start would change in the same way.
+    #[boxed::future]
     pub async fn inspect(&self, identity: Identity, at_ms: u64, nonce: u64) -> Result<Report, VolumeError> {
         meta::salvage::finish_restore(&self.raft, Arc::clone(&self.engine)).await?;
         self.replicas(&self.engine).finish_restores().await?;
@@ -39,6 +40,7 @@ impl Volume {
     }
 
     /// Carries out the volume's part of a plan. The volume must not start until this has succeeded.
+    #[boxed::future]
     pub async fn recover(&self, plan: &Plan) -> Result<(), VolumeError> {
         let (intact, new) = plan.shards_of(self.raft.node());
         self.replicas(&self.engine).rewrite(&intact, &new)?;

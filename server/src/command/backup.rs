@@ -124,6 +124,7 @@ const JOB: [&str; 5] = ["job_id", "state", "as_of", "bytes", "kind"];
 const NUMBERS: [&str; 6] = ["job_id", "bytes", "backup", "backups", "files", "removed"];
 
 impl BackupCommand {
+    #[boxed::future]
     pub async fn run(self) -> Result<(), CommandError> {
         let (stored, verb, retention, columns): (_, _, _, &[&str]) = match &self {
             Self::Create(create) => return create.run().await,
@@ -161,6 +162,7 @@ impl Create {
 }
 
 impl Restore {
+    #[boxed::future]
     pub async fn run(self) -> Result<(), CommandError> {
         let qualified = |name: &str| name.split('.').map(quote_identifier).collect::<Vec<_>>().join(".");
         let renamed = |quote: &dyn Fn(&str) -> String| {

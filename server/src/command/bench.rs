@@ -38,6 +38,7 @@ pub struct Bench {
 
 impl Bench {
     /// Loads, runs, checks and reports.
+    #[boxed::future]
     pub async fn run(&self) -> Result<(), CommandError> {
         let targets = self.sql_addr.iter().map(|address| target_of(address, None)).collect::<Result<Vec<_>, _>>()?;
         self.workload.validate()?;

@@ -53,6 +53,7 @@ struct Bundle {
 
 impl DebugCommand {
     /// Does it.
+    #[boxed::future(?Send)]
     pub async fn run(&self) -> Result<(), CommandError> {
         let Self::Bundle { target, output } = self;
         let mut connection = target.open(None).await?;

@@ -78,6 +78,7 @@ impl Check {
     ///
     /// # Errors
     /// When the output cannot be written. Whatever else fails is a part of the report.
+    #[boxed::future(?Send)]
     pub async fn run(&self) -> Result<u8, CommandError> {
         let (mut report, mut connection) = (Report::default(), None);
         let is_interrupted = tokio::select! {

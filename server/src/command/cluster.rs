@@ -52,6 +52,7 @@ pub(crate) struct ClusterStatus {
 
 impl ClusterCommand {
     /// Does it.
+    #[boxed::future]
     pub async fn run(&self) -> Result<(), CommandError> {
         let Self::Status { target, json } = self;
         let status = ClusterStatus::read(&target.connect().await?).await?;

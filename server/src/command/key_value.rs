@@ -108,6 +108,7 @@ fn file_error(file: &Path, reason: impl Display) -> CommandError {
 
 impl KvCommand {
     /// Does it.
+    #[boxed::future]
     pub async fn run(&self) -> Result<(), CommandError> {
         let (done, entries) = match self {
             Self::Export(export) => ("exported", export.run().await?),

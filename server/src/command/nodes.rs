@@ -79,6 +79,7 @@ impl NodeRow {
 
 impl NodeCommand {
     /// Does it.
+    #[boxed::future]
     pub async fn run(&self) -> Result<(), CommandError> {
         match self {
             Self::Status { target, json } => status(&nodes(&target.connect().await?).await?, *json),

@@ -35,6 +35,7 @@ pub struct Rebalance {
 
 impl Rebalance {
     /// Does it.
+    #[boxed::future]
     pub async fn run(&self) -> Result<(), CommandError> {
         let client = self.target.connect().await?;
         let jobs = if self.dry_run { planned(&client).await? } else { rebalance(&client).await? };

@@ -61,6 +61,7 @@ pub struct Change {
 
 impl ShardCommand {
     /// Does it.
+    #[boxed::future]
     pub async fn run(&self) -> Result<(), CommandError> {
         match self {
             Self::List(report) => list_shards(report).await,

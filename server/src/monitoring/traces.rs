@@ -60,6 +60,7 @@ impl Traces {
     }
 
     /// Sends the spans that are still queued.
+    #[boxed::future]
     pub async fn stop(self) {
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || self.0.shutdown_with_timeout(EXPORT_TIME)).await {
             tracing::warn!(%error, "the last spans were not sent");

@@ -106,6 +106,7 @@ impl Workload {
     }
 
     /// Makes the tables anew and fills them.
+    #[boxed::future]
     pub async fn load(&self, targets: &[Target]) -> Result<(), Error> {
         let (script, schema) = (self.script(), self.schema());
         let loader = Self { isolation: Some(Isolation::ReadCommitted), ..*self };
@@ -133,6 +134,7 @@ impl Workload {
     }
 
     /// Runs transactions for a time, or without end, and then checks the tables.
+    #[boxed::future]
     pub async fn run(&self, targets: &[Target], duration: Option<Duration>) -> Result<Report, Error> {
         let loaded = "SELECT obj_description(oid, 'pg_namespace') FROM pg_namespace WHERE nspname = current_schema()";
         if Session::open(self, targets, 0).await?.value(loaded).await? != self.size() {

@@ -301,9 +301,10 @@ impl RaftHost {
     /// Boxed, so that openraft is compiled here and not in whichever crate polls this.
     #[inline(never)]
     fn run(&self, id: GroupId, machine: Arc<dyn StateMachine>) -> BoxFuture<'_, Result<Group, Error>> {
-        Box::pin(self.start_raft(id, machine))
+        self.start_raft(id, machine)
     }
 
+    #[boxed::future]
     async fn start_raft(&self, id: GroupId, machine: Arc<dyn StateMachine>) -> Result<Group, Error> {
         if let Some(failure) = self.failure() {
             return Err(failure.into());

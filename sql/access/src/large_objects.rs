@@ -34,6 +34,7 @@ pub struct LargeObjects<'t> {
 }
 
 impl LargeObjects<'_> {
+    #[boxed::future]
     pub async fn metadata(&mut self, object: Oid) -> SqlResult<Option<Metadata>> {
         let key = self.object_key(object)?;
         let value = self.txn.get(std::slice::from_ref(&key)).await?.swap_remove(0);
@@ -41,6 +42,7 @@ impl LargeObjects<'_> {
     }
 
     /// Makes an empty large object; 23505 if there is one.
+    #[boxed::future]
     pub async fn create(&mut self, object: Oid, owner: Oid) -> SqlResult<()> {
         let key = self.object_key(object)?;
         if self.locked(std::slice::from_ref(&key)).await?.swap_remove(0).is_some() {
@@ -60,6 +62,7 @@ impl LargeObjects<'_> {
     }
 
     /// The newest metadata, locked against other changes; 42704 if there is no such object.
+    #[boxed::future]
     pub async fn locked_metadata(&mut self, object: Oid) -> SqlResult<Metadata> {
         let key = self.object_key(object)?;
         match self.locked(std::slice::from_ref(&key)).await?.swap_remove(0) {
@@ -68,6 +71,7 @@ impl LargeObjects<'_> {
         }
     }
 
+    #[boxed::future]
     pub async fn remove(&mut self, object: Oid) -> SqlResult<()> {
         let key = self.object_key(object)?;
         if self.locked(std::slice::from_ref(&key)).await?.swap_remove(0).is_none() {
@@ -78,6 +82,7 @@ impl LargeObjects<'_> {
     }
 
     /// Its length: the end of its last page.
+    #[boxed::future]
     pub async fn length(&mut self, object: Oid) -> SqlResult<i64> {
         let (start, end) = self.pages_from(object, 0)?;
         let options = kv::ScanOptions { reverse: true, batch_rows: 1 };
@@ -92,6 +97,7 @@ impl LargeObjects<'_> {
     }
 
     /// Up to `length` bytes from a place on.
+    #[boxed::future]
     pub async fn read(&mut self, object: Oid, from: i64, length: usize) -> SqlResult<Vec<u8>> {
         let end = self.length(object).await?.min(from.saturating_add(length as i64));
         if end <= from {
@@ -111,6 +117,7 @@ impl LargeObjects<'_> {
     }
 
     /// Writes bytes at a place, which may lie behind the end.
+    #[boxed::future]
     pub async fn write(&mut self, object: Oid, at: i64, data: &[u8]) -> SqlResult<()> {
         if data.is_empty() {
             return Ok(());
@@ -138,6 +145,7 @@ impl LargeObjects<'_> {
     }
 
     /// Cuts or lengthens it.
+    #[boxed::future]
     pub async fn truncate(&mut self, object: Oid, length: i64) -> SqlResult<()> {
         let (page, rest) = (page_of(length), (length % PAGE_BYTES as i64) as usize);
         let key = self.page_key(object, page)?;
@@ -208,6 +216,7 @@ impl LargeObjects<'_> {
 }
 
 /// Large objects that a role owns or has privileges on, with their databases; in one database, or in all.
+#[boxed::future]
 pub async fn uses_of_role(txn: &mut kv::Txn, database: Option<Oid>, role: Oid) -> SqlResult<Vec<(Oid, Oid, Metadata)>> {
     let span = match database {
         Some(database) => spans_of_database(database)?.swap_remove(1),

@@ -119,7 +119,7 @@ impl KeyedSelect {
         let Some(key) = at.point.key(&at.table, context)? else { return Ok(None) };
         let mut value = client.read_latest(key.clone()).await?;
         if at.lacks_values(value.as_deref()) {
-            value = Box::pin(at.read_alone(client, &key)).await?;
+            value = at.read_alone(client, &key).await?;
         }
         at.project(value, context)
     }
@@ -155,6 +155,7 @@ impl KeyedSelect {
         value.is_some_and(|value| unread_bytes(value, self.decoder.columns()) > 0)
     }
 
+    #[boxed::future]
     async fn read_alone(&self, client: &kv::Client, key: &bytes::Bytes) -> SqlResult<Option<bytes::Bytes>> {
         let mut txn = client.begin(kv::TxnOptions { read_only: true, ..kv::TxnOptions::default() });
         read_expanded(&mut txn, key, self.decoder.columns()).await

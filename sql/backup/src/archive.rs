@@ -28,6 +28,7 @@ pub struct Archive {
 
 impl Archive {
     /// `None` is the time of the newest backup. Fails with 22023 for a time that no chain covers.
+    #[boxed::future]
     pub async fn open(repository: Repository, at: Option<Timestamp>) -> SqlResult<Self> {
         let numbers = repository.existing().await?;
         let (mut left, mut covered) = (&numbers[..], Vec::new());
@@ -52,6 +53,7 @@ impl Archive {
         self.chain.first()?.database.as_ref().map(|(oid, _)| *oid)
     }
 
+    #[boxed::future]
     pub async fn image(&self) -> SqlResult<CatalogImage> {
         let mut image = CatalogImage::default();
         let mut files = self.read(self.files(Part::Catalog, |_| true), None);

@@ -37,6 +37,7 @@ pub struct Request<'a> {
 }
 
 /// The time for a backup: after every commit so far, and a whole millisecond, so that AS OF SYSTEM TIME can name it.
+#[boxed::future]
 pub async fn timestamp(client: &Client) -> SqlResult<SnapshotPin> {
     let next = Timestamp::from_millis(client.timestamp().await?.millis() + 1);
     while client.timestamp().await? < next {

@@ -23,6 +23,7 @@ pub struct Verified {
 
 impl Repository {
     /// Reads every file, and fails at the first that is missing or damaged. Files that it has no key for are not decoded.
+    #[boxed::future]
     pub async fn verify(&self) -> SqlResult<Verified> {
         let (mut verified, mut before) = (Verified::default(), None);
         let mut manifests = self.manifests(self.existing().await?).boxed();
@@ -47,6 +48,7 @@ impl Repository {
 
     /// Removes the chains that end before a time, except the newest, and the files of failed backups. Answers how many backups
     /// that were.
+    #[boxed::future]
     pub async fn prune(&self, oldest_needed: Timestamp) -> SqlResult<u64> {
         let numbers = self.existing().await?;
         let mut left = &numbers[..];

@@ -32,6 +32,7 @@ struct Inner {
 
 impl Repository {
     /// `create` makes a directory that is missing.
+    #[boxed::future]
     pub async fn open(destination: &Destination, create: bool) -> SqlResult<Self> {
         let Destination { url, passphrase } = destination.clone();
         let location = blocking(move || Location::open(&url, create)).await??;
@@ -58,6 +59,7 @@ impl Repository {
     }
 
     /// The backup that the next one would follow. Fails unless the passphrase is right for that.
+    #[boxed::future]
     pub async fn newest(&self) -> SqlResult<Option<Manifest>> {
         let Some(number) = self.numbers().await?.pop() else { return Ok(None) };
         let newest = self.manifest(number).await?;
@@ -66,6 +68,7 @@ impl Repository {
     }
 
     /// Every backup, the oldest first.
+    #[boxed::future]
     pub async fn list(&self) -> SqlResult<Vec<Manifest>> {
         self.manifests(self.numbers().await?).try_collect().await
     }

@@ -55,6 +55,7 @@ type PastCatalog = (u64, Databases);
 
 impl Cache {
     /// Reads the catalog, which exists.
+    #[boxed::future]
     pub async fn open(client: kv::Client) -> SqlResult<Self> {
         let loaded = load(&client, None).await?;
         Ok(Self {
@@ -81,16 +82,19 @@ impl Cache {
     }
 
     /// The version of the last change that has committed. The one that was announced last may still be on its way.
+    #[boxed::future]
     pub async fn committed_version(&self) -> SqlResult<CatalogVersion> {
         Ok(CatalogVersion(self.newest().await?.row))
     }
 
     /// The newest catalog stands for this timestamp, and for later ones until it changes.
+    #[boxed::future]
     pub async fn read_at(&self) -> SqlResult<Timestamp> {
         Ok(self.newest().await?.read_at)
     }
 
     /// The catalog of a database as a transaction of the past sees it, with the privileges of now; `None` if it is the present one.
+    #[boxed::future]
     pub async fn of_past(
         &self,
         database: Oid,
@@ -125,6 +129,7 @@ impl Cache {
     }
 
     /// A snapshot of the past, merged before or not, with the privileges and policies of now.
+    #[boxed::future]
     pub async fn merge(&self, past: &Arc<Snapshot>) -> SqlResult<Arc<Snapshot>> {
         let stored = Arc::clone(past.merged.as_ref().map_or(past, |merged| &merged.stored));
         let present = self.get(stored.database.oid).await?;
@@ -143,6 +148,7 @@ impl Cache {
     }
 
     /// The catalogs of all databases.
+    #[boxed::future]
     pub async fn all(&self) -> SqlResult<Vec<Arc<Snapshot>>> {
         Ok(self.newest().await?.databases.all().cloned().collect())
     }
@@ -154,11 +160,13 @@ impl Cache {
     }
 
     /// The catalogs of all databases but one.
+    #[boxed::future]
     pub async fn others(&self, database: Oid) -> SqlResult<Vec<Arc<Snapshot>>> {
         Ok(self.all().await?.into_iter().filter(|snapshot| snapshot.database.oid != database).collect())
     }
 
     /// The database of this name.
+    #[boxed::future]
     pub async fn database(&self, name: &str) -> SqlResult<Option<Arc<DatabaseDescriptor>>> {
         let loaded = self.newest().await?;
         let mut databases = loaded.databases.all().map(|snapshot| &snapshot.database);
@@ -166,6 +174,7 @@ impl Cache {
     }
 
     /// Every role.
+    #[boxed::future]
     pub async fn roles(&self) -> SqlResult<Vec<Arc<RoleDescriptor>>> {
         let loaded = self.newest().await?;
         let objects = loaded.databases.shared().objects();

@@ -70,6 +70,7 @@ pub struct CatalogImage {
 
 impl CatalogImage {
     /// As the cluster has it at a timestamp that the caller keeps pinned.
+    #[boxed::future]
     pub async fn read(client: &kv::Client, database: Option<Oid>, at: Timestamp) -> SqlResult<Self> {
         let (mut image, mut export) =
             (Self::default(), client.export(image_spans(database), kv::ExportOf::Snapshot(at)));

@@ -172,6 +172,7 @@ impl Record for Job {
 
 impl Job {
     /// Stores a new job, which the calling node is to start.
+    #[boxed::future]
     pub async fn create(
         store: &Store,
         creator: Oid,
@@ -214,6 +215,7 @@ impl Job {
     }
 
     /// Every job, the oldest first. Asks only the meta group while there has never been one.
+    #[boxed::future]
     pub async fn all(client: &kv::Client) -> SqlResult<Vec<Self>> {
         let in_use = client.meta().cluster().settings().await?.iter().any(|setting| setting.name == IN_USE);
         if in_use { records::all(client).await } else { Ok(Vec::new()) }
@@ -238,6 +240,7 @@ impl Job {
     }
 
     /// Ends a backup, a schedule or a restore. Its runner stops when it next looks.
+    #[boxed::future]
     pub async fn cancel(client: &kv::Client, id: u64) -> SqlResult<()> {
         let now_ms = client.timestamp().await?.millis();
         let cancel = |job: Option<Self>| match job {

@@ -87,6 +87,7 @@ impl CatalogChange {
     }
 
     /// Commits the transaction, with a version of the catalog for it.
+    #[boxed::future]
     pub async fn commit(&self, client: &kv::Client, txn: &PreparedTxn) -> SqlResult<()> {
         let mut alone = client.begin(kv::TxnOptions::default());
         lock_position(&mut alone, &crate::version_key()).await?;

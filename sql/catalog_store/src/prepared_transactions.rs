@@ -85,6 +85,7 @@ pub fn check_gid(gid: &str) -> SqlResult<()> {
 }
 
 /// Writes down a transaction that is about to be prepared.
+#[boxed::future]
 pub async fn register(client: &kv::Client, entry: &Entry) -> SqlResult<()> {
     let key = crate::prepared_key(&entry.gid);
     let mut txn = client.begin(kv::TxnOptions::default());
@@ -134,6 +135,7 @@ pub async fn end(
 }
 
 /// Every transaction that waits for its end, the oldest first.
+#[boxed::future]
 pub async fn all(client: &kv::Client) -> SqlResult<Vec<Entry>> {
     let entries = rows(client).await?;
     let standings = try_join_all(entries.iter().map(|entry| client.standing(&entry.txn))).await?;
@@ -144,6 +146,7 @@ pub async fn all(client: &kv::Client) -> SqlResult<Vec<Entry>> {
 }
 
 /// What transactions that wait for their end have changed in the catalog, with their identifiers.
+#[boxed::future]
 pub async fn catalog_changes(client: &kv::Client) -> SqlResult<Vec<(String, CatalogChange)>> {
     let mut changes = Vec::new();
     for entry in rows(client).await? {

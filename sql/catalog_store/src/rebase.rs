@@ -30,6 +30,7 @@ impl Cache {
     }
 
     /// The newest catalog with a transaction's changes; `None` if they conflict with what has been committed since.
+    #[boxed::future]
     pub async fn rebase(&self, own: &Arc<Snapshot>) -> SqlResult<Option<Arc<Snapshot>>> {
         let newest = self.get(own.database.oid).await?;
         let Some(Uncommitted { base, footprint }) = &own.uncommitted else { return Ok(Some(newest)) };
@@ -55,6 +56,7 @@ impl Cache {
 
 impl Store {
     /// Keeps every other change of the catalog from committing until the transaction ends.
+    #[boxed::future]
     pub async fn lock_version(&self, txn: &mut kv::Txn, wait: WaitPolicy, timeout_ms: u32) -> SqlResult<()> {
         let rows = txn.lock(&[version_key()], kv::RowLock { mode: LockMode::Update, wait, timeout_ms }).await?;
         // A new leader has the row, and may not have been told of its version.
@@ -63,6 +65,7 @@ impl Store {
     }
 
     /// Makes sure that a transaction's changes can commit, and [keeps it so](Self::lock_version). Answers them over the newest catalog.
+    #[boxed::future]
     pub async fn validate(&self, txn: &mut kv::Txn, own: &Arc<Snapshot>) -> SqlResult<Arc<Snapshot>> {
         self.lock_version(txn, WaitPolicy::Block, 0).await?;
         let own = self.catalog().rebase(own).await?.ok_or_else(changed_concurrently)?;

@@ -96,6 +96,7 @@ impl Claim {
     }
 
     /// Gives it up at once.
+    #[boxed::future]
     pub async fn release(self) {
         self.0.rollback().await;
     }

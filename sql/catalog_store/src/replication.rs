@@ -36,6 +36,7 @@ impl Slot {
         format!("slot {name}")
     }
 
+    #[boxed::future]
     pub async fn remove(client: &kv::Client, name: &str) -> sql_error::SqlResult<()> {
         crate::records::update::<Self>(client, name, |_| Ok(None)).await?;
         Ok(client.release_protection(&Self::protection(name)).await?)
@@ -95,6 +96,7 @@ pub struct Origin {
 
 impl Origin {
     /// The LSNs of a subscription, by table.
+    #[boxed::future]
     pub async fn of(
         client: &kv::Client,
         subscription: Oid,

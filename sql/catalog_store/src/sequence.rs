@@ -106,12 +106,14 @@ fn exhausted(sequence: &SequenceDescriptor) -> SqlError {
 }
 
 /// Locks a position for a change.
+#[boxed::future]
 pub async fn lock_position(txn: &mut kv::Txn, key: &Bytes) -> SqlResult<Option<Bytes>> {
     let lock = kv::RowLock { mode: proto::kv::LockMode::Update, wait: proto::kv::WaitPolicy::Block, timeout_ms: 0 };
     Ok(txn.lock(std::slice::from_ref(key), lock).await?.swap_remove(0).value)
 }
 
 /// A sequence's position as a transaction sees it.
+#[boxed::future]
 pub async fn read_position(txn: &mut kv::Txn, sequence: Oid) -> SqlResult<Position> {
     let value = txn.get_latest(&crate::sequence_key(sequence)).await?;
     Position::decode(value.as_deref())
@@ -164,6 +166,7 @@ impl Sequences {
     }
 
     /// setval.
+    #[boxed::future]
     pub async fn set(&self, client: &kv::Client, sequence: &SequenceDescriptor, position: Position) -> SqlResult<()> {
         check_bounds(sequence, position.value)?;
         let block = self.block(sequence.oid);
@@ -178,6 +181,7 @@ impl Sequences {
     }
 
     /// The last value handed out, as `SELECT last_value FROM sequence` shows it.
+    #[boxed::future]
     pub async fn position(&self, client: &kv::Client, sequence: &SequenceDescriptor) -> SqlResult<Position> {
         let block = self.block(sequence.oid);
         let block = block.lock().await;

@@ -23,6 +23,7 @@ pub struct Store {
 
 impl Store {
     /// Reads the catalog, after writing that of a new cluster, which `owner` owns.
+    #[boxed::future]
     pub async fn open(client: kv::Client, owner: Option<&str>) -> SqlResult<Self> {
         bootstrap(&client, owner).await?;
         let catalog = Cache::open(client.clone()).await?;
@@ -46,12 +47,14 @@ impl Store {
     }
 
     /// An OID or storage id that was never used before.
+    #[boxed::future]
     pub async fn new_object_id(&self) -> SqlResult<u32> {
         let first_free = self.catalog.first_free_id().await?;
         self.new_object_id_from(first_free).await
     }
 
     /// The same, at or above `lowest`. Skips as many ids as that takes.
+    #[boxed::future]
     pub async fn new_object_id_from(&self, lowest: u32) -> SqlResult<u32> {
         let (mut ids, lowest) = (self.object_ids.lock().await, u64::from(lowest));
         while ids.0 == ids.1 || ids.0 < lowest {
@@ -70,6 +73,7 @@ impl Store {
     }
 
     /// Commits a transaction that has changed the catalog, under a new catalog version, and tells the other nodes.
+    #[boxed::future]
     pub async fn commit_changes(&self, mut txn: kv::Txn, own: &Arc<Snapshot>) -> SqlResult<Option<proto::Timestamp>> {
         if let Err(error) = self.validate(&mut txn, own).await {
             txn.rollback().await;

@@ -36,7 +36,7 @@ impl Changes<'_> {
         self.check_not_waiting(&table, "ALTER TABLE")?;
         match actions {
             [AlterTable::SplitAt(rows)] => return self.split_at(&table, rows).await,
-            [AlterTable::Reshard(options)] => return Box::pin(self.reshard(&table, options, only)).await,
+            [AlterTable::Reshard(options)] => return self.reshard(&table, options, only).await,
             _ => self.lock_table(&table).await?,
         }
         // Other actions would read a new column before it is filled, and an older snapshot does not show every row.
@@ -63,9 +63,7 @@ impl Changes<'_> {
                 // Each writes the whole descriptor, and may wait for nothing.
                 types::interrupt::check_now()?;
                 match action {
-                    AlterTable::Reshard(options) => {
-                        Box::pin(self.reshard(&*self.draft.table(table.oid)?, options, only)).await?
-                    }
+                    AlterTable::Reshard(options) => self.reshard(&*self.draft.table(table.oid)?, options, only).await?,
                     _ => self.alter_family(table.oid, action, only).await?,
                 }
             }

@@ -25,6 +25,7 @@ const RELEASED_MAX: usize = 4096;
 
 impl Changes<'_> {
     /// Makes the shards that a table asks for.
+    #[boxed::future]
     pub async fn split(&mut self, table: &TableDescriptor) -> SqlResult<()> {
         if table.is_placed() {
             // First, so that a rule that cannot be met leaves no shard behind.
@@ -164,6 +165,7 @@ impl Claims {
 }
 
 /// Lets the shards of dropped tables be merged away, and takes their rules back once their rows are gone.
+#[boxed::future]
 pub async fn release_unused(env: &dyn Env) -> SqlResult<()> {
     let (store, client) = (env.store(), env.store().client());
     let unused = async || -> SqlResult<(Vec<Bytes>, BTreeSet<u64>)> {

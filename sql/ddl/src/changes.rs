@@ -77,6 +77,7 @@ pub struct Draft {
 
 impl<'a> Changes<'a> {
     /// Begins a statement on the newest catalog.
+    #[boxed::future]
     pub async fn begin(
         env: &'a dyn Env,
         txn: Txn<'a>,
@@ -208,6 +209,7 @@ impl<'a> Changes<'a> {
     }
 
     /// A fresh storage id for a table whose rows this transaction makes.
+    #[boxed::future]
     pub async fn own_storage(&mut self) -> SqlResult<u32> {
         let storage = self.new_storage().await?;
         self.txn.own_storage.add(storage);

@@ -133,6 +133,7 @@ impl Changes<'_> {
 
     /// Entries of an index are what the functions in it answered when they were made: when one has changed, they are made anew.
     /// That shows the function every row and runs it as the table's owner, so it takes that owner's privileges.
+    #[boxed::future]
     pub(crate) async fn rebuild_indexes_calling(&mut self, routine: Oid) -> SqlResult<()> {
         for dependent in self.draft.dependents_of_routine(routine)? {
             let Target::Index(table, index) = dependent.target else { continue };
@@ -147,6 +148,7 @@ impl Changes<'_> {
     }
 
     /// CLUSTER. Rows are always in the order of their key; what is kept is by which index PostgreSQL's would be.
+    #[boxed::future]
     pub async fn cluster(&mut self, table: Option<&QualifiedName>, index: Option<&str>) -> SqlResult<()> {
         let Some(name) = table else { return Ok(()) };
         let Some(table) = self.draft.find_table(name, false)? else { return Ok(()) };

@@ -31,6 +31,7 @@ impl Changes<'_> {
     }
 
     /// The first step of CREATE INDEX CONCURRENTLY; answers what is left to be built.
+    #[boxed::future]
     pub async fn create_unfilled_index(&mut self, ddl: &Ddl, definition: &CreateIndex) -> SqlResult<Option<Build>> {
         self.draft.authorize(ddl)?;
         let Some((mut table, _)) = self.with_new_index(definition).await? else { return Ok(None) };

@@ -72,6 +72,7 @@ impl Changes<'_> {
     }
 
     /// Who owns it and may use it, locked; 42501 unless the present user may act as its owner.
+    #[boxed::future]
     pub async fn owned_large_object(&mut self, object: Oid) -> SqlResult<Metadata> {
         let metadata = self.large_objects()?.locked_metadata(object).await?;
         let rights = Rights::of_role(&self.draft.catalog, self.draft.actor.role);

@@ -114,6 +114,7 @@ pub use validate::violated_by_some_row;
 
 impl Changes<'_> {
     /// Runs one statement; CREATE TABLE AS only makes the table.
+    #[boxed::future]
     pub async fn run(&mut self, ddl: &Ddl) -> SqlResult<()> {
         self.draft.authorize(ddl)?;
         self.draft.check_named_types(ddl)?;

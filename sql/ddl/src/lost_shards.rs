@@ -68,6 +68,7 @@ async fn decommissioned(client: &kv::Client) -> SqlResult<Vec<LostShard>> {
 }
 
 /// Gives a table that is truncated, and had keys in a lost shard, an empty storage outside of all such shards.
+#[boxed::future]
 pub(crate) async fn empty_elsewhere(changes: &mut Changes<'_>, table: &mut TableDescriptor) -> SqlResult<()> {
     changes.drop_storage(table)?;
     (table.statistics, table.storage_id) = (None, changes.own_storage().await?);
@@ -90,6 +91,7 @@ pub(crate) async fn empty_elsewhere(changes: &mut Changes<'_>, table: &mut Table
 }
 
 /// Abandons the lost shards of decommissioned nodes in which no table has keys.
+#[boxed::future]
 pub async fn abandon_unused(env: &dyn Env) -> SqlResult<()> {
     let (store, client) = (env.store(), env.store().client());
     let unused = async || -> SqlResult<Vec<LostShard>> {

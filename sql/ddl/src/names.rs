@@ -93,14 +93,4 @@ mod tests {
         assert_eq!(compose(&"é".repeat(31), Some("a"), "key").len(), 62);
         assert_eq!(choose("t", Some("a"), "idx", |name| name == "t_a_idx"), "t_a_idx1");
     }
-
-    #[test]
-    fn identifiers_are_quoted_when_they_must_be() {
-        assert!(RESERVED.is_sorted());
-        assert_eq!(quote_identifier("a_1"), "a_1");
-        assert_eq!(quote_identifier("A"), "\"A\"");
-        assert_eq!(quote_identifier("user"), "\"user\"");
-        assert_eq!(quote_identifier("a\"b"), "\"a\"\"b\"");
-        assert_eq!(quote_literal("it's"), "'it''s'");
-    }
 }

@@ -31,6 +31,7 @@ fn outdated() -> SqlError {
 
 impl Changes<'_> {
     /// Locks the relations that a statement names, if it may run. Answers them, for `pg_locks`.
+    #[boxed::future]
     pub async fn lock_named(&mut self, ddl: &Ddl) -> SqlResult<Vec<(Oid, ObjectMode)>> {
         // These read and write the catalogs of other databases, which have no place in a footprint.
         if matches!(ddl, Ddl::CreateDatabase { .. } | Ddl::DropDatabase { .. }) {
@@ -50,6 +51,7 @@ impl Changes<'_> {
     }
 
     /// Keeps others from changing some tables while this statement stores their statistics or the state of an index.
+    #[boxed::future]
     pub async fn lock_for_maintenance(&mut self, tables: &[Oid], wait: WaitPolicy) -> SqlResult<()> {
         let locks = tables.iter().filter_map(|table| self.locks_on(*table, ObjectMode::ShareUpdateExclusive));
         if self.lock(locks.flatten().collect(), wait).await? {

@@ -46,6 +46,7 @@ struct Move {
 
 impl Changes<'_> {
     /// ALTER TABLE … SET (shards = …) and the like.
+    #[boxed::future]
     pub(crate) async fn reshard(
         &mut self,
         table: &TableDescriptor,

@@ -177,6 +177,7 @@ impl Changes<'_> {
     }
 
     /// Gives a table an empty storage, and no statistics, like a new table.
+    #[boxed::future]
     pub async fn empty(&mut self, table: &mut TableDescriptor) -> SqlResult<()> {
         self.drop_storage(table)?;
         table.statistics = None;

@@ -52,7 +52,7 @@ impl Changes<'_> {
         // A body may call its own function.
         self.put(Descriptor::Routine(Arc::clone(&routine)))?;
         self.draft.check_body(&routine)?;
-        if answers_anew { Box::pin(self.rebuild_indexes_calling(routine.oid)).await } else { Ok(()) }
+        if answers_anew { self.rebuild_indexes_calling(routine.oid).await } else { Ok(()) }
     }
 
     /// The routine that a statement names; `None` after a notice when it is missing and may be.
@@ -183,7 +183,7 @@ impl Changes<'_> {
         if is_moved {
             self.move_function_in_texts((&self.draft.schema_name_of(found.schema), &found.name), (&home, &name))?;
         }
-        if answers_anew { Box::pin(self.rebuild_indexes_calling(found.oid)).await } else { Ok(()) }
+        if answers_anew { self.rebuild_indexes_calling(found.oid).await } else { Ok(()) }
     }
 }
 

@@ -13,6 +13,7 @@ use sql_error::SqlResult;
 use crate::Changes;
 
 /// Whether a table has no committed row, and none of the transaction's.
+#[boxed::future]
 pub async fn is_empty(txn: &mut kv::Txn, table: &TableDescriptor) -> SqlResult<bool> {
     let mut scanner = TableScanner::new(txn, table, &[]).await?;
     while let Some(rows) = scanner.next(txn).await? {
@@ -42,6 +43,7 @@ pub fn may_stage(client: &kv::Client, catalog: &catalog::Catalog, table: &TableD
 
 impl Changes<'_> {
     /// Answers whether a table is still as it was, and may be staged. 55P03 if anybody else uses it.
+    #[boxed::future]
     pub async fn lock_for_staging(&mut self, table: &TableDescriptor) -> SqlResult<bool> {
         let Some(locks) = self.locks_on(table.oid, ObjectMode::AccessExclusive) else { return Ok(false) };
         self.lock(locks.into(), WaitPolicy::Nowait).await?;

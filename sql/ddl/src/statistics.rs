@@ -12,6 +12,7 @@ use super::Draft;
 use crate::Changes;
 
 impl Changes<'_> {
+    #[boxed::future]
     pub async fn statistics(&mut self, change: &StatisticsChange) -> SqlResult<()> {
         match change {
             StatisticsChange::Create { .. } => self.create_statistics(change).await,

@@ -16,6 +16,7 @@ use crate::{Changes, Env, SystemChange};
 /// Stores the results of auto-analyze in a transaction of their own, each with its table as it was when it was read. Returns the
 /// change keys of the tables whose results were still current.
 /// Tables that another transaction has locked against that are left out.
+#[boxed::future]
 pub async fn store_automatic(
     env: &dyn Env,
     database: Oid,

@@ -16,6 +16,7 @@ use super::Draft;
 use crate::{Changes, Env, SystemChange, depend::Target};
 
 /// Drops the temporary relations of this node's sessions that a crash ended: none has any when the process starts.
+#[boxed::future]
 pub async fn drop_left_behind(env: &dyn Env) -> SqlResult<()> {
     let own = process_ids_of(env.store().client().node()) >> SESSION_BITS;
     for snapshot in env.store().catalog().all().await? {
@@ -57,6 +58,7 @@ fn temp_schemas(catalog: &Catalog, node: i32) -> impl Iterator<Item = &str> {
 
 impl Changes<'_> {
     /// The session's schema for temporary relations, made now if there is none.
+    #[boxed::future]
     pub async fn temp_schema(&mut self) -> SqlResult<Arc<SchemaDescriptor>> {
         if let Some(host) = &self.draft.eval.host {
             host.restriction().check_may_leave("create temporary table")?;
@@ -71,6 +73,7 @@ impl Changes<'_> {
     }
 
     /// Drops the session's temporary relations, and the schema too if `schema` says so.
+    #[boxed::future]
     pub async fn drop_temporary(&mut self, schema: bool) -> SqlResult<()> {
         let name = self.draft.actor.temp_schema.clone();
         self.drop_temporary_schema(&name, schema).await
@@ -88,6 +91,7 @@ impl Changes<'_> {
     }
 
     /// Drops tables at the end of a transaction (ON COMMIT DROP).
+    #[boxed::future]
     pub async fn drop_tables(&mut self, tables: &[Oid]) -> SqlResult<()> {
         let roots: Vec<Target> = tables.iter().map(|table| Target::Table(*table)).collect();
         let notices = self.notices.len();

@@ -12,6 +12,7 @@ use crate::{
 
 impl Changes<'_> {
     /// TRUNCATE of tables, each with its children unless it says ONLY.
+    #[boxed::future]
     pub async fn truncate(&mut self, tables: &[(Oid, bool)], restart_identity: bool, cascade: bool) -> SqlResult<()> {
         let mut all: Vec<Oid> = Vec::new();
         for (table, only) in tables {
@@ -27,7 +28,7 @@ impl Changes<'_> {
             let mut table = TableDescriptor::clone(&table);
             table.truncated_storage = Some(table.storage_id);
             match is_lost {
-                true => Box::pin(empty_elsewhere(self, &mut table)).await?,
+                true => empty_elsewhere(self, &mut table).await?,
                 false => self.empty(&mut table).await?,
             }
             self.put_table(table)?;

@@ -51,6 +51,7 @@ pub(crate) fn distrust_restored(client: &kv::Client, table: &mut TableDescriptor
 pub type Outcome = (Arc<TableDescriptor>, IndexId, Verification);
 
 /// Stores outcomes in one transaction. Nothing changes for writers, so the tables keep their versions.
+#[boxed::future]
 pub async fn record(env: &dyn Env, database: Oid, outcomes: &[Outcome]) -> SqlResult<()> {
     if outcomes.is_empty() || !is_recorded(env.store().client()) {
         return Ok(());
@@ -73,6 +74,7 @@ pub async fn record(env: &dyn Env, database: Oid, outcomes: &[Outcome]) -> SqlRe
 
 /// REINDEX INDEX, with the expressions of the index evaluated in `owner`'s context. Answers false if somebody else has rebuilt or
 /// dropped it since the table was read.
+#[boxed::future]
 pub async fn rebuild(
     env: &dyn Env,
     database: Oid,

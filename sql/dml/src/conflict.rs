@@ -41,6 +41,7 @@ impl InsertPlan {
 
 impl Dml<'_> {
     /// Inserts a row, or does what ON CONFLICT says about the row that is there.
+    #[boxed::future]
     pub(crate) async fn insert_or_resolve(
         &mut self,
         insert: &InsertPlan,
@@ -82,7 +83,7 @@ impl Dml<'_> {
         let mut row = self.resolve(insert, place, (named, &both), assignments)?;
         self.check_policies(resolved, (Checked::Resolved, table), &place.named_row(&row), written)?;
         if self.fails_unread(plan, &row) {
-            Box::pin(self.fill_unread(plan, &key, &mut row)).await?;
+            self.fill_unread(plan, &key, &mut row).await?;
         }
         seen.keys.extend([plan.writer.key_after(&key, &row)?, key.clone()]);
         self.update_rows(plan, vec![(key.clone(), old.clone(), row.clone())]).await?;

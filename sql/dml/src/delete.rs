@@ -91,6 +91,7 @@ impl Dml<'_> {
     }
 
     /// Removes locked rows and follows foreign keys that refer to them.
+    #[boxed::future]
     pub async fn delete_rows(&mut self, plan: &TablePlan, rows: Vec<TargetRow>) -> SqlResult<()> {
         plan.writer.delete(&rows, &mut self.write_env()).await?;
         if !plan.incoming.is_empty() {

@@ -218,6 +218,7 @@ impl Inserter {
     }
 
     /// Writes what is there.
+    #[boxed::future]
     pub async fn flush(&mut self, dml: &mut Dml<'_>) -> SqlResult<()> {
         if self.rows.is_empty() {
             return Ok(());
@@ -239,14 +240,14 @@ impl Inserter {
                 for row in rows {
                     let Some(Share { place, mut rows, .. }) = plan.shares(vec![row], &[], dml)?.pop() else { continue };
                     let row = rows.swap_remove(0);
-                    Box::pin(dml.insert_or_resolve(&plan, &place, row, (&mut self.seen, &mut self.written))).await?;
+                    dml.insert_or_resolve(&plan, &place, row, (&mut self.seen, &mut self.written)).await?;
                 }
             }
         }
         self.deferred.append(&mut dml.deferred);
         if self.deferred.len() > self.deferred_max {
             self.settle(dml).await?;
-            self.deferred = Box::pin(dml.unmet(std::mem::take(&mut self.deferred))).await?;
+            self.deferred = dml.unmet(std::mem::take(&mut self.deferred)).await?;
             self.deferred_max = DEFERRED_MAX.max(2 * self.deferred.len());
         }
         dml.txn.relieve().await?;
@@ -361,6 +362,7 @@ impl Dml<'_> {
     }
 
     /// Inserts the rows that were [redirected](Inserter::redirect) after all, and gives up the storage that they went to.
+    #[boxed::future]
     pub async fn insert_staged(&mut self, plan: Arc<InsertPlan>, staged: &TableDescriptor) -> SqlResult<()> {
         let table = Arc::clone(&plan.table);
         let mut inserter = Inserter { is_counted: true, ..Inserter::new(plan) };

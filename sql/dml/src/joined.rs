@@ -144,6 +144,7 @@ impl JoinedTarget {
 
 impl Dml<'_> {
     /// Changes rows that are locked and known in their newest version.
+    #[boxed::future]
     pub async fn change_joined(
         &mut self,
         target: &JoinedTarget,
@@ -220,7 +221,7 @@ impl Dml<'_> {
             self.regenerate(&generated, &mut new)?;
             self.check_policies(policies, (Checked::New, &table.table().name), &new, written)?;
             if self.fails_unread(table, &new) {
-                Box::pin(self.fill_unread(table, &key, &mut new)).await?;
+                self.fill_unread(table, &key, &mut new).await?;
             }
             answers.push(target.answer((table, Stored::changed(&key, &new)), new.clone(), &values, self.eval)?);
             changes.push((key, old, new));
@@ -286,6 +287,7 @@ impl Dml<'_> {
     }
 
     /// Rows in the layout of the tables that hold them. What a child has beyond its parent's columns is read.
+    #[boxed::future]
     pub async fn stored_rows(&mut self, tree: &Tree, rows: Vec<TargetRow>) -> SqlResult<Vec<(usize, TargetRow)>> {
         let mut found = Vec::with_capacity(rows.len());
         let (mut partial, mut keys) = (Vec::new(), Vec::new());

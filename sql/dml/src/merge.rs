@@ -38,6 +38,7 @@ pub struct MergePlan<'p> {
 
 impl Dml<'_> {
     /// Does what was chosen for rows that are locked, in their order.
+    #[boxed::future]
     pub async fn merge(&mut self, plan: &MergePlan<'_>, rows: Vec<MergeRow>) -> SqlResult<Written> {
         let mut written = Written::default();
         let mut touched: AHashSet<Bytes> = AHashSet::new();

@@ -30,6 +30,7 @@ pub(crate) struct Changed {
 
 impl Dml<'_> {
     /// Replaces locked rows of a table. Those with a number go to that partition, and their new values are laid out as there.
+    #[boxed::future]
     pub async fn replace_rows(&mut self, place: &Place, rows: Vec<(Replaced, Option<usize>)>) -> SqlResult<()> {
         let Some((tree, from)) = place.tree() else {
             return self.update_rows(&place.table, rows.into_iter().map(|(row, _)| row).collect()).await;

@@ -113,6 +113,7 @@ impl ParentChange {
 
 impl Dml<'_> {
     /// UPDATE or DELETE of the rows of a parent.
+    #[boxed::future]
     pub async fn change_parent(&mut self, change: &ParentChange) -> SqlResult<Written> {
         let conditions: Vec<&Expr> = change.condition.iter().collect();
         let mut written = Written::default();

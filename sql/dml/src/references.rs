@@ -92,6 +92,7 @@ impl Dml<'_> {
     }
 
     /// Finds and locks the rows that a cascade reaches.
+    #[boxed::future]
     pub async fn follow(&mut self, cascade: &Cascade) -> SqlResult<Followed> {
         let Cascade { foreign, old, new } = cascade;
         let (child, columns) = (Arc::clone(&foreign.child), foreign.columns.clone());
@@ -152,6 +153,7 @@ impl Dml<'_> {
     }
 
     /// Those of a statement's checks that do not hold yet. What holds does so to the end, as the parents are locked.
+    #[boxed::future]
     pub(crate) async fn unmet(&mut self, checks: Vec<Deferred>) -> SqlResult<Vec<Deferred>> {
         let mut unmet = Vec::new();
         for check in checks {
@@ -202,8 +204,7 @@ impl Dml<'_> {
         if !found.locked
             && let Some((_, seen_at)) = self.txn.latest_version(key).await?
         {
-            return Box::pin(lock_same_row(self.txn, key, seen_at, kv::RowLock { wait: WaitPolicy::Block, ..at_once }))
-                .await;
+            return lock_same_row(self.txn, key, seen_at, kv::RowLock { wait: WaitPolicy::Block, ..at_once }).await;
         }
         Ok(found)
     }

@@ -173,7 +173,7 @@ impl Dml<'_> {
             let (mut found, mut seen) = (self.txn.lock(keys, at_once).await?.swap_remove(0), Bytes::new());
             if !found.locked && lock.wait != WaitPolicy::Skip {
                 // Only a row that qualifies as it is committed is worth a wait.
-                let Some((value, seen_at)) = Box::pin(self.committed_match(plan, wanted, &entry)).await? else {
+                let Some((value, seen_at)) = self.committed_match(plan, wanted, &entry).await? else {
                     return Ok(None);
                 };
                 if let Some(update) = update
@@ -182,7 +182,7 @@ impl Dml<'_> {
                 {
                     request.mode = LockMode::Update;
                 }
-                (found, seen) = (Box::pin(lock_same_row(self.txn, &entry, seen_at, request)).await?, value);
+                (found, seen) = (lock_same_row(self.txn, &entry, seen_at, request).await?, value);
             }
             let locked = [((entry, seen), found)];
             return Ok(self.qualifying(plan, wanted, locked, plan.residual.as_ref()).await?.pop());
@@ -208,6 +208,7 @@ impl Dml<'_> {
     }
 
     /// The version of a row that the statement sees, with a time at which it was the newest, if it satisfies what the key leaves of the condition.
+    #[boxed::future]
     async fn committed_match(
         &mut self,
         plan: &TargetPlan,
@@ -227,7 +228,7 @@ impl Dml<'_> {
         path.count_scan(&plan.table, self.eval);
         let (counted, answered) = (path.counted(&plan.table), path.answered);
         let keys = match path.search.take() {
-            Some(search) => Box::pin(self.read_postings(search.postings)).await?,
+            Some(search) => self.read_postings(search.postings).await?,
             None => None,
         };
         let (names_keys, reads_rows) = (keys.is_some() || path.names_keys, keys.is_some() || path.reads_rows());
@@ -240,6 +241,7 @@ impl Dml<'_> {
     }
 
     /// Keys of the rows that a search leaves; `None` if it leaves too many.
+    #[boxed::future]
     async fn read_postings(&mut self, mut postings: Postings) -> SqlResult<Option<Vec<Bytes>>> {
         loop {
             let reads = postings.next_reads();
@@ -334,6 +336,7 @@ impl Dml<'_> {
 
     /// Locks candidates and answers those that still count, in their newest version. Those that have another key by now go to
     /// `later` instead, for [`Self::locked_rows`].
+    #[boxed::future]
     pub async fn lock_candidates(
         &mut self,
         plan: &TargetPlan,
@@ -368,6 +371,7 @@ impl Dml<'_> {
     }
 
     /// Those among candidates that are locked and have their latest keys which still count.
+    #[boxed::future]
     pub async fn locked_rows(
         &mut self,
         plan: &TargetPlan,
@@ -420,7 +424,7 @@ impl Dml<'_> {
                     rows.push((key, row))
                 }
                 _ if found.was_held => {}
-                Some(_) if !seen.is_empty() => Box::pin(self.txn.only_lock(&key)).await,
+                Some(_) if !seen.is_empty() => self.txn.only_lock(&key).await,
                 _ => self.txn.unlock(&key).await?,
             }
         }

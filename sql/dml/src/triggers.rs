@@ -37,6 +37,7 @@ impl Dml<'_> {
     }
 
     /// Inserts complete rows; answers them as they were stored.
+    #[boxed::future]
     pub async fn insert_rows(&mut self, plan: &TablePlan, rows: Vec<Vec<Datum>>) -> SqlResult<Vec<Vec<Datum>>> {
         let rows = plan.writer.prepare(rows, &self.write_env()).await?;
         rows.iter().try_for_each(|new| plan.check_place(&new.row, &self.context()))?;
@@ -48,6 +49,7 @@ impl Dml<'_> {
     }
 
     /// Inserts a row unless another one is in the way in one of some indexes, or in any.
+    #[boxed::future]
     pub async fn propose(
         &mut self,
         plan: &TablePlan,
@@ -76,6 +78,7 @@ impl Dml<'_> {
     }
 
     /// The rows that an UPDATE of one table is about, locked, with their new values.
+    #[boxed::future]
     pub async fn updated_rows(&mut self, plan: &UpdatePlan) -> SqlResult<Vec<Replaced>> {
         let rows = self.targets(&plan.target, plan.lock).await?;
         let mut replaced = Vec::with_capacity(rows.len());
@@ -88,6 +91,7 @@ impl Dml<'_> {
     }
 
     /// The rows of one table that satisfy a condition, locked, in their newest version.
+    #[boxed::future]
     pub async fn targets(&mut self, plan: &TargetPlan, mode: LockMode) -> SqlResult<Vec<TargetRow>> {
         let (lock, wanted) = (LockRequest::waiting(mode), plan.all_columns());
         if plan.is_point() {
@@ -105,6 +109,7 @@ impl Dml<'_> {
     }
 
     /// Whether a locked row is still as the statement has found it: a trigger may have changed it since.
+    #[boxed::future]
     pub async fn is_as_found(&mut self, plan: &TablePlan, key: &Bytes, old: &[Datum]) -> SqlResult<bool> {
         let now = if self.txn.is_large() {
             self.txn.get_newest(std::slice::from_ref(key)).await?.swap_remove(0)

@@ -109,13 +109,14 @@ impl Dml<'_> {
         if plan.target.is_point() {
             let row = match plan.key_assignments.is_empty() {
                 true => self.point(&plan.target, &plan.wanted, lock).await?,
-                false => Box::pin(self.point_with_keys(plan)).await?,
+                false => self.point_with_keys(plan).await?,
             };
             return self.update_batch(plan, row.into_iter().collect(), written).await;
         }
-        Box::pin(self.update_many(plan, written)).await
+        self.update_many(plan, written).await
     }
 
+    #[boxed::future]
     async fn update_many(&mut self, plan: &UpdatePlan, written: &mut Written) -> SqlResult<()> {
         let lock = LockRequest::waiting(plan.lock);
         let mut walk = self.candidates(&plan.target).await?;
@@ -140,6 +141,7 @@ impl Dml<'_> {
 
     /// The one row of an UPDATE that may change its keys. If it does, it waits for the stronger lock without holding the weaker
     /// one: whoever has just checked a child against the row may want to update it too. If it need not wait, it keeps its turn.
+    #[boxed::future]
     async fn point_with_keys(&mut self, plan: &UpdatePlan) -> SqlResult<Option<TargetRow>> {
         let before = self.txn.savepoint();
         let mut row = self.point_for(&plan.target, &plan.wanted, LockRequest::waiting(plan.lock), Some(plan)).await?;
@@ -187,7 +189,7 @@ impl Dml<'_> {
             let table = &plan.table.table().name;
             self.check_policies(&plan.policies, (Checked::New, table), &new, written)?;
             if self.fails_unread(&plan.table, &new) {
-                Box::pin(self.fill_unread(&plan.table, &key, &mut new)).await?;
+                self.fill_unread(&plan.table, &key, &mut new).await?;
             }
             changes.push((key, old, new));
         }
@@ -238,6 +240,7 @@ impl Dml<'_> {
     }
 
     /// Replaces locked rows (key, old, new) and follows foreign keys in both directions.
+    #[boxed::future]
     pub async fn update_rows(&mut self, plan: &TablePlan, rows: Vec<(Bytes, Vec<Datum>, Vec<Datum>)>) -> SqlResult<()> {
         let context = self.context();
         let mut changes = Vec::with_capacity(rows.len());

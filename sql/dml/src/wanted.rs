@@ -101,6 +101,7 @@ impl Dml<'_> {
     }
 
     /// Puts the values of a locked row in place of the placeholders in its new version.
+    #[boxed::future]
     pub(crate) async fn fill_unread(&mut self, plan: &TablePlan, key: &Bytes, row: &mut [Datum]) -> SqlResult<()> {
         let Some(stored) = read_expanded(self.txn, key, plan.decoder.columns()).await? else { return Ok(()) };
         for (value, stored) in row.iter_mut().zip(plan.decoder.decode(&stored)?) {

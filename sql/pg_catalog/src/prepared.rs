@@ -6,6 +6,7 @@ use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 /// Its rows, in the order of its columns.
+#[boxed::future]
 pub async fn prepared_transactions(client: &kv::Client, catalog: &Catalog) -> SqlResult<Vec<Vec<Datum>>> {
     let name = |oid: Oid| catalog.get(oid).map_or(Datum::Null, |object: &Descriptor| Datum::text(object.name()));
     let row = |entry: prepared_transactions::Entry| {

@@ -56,6 +56,7 @@ fn lsn(value: u64) -> Datum {
 }
 
 /// The whole rows of one of [`OF_RECORDS`].
+#[boxed::future]
 pub async fn rows(table: &str, client: &kv::Client, source: &Source<'_>) -> SqlResult<Vec<Vec<Datum>>> {
     if table == "pg_replication_slots" {
         return slots(client, source).await;

@@ -95,7 +95,7 @@ impl FirstRows {
             (rows, source) = match source {
                 Source::Ended => return Ok(None),
                 Source::Interpreter(view, wanted) => self.interpret(view, wanted).await?,
-                Source::Unplanned(view) => (Vec::new(), Source::Vectorized(Box::pin(self.vectorize(view)).await?)),
+                Source::Unplanned(view) => (Vec::new(), Source::Vectorized(self.vectorize(view).await?)),
                 Source::Vectorized(mut batches) => {
                     let Some(batch) = batches.next().await.transpose().map_err(failed)? else { return Ok(None) };
                     if self.given.is_empty() {
@@ -129,6 +129,7 @@ impl FirstRows {
         Ok((rows, next))
     }
 
+    #[boxed::future]
     async fn vectorize(&self, view: View) -> SqlResult<SendableRecordBatchStream> {
         let Converted { mut rel, keys, .. } =
             convert(&self.query, &self.params, &self.plan.keys, &*self.context.virtuals)?;

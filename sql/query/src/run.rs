@@ -49,6 +49,7 @@ pub struct Rows {
 
 /// Starts a query at the snapshot of the transaction's present statement, with the row keys of some of its tables
 /// (`TableScan::reference`) as further columns.
+#[boxed::future]
 pub async fn run_with_keys(
     query: &Query,
     params: &[Datum],
@@ -128,6 +129,7 @@ async fn interpreted(
 }
 
 /// EXPLAIN of a query that does not run.
+#[boxed::future]
 pub async fn explain(query: &Query, params: &[Datum], txn: &mut kv::Txn, context: &RunContext) -> SqlResult<Explained> {
     let values = eval::Context { session: &context.eval, params };
     if let Some(note) = row_plan(query, &[], context).and_then(|plan| plan.note(&values)) {
@@ -171,6 +173,7 @@ impl Analyzed {
 }
 
 /// Starts a query for EXPLAIN ANALYZE.
+#[boxed::future]
 pub async fn analyze(
     query: &Query,
     params: &[Datum],

@@ -61,6 +61,7 @@ impl Publisher {
     }
 
     /// Without `replication` it takes none of the publisher's few WAL senders, and runs only SQL.
+    #[boxed::future]
     pub async fn connect(connection: &str, subscription: &str, replication: bool) -> SqlResult<Self> {
         let target = Target {
             application_name: subscription.to_owned(),
@@ -84,6 +85,7 @@ impl Publisher {
     }
 
     /// 42704 unless all of the publications exist.
+    #[boxed::future]
     pub async fn tables(&mut self, publications: &[String]) -> SqlResult<Vec<RemoteTable>> {
         let existing = self.query("SELECT pubname FROM pg_catalog.pg_publication").await?;
         if let Some(name) = publications.iter().find(|name| !existing.contains(&vec![Some((*name).clone())])) {
@@ -104,6 +106,7 @@ impl Publisher {
         Ok(tables.into_iter().map(|((schema, name), filters)| RemoteTable { schema, name, filters }).collect())
     }
 
+    #[boxed::future]
     pub async fn create_slot(&mut self, name: &str) -> SqlResult<()> {
         self.query(&format!("CREATE_REPLICATION_SLOT {} LOGICAL pgoutput NOEXPORT_SNAPSHOT", quoted(name)))
             .await
@@ -111,6 +114,7 @@ impl Publisher {
     }
 
     /// A snapshot with every commit below an LSN and no other, which lasts until this connection is used again.
+    #[boxed::future]
     pub async fn export_snapshot(&mut self, slot: &str) -> SqlResult<(u64, String)> {
         let rows = self
             .query(&format!("CREATE_REPLICATION_SLOT {} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT", quoted(slot)))
@@ -121,6 +125,7 @@ impl Publisher {
         }
     }
 
+    #[boxed::future]
     pub async fn use_snapshot(&mut self, snapshot: &str) -> SqlResult<()> {
         let snapshot = quote_literal(snapshot);
         self.query(&format!("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT {snapshot}"))
@@ -129,6 +134,7 @@ impl Publisher {
     }
 
     /// Waits until nobody reads it. A slot that is missing is no error.
+    #[boxed::future]
     pub async fn drop_slot(&mut self, name: &str) -> SqlResult<()> {
         match self.query(&format!("DROP_REPLICATION_SLOT {} WAIT", quoted(name))).await {
             Err(error) if error.state() != SqlState::UndefinedObject => Err(error),
@@ -137,6 +143,7 @@ impl Publisher {
     }
 
     /// Begins to copy a table in COPY's text format. Answers the list of its columns, as SQL.
+    #[boxed::future]
     pub async fn begin_copy(&mut self, table: &RemoteTable, publications: &[String]) -> SqlResult<String> {
         let name = format!("{}.{}", quote_identifier(&table.schema), quote_identifier(&table.name));
         let relation = format!("{}::pg_catalog.regclass", quote_literal(&name));
@@ -174,11 +181,13 @@ impl Publisher {
     }
 
     /// The next row of a copy; `None` at its end.
+    #[boxed::future]
     pub async fn copied_row(&mut self) -> SqlResult<Option<Bytes>> {
         let silent = |_| failed(std::io::Error::from(std::io::ErrorKind::TimedOut));
         tokio::time::timeout(COPY_SILENCE_MAX, self.data()).await.map_err(silent)?
     }
 
+    #[boxed::future]
     pub async fn start(&mut self, slot: &str, lsn: u64, publications: &[String]) -> SqlResult<()> {
         let names = publications.iter().map(|name| quoted(name)).collect::<Vec<_>>().join(",").replace('\'', "''");
         let (slot, lsn) = (quoted(slot), show_lsn(lsn));
@@ -191,15 +200,18 @@ impl Publisher {
     }
 
     /// The next message of a stream; `None` at its end. Nothing is lost if the future is dropped.
+    #[boxed::future]
     pub async fn data(&mut self) -> SqlResult<Option<Bytes>> {
         self.0.copy_data().await.map_err(failed)
     }
 
+    #[boxed::future]
     pub async fn send(&mut self, status: Status) -> SqlResult<()> {
         self.0.copy(&status.encode()).await.map_err(failed)?;
         self.0.flush().await.map_err(failed)
     }
 
+    #[boxed::future]
     pub async fn close(self) {
         self.0.close().await;
     }

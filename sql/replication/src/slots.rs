@@ -29,6 +29,7 @@ fn missing(name: &str) -> SqlError {
 }
 
 /// Makes a slot that sends what is committed after the snapshot that it answers. `temporary_for` is a session.
+#[boxed::future]
 pub async fn create(
     client: &Client,
     name: &str,
@@ -59,6 +60,7 @@ pub async fn create(
 }
 
 /// `wait` is for as long as somebody reads it.
+#[boxed::future]
 pub async fn remove(client: &Client, name: &str, wait: bool) -> SqlResult<()> {
     let claim = loop {
         match claim(client, name).await {
@@ -101,6 +103,7 @@ pub struct ActiveSlot {
 }
 
 impl ActiveSlot {
+    #[boxed::future]
     pub async fn acquire(client: &Client, name: &str, database: Oid, session: i32) -> SqlResult<Self> {
         let (claim, slot) = claim(client, name).await?;
         if slot.temporary && slot.holder != session {
@@ -132,6 +135,7 @@ impl ActiveSlot {
     }
 
     /// Moves it on, and never back.
+    #[boxed::future]
     pub async fn confirm(&mut self, lsn: u64) -> SqlResult<()> {
         if lsn <= self.slot.confirmed {
             return Ok(());
@@ -152,6 +156,7 @@ impl ActiveSlot {
     }
 
     /// Lets go of the history that it has passed.
+    #[boxed::future]
     pub async fn release_history(&mut self) -> SqlResult<()> {
         let needed = Timestamp(self.slot.confirmed).prev();
         if needed > self.pin.timestamp() {
@@ -161,6 +166,7 @@ impl ActiveSlot {
         Ok(())
     }
 
+    #[boxed::future]
     pub async fn release(mut self) -> SqlResult<()> {
         let holder = if self.slot.temporary { self.slot.holder } else { 0 };
         self.store(Slot { holder, ..self.slot.clone() }).await?;

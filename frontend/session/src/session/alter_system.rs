@@ -22,6 +22,7 @@ const FOLLOWING: &str = "auto";
 
 impl SessionState {
     /// Changes a setting of the cluster, a node or a shard. Nothing of it can be rolled back.
+    #[boxed::future]
     pub(super) async fn alter_system(
         &mut self,
         change: &AlterSystem,
@@ -96,6 +97,7 @@ impl SessionState {
     }
 
     /// The cluster settings that are set, if SHOW needs them.
+    #[boxed::future]
     pub(super) async fn settings_to_show(&self, name: &str) -> SqlResult<Vec<Setting>> {
         if name == "all" || parameter(name).is_some_and(|parameter| parameter.cluster) {
             return Ok(self.engine.client().meta().cluster().settings().await?);

@@ -58,6 +58,7 @@ impl Session {
     }
 
     /// After a statement that had a transaction of the past for itself, among others of an implicit block.
+    #[boxed::future]
     pub(super) async fn come_back(&mut self) -> SqlResult<()> {
         if self.state.txn.as_ref().is_some_and(|txn| txn.kv.is_past()) {
             self.commit_transaction().await
@@ -94,6 +95,7 @@ impl Session {
 
 impl SessionState {
     /// The catalog that a statement is bound against: one that is to read the past is bound as of then.
+    #[boxed::future]
     pub(super) async fn snapshot_for(&mut self, tree: &parser::Parsed) -> SqlResult<Arc<Snapshot>> {
         let Some(expression) = tree.as_of().filter(|_| self.block != Block::Explicit) else {
             return self.snapshot().await;
@@ -106,6 +108,7 @@ impl SessionState {
     }
 
     /// BEGIN and SET TRANSACTION with AS OF SYSTEM TIME, once they have done the rest.
+    #[boxed::future]
     pub(super) async fn set_past(&mut self, prepared: &Prepared) -> SqlResult<()> {
         let expression = prepared.shared.tree.as_ref().and_then(parser::Parsed::as_of).unwrap_or_default();
         let asks_to_write = match &prepared.shared.plan.load().statement {

@@ -44,6 +44,7 @@ impl Conditions for SessionConditions<'_> {
 }
 
 /// The rows of `sharddb_check(relation, keys_per_second)`.
+#[boxed::future]
 pub(super) async fn check_relation(session: &mut Session, call: &RoutineCall, args: &[Datum]) -> SqlResult<Vec<Datum>> {
     let &[Datum::Oid(relation), Datum::Int4(rate)] = args else { return Err(mismatch()) };
     let negative = |_| SqlError::new(SqlState::InvalidParameterValue, "keys_per_second must not be negative");
@@ -59,6 +60,7 @@ pub(super) async fn check_relation(session: &mut Session, call: &RoutineCall, ar
 }
 
 /// Either function of amcheck. EXECUTE is all that they need, and every option's check is always made.
+#[boxed::future]
 pub(super) async fn check_btree(session: &mut Session, args: &[Datum]) -> SqlResult<Datum> {
     let Some(&Datum::Oid(relation)) = args.first() else { return Err(mismatch()) };
     let mut check = Check::begin(session, Oid(relation), None).await?;

@@ -33,6 +33,7 @@ pub(super) fn concurrent_ddl(statement: &Statement) -> Option<&Ddl> {
 
 impl Session {
     /// Runs such a statement outside of any transaction block. Its event triggers have transactions of their own.
+    #[boxed::future]
     pub(super) async fn run_concurrently(&mut self, plan: &Plan, ddl: &Ddl) -> SqlResult<Outcome> {
         plan.check_allowed()?;
         self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
@@ -115,6 +116,7 @@ impl Session {
     }
 
     /// Drops the index that a failed statement was building.
+    #[boxed::future]
     pub(super) async fn give_up_building(&mut self) {
         let Some(building) = self.building.take() else { return };
         let engine = self.state.engine.clone();

@@ -13,6 +13,7 @@ use crate::session::{Outcome, Session};
 impl Session {
     /// Gives new columns their defaults. That is no UPDATE to the user: no trigger, rule or policy applies, nor a constraint that
     /// old rows need not satisfy.
+    #[boxed::future]
     pub(super) async fn fill_columns(&mut self, columns: &[(Oid, ColumnId)]) -> SqlResult<()> {
         for oid in columns.iter().map(|(table, _)| *table).collect::<BTreeSet<_>>() {
             let snapshot = self.state.snapshot().await?;
@@ -39,6 +40,7 @@ impl Session {
     }
 
     /// 23514 if a row of a table breaks a constraint of it.
+    #[boxed::future]
     pub(super) async fn check_left(&mut self, constraints: &[(Oid, Oid)]) -> SqlResult<()> {
         for (table, constraint) in constraints {
             let snapshot = self.state.snapshot().await?;

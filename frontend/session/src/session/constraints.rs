@@ -18,6 +18,7 @@ impl Session {
     }
 
     /// SET CONSTRAINTS. Checks that waited until now are made at once when they may wait no more.
+    #[boxed::future]
     pub(super) async fn set_constraints(
         &mut self,
         names: Option<&[Vec<String>]>,

@@ -18,13 +18,13 @@ impl Session {
             Statement::Savepoint(name) => self.state.savepoint(name)?,
             Statement::RollbackTo(name) => Box::pin(self.rollback_to(name)).await?,
             Statement::Release(name) => self.state.release(name)?,
-            Statement::PrepareTransaction(gid) => return Box::pin(self.prepare_transaction(gid)).await.map(Some),
+            Statement::PrepareTransaction(gid) => return self.prepare_transaction(gid).await.map(Some),
             Statement::EndPrepared { gid, commit } => {
                 return Box::pin(self.state.end_prepared(gid, *commit)).await.map(Some);
             }
             Statement::SetTransaction { mode, session } => self.set_transaction(*mode, *session)?,
             Statement::SetConstraints { names, deferred } => {
-                return Box::pin(self.set_constraints(names.as_deref(), *deferred)).await.map(Some);
+                return self.set_constraints(names.as_deref(), *deferred).await.map(Some);
             }
             _ => return Ok(None),
         }))
@@ -155,10 +155,10 @@ impl Session {
         self.fire_waiting(true).await?;
         self.check_deferred(true).await?;
         if !self.cursors.is_empty() {
-            Box::pin(self.keep_held_cursors()).await?;
+            self.keep_held_cursors().await?;
         }
         if self.temporary.is_touched() {
-            Box::pin(self.end_temporary()).await?;
+            self.end_temporary().await?;
         }
         if let Some(txn) = &mut self.state.txn {
             txn.validate_storage();
@@ -198,7 +198,7 @@ impl Session {
             self.state.host.advisory.end_transaction(0).await;
             match (speech, &result) {
                 (None, _) => {}
-                (Some(speech), Ok(_)) => Box::pin(self.state.end_speech(speech)).await,
+                (Some(speech), Ok(_)) => self.state.end_speech(speech).await,
                 (Some(speech), Err(_)) => self.state.forget_speech(speech),
             }
             drop(held);
@@ -248,7 +248,7 @@ impl Session {
                 Block::None | Block::Implicit => {
                     // An implicit block stays open for the frontend to end; what comes until then starts anew.
                     let _ = self.roll_back().await;
-                    Box::pin(self.give_up_building()).await;
+                    self.give_up_building().await;
                 }
                 Block::Explicit => {
                     self.state.block = Block::Failed;
@@ -368,7 +368,7 @@ impl SessionState {
         if self.host.said.lock().is_empty() {
             return Ok(None);
         }
-        Box::pin(self.speak(txn)).await
+        self.speak(txn).await
     }
 }
 

@@ -38,6 +38,7 @@ pub(super) fn may_use_file(catalog: &Catalog, user: &str, to: bool) -> SqlResult
 
 impl Session {
     /// Takes a file's rows.
+    #[boxed::future]
     pub(super) async fn copy_from_file(&mut self, mut copy: Box<CopyIn>, path: &str) -> SqlResult<CommandTag> {
         let mut file = File::open(path).await.map_err(|error| open_failure(path, "reading", &error))?;
         if file.metadata().await.is_ok_and(|found| found.is_dir()) {

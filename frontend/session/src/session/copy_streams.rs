@@ -67,6 +67,7 @@ impl CopyIn {
     }
 
     /// Takes some data, cut anywhere.
+    #[boxed::future]
     pub async fn write(&mut self, session: &mut Session, data: Bytes) -> SqlResult<()> {
         let cancel = session.cancel.clone();
         cancel.begin();
@@ -79,6 +80,7 @@ impl CopyIn {
     }
 
     /// All data was sent.
+    #[boxed::future]
     pub async fn finish(mut self: Box<Self>, session: &mut Session) -> SqlResult<CommandTag> {
         let cancel = session.cancel.clone();
         cancel.begin();
@@ -99,7 +101,7 @@ impl CopyIn {
             self.take(session, &[], true).await?;
             let written = self.write_last_rows(session).await.map_err(|error| self.placed(error))?;
             if let Some(staged) = self.staged.take() {
-                Box::pin(session.end_staging(staged, &self.plan, &self.eval)).await?;
+                session.end_staging(staged, &self.plan, &self.eval).await?;
             }
             for message in self.reader.remarks() {
                 let severity = if message.state() == SqlState::Warning { Severity::Warning } else { Severity::Notice };
@@ -130,6 +132,7 @@ impl CopyIn {
     }
 
     /// The client gave up (CopyFail). The error to answer is 57014.
+    #[boxed::future]
     pub async fn fail(self: Box<Self>, session: &mut Session, message: &str) -> SqlError {
         session.abort().await;
         SqlError::new(SqlState::QueryCanceled, format!("COPY from stdin failed: {message}"))
@@ -238,6 +241,7 @@ impl CopyOut {
     }
 
     /// The next data; each chunk holds whole rows. `None` at the end.
+    #[boxed::future]
     pub async fn next(&mut self) -> SqlResult<Option<Bytes>> {
         if self.ended {
             return Ok(None);
@@ -325,7 +329,7 @@ impl Session {
         });
         match &copy.file {
             None => Ok(Outcome::CopyIn(taking)),
-            Some(path) => Box::pin(self.copy_from_file(taking, path)).await.map(Outcome::Command),
+            Some(path) => self.copy_from_file(taking, path).await.map(Outcome::Command),
         }
     }
 

@@ -169,6 +169,7 @@ fn first_context(start: &SessionStart, format: &types::FormatSettings, host: &Ar
 impl Session {
     /// Starts a session. Fails when the role or database is unknown or a setting is bad; the client was authenticated
     /// before.
+    #[boxed::future]
     pub async fn new(engine: Engine, start: SessionStart) -> SqlResult<Self> {
         Self::start(engine, start, None).await
     }
@@ -284,6 +285,7 @@ impl Session {
 
     /// A statement failed outside of `execute` (while its rows were on their way, or in the protocol): a block is
     /// failed now, an implicit one rolled back.
+    #[boxed::future]
     pub async fn abort(&mut self) {
         self.fail().await;
         self.note_end();
@@ -382,7 +384,7 @@ impl SessionState {
     /// The catalog as the next statement sees it.
     pub(super) async fn snapshot(&mut self) -> SqlResult<Arc<Snapshot>> {
         let snapshot = match self.txn.as_ref().and_then(|txn| txn.own_catalog().cloned()) {
-            Some(_) if self.has_own_catalog() => Box::pin(self.planning_catalog()).await?,
+            Some(_) if self.has_own_catalog() => self.planning_catalog().await?,
             Some(past) if self.engine.catalog().has_old_privileges(&past) => {
                 let past = Box::pin(self.engine.catalog().merge(&past)).await?;
                 self.transaction().past = Some(Arc::clone(&past));

@@ -65,10 +65,10 @@ impl Session {
         };
         let RemainingWork { existed, schema, left, unfilled } = self.change_catalog(ddl, at, None).await?;
         if !unfilled.is_empty() {
-            Box::pin(self.fill_columns(&unfilled)).await?;
+            self.fill_columns(&unfilled).await?;
         }
         if !left.is_empty() {
-            Box::pin(self.check_left(&left)).await?;
+            self.check_left(&left).await?;
         }
         if let (Some((name, owner)), Ddl::CreateSchema { elements, .. }) = (schema, ddl) {
             self.fill_schema(&name, &owner, elements).await?;
@@ -92,7 +92,7 @@ impl Session {
             }
             Ddl::Refresh { name, with_data: true, .. } => {
                 let owner = self.state.as_owner_of(name, eval).await?;
-                Box::pin(self.fill_refreshed(name, &owner.eval)).await?;
+                self.fill_refreshed(name, &owner.eval).await?;
             }
             _ => {}
         }

@@ -145,8 +145,8 @@ impl Session {
             }
             self.state.drop_mark();
             let outcome = match (outcome, went_back) {
-                (Ok(outcome), WentBack::ForItself) => Box::pin(self.come_back()).await.map(|()| outcome),
-                (Ok(outcome), WentBack::ForBlock) => Box::pin(self.state.set_past(prepared)).await.map(|()| outcome),
+                (Ok(outcome), WentBack::ForItself) => self.come_back().await.map(|()| outcome),
+                (Ok(outcome), WentBack::ForBlock) => self.state.set_past(prepared).await.map(|()| outcome),
                 (outcome, _) => outcome,
             };
             match outcome {
@@ -195,7 +195,7 @@ impl Session {
             txn.kv.start_statement();
             self.routines.begin_statement();
             if let Some(ddl) = concurrent_ddl(&plan.statement).filter(|_| alone) {
-                return Box::pin(self.run_concurrently(plan, ddl)).await;
+                return self.run_concurrently(plan, ddl).await;
             }
             let outcome = self.run_work(plan, params).await?;
             if !alone {
@@ -245,7 +245,7 @@ impl Session {
             }
             Work::Interpreted(row_plan) => match Box::pin(self.interpret(row_plan, &eval, params)).await? {
                 Some(rows) => Ok(rows_outcome(plan, rows)),
-                None => Box::pin(self.run_statement(plan, &eval, params)).await,
+                None => self.run_statement(plan, &eval, params).await,
             },
             Work::Locked(locked) => {
                 let row = Box::pin(self.dml(plan, &eval, params).select_locked(locked)).await?;
@@ -273,8 +273,8 @@ impl Session {
                 let written = Box::pin(self.dml(plan, &eval, params).change_parent(change)).await?;
                 self.state.written(plan, written, tag_of(&plan.statement)).await
             }
-            Work::Changing => Box::pin(self.run_changing(plan, &eval, params)).await,
-            Work::Statement | Work::Empty => Box::pin(self.run_statement(plan, &eval, params)).await,
+            Work::Changing => self.run_changing(plan, &eval, params).await,
+            Work::Statement | Work::Empty => self.run_statement(plan, &eval, params).await,
         }
     }
 
@@ -313,6 +313,7 @@ impl Session {
         dml
     }
 
+    #[boxed::future]
     async fn run_statement(&mut self, plan: &Arc<Plan>, eval: &EvalContext, params: &[Datum]) -> SqlResult<Outcome> {
         match &plan.statement {
             Statement::Query(query) if query.locks.is_empty() => {
@@ -330,7 +331,7 @@ impl Session {
                 let written = self.run_found_change(plan, eval, params).await?;
                 self.state.written(plan, written, tag_of(&plan.statement)).await
             }
-            Statement::Rewritten(rewritten) => Box::pin(self.run_rewritten(plan, rewritten, eval, params)).await,
+            Statement::Rewritten(rewritten) => self.run_rewritten(plan, rewritten, eval, params).await,
             Statement::Ddl(ddl) => match &**ddl {
                 Ddl::Truncate { tables, cascade, .. } if plan.snapshot.catalog.has_routines() => {
                     let at = At { snapshot: &plan.snapshot, eval, params };

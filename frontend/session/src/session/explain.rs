@@ -126,7 +126,7 @@ impl Session {
             }
             (Statement::WithChanges(with), _) => {
                 let changes = with.changes.iter().map(|(_, change)| change);
-                let note = Box::pin(self.part_note(plan, &with.main, eval, params)).await?;
+                let note = self.part_note(plan, &with.main, eval, params).await?;
                 self.notes_below(note, plan, changes, eval, params).await?
             }
             (Statement::Rewritten(rewritten), _) => {
@@ -138,6 +138,7 @@ impl Session {
     }
 
     /// The plan of a part of a statement.
+    #[boxed::future]
     async fn part_note(
         &mut self,
         plan: &Plan,
@@ -158,7 +159,7 @@ impl Session {
         params: &[Datum],
     ) -> SqlResult<Note> {
         for part in parts {
-            note = note.with_child(Box::pin(self.part_note(plan, part, eval, params)).await?);
+            note = note.with_child(self.part_note(plan, part, eval, params).await?);
         }
         Ok(note)
     }

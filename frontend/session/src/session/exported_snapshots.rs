@@ -31,6 +31,7 @@ impl SessionState {
         Ok(snapshot_name(snapshot))
     }
 
+    #[boxed::future]
     pub(super) async fn import_snapshot(&mut self, name: &str) -> SqlResult<&'static str> {
         self.check_may_import("SET TRANSACTION SNAPSHOT")?;
         let now = self.engine.client().timestamp().await?;

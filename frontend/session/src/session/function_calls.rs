@@ -14,6 +14,7 @@ impl Session {
     ///
     /// # Errors
     /// 42883 for an unknown function, 08P01 if it takes another number of arguments.
+    #[boxed::future]
     pub async fn prepare_call(&mut self, function: Oid, given: usize) -> SqlResult<Arc<Prepared>> {
         let snapshot = self.state.snapshot().await?;
         let catalog = &snapshot.catalog;

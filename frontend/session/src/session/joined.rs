@@ -86,6 +86,7 @@ impl Session {
     }
 
     /// Fills a materialized view that REFRESH has just emptied.
+    #[boxed::future]
     pub(super) async fn fill_refreshed(&mut self, name: &QualifiedName, eval: &EvalContext) -> SqlResult<()> {
         let snapshot = self.state.snapshot().await?;
         let view = match snapshot.catalog.relation(&name.schema, &name.name) {

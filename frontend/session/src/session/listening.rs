@@ -75,6 +75,7 @@ impl SessionState {
 
     /// Makes notifications part of a transaction that is about to commit. From now on those of others wait for the
     /// session, so that it misses none that is committed after this one.
+    #[boxed::future]
     pub(super) async fn speak(&self, txn: &mut Transaction) -> SqlResult<Option<Speech>> {
         let said = std::mem::take(&mut *self.host.said.lock());
 
@@ -123,6 +124,7 @@ impl SessionState {
     }
 
     /// The commit has succeeded: wishes come true, and whoever listens hears what was said.
+    #[boxed::future]
     pub(super) async fn end_speech(&self, speech: Speech) {
         let mut registered = self.host.channels.lock().clone();
         registered.extend(speech.new);

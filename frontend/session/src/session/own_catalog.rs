@@ -65,6 +65,7 @@ impl SessionState {
     }
 
     /// The catalog that its next statement is planned against.
+    #[boxed::future]
     pub(super) async fn planning_catalog(&mut self) -> SqlResult<Arc<Snapshot>> {
         // After a conflict it can still plan its ROLLBACK. Its writes and its commit fail.
         let source = match self.newest_catalog().await? {
@@ -94,6 +95,7 @@ impl SessionState {
     }
 
     /// Whether a plan would be made against another catalog now.
+    #[boxed::future]
     pub(super) async fn has_newer_catalog(&mut self, plan: &Plan) -> SqlResult<bool> {
         self.snapshot().await?;
         if !self.has_own_catalog() && self.transaction().past.is_some() {

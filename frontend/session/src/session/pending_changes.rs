@@ -65,7 +65,7 @@ impl SessionHost {
         }
         if tables.values().any(|table| table.counted) {
             // Rare, and too large to be a part of every commit.
-            Box::pin(self.restart_counted(&tables)).await;
+            self.restart_counted(&tables).await;
         }
         for (key, table) in tables {
             self.engine.add_changes(self.advisory.database, key, table.rows);
@@ -73,6 +73,7 @@ impl SessionHost {
     }
 
     /// Resets the counts of the tables whose statistics the transaction has stored.
+    #[boxed::future]
     async fn restart_counted(&self, tables: &BTreeMap<Oid, Pending>) {
         let committed = self.engine.all_changes(self.advisory.database).await;
         let mut uncovered = Vec::new();

@@ -45,6 +45,7 @@ impl Session {
     }
 
     /// Prepares one statement (Parse message); more than one is 42601. A declared type of 0 is inferred.
+    #[boxed::future]
     pub async fn prepare(&mut self, sql: &str, declared: &[Oid]) -> SqlResult<Arc<Prepared>> {
         let prepared = self.prepare_text(sql, declared).await?;
         let plan = prepared.shared.plan.load_full();
@@ -104,7 +105,7 @@ impl Session {
     }
 
     pub(super) async fn prepare_tree(&mut self, tree: parser::Parsed, declared: &[Oid]) -> SqlResult<Arc<Prepared>> {
-        let snapshot = Box::pin(self.state.snapshot_for(&tree)).await?;
+        let snapshot = self.state.snapshot_for(&tree).await?;
         let plan = Arc::new(self.state.plan(&tree, declared, snapshot)?);
         let text: Arc<str> = Arc::from(tree.text());
         let shared = Shared { tree: Some(tree), plan: ArcSwap::new(plan.clone()), shape: OnceLock::new() };

@@ -208,7 +208,7 @@ impl Session {
         }
         let mut answers = vec![None; rows.len()];
         if rows.iter().any(Candidate::is_stale) {
-            Box::pin(self.recheck(running, &rows, &mut answers)).await?;
+            self.recheck(running, &rows, &mut answers).await?;
         }
         let versions = rows.iter().map(Candidate::version).collect();
         for (mut candidate, answer) in rows.into_iter().zip(&mut answers) {
@@ -221,6 +221,7 @@ impl Session {
     }
 
     /// Computes the stale ones among some rows again.
+    #[boxed::future]
     async fn recheck(
         &mut self,
         running: &mut LockingQuery<'_>,

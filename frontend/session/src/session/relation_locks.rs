@@ -46,7 +46,7 @@ impl Session {
                 continue;
             }
             if !txn.lock_fast(relation, (*mode).into()) {
-                Box::pin(self.state.wait_for_relation(*oid, *mode, &plan.snapshot.catalog)).await?;
+                self.state.wait_for_relation(*oid, *mode, &plan.snapshot.catalog).await?;
             }
             self.show_lock(*oid, *mode);
             has_new = true;
@@ -54,7 +54,7 @@ impl Session {
         if !has_new || self.state.engine.catalog().is_current(&plan.snapshot) {
             return Ok(false);
         }
-        Box::pin(self.state.has_newer_catalog(plan)).await
+        self.state.has_newer_catalog(plan).await
     }
 
     /// Waits for whoever has locked a plan's relations strongly. Keeps the locks only in an open transaction.
@@ -120,6 +120,7 @@ impl Session {
 }
 
 impl SessionState {
+    #[boxed::future]
     async fn wait_for_relation(&mut self, oid: Oid, mode: ObjectMode, catalog: &Catalog) -> SqlResult<()> {
         let (relation, timeout_ms) = (self.relation(oid), self.host.settings.lock().effective().lock_timeout_ms);
         let storage = catalog.table(oid).map(|table| table.storage_id);

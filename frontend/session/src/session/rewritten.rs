@@ -14,6 +14,7 @@ use crate::session::{Outcome, Session};
 impl Session {
     /// Runs the statements one after the other; each sees what those before it have done. The answer is that of the one that
     /// stands for the change. Where that has no rows, those of the last query are shown.
+    #[boxed::future]
     pub(super) async fn run_rewritten(
         &mut self,
         plan: &Plan,

@@ -56,6 +56,7 @@ impl Session {
     }
 
     /// Makes the staged rows the table's.
+    #[boxed::future]
     pub(super) async fn end_staging(&mut self, staged: Staged, plan: &Plan, eval: &EvalContext) -> SqlResult<()> {
         let before = self.state.transaction().kv.savepoint();
         let adopted =

@@ -21,14 +21,14 @@ impl Session {
         let tag = match statement {
             Statement::Set { name, value, local } => Box::pin(self.set(name, value.as_deref(), *local)).await?,
             Statement::Show(name) => {
-                let of_cluster = Box::pin(self.state.settings_to_show(name)).await?;
+                let of_cluster = self.state.settings_to_show(name).await?;
                 let catalog = self.state.take_snapshot().await?;
                 let rights = Rights::of(&catalog, &self.state.host.current_user(&catalog));
                 return self.state.show(name, &of_cluster, &rights).map(Some);
             }
-            Statement::AlterSystem(change) => Box::pin(self.state.alter_system(change, &mut self.notices)).await?,
-            Statement::Operation(operation) => return Box::pin(self.run_operation(operation)).await.map(Some),
-            Statement::SetSnapshot(name) => Box::pin(self.state.import_snapshot(name)).await?,
+            Statement::AlterSystem(change) => self.state.alter_system(change, &mut self.notices).await?,
+            Statement::Operation(operation) => return self.run_operation(operation).await.map(Some),
+            Statement::SetSnapshot(name) => self.state.import_snapshot(name).await?,
             Statement::Reset(None) => {
                 self.state.host.settings.lock().reset_all();
                 self.state.settings_changed();

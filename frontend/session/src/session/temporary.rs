@@ -72,6 +72,7 @@ impl Session {
     }
 
     /// Empties and drops temporary tables as they asked for, inside the transaction that is about to commit.
+    #[boxed::future]
     pub(super) async fn end_temporary(&mut self) -> SqlResult<()> {
         let touched = std::mem::take(&mut self.temporary.touched);
         if self.state.txn.is_none() {

@@ -13,6 +13,7 @@ use crate::session::{Block, Session, SessionState, Transaction};
 
 impl Session {
     /// PREPARE TRANSACTION: the block ends, whatever happens.
+    #[boxed::future]
     pub(super) async fn prepare_transaction(&mut self, gid: &str) -> SqlResult<CommandTag> {
         match std::mem::replace(&mut self.state.block, Block::None) {
             Block::Explicit => {}

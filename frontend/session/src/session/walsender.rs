@@ -75,7 +75,7 @@ impl Session {
         Box::pin(async move {
             let cancel = self.cancel.clone();
             self.activity.begin(&Arc::from(text), access::clock::micros_now(), None);
-            let answer = cancel.watch(None, Box::pin(self.run_replication(command))).await;
+            let answer = cancel.watch(None, self.run_replication(command)).await;
             if !matches!(answer, Ok(Replicated::Stream(_))) {
                 self.note_end();
             }
@@ -83,6 +83,7 @@ impl Session {
         })
     }
 
+    #[boxed::future]
     async fn run_replication(&mut self, command: Command) -> SqlResult<Replicated> {
         if self.state.block == Block::Failed {
             return Err(in_failed_block());
@@ -179,6 +180,7 @@ impl Session {
     }
 
     /// Stores what the feed's client has confirmed, and lets go of its slot.
+    #[boxed::future]
     pub async fn end_feed(&mut self, feed: Box<Feed>) -> SqlResult<()> {
         let finished = Box::pin(feed.finish()).await;
         self.note_end();
@@ -197,6 +199,7 @@ impl Session {
     }
 
     /// `pg_create_logical_replication_slot`, `pg_replication_slot_advance` and `pg_drop_replication_slot`.
+    #[boxed::future]
     pub(super) async fn run_slot_function(&mut self, call: &RoutineCall, args: &[Datum]) -> SqlResult<Datum> {
         let catalog = self.state.take_snapshot().await?;
         check_replicates(

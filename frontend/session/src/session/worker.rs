@@ -93,6 +93,7 @@ fn free_pid(engine: &Engine) -> SqlResult<i32> {
 
 impl Session {
     /// A session of a subscription's owner.
+    #[boxed::future]
     pub async fn for_subscription(engine: &Engine, subscription: &Subscription) -> SqlResult<Self> {
         // Triggers and foreign keys have had their say at the publisher.
         let settings = [("session_replication_role", "replica")];
@@ -103,6 +104,7 @@ impl Session {
     }
 
     /// A session of a role, which need not be able to connect, with further settings.
+    #[boxed::future]
     pub async fn for_worker(
         engine: &Engine,
         database: Oid,
@@ -127,12 +129,14 @@ impl Session {
     }
 
     /// Has the next statements run as another role. The switch is to end before their transaction does.
+    #[boxed::future]
     pub async fn run_as(&mut self, run_as: RunAs) -> SqlResult<RoleSwitch> {
         let snapshot = self.state.snapshot().await?;
         Ok(self.state.host.switch_role(run_as, &snapshot.catalog))
     }
 
     /// Runs a job's statement on a table, unless the table has another name or owner by now.
+    #[boxed::future]
     pub async fn execute_on(
         &mut self,
         target: &JobTarget,
@@ -146,12 +150,14 @@ impl Session {
     }
 
     /// Runs one statement without parameters.
+    #[boxed::future]
     pub async fn execute_text(&mut self, statement: &str) -> SqlResult<Outcome> {
         let prepared = Box::pin(self.prepare(statement, &[])).await?;
         Box::pin(self.execute(&prepared, Vec::new())).await
     }
 
     /// The first value that a statement answers.
+    #[boxed::future]
     pub async fn first_value(&mut self, statement: &str) -> SqlResult<Option<Datum>> {
         let Outcome::Rows { fields, mut rows } = self.execute_text(statement).await? else { return Ok(None) };
         while let Some(batch) = rows.next().await? {
@@ -163,6 +169,7 @@ impl Session {
     }
 
     /// Writes an origin in the open transaction. Fails with 40001 unless it stands at `from`: another worker has moved it then.
+    #[boxed::future]
     pub async fn advance_origin(&mut self, from: Option<u64>, origin: Origin) -> SqlResult<()> {
         let txn = &mut self.state.transaction().kv;
         if records::lock::<Origin>(txn, &origin.name()).await?.map(|stored| stored.lsn) != from {

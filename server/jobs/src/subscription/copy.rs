@@ -19,6 +19,7 @@ const TABLES_AT_ONCE: usize = 4;
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// Copies the tables that have no origin yet. One that is no longer published is left alone.
+#[boxed::future]
 pub(super) async fn missing_tables(
     running: &Running,
     subscription: &Subscription,

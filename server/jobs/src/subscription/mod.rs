@@ -46,7 +46,7 @@ fn job_target(table: &TableDescriptor, catalog: &Catalog) -> SqlResult<JobTarget
 
 pub(crate) async fn run(running: &Running, subscription: &Subscription) -> SqlResult<()> {
     let client = running.engine.client();
-    Box::pin(copy::missing_tables(running, subscription, &Origin::of(client, subscription.oid).await?)).await?;
+    copy::missing_tables(running, subscription, &Origin::of(client, subscription.oid).await?).await?;
     let mut applier = Applier::new(&running.engine, subscription, Origin::of(client, subscription.oid).await?).await?;
     let mut publisher = Publisher::connect(&subscription.connection, &subscription.name, true).await?;
     let slot = subscription.slot.as_deref().unwrap_or_default();

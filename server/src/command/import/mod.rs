@@ -61,6 +61,7 @@ async fn column(connection: &mut Connection, query: &str) -> Result<Vec<String>,
 }
 
 impl Import {
+    #[boxed::future]
     pub async fn run(self) -> Result<(), CommandError> {
         let mut from =
             client::Target { application_name: "sharddb import".to_owned(), ..client::Target::parse(&self.from)? };

@@ -17,6 +17,7 @@ pub trait Conditions: Send {
 
 impl<'a> TableCheck<'a> {
     /// Reads every column of every row.
+    #[boxed::future]
     pub async fn check_rows(&mut self, conditions: &mut dyn Conditions) -> SqlResult<()> {
         let (checks, mut references) = (self.checks()?, References::of(self.table, self.catalog)?);
         let mut decoder = PartDecoder::new(self.table, 0..self.table.columns.len())?;
@@ -43,6 +44,7 @@ impl<'a> TableCheck<'a> {
     }
 
     /// Only that each row is stored under its primary key.
+    #[boxed::future]
     pub async fn check_primary_index(&mut self) -> SqlResult<()> {
         let key = self.table.primary().columns.iter().filter_map(|key| self.table.position(key.column));
         let mut decoder = PartDecoder::new(self.table, key)?;

@@ -33,6 +33,7 @@ pub(super) struct Scan {
 
 impl CheckReader {
     /// A new snapshot, and the catalog of a database as of then.
+    #[boxed::future]
     pub async fn open(
         store: &Store,
         database: Oid,

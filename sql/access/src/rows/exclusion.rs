@@ -138,6 +138,7 @@ impl TableWriter {
 
     /// Checks a row that was written against exclusion constraints, or has it checked later. What was there before it has the
     /// same values if nothing else is said.
+    #[boxed::future]
     pub async fn check_exclusions(
         &self,
         (row_key, row): (&Bytes, &[Datum]),

@@ -64,6 +64,7 @@ pub async fn lock_latest(txn: &mut kv::Txn, keys: &[Bytes], lock: kv::RowLock) -
 
 /// Waits for the row whose version of `seen_at` was the newest at a key. It has no value if it has left the key by then, even if
 /// another row has come there.
+#[boxed::future]
 pub async fn lock_same_row(
     txn: &mut kv::Txn,
     key: &Bytes,

@@ -87,7 +87,7 @@ impl Pointers {
         if keys.is_empty() {
             return Ok(pointers);
         }
-        let (reader, _pin) = Box::pin(txn.newest_reader()).await?;
+        let (reader, _pin) = txn.newest_reader().await?;
         let values = Box::pin(reader.get(&keys)).await?;
         for (key, value) in keys.into_iter().zip(values) {
             pointers.0.insert(key, row::pointers(&value.unwrap_or_default()).collect());

@@ -214,7 +214,7 @@ impl TableWriter {
             }
             self.put_new(new, &waiting, env)?;
             if self.has_exclusions() {
-                Box::pin(self.check_exclusions((&new.key, &new.row), None, env))
+                self.check_exclusions((&new.key, &new.row), None, env)
                     .await
                     .map_err(|error| at_line(error, new.line))?;
             }
@@ -291,7 +291,7 @@ impl TableWriter {
         }
         if self.has_exclusions() {
             // Under a new key it is a new row to concurrent checks, and to those that wait.
-            Box::pin(self.check_exclusions((&new_key, &change.new), (!moved).then_some(&change.old), env)).await?;
+            self.check_exclusions((&new_key, &change.new), (!moved).then_some(&change.old), env).await?;
         }
         Ok(())
     }

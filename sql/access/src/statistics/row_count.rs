@@ -20,6 +20,7 @@ pub struct RowCount {
 
 impl RowCount {
     /// Counts the committed rows of a table and those that the transaction has written.
+    #[boxed::future]
     pub async fn read(txn: &mut kv::Txn, table: &TableDescriptor, cancel: &CancelHandle) -> SqlResult<Self> {
         let mut count = Self::default();
         let mut scanner = TableScanner::new(txn, table, &[]).await?;

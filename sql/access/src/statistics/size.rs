@@ -32,6 +32,7 @@ pub struct Probe {
 
 impl Probe {
     /// Reads the first entries.
+    #[boxed::future]
     pub async fn read(client: &kv::Client, table: &TableDescriptor, index: IndexId) -> SqlResult<Self> {
         let mut txn = client.begin(kv::TxnOptions { read_only: true, ..kv::TxnOptions::default() });
         let mut spans = key::index_spans(table, index).into_iter();

@@ -48,6 +48,7 @@ impl Build {
     ///
     /// # Errors
     /// 23505 for rows that a unique index cannot have; 40001 if it is dropped meanwhile.
+    #[boxed::future]
     pub async fn fill(self, env: &dyn Env, eval: &EvalContext) -> SqlResult<Option<(Arc<TableDescriptor>, RowCount)>> {
         let snapshot = env.store().catalog().get(self.database).await?;
         let (table, _) = self.find(&snapshot.catalog).ok_or_else(dropped)?;

@@ -44,6 +44,7 @@ impl Build {
     }
 
     /// Locks the claim for as long as the answer lives; `None` if somebody else has it.
+    #[boxed::future]
     pub async fn claim(self, env: &dyn Env) -> SqlResult<Option<kv::Txn>> {
         let mut txn = env.store().client().begin(kv::TxnOptions::default());
         let locked = txn.lock(&[catalog_store::builder_key(self.index)], CLAIM).await?;
@@ -63,6 +64,7 @@ impl Build {
     }
 
     /// Lets readers use the index.
+    #[boxed::future]
     pub async fn complete(self, changes: &mut Changes<'_>) -> SqlResult<()> {
         changes.lock_for_maintenance(&[self.table], WaitPolicy::Block).await?;
         let mut table = TableDescriptor::clone(self.find(&changes.draft.catalog).ok_or_else(dropped)?.0);
@@ -75,6 +77,7 @@ impl Build {
     }
 
     /// Drops the index, unless it has become ready, and the note. The caller has the claim.
+    #[boxed::future]
     pub async fn undo(self, env: &dyn Env) -> SqlResult<()> {
         let mut patience = Patience::new(UNDO_WAIT_MS);
         loop {
@@ -135,6 +138,7 @@ impl Patience {
     }
 
     /// Lets the writers have their turn after a try that has waited in vain. Any other failure is final.
+    #[boxed::future]
     pub async fn after(&mut self, error: SqlError) -> SqlResult<()> {
         if error.state() != SqlState::LockNotAvailable || self.until.is_some_and(|until| Instant::now() >= until) {
             return Err(error);
@@ -152,6 +156,7 @@ fn dropped() -> SqlError {
 }
 
 /// Drops the indexes whose builders are gone.
+#[boxed::future]
 pub async fn drop_abandoned(env: &dyn Env) -> SqlResult<()> {
     let (start, end) = catalog_store::building_span();
     let notes = env.store().client().begin(kv::TxnOptions::default()).scan_all(start, end).await?;

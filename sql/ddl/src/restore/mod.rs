@@ -65,6 +65,7 @@ struct Plan {
 }
 
 /// Carries out a job and ends it, unless it was cancelled or taken over meanwhile.
+#[boxed::future]
 pub async fn restore(env: &dyn Env, source: &dyn Source, target: &RestoreTarget, job: &Job) -> SqlResult<()> {
     let database = if let RestoreTarget::Table(table) = target { table.into } else { POSTGRES_DATABASE };
     let mut change = SystemChange::new(env, database);

@@ -2,6 +2,7 @@
 
 use std::{sync::mpsc, thread, time::Duration};
 
+use crypt3_rs::crypt::{bcrypt, bsdi, md5, unix};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, interrupt};
 
@@ -80,6 +81,18 @@ fn check_work(salt: &str) -> SqlResult<()> {
     }
 }
 
+/// By the algorithm that the salt names; `None` for a salt that it does not take.
+#[allow(deprecated, reason = "the weak algorithms are there for hashes that were made with them")]
+fn hash(password: &str, salt: &str) -> Option<String> {
+    let hashed = match salt.as_bytes() {
+        [b'$', b'2', ..] => bcrypt::hash_with(salt, password),
+        [b'$', ..] => md5::hash_with(salt, password),
+        [b'_', ..] => bsdi::hash_with(salt, password),
+        _ => unix::hash_with(salt, password),
+    };
+    Some(hashed.ok()?.as_str().to_owned())
+}
+
 fn crypt(password: &str, salt: &str) -> SqlResult<String> {
     if !salt.is_ascii() || salt.len() < 2 {
         return Err(invalid("invalid salt"));
@@ -91,14 +104,13 @@ fn crypt(password: &str, salt: &str) -> SqlResult<String> {
     let (sender, hashed) = mpsc::sync_channel(1);
     // The library never asks whether to go on. This thread does, which is what keeps it from holding up other sessions.
     thread::scope(|scope| {
-        let hashing =
-            thread::Builder::new().spawn_scoped(scope, move || sender.send(pwhash::unix::crypt(password, salt)));
+        let hashing = thread::Builder::new().spawn_scoped(scope, move || sender.send(hash(password, salt)));
         let hashing = hashing.map_err(|error| SqlError::internal(format!("no thread for a password hash: {error}")))?;
         let mut stopped = Ok(());
         let hash = loop {
             match hashed.recv_timeout(POLL) {
                 Err(mpsc::RecvTimeoutError::Timeout) => stopped = stopped.and(interrupt::check_now()),
-                other => break other.ok().and_then(Result::ok),
+                other => break other.ok().flatten(),
             }
         };
         let hash = hash.filter(|_| hashing.join().is_ok());

@@ -23,6 +23,7 @@ use crate::{Source, array};
 type Rows = Vec<Vec<Datum>>;
 
 /// The rows of a table of the schema `sharddb`; `None` if there is none of this name.
+#[boxed::future]
 pub async fn rows(name: &str, store: &catalog_store::Store, source: &Source<'_>) -> SqlResult<Option<Rows>> {
     let (client, cluster) = (store.client(), store.client().meta().cluster());
     // Nodes and jobs are asked for often, and need none.

@@ -270,7 +270,7 @@ impl Run<'_> {
         fill(self.reader()?, entries).await.map_err(Stop::Read)?;
         let lacking = lacking_values(&mut found, leaf.decoder.columns());
         if !lacking.is_empty() {
-            Box::pin(self.expand_rows(lacking, leaf.decoder.columns())).await?;
+            self.expand_rows(lacking, leaf.decoder.columns()).await?;
         }
         frames.into_iter().zip(found).map(|(frame, found)| self.decoded(read, leaf, frame, found)).collect()
     }

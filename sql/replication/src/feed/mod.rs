@@ -52,6 +52,7 @@ pub struct Feed {
 }
 
 impl Feed {
+    #[boxed::future]
     pub async fn start(client: &kv::Client, slot: ActiveSlot, request: FeedRequest) -> SqlResult<Self> {
         let sent = request.from.max(slot.confirmed());
         if sent > client.timestamp().await?.next().0 {
@@ -96,6 +97,7 @@ impl Feed {
     }
 
     /// Stores what the client has confirmed, if that is due.
+    #[boxed::future]
     pub async fn keep_slot(&mut self) -> SqlResult<()> {
         if self.stored_at.elapsed() < STORE_INTERVAL {
             return Ok(());
@@ -109,6 +111,7 @@ impl Feed {
         kept.or_else(|error| if error.state().is_transient() { Ok(()) } else { Err(error) })
     }
 
+    #[boxed::future]
     pub async fn finish(mut self) -> SqlResult<()> {
         self.reader.abort();
         // It must not set the session's catalog any more.

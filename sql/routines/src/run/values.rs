@@ -125,7 +125,7 @@ impl Run {
             _ if target.steps.is_empty() => value,
             Oid::HSTORE | Oid::JSONB => {
                 let before = self.present_value(slot, place);
-                Box::pin(self.with_member(session, (whole, before), target, value)).await?
+                self.with_member(session, (whole, before), target, value).await?
             }
             _ => {
                 let indexes = self.indexes(session, target).await?;
@@ -175,6 +175,7 @@ impl Run {
     }
 
     /// An hstore or jsonb value with another value under the target's subscripts, as UPDATE makes it.
+    #[boxed::future]
     async fn with_member(
         &mut self,
         session: &mut dyn Host,

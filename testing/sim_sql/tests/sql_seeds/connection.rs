@@ -177,7 +177,7 @@ impl Connection {
         let work = async {
             let answer = Box::pin(execute(session, text)).await;
             if answer.is_err() {
-                Box::pin(session.abort()).await;
+                session.abort().await;
             }
             answer
         };

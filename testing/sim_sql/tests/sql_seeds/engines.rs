@@ -71,7 +71,7 @@ async fn keep_reclaiming(engine: Engine) {
 }
 
 async fn reclaim(engine: &Engine) -> SqlResult<()> {
-    Box::pin(engine.drop_abandoned_indexes()).await?;
+    engine.drop_abandoned_indexes().await?;
     Box::pin(engine.reclaim(engine.client().report_safe_point().await?)).await?;
-    Box::pin(engine.release_unused_shards()).await
+    engine.release_unused_shards().await
 }

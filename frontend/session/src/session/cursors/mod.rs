@@ -189,6 +189,7 @@ impl Session {
     }
 
     /// The transaction is going to commit: cursors WITH HOLD read the rest of their rows, the others end.
+    #[boxed::future]
     pub(super) async fn keep_held_cursors(&mut self) -> SqlResult<()> {
         self.close_cursors(|cursor| !cursor.hold);
         let late = self.cursors.iter().filter(|(_, cursor)| cursor.late.lock().is_some());

@@ -49,6 +49,7 @@ fn require_superuser(caller: &Caller, what: &str) -> SqlResult<()> {
 }
 
 impl Session {
+    #[boxed::future]
     pub(super) async fn run_operation(&mut self, operation: &Operation) -> SqlResult<Outcome> {
         let tag = operation.tag();
         if self.state.block != Block::None || self.state.txn.is_some() {

@@ -50,7 +50,7 @@ impl Session {
                 return Box::pin(self.fold(fold, args)).await;
             }
             if let Some(query) = &call.locking_query {
-                return Ok(shaped(call, Box::pin(self.run_locking_subquery(query, &args)).await?));
+                return Ok(shaped(call, self.run_locking_subquery(query, &args).await?));
             }
             if routine.strict && args.iter().any(Datum::is_null) {
                 return Ok(shaped(call, if routine.returns_set { Vec::new() } else { vec![Datum::Null] }));
@@ -59,7 +59,7 @@ impl Session {
             let rows = match routine.language {
                 Language::Sql | Language::StandardSql => routines::run_sql(self, call, args).await,
                 Language::PlPgSql => routines::run_plpgsql(self, call, args).await,
-                Language::Internal if routine.is_of_session() => Box::pin(self.run_session_function(call, args)).await,
+                Language::Internal if routine.is_of_session() => self.run_session_function(call, args).await,
                 Language::Internal => routines::run_sql(self, call, args).await,
             };
             self.leave(outside);
@@ -96,6 +96,7 @@ impl Session {
     }
 
     /// The rows of a correlated subquery for one outer row, at the snapshot of the statement around it.
+    #[boxed::future]
     async fn run_locking_subquery(&mut self, query: &plan::Query, args: &[Datum]) -> SqlResult<Vec<Datum>> {
         if self.state.transaction().mode.read_only {
             let message = "cannot execute SELECT FOR UPDATE in a read-only transaction";

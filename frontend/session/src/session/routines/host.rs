@@ -54,7 +54,7 @@ impl Host for Session {
         params: &'s [Datum],
         taken: Option<usize>,
     ) -> BoxFuture<'s, SqlResult<Executed>> {
-        Box::pin(self.run_inside_for(plan, params, taken))
+        self.run_inside_for(plan, params, taken)
     }
 
     fn run_text<'s>(
@@ -111,7 +111,7 @@ impl Host for Session {
     }
 
     fn end_transaction(&mut self, commit: bool, chain: bool) -> BoxFuture<'_, SqlResult<()>> {
-        Box::pin(self.end_transaction_inside(commit, chain))
+        self.end_transaction_inside(commit, chain)
     }
 
     fn raise_notice(&mut self, notice: Notice) -> SqlResult<()> {

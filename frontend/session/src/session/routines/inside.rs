@@ -85,6 +85,7 @@ impl Session {
     }
 
     /// The same for a reader that takes no more than `taken` rows, which is all that a query then locks.
+    #[boxed::future]
     pub(super) async fn run_inside_for(
         &mut self,
         plan: &Arc<Plan>,

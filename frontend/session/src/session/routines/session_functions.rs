@@ -11,10 +11,11 @@ use crate::session::{Session, checks};
 
 impl Session {
     /// The rows of one of them; the arguments are not NULL.
+    #[boxed::future]
     pub(super) async fn run_session_function(&mut self, call: &RoutineCall, args: Vec<Datum>) -> SqlResult<Vec<Datum>> {
         let value = match (call.routine.name.as_str(), args.as_slice()) {
-            (_, args) if call.routine.is_of_amcheck() => Box::pin(checks::check_btree(self, args)).await?,
-            (SHARDDB_CHECK, args) => return Box::pin(checks::check_relation(self, call, args)).await,
+            (_, args) if call.routine.is_of_amcheck() => checks::check_btree(self, args).await?,
+            (SHARDDB_CHECK, args) => return checks::check_relation(self, call, args).await,
             ("pg_event_trigger_ddl_commands", _) => return self.routines.ddl_events.commands(call),
             ("pg_event_trigger_dropped_objects", _) => return self.routines.ddl_events.dropped_objects(call),
             ("query_to_xml", [Datum::Text(query), Datum::Bool(nulls), Datum::Bool(forest), Datum::Text(namespace)]) => {
@@ -24,7 +25,7 @@ impl Session {
             ("pg_get_publication_tables", [Datum::Text(name)]) => {
                 return publication_tables(call, &*self.state.take_snapshot().await?, name);
             }
-            (name, args) if name.contains("_replication_slot") => Box::pin(self.run_slot_function(call, args)).await?,
+            (name, args) if name.contains("_replication_slot") => self.run_slot_function(call, args).await?,
             // No log has every commit, but timestamps order them all.
             ("pg_current_wal_lsn" | "pg_current_wal_insert_lsn" | "pg_current_wal_flush_lsn", _) => {
                 Datum::Extended(Extended::Lsn(Lsn(self.state.engine.client().timestamp().await?.0)))

@@ -114,6 +114,7 @@ impl Session {
     }
 
     /// COMMIT or ROLLBACK of a procedure. A new transaction begins with its next statement.
+    #[boxed::future]
     pub(super) async fn end_transaction_inside(&mut self, commit: bool, chain: bool) -> SqlResult<()> {
         let mode = self.state.txn.as_ref().map(|txn| txn.mode);
         self.hold_pinned_cursors().await?;

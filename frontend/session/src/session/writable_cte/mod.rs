@@ -42,6 +42,7 @@ type Ready = (Statement, Vec<Statement>);
 
 impl Session {
     /// Runs the WITH statements and then the statement itself.
+    #[boxed::future]
     pub(super) async fn run_changing(
         &mut self,
         plan: &Plan,
@@ -69,7 +70,7 @@ impl Session {
     async fn run_parts(&mut self, plan: &Plan, eval: &EvalContext, params: &[Datum]) -> SqlResult<Outcome> {
         let Some(dequeue) = Dequeue::of(&plan.statement) else {
             let ready = self.run_with(plan, plan.statement.clone(), eval, params).await?;
-            return Box::pin(self.run_main(plan, ready, eval, params)).await;
+            return self.run_main(plan, ready, eval, params).await;
         };
         let rows = self.first_locked_rows((dequeue.locking, Some(&plan.change.rows)), usize::MAX, eval, params).await?;
         if let [row] = &rows[..]
@@ -79,9 +80,10 @@ impl Session {
         }
         let mut main = dequeue.main.clone();
         fill(&mut main, &vec![(dequeue.at, rows)], 0)?;
-        Box::pin(self.run_main(plan, (main, Vec::new()), eval, params)).await
+        self.run_main(plan, (main, Vec::new()), eval, params).await
     }
 
+    #[boxed::future]
     async fn run_main(
         &mut self,
         plan: &Plan,
