@@ -151,7 +151,6 @@ impl Server {
     }
 
     /// Stops: no new connections, idle sessions end, running statements have `grace` to finish and are cancelled then.
-    #[boxed::future]
     pub async fn shutdown(self, grace: Duration) {
         self.accepting.iter().for_each(AbortHandle::abort);
         self.connections.close();

@@ -277,7 +277,6 @@ impl Instance {
     }
 
     /// Stops in order: clients first, storage last.
-    #[boxed::future]
     pub async fn stop(self) {
         self.status.ready.store(false, Ordering::Release);
         drop(self.background);

@@ -1,4 +1,4 @@
-//! Sessions: transaction control, prepared statements, cursors, routines and triggers.
+//! Sessions: transaction control, prepared statements and cursors.
 //!
 //! Called by the frontend through [`Engine`] and [`Session`].
 //!
@@ -6,7 +6,7 @@
 //! 1. [`Session::parse`] splits a query string; a text that was seen before is recognized without parsing.
 //! 2. [`Session::prepare`] binds it against the catalog snapshot of the session's transaction.
 //! 3. [`Session::execute`] runs it: transaction control in the session itself, a read by key as a point get, everything
-//!    else through `query`, `dml` or `ddl`.
+//!    else through `query`, `dml`, `triggers` or `ddl`.
 //! 4. The caller drains the [`Outcome`].
 //!
 //! Does not: speak the wire protocol (the frontend does); know shards or Raft.

@@ -38,7 +38,6 @@ pub fn in_order(condition: &Expr) -> Expr {
     all_of(policies.into_iter().chain(others).cloned().collect())
 }
 
-/// All of some conditions.
 /// One condition for some that must all be true.
 pub fn all_of(mut conditions: Vec<Expr>) -> Expr {
     if conditions.len() == 1 { conditions.swap_remove(0) } else { Expr::And(conditions) }

@@ -1,80 +1,34 @@
 //! A client's session: settings, transaction state, prepared statements and cursors.
+//!
+//! [`core`] has its state. A statement passes through [`prepare`], [`execute`] or [`utility`], and [`commit`]. On the way it may call
+//! [`routines`], and its expressions ask the [`environment`].
 
-mod admission;
-mod advisory;
-mod alter_system;
-mod as_of;
-mod audit;
-mod background;
-mod checks;
-mod client_encoding;
-mod concurrently;
-mod conditions;
-mod conforming;
-mod constraints;
-mod control;
-mod copy_files;
-mod copy_streams;
+mod commit;
 mod core;
-mod counting;
-mod cursors;
-mod defining;
-mod domains;
 mod elevated;
-mod event_triggers;
+mod environment;
 mod execute;
-mod explain;
-mod exported_snapshots;
-mod function_calls;
-mod host;
-mod joined;
-mod listed;
-mod listening;
-mod locking;
-mod maintenance;
-mod merge;
-mod named;
-mod notice;
-mod notice_queue;
-mod observed;
-mod operations;
-mod outcome;
-mod own_catalog;
-mod pending_changes;
-mod pipeline;
-mod planning;
-mod prepared;
-mod recheck;
-mod relation_locks;
-mod rewritten;
+mod prepare;
 mod routines;
-mod schema_elements;
-mod seen_transactions;
-mod sizes;
-mod staged_copy;
-mod statement_retry;
-mod statements;
-mod temporary;
-mod transaction;
-mod trigger_host;
-mod two_phase;
-mod walsender;
-mod weak_host;
+mod utility;
 mod worker;
-mod writable_cte;
 
-pub(crate) use advisory::ShownLock;
-pub(crate) use background::OwnerContext;
-pub use copy_streams::{CopyIn, CopyOut};
 pub use elevated::Elevated;
-pub(crate) use host::SessionHost;
-pub use notice_queue::NoticeStream;
-pub use observed::Observation;
-pub use outcome::Outcome;
-pub use prepared::{Columns, Parsed, Prepared};
-pub(crate) use transaction::{Block, Mode, Transaction};
-pub use walsender::Replicated;
 pub use worker::JobTarget;
 
+pub(crate) use self::{
+    commit::transaction::{Block, Mode, Transaction},
+    environment::{advisory::ShownLock, background::OwnerContext, host::SessionHost},
+};
+pub use self::{
+    environment::notice_queue::NoticeStream,
+    execute::{
+        copy_streams::{CopyIn, CopyOut},
+        observed::Observation,
+        outcome::Outcome,
+    },
+    prepare::prepared::{Columns, Parsed, Prepared},
+    utility::walsender::Replicated,
+};
 pub(crate) use crate::session::core::SessionState;
 pub use crate::session::core::{Session, SessionStart, TransactionStatus};

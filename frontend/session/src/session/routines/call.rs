@@ -38,7 +38,7 @@ pub(super) struct Outside {
 
 impl Session {
     /// Calls a routine with values for all of its inputs.
-    pub(in crate::session) fn call_routine<'s>(
+    pub(crate) fn call_routine<'s>(
         &'s mut self,
         call: &'s RoutineCall,
         args: Vec<Datum>,
@@ -68,7 +68,7 @@ impl Session {
     }
 
     /// Calls a trigger's function.
-    pub(in crate::session) fn call_trigger<'s>(&'s mut self, firing: &'s Firing<'s>) -> Link<'s, SqlResult<Datum>> {
+    pub(crate) fn call_trigger<'s>(&'s mut self, firing: &'s Firing<'s>) -> Link<'s, SqlResult<Datum>> {
         let chain = Arc::clone(&self.routines.chain);
         Link::new(&chain, async move {
             let outside = self.enter(firing.routine)?;
@@ -80,7 +80,7 @@ impl Session {
     }
 
     /// Calls the function of an event trigger.
-    pub(in crate::session) fn call_event_trigger<'s>(
+    pub(crate) fn call_event_trigger<'s>(
         &'s mut self,
         function: &'s Arc<RoutineDescriptor>,
         event: DdlEvent,

@@ -18,7 +18,7 @@ use routines::{Inner, PureBody};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, SqlType};
 
-use crate::session::{core::apply_settings, host::SessionHost};
+use crate::session::{core::apply_settings, environment::host::SessionHost};
 
 /// Functions that a session keeps planned. A table has few of them, and a statement changes few tables.
 const KEPT_MAX: usize = 32;
@@ -29,7 +29,7 @@ const RUNNING_MAX: usize = 32;
 
 /// Functions that a session has called so, planned.
 #[derive(Default)]
-pub(in crate::session) struct ComputedFunctions {
+pub(crate) struct ComputedFunctions {
     /// Those that do not run now.
     idle: Mutex<Vec<Computed>>,
     running: AtomicUsize,
@@ -45,7 +45,7 @@ struct Computed {
 
 impl SessionHost {
     /// Whether a function only computes.
-    pub(in crate::session) fn can_compute(&self, env: &EvalContext, call: CatalogCall<'_>) -> SqlResult<bool> {
+    pub(crate) fn can_compute(&self, env: &EvalContext, call: CatalogCall<'_>) -> SqlResult<bool> {
         // One that calls itself is asked about itself.
         let _running = Running::begin(&self.computed.running)?;
         let found = self.take_computed(env, call)?;
@@ -58,7 +58,7 @@ impl SessionHost {
     ///
     /// # Errors
     /// What the function answers; 0A000 if it does more.
-    pub(in crate::session) fn computed_value(
+    pub(crate) fn computed_value(
         &self,
         env: &EvalContext,
         call: CatalogCall<'_>,

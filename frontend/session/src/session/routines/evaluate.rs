@@ -14,7 +14,7 @@ use crate::session::Session;
 
 impl Session {
     /// An expression's value.
-    pub(in crate::session) fn value<'s>(&'s mut self, expr: &'s Expr, over: Over<'s>) -> Deep<'s, SqlResult<Datum>> {
+    pub(crate) fn value<'s>(&'s mut self, expr: &'s Expr, over: Over<'s>) -> Deep<'s, SqlResult<Datum>> {
         if let Some(value) = self.value_at_once(expr, over) {
             return Deep::done(value);
         }
@@ -102,7 +102,7 @@ impl Session {
     }
 
     /// An expression with subqueries as the one value of a query of its own, in which WITH may have named others.
-    pub(in crate::session) async fn asked(&mut self, expr: &Expr, over: Over<'_>, ctes: &[Cte]) -> SqlResult<Datum> {
+    pub(crate) async fn asked(&mut self, expr: &Expr, over: Over<'_>, ctes: &[Cte]) -> SqlResult<Datum> {
         let mut expr = expr.clone();
         plan::visit::bind_row(&mut expr, over.row);
         let fields = vec![Field { name: String::new(), sql_type: expr.sql_type(), origin: (0, 0) }];

@@ -12,7 +12,7 @@ use routines::{Callers, Cursors, DynamicParameters, Host, Inner, Programs};
 use sql_error::{Notice, SqlError, SqlResult};
 use types::{Datum, SqlType};
 
-use crate::session::{Session, statement_retry::is_stale};
+use crate::session::{Session, execute::statement_retry::is_stale};
 
 impl Host for Session {
     fn programs(&mut self) -> &mut Programs {

@@ -12,11 +12,14 @@ use routines::Inner;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
-use crate::session::{Outcome, Session, SessionState, audit::AuditedStatement, execute::rows_outcome};
+use crate::session::{
+    Outcome, Session, SessionState,
+    execute::{audit::AuditedStatement, dispatch::rows_outcome},
+};
 
 impl Session {
     /// Catalog and settings as the next statement of a routine sees them.
-    pub(in crate::session) async fn inner(&mut self) -> SqlResult<Arc<Inner>> {
+    pub(crate) async fn inner(&mut self) -> SqlResult<Arc<Inner>> {
         if let Some(inner) = self.present_inner() {
             return Ok(inner);
         }

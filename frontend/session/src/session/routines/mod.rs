@@ -47,7 +47,7 @@ pub(super) struct Routines {
     pub(super) may_commit: bool,
     /// How many rows are taken of the locking query that is about to start.
     pub(super) rows_taken: Option<usize>,
-    pub(super) ddl_events: crate::session::event_triggers::DdlEvents,
+    pub(super) ddl_events: crate::session::utility::event_triggers::DdlEvents,
     inner: Option<Arc<Inner>>,
     /// Those that have been read and planned.
     programs: Programs,

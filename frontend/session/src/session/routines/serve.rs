@@ -31,19 +31,14 @@ const CURSOR_ROWS: usize = 32;
 
 impl Session {
     /// Starts a query, with the row keys of some of its tables.
-    pub(in crate::session) async fn start_query(
-        &mut self,
-        query: &Query,
-        params: &[Datum],
-        keys: &[usize],
-    ) -> SqlResult<Served> {
+    pub(crate) async fn start_query(&mut self, query: &Query, params: &[Datum], keys: &[usize]) -> SqlResult<Served> {
         let context = self.run_context().await?;
         self.start_hoisted(context, query, params, keys).await
     }
 
     /// The same, once it is the query's turn, for whoever takes all rows before anything else happens: with [`Self::serve_all`], if
     /// routines are called. With `interprets`, the row interpreter tries it first.
-    pub(in crate::session) async fn start_in_turn(
+    pub(crate) async fn start_in_turn(
         &mut self,
         query: &Query,
         params: &[Datum],
@@ -54,7 +49,7 @@ impl Session {
     }
 
     /// Starts the query of a cursor.
-    pub(in crate::session) async fn start_query_of_cursor(
+    pub(crate) async fn start_query_of_cursor(
         &mut self,
         query: &Query,
         params: &[Datum],
@@ -66,7 +61,7 @@ impl Session {
     }
 
     /// Starts a query after the calls whose values its indexes can use.
-    pub(in crate::session) async fn start_hoisted(
+    pub(crate) async fn start_hoisted(
         &mut self,
         mut context: RunContext,
         query: &Query,
@@ -82,7 +77,7 @@ impl Session {
     }
 
     /// Runs a query for EXPLAIN ANALYZE and drops its rows.
-    pub(in crate::session) async fn analyzed(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Explained> {
+    pub(crate) async fn analyzed(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Explained> {
         let mut context: RunContext = self.run_context().await?;
         let hoisted = self.hoist_stable_calls(query, params, &context.eval).await?;
         let (query, params) = hoisted.as_ref().map_or((query, params), Hoisted::parts);
@@ -95,7 +90,7 @@ impl Session {
     }
 
     /// The next rows of a query; `None` at the end.
-    pub(in crate::session) async fn next_served(&mut self, served: &mut Served) -> SqlResult<Option<RecordBatch>> {
+    pub(crate) async fn next_served(&mut self, served: &mut Served) -> SqlResult<Option<RecordBatch>> {
         if !served.calls_routines {
             return served.batches.next().await.transpose().map_err(|error| fragment::from_datafusion(&error));
         }
@@ -135,7 +130,7 @@ impl Session {
     }
 
     /// All rows of a query that calls routines.
-    pub(in crate::session) async fn serve_all(&mut self, mut served: Served) -> SqlResult<RowStream> {
+    pub(crate) async fn serve_all(&mut self, mut served: Served) -> SqlResult<RowStream> {
         let memory = self.state.engine.queries().reservation("rows of functions");
         let (mut whole, mut small) = (Vec::new(), Vec::new());
         while let Some(batch) = self.next_served(&mut served).await? {

@@ -7,7 +7,7 @@ use routines::DynamicParameters;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Extended, extended::Lsn};
 
-use crate::session::{Session, checks};
+use crate::session::{Session, utility::checks};
 
 impl Session {
     /// The rows of one of them; the arguments are not NULL.

@@ -16,7 +16,7 @@ use crate::session::{Outcome, Session};
 
 impl Session {
     /// CALL by a client.
-    pub(in crate::session) async fn run_call(
+    pub(crate) async fn run_call(
         &mut self,
         plan: &Plan,
         call: &RoutineCall,
@@ -52,7 +52,7 @@ impl Session {
     }
 
     /// DO.
-    pub(in crate::session) async fn run_do(&mut self, language: &str, body: &str) -> SqlResult<Outcome> {
+    pub(crate) async fn run_do(&mut self, language: &str, body: &str) -> SqlResult<Outcome> {
         match language {
             "plpgsql" => {}
             "sql" => {

@@ -44,7 +44,7 @@ pub(super) struct Descriptor {
 
 /// Those of a transaction.
 #[derive(Debug, Default)]
-pub(in crate::session) struct Descriptors(Vec<Option<Descriptor>>);
+pub(crate) struct Descriptors(Vec<Option<Descriptor>>);
 
 impl Descriptors {
     /// Gives a new one the first number that is free.
@@ -83,7 +83,7 @@ impl Descriptors {
     }
 
     /// What was opened since a savepoint is closed with it.
-    pub(in crate::session) fn rollback_to(&mut self, savepoint: u64) {
+    pub(crate) fn rollback_to(&mut self, savepoint: u64) {
         self.0
             .iter_mut()
             .filter(|slot| slot.is_some_and(|open| open.savepoint >= savepoint))

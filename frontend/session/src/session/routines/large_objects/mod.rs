@@ -11,7 +11,7 @@ use catalog::{
     large_object::BYTES_MAX,
     rights::{ObjectKind, Privileges, Rights, denied, must_own},
 };
-pub(in crate::session) use descriptors::Descriptors;
+pub(crate) use descriptors::Descriptors;
 use descriptors::{Access, Descriptor};
 use plan::RoutineCall;
 use routines::Inner;

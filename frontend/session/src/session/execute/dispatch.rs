@@ -1,0 +1,543 @@
+//! Running prepared statements.
+//!
+//! A future is as large as the largest one that it awaits, and is copied each time it is made. So the steps that every statement
+//! passes through box what only some statements do.
+//!
+//! An `async fn` is compiled again, with all that it awaits, in each crate that awaits it. So the ways into the executor answer a
+//! `BoxFuture` and are never inlined.
+
+use std::{pin::pin, sync::Arc, time::Instant};
+
+use access::{clock::micros_now, eval, eval::Over, point_get::KeyedSelect, rows::has_left_partition};
+use catalog::Catalog;
+use dml::{Dml, Written};
+use executable::{Plan, Work};
+use functions::EvalContext;
+use futures::future::BoxFuture;
+use plan::{Ddl, Query, Statement};
+use query::{
+    RunContext,
+    interpreter::{RowPlan, Sources},
+};
+use results::{CommandTag, RowStream};
+use sql_error::{SqlError, SqlResult, SqlState};
+use triggers::At;
+use types::Datum;
+
+use crate::{
+    session::{
+        Block, Outcome, Prepared, Session, SessionState,
+        commit::temporary::is_temporary,
+        execute::{as_of::WentBack, audit::AuditedStatement, statement_retry::is_stale},
+        prepare::{planning::in_failed_block, prepared::Columns},
+        utility::concurrently::concurrent_ddl,
+    },
+    virtuals::Virtuals,
+};
+
+/// How often a statement begins anew, because a table changed under it or it lost its locks.
+const REPLANS_MAX: usize = 5;
+
+impl Session {
+    /// Runs a statement. Outside of a transaction block and of an implicit block it commits before it answers, except
+    /// that rows may still be on their way. On an error the block has failed or the transaction is gone.
+    pub fn execute(
+        &mut self,
+        prepared: &Arc<Prepared>,
+        params: Vec<Datum>,
+    ) -> impl Future<Output = SqlResult<Outcome>> {
+        self.execute_with(prepared, params, Columns::Described)
+    }
+
+    /// The same for a client that may not know the statement's columns yet.
+    pub async fn execute_with(
+        &mut self,
+        prepared: &Arc<Prepared>,
+        params: Vec<Datum>,
+        columns: Columns,
+    ) -> SqlResult<Outcome> {
+        let cancel = self.cancel.clone();
+        cancel.begin();
+        cancel.note_text(&prepared.text);
+        self.publish_notices();
+        self.activity.begin(&prepared.text, micros_now(), self.state.transaction_began());
+        let (began, deadline) = (Instant::now(), self.statement_deadline());
+        let audited = AuditedStatement::begin(&self.state, &prepared.shared.plan.load(), false);
+        let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params, columns))).await;
+        self.state.restore_environment();
+        self.leads_pipeline = false;
+        AuditedStatement::end(audited, &result);
+        match result.map(|outcome| self.state.counted(outcome, prepared, began)) {
+            Ok(Outcome::Rows { fields, rows }) => {
+                self.note_end();
+                Ok(Outcome::Rows { fields, rows: rows.cancelled_by(&cancel, deadline) })
+            }
+            Ok(Outcome::CopyOut(copy)) => {
+                self.note_end();
+                Ok(Outcome::CopyOut(Box::new(copy.cancelled_by(&cancel, deadline))))
+            }
+            Ok(outcome) => {
+                cancel.end();
+                self.note_end();
+                Ok(outcome)
+            }
+            Err(error) => {
+                cancel.end();
+                self.fail().await;
+                self.note_end();
+                Err(error)
+            }
+        }
+    }
+
+    /// When a statement that begins now runs out of time (statement_timeout).
+    pub fn statement_deadline(&self) -> Option<Instant> {
+        let timeout = self.state.host.settings.lock().effective().statement_timeout;
+        timeout.map(|timeout| Instant::now() + timeout)
+    }
+
+    /// Says to others that the statement has ended, and how the transaction stands.
+    pub(crate) fn note_end(&self) {
+        let open = self.state.transaction_began().filter(|_| self.state.block != Block::None);
+        let failed = self.state.block == Block::Failed;
+        self.activity.end(micros_now(), open, failed);
+    }
+
+    async fn run_prepared(
+        &mut self,
+        prepared: &Arc<Prepared>,
+        params: Vec<Datum>,
+        columns: Columns,
+    ) -> SqlResult<Outcome> {
+        let params =
+            if params.is_empty() && !prepared.literals.is_empty() { prepared.literals.clone() } else { params };
+        let mut attempts = 0;
+        loop {
+            let went_back = self.go_back(prepared).await?;
+            let mut plan = self.current_plan(prepared, columns).await?;
+            if params.len() < plan.parameters.len() {
+                return Err(no_parameter(params.len() + 1));
+            }
+            if let (Block::None, Work::Keyed(keyed), None) = (self.state.block, &plan.work, &self.state.txn)
+                && keyed.point.reads_rows()
+                && !plan.of_transaction
+                && self.state.needs_no_locks(&plan)
+            {
+                return self.state.run_keyed_alone(&plan, keyed, &params).await;
+            }
+            if self.lock_relations(&plan).await? {
+                plan = Box::pin(self.current_plan(prepared, columns)).await?;
+            }
+            // A COMMIT that fails leaves no block behind, and must not run again as if there had been none.
+            let (alone, ended) = (self.owns_transaction(), self.routines.ended);
+            let mark = self.state.mark_statement(&plan, alone).filter(|_| attempts < REPLANS_MAX);
+            let mut outcome = self.run_plan(&plan, &params).await;
+            // The check may have waited for DDL, and then read storage that the other table no longer has.
+            if outcome.as_ref().is_err_and(|error| error.state() == SqlState::ForeignKeyViolation)
+                && let Err(stale) = Box::pin(self.state.check_tables(&plan)).await
+            {
+                outcome = Err(stale);
+            }
+            if let (Err(error), Some(mark)) = (&outcome, mark)
+                && is_stale(error)
+                && Box::pin(self.undo_statement(mark)).await
+            {
+                attempts += 1;
+                continue;
+            }
+            self.state.drop_mark();
+            let outcome = match (outcome, went_back) {
+                (Ok(outcome), WentBack::ForItself) => self.come_back().await.map(|()| outcome),
+                (Ok(outcome), WentBack::ForBlock) => self.state.set_past(prepared).await.map(|()| outcome),
+                (outcome, _) => outcome,
+            };
+            match outcome {
+                // What a procedure has committed must not be done twice.
+                Err(error)
+                    if alone
+                        && ended == self.routines.ended
+                        && attempts < REPLANS_MAX
+                        && self.state.can_begin_anew(&error, &plan.statement) =>
+                {
+                    attempts += 1;
+                    Box::pin(self.roll_back()).await?;
+                }
+                other => return other,
+            }
+        }
+    }
+
+    /// Runs a plan inside the session's transaction, which it commits if it began it.
+    #[inline(never)]
+    fn run_plan<'s>(&'s mut self, plan: &'s Arc<Plan>, params: &'s [Datum]) -> BoxFuture<'s, SqlResult<Outcome>> {
+        Box::pin(async move {
+            if matches!(plan.work, Work::Empty) {
+                return Ok(Outcome::Empty);
+            }
+            if let Some(tag) = self.control(&plan.statement).await? {
+                return Ok(Outcome::Command(tag));
+            }
+            if self.state.block == Block::Failed {
+                return Err(in_failed_block());
+            }
+            if let Some(outcome) = self.run_setting(&plan.statement).await? {
+                return Ok(outcome);
+            }
+            let alone = self.state.block == Block::None;
+            if alone && matches!(&plan.statement, Statement::DeclareCursor(declare) if !declare.hold) {
+                let message = "DECLARE CURSOR can only be used in transaction blocks";
+                return Err(SqlError::new(SqlState::NoActiveSqlTransaction, message));
+            }
+            if alone && matches!(plan.statement, Statement::LockTable { .. }) {
+                self.state.block_transaction("LOCK TABLE")?;
+            }
+            self.worker.as_ref().map_or(Ok(()), |worker| worker.check_target(&plan.snapshot.catalog))?;
+            let txn = self.state.transaction();
+            txn.queried = true;
+            txn.kv.start_statement();
+            self.routines.begin_statement();
+            if let Some(ddl) = concurrent_ddl(&plan.statement).filter(|_| alone) {
+                return self.run_concurrently(plan, ddl).await;
+            }
+            let outcome = self.run_work(plan, params).await?;
+            if !alone {
+                return Ok(outcome);
+            }
+            if matches!(outcome, Outcome::CopyIn(_)) {
+                self.copy_commits = true;
+                return Ok(outcome);
+            }
+            let outcome = match outcome {
+                Outcome::Rows { fields, rows } if plan.of_transaction => {
+                    Outcome::Rows { fields, rows: Box::pin(rows.collected()).await? }
+                }
+                outcome => outcome,
+            };
+            self.commit_transaction().await?;
+            Ok(outcome)
+        })
+    }
+
+    pub(crate) async fn run_work(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
+        plan.check_allowed()?;
+        self.state.check_read_only(&plan.statement, &plan.snapshot.catalog)?;
+        self.temporary.touch(&plan.statement);
+        self.lock_unchanged_relations(plan).await?;
+        let (eval, _) = self.state.environment(&plan.snapshot);
+        if self.state.block == Block::Explicit && self.state.has_temporary() {
+            self.state.note_temporary(plan, &eval);
+        }
+        match &plan.work {
+            Work::Computed(exprs) => {
+                let over = Over { row: &[], params, eval: &eval };
+                let mut row = Vec::with_capacity(exprs.len());
+                for expr in exprs {
+                    row.push(Box::pin(self.value(expr, over)).await?);
+                }
+                Ok(rows_outcome(plan, vec![row]))
+            }
+            Work::Keyed(keyed) => {
+                let context = eval::Context { session: &eval, params };
+                let is_only_read = keyed.point.reads_rows() && self.frozen.is_none() && !self.routines.is_inside();
+                let row = match &mut self.state.transaction().kv {
+                    txn if is_only_read && txn.sees_newest() => Box::pin(keyed.run_newest(txn, &context)).await?,
+                    txn => Box::pin(keyed.run(txn, &context)).await?,
+                };
+                Ok(rows_outcome(plan, row.into_iter().collect()))
+            }
+            Work::Interpreted(row_plan) => match Box::pin(self.interpret(row_plan, &eval, params)).await? {
+                Some(rows) => Ok(rows_outcome(plan, rows)),
+                None => self.run_statement(plan, &eval, params).await,
+            },
+            Work::Locked(locked) => {
+                let row = Box::pin(self.dml(plan, &eval, params).select_locked(locked)).await?;
+                self.state.check_tables(plan).await?;
+                Ok(rows_outcome(plan, row.into_iter().collect()))
+            }
+            Work::Insert(insert) => {
+                let written = Box::pin(self.dml(plan, &eval, params).insert_values(insert)).await?;
+                self.state.written(plan, written, CommandTag::Insert).await
+            }
+            Work::Update(update) => {
+                let written = Box::pin(self.dml(plan, &eval, params).update(update)).await?;
+                self.state.written(plan, written, CommandTag::Update).await
+            }
+            Work::Delete(delete) => {
+                let written = Box::pin(self.dml(plan, &eval, params).delete(delete)).await?;
+                self.state.written(plan, written, CommandTag::Delete).await
+            }
+            Work::Triggered(triggered) => {
+                let at = At { snapshot: &plan.snapshot, eval: &eval, params };
+                let written = triggers::steps::run(self, triggered, &plan.statement, at).await?;
+                self.state.written(plan, written, tag_of(&plan.statement)).await
+            }
+            Work::Parent(change) => {
+                let written = Box::pin(self.dml(plan, &eval, params).change_parent(change)).await?;
+                self.state.written(plan, written, tag_of(&plan.statement)).await
+            }
+            Work::Changing => self.run_changing(plan, &eval, params).await,
+            Work::Statement | Work::Empty => self.run_statement(plan, &eval, params).await,
+        }
+    }
+
+    /// The rows of a row plan; `None` if it has given up.
+    pub(crate) async fn interpret(
+        &mut self,
+        row_plan: &RowPlan,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
+        let virtuals = if row_plan.reads_catalog() { Some(self.run_context().await?.virtuals) } else { None };
+        let sources = Sources { virtuals: virtuals.as_deref(), frozen: self.frozen.as_deref() };
+        row_plan.run(&mut self.state.transaction().kv, sources, &eval::Context { session: eval, params }).await
+    }
+
+    /// What DML works with.
+    pub(crate) fn dml<'s>(&'s mut self, plan: &'s Plan, eval: &'s EvalContext, params: &'s [Datum]) -> Dml<'s> {
+        self.dml_over(&plan.snapshot.catalog, eval, params)
+    }
+
+    /// What DML works with, over a catalog.
+    pub(crate) fn dml_over<'s>(
+        &'s mut self,
+        catalog: &'s catalog::Catalog,
+        eval: &'s EvalContext,
+        params: &'s [Datum],
+    ) -> Dml<'s> {
+        let lock_timeout_ms = self.state.host.settings.lock().effective().lock_timeout_ms;
+        self.state.transaction();
+        let Self { state: SessionState { engine, txn, .. }, cancel, frozen, .. } = self;
+        let txn = txn.as_mut().expect("the transaction was begun");
+        let (deferral, own_storage) = (&mut txn.deferral, &mut txn.own_storage);
+        let (txn, client) = (&mut txn.kv, engine.client());
+        let mut dml = Dml::new(txn, client, catalog, eval, params, lock_timeout_ms, cancel, deferral, own_storage);
+        dml.before.clone_from(frozen);
+        dml
+    }
+
+    #[boxed::future]
+    async fn run_statement(&mut self, plan: &Arc<Plan>, eval: &EvalContext, params: &[Datum]) -> SqlResult<Outcome> {
+        match &plan.statement {
+            Statement::Query(query) if query.locks.is_empty() => {
+                // Its plan has been through the row interpreter, if it is one for it.
+                let rows = self.query_rows(query, params, false).await?;
+                Ok(Outcome::Rows { fields: plan.fields.clone().unwrap_or_default(), rows })
+            }
+            Statement::Query(query) => {
+                let taken = self.routines.rows_taken.take().unwrap_or(usize::MAX);
+                let rows = self.first_locked_rows((query, Some(&plan.change.rows)), taken, eval, params).await?;
+                self.state.check_tables(plan).await?;
+                Ok(rows_outcome(plan, rows))
+            }
+            Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) | Statement::Merge(_) => {
+                let written = self.run_found_change(plan, eval, params).await?;
+                self.state.written(plan, written, tag_of(&plan.statement)).await
+            }
+            Statement::Rewritten(rewritten) => self.run_rewritten(plan, rewritten, eval, params).await,
+            Statement::Ddl(ddl) => match &**ddl {
+                Ddl::Truncate { tables, cascade, .. } if plan.snapshot.catalog.has_routines() => {
+                    let at = At { snapshot: &plan.snapshot, eval, params };
+                    self.truncate_attended(ddl, (tables, *cascade), at).await.map(Outcome::Command)
+                }
+                ddl => {
+                    let watched = self.begin_ddl_events(ddl).await?;
+                    let tag = self.run_ddl(ddl, At { snapshot: &plan.snapshot, eval, params }).await;
+                    self.end_ddl_events(watched, tag).await.map(Outcome::Command)
+                }
+            },
+            Statement::CopyFrom(copy) => self.copy_in(plan, copy, eval).await,
+            Statement::CopyTo(copy) => self.copy_out(plan, copy, eval, params).await,
+            Statement::Explain(explain) => {
+                let lines = self.explain(plan, explain, eval, params).await?;
+                let rows = lines
+                    .into_iter()
+                    .map(|line| vec![crate::session::execute::explain::output(line, explain.format)])
+                    .collect();
+                Ok(Outcome::Rows {
+                    fields: plan.fields.clone().unwrap_or_default(),
+                    rows: RowStream::ready(rows, CommandTag::Named("EXPLAIN")),
+                })
+            }
+            Statement::Prepare { name, parameters, statement, text } => {
+                self.prepare_named(name, parameters, statement, text).await.map(Outcome::Command)
+            }
+            Statement::CreateAsExecute(create) => self.create_as_execute(create, eval).await,
+            Statement::Execute { name, texts, .. } => self.execute_named(name, texts, eval).await,
+            Statement::DeclareCursor(declare) => self.declare(declare, eval, params).await.map(Outcome::Command),
+            Statement::Fetch { name, direction, discard } => self.fetch(name, *direction, *discard).await,
+            Statement::LockTable { tables, only, mode, nowait, privileges } => self
+                .lock_tables((tables, *only), (*mode, *nowait), (&eval.user, *privileges))
+                .await
+                .map(Outcome::Command),
+            Statement::Vacuum { tables, analyze } => self.vacuum(tables, *analyze, eval).await.map(Outcome::Command),
+            Statement::Analyze(tables) => self.analyze(tables, eval).await.map(Outcome::Command),
+            Statement::Call(call) => self.run_call(plan, call, eval, params).await,
+            Statement::Do { language, body } => self.run_do(language, body).await,
+            Statement::Nothing { tag: "CHECKPOINT" } => self.state.checkpoint(eval).map(Outcome::Command),
+            Statement::Nothing { tag } => Ok(Outcome::Command(CommandTag::Named(tag))),
+            Statement::Listen(_) | Statement::Unlisten(_) | Statement::Notify { .. } => {
+                self.state.say(&plan.statement).map(Outcome::Command)
+            }
+            _ => Err(SqlError::internal("a statement that nothing runs")),
+        }
+    }
+
+    /// A change whose rows a query or a cursor finds.
+    async fn run_found_change(&mut self, plan: &Arc<Plan>, eval: &EvalContext, params: &[Datum]) -> SqlResult<Written> {
+        match &plan.statement {
+            Statement::Insert(insert) => self.insert_from_query(plan, insert, eval, params).await,
+            Statement::Update(update) if let Some(cursor) = &update.cursor => {
+                self.update_at_cursor(plan, update, cursor, eval, params).await
+            }
+            Statement::Delete(delete) if let Some(cursor) = &delete.cursor => {
+                self.delete_at_cursor(plan, delete, cursor, eval, params).await
+            }
+            Statement::Update(update) => self.update_joined(plan, update, eval, params).await,
+            Statement::Delete(delete) => self.delete_joined(plan, delete, eval, params).await,
+            Statement::Merge(merge) => self.merge(plan, merge, eval, params).await,
+            _ => Err(SqlError::internal("a statement that changes nothing")),
+        }
+    }
+
+    /// A plan inside the statement that is running: EXECUTE and EXPLAIN ANALYZE.
+    pub(crate) async fn run_work_of(&mut self, plan: Arc<Plan>, params: Vec<Datum>) -> SqlResult<Outcome> {
+        self.run_work(&plan, &params).await
+    }
+
+    /// What the vectorized path needs of this session.
+    pub(crate) async fn run_context(&mut self) -> SqlResult<RunContext> {
+        let snapshot = self.state.snapshot().await?;
+        let (eval, _) = self.state.environment(&snapshot);
+        let eval = Arc::new(eval);
+        let host = Arc::downgrade(&self.state.host);
+        let settings = move || host.upgrade().map_or_else(Vec::new, |host| host.settings.lock().describe());
+        let virtuals = Virtuals {
+            snapshot: self.shown_catalog.take().unwrap_or(snapshot),
+            eval: Arc::clone(&eval),
+            database: self.state.database,
+            engine: self.state.engine.clone(),
+            host: Arc::downgrade(&self.state.host),
+            settings: Box::new(settings),
+        };
+        let queries = Arc::clone(self.state.engine.queries());
+        let (virtuals, frozen) = (Arc::new(virtuals), self.frozen.clone());
+        Ok(RunContext {
+            queries,
+            eval,
+            virtuals,
+            frozen,
+            routines: None,
+            takes_all: false,
+            interprets: true,
+            first_rows: None,
+            skipped_rows: 0,
+            kept_plan: None,
+            one_by_one: false,
+            queues: false,
+            columnar: self.state.host.settings.lock().effective().columnar,
+        })
+    }
+
+    /// Runs a query without row locks.
+    pub(crate) async fn run_query(&mut self, query: &Query, params: &[Datum]) -> SqlResult<RowStream> {
+        self.query_rows(query, params, true).await
+    }
+
+    async fn query_rows(&mut self, query: &Query, params: &[Datum], interprets: bool) -> SqlResult<RowStream> {
+        let served = self.start_in_turn(query, params, interprets).await?;
+        match served.calls_routines {
+            true => self.serve_all(served).await,
+            false => Ok(served.into_stream()),
+        }
+    }
+}
+
+impl SessionState {
+    fn transaction_began(&self) -> Option<i64> {
+        self.txn.as_ref().map(|txn| txn.started)
+    }
+
+    /// Whether nobody notices that a statement runs once more. Locks go with the leader that keeps them; READ COMMITTED has no
+    /// serialization failures that a client would expect, other than those that routines raise themselves and that of a row which
+    /// has left its partition. Two DDL statements learn what they must lock only as they run, so their deadlock is no client's fault.
+    fn can_begin_anew(&self, error: &SqlError, statement: &Statement) -> bool {
+        let is_expected = error.fields().context.is_some() || has_left_partition(error);
+        let lost = error.state() == SqlState::SerializationFailure && !is_expected;
+        let is_deadlocked_ddl = error.state() == SqlState::DeadlockDetected && matches!(statement, Statement::Ddl(_));
+        is_stale(error) || is_deadlocked_ddl || (lost && !self.default_mode().isolation.has_one_snapshot())
+    }
+
+    /// The shortest way: a point read that is a transaction of its own. Isolation levels differ only for several reads.
+    async fn run_keyed_alone(&mut self, plan: &Plan, keyed: &KeyedSelect, params: &[Datum]) -> SqlResult<Outcome> {
+        plan.check_allowed()?;
+        let (eval, _) = self.environment(&plan.snapshot);
+        let context = eval::Context { session: &eval, params };
+        let row = keyed.run_alone(self.engine.client(), &context).await?;
+        Ok(rows_outcome(plan, row.into_iter().collect()))
+    }
+
+    /// The answer to a DML statement, after a look at whether its table is still what the plan took it for.
+    pub(crate) async fn written(
+        &mut self,
+        plan: &Plan,
+        written: Written,
+        tag: fn(u64) -> CommandTag,
+    ) -> SqlResult<Outcome> {
+        self.check_tables(plan).await?;
+        let tag = tag(written.count);
+        Ok(match &plan.fields {
+            Some(fields) => Outcome::Rows { fields: fields.clone(), rows: RowStream::ready(written.returned, tag) },
+            None => Outcome::Command(tag),
+        })
+    }
+
+    pub(crate) fn check_read_only(&self, statement: &Statement, catalog: &Catalog) -> SqlResult<()> {
+        let mode = self.txn.as_ref().map(|txn| txn.mode);
+        let read_only = mode.is_some_and(|mode| mode.read_only);
+        *self.host.mode.lock() = mode;
+        if !read_only {
+            return Ok(());
+        }
+        let (what, table) = match statement {
+            Statement::Insert(insert) => ("INSERT", Some(&insert.table)),
+            Statement::Update(update) => ("UPDATE", Some(&update.target.table)),
+            Statement::Delete(delete) => ("DELETE", Some(&delete.target.table)),
+            Statement::Merge(merge) => ("MERGE", Some(&merge.target.table)),
+            Statement::WithChanges(with) => {
+                with.changes.iter().try_for_each(|(_, change)| self.check_read_only(change, catalog))?;
+                return self.check_read_only(&with.main, catalog);
+            }
+            Statement::CopyFrom(copy) => ("COPY FROM", Some(&copy.insert.table)),
+            Statement::Ddl(ddl) => (ddl::tag(ddl), None),
+            Statement::Query(query) if !query.locks.is_empty() => ("SELECT FOR UPDATE", None),
+            Statement::DeclareCursor(declare) if !declare.query.locks.is_empty() => ("SELECT FOR UPDATE", None),
+            Statement::Explain(explain) if explain.analyze => return self.check_read_only(&explain.statement, catalog),
+            _ => return Ok(()),
+        };
+        // What is temporary is nobody else's.
+        if table.is_some_and(|table| is_temporary(table.schema, catalog)) {
+            return Ok(());
+        }
+        let message = format!("cannot execute {what} in a read-only transaction");
+        Err(SqlError::new(SqlState::ReadOnlySqlTransaction, message))
+    }
+}
+
+/// The tag of a change, without its count.
+fn tag_of(change: &Statement) -> fn(u64) -> CommandTag {
+    match change {
+        Statement::Insert(_) => CommandTag::Insert,
+        Statement::Update(_) => CommandTag::Update,
+        Statement::Merge(_) => CommandTag::Merge,
+        _ => CommandTag::Delete,
+    }
+}
+
+pub(crate) fn rows_outcome(plan: &Plan, rows: Vec<Vec<Datum>>) -> Outcome {
+    let tag = CommandTag::Select(rows.len() as u64);
+    Outcome::Rows { fields: plan.fields.clone().unwrap_or_default(), rows: RowStream::ready(rows, tag) }
+}
+
+fn no_parameter(number: usize) -> SqlError {
+    SqlError::new(SqlState::UndefinedParameter, format!("there is no parameter ${number}"))
+}

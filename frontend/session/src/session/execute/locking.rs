@@ -1,0 +1,160 @@
+//! SELECT … FOR UPDATE and its weaker forms.
+//!
+//! The query runs without its LIMIT and gives the keys of the rows it reads; these are locked one after the other in
+//! the query's order until enough rows are had. So LIMIT counts only rows that could be locked, as SKIP LOCKED needs,
+//! and that still qualify after a wait (`recheck`).
+//! One row by key goes a shorter way (`dml::LockedSelect`).
+
+use access::eval;
+use executable::KeptPlans;
+use functions::EvalContext;
+use plan::{Expr, Query, Relation};
+use proto::kv::WaitPolicy;
+use sql_error::{SqlError, SqlResult, SqlState};
+use types::Datum;
+
+use crate::session::{
+    Session,
+    execute::recheck::{Locker, Reading, TableLock},
+};
+
+/// Rows locked with one request when no LIMIT says that fewer will do.
+const LOCK_ROWS: usize = 256;
+
+/// Rows that SKIP LOCKED expects other workers to have.
+const SKIPPED_ROWS: usize = 11;
+
+/// LIMIT and OFFSET of a query.
+#[derive(Clone, Copy)]
+struct Window {
+    limit: usize,
+    offset: usize,
+}
+
+impl Window {
+    /// Another window over the rows of this one.
+    fn narrowed(self, other: Self) -> Self {
+        Self {
+            limit: self.limit.saturating_sub(other.offset).min(other.limit),
+            offset: self.offset.saturating_add(other.offset),
+        }
+    }
+}
+
+impl Session {
+    pub(crate) async fn run_locking_query(
+        &mut self,
+        query: &Query,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Vec<Vec<Datum>>> {
+        self.first_locked_rows((query, None), usize::MAX, eval, params).await
+    }
+
+    /// The same for a reader that takes no more than `taken` rows. Only these are locked.
+    pub(crate) async fn first_locked_rows(
+        &mut self,
+        (query, kept): (&Query, Option<&KeptPlans>),
+        taken: usize,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<Vec<Vec<Datum>>> {
+        let (mut rows, _) = self.locked_with_keys((query, kept), taken, eval, params).await?;
+        rows.iter_mut().for_each(|row| row.truncate(query.fields.len()));
+        Ok(rows)
+    }
+
+    /// The same rows with the keys of the locked ones behind them, and the references of their tables.
+    pub(crate) async fn locked_with_keys(
+        &mut self,
+        (query, mut kept): (&Query, Option<&KeptPlans>),
+        taken: usize,
+        eval: &EvalContext,
+        params: &[Datum],
+    ) -> SqlResult<(Vec<Vec<Datum>>, Vec<usize>)> {
+        let context = eval::Context { session: eval, params };
+        let mut stripped = query.clone();
+        stripped.locks.clear();
+        if let Relation::Limit { limit, offset, .. } = &mut stripped.body {
+            for bound in limit.iter_mut().chain(offset).filter(|bound| plan::visit::has_subquery(bound)) {
+                let value = Box::pin(self.scalar(bound.clone(), &query.ctes, params)).await?;
+                *bound = Expr::Constant { value, sql_type: bound.sql_type() };
+                kept = None;
+            }
+        }
+        let window = take_window(&mut stripped.body, &context)?.narrowed(Window { limit: taken, offset: 0 });
+        let locks: Vec<TableLock> = query.locks.iter().map(|lock| (lock.references.clone(), lock.into())).collect();
+        let wanted = window.limit.saturating_add(window.offset);
+        let skips = locks.iter().any(|(_, lock)| lock.wait == WaitPolicy::Skip);
+        let reading = match wanted {
+            usize::MAX => Reading::All(kept),
+            rows => Reading::First { kept, rows, skipped: if skips { SKIPPED_ROWS } else { 0 } },
+        };
+        let mut running = self.start_locking((&stripped, reading), (Locker::Select, locks), params).await?;
+        let mut rows = Vec::new();
+        while rows.len() < wanted
+            && let Some(found) = self.next_found(&mut running, (wanted - rows.len()).min(LOCK_ROWS)).await?
+        {
+            rows.extend(self.lock_found(&mut running, found).await?.into_iter().flatten());
+        }
+        rows.drain(..window.offset.min(rows.len()));
+        Ok((rows, running.references))
+    }
+}
+
+/// How many rows of a WITH query, known by its position, a statement reads at most. That is known if it only shows them under
+/// a LIMIT.
+pub(crate) fn rows_taken_of(position: usize, reader: &Query, context: &eval::Context<'_>) -> SqlResult<usize> {
+    let (mut body, mut taken) = (&reader.body, usize::MAX);
+    loop {
+        body = match body {
+            Relation::CteScan { depth: 0, index, .. } if *index == position && position + 1 == reader.ctes.len() => {
+                return Ok(taken);
+            }
+            Relation::Project { input, exprs, .. } if !exprs.iter().any(plan::visit::has_subquery) => input,
+            Relation::Limit { input, limit, offset, with_ties: None }
+                if !limit.iter().chain(offset).any(plan::visit::has_subquery) =>
+            {
+                let limit = count(limit.as_ref(), context, "LIMIT")?.unwrap_or(usize::MAX);
+                taken = taken.min(limit).saturating_add(count(offset.as_ref(), context, "OFFSET")?.unwrap_or(0));
+                input
+            }
+            _ => return Ok(usize::MAX),
+        };
+    }
+}
+
+/// Takes the limits of the outermost rows out of a query's body, also those of a view or subquery that these rows are.
+/// What cannot be counted ahead stays: then only rows within it are locked.
+fn take_window(body: &mut Relation, context: &eval::Context<'_>) -> SqlResult<Window> {
+    match body {
+        Relation::Limit { input, limit, offset, with_ties: None }
+            if !limit.iter().chain(offset.iter()).any(plan::visit::has_subquery) =>
+        {
+            let own = Window {
+                limit: count(limit.as_ref(), context, "LIMIT")?.unwrap_or(usize::MAX),
+                offset: count(offset.as_ref(), context, "OFFSET")?.unwrap_or(0),
+            };
+            *body = std::mem::replace(&mut **input, Relation::Unit);
+            Ok(take_window(body, context)?.narrowed(own))
+        }
+        Relation::Project { input, .. } => take_window(input, context),
+        Relation::Derived { query, lateral: false } => take_window(&mut query.body, context),
+        _ => Ok(Window { limit: usize::MAX, offset: 0 }),
+    }
+}
+
+fn count(expr: Option<&Expr>, context: &eval::Context<'_>, clause: &str) -> SqlResult<Option<usize>> {
+    let Some(expr) = expr else { return Ok(None) };
+    match context.value(expr, &[])? {
+        Datum::Int8(count) if count < 0 => {
+            let state = match clause {
+                "LIMIT" => SqlState::InvalidRowCountInLimitClause,
+                _ => SqlState::InvalidRowCountInResultOffsetClause,
+            };
+            Err(SqlError::new(state, format!("{clause} must not be negative")))
+        }
+        Datum::Int8(count) => Ok(Some(usize::try_from(count).unwrap_or(usize::MAX))),
+        _ => Ok(None),
+    }
+}

@@ -1,0 +1,26 @@
+//! Running a plan: what every statement goes through ([`dispatch`]), and what each kind of statement adds.
+
+pub(super) mod admission;
+pub(super) mod as_of;
+pub(super) mod audit;
+pub(super) mod copy_files;
+pub(super) mod copy_streams;
+pub(super) mod counting;
+pub(super) mod cursors;
+pub(super) mod dispatch;
+pub(super) mod explain;
+pub(super) mod function_calls;
+pub(super) mod joined;
+pub(super) mod locking;
+pub(super) mod merge;
+pub(super) mod observed;
+pub(super) mod outcome;
+pub(super) mod pipeline;
+pub(super) mod recheck;
+pub(super) mod relation_locks;
+pub(super) mod rewritten;
+pub(super) mod staged_copy;
+pub(super) mod statement_retry;
+pub(super) mod statements;
+pub(super) mod trigger_host;
+pub(super) mod writable_cte;

@@ -1,0 +1,105 @@
+//! UPDATE or DELETE of the one row that a locking query has found, which is how workers take a job from a queue.
+//!
+//! The rows of a WITH query stand in the statement as constants, so it is planned for each run. With one row they can be parameters
+//! instead, and the plan is kept. `key = (SELECT …)` and `key IN (SELECT …)` then even become a change by key.
+
+use std::sync::Arc;
+
+use executable::{Plan, is_changing, work_of};
+use functions::EvalContext;
+use plan::{Expr, Query, Relation, Statement, SubqueryKind, WithChanges};
+use sql_error::SqlResult;
+use types::{Oid, SqlType};
+
+use crate::session::execute::writable_cte::found::ctes_of;
+
+/// Such a statement.
+pub(super) struct Dequeue<'p> {
+    pub(super) locking: &'p Query,
+    /// Its position in the WITH of `main`.
+    pub(super) at: usize,
+    pub(super) main: &'p Statement,
+}
+
+impl<'p> Dequeue<'p> {
+    pub(super) fn of(statement: &'p Statement) -> Option<Self> {
+        let Statement::WithChanges(with) = statement else { return None };
+        let WithChanges { changes, unread, main } = &**with;
+        let [(at, Statement::Query(locking))] = &changes[..] else { return None };
+        (unread.is_empty() && matches!(main, Statement::Update(_) | Statement::Delete(_))).then_some(Self {
+            locking,
+            at: *at,
+            main,
+        })
+    }
+
+    /// The plan that takes the row behind `count` other parameters; `None` if the statement needs more than a plan.
+    pub(super) fn plan_for_row(&self, whole: &Plan, count: usize, eval: &EvalContext) -> SqlResult<Option<Arc<Plan>>> {
+        if let Some((known, plan)) = whole.change.dequeue.get() {
+            return Ok((*known == count).then(|| Arc::clone(plan)));
+        }
+        if is_changing(self.main) {
+            return Ok(None);
+        }
+        let mut statement = self.main.clone();
+        let cte = &mut ctes_of(&mut statement)?[self.at];
+        let row: Vec<Expr> = (count..)
+            .zip(&cte.fields)
+            .map(|(index, field)| Expr::Parameter { index, sql_type: field.sql_type })
+            .collect();
+        cte.query.body = Relation::Values { rows: vec![row.clone()], fields: cte.fields.clone() };
+        let statement = self.without_subqueries(statement.clone(), &row).unwrap_or(statement);
+        let work = work_of(&statement, &whole.snapshot.catalog, eval)?;
+        let plan = Arc::new(Plan {
+            fields: whole.fields.clone(),
+            ..Plan::of_part(statement, work, Arc::clone(&whole.snapshot))
+        });
+        whole.change.dequeue.get_or_init(|| (count, Arc::clone(&plan)));
+        Ok(Some(plan))
+    }
+
+    /// The statement with the row's values in the place of the subqueries that read it, if it has no others.
+    fn without_subqueries(&self, mut statement: Statement, row: &[Expr]) -> Option<Statement> {
+        let (ctes, target, condition) = match &mut statement {
+            Statement::Update(update)
+                if update.from.is_none()
+                    && !update.assignments.iter().any(|(_, value)| plan::visit::has_subquery(value)) =>
+            {
+                (&mut update.ctes, &update.target, update.condition.as_mut()?)
+            }
+            Statement::Delete(delete) if delete.using.is_none() => {
+                (&mut delete.ctes, &delete.target, delete.condition.as_mut()?)
+            }
+            _ => return None,
+        };
+        plan::visit::each_subquery(condition, &mut |subquery| {
+            if let Some(value) = self.over_row(subquery, row) {
+                *subquery = value;
+            }
+        });
+        ctes.clear();
+        // A change by key takes the newest version of its row. In another table the snapshot may not have that row.
+        let is_locked = plan::visit::scans_of(self.locking).iter().any(|scan| scan.table.oid == target.table.oid);
+        (is_locked && !plan::visit::has_subquery(condition)).then_some(statement)
+    }
+
+    /// What a subquery is if it only shows a column of the row.
+    fn over_row(&self, subquery: &Expr, row: &[Expr]) -> Option<Expr> {
+        let Expr::Subquery { kind, query, .. } = subquery else { return None };
+        let Relation::Project { input, exprs, .. } = &query.body else { return None };
+        let (Relation::CteScan { depth: 1, index: at, .. }, [Expr::Column { index, .. }]) = (&**input, &exprs[..])
+        else {
+            return None;
+        };
+        let value = row.get(*index).filter(|_| *at == self.at)?.clone();
+        match kind {
+            SubqueryKind::Scalar => Some(value),
+            SubqueryKind::Any { inputs, operators } => Some(Expr::Call {
+                function: operators.first()?,
+                args: vec![inputs.first()?.clone(), value],
+                sql_type: SqlType::new(Oid::BOOL),
+            }),
+            _ => None,
+        }
+    }
+}
