@@ -15,19 +15,12 @@ use chaos::{
 };
 
 async fn money_survives(faults: Vec<Fault>, arguments: Vec<String>) {
-    let binary = std::env::var_os("SHARDDB_TEST_SERVER").unwrap_or_else(|| env!("CARGO_BIN_EXE_sharddb").into());
+    let binary = server_process::binary(env!("CARGO_BIN_EXE_sharddb"));
     let seed = std::env::var("SHARDDB_TEST_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
     let followed = faults.iter().any(|fault| fault.needs_preload());
     let preload = followed.then(|| unsynced::library(None).expect("cargo has built it"));
     let options = RunOptions {
-        cluster: ClusterOptions {
-            binary: binary.into(),
-            nodes: 3,
-            log: "info".to_owned(),
-            disk_mb: None,
-            preload,
-            arguments,
-        },
+        cluster: ClusterOptions { binary, nodes: 3, log: "info".to_owned(), disk_mb: None, preload, arguments },
         workload: Workload::Bank,
         clients: 6,
         isolation: Isolation::ReadCommitted,

@@ -1,65 +1,51 @@
 //! A server process of its own for the tests, on a temporary directory and free ports.
 
-use std::{
-    fs,
-    io::{self, BufRead, BufReader},
-    net::{Ipv4Addr, SocketAddr},
-    path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-};
+use std::{fs, io, net::SocketAddr, path::Path, process::Command};
 
+use server_process::Process;
 use tempfile::TempDir;
 
 use crate::{Error, raw::Raw};
 
 /// A running `sharddb start`, killed when dropped.
 pub struct Server {
-    process: Child,
-    port: u16,
-    data: TempDir,
+    // Before the directory, so that it ends before that is removed.
+    _process: Process,
+    _data: TempDir,
+    sql: SocketAddr,
 }
 
 impl Server {
-    /// Starts the binary and waits for its `ready`. `SHARDDB_TEST_SERVER` names another one, such as an optimised build.
+    /// Starts the binary and waits for its `ready`. It takes flags from the environment, such as `SHARDDB_ENGINE`.
     pub fn start(binary: &Path) -> Result<Self, Error> {
-        let binary = std::env::var_os("SHARDDB_TEST_SERVER").map_or_else(|| binary.to_owned(), PathBuf::from);
+        let binary = server_process::binary(binary);
         Self::spawn(&binary).map_err(|error| Error::Server(format!("cannot start {}: {error}", binary.display())))
     }
 
     fn spawn(binary: &Path) -> io::Result<Self> {
         let data = tempfile::tempdir()?;
-        let process = Command::new(binary)
+        let mut command = Command::new(binary);
+        command
             .args(["start", "--sql-addr", "127.0.0.1:0", "--rpc-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0"])
             // A file may give a role a password, and others go on connecting without one.
             .args(["--auth", "trust"])
             .arg("--data")
-            .arg(data.path())
-            .stdout(Stdio::piped())
-            .spawn()?;
-        // Built first, so that a failure from here on kills the process.
-        let mut server = Self { process, port: 0, data };
-        server.port = wait_for_ready(&mut server.process)?;
-        copy_search_files(server.data.path())?;
+            .arg(data.path());
+        let (process, banner) = Process::start(&mut command)?;
+        copy_search_files(data.path())?;
+        let server = Self { _process: process, _data: data, sql: banner.sql };
         // Results must not depend on when auto-analyze runs. A release without it refuses this, which is as good.
         server.session().query("alter system set autovacuum = off");
         Ok(server)
     }
 
     pub(crate) fn session(&self) -> Raw {
-        Raw::session(SocketAddr::from((Ipv4Addr::LOCALHOST, self.port)))
+        Raw::session(self.sql)
     }
 
     /// How tokio-postgres reaches it.
     pub fn address(&self) -> String {
-        format!("host=127.0.0.1 port={} user=postgres dbname=postgres", self.port)
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // Already gone is fine.
-        let _gone = self.process.kill();
-        let _reaped = self.process.wait();
+        format!("host=127.0.0.1 port={} user=postgres dbname=postgres", self.sql.port())
     }
 }
 
@@ -72,21 +58,4 @@ fn copy_search_files(data: &Path) -> io::Result<()> {
         fs::copy(entry.path(), to.join(entry.file_name()))?;
     }
     Ok(())
-}
-
-/// Reads the banner up to its last line and answers the SQL port of the connection string.
-fn wait_for_ready(process: &mut Child) -> io::Result<u16> {
-    let stdout = process.stdout.take().expect("stdout is piped");
-    let mut port: Option<u16> = None;
-    for line in BufReader::new(stdout).lines() {
-        let line = line?;
-        if let Some((_, rest)) = line.split_once("postgresql://") {
-            let address = rest.split(['/', '?', ' ']).next().unwrap_or_default();
-            port = address.rsplit(':').next().and_then(|port| port.parse().ok());
-        }
-        if line == "ready" {
-            return port.ok_or_else(|| io::Error::other("its banner names no SQL port"));
-        }
-    }
-    Err(io::Error::other("it ended before it was ready"))
 }

@@ -3,7 +3,7 @@
 //! `SHARDDB_TEST_SEED` makes other ones, `SHARDDB_TEST_MINUTES` makes them for longer and waits until what was dropped is gone
 //! from the storage.
 
-use std::{path::PathBuf, str::FromStr, time::Duration};
+use std::{str::FromStr, time::Duration};
 
 use chaos::{
     cluster::ClusterOptions,
@@ -19,8 +19,7 @@ fn asked<T: FromStr>(name: &str) -> Option<T> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transactional_ddl_survives_kills() {
-    let built = || PathBuf::from(env!("CARGO_BIN_EXE_sharddb"));
-    let binary = asked("SHARDDB_TEST_SERVER").unwrap_or_else(built);
+    let binary = server_process::binary(env!("CARGO_BIN_EXE_sharddb"));
     let minutes: Option<f64> = asked("SHARDDB_TEST_MINUTES");
     let options = DdlOptions {
         cluster: ClusterOptions {

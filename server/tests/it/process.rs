@@ -1,13 +1,14 @@
 //! A `sharddb` process for a test; it ends with the test.
 
 use std::{
-    io::{BufRead, BufReader, Read},
+    io::Read,
     net::SocketAddr,
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Stdio},
+    process::{Command, ExitStatus, Stdio},
     sync::Arc,
 };
 
+use server_process::Banner;
 use tempfile::TempDir;
 
 use crate::ports;
@@ -21,7 +22,7 @@ pub(crate) fn directory() -> Directory {
 
 /// A running server with free ports.
 pub(crate) struct Process {
-    child: Child,
+    child: server_process::Process,
     directory: Directory,
     /// What it said before `ready`.
     pub(crate) banner: Vec<String>,
@@ -29,16 +30,10 @@ pub(crate) struct Process {
     pub(crate) http: SocketAddr,
 }
 
-/// The command without any settings of the test's own environment. `SHARDDB_TEST_SERVER` names another binary than the one
-/// built with the tests, such as an optimised one.
+/// The command without any settings of the test's own environment.
 pub(crate) fn command() -> Command {
-    let built = || env!("CARGO_BIN_EXE_sharddb").into();
-    let mut command = Command::new(std::env::var_os("SHARDDB_TEST_SERVER").unwrap_or_else(built));
-    for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("SHARDDB_") {
-            command.env_remove(name);
-        }
-    }
+    let mut command = Command::new(server_process::binary(env!("CARGO_BIN_EXE_sharddb")));
+    server_process::clear_settings(&mut command);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
@@ -66,17 +61,8 @@ impl Process {
 
     /// Starts a prepared command and waits until it is ready.
     pub(crate) fn spawn(mut command: Command, directory: Directory) -> Self {
-        let mut child = command.stderr(Stdio::inherit()).spawn().expect("the binary starts");
-        let out = BufReader::new(child.stdout.take().expect("its output is piped"));
-        let lines = out.lines().map(|line| line.expect("text"));
-        let banner: Vec<String> = lines.take_while(|line| line != "ready").collect();
-        let address = |name: &str| -> SocketAddr {
-            let line =
-                banner.iter().find(|line| line.trim_start().starts_with(name)).expect("it says where it listens");
-            let address = line.split(['@', '/', ' ']).find(|part| part.contains("127.0.0.1:")).expect("an address");
-            address.parse().expect("an address")
-        };
-        let (sql, http) = (address("sql"), address("http"));
+        let (child, Banner { lines: banner, sql, http }) =
+            server_process::Process::start(&mut command).expect("a server");
         Self { child, directory, banner, sql, http }
     }
 
@@ -107,14 +93,6 @@ impl Process {
         let (status, directory) = self.wait();
         assert!(status.success(), "{status}");
         Self::start_with(directory, &[])
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

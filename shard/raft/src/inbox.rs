@@ -14,7 +14,6 @@ use std::{
 };
 
 use futures::{StreamExt, stream::FuturesUnordered};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult};
 use proto::raft::{
     Append, Message, Refused, Resigned, SnapshotOffer, Transfer, TransferAnswer, TransferLeader, VoteAnswer,
     VoteRequest, message::Body, refused::Reason,
@@ -25,7 +24,7 @@ use crate::{
     election::{Candidate, View, campaign, gate, view, would_pass},
     replica::Replica,
     snapshot,
-    types::{EntryId, RaftVote, Types, decode_id, encode_id, invalid},
+    types::{RaftVote, decode_id, encode_id, invalid},
     wire,
 };
 
@@ -140,11 +139,8 @@ impl Inbox {
         }
         let raft = self.replica.raft.clone();
         let appending = async move {
-            let (previous, last) = ends(&request);
             let answer = match raft.append_entries(request).await {
-                Ok(response) => {
-                    Body::AppendAnswer(wire::append_answer(&outcome(response, previous, last), epoch.encode()))
-                }
+                Ok(result) => Body::AppendAnswer(wire::append_answer(&result, epoch.encode())),
                 Err(_) => Body::Refused(Refused { reason: Reason::Stopped as i32 }),
             };
             (from, id, answer)
@@ -169,7 +165,7 @@ impl Inbox {
             lease.restore(candidate.term, forfeited);
             return Ok(refusal(&view));
         }
-        let answer = replica.raft.vote(wire::read_vote_request(request)?).await.map_err(io::Error::other)?;
+        let answer = replica.raft.vote(wire::read_vote_request(request, view.vote)?).await.map_err(io::Error::other)?;
         if answer.vote_granted {
             // Whoever is elected gets time to say so.
             replica.postpone_campaign();
@@ -263,26 +259,6 @@ impl Inbox {
 
 fn refusal(view: &View) -> VoteAnswer {
     VoteAnswer { vote: Some(wire::vote(&view.vote)), last: view.last.as_ref().map(encode_id), granted: false }
-}
-
-/// The ids of the entry before the first and of the last.
-fn ends(request: &AppendEntriesRequest<Types>) -> (Option<EntryId>, Option<EntryId>) {
-    let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
-    (request.prev_log_id, last)
-}
-
-fn outcome(
-    response: AppendEntriesResponse<Types>,
-    previous: Option<EntryId>,
-    last: Option<EntryId>,
-) -> StreamAppendResult<Types> {
-    match response {
-        AppendEntriesResponse::Success => Ok(last),
-        AppendEntriesResponse::PartialSuccess(matched) => Ok(matched),
-        // Nothing comes before the first entry, so nothing else can be there.
-        AppendEntriesResponse::Conflict => Err(StreamAppendError::Conflict(previous.expect("a conflict has a place"))),
-        AppendEntriesResponse::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote)),
-    }
 }
 
 /// The kinds of messages that a group's inbox takes.

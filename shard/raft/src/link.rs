@@ -15,10 +15,7 @@ use openraft::{
     EmptyNode, RaftNetworkFactory, RaftNetworkV2,
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::{Backoff, RPCOption},
-    raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-        VoteRequest, VoteResponse,
-    },
+    raft::{AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, VoteRequest, VoteResponse},
 };
 use parking_lot::Mutex;
 use prost::Message;
@@ -56,7 +53,7 @@ const RETRY: Duration = Duration::from_millis(100);
 const RETRY_MAX: Duration = Duration::from_millis(3200);
 
 /// What a follower answers to entries, or that nothing came.
-type Appended = Result<StreamAppendResult<Types>, RPCError<Types>>;
+type Appended = Result<AppendResult<Types>, RPCError<Types>>;
 
 /// What a group's replica here shares with its links to the others.
 pub(crate) struct Channel {
@@ -162,12 +159,8 @@ impl Link {
 impl RaftNetworkV2<Types> for Link {
     type SnapshotData = SnapshotSource;
 
-    async fn append_entries(
-        &mut self,
-        request: AppendEntriesRequest<Types>,
-        _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        Ok(self.append(&request, &Arc::default()).await?.into())
+    async fn append_entries(&mut self, request: AppendEntriesRequest<Types>, _option: RPCOption) -> Appended {
+        self.append(&request, &Arc::default()).await
     }
 
     fn stream_append<'s, S>(
@@ -228,7 +221,7 @@ impl RaftNetworkV2<Types> for Link {
 fn plausible(matched: &mut Option<EntryId>, answer: Appended) -> Appended {
     match &answer {
         Ok(Ok(last)) => *matched = (*matched).max(*last),
-        Ok(Err(StreamAppendError::Conflict(place))) if Some(*place) <= *matched => {
+        Ok(Err(AppendError::Conflict { log_id, .. })) if Some(*log_id) <= *matched => {
             return Err(failed(&invalid("a refusal of entries that have come since")));
         }
         _ => {}

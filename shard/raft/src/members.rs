@@ -5,15 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use openraft::{
     ChangeMembers, EmptyNode,
     async_runtime::watch::WatchReceiver,
-    errors::{ChangeMembershipError, ClientWriteError, RaftError},
+    errors::{ClientWriteError, RaftError},
 };
 
-use crate::{
-    error::Error,
-    group::Group,
-    inbox::Job,
-    types::{Leader, Members as StoredMembers},
-};
+use crate::{error::Error, group::Group, inbox::Job, types::Members as StoredMembers};
 
 /// The members of a group, as the newest entry in this replica's log has them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,7 +26,7 @@ impl Members {
         let membership = members.membership();
         Self {
             voters: membership.voter_ids().collect(),
-            learners: membership.learner_ids().collect(),
+            learners: membership.non_write_voter_ids().collect(),
             joint: membership.get_joint_config().len() > 1,
         }
     }
@@ -115,7 +110,9 @@ impl Group {
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
                 Err(Error::NotLeader { leader: forward.leader_id })
             }
-            Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error))) => Err(refused(&error)),
+            Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error))) => {
+                Err(Error::Membership(error.to_string()))
+            }
             Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_))) => Err(Error::Lost),
             Err(error) => Err(self.halted(error)),
         }
@@ -125,8 +122,4 @@ impl Group {
 /// Whether an error says that nothing was proposed.
 fn is_without_effect(changed: &Result<(), Error>) -> bool {
     matches!(changed, Err(Error::NotLeader { .. } | Error::Membership(_)))
-}
-
-fn refused(error: &ChangeMembershipError<Leader, u64>) -> Error {
-    Error::Membership(error.to_string())
 }

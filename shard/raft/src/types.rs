@@ -39,8 +39,8 @@ pub(crate) type Leader = LeaderId<u64, u64>;
 pub(crate) type EntryId = LogId<Leader>;
 pub(crate) type Entry = openraft::alias::EntryOf<Types>;
 pub(crate) type RaftVote = Vote<Leader>;
-pub(crate) type Members = StoredMembership<Leader, u64, EmptyNode>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<Leader, u64, EmptyNode>;
+pub(crate) type Members = StoredMembership<Leader, Membership<u64, EmptyNode>>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<Leader, Membership<u64, EmptyNode>>;
 
 pub(crate) fn encode_id(id: &EntryId) -> stored::LogId {
     stored::LogId { term: id.leader_id.term, node: id.leader_id.node_id, index: id.index }

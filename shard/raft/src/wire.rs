@@ -2,7 +2,7 @@
 
 use std::io;
 
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, VoteRequest, VoteResponse};
 use proto::{raft as stored, raft::append_answer::Outcome};
 
 use crate::types::{
@@ -53,23 +53,26 @@ pub(crate) fn read_append(append: stored::Append) -> io::Result<AppendEntriesReq
     Ok(AppendEntriesRequest { vote, prev_log_id: previous, leader_commit, entries })
 }
 
-pub(crate) fn append_answer(result: &StreamAppendResult<Types>, epoch: stored::SupportEpoch) -> stored::AppendAnswer {
+pub(crate) fn append_answer(result: &AppendResult<Types>, epoch: stored::SupportEpoch) -> stored::AppendAnswer {
     let outcome = match result {
         Ok(matched) => Outcome::Matched(stored::Matched { log_id: id(matched.as_ref()) }),
-        Err(StreamAppendError::Conflict(at)) => Outcome::Conflict(stored::Conflict { log_id: Some(encode_id(at)) }),
-        Err(StreamAppendError::HigherVote(higher)) => Outcome::Higher(vote(higher)),
+        // Released nodes know no hint, so the leader searches for the last entry that both logs have.
+        Err(AppendError::Conflict { log_id, hint: _ }) => {
+            Outcome::Conflict(stored::Conflict { log_id: Some(encode_id(log_id)) })
+        }
+        Err(AppendError::HigherVote(higher)) => Outcome::Higher(vote(higher)),
     };
     stored::AppendAnswer { outcome: Some(outcome), epoch: Some(epoch) }
 }
 
-pub(crate) fn read_append_answer(answer: &stored::AppendAnswer) -> io::Result<StreamAppendResult<Types>> {
+pub(crate) fn read_append_answer(answer: &stored::AppendAnswer) -> io::Result<AppendResult<Types>> {
     match answer.outcome.as_ref().ok_or_else(|| invalid("an answer without an outcome"))? {
         Outcome::Matched(matched) => Ok(Ok(read_id(matched.log_id.as_ref()))),
         Outcome::Conflict(conflict) => {
-            let at = read_id(conflict.log_id.as_ref()).ok_or_else(|| invalid("a conflict without a place"))?;
-            Ok(Err(StreamAppendError::Conflict(at)))
+            let log_id = read_id(conflict.log_id.as_ref()).ok_or_else(|| invalid("a conflict without a place"))?;
+            Ok(Err(AppendError::Conflict { log_id, hint: None }))
         }
-        Outcome::Higher(higher) => Ok(Err(StreamAppendError::HigherVote(read_vote(Some(higher))?))),
+        Outcome::Higher(higher) => Ok(Err(AppendError::HigherVote(read_vote(Some(higher))?))),
     }
 }
 
@@ -77,14 +80,15 @@ pub(crate) fn vote_request(request: &VoteRequest<Types>, transfer: Option<stored
     stored::VoteRequest { vote: Some(vote(&request.vote)), last: id(request.last_log_id.as_ref()), transfer }
 }
 
-/// A vote request that has passed the gate: openraft's own ideas of leases are switched off.
-pub(crate) fn read_vote_request(request: &stored::VoteRequest) -> io::Result<VoteRequest<Types>> {
+/// A vote request that has passed the gate while this replica's vote was `own`. openraft's leases never end here, so it takes
+/// the request as a transfer from that vote; if the vote has changed since, it may refuse.
+pub(crate) fn read_vote_request(request: &stored::VoteRequest, own: RaftVote) -> io::Result<VoteRequest<Types>> {
     let vote = read_vote(request.vote.as_ref())?;
     let last_log_id = read_id(request.last.as_ref());
     if vote.committed {
         return Err(invalid("a candidate that leads already"));
     }
-    Ok(VoteRequest { vote, last_log_id, leadership_transfer: true })
+    Ok(VoteRequest { vote, last_log_id, leadership_transfer_from: Some(own) })
 }
 
 pub(crate) fn vote_answer(answer: &VoteResponse<Types>) -> stored::VoteAnswer {

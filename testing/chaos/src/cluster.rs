@@ -218,9 +218,7 @@ impl Cluster {
         for other in join {
             command.args(["--join", &SocketAddr::new(self.network.address(*other), RPC_PORT).to_string()]);
         }
-        for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SHARDDB_")) {
-            command.env_remove(name);
-        }
+        server_process::clear_settings(&mut command);
         // A rebuild from the other nodes would hide that a fault has damaged this one.
         command.env("SHARDDB_NO_REPAIR", "true");
         if let Some(unsynced) = &self.unsynced {

@@ -50,7 +50,7 @@ fn secret_key(bytes: &[u8]) -> SqlResult<SignedSecretKey> {
 }
 
 /// The data of a message, and whether it is text. The password is that of the secret key if there is one.
-pub(super) fn open(message: &[u8], key: Option<&[u8]>, password: &str) -> SqlResult<(Vec<u8>, bool)> {
+pub fn open(message: &[u8], key: Option<&[u8]>, password: &str) -> SqlResult<(Vec<u8>, bool)> {
     let message = Message::from_bytes(message).map_err(corrupt)?;
     let Message::Encrypted { esk, .. } = &message else { return Err(corrupt(())) };
     if esk.len() > KEYS_MAX {

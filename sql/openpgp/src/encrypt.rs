@@ -32,7 +32,7 @@ fn packet(tag: Tag, parts: &[&[u8]]) -> SqlResult<Vec<u8>> {
 }
 
 /// The packet that holds the data, without a file name and a date.
-pub(super) fn literal(data: &[u8], mode: u8) -> SqlResult<Vec<u8>> {
+pub fn literal(data: &[u8], mode: u8) -> SqlResult<Vec<u8>> {
     packet(Tag::LiteralData, &[&[mode], &[0; 5], data])
 }
 
@@ -57,7 +57,7 @@ fn message(mut first: Vec<u8>, literal: Vec<u8>, key: &[u8], options: &Options) 
     Ok(first)
 }
 
-pub(super) fn with_password(literal: Vec<u8>, password: &str, options: &Options) -> SqlResult<Vec<u8>> {
+pub fn with_password(literal: Vec<u8>, password: &str, options: &Options) -> SqlResult<Vec<u8>> {
     let cipher = options.key_cipher.unwrap_or(options.cipher);
     let mut key = options.string_to_key.derive_key(password.as_bytes(), cipher.key_size()).map_err(unwritten)?;
     let mut wrapped = Vec::new();
@@ -74,7 +74,7 @@ pub(super) fn with_password(literal: Vec<u8>, password: &str, options: &Options)
     message(first, literal, key.as_ref(), options)
 }
 
-pub(super) fn for_key(literal: Vec<u8>, public_key: &[u8], options: &Options) -> SqlResult<Vec<u8>> {
+pub fn for_key(literal: Vec<u8>, public_key: &[u8], options: &Options) -> SqlResult<Vec<u8>> {
     let mut subkeys = Vec::new();
     for packet in packets(public_key) {
         match packet? {

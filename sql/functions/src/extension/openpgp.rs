@@ -1,77 +1,23 @@
-//! pgcrypto's OpenPGP functions, on the packets of the crate `pgp`.
+//! pgcrypto's OpenPGP functions: their signatures and arguments. The crate `openpgp` writes and reads the messages.
 
-mod armor;
-mod decrypt;
-mod encrypt;
-mod options;
-
-pub(super) use armor::{ARMOR, HEADERS};
-use pgp::{
-    crypto::public_key::PublicKeyAlgorithm,
-    packet::{Packet, PacketParser},
-    types::{KeyDetails, KeyId},
+use openpgp::{
+    Options,
+    armor::{self, Headers},
+    decrypt, encrypt, key_id,
 };
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Datum, Oid};
+use types::{ArrayValue, Datum, Oid, SqlType};
 
-use self::options::Options;
 use crate::{
-    EvalContext, Function,
+    EvalContext, Function, SetFunction, SetRows,
+    set::set,
     table::function,
-    value::{mismatch, one},
+    value::{mismatch, one, three},
 };
 
 const B: Oid = Oid::BYTEA;
 const T: Oid = Oid::TEXT;
-
-/// Packets of a key or a message that are looked at.
-const PACKETS_MAX: usize = 10_000;
-
-fn failed(message: &str) -> SqlError {
-    SqlError::new(SqlState::ExternalRoutineInvocation, message)
-}
-
-/// The library's reason is left out, since it could tell something of a key or a plaintext.
-fn corrupt<E>(_: E) -> SqlError {
-    failed("Wrong key or corrupt data")
-}
-
-fn packets(bytes: &[u8]) -> impl Iterator<Item = SqlResult<Packet>> {
-    PacketParser::new(bytes).take(PACKETS_MAX).map(|packet| packet.map_err(corrupt))
-}
-
-fn is_elgamal(key: &impl KeyDetails) -> bool {
-    matches!(key.algorithm(), PublicKeyAlgorithm::Elgamal | PublicKeyAlgorithm::ElgamalEncrypt)
-}
-
-fn encrypts(key: &impl KeyDetails) -> bool {
-    key.algorithm().can_encrypt() || is_elgamal(key)
-}
-
-fn check_algorithm(key: &impl KeyDetails) -> SqlResult<()> {
-    if is_elgamal(key) { Err(SqlError::unsupported("an Elgamal key").with_hint("Use an RSA key.")) } else { Ok(()) }
-}
-
-/// The id of a key's subkey for encryption, or of the key that a message is for.
-fn key_id(bytes: &[u8]) -> SqlResult<String> {
-    let shown = |id: &KeyId| {
-        if id.is_wildcard() {
-            "ANYKEY".to_owned()
-        } else {
-            id.as_ref().iter().map(|byte| format!("{byte:02X}")).collect()
-        }
-    };
-    for packet in packets(bytes) {
-        return Ok(match packet? {
-            Packet::PublicSubkey(key) if encrypts(&key) => shown(&key.legacy_key_id()),
-            Packet::SecretSubkey(key) if encrypts(&key) => shown(&key.legacy_key_id()),
-            Packet::PublicKeyEncryptedSessionKey(session) => shown(session.id().map_err(corrupt)?),
-            Packet::SymKeyEncryptedSessionKey(_) => "SYMKEY".to_owned(),
-            _ => continue,
-        });
-    }
-    Err(failed("No encryption key found"))
-}
+const TEXTS: Oid = Oid(1009);
 
 fn text_at(args: &[Datum], at: usize) -> &str {
     if let Some(Datum::Text(text)) = args.get(at) { text } else { "" }
@@ -106,7 +52,7 @@ fn decrypt(args: &[Datum], result: Oid) -> SqlResult<Datum> {
     let (data, is_text) = decrypt::open(message, key, text_at(rest, 0))?;
     match result {
         B => Ok(Datum::Bytes(data.into())),
-        _ if !is_text => Err(failed("Not text data")),
+        _ if !is_text => Err(SqlError::new(SqlState::ExternalRoutineInvocation, "Not text data")),
         _ if options.converts_newlines => Ok(Datum::text(types::wire::decode_utf8(&data)?.replace("\r\n", "\n"))),
         _ => Ok(Datum::text(types::wire::decode_utf8(&data)?)),
     }
@@ -129,3 +75,42 @@ macro_rules! functions {
 }
 
 pub(super) static FUNCTIONS: &[Function] = functions! { "" T "_bytea" B };
+
+fn with_headers(data: &[u8], keys: &ArrayValue, values: &ArrayValue) -> SqlResult<String> {
+    if keys.dims.len().max(values.dims.len()) > 1 || keys.values.len() != values.values.len() {
+        return Err(SqlError::new(SqlState::ArraySubscriptError, "mismatched array dimensions"));
+    }
+    let mut headers = Headers::new();
+    for pair in keys.values.iter().zip(&values.values) {
+        let (Datum::Text(key), Datum::Text(value)) = pair else {
+            return Err(SqlError::new(SqlState::NullValueNotAllowed, "null value not allowed for a header"));
+        };
+        if key.contains(": ") || [key, value].iter().any(|text| !text.is_ascii() || text.contains('\n')) {
+            let message = "a header must be one line of ASCII characters, and its key must not contain \": \"";
+            return Err(SqlError::new(SqlState::InvalidParameterValue, message));
+        }
+        headers.entry(key.to_string()).or_default().push(value.to_string());
+    }
+    armor::write(data, &headers)
+}
+
+fn headers(text: &str) -> SqlResult<SetRows> {
+    let rows = |(key, values): (String, Vec<String>)| {
+        values.into_iter().map(move |value| Ok(vec![Datum::text(key.as_str()), Datum::text(value)]))
+    };
+    Ok(Box::new(armor::read_headers(text)?.into_iter().flat_map(rows)))
+}
+
+pub(super) static ARMOR: &[Function] = &[
+    function("armor", &[B], T, |_, args| one(args, |data: &[u8]| armor::write(data, &Headers::new()))),
+    function("armor", &[B, TEXTS, TEXTS], T, |_, args| three(args, with_headers)),
+    function("dearmor", &[T], B, |_, args| one(args, armor::read)),
+];
+
+pub(super) static HEADERS: &[SetFunction] = &[set(
+    "pgp_armor_headers",
+    &[T],
+    Oid::RECORD,
+    |_| ["key", "value"].map(|name| (name.to_owned(), SqlType::new(T))).into(),
+    |_, args| headers(text_at(args, 0)),
+)];

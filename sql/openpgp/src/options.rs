@@ -13,15 +13,15 @@ use super::failed;
 /// The coded count for hashing 65,536 bytes, pgcrypto's least default.
 const USUAL_COUNT: u8 = 96;
 
-pub(super) struct Options {
+pub struct Options {
     pub(super) cipher: Cipher,
     /// Set if the password encrypts a random key, and not the data.
     pub(super) key_cipher: Option<Cipher>,
     pub(super) compression: CompressionAlgorithm,
     pub(super) level: u32,
-    pub(super) converts_newlines: bool,
+    pub converts_newlines: bool,
     /// What a literal packet with text says of itself.
-    pub(super) text_mode: u8,
+    pub text_mode: u8,
     /// With a new salt.
     pub(super) string_to_key: StringToKey,
 }
@@ -64,7 +64,7 @@ fn coded_count(bytes: u32) -> u8 {
 }
 
 impl Options {
-    pub(super) fn parse(text: &str) -> SqlResult<Self> {
+    pub fn parse(text: &str) -> SqlResult<Self> {
         let (mut data_cipher, mut key_cipher, mut has_session_key) = (Cipher::AES128, None, false);
         let (mut mode, mut hash_alg, mut count) = (3, HashAlgorithm::Sha256, USUAL_COUNT);
         let (mut compression, mut level, mut converts_newlines, mut text_mode) = (0, 6, false, b't');
