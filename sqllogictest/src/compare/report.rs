@@ -1,6 +1,6 @@
 //! The comparison as a Markdown document, which is written anew after each file: a run that is ended leaves what it has found.
 
-use std::{fmt::Write, fs, path::PathBuf, sync::Mutex};
+use std::{collections::BTreeMap, fmt::Write, fs, path::PathBuf, sync::Mutex};
 
 use super::{corpus::Difference, tally::Tally};
 
@@ -65,7 +65,9 @@ impl Section {
             line(text, &format!("\nThe run was ended after {} of {} files.", self.tallies.len(), self.files));
         }
         line(text, &format!("{HEAD}{}", total.row()));
-        self.tallies.iter().for_each(|tally| line(text, &tally.row()));
+        let (equal, differing): (Vec<&Tally>, Vec<&Tally>) = self.tallies.iter().partition(|tally| tally.is_equal());
+        differing.iter().for_each(|tally| line(text, &tally.row()));
+        line(text, &format!("\nIn the other {} files every statement that counts is equal.", equal.len()));
         let mut refusals: Vec<(&String, &usize)> = total.refusals.iter().collect();
         refusals.sort_by_key(|(message, count)| (std::cmp::Reverse(**count), *message));
         if !refusals.is_empty() {
@@ -84,7 +86,17 @@ fn list(text: &mut String, counted: &str, meant: Vec<&Difference>) {
             &format!("\nDifferences that are meant, with the number of statements that show them; {counted}:\n"),
         );
     }
-    meant.into_iter().for_each(|meant| line(text, &format!("* {} ({}): {}", meant.file, meant.records, meant.reason)));
+    let mut by_reason: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
+    for meant in meant {
+        *by_reason.entry(&meant.reason).or_default().entry(&meant.file).or_default() += meant.records;
+    }
+    let item = |(reason, files): (&str, BTreeMap<&str, usize>)| {
+        let files: Vec<String> = files.iter().map(|(file, records)| format!("{file} ({records})")).collect();
+        format!("* {}: {reason}", files.join(", "))
+    };
+    let mut items: Vec<String> = by_reason.into_iter().map(item).collect();
+    items.sort();
+    items.iter().for_each(|item| line(text, item));
 }
 
 fn line(text: &mut String, line: &str) {

@@ -85,6 +85,10 @@ impl Tally {
         self.verdicts.values().sum()
     }
 
+    pub(crate) fn is_equal(&self) -> bool {
+        self.count(Verdict::Equal) == self.statements()
+    }
+
     /// Adds another file's counts.
     pub(crate) fn add(&mut self, other: &Self) {
         for (verdict, count) in &other.verdicts {
