@@ -3,9 +3,12 @@
 #
 # SHARDDB_BINARY names a server that is built already; otherwise the release one is built.
 
-export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$HOME/.cache/sharddb/target}"
-sharddb="${SHARDDB_BINARY:-$CARGO_TARGET_DIR/release/sharddb}"
-[ -n "${SHARDDB_BINARY:-}" ] || cargo build --release --quiet --package sharddb-server
+sharddb="${SHARDDB_BINARY:-}"
+if [ -z "$sharddb" ]; then
+    . scripts/environment.sh
+    cargo build --release --quiet --package sharddb-server
+    sharddb="$CARGO_TARGET_DIR/release/sharddb"
+fi
 
 work=$(mktemp -d "${TMPDIR:-/var/tmp}/sharddb-bench.XXXXXX")
 chmod 755 "$work"
