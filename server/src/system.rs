@@ -66,3 +66,10 @@ pub(crate) fn user_name() -> Option<String> {
     });
     by_id.or_else(|| std::env::var("USER").ok()).filter(|name| !name.is_empty())
 }
+
+/// A client for URLs that begin so. Only HTTPS needs the machine to have certificates.
+pub(crate) fn http_client(url: &str) -> reqwest::ClientBuilder {
+    let _installed_before = rustls::crypto::ring::default_provider().install_default();
+    let builder = reqwest::Client::builder();
+    if url.starts_with("http:") { builder.tls_certs_only([]) } else { builder }
+}

@@ -13,7 +13,7 @@ use url::{Url, form_urlencoded};
 use crate::{Error, Result};
 
 const VERSION: &str = "2016-11-15";
-/// Attempts of a call that EC2 throttles or fails on its side.
+/// Attempts of a call that gets no answer, or that EC2 throttles or fails on its side.
 const ATTEMPTS_MAX: u32 = 5;
 /// The first pause between them; doubles.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
@@ -54,6 +54,7 @@ impl Ec2 {
         let endpoint = variable(["AWS_ENDPOINT_URL_EC2", "AWS_ENDPOINT_URL"]);
         let endpoint = endpoint.unwrap_or_else(|| format!("https://ec2.{region}.amazonaws.com"));
         let endpoint = Url::parse(&endpoint).map_err(|error| unusable(&error))?;
+        let _installed_before = rustls::crypto::ring::default_provider().install_default();
         // The chain of credentials comes only with a store, whose bucket is never asked.
         let store = AmazonS3Builder::from_env().with_bucket_name("unused").build().map_err(|error| unusable(&error))?;
         let http = ReqwestConnector::default().connect(&ClientOptions::new().with_allow_http(true));
@@ -74,15 +75,19 @@ impl Ec2 {
         let all = [&[("Action", action), ("Version", VERSION)], parameters].concat();
         let (form, mut attempts) = (form_urlencoded::Serializer::new(String::new()).extend_pairs(all).finish(), 1);
         loop {
-            let (status, text) = self.post(form.clone()).await.map_err(|error| failed(error.to_string()))?;
-            if status.is_success() {
-                return quick_xml::de::from_str(&text).map_err(|error| failed(format!("an unknown answer: {error}")));
-            }
-            if !status.is_server_error() || attempts == ATTEMPTS_MAX {
-                let reason = quick_xml::de::from_str(&text).map(|failure: Failure| failure.errors.error);
-                return Err(failed(
-                    reason.map_or(status.to_string(), |Reason { code, message }| format!("{code}: {message}")),
-                ));
+            match self.post(form.clone()).await {
+                Ok((status, text)) if status.is_success() => {
+                    let answer = quick_xml::de::from_str(&text);
+                    return answer.map_err(|error| failed(format!("an unknown answer: {error}")));
+                }
+                Ok((status, text)) if !status.is_server_error() || attempts == ATTEMPTS_MAX => {
+                    let reason = quick_xml::de::from_str(&text).map(|failure: Failure| failure.errors.error);
+                    return Err(failed(
+                        reason.map_or(status.to_string(), |Reason { code, message }| format!("{code}: {message}")),
+                    ));
+                }
+                Err(error) if attempts == ATTEMPTS_MAX => return Err(failed(error.to_string())),
+                _ => {}
             }
             tokio::time::sleep(BACKOFF_MIN * (1 << (attempts - 1))).await;
             attempts += 1;
@@ -96,7 +101,7 @@ impl Ec2 {
         let credential = self.credentials.get_credential().await?;
         let request = http::Request::post(self.endpoint.as_str());
         let mut request = request.header("content-type", "application/x-www-form-urlencoded").body(form.into())?;
-        AwsAuthorizer::new(&credential, "ec2", &self.region).authorize(&mut request, None);
+        AwsAuthorizer::new(&credential, "ec2", &self.region).try_authorize(&mut request, None)?;
         let (head, body) = self.http.execute(request).await?.into_parts();
         Ok((head.status, String::from_utf8_lossy(&body.bytes().await?).into_owned()))
     }

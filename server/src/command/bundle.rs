@@ -96,8 +96,10 @@ impl Bundle {
     }
 
     async fn add_metrics(&mut self, nodes: &[Map<String, Value>]) -> Result<(), CommandError> {
-        let client =
-            reqwest::Client::builder().timeout(PART_TIME).no_proxy().redirect(reqwest::redirect::Policy::none());
+        let client = crate::system::http_client("http:")
+            .timeout(PART_TIME)
+            .no_proxy()
+            .redirect(reqwest::redirect::Policy::none());
         let client = &client.build().map_err(|error| CommandError::Given(error.to_string()))?;
         let fetches = nodes.iter().filter(|node| node["state"] != "gone").map(|node| async move {
             let text = async { client.get(metrics_url(node)).send().await?.error_for_status()?.text().await };

@@ -45,8 +45,10 @@ pub struct Traces(SdkTracerProvider);
 impl Traces {
     /// Starts recording the spans of this node.
     pub fn start(TraceOptions { url, sample }: TraceOptions, node: u64) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        let client =
-            Sender { client: reqwest::Client::builder().timeout(EXPORT_TIME).build()?, runtime: Handle::current() };
+        let client = Sender {
+            client: crate::system::http_client(url.as_str()).timeout(EXPORT_TIME).build()?,
+            runtime: Handle::current(),
+        };
         let exporter = SpanExporter::builder().with_http().with_http_client(client).with_endpoint(url).build()?;
         let resource = Resource::builder().with_service_name("sharddb").with_attributes([
             KeyValue::new("service.instance.id", node.to_string()),

@@ -1,6 +1,6 @@
 //! Making one backup.
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::sync::atomic::Ordering;
 
 use catalog_store::history::{DescriptorChange, descriptor_spans, image_spans};
 use futures::TryStreamExt;
@@ -39,11 +39,7 @@ pub struct Request<'a> {
 /// The time for a backup: after every commit so far, and a whole millisecond, so that AS OF SYSTEM TIME can name it.
 #[boxed::future]
 pub async fn timestamp(client: &Client) -> SqlResult<SnapshotPin> {
-    let next = Timestamp::from_millis(client.timestamp().await?.millis() + 1);
-    while client.timestamp().await? < next {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
-    Ok(client.pin_past(next).await?)
+    Ok(client.pin_past(client.next_millisecond().await?).await?)
 }
 
 /// Writes a backup: an incremental one if the cluster still has the history since the previous one. `None` if it was skipped.

@@ -11,6 +11,7 @@
 //! Does not: make a catalog and tables of what it reads (`ddl::restore` does), or run jobs.
 
 mod archive;
+mod cloud;
 mod create;
 mod data_file;
 mod encryption;

@@ -5,23 +5,24 @@ use std::{
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::PathBuf,
-    str::FromStr,
     sync::Arc,
     time::Duration,
 };
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
-use object_store::{
-    ObjectStore, ObjectStoreExt, PutMode, RetryConfig, aws::AmazonS3Builder, azure::MicrosoftAzureBuilder,
-    gcp::GoogleCloudStorageBuilder, local::LocalFileSystem, path::Path, prefix::PrefixStore,
-};
+use object_store::{ObjectStore, ObjectStoreExt, PutMode, local::LocalFileSystem, path::Path};
 use sql_error::{SqlError, SqlResult, SqlState};
+use tokio::time::Instant;
 use url::Url;
 
-/// A request that fails is sent again so often, for at most so long. A job tries again by itself after that.
-const RETRIES_MAX: usize = 5;
-const RETRY_TIME: Duration = Duration::from_secs(60);
+use crate::cloud::{self, Connector};
+
+/// How long a request is repeated while the store has an outage, and while nobody has ever answered at its address.
+const OUTAGE_MAX: Duration = Duration::from_secs(15 * 60);
+const UNREACHED_MAX: Duration = Duration::from_secs(3);
+/// The pause before it doubles from the first to the second.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
 /// Parts of the names of a URL's options whose values are kept out of errors.
 const SECRET_OPTIONS: [&str; 6] = ["key", "secret", "token", "password", "sas", "sig"];
@@ -60,6 +61,7 @@ pub(crate) struct Location {
     directory: Option<PathBuf>,
     pub(crate) shown: String,
     secrets: Vec<String>,
+    connector: Connector,
 }
 
 impl Location {
@@ -71,9 +73,10 @@ impl Location {
         let is_secret = |name: &str| SECRET_OPTIONS.iter().any(|part| name.contains(part));
         let secrets = options.iter().filter(|(name, value)| is_secret(name) && !value.is_empty());
         let secrets: Vec<String> = secrets.map(|(_, value)| value.clone()).collect();
+        let connector = Connector::default();
         if url.scheme() != "file" {
-            let store = cloud(&url, options).map_err(|why| invalid(scrubbed(&why, &secrets)))?;
-            return Ok(Self { store, directory: None, shown: shown(&url), secrets });
+            let store = cloud::open(&url, options, &connector).map_err(|why| invalid(scrubbed(&why, &secrets)))?;
+            return Ok(Self { store, directory: None, shown: shown(&url), secrets, connector });
         }
         let path = url.to_file_path().ok().filter(|_| options.is_empty());
         let path = path.ok_or_else(|| invalid("a directory has neither a host nor options"))?;
@@ -86,7 +89,7 @@ impl Location {
         fs::read_dir(&path).map_err(|error| unusable(SqlState::UndefinedFile, &error))?;
         let store = LocalFileSystem::new_with_prefix(&path).map_err(|error| unusable(SqlState::IoError, &error))?;
         let store = Arc::new(store.with_automatic_cleanup(true));
-        Ok(Self { store, directory: Some(path), shown: shown(&url), secrets })
+        Ok(Self { store, directory: Some(path), shown: shown(&url), secrets, connector })
     }
 
     fn failed(&self, verb: &str, name: &str, error: &object_store::Error) -> SqlError {
@@ -102,23 +105,61 @@ impl Location {
         SqlError::new(state, format!("could not {verb} \"{name}\" in \"{}\": {why}", self.shown))
     }
 
-    pub(crate) async fn get(&self, name: &str) -> SqlResult<Bytes> {
-        let read = async { self.store.get(&Path::from(name)).await?.bytes().await };
-        read.await.map_err(|error| self.failed("read", name, &error))
+    /// Repeats a request through an outage. Its job keeps all that it has done, and goes on from there.
+    async fn patiently<T, F>(&self, request: impl Fn() -> F) -> object_store::Result<T>
+    where
+        F: Future<Output = object_store::Result<T>>,
+    {
+        let (began, mut pause) = (Instant::now(), PAUSES.0);
+        loop {
+            let error = match request().await {
+                Err(error) if cloud::is_outage(&error) => error,
+                outcome => return outcome,
+            };
+            if began.elapsed() > if self.connector.was_reached() { OUTAGE_MAX } else { UNREACHED_MAX } {
+                return Err(error);
+            }
+            if (PAUSES.1 / 2..PAUSES.1).contains(&pause) {
+                let error = scrubbed(&error.to_string(), &self.secrets);
+                tracing::warn!(location = self.shown, error, "waiting for a store of backups");
+            }
+            tokio::time::sleep(pause.mul_f64(rand::random_range(0.5..1.0))).await;
+            pause = PAUSES.1.min(2 * pause);
+        }
     }
 
-    /// Writes a file durably. With [`PutMode::Create`] it fails with 40001 if there is one.
+    pub(crate) async fn get(&self, name: &str) -> SqlResult<Bytes> {
+        let read = || async { self.store.get(&Path::from(name)).await?.bytes().await };
+        self.patiently(read).await.map_err(|error| self.failed("read", name, &error))
+    }
+
+    /// Writes a file durably. With [`PutMode::Create`] it fails with 40001 if there is another one.
     pub(crate) async fn put(&self, name: &str, bytes: Bytes, mode: PutMode) -> SqlResult<()> {
         let written = match &self.directory {
-            None => self.store.put_opts(&Path::from(name), bytes.into(), mode.into()).await.map(drop),
+            None => {
+                let put = || async {
+                    self.store.put_opts(&Path::from(name), bytes.clone().into(), mode.clone().into()).await
+                };
+                match self.patiently(put).await {
+                    // An earlier attempt has written it, and its answer was lost.
+                    Err(object_store::Error::AlreadyExists { .. })
+                        if self.get(name).await.is_ok_and(|found| found == bytes) =>
+                    {
+                        Ok(())
+                    }
+                    written => written.map(drop),
+                }
+            }
             Some(directory) => {
                 let path = directory.join(name);
-                crate::blocking(move || write_new(&path, &bytes)).await?.map_err(|error| match error.kind() {
-                    io::ErrorKind::AlreadyExists => {
-                        object_store::Error::AlreadyExists { path: name.to_owned(), source: error.into() }
-                    }
-                    _ => object_store::Error::Generic { store: "directory", source: error.into() },
-                })
+                crate::blocking(move || write_new(&path, &bytes, |from, to| fs::hard_link(from, to))).await?.map_err(
+                    |error| match error.kind() {
+                        io::ErrorKind::AlreadyExists => {
+                            object_store::Error::AlreadyExists { path: name.to_owned(), source: error.into() }
+                        }
+                        _ => object_store::Error::Generic { store: "directory", source: error.into() },
+                    },
+                )
             }
         };
         written.map_err(|error| self.failed("write", name, &error))
@@ -126,70 +167,31 @@ impl Location {
 
     /// Names of the files and folders in a folder.
     pub(crate) async fn list(&self, folder: &str) -> SqlResult<Vec<String>> {
-        let listed = self.store.list_with_delimiter(Some(&Path::from(folder))).await;
+        let listed = self.patiently(|| async { self.store.list_with_delimiter(Some(&Path::from(folder))).await }).await;
         let listed = listed.map_err(|error| self.failed("list", folder, &error))?;
         let paths = listed.objects.iter().map(|file| &file.location).chain(&listed.common_prefixes);
         Ok(paths.filter_map(Path::filename).map(str::to_owned).collect())
     }
 
     pub(crate) async fn delete(&self, name: &str) -> SqlResult<()> {
-        match self.store.delete(&Path::from(name)).await {
+        match self.patiently(|| async { self.store.delete(&Path::from(name)).await }).await {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(self.failed("delete", name, &error)),
         }
     }
 
     pub(crate) async fn delete_folder(&self, folder: &str) -> SqlResult<()> {
-        let files = self.store.list(Some(&Path::from(folder))).map_ok(|file| file.location).boxed();
-        let deleted = self.store.delete_stream(files).try_for_each(|_| async { Ok(()) }).await;
-        deleted.map_err(|error| self.failed("delete", folder, &error))
+        let delete = || {
+            let files = self.store.list(Some(&Path::from(folder))).map_ok(|file| file.location).boxed();
+            self.store.delete_stream(files).try_for_each(|_| async { Ok(()) })
+        };
+        self.patiently(delete).await.map_err(|error| self.failed("delete", folder, &error))
     }
 }
 
 fn scrubbed(text: &str, secrets: &[String]) -> String {
     let encoded = |secret: &String| url::form_urlencoded::byte_serialize(secret.as_bytes()).collect::<String>();
     secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, "***").replace(&encoded(secret), "***"))
-}
-
-/// What the URL does not say comes from the server's environment.
-fn cloud(url: &Url, mut options: Vec<(String, String)>) -> Result<Arc<dyn ObjectStore>, String> {
-    fn configured<B, K: FromStr>(
-        builder: B,
-        options: Vec<(String, String)>,
-        with: fn(B, K, String) -> B,
-    ) -> Result<B, String> {
-        options.into_iter().try_fold(builder, |builder, (name, value)| {
-            // A name without a value may be the rest of a secret with an ampersand in it.
-            let unknown =
-                |_| if value.is_empty() { "an option has no value".into() } else { format!("unknown option {name}") };
-            Ok(with(builder, name.parse().map_err(unknown)?, value))
-        })
-    }
-    if options.iter().any(|(name, value)| name.contains("endpoint") && value.starts_with("http://")) {
-        options.insert(0, ("allow_http".to_owned(), "true".to_owned()));
-    }
-    let bucket = url.host_str().ok_or("it names no bucket")?;
-    let prefix = Path::from_url_path(url.path()).map_err(|error| error.to_string())?;
-    let retry = RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIME, ..RetryConfig::default() };
-    fn within(store: impl ObjectStore, prefix: Path) -> Arc<dyn ObjectStore> {
-        Arc::new(PrefixStore::new(store, prefix))
-    }
-    let built = match url.scheme() {
-        "s3" => {
-            let builder = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retry);
-            configured(builder, options, AmazonS3Builder::with_config)?.build().map(|store| within(store, prefix))
-        }
-        "gs" => {
-            let builder = GoogleCloudStorageBuilder::from_env().with_bucket_name(bucket).with_retry(retry);
-            let builder = configured(builder, options, GoogleCloudStorageBuilder::with_config)?;
-            builder.build().map(|store| within(store, prefix))
-        }
-        _ => {
-            let builder = MicrosoftAzureBuilder::from_env().with_container_name(bucket).with_retry(retry);
-            configured(builder, options, MicrosoftAzureBuilder::with_config)?.build().map(|store| within(store, prefix))
-        }
-    };
-    built.map_err(|error| error.to_string())
 }
 
 /// Makes a directory, and those above it, for this user alone and durably.
@@ -199,20 +201,44 @@ fn make_directories(path: &std::path::Path) -> io::Result<()> {
     missing.iter().filter_map(|made| made.parent()).try_for_each(|above| File::open(above)?.sync_all())
 }
 
+type Link = fn(&std::path::Path, &std::path::Path) -> io::Result<()>;
+
 /// `LocalFileSystem` syncs nothing, and would let other users read the file.
-fn write_new(path: &std::path::Path, bytes: &[u8]) -> io::Result<()> {
+fn write_new(path: &std::path::Path, bytes: &[u8], link: Link) -> io::Result<()> {
     let folder = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
     make_directories(folder)?;
     let temporary = path.with_extension(format!("{:016x}", rand::random::<u64>()));
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
-    let linked = file.write_all(bytes).and_then(|()| file.sync_all()).and_then(|()| fs::hard_link(&temporary, path));
-    linked.and(fs::remove_file(&temporary))?;
+    let placed = file.write_all(bytes).and_then(|()| file.sync_all()).and_then(|()| match link(&temporary, path) {
+        // Mounts of blob storage have no hard links. Two writers at the same moment may then replace each other's file.
+        Err(_) if !path.try_exists()? => fs::rename(&temporary, path).map(|()| false),
+        Err(_) => Err(io::ErrorKind::AlreadyExists.into()),
+        Ok(()) => Ok(true),
+    });
+    if !matches!(placed, Ok(false)) {
+        placed.and(fs::remove_file(&temporary))?;
+    }
     File::open(folder)?.sync_all()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_is_written_once_with_or_without_hard_links() {
+        let links: [Link; 2] = [|from, to| fs::hard_link(from, to), |_, _| Err(io::ErrorKind::Unsupported.into())];
+        for link in links {
+            let folder = tempfile::tempdir().unwrap();
+            let path = folder.path().join("1");
+            write_new(&path, b"first", link).unwrap();
+            assert_eq!(write_new(&path, b"second", link).unwrap_err().kind(), io::ErrorKind::AlreadyExists);
+            assert_eq!(
+                (fs::read(&path).unwrap(), fs::read_dir(folder.path()).unwrap().count()),
+                (b"first".to_vec(), 1)
+            );
+        }
+    }
 
     #[test]
     fn no_secret_is_shown() {
