@@ -6,7 +6,7 @@ use bytes::BytesMut;
 use postgres_protocol::message::{backend::Message, frontend};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-use crate::{ClientError, Target, tls};
+use crate::{ClientError, Target, demands::SessionKind, tls};
 
 /// Bytes of a COPY that are sent together.
 const COPY_BYTES: usize = 64 << 10;
@@ -35,19 +35,49 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Connects and logs in. When the server wants a password that nobody has given, somebody is asked for it.
+    /// Connects and logs in at the first server that will do. When that wants a password that nobody has given, somebody is asked.
     pub async fn open(mut target: Target) -> Result<Self, ClientError> {
         loop {
-            match tokio::time::timeout(target.time, Self::log_in(target.clone())).await {
-                Ok(Err(ClientError::NoPassword)) if target.may_ask => {
+            match Box::pin(Self::open_any(&target)).await {
+                Err(ClientError::NoPassword) if target.may_ask => {
                     // Without a terminal there is nobody to ask.
                     let prompt = format!("Password for user {}: ", target.user);
                     target.password = Some(rpassword::prompt_password(prompt).map_err(|_| ClientError::NoPassword)?);
                 }
-                Ok(answer) => return answer,
-                Err(_) => return Err(failed(&target, "nobody answers")),
+                answer => return answer,
             }
         }
+    }
+
+    async fn open_any(target: &Target) -> Result<Self, ClientError> {
+        let wanted = target.demands.session;
+        let kinds = [Some(wanted), (wanted == SessionKind::PreferStandby).then_some(SessionKind::Any)];
+        let mut failures = Vec::new();
+        for (kind, candidate) in kinds
+            .into_iter()
+            .flatten()
+            .flat_map(|kind| target.candidates().map(move |one| (kind, one)))
+            .collect::<Vec<_>>()
+        {
+            let attempt = async {
+                let mut connection = Self::log_in(candidate.clone()).await?;
+                match kind.objection(&mut connection).await? {
+                    None => Ok(connection),
+                    Some(objection) => Err(failed(&candidate, objection)),
+                }
+            };
+            match tokio::time::timeout(target.time, attempt)
+                .await
+                .unwrap_or_else(|_| Err(failed(&candidate, "nobody answers")))
+            {
+                Err(error) if !target.others.is_empty() || kind == SessionKind::PreferStandby => match error {
+                    ClientError::NoPassword => return Err(error),
+                    _ => failures.push(error.to_string()),
+                },
+                outcome => return outcome,
+            }
+        }
+        Err(ClientError::Connection(failures.join("\n")))
     }
 
     /// Where it leads.

@@ -7,7 +7,7 @@ use fallible_iterator::FallibleIterator;
 use postgres_protocol::{
     authentication::{
         md5_hash,
-        sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256},
+        sasl::{ChannelBinding, SCRAM_SHA_256, SCRAM_SHA_256_PLUS, ScramSha256},
     },
     message::{
         backend::{AuthenticationSaslBody, Message},
@@ -18,14 +18,27 @@ use postgres_protocol::{
 use crate::{
     ClientError, Connection, Report, Target,
     connection::{Key, Transport, failed},
-    tls,
+    demands::Binding,
+    target::SslMode,
+    tls::{self, Link},
 };
 
+/// What a server answers whose access rules have no place for the connection.
+const NOT_AUTHORIZED: &str = "28000";
+
 impl Connection {
-    /// Connects and goes through the server's questions.
+    /// Connects and goes through the server's questions. Where the target leaves encryption open, a server whose access rules refuse
+    /// one way is asked the other way.
     pub(crate) async fn log_in(target: Target) -> Result<Self, ClientError> {
-        let stream = tls::connect(&target).await?;
-        Self::start(stream, target.clone()).await.map_err(|error| match error {
+        let mode = target.encryption.mode;
+        let link = tls::connect(&target, mode >= SslMode::Prefer).await?;
+        let has_other_way = (mode == SslMode::Prefer && link.is_encrypted) || mode == SslMode::Allow;
+        let mut outcome = Self::start(link, target.clone()).await;
+        if has_other_way && matches!(&outcome, Err(ClientError::Server(report)) if &*report.state == NOT_AUTHORIZED) {
+            let link = tls::connect(&target, mode == SslMode::Allow).await?;
+            outcome = Self::start(link, target.clone()).await.or(outcome);
+        }
+        outcome.map_err(|error| match error {
             ClientError::Server(report) => failed(&target, format_args!("{}:  {}", report.severity, report.message)),
             other => other,
         })
@@ -33,10 +46,10 @@ impl Connection {
 
     /// Logs in over a stream that is already connected. A refusal is a [`ClientError::Server`].
     pub async fn over(stream: impl Transport + 'static, target: Target) -> Result<Self, ClientError> {
-        Self::start(Box::new(stream), target).await
+        Self::start(Link::plain(Box::new(stream)), target).await
     }
 
-    async fn start(stream: Box<dyn Transport>, target: Target) -> Result<Self, ClientError> {
+    async fn start(Link { stream, end_point, .. }: Link, target: Target) -> Result<Self, ClientError> {
         let mut connection = Self {
             stream,
             received: BytesMut::new(),
@@ -46,11 +59,11 @@ impl Connection {
             target,
             parameters: HashMap::new(),
         };
-        connection.prove().await?;
+        connection.prove(end_point).await?;
         Ok(connection)
     }
 
-    async fn prove(&mut self) -> Result<(), ClientError> {
+    async fn prove(&mut self, mut end_point: Option<Vec<u8>>) -> Result<(), ClientError> {
         let parameters = [
             ("user", self.target.user.as_str()),
             ("database", self.target.database.as_str()),
@@ -58,21 +71,25 @@ impl Connection {
             ("client_encoding", "UTF8"),
         ];
         let replication = self.target.replication.then_some(("replication", "database"));
-        frontend::startup_message(parameters.into_iter().chain(replication), &mut self.sending)?;
+        let options = self.target.demands.options.as_deref().map(|options| ("options", options));
+        frontend::startup_message(parameters.into_iter().chain(replication).chain(options), &mut self.sending)?;
         self.flush().await?;
-        let mut proof = None;
+        // A server that has begun SCRAM must end it: only that proves that it knows the password, and what it was bound to.
+        let (mut proof, mut was_asked, mut is_in) = (None, false, false);
         loop {
             match self.next().await? {
                 Message::AuthenticationCleartextPassword => {
+                    was_asked = self.check_method("password", false).map(|()| true)?;
                     let password = self.password()?;
                     self.answer(password.as_bytes()).await?;
                 }
                 Message::AuthenticationMd5Password(body) => {
+                    was_asked = self.check_method("md5", false).map(|()| true)?;
                     let password = self.password()?;
                     let hash = md5_hash(self.target.user.as_bytes(), password.as_bytes(), body.salt());
                     self.answer(hash.as_bytes()).await?;
                 }
-                Message::AuthenticationSasl(body) => proof = Some(self.begin_proof(&body).await?),
+                Message::AuthenticationSasl(body) => proof = Some(self.begin_proof(&body, end_point.take()).await?),
                 Message::AuthenticationSaslContinue(body) => {
                     let proof = proof.as_mut().ok_or_else(|| self.unexpected())?;
                     proof.update(body.data())?;
@@ -80,30 +97,60 @@ impl Connection {
                     self.flush().await?;
                 }
                 Message::AuthenticationSaslFinal(body) => {
-                    proof.as_mut().ok_or_else(|| self.unexpected())?.finish(body.data())?;
+                    proof.take().ok_or_else(|| self.unexpected())?.finish(body.data())?;
+                    was_asked = true;
+                }
+                Message::AuthenticationOk if proof.is_none() => {
+                    if !was_asked {
+                        self.check_method("none", false)?;
+                    }
+                    is_in = true;
                 }
                 Message::BackendKeyData(body) => {
                     self.key = Some(Key { process: body.process_id(), secret: body.secret_key() });
                 }
                 Message::ErrorResponse(body) => return Err(ClientError::Server(Report::read(body.fields())?.into())),
-                Message::ReadyForQuery(_) => return Ok(()),
-                Message::AuthenticationOk | Message::NoticeResponse(_) => {}
+                Message::ReadyForQuery(_) if is_in => return Ok(()),
+                Message::NoticeResponse(_) => {}
                 _ => return Err(self.unexpected()),
             }
         }
     }
 
-    async fn begin_proof(&mut self, offered: &AuthenticationSaslBody) -> Result<ScramSha256, ClientError> {
-        let mut mechanisms = offered.mechanisms();
-        let mut known = false;
-        while let Some(mechanism) = mechanisms.next()? {
-            known |= mechanism == SCRAM_SHA_256;
+    /// Before any password is sent.
+    fn check_method(&self, method: &'static str, is_bound: bool) -> Result<(), ClientError> {
+        let demands = &self.target.demands;
+        if demands.channel_binding == Binding::Require && !is_bound {
+            return Err(failed(&self.target, "channel binding is required, and the server does not offer it"));
         }
-        if !known {
+        if demands.refused_methods.contains(&method) {
+            return Err(failed(
+                &self.target,
+                format_args!("require_auth does not allow the server's method \"{method}\""),
+            ));
+        }
+        Ok(())
+    }
+
+    async fn begin_proof(
+        &mut self,
+        offered: &AuthenticationSaslBody,
+        end_point: Option<Vec<u8>>,
+    ) -> Result<ScramSha256, ClientError> {
+        let offered: Vec<&str> = offered.mechanisms().collect()?;
+        let (mechanism, binding) = match end_point.filter(|_| self.target.demands.channel_binding != Binding::Disable) {
+            Some(hash) if offered.contains(&SCRAM_SHA_256_PLUS) => {
+                (SCRAM_SHA_256_PLUS, ChannelBinding::tls_server_end_point(hash))
+            }
+            Some(_) => (SCRAM_SHA_256, ChannelBinding::unrequested()),
+            None => (SCRAM_SHA_256, ChannelBinding::unsupported()),
+        };
+        if !offered.contains(&mechanism) {
             return Err(failed(&self.target, "it offers no way to log in that is known here"));
         }
-        let proof = ScramSha256::new(self.password()?.as_bytes(), ChannelBinding::unsupported());
-        frontend::sasl_initial_response(SCRAM_SHA_256, proof.message(), &mut self.sending)?;
+        self.check_method("scram-sha-256", mechanism == SCRAM_SHA_256_PLUS)?;
+        let proof = ScramSha256::new(self.password()?.as_bytes(), binding);
+        frontend::sasl_initial_response(mechanism, proof.message(), &mut self.sending)?;
         self.flush().await?;
         Ok(proof)
     }
@@ -114,7 +161,7 @@ impl Connection {
     }
 
     fn password(&self) -> Result<String, ClientError> {
-        self.target.password.clone().ok_or(ClientError::NoPassword)
+        self.target.known_password().ok_or(ClientError::NoPassword)
     }
 
     fn unexpected(&self) -> ClientError {

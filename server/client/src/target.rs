@@ -1,16 +1,19 @@
 //! Where the database is and who asks: options, then what PostgreSQL's clients take from the environment.
 
 use std::{
-    collections::HashMap,
     fs,
+    net::IpAddr,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use clap::Args;
-use tokio_postgres::config::{Config, Host, SslMode};
+use rand::seq::SliceRandom;
 
-use crate::ClientError;
+use crate::{
+    ClientError, Demands,
+    conninfo::{Options, choice, invalid_value},
+};
 
 /// Where a node listens unless it is told otherwise.
 const HOST: &str = "127.0.0.1";
@@ -18,8 +21,28 @@ const PORT: u16 = 5433;
 const POSTGRESQL_PORT: u16 = 5432;
 /// Time to connect, where the URL gives none.
 const CONNECT_TIME: Duration = Duration::from_secs(10);
-/// What of a URL tells how the connection is encrypted.
-const ENCRYPTION: [&str; 4] = ["sslmode", "sslrootcert", "sslcert", "sslkey"];
+/// Stands in for `connect_timeout=0`.
+const NO_TIMEOUT: Duration = Duration::from_secs(1 << 30);
+
+/// Options of libpq, with the values that are followed here. Those of GSSAPI mean nothing, since it is never used.
+const LIMITED: [(&str, &[&str]); 15] = [
+    ("client_encoding", &["UTF8", "UTF-8", "unicode", "auto"]),
+    ("gssencmode", &["disable", "prefer"]),
+    ("replication", &["false", "off", "no", "0"]),
+    ("sslcompression", &["0"]),
+    ("sslcertmode", &["allow"]),
+    ("min_protocol_version", &["3.0"]),
+    ("max_protocol_version", &["3.0", "3.2", "latest"]),
+    ("ssl_max_protocol_version", &["TLSv1.3"]),
+    ("requirepeer", &[]),
+    ("service", &[]),
+    ("sslcrl", &[]),
+    ("sslcrldir", &[]),
+    ("sslkeylogfile", &[]),
+    ("sslpassword", &[]),
+    ("requiressl", &["0"]),
+];
+const OF_GSSAPI: [&str; 3] = ["krbsrvname", "gsslib", "gssdelegation"];
 
 /// How the command line names a database.
 #[derive(Args, Clone, Debug, Default)]
@@ -58,26 +81,58 @@ pub struct Place {
 pub struct Target {
     pub host: String,
     pub port: u16,
+    /// `hostaddr`. The host then only names the server in its certificate and in the file of passwords.
+    pub address: Option<IpAddr>,
+    /// Servers that are tried if this one will not do.
+    pub others: Vec<Endpoint>,
     pub user: String,
     pub database: String,
     pub password: Option<String>,
+    /// Where it is looked up for each server, if there is none.
+    pub passfile: Option<PathBuf>,
     /// Somebody may be asked for it.
     pub may_ask: bool,
     pub encryption: Encryption,
+    pub demands: Demands,
+    /// For each server.
     pub time: Duration,
     pub application_name: String,
     /// The connection is one for logical replication.
     pub replication: bool,
 }
 
+/// A server of a connection string.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Endpoint {
+    host: String,
+    address: Option<IpAddr>,
+    port: u16,
+}
+
+/// `sslmode`, from the least to the most that it demands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SslMode {
+    Disable,
+    Allow,
+    Prefer,
+    Require,
+    VerifyCa,
+    VerifyFull,
+}
+
 /// How the connection is protected.
 #[derive(Clone, Debug)]
 pub struct Encryption {
-    pub mode: SslMode,
+    pub(crate) mode: SslMode,
     /// Certificates that the server's has to be signed by; without them any will do.
-    pub ca: Option<PathBuf>,
+    pub(crate) ca: Option<PathBuf>,
     /// The client's own certificate and its key.
-    pub own: Option<(PathBuf, PathBuf)>,
+    pub(crate) own: Option<(PathBuf, PathBuf)>,
+    /// `sslnegotiation=direct`
+    pub(crate) is_direct: bool,
+    /// `sslsni`
+    pub(crate) names_server: bool,
+    pub(crate) needs_tls13: bool,
 }
 
 impl Target {
@@ -87,12 +142,12 @@ impl Target {
     ///
     /// [`ClientError::Address`] when an address or a URL cannot be read.
     pub fn read(place: &Place) -> Result<Self, ClientError> {
-        let mut target = Self::without_password_lookup(place)?;
+        let mut target = Self::without_password_lookup(place)?.named("sharddb sql");
         target.find_password();
         Ok(target)
     }
 
-    /// Of an address, a URL or `key=value` pairs. No password is looked up or asked for.
+    /// Of an address, a URL or `key=value` pairs. No password is asked for, nor looked up unless it names a file.
     pub fn parse(text: &str) -> Result<Self, ClientError> {
         let place =
             Place { target: Some(text.to_owned()), port: Some(POSTGRESQL_PORT), no_password: true, ..Place::default() };
@@ -101,44 +156,86 @@ impl Target {
 
     fn without_password_lookup(place: &Place) -> Result<Self, ClientError> {
         let named = place.target.as_deref().or(place.dbname.as_deref()).unwrap_or_default();
-        let shown = if named.contains("password") {
-            "the connection string"
-        } else {
-            named.rsplit('@').next().unwrap_or(named)
+        let is_string = named.contains("://") || named.contains('=');
+        let (mut options, database) = match (is_string, named.contains(':')) {
+            (true, _) => (Options::read(named)?, None),
+            (_, true) => (Options::read(&format!("postgresql://{named}"))?, None),
+            _ => (Options::default(), Some(named).filter(|name| !name.is_empty())),
         };
-        let refused = || ClientError::Address(shown.to_owned());
-        let (url, options) = match (named.contains("://") || named.contains('='), named.contains(':')) {
-            (true, _) => without_encryption(named),
-            (_, true) => (format!("postgresql://{named}"), HashMap::new()),
-            _ => (String::new(), HashMap::new()),
+        let refused = |error| {
+            if is_string { error } else { ClientError::Address(named.rsplit('@').next().unwrap_or(named).to_owned()) }
         };
-        let config: Config = url.parse().map_err(|_| refused())?;
-        let database = if url.is_empty() { Some(named).filter(|name| !name.is_empty()) } else { config.get_dbname() };
-        let user = config.get_user().or(place.username.as_deref()).unwrap_or("postgres").to_owned();
+        let mut others = endpoints(place, &mut options).map_err(refused)?;
+        let Endpoint { host, address, port } = others.remove(0);
+        let user = options.take("user").or_else(|| place.username.clone()).unwrap_or_else(|| "postgres".to_owned());
         // A database of the environment is meant unless the command line names another one.
         let fallback = place.dbname.as_deref().filter(|name| !name.contains([':', '=']));
-        Ok(Self {
-            host: host(&config).or_else(|| place.host.clone()).unwrap_or_else(|| HOST.to_owned()),
-            port: config.get_ports().first().copied().or(place.port).unwrap_or(PORT),
-            database: database.or(fallback).unwrap_or(&user).to_owned(),
+        let seconds = |count: i64| if count > 0 { Duration::from_secs(count.unsigned_abs()) } else { NO_TIMEOUT };
+        let name = options.take("application_name").or(options.take("fallback_application_name"));
+        let target = Self {
+            host,
+            port,
+            address,
+            others,
+            database: options.take("dbname").unwrap_or_else(|| database.or(fallback).unwrap_or(&user).to_owned()),
             user,
-            password: config.get_password().map(|password| String::from_utf8_lossy(password).into_owned()),
+            password: options.take("password"),
+            passfile: options.take("passfile").map(PathBuf::from),
             may_ask: !place.no_password,
-            encryption: encryption(place, &options).ok_or_else(refused)?,
-            time: config.get_connect_timeout().copied().unwrap_or(CONNECT_TIME),
-            application_name: "sharddb sql".to_owned(),
+            encryption: encryption(place, &mut options)?,
+            demands: Demands::take(&mut options)?,
+            time: options.take_number("connect_timeout")?.map_or(CONNECT_TIME, seconds),
+            application_name: name.unwrap_or_default(),
             replication: false,
+        };
+        LIMITED.into_iter().try_for_each(|(keyword, values)| options.allow_only(keyword, values))?;
+        OF_GSSAPI.into_iter().for_each(|keyword| drop(options.take(keyword)));
+        options.finish().map(|()| target)
+    }
+
+    /// The same under a name, unless its connection string gives one.
+    pub fn named(mut self, application: &str) -> Self {
+        if self.application_name.is_empty() {
+            application.clone_into(&mut self.application_name);
+        }
+        self
+    }
+
+    /// Takes the password from the environment, or else has it looked up in PostgreSQL's file for passwords.
+    pub fn find_password(&mut self) {
+        self.password = self.password.take().or_else(|| variable("PGPASSWORD"));
+        let usual = || variable("PGPASSFILE").map(PathBuf::from).or_else(|| Some(home()?.join(".pgpass")));
+        self.passfile = self.passfile.take().or_else(usual);
+    }
+
+    /// Each of its servers in turn as the first one, with the password for it.
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = Self> {
+        let first = Endpoint { host: self.host.clone(), address: self.address, port: self.port };
+        let all: Vec<Endpoint> = std::iter::once(first).chain(self.others.iter().cloned()).collect();
+        (0..all.len()).map(move |at| {
+            let mut others = all.clone();
+            let Endpoint { host, address, port } = others.remove(at);
+            Self { host, address, port, others, ..self.clone() }
         })
     }
 
-    /// Takes the password from the environment or from PostgreSQL's file for passwords.
-    pub fn find_password(&mut self) {
-        if self.password.is_none() {
-            self.password = variable("PGPASSWORD").or_else(|| {
-                let path = variable("PGPASSFILE").map(PathBuf::from).or_else(|| Some(home()?.join(".pgpass")))?;
-                noted(&fs::read_to_string(path).ok()?, [&self.host, &self.port.to_string(), &self.database, &self.user])
-            });
-        }
+    /// The password for its first server.
+    pub fn known_password(&self) -> Option<String> {
+        self.password.clone().or_else(|| {
+            let file = fs::read_to_string(self.passfile.as_ref()?).ok()?;
+            noted(&file, [&self.host, &self.port.to_string(), &self.database, &self.user])
+        })
+    }
+
+    /// A connection string with only its servers, database and user.
+    pub fn shown(&self) -> String {
+        let list = |part: fn(Self) -> String| self.candidates().map(part).collect::<Vec<_>>().join(",");
+        let value = |text: &str| match text.contains(|c: char| c.is_ascii_whitespace() || "'\\".contains(c)) {
+            true => format!("'{}'", text.replace('\\', "\\\\").replace('\'', "\\'")),
+            false => text.to_owned(),
+        };
+        let (hosts, ports) = (value(&list(|one| one.host)), list(|one| one.port.to_string()));
+        format!("host={hosts} port={ports} dbname={} user={}", value(&self.database), value(&self.user))
     }
 
     /// How messages name the server.
@@ -151,51 +248,85 @@ impl Target {
 
     /// The socket, when the host is a directory.
     pub fn socket(&self) -> Option<PathBuf> {
-        self.host.starts_with('/').then(|| Path::new(&self.host).join(format!(".s.PGSQL.{}", self.port)))
+        (self.host.starts_with('/') && self.address.is_none())
+            .then(|| Path::new(&self.host).join(format!(".s.PGSQL.{}", self.port)))
     }
 }
 
-fn host(config: &Config) -> Option<String> {
-    match config.get_hosts().first()? {
-        Host::Tcp(name) => Some(name.clone()),
-        Host::Unix(path) => Some(path.display().to_string()),
+/// The servers in the order in which they are tried. There is at least one.
+fn endpoints(place: &Place, options: &mut Options) -> Result<Vec<Endpoint>, ClientError> {
+    let list =
+        |text: Option<String>| text.iter().flat_map(|text| text.split(',')).map(str::to_owned).collect::<Vec<_>>();
+    let (hosts, addresses, ports) =
+        (list(options.take("host")), list(options.take("hostaddr")), list(options.take("port")));
+    let count = hosts.len().max(addresses.len()).max(1);
+    if [&hosts, &addresses].iter().any(|list| ![0, count].contains(&list.len()))
+        || ![0, 1, count].contains(&ports.len())
+    {
+        return Err(ClientError::InvalidOption(
+            "the lists of host, hostaddr and port have different lengths".to_owned(),
+        ));
     }
-}
-
-/// Takes out of a URL what its reader does not know.
-fn without_encryption(url: &str) -> (String, HashMap<String, String>) {
-    if !url.contains("://") {
-        let ours = |pair: &str| {
-            let (name, value) = pair.split_once('=').filter(|(name, _)| ENCRYPTION.contains(name))?;
-            Some((name.to_owned(), value.trim_matches('\'').to_owned()))
-        };
-        let rest: Vec<&str> = url.split(' ').filter(|pair| ours(pair).is_none()).collect();
-        return (rest.join(" "), url.split(' ').filter_map(ours).collect());
-    }
-    let Some((place, query)) = url.split_once('?') else { return (url.to_owned(), HashMap::new()) };
-    let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
-    let (ours, others): (Vec<_>, Vec<_>) = pairs.partition(|(name, _)| ENCRYPTION.contains(name));
-    let rest = others.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("&");
-    let ours = ours.into_iter().map(|(name, value)| (name.to_owned(), value.replace("%2F", "/"))).collect();
-    (if rest.is_empty() { place.to_owned() } else { format!("{place}?{rest}") }, ours)
-}
-
-fn encryption(place: &Place, options: &HashMap<String, String>) -> Option<Encryption> {
-    let file = |name: &str| options.get(name).map(PathBuf::from);
-    let mode = options.get("sslmode").cloned().or_else(|| variable("PGSSLMODE")).unwrap_or_default();
-    let mut ca = file("sslrootcert").or_else(|| place.ca.clone());
-    let mode = match mode.as_str() {
-        "disable" => SslMode::Disable,
-        "require" => SslMode::Require,
-        "verify-ca" | "verify-full" => {
-            ca = ca.or_else(|| Some(home()?.join(".postgresql/root.crt")));
-            SslMode::Require
-        }
-        "" | "prefer" | "allow" => SslMode::Prefer,
-        _ => return None,
+    let item = |list: &[String], at: usize| list.get(at).filter(|item| !item.is_empty()).cloned();
+    let endpoint = |at: usize| {
+        let (address, port) = (item(&addresses, at), item(&ports, at.min(ports.len().saturating_sub(1))));
+        Ok(Endpoint {
+            host: item(&hosts, at)
+                .or_else(|| address.clone())
+                .or_else(|| place.host.clone())
+                .unwrap_or_else(|| HOST.to_owned()),
+            address: address.map(|address| address.parse().map_err(|_| invalid_value("hostaddr"))).transpose()?,
+            port: port.map_or(Ok(place.port.unwrap_or(PORT)), |port| {
+                port.trim().parse().map_err(|_| invalid_value("port"))
+            })?,
+        })
     };
-    let own = file("sslcert").or_else(|| place.cert.clone()).zip(file("sslkey").or_else(|| place.key.clone()));
-    Some(Encryption { mode, ca, own })
+    let mut all = (0..count).map(endpoint).collect::<Result<Vec<_>, ClientError>>()?;
+    if options.take_choice("load_balance_hosts", &[("disable", false), ("random", true)])? == Some(true) {
+        #[allow(clippy::disallowed_methods, reason = "a client is no state machine")]
+        all.shuffle(&mut rand::rng());
+    }
+    Ok(all)
+}
+
+fn encryption(place: &Place, options: &mut Options) -> Result<Encryption, ClientError> {
+    use SslMode::{Allow, Disable, Prefer, Require, VerifyCa, VerifyFull};
+    let modes = [
+        ("disable", Disable),
+        ("allow", Allow),
+        ("prefer", Prefer),
+        ("require", Require),
+        ("verify-ca", VerifyCa),
+        ("verify-full", VerifyFull),
+    ];
+    let mode = options.take("sslmode").or_else(|| variable("PGSSLMODE"));
+    let mode = mode.map(|mode| choice(&mode, &modes).ok_or_else(|| invalid_value("sslmode"))).transpose()?;
+    let mut file =
+        |keyword: &str, given: &Option<PathBuf>| options.take(keyword).map(PathBuf::from).or_else(|| given.clone());
+    let (mut ca, own) = (file("sslrootcert", &place.ca), [file("sslcert", &place.cert), file("sslkey", &place.key)]);
+    if ca.as_deref() == Some(Path::new("system")) {
+        return Err(ClientError::UnsupportedOption("the connection option \"sslrootcert=system\"".to_owned()));
+    }
+    // Whoever names certificates and no mode wants them checked. libpq would go on in clear text if the server asks for that.
+    let mode = mode.unwrap_or(if ca.is_some() { VerifyFull } else { Prefer });
+    if mode >= VerifyCa {
+        ca = Some(ca.unwrap_or_else(|| home().unwrap_or_default().join(".postgresql/root.crt")));
+    }
+    let own = match own {
+        [Some(certificate), key] => {
+            Some((certificate, key.unwrap_or_else(|| home().unwrap_or_default().join(".postgresql/postgresql.key"))))
+        }
+        [None, _] => None,
+    };
+    let is_direct = options.take_choice("sslnegotiation", &[("postgres", false), ("direct", true)])? == Some(true);
+    if is_direct && mode < Require {
+        return Err(ClientError::InvalidOption(
+            "sslnegotiation=direct needs sslmode=require or a stricter one".to_owned(),
+        ));
+    }
+    let versions = [("TLSv1", false), ("TLSv1.1", false), ("TLSv1.2", false), ("TLSv1.3", true)];
+    let needs_tls13 = options.take_choice("ssl_min_protocol_version", &versions)? == Some(true);
+    Ok(Encryption { mode, ca, own, is_direct, names_server: options.take_number("sslsni")? != Some(0), needs_tls13 })
 }
 
 /// The password of the first line of a file for passwords (`host:port:database:user:password`) that fits.
@@ -242,6 +373,29 @@ mod tests {
         assert_eq!((named.host.as_str(), named.database.as_str()), (HOST, "shop"));
         let checked = read("postgresql://h/x?sslmode=verify-full&sslrootcert=%2Fca.pem").expect("a URL");
         assert_eq!(checked.encryption.ca, Some(PathBuf::from("/ca.pem")));
+    }
+
+    #[test]
+    fn every_server_gets_its_turn() {
+        let target = Target::parse("host=a,/b, hostaddr=,::1, port=1,2, dbname='my db'").expect("pairs");
+        let turns: Vec<_> =
+            target.candidates().map(|one| (one.address.is_some(), one.socket(), one.others.len())).collect();
+        assert_eq!(turns, [(false, None, 2), (true, None, 2), (false, None, 2)]);
+        assert_eq!(target.shown(), "host=a,/b,127.0.0.1 port=1,2,5432 dbname='my db' user=postgres");
+    }
+
+    #[test]
+    fn what_cannot_be_followed_is_refused_by_name() {
+        for (text, said) in [
+            ("gssencmode=require", "this value of the connection option \"gssencmode\" is not supported"),
+            ("service=shop", "the connection option \"service\" is not supported"),
+            ("sslmod=require", "invalid connection option \"sslmod\""),
+            ("sslmode=required", "invalid value of the connection option \"sslmode\""),
+            ("require_auth=md5,!none", "invalid value of the connection option \"require_auth\""),
+            ("host=a,b port=1,2,3", "the lists of host, hostaddr and port have different lengths"),
+        ] {
+            assert_eq!(Target::parse(text).expect_err(text).to_string(), said);
+        }
     }
 
     #[test]

@@ -6,31 +6,35 @@
 use std::{
     fs::File,
     io::{self, BufReader},
-    path::{Path, PathBuf},
+    path::Path,
     sync::Arc,
 };
 
 use postgres_protocol::message::frontend;
+use ring::digest;
 use rustls::{
     ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
-    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    client::{
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        verify_server_cert_signed_by_trust_anchor, verify_server_name,
+    },
     crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
     pki_types::{
         CertificateDer, PrivateKeyDer, ServerName, UnixTime,
         pem::{self, PemObject},
     },
+    server::ParsedCertificate,
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UnixStream},
 };
-use tokio_postgres::config::SslMode;
 use tokio_rustls::TlsConnector;
 
 use crate::{
     ClientError,
     connection::{Transport, failed},
-    target::{Encryption, Target},
+    target::{Encryption, SslMode, Target},
 };
 
 /// Connects without encryption.
@@ -38,49 +42,86 @@ pub(crate) async fn reach(target: &Target) -> io::Result<Box<dyn Transport>> {
     if let Some(path) = target.socket() {
         return Ok(Box::new(UnixStream::connect(path).await?));
     }
-    let stream = TcpStream::connect((target.host.as_str(), target.port)).await?;
+    let stream = match target.address {
+        Some(address) => TcpStream::connect((address, target.port)).await?,
+        None => TcpStream::connect((target.host.as_str(), target.port)).await?,
+    };
+    target.demands.apply_to(&stream)?;
     stream.set_nodelay(true)?;
     Ok(Box::new(stream))
 }
 
-/// Connects, encrypted where the target or its server want it.
-pub(crate) async fn connect(target: &Target) -> Result<Box<dyn Transport>, ClientError> {
-    let Encryption { mode, ca, own } = &target.encryption;
-    let mut stream = reach(target).await.map_err(|error| failed(target, error))?;
-    if target.socket().is_some() || (*mode == SslMode::Disable && ca.is_none()) {
-        return Ok(stream);
-    }
-    let mut request = bytes::BytesMut::new();
-    frontend::ssl_request(&mut request);
-    stream.write_all(&request).await?;
-    if stream.read_u8().await? != b'S' {
-        if *mode == SslMode::Require || ca.is_some() {
-            return Err(failed(target, "it does not encrypt"));
-        }
-        return Ok(stream);
-    }
-    let name =
-        ServerName::try_from(target.host.clone()).map_err(|_| failed(target, "no certificate can have this name"))?;
-    let config = config(ca.as_deref(), own.as_ref()).map_err(|error| failed(target, error))?;
-    let encrypted = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
-    Ok(Box::new(encrypted.map_err(|error| failed(target, explained(&error)))?))
+/// A connection below the protocol.
+pub(crate) struct Link {
+    pub(crate) stream: Box<dyn Transport>,
+    pub(crate) is_encrypted: bool,
+    /// What a proof of the password can be bound to.
+    pub(crate) end_point: Option<Vec<u8>>,
 }
 
-fn config(ca: Option<&Path>, own: Option<&(PathBuf, PathBuf)>) -> io::Result<ClientConfig> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?;
-    let builder = match ca {
-        None => builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate(provider))),
-        Some(ca) => {
-            let mut roots = RootCertStore::empty();
-            for certificate in CertificateDer::pem_reader_iter(open(ca)?) {
-                roots.add(certificate.map_err(io::Error::other)?).map_err(io::Error::other)?;
-            }
-            builder.with_root_certificates(roots)
+impl Link {
+    pub(crate) fn plain(stream: Box<dyn Transport>) -> Self {
+        Self { stream, is_encrypted: false, end_point: None }
+    }
+}
+
+/// Connects. With `encrypts` it asks for TLS, and goes on without only if the target allows that.
+pub(crate) async fn connect(target: &Target, encrypts: bool) -> Result<Link, ClientError> {
+    let encryption = &target.encryption;
+    let mut stream = reach(target).await.map_err(|error| failed(target, error))?;
+    if target.socket().is_some() || !encrypts {
+        return Ok(Link::plain(stream));
+    }
+    if !encryption.is_direct {
+        let mut request = bytes::BytesMut::new();
+        frontend::ssl_request(&mut request);
+        stream.write_all(&request).await?;
+        match stream.read_u8().await? {
+            b'S' => {}
+            _ if encryption.mode >= SslMode::Require => return Err(failed(target, "it does not encrypt")),
+            _ => return Ok(Link::plain(stream)),
         }
+    }
+    let unnamed = target.address.filter(|_| encryption.mode != SslMode::VerifyFull).map(ServerName::from);
+    let name = ServerName::try_from(target.host.clone()).ok().or(unnamed);
+    let name = name.ok_or_else(|| failed(target, "no certificate can have this name"))?;
+    let mut config = config(encryption).map_err(|error| failed(target, error))?;
+    (config.enable_sni, config.alpn_protocols) = (encryption.names_server, vec![b"postgresql".to_vec()]);
+    let encrypted = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
+    let encrypted = encrypted.map_err(|error| failed(target, explained(&error)))?;
+    let end_point = encrypted.get_ref().1.peer_certificates().and_then(|chain| end_point(chain.first()?));
+    Ok(Link { stream: Box::new(encrypted), is_encrypted: true, end_point })
+}
+
+/// `tls-server-end-point` of RFC 5929: a certificate's hash by the function of its signature, or SHA-256 for a weaker one.
+fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
+    let signature =
+        x509_parser::parse_x509_certificate(certificate).ok()?.1.signature_algorithm.algorithm.to_id_string();
+    let rsa = signature.strip_prefix("1.2.840.113549.1.1.");
+    let function = match (rsa, signature.strip_prefix("1.2.840.10045.4.3.")) {
+        (Some("4" | "5" | "11"), _) | (_, Some("2")) => &digest::SHA256,
+        (Some("12"), _) | (_, Some("3")) => &digest::SHA384,
+        (Some("13"), _) | (_, Some("4")) => &digest::SHA512,
+        _ => return None,
     };
+    Some(digest::digest(function, certificate).as_ref().to_vec())
+}
+
+fn roots(file: &Path) -> io::Result<RootCertStore> {
+    let mut roots = RootCertStore::empty();
+    for certificate in CertificateDer::pem_reader_iter(open(file)?) {
+        roots.add(certificate.map_err(io::Error::other)?).map_err(io::Error::other)?;
+    }
+    Ok(roots)
+}
+
+fn config(Encryption { mode, ca, own, needs_tls13, .. }: &Encryption) -> io::Result<ClientConfig> {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let versions = if *needs_tls13 { &[&rustls::version::TLS13][..] } else { rustls::DEFAULT_VERSIONS };
+    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider)).with_protocol_versions(versions);
+    let verifier =
+        Verifier { provider, roots: ca.as_deref().map(roots).transpose()?, checks_name: *mode == SslMode::VerifyFull };
+    let builder = builder.map_err(io::Error::other)?.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
     let Some((certificate, key)) = own else { return Ok(builder.with_no_client_auth()) };
     let chain: Result<_, _> = CertificateDer::pem_reader_iter(open(certificate)?).collect();
     let chain = chain.map_err(io::Error::other)?;
@@ -107,19 +148,31 @@ fn open(path: &Path) -> io::Result<BufReader<File>> {
     Ok(BufReader::new(File::open(path).map_err(named)?))
 }
 
-/// Takes any certificate whose key the server has.
+/// Without roots it takes any certificate whose key the server has.
 #[derive(Debug)]
-struct AnyCertificate(Arc<CryptoProvider>);
+struct Verifier {
+    provider: Arc<CryptoProvider>,
+    roots: Option<RootCertStore>,
+    checks_name: bool,
+}
 
-impl ServerCertVerifier for AnyCertificate {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
         _: &[u8],
-        _: UnixTime,
+        now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
+        if let Some(roots) = &self.roots {
+            let (parsed, algorithms) =
+                (ParsedCertificate::try_from(certificate)?, self.provider.signature_verification_algorithms.all);
+            verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, algorithms)?;
+            if self.checks_name {
+                verify_server_name(&parsed, name)?;
+            }
+        }
         Ok(ServerCertVerified::assertion())
     }
 
@@ -129,7 +182,7 @@ impl ServerCertVerifier for AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signature, &self.0.signature_verification_algorithms)
+        verify_tls12_signature(message, certificate, signature, &self.provider.signature_verification_algorithms)
     }
 
     fn verify_tls13_signature(
@@ -138,10 +191,10 @@ impl ServerCertVerifier for AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.0.signature_verification_algorithms)
+        verify_tls13_signature(message, certificate, signature, &self.provider.signature_verification_algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
+        self.provider.signature_verification_algorithms.supported_schemes()
     }
 }

@@ -96,7 +96,7 @@ impl Target {
 pub(crate) fn target_of(address: &str, database: Option<&str>) -> Result<client::Target, CommandError> {
     let url =
         if address.contains("://") { address.to_owned() } else { format!("postgresql://postgres@{address}/postgres") };
-    let mut target = client::Target { application_name: "sharddb".to_owned(), ..client::Target::parse(&url)? };
+    let mut target = client::Target::parse(&url)?.named("sharddb");
     target.database = database.map_or(target.database, str::to_owned);
     target.find_password();
     Ok(target)

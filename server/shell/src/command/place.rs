@@ -25,6 +25,9 @@ impl Session {
             user,
             ..old.clone()
         };
+        if chosen(2).or(chosen(3)).is_some() {
+            (target.address, target.others) = Default::default();
+        }
         target.find_password();
         match self.switch(target).await {
             Ok(()) => {}
