@@ -19,7 +19,7 @@ from typing import Any
 import psycopg
 
 BINARY = os.environ["SHARDDB_BINARY"]
-POSTGRESQL = Path(max(glob.glob("/usr/lib/postgresql/*/bin")))
+POSTGRESQL = Path(os.environ.get("POSTGRESQL_BIN") or max(glob.glob("/usr/lib/postgresql/*/bin")))
 # What has not come by then will not.
 PATIENCE_SECONDS = 180
 # As in server/tests/it/ports.rs, whose lock files these tests share: below the kernel's ephemeral ports, in blocks.

@@ -101,6 +101,7 @@ impl Txn {
     /// The same before the commit, when nobody can go back to a savepoint any more: a shard takes only so much at once.
     pub(crate) async fn relieve_for_commit(&mut self) -> Result<()> {
         self.buffer.release_all();
+        crate::journal::reserve_if_long(self).await?;
         self.relieve().await
     }
 

@@ -23,6 +23,9 @@ pub trait MetaClient: Send + Sync {
     /// The first of some thousand timestamps in a row at most, under the same condition.
     fn try_timestamps(&self, count: u64) -> Option<Timestamp>;
 
+    /// The same, waiting for them.
+    fn timestamps(&self, count: u64) -> BoxFuture<'_, Result<Timestamp>>;
+
     /// The newest catalog version this process has heard of with a timestamp.
     fn catalog_version(&self) -> CatalogVersion;
 

@@ -82,6 +82,7 @@ impl Txn {
             return Err(Error::Internal("a claim was not settled by who made it".to_owned()));
         }
         self.buffer.release_all();
+        crate::journal::reserve_if_long(self).await?;
         if !self.has_writes() {
             self.delete_guarded(place);
         }

@@ -15,6 +15,7 @@ use crate::{
     buffer::WriteBuffer,
     exclusive_locks::ExclusiveLocks,
     intents::{FLUSH_BYTES, Flushed},
+    journal::JournalState,
     lock_spans::LockSpans,
     locks::Grant,
     object_locks::ObjectLocks,
@@ -68,6 +69,7 @@ pub struct Txn {
     pub(crate) buffer: WriteBuffer,
     /// The last answer of [`Self::next_step`].
     steps: u64,
+    pub(crate) journal: JournalState,
     pub(crate) locks: AHashMap<Bytes, Grant>,
     /// What was locked how before each request since the oldest open savepoint.
     pub(crate) lock_log: PriorLocks,
@@ -106,6 +108,7 @@ impl Txn {
             observed: Timestamp::ZERO,
             buffer: WriteBuffer::default(),
             steps: 0,
+            journal: JournalState::default(),
             locks: AHashMap::new(),
             lock_log: PriorLocks::default(),
             objects: ObjectLocks::default(),

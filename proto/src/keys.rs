@@ -16,6 +16,12 @@ pub const FORWARDING_INDEX: u32 = 0;
 /// The index that holds a table's rows.
 pub const ROWS_INDEX: u32 = 1;
 
+/// The index whose keys are entries of transactions' journals. No snapshot reads them, so they are garbage below the safe point.
+pub const JOURNAL_INDEX: u32 = u32::MAX - 1;
+
+/// The storage id of the journal entries that lie with no table.
+pub const JOURNAL_STORAGE: u32 = 13;
+
 /// Bytes of a table's id.
 const TABLE_ID: usize = 4;
 /// Where the id stands in the keys of a colocation group: behind the group's (u32) and the slot (u16).
@@ -76,6 +82,16 @@ pub fn slot_part(key: &[u8]) -> Option<&[u8]> {
 /// The id of a key's index, which follows its table's.
 pub fn index_id(key: &[u8]) -> Option<u32> {
     key[table_part(key).len()..].first_chunk().map(|id| u32::from_be_bytes(*id))
+}
+
+/// Whether a key is an entry of a journal.
+pub fn is_journal(key: &[u8]) -> bool {
+    index_id(key) == Some(JOURNAL_INDEX)
+}
+
+/// Whether a key is one that DROP and TRUNCATE write: the catalog's, or an entry that tells the change feed of them.
+pub fn is_bookkeeping(key: &[u8]) -> bool {
+    matches!(table_id(key), Some(SYSTEM_STORAGE | JOURNAL_STORAGE))
 }
 
 /// The smallest key after every key that starts with `prefix`; empty (the end of the key space) if there is none.

@@ -17,8 +17,9 @@ pub use entries::{NewEntries, NewEntry, ends_of_entries};
 pub use held_mode::{HeldMode, TableMode};
 pub use ids::{CatalogVersion, Coordinator, Epoch, NodeId, ShardId, TxnId};
 pub use keys::{
-    FORWARDING_INDEX, LOCKED_ELSEWHERE, ROWS_INDEX, SYSTEM_STORAGE, after_prefix, cuts_slot, group_at, group_prefix,
-    index_id, is_in_table, slot_part, table_id, table_part, table_prefix,
+    FORWARDING_INDEX, JOURNAL_INDEX, JOURNAL_STORAGE, LOCKED_ELSEWHERE, ROWS_INDEX, SYSTEM_STORAGE, after_prefix,
+    cuts_slot, group_at, group_prefix, index_id, is_bookkeeping, is_in_table, is_journal, slot_part, table_id,
+    table_part, table_prefix,
 };
 pub use object_lock::{LockedObject, ObjectMode, ObjectModes};
 pub use timestamp::Timestamp;

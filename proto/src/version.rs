@@ -74,6 +74,15 @@ impl ClusterVersion {
     /// The record of which indexes have been verified against their tables.
     pub const INDEX_CHECKS: Self = Self(3);
 
+    /// Journals of published tables; publications with row filters, column lists or `publish_via_partition_root`.
+    pub const JOURNALS: Self = Self(3);
+
+    /// Jobs whose credentials are encrypted, and subscriptions that report what they have received.
+    pub const SEALED_CREDENTIALS: Self = Self(3);
+
+    /// Records of the expired rows that could not be deleted.
+    pub const UNDELETED_ROWS: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

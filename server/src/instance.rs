@@ -302,6 +302,8 @@ async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, Insta
     let options = EngineOptions { owner: system::user_name(), queries, search_files };
     let open = || Engine::open(volume.client().clone(), volume.fragments(), options.clone());
     let engine = until_available(volumes, open).await?;
+    let path = directory.path().to_owned();
+    engine.store().credentials.use_secrets(Box::new(move || crate::cluster::token::all(&path)));
     volumes.with_shared().iter().for_each(|volume| volume.node().set_fragment_threads(engine.queries().threads()));
     Ok(engine)
 }

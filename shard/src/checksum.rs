@@ -1,8 +1,8 @@
 //! Sums over what a replica holds at a timestamp, to tell whether replicas hold the same.
 //!
 //! Keys, values and commit timestamps of the versions that a reader sees are summed up in key order, a part at a time, so that
-//! a large shard keeps nobody waiting. Versions that no reader at the timestamp sees are left out: each replica drops them
-//! when it comes to it. They are read all the same, as is everything else that a snapshot would carry, so a replica that answers
+//! a large shard keeps nobody waiting. Versions that no reader at the timestamp sees are left out, and so are journals:
+//! each replica drops them when it comes to it. They are read all the same, as is everything else that a snapshot would carry, so a replica that answers
 //! for all of its span can bring up another.
 
 use std::{sync::Arc, time::Duration};
@@ -65,6 +65,9 @@ fn sum(view: &dyn Snapshot, span: &kv::Span, ts: Timestamp, before: u64) -> stor
     let inner = Span::new(span.start.to_vec(), span.end.to_vec());
     let mut rows = VersionCursor::over(view.cursor(Cf::Data, &inner)?, ts, Direction::Forward)?;
     while rows.advance()? {
+        if proto::is_journal(rows.key()) {
+            continue;
+        }
         if part.rows >= PART_ROWS_MAX || part.bytes >= PART_BYTES_MAX {
             let start = Bytes::copy_from_slice(rows.key());
             part.rest = Some(kv::Span { start, end: span.end.clone() });

@@ -8,7 +8,7 @@ use std::sync::{
 use bytes::Bytes;
 use prost::Message;
 use proto::{
-    ClusterVersion, Epoch, SYSTEM_STORAGE, ShardId, Timestamp,
+    ClusterVersion, Epoch, ShardId, Timestamp,
     kv::{self, command, failure, response},
 };
 use raft::{Group, Written, log::GroupId};
@@ -176,7 +176,7 @@ impl Replica {
 
     /// 25006 for keys of a read-only shard. The catalog may share the shard, and stays writable.
     pub(crate) fn check_writable<'k>(&self, mut keys: impl Iterator<Item = &'k Bytes>) -> Result<(), Failure> {
-        if !self.shared.range.read().read_only || keys.all(|key| proto::table_id(key) == Some(SYSTEM_STORAGE)) {
+        if !self.shared.range.read().read_only || keys.all(|key| proto::is_bookkeeping(key)) {
             return Ok(());
         }
         let message = format!("cannot write to shard {} because it is read-only", self.shared.shard.0);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use proto::{
-    LOCKED_ELSEWHERE, SYSTEM_STORAGE, Timestamp, TxnId,
+    LOCKED_ELSEWHERE, Timestamp, TxnId,
     kv::{self, command, response, txn_status},
 };
 
@@ -53,7 +53,7 @@ impl Replica {
     fn admit_writes(&self, writes: &[kv::Write]) -> Result<(), Failure> {
         self.check_writable(writes.iter().map(|write| &write.key))?;
         let bytes = writes.iter().map(|write| write.key.len() + write.value.as_ref().map_or(0, Bytes::len)).sum();
-        self.admit(bytes, writes.iter().all(|write| proto::table_id(&write.key) == Some(SYSTEM_STORAGE)))
+        self.admit(bytes, writes.iter().all(|write| proto::is_bookkeeping(&write.key)))
     }
 
     pub(crate) async fn commit(

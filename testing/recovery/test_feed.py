@@ -1,8 +1,12 @@
 """PostgreSQL and its tools as consumers of the change feed and of exported snapshots."""
 
 import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
 
 import psycopg
+from pgoutput import until_now
 from servers import POSTGRESQL, background, cluster, eventually
 
 SUMS = """SELECT (SELECT sum(abalance) FROM pgbench_accounts), (SELECT sum(tbalance) FROM pgbench_tellers),
@@ -156,3 +160,68 @@ def test_a_transaction_larger_than_the_feeds_memory_arrives_whole(node, database
     eventually("all transactions", has_all)
     assert postgresql.checksums("postgres") == node.checksums(database)
     postgresql.sql("DROP SUBSCRIPTION large")
+
+
+def test_a_long_transaction_keeps_its_order_and_has_a_position_for_each_change(node, database):
+    node.sql("CREATE TABLE t (id int PRIMARY KEY, n int) WITH (shards = 3); CREATE PUBLICATION p FOR TABLE t", database)
+    node.sql("SELECT pg_create_logical_replication_slot('long', 'pgoutput')", database)
+    node.sql("""INSERT INTO t SELECT n, 0 FROM generate_series(3000, 1, -1) n;
+        DO $$ BEGIN FOR step IN 1..400 LOOP UPDATE t SET n = step WHERE id = step % 7 + 1; END LOOP; END $$""", database)
+    messages = until_now(node, database, "long", "p")
+    rows = [(int(message.content[2][1]), int(message.content[2][2])) for message in messages[1:-1]]
+    assert rows == [(n, 0) for n in range(3000, 0, -1)] + [(step % 7 + 1, step) for step in range(1, 401)]
+    positions = [message.lsn for message in messages]
+    assert positions == sorted(set(positions))
+    node.sql("SELECT pg_drop_replication_slot('long')")
+
+
+def test_a_table_that_is_published_under_load_is_followed_exactly(postgresql):
+    with cluster(3) as nodes:
+        table = "CREATE TABLE counters (id int PRIMARY KEY, n int); CREATE TABLE steps (id int)"
+        postgresql.sql(table)
+        nodes[0].sql(f"{table}; INSERT INTO counters SELECT generate_series(1, 4), 0")
+        is_done = Event()
+
+        def write(number):
+            with nodes[number % 3].connect() as session:
+                while not is_done.is_set():
+                    with session.transaction():
+                        session.execute("UPDATE counters SET n = n + 1 WHERE id = %s", [number])
+                        session.execute("INSERT INTO steps VALUES (%s)", [number])
+
+        with ThreadPoolExecutor(4) as pool:
+            writers = pool.map(write, range(1, 5))
+            try:
+                eventually("writes", lambda: nodes[1].value("SELECT min(n) FROM counters") > 2)
+                nodes[1].sql("CREATE PUBLICATION p FOR TABLE counters, steps")
+                postgresql.sql(f"CREATE SUBSCRIPTION busy CONNECTION '{nodes[2].url()}' PUBLICATION p")
+                eventually("the copies", lambda: is_ready(postgresql))
+                nodes[0].sql("ALTER TABLE counters SET (shards = 2)")
+            finally:
+                is_done.set()
+            list(writers)
+        eventually("equal tables", lambda: postgresql.checksums("postgres") == nodes[0].checksums("postgres"))
+        postgresql.sql("DROP SUBSCRIPTION busy")
+
+
+def test_a_consumer_that_only_reports_is_kept(node, database):
+    node.sql("CREATE TABLE t (v text); CREATE PUBLICATION p FOR TABLE t", database)
+    node.sql("SELECT pg_create_logical_replication_slot('slow', 'pgoutput')", database)
+    node.sql("INSERT INTO t SELECT repeat('x', 20000) FROM generate_series(1, 1500)", database)
+    wire = psycopg.pq.PGconn.connect(f"{node.url(database)}?replication=database&options=-cwal_sender_timeout%3D3s".encode())
+    wire.send_query(b"START_REPLICATION SLOT slow LOGICAL 0/0 (proto_version '1', publication_names 'p')")
+    assert wire.get_result().status == psycopg.pq.ExecStatus.COPY_BOTH
+
+    def report():
+        wire.put_copy_data(b"r" + bytes(33))
+        wire.flush()
+
+    for _ in range(50):
+        report()
+        time.sleep(0.1)
+    kinds = []
+    while b"C" not in kinds[-1:]:
+        report()
+        kinds.append(bytes(wire.get_copy_data(0)[1][25:26]))
+    assert kinds.count(b"I") == 1500
+    wire.finish()

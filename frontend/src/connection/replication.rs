@@ -6,10 +6,13 @@ use pgwire::messages::copy::{CopyBothResponse, CopyData, CopyDone};
 use replication::{Feed, command::Command};
 use session::{CommandTag, Replicated};
 use sql_error::{SqlError, SqlState};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 
 use super::{Connection, End, Stop, wait::watch};
-use crate::wire::{self, Taken};
+use crate::{
+    socket::OUTPUT_BYTES,
+    wire::{self, Taken},
+};
 
 /// The longest wait without a look at the clock.
 const TICK: Duration = Duration::from_secs(1);
@@ -50,7 +53,7 @@ impl Connection {
                 Taken::Whole(frame) => {
                     (heard, has_asked) = (Instant::now(), false);
                     match frame.tag {
-                        b'd' if feed.hear(&frame.body)? => {
+                        b'd' if feed.hear(&frame.body)? && self.socket.output.len() < 2 * OUTPUT_BYTES => {
                             wire::put(&mut self.socket.output, &CopyData::new(feed.keepalive(false)))
                         }
                         b'd' => {}
@@ -65,12 +68,13 @@ impl Connection {
             if heard.elapsed() > patience / 2 && !std::mem::replace(&mut has_asked, true) {
                 wire::put(&mut self.socket.output, &CopyData::new(feed.keepalive(true)));
             }
-            timeout_at(heard + patience, self.flush()).await.map_err(|_| timed_out())??;
+            // Waiting also sends. A client that reads nothing gets no more changes, but is still heard.
+            let has_room = self.socket.output.len() < OUTPUT_BYTES;
             tokio::select! {
                 biased;
-                read = self.wait_in_stream(needs) => read?,
+                read = self.wait_in_stream(needs, !has_room) => read?,
                 () = std::future::ready(()), if heard.elapsed() > patience => return Err(timed_out().into()),
-                messages = feed.next() => {
+                messages = feed.next(), if has_room => {
                     messages?.into_iter().for_each(|message| wire::put(&mut self.socket.output, &CopyData::new(message)));
                 }
                 () = sleep(TICK) => {}

@@ -44,9 +44,19 @@ impl Connection {
         self.wait(needs, false, |order| order == Order::Terminate).await
     }
 
-    /// The same during a replication stream, which has no end that a shutdown could wait for.
-    pub(super) async fn wait_in_stream(&mut self, needs: usize) -> Result<(), End> {
-        self.wait(needs, false, |order| order != Order::GoOn).await
+    /// The same during a replication stream, which has no end that a shutdown could wait for. With `until_sent` it also returns once
+    /// all output is sent.
+    pub(super) async fn wait_in_stream(&mut self, needs: usize, until_sent: bool) -> Result<(), End> {
+        poll_fn(|cx| {
+            if self.control.poll_order(cx) != Order::GoOn {
+                return Poll::Ready(Err(terminated()));
+            }
+            if self.socket.poll_flush(cx)?.is_ready() && until_sent {
+                return Poll::Ready(Ok(()));
+            }
+            self.socket.poll_fill(cx, needs).map_err(End::from)
+        })
+        .await
     }
 
     /// Meanwhile an idle client is told what it listens to.

@@ -62,6 +62,17 @@ impl RemoteMeta {
         answered.await.unwrap_or_else(|_| Err(gone()))
     }
 
+    /// The first of `count` timestamps in a row, by a request of its own.
+    pub(super) async fn timestamps_in_a_row(&self, count: u64) -> kv::Result<Timestamp> {
+        match self.call(call::Body::Timestamps(TakeTimestamps { count, above: 0 })).await? {
+            answer::Body::Timestamps(taken) if taken.count == count => {
+                self.inner.latest.fetch_max(taken.first + count - 1, Ordering::SeqCst);
+                Ok(Timestamp(taken.first))
+            }
+            _ => Err(super::calls::unexpected()),
+        }
+    }
+
     /// Returns once all timestamps handed out from now on are known to be at or above `timestamp`.
     pub async fn reached(&self, timestamp: Timestamp) -> kv::Result<()> {
         while !self.has_reached(timestamp) {

@@ -20,6 +20,10 @@ impl MetaClient for RemoteMeta {
         self.local_timestamps(count, Timestamp::ZERO)
     }
 
+    fn timestamps(&self, count: u64) -> BoxFuture<'_, kv::Result<Timestamp>> {
+        Box::pin(self.timestamps_in_a_row(count))
+    }
+
     fn catalog_version(&self) -> CatalogVersion {
         self.newest_catalog_version()
     }

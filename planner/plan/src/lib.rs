@@ -60,7 +60,7 @@ pub use query::{
     Cte, Field, IndexShape, JoinKind, LockStrength, LockWait, Query, Relation, RowLock, SHARED_ROW, SetOperator,
     SortKey, TableScan, fields_of,
 };
-pub use replication::{ListChange, PublicationChange, PublicationMember, SubscriptionChange};
+pub use replication::{ListChange, PublicationChange, PublicationMember, PublicationOptions, SubscriptionChange};
 pub use routine::*;
 pub use rule::{AlterRule, CreateRule, Rewritten, RuleChange};
 pub use statement::{

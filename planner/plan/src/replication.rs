@@ -9,20 +9,26 @@ pub enum PublicationChange {
     /// `members` is `None` FOR ALL TABLES.
     Create {
         members: Option<Vec<PublicationMember>>,
-        actions: PublishedActions,
+        options: PublicationOptions,
     },
     Members(ListChange, Vec<PublicationMember>),
-    /// SET (…), with `publish` if that is among them.
-    Actions(Option<PublishedActions>),
+    Options(PublicationOptions),
     Rename(String),
     Owner(RoleName),
     Comment(Option<String>),
 }
 
+/// Those that a statement sets.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PublicationOptions {
+    pub actions: Option<PublishedActions>,
+    pub via_root: Option<bool>,
+}
+
 #[derive(Clone, Debug)]
 pub enum PublicationMember {
-    /// Its name as it was written.
-    Table { name: Vec<String>, only: bool },
+    /// Its name and its row filter as they were written.
+    Table { name: Vec<String>, only: bool, columns: Option<Vec<String>>, filter: Option<String> },
     /// `None` is CURRENT_SCHEMA.
     Schema(Option<String>),
 }

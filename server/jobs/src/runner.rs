@@ -9,7 +9,9 @@ use backup::Progress;
 use catalog_store::{
     jobs::{BackupTask, Job, JobState, Task},
     records::{self, Claim, Record},
+    replication::StreamStatus,
 };
+use parking_lot::Mutex;
 use session::Engine;
 use sql_error::{SqlError, SqlResult, SqlState};
 
@@ -28,6 +30,7 @@ pub(crate) struct Running {
     /// As it was at the start.
     pub(crate) job: Job,
     pub(crate) progress: Arc<Progress>,
+    pub(crate) stream: Mutex<Option<StreamStatus>>,
 }
 
 fn superseded() -> SqlError {
@@ -40,11 +43,23 @@ pub(crate) async fn run(engine: Engine, id: u64) -> SqlResult<()> {
         let (client, name) = (engine.client(), id.to_string());
         let Some(claim) = Claim::take::<Job>(client, &name, 0).await? else { return Ok(()) };
         let start = |job: Option<Job>| match job.filter(|job| job.state.needs_runner()) {
-            Some(job) => Ok(Some(Job { attempt: job.attempt + 1, node: client.node(), ..job })),
+            Some(job) => {
+                let (job, credentials) = (
+                    Job { attempt: job.attempt + 1, node: client.node(), stream: None, ..job },
+                    &engine.store().credentials,
+                );
+                // Anew, since the cluster may have been upgraded or got another secret. `supervise` reports a failure.
+                credentials
+                    .open(job.clone())
+                    .map_or(Ok(job), |opened| credentials.seal(opened, client.cluster_version()))
+                    .map(Some)
+            }
             None => Err(superseded()),
         };
         let job = records::update(client, &name, start).await?.ok_or_else(superseded)?;
-        let ended = Running { engine: engine.clone(), job, progress: Arc::default() }.supervise().await;
+        let ended = Running { engine: engine.clone(), job, progress: Arc::default(), stream: Mutex::default() }
+            .supervise()
+            .await;
         claim.release().await;
         ended
     };
@@ -59,7 +74,8 @@ enum Stop {
 }
 
 impl Running {
-    async fn work(&self, task: &Task, recurs: bool) -> SqlResult<()> {
+    async fn work(&self, recurs: bool) -> SqlResult<()> {
+        let Some(task) = &self.engine.store().credentials.open(self.job.clone())?.task else { return Ok(()) };
         match task {
             _ if !recurs && self.job.attempt > ATTEMPTS_MAX => {
                 Err(SqlError::new(SqlState::ConnectionFailure, format!("the job was interrupted {ATTEMPTS_MAX} times")))
@@ -89,7 +105,7 @@ impl Running {
     async fn supervise(&self) -> SqlResult<()> {
         let Some(task) = &self.job.task else { return Ok(()) };
         let recurs = matches!(task, Task::Subscription(_) | Task::Backup(BackupTask { schedule: Some(_), .. }));
-        let (goes_on, error) = match self.watched(self.while_allowed(self.work(task, recurs))).await? {
+        let (goes_on, error) = match self.watched(self.while_allowed(self.work(recurs))).await? {
             Ok(()) => return Ok(()),
             Err(Stop::Failed(error)) => {
                 (recurs || (error.state().is_transient() && self.job.attempt < ATTEMPTS_MAX), error)
@@ -97,10 +113,12 @@ impl Running {
             // A subscription keeps its slot and its position for another owner.
             Err(Stop::Revoked(error)) => (matches!(task, Task::Subscription(_)), error),
         };
+        *self.stream.lock() = None;
         tracing::warn!(job = self.job.id, what = self.job.what, %error, "a job has met an error");
         let now_ms = self.engine.client().timestamp().await?.millis();
         let fail = |job: &mut Job| {
             job.error = Some((error.code().to_owned(), error.message().to_owned()));
+            job.stream = None;
             if !goes_on {
                 job.end(JobState::Failed, now_ms);
             }
@@ -138,11 +156,12 @@ impl Running {
             .ok_or_else(superseded)?;
         let (bytes, total) =
             (self.progress.bytes.load(Ordering::Relaxed), self.progress.total_bytes.load(Ordering::Relaxed));
-        if stored.state != JobState::Running || stored.bytes == bytes {
+        let stream = *self.stream.lock();
+        if stored.state != JobState::Running || (stored.bytes, stored.stream) == (bytes, stream) {
             return Ok(());
         }
-        let reported =
-            self.update(|job| (job.bytes, job.total_bytes) = (bytes, if total == 0 { 0 } else { total.max(bytes) }));
+        let total = if total == 0 { 0 } else { total.max(bytes) };
+        let reported = self.update(|job| (job.bytes, job.total_bytes, job.stream) = (bytes, total, stream));
         // The next look tells why the job is no longer this runner's.
         reported.await.or_else(|error| if error.state() == SqlState::QueryCanceled { Ok(()) } else { Err(error) })
     }

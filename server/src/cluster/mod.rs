@@ -7,7 +7,7 @@ mod membership;
 mod peers;
 mod search;
 mod service;
-mod token;
+pub(crate) mod token;
 
 pub use doubles::DoubleError;
 pub(crate) use doubles::await_forgotten_member;

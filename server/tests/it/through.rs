@@ -18,6 +18,10 @@ impl MetaClient for Through {
         self.0.meta().try_timestamps(count)
     }
 
+    fn timestamps(&self, count: u64) -> BoxFuture<'_, Result<Timestamp>> {
+        self.0.meta().timestamps(count)
+    }
+
     fn catalog_version(&self) -> CatalogVersion {
         self.0.meta().catalog_version()
     }

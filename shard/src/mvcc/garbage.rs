@@ -36,7 +36,7 @@ pub(crate) struct Tally {
 }
 
 /// Drops versions in `span` that no snapshot at or above `safe` sees: all but the newest at or below `safe`, and that one
-/// too when it is a deletion.
+/// too when it is a deletion or an entry of a journal.
 ///
 /// Needs no order with concurrent commits: those add versions above `safe` only.
 ///
@@ -63,6 +63,7 @@ pub(crate) fn collect(
     while more {
         let (here, ts) = split_version(cursor.key()).ok_or_else(damaged)?;
         let tombstone = decode_version(cursor.value()).ok_or_else(damaged)?.is_none();
+        let expires = tombstone || proto::is_journal(here);
         let is_newest = here != key;
         if is_newest {
             if tally.bytes >= tally_bytes {
@@ -76,7 +77,7 @@ pub(crate) fn collect(
             deletion.take().into_iter().for_each(|version| batch.delete(Cf::Data, version));
         }
         let visible = ts <= safe && !passed;
-        if visible && tombstone {
+        if visible && expires {
             deletion = Some(cursor.key().to_vec());
             collected.dropped += 1;
         } else if ts <= safe && passed {
@@ -86,7 +87,7 @@ pub(crate) fn collect(
             tally.bytes += (cursor.key().len() + cursor.value().len()) as u64;
             tally.newest = tally.newest.max(ts);
             tally.versions += 1;
-            tally.dead += u64::from(tombstone || !is_newest);
+            tally.dead += u64::from(expires || !is_newest);
         }
         passed |= visible;
         if batch.len() >= BATCH_VERSIONS {
@@ -170,6 +171,18 @@ mod tests {
             collect(&engine, &Span::default(), Timestamp(9), 20, None).expect_err("the second batch fails");
             assert_eq!(scan(memory.as_ref(), 9, Direction::Forward), []);
         }
+    }
+
+    #[test]
+    fn an_entry_of_a_journal_goes_once_the_safe_point_has_reached_it() {
+        let (engine, mut versions) = (MemoryEngine::default(), Batch::default());
+        for (index, ts) in [(ROWS_INDEX, 5), (proto::JOURNAL_INDEX, 5), (proto::JOURNAL_INDEX, 6)] {
+            let key = [70_000, index, ts].map(u32::to_be_bytes).concat();
+            versions.put(Cf::Data, version_key(&key, Timestamp(ts.into())), encode_put(b"v"));
+        }
+        engine.write(&versions).expect("memory takes every write");
+        let found = collect(&engine, &Span::default(), Timestamp(5), 1 << 20, None).expect("collects");
+        assert_eq!((found.dropped, found.tallies[0].versions, found.tallies[0].dead), (1, 2, 1));
     }
 
     proptest! {

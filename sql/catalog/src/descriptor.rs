@@ -434,9 +434,15 @@ pub struct TableDescriptor {
     /// Foreign keys, its own and those to it, that DISABLE TRIGGER ALL has switched off for changes of its rows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disabled_foreign_keys: Vec<Oid>,
-    /// The storage id that the last TRUNCATE has replaced. By it the change feed tells a TRUNCATE from a rewrite.
+    /// The storage id that the last TRUNCATE has replaced. By it a feed without journals tells a TRUNCATE from a rewrite.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub truncated_storage: Option<u32>,
+    /// Its writers record their changes for the change feed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub journaled: bool,
+    /// The column lists and row filters that publications have for it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub published_parts: Vec<crate::publication::PublishedPart>,
 }
 
 /// A comment on an object.
@@ -546,6 +552,8 @@ impl TableDescriptor {
             replication_factor: 0,
             disabled_foreign_keys: Vec::new(),
             truncated_storage: None,
+            journaled: false,
+            published_parts: Vec::new(),
             placement: crate::Placement::default(),
             pending_sharding: None,
             statistics: None,

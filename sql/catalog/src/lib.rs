@@ -17,7 +17,7 @@ pub mod large_object;
 mod operator_descriptor;
 pub mod partition;
 mod placement;
-mod publication;
+pub mod publication;
 pub mod rights;
 mod routine;
 pub mod row;

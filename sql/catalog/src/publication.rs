@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use types::Oid;
 
 use crate::{
-    Catalog, Descriptor, IndexDescriptor, TableDescriptor, temporary::TEMP_SCHEMA_PREFIX, tuning::ReplicaIdentity,
+    Catalog, ColumnId, Deferrable, Descriptor, IndexDescriptor, TableDescriptor, temporary::TEMP_SCHEMA_PREFIX,
+    tuning::ReplicaIdentity,
 };
 
 /// CREATE PUBLICATION.
@@ -22,6 +23,34 @@ pub struct PublicationDescriptor {
     /// Likewise for TABLES IN SCHEMA.
     pub schemas: Vec<(Oid, Oid)>,
     pub actions: PublishedActions,
+    /// `publish_via_partition_root`
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub via_root: bool,
+}
+
+/// What a publication takes of a table. It is kept with the table, whose columns it names.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PublishedPart {
+    /// The table's membership in the publication. Without that it counts for nothing.
+    pub member: Oid,
+    /// In the order of their numbers.
+    pub columns: Option<Vec<ColumnId>>,
+    /// WHERE as SQL text, and the columns that it reads.
+    pub filter: Option<String>,
+    pub filter_columns: Vec<ColumnId>,
+}
+
+/// How one publication sends the changes of a table.
+#[derive(Clone, Copy, Debug)]
+pub struct Publishing<'c> {
+    /// The table itself, or the partitioned one under whose name they are sent.
+    pub sent_as: &'c Arc<TableDescriptor>,
+    /// How many levels that is above the table.
+    pub level: usize,
+    pub actions: PublishedActions,
+    /// Both are of `sent_as`.
+    pub columns: Option<&'c [ColumnId]>,
+    pub filter: Option<(&'c str, &'c [ColumnId])>,
 }
 
 /// The option `publish`.
@@ -56,7 +85,10 @@ impl TableDescriptor {
     /// The index by whose columns a subscriber finds a row; `None` if it takes the whole row.
     pub fn identity_index(&self) -> Option<&IndexDescriptor> {
         match self.tuning.replica_identity {
-            ReplicaIdentity::Default => self.index_of(self.primary_key()?),
+            // Two rows may have the same deferrable key for a while.
+            ReplicaIdentity::Default => {
+                self.index_of(self.primary_key()?).filter(|key| key.deferrable == Deferrable::No)
+            }
             ReplicaIdentity::Index(oid) => self.indexes.iter().find(|index| index.oid == oid),
             ReplicaIdentity::Nothing | ReplicaIdentity::Full => None,
         }
@@ -70,26 +102,140 @@ impl Catalog {
     }
 }
 
+/// A table and, if it is a partition, the tables above it.
+fn with_ancestors<'c>(table: &'c Arc<TableDescriptor>, catalog: &'c Catalog) -> Vec<&'c Arc<TableDescriptor>> {
+    let parent = |table: &&Arc<TableDescriptor>| {
+        catalog.table(*table.family.parents.first().filter(|_| table.family.is_partition())?)
+    };
+    std::iter::successors(Some(table), parent).collect()
+}
+
+fn as_table(object: &Descriptor) -> Option<&Arc<TableDescriptor>> {
+    if let Descriptor::Table(table) = object { Some(table) } else { None }
+}
+
+/// The tables with rows among some and their partitions, by OID.
+fn leaves<'c>(
+    mut tables: Vec<&'c Arc<TableDescriptor>>,
+    catalog: &'c Catalog,
+) -> BTreeMap<Oid, &'c Arc<TableDescriptor>> {
+    let mut found = BTreeMap::new();
+    while let Some(table) = tables.pop() {
+        if table.family.is_partitioned() {
+            tables.extend(table.family.children.iter().filter_map(|child| catalog.table(*child)));
+        } else {
+            found.insert(table.oid, table);
+        }
+    }
+    found
+}
+
+/// Whether any publication sends a table's changes.
+pub fn is_published(table: &Arc<TableDescriptor>, catalog: &Catalog) -> bool {
+    catalog.publications().iter().any(|publication| publication.publishing(table, catalog).is_some())
+}
+
+/// The published tables whose writers record nothing.
+pub fn unjournaled(catalog: &Catalog) -> Vec<Oid> {
+    let tables = catalog.objects().filter_map(as_table);
+    let lacking = tables.filter(|table| !table.journaled && !table.family.is_partitioned());
+    lacking.filter(|table| is_published(table, catalog)).map(|table| table.oid).collect()
+}
+
+/// The tables with rows that a change of the catalog may have put into a publication or taken out.
+fn concerned<'c>(before: &'c Catalog, after: &'c Catalog) -> impl Iterator<Item = &'c Arc<TableDescriptor>> {
+    let changed = match (before.publications(), after.publications()) {
+        ([], []) => Vec::new(),
+        (old, new) if old != new => after.objects().filter_map(as_table).collect(),
+        _ => before.differences(after).into_iter().filter_map(|difference| as_table(difference.new?)).collect(),
+    };
+    leaves(changed, after).into_values()
+}
+
+fn was_published(table: &TableDescriptor, before: &Catalog) -> bool {
+    before.table(table.oid).is_some_and(|old| is_published(old, before))
+}
+
+/// The tables that a change of the catalog publishes, and that are not journaled yet.
+pub fn newly_published<'c>(before: &'c Catalog, after: &'c Catalog) -> Vec<&'c Arc<TableDescriptor>> {
+    let lacking = concerned(before, after).filter(|table| !table.journaled);
+    lacking.filter(|table| is_published(table, after) && !was_published(table, before)).collect()
+}
+
+/// The journaled tables that a change of the catalog leaves without a publication. Others may be about to get one.
+pub fn no_longer_published<'c>(before: &'c Catalog, after: &'c Catalog) -> Vec<&'c Arc<TableDescriptor>> {
+    let has_changed = before.publications() != after.publications();
+    let needless = concerned(before, after).filter(|table| table.journaled && !is_published(table, after));
+    needless.filter(|table| has_changed || was_published(table, before)).collect()
+}
+
 impl PublicationDescriptor {
     /// The tables with rows that it publishes, by OID. A partitioned table stands for its partitions.
     pub fn published<'c>(&self, catalog: &'c Catalog) -> BTreeMap<Oid, &'c Arc<TableDescriptor>> {
-        let as_table = |object: &'c Descriptor| match object {
-            Descriptor::Table(table) => Some(table),
-            _ => None,
-        };
         let mut named: Vec<_> = self.tables.iter().filter_map(|(_, table)| catalog.table(*table)).collect();
         named.extend(self.schemas.iter().flat_map(|(_, schema)| catalog.in_schema(*schema)).filter_map(as_table));
         if self.all_tables {
             named.extend(catalog.objects().filter_map(as_table));
         }
-        let mut found = BTreeMap::new();
-        while let Some(table) = named.pop() {
-            if table.family.is_partitioned() {
-                named.extend(table.family.children.iter().filter_map(|child| catalog.table(*child)));
-            } else if is_publishable(table, catalog) {
-                found.insert(table.oid, table);
-            }
-        }
+        let mut found = leaves(named, catalog);
+        found.retain(|_, table| is_publishable(table, catalog));
         found
+    }
+
+    /// The tables under whose names it sends changes, by OID.
+    pub fn sent<'c>(&self, catalog: &'c Catalog) -> BTreeMap<Oid, Publishing<'c>> {
+        let mut tables: Vec<_> = self.published(catalog).into_values().collect();
+        // Also one that has no partition yet.
+        tables.extend(catalog.objects().filter_map(as_table).filter(|table| table.family.is_partitioned()));
+        let found = tables.into_iter().filter_map(|table| self.publishing(table, catalog));
+        found.map(|publishing| (publishing.sent_as.oid, publishing)).collect()
+    }
+
+    /// Its column list and row filter for a table that it names.
+    pub fn part_of<'c>(&self, table: &'c TableDescriptor) -> Option<&'c PublishedPart> {
+        table.published_parts.iter().find(|part| self.tables.contains(&(part.member, table.oid)))
+    }
+
+    fn has_schema_of(&self, table: &TableDescriptor) -> bool {
+        self.all_tables || self.schemas.iter().any(|(_, schema)| *schema == table.schema)
+    }
+
+    /// `None` if it does not send a table's changes.
+    pub fn publishing<'c>(&self, table: &'c Arc<TableDescriptor>, catalog: &'c Catalog) -> Option<Publishing<'c>> {
+        if !is_publishable(table, catalog) || (table.family.is_partitioned() && !self.via_root) {
+            return None;
+        }
+        let line = with_ancestors(table, catalog);
+        let is_named = |one: &&Arc<TableDescriptor>| {
+            self.has_schema_of(one) || self.tables.iter().any(|(_, named)| *named == one.oid)
+        };
+        let level = line.iter().rposition(is_named).map(|highest| if self.via_root { highest } else { 0 })?;
+        let part = self.part_of(line[level]).filter(|_| !self.has_schema_of(line[level]));
+        Some(Publishing {
+            sent_as: line[level],
+            level,
+            actions: self.actions,
+            columns: part.and_then(|part| part.columns.as_deref()),
+            filter: part.and_then(|part| Some((part.filter.as_deref()?, &part.filter_columns[..]))),
+        })
+    }
+}
+
+impl Publishing<'_> {
+    /// Why it cannot send updates and deletions of a table, of which only the replica identity is recorded.
+    pub fn identity_problem(&self, table: &TableDescriptor) -> Option<&'static str> {
+        let own = |id: &ColumnId| Some(table.columns[table.position_by_name(&self.sent_as.column(*id)?.name)?].id);
+        let identity =
+            table.identity_index().map(|index| index.columns.iter().map(|key| key.column).collect::<Vec<_>>());
+        let is_outside =
+            |id: &ColumnId| identity.as_ref().is_some_and(|key| own(id).is_none_or(|id| !key.contains(&id)));
+        let covers = |list: &[ColumnId]| {
+            identity.as_ref().is_some_and(|key| key.iter().all(|id| list.iter().any(|listed| own(listed) == Some(*id))))
+        };
+        if self.filter.is_some_and(|(_, read)| read.iter().any(is_outside)) {
+            return Some("Column used in the publication WHERE expression is not part of the replica identity.");
+        }
+        let is_uncovered = self.columns.is_some_and(|list| !covers(list));
+        is_uncovered.then_some("Column list used by the publication does not cover the replica identity.")
     }
 }

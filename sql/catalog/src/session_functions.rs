@@ -15,12 +15,14 @@ use crate::{
 const TEXTS: Oid = Oid(1009);
 
 /// Name, OID, arguments and result of those that answer one value, beside the functions on large objects.
-const OF_VALUES: [(&str, u32, &[Oid], Oid); 6] = [
+const OF_VALUES: [(&str, u32, &[Oid], Oid); 8] = [
     ("query_to_xml", 2924, &[Oid::TEXT, Oid::BOOL, Oid::BOOL, Oid::TEXT], Oid::XML),
     ("pg_current_wal_lsn", 2849, &[], Oid::PG_LSN),
     ("pg_current_wal_insert_lsn", 2852, &[], Oid::PG_LSN),
     ("pg_current_wal_flush_lsn", 3330, &[], Oid::PG_LSN),
     ("pg_export_snapshot", 3809, &[], Oid::TEXT),
+    ("pg_logical_emit_message", 3577, &[Oid::BOOL, Oid::TEXT, Oid::TEXT], Oid::PG_LSN),
+    ("pg_logical_emit_message", 3578, &[Oid::BOOL, Oid::TEXT, Oid::BYTEA], Oid::PG_LSN),
     ("pg_drop_replication_slot", 3780, &[Oid::NAME], Oid::VOID),
 ];
 

@@ -12,7 +12,7 @@ use types::Oid;
 use crate::{
     Store, keys,
     records::{self, Record},
-    replication::Subscription,
+    replication::{StreamStatus, Subscription},
 };
 
 /// Ids begin here, far above those of placement's jobs, with which they share `sharddb.jobs`.
@@ -31,7 +31,7 @@ pub struct Job {
     pub what: String,
     /// What it works on, without credentials.
     pub description: String,
-    /// What is to be done, with credentials. Removed when the job ends.
+    /// What is to be done. Removed when the job ends.
     pub task: Option<Task>,
     pub state: JobState,
     pub attempt: u64,
@@ -53,6 +53,12 @@ pub struct Job {
     /// The role that has started it; `None` if that was below [`ClusterVersion::JOB_OWNERS`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub creator: Option<Oid>,
+    /// The [credentials](crate::credentials) of its task, which has empty texts in their place. Without this it has them itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sealed: Option<String>,
+    /// Set while a subscription follows its publisher.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stream: Option<StreamStatus>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -208,7 +214,10 @@ impl Job {
             as_of: 0,
             is_full: false,
             creator: (client.cluster_version() >= ClusterVersion::JOB_OWNERS).then_some(creator),
+            sealed: None,
+            stream: None,
         };
+        let job = store.credentials.seal(job, client.cluster_version())?;
         records::update(client, &job.name(), |_| Ok(Some(job.clone()))).await?;
         store.job_added.notify_one();
         Ok(job)
@@ -235,7 +244,7 @@ impl Job {
 
     /// Ends it for good.
     pub fn end(&mut self, state: JobState, now_ms: u64) {
-        (self.state, self.task, self.since_ms) = (state, None, now_ms);
+        (self.state, self.task, self.sealed, self.since_ms) = (state, None, None, now_ms);
         self.attempt += 1;
     }
 

@@ -25,6 +25,7 @@ pub(crate) const JOBS: u32 = 27;
 pub(crate) const SLOTS: u32 = 28;
 pub(crate) const ORIGINS: u32 = 29;
 const CLAIMS: u32 = 30;
+pub(crate) const UNDELETED: u32 = 31;
 
 /// In a note on dropped storage, in place of an index: there is none with this id.
 const WHOLE_TABLE: u32 = 0;

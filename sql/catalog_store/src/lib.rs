@@ -14,11 +14,13 @@ mod bootstrap;
 mod cache;
 mod changed;
 mod codec;
+pub mod credentials;
 mod databases;
 mod dropped;
 mod footprint;
 pub mod history;
 pub mod jobs;
+pub mod journal;
 mod keys;
 pub mod prepared_catalog;
 pub mod prepared_transactions;
@@ -31,6 +33,7 @@ mod snapshot;
 mod store;
 #[cfg(test)]
 mod stored_names;
+pub mod undeleted;
 
 pub(crate) use bootstrap::bootstrap;
 pub use bootstrap::public_schema;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Catalog, Difference};
 use proto::{
-    CatalogVersion,
+    CatalogVersion, ClusterVersion,
     kv::{LockMode, WaitPolicy},
 };
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -69,6 +69,11 @@ impl Store {
     pub async fn validate(&self, txn: &mut kv::Txn, own: &Arc<Snapshot>) -> SqlResult<Arc<Snapshot>> {
         self.lock_version(txn, WaitPolicy::Block, 0).await?;
         let own = self.catalog().rebase(own).await?.ok_or_else(changed_concurrently)?;
+        // One transaction has made a publication, and the other a table that falls under it.
+        let has_journals = self.client().cluster_version() >= ClusterVersion::JOURNALS;
+        if has_journals && !catalog::publication::newly_published(&own.committed().catalog, &own.catalog).is_empty() {
+            return Err(changed_concurrently());
+        }
         // Whoever prepares such a transaction has the lock until it can be found.
         for (gid, change) in prepared_transactions::catalog_changes(self.client()).await? {
             for Difference { oid, old, new } in own.committed().catalog.differences(&own.catalog) {

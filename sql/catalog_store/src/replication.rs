@@ -14,12 +14,16 @@ use crate::{
 pub struct Slot {
     pub name: String,
     pub database: Oid,
-    /// Its consumer has every commit below this timestamp.
+    /// Its consumer has every commit below this LSN.
     pub confirmed: u64,
     /// It goes with the session that has made it.
     pub temporary: bool,
     /// The session that has used it last. It is active only for as long as that holds its claim.
     pub holder: i32,
+    /// Commits from this timestamp on are read from journals, and earlier ones from the versions of rows. `None` for a slot of
+    /// cluster version 2 that has not been read since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub journal_from: Option<u64>,
 }
 
 impl Record for Slot {
@@ -73,6 +77,19 @@ pub struct SubscribedTable {
     pub oid: Oid,
     /// Its rows are copied before its changes are applied.
     pub copies: bool,
+}
+
+/// What `pg_stat_subscription` shows. Times are microseconds since 1970.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StreamStatus {
+    pub pid: i32,
+    pub received_lsn: u64,
+    /// Of the last message, by the publisher's clock and by this one.
+    pub sent_at: i64,
+    pub received_at: i64,
+    /// The last keepalive.
+    pub end_lsn: u64,
+    pub end_at: i64,
 }
 
 impl Job {

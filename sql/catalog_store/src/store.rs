@@ -5,7 +5,9 @@ use std::sync::Arc;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::OBJECT_OIDS_END;
 
-use crate::{Cache, Snapshot, bootstrap, encode_version, note, sequence::Sequences, version_key};
+use crate::{
+    Cache, Snapshot, bootstrap, credentials::Credentials, encode_version, note, sequence::Sequences, version_key,
+};
 
 /// Object ids taken from meta at once: a table needs a few, and taking them is a consensus round.
 const OBJECT_IDS: u64 = 64;
@@ -19,6 +21,7 @@ pub struct Store {
     object_ids: tokio::sync::Mutex<(u64, u64)>,
     /// Notified when this process has stored a job that is to start.
     pub job_added: tokio::sync::Notify,
+    pub credentials: Credentials,
 }
 
 impl Store {
@@ -27,8 +30,8 @@ impl Store {
     pub async fn open(client: kv::Client, owner: Option<&str>) -> SqlResult<Self> {
         bootstrap(&client, owner).await?;
         let catalog = Cache::open(client.clone()).await?;
-        let (sequences, object_ids, job_added) = Default::default();
-        Ok(Self { client, catalog, sequences, object_ids, job_added })
+        let (sequences, object_ids, job_added, credentials) = Default::default();
+        Ok(Self { client, catalog, sequences, object_ids, job_added, credentials })
     }
 
     /// The transactional client.

@@ -21,6 +21,7 @@ use crate::{
     jobs::{Job, JobState, RestoreTarget, Task},
     prepared_catalog::CatalogChange,
     replication::{Origin, Slot},
+    undeleted::UndeletedRows,
 };
 
 const PINNED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/stored_names.txt");
@@ -37,7 +38,7 @@ fn registry() -> Registry {
         Sharding SystemObject Template TriggerEnabled TriggerEvent TriggerTiming TypeKind Volatility Stored CatalogChange
         JobState RestoreTarget Task
     );
-    trace!(Job Slot Origin);
+    trace!(Job Slot Origin UndeletedRows);
     tracer.registry().expect("every stored enum is listed above")
 }
 
@@ -104,6 +105,7 @@ fn stored_names_stay() {
     paths.container("job", "Job");
     paths.container("slot", "Slot");
     paths.container("origin", "Origin");
+    paths.container("undeleted", "UndeletedRows");
     let pinned = std::fs::read_to_string(PINNED).expect("the pinned names");
     let lost: Vec<_> = pinned.lines().filter(|line| !paths.found.contains(*line)).collect();
     assert!(lost.is_empty(), "stored descriptors have names that are no longer read: {lost:#?}");

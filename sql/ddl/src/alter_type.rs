@@ -162,6 +162,12 @@ impl Draft {
             let detail = format!("trigger {} on table {} depends on column \"{name}\"", trigger.name, table.name);
             return Err(SqlError::new(SqlState::FeatureNotSupported, message).with_detail(detail));
         }
+        if let Some(publication) = crate::published_parts::naming(&self.catalog, table, table.columns[at].id).next() {
+            let message = "cannot alter type of a column used by a publication WHERE clause";
+            let user = crate::published_parts::shown(&self.catalog, &table.name, publication.oid);
+            let detail = format!("{user} depends on column \"{name}\"");
+            return Err(SqlError::new(SqlState::FeatureNotSupported, message).with_detail(detail));
+        }
         Ok(at)
     }
 

@@ -35,6 +35,7 @@ impl Draft {
             renamed(text)?;
         }
         table.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut()).try_for_each(renamed)?;
+        table.published_parts.iter_mut().filter_map(|part| part.filter.as_mut()).try_for_each(renamed)?;
         let mut policies = std::mem::take(&mut table.access.rows.policies);
         let context = resolver::BindContext { catalog: &self.catalog, eval: &self.eval };
         for text in policies.iter_mut().flat_map(|policy| policy.using.iter_mut().chain(&mut policy.check)) {

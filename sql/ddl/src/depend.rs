@@ -28,6 +28,8 @@ pub enum Target {
     Column(Oid, ColumnId),
     Default(Oid, ColumnId),
     Policy(Oid, Oid),
+    /// A table's place in a publication.
+    Published(Oid, Oid),
     Routine(Oid),
     /// A trigger of a table or view.
     Trigger(Oid, Oid),
@@ -112,9 +114,10 @@ impl Draft {
             Target::Default(table, column) => {
                 all.contains(&Target::Table(table)) || all.contains(&Target::Column(table, column))
             }
-            Target::Index(table, _) | Target::Constraint(table, _) | Target::Policy(table, _) => {
-                all.contains(&Target::Table(table))
-            }
+            Target::Index(table, _)
+            | Target::Constraint(table, _)
+            | Target::Policy(table, _)
+            | Target::Published(table, _) => all.contains(&Target::Table(table)),
             Target::Column(table, _) => all.contains(&Target::Table(table)),
             Target::Attribute(of, _) | Target::DomainCheck(of, _) => all.contains(&Target::Type(of)),
             Target::Trigger(relation, _) | Target::Rule(relation, _) => {
@@ -196,6 +199,7 @@ impl Draft {
             Target::Constraint(table, constraint) => self.dependents_of_constraint(table, constraint),
             Target::Index(table, index) => self.dependents_of_index(table, index),
             Target::Routine(oid) => self.dependents_of_routine(oid)?,
+            Target::Published(..) => Vec::new(),
             Target::Default(..) | Target::Policy(..) | Target::Statistics(_) | Target::Cast(..) => Vec::new(),
             Target::Trigger(..) | Target::EventTrigger(..) | Target::Rule(..) | Target::DomainCheck(..) => Vec::new(),
         })
@@ -540,6 +544,8 @@ impl Draft {
         let triggers = self.triggers_using(descriptor, column).into_iter().filter(|trigger| trigger.parent.is_none());
         found.extend(triggers.map(|trigger| normal(Target::Trigger(table, trigger.oid))));
         found.extend(self.policies_reading(descriptor, column)?);
+        let publications = crate::published_parts::naming(&self.catalog, descriptor, column);
+        found.extend(publications.map(|publication| normal(Target::Published(table, publication.oid))));
         found.extend(self.statistics_of(table, Some(column)));
         for view in self.stored_queries().filter(|view| self.view_reads(view, descriptor, column)) {
             found.push(normal(self.target_of_view(view.oid)));

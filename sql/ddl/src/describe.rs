@@ -41,12 +41,9 @@ impl Draft {
             Target::View(oid) => format!("view {}", self.relation_name(oid)),
             Target::Sequence(oid) => format!("sequence {}", self.relation_name(oid)),
             Target::Index(table, index) => {
-                let table = self.catalog.table(table);
-                let index = table.and_then(|table| Some((table.schema, table.index(index)?)));
-                match index {
-                    Some((schema, index)) => format!("index {}", self.shown_name(schema, &index.name)),
-                    None => "index".to_owned(),
-                }
+                let found = self.catalog.table(table).and_then(|table| Some((table.schema, table.index(index)?)));
+                found
+                    .map_or("index".to_owned(), |(schema, one)| format!("index {}", self.shown_name(schema, &one.name)))
             }
             Target::Constraint(table, constraint) => {
                 let found = self.catalog.table(table).and_then(|table| constraint_of(table, constraint));
@@ -60,6 +57,7 @@ impl Draft {
                 let name = policies.iter().find(|known| known.oid == policy).map_or("?", |policy| policy.name.as_str());
                 format!("policy {} on table {}", quote_identifier(name), table_name(table))
             }
+            Target::Published(table, oid) => crate::published_parts::shown(&self.catalog, &table_name(table), oid),
             Target::Routine(oid) => self.routine_shown(oid),
             Target::Operator(schema, operator) => self.operator_shown(schema, operator),
             Target::Cast(schema, cast) => self.cast_shown(schema, cast),

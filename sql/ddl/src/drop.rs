@@ -59,6 +59,7 @@ impl Changes<'_> {
                 Target::Sequence(oid) => self.drop_sequence(oid),
                 Target::Default(table, column) => self.drop_default(table, column)?,
                 Target::Policy(table, policy) => self.drop_policy_of(table, policy)?,
+                Target::Published(table, publication) => self.unpublish(table, publication)?,
                 Target::Constraint(table, constraint) => self.drop_constraint_of(table, constraint).await?,
                 Target::Index(table, index) => self.drop_index(table, index).await?,
                 Target::Column(table, column) => self.drop_column_of(table, column).await?,

@@ -24,7 +24,7 @@ pub fn is_outdated(error: &SqlError) -> bool {
     error.has_cause::<OutdatedCatalog>()
 }
 
-fn outdated() -> SqlError {
+pub(crate) fn outdated() -> SqlError {
     SqlError::new(SqlState::SerializationFailure, "an object was changed while the statement waited for it")
         .with_cause(OutdatedCatalog)
 }
@@ -95,6 +95,7 @@ impl Changes<'_> {
     /// One that [`is_outdated`], if the statement has to be undone and run again.
     pub async fn finish(mut self) -> SqlResult<()> {
         self.check_retention()?;
+        Box::pin(crate::journaling::finish(&mut self)).await?;
         let mut differences = self.base.catalog.differences(&self.draft.catalog);
         // What is stored again unchanged would undo another transaction's change just as well.
         differences.extend(self.touched.iter().filter_map(|&oid| {

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use catalog::{
-    Descriptor, PublicationDescriptor, is_publishable,
+    Descriptor, PublicationDescriptor, PublishedActions, is_publishable,
+    publication::newly_published,
     rights::{Privileges, denied, must_own},
     temporary::TEMP_SCHEMA_PREFIX,
 };
@@ -12,7 +13,13 @@ use proto::ClusterVersion;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use crate::{Changes, Draft, who::refused};
+use crate::{
+    Actor, Changes, Draft,
+    journaling::{Requester, journal_ahead},
+    object_locks::outdated,
+    published_parts,
+    who::refused,
+};
 
 /// `pg_publication`, as comments name it.
 const CLASS: Oid = Oid(6104);
@@ -23,24 +30,28 @@ fn missing(name: &str) -> SqlError {
 
 impl Changes<'_> {
     pub(crate) async fn change_publication(&mut self, name: &str, change: &PublicationChange) -> SqlResult<()> {
+        let holds_nothing = !self.txn.kv.has_writes() && self.txn.kv.locked_tables().next().is_none();
         let mut publication = match change {
-            PublicationChange::Create { members, actions } => {
+            PublicationChange::Create { members, .. } => {
                 self.store.client().require_version(ClusterVersion::EXPORTS, "CREATE PUBLICATION")?;
                 self.draft.check_new_publication(name, members.is_none())?;
-                let (oid, owner, (tables, schemas)) =
+                let (oid, owner, (tables, schemas, via_root)) =
                     (self.new_oid().await?, self.draft.actor.role, Default::default());
-                let (name, all_tables) = (name.to_owned(), members.is_none());
-                PublicationDescriptor { oid, name, owner, all_tables, tables, schemas, actions: *actions }
+                let (name, all_tables, actions) = (name.to_owned(), members.is_none(), PublishedActions::ALL);
+                PublicationDescriptor { oid, name, owner, all_tables, tables, schemas, actions, via_root }
             }
             _ => self.draft.own_publication(name)?.ok_or_else(|| missing(name))?,
         };
+        if let PublicationChange::Create { options, .. } | PublicationChange::Options(options) = change {
+            publication.actions = options.actions.unwrap_or(publication.actions);
+            publication.via_root = options.via_root.unwrap_or(publication.via_root);
+        }
         match change {
-            PublicationChange::Create { members: None, .. } => {}
+            PublicationChange::Create { members: None, .. } | PublicationChange::Options(_) => {}
             PublicationChange::Create { members: Some(members), .. } => {
                 self.change_members(&mut publication, ListChange::Add, members).await?;
             }
             PublicationChange::Members(how, members) => self.change_members(&mut publication, *how, members).await?,
-            PublicationChange::Actions(actions) => publication.actions = actions.unwrap_or(publication.actions),
             PublicationChange::Rename(new_name) => {
                 self.draft.check_new_publication(new_name, false)?;
                 publication.name.clone_from(new_name);
@@ -48,7 +59,33 @@ impl Changes<'_> {
             PublicationChange::Owner(owner) => publication.owner = self.draft.publication_owner(&publication, owner)?,
             PublicationChange::Comment(text) => self.put_comment(CLASS, publication.oid, 0, text.as_deref()).await?,
         }
-        self.replace_publication(publication.oid, Some(publication))
+        published_parts::check(&publication, &self.draft.catalog, self.store.client())?;
+        self.replace_publication(publication.oid, Some(publication))?;
+        self.journal_published(holds_nothing).await
+    }
+
+    /// Has the tables that a statement publishes journaled beforehand if it can, and the statement run again then. Otherwise its
+    /// own transaction locks them.
+    async fn journal_published(&mut self, holds_nothing: bool) -> SqlResult<()> {
+        if self.store.client().cluster_version() < ClusterVersion::JOURNALS {
+            return Ok(());
+        }
+        // It may have made a table, which nobody can journal before it commits.
+        if let Some((gid, _)) = self.prepared.first() {
+            return Err(catalog_store::prepared_transactions::not_available("pg_publication", gid));
+        }
+        let lacking = newly_published(&self.base.catalog, &self.draft.catalog);
+        let tables: Vec<Oid> = lacking.into_iter().map(|table| table.oid).collect();
+        if !holds_nothing || tables.len() < 2 {
+            return Ok(());
+        }
+        let Actor { database, lock_timeout_ms, .. } = self.draft.actor;
+        match journal_ahead(self.env, Requester { database, lock_timeout_ms, txn: self.txn.kv.id() }, tables).await {
+            Ok(()) => Err(outdated()),
+            // This transaction has locked one of them as a relation.
+            Err(error) if error.state() == SqlState::DeadlockDetected => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     async fn change_members(
@@ -65,7 +102,7 @@ impl Changes<'_> {
         for list in [&mut publication.tables, &mut publication.schemas] {
             list.retain(|(_, member)| how != ListChange::Set && self.draft.catalog.get(*member).is_some());
         }
-        for object in self.draft.publication_members(members, how != ListChange::Drop)? {
+        for (object, member) in self.draft.publication_members(members, how != ListChange::Drop)? {
             let is_schema = matches!(object, Descriptor::Schema(_));
             let (word, list) =
                 if is_schema { ("schema", &mut publication.schemas) } else { ("relation", &mut publication.tables) };
@@ -79,10 +116,23 @@ impl Changes<'_> {
                     let message = format!("{word} \"{}\" is not part of the publication", object.name());
                     return Err(SqlError::new(SqlState::UndefinedObject, message));
                 }
-                (None, _) => list.push((self.new_oid().await?, object.oid())),
+                (None, _) => {
+                    let membership = self.new_oid().await?;
+                    list.push((membership, object.oid()));
+                    if let Some(table) = published_parts::added(&self.draft, &object, member, membership)? {
+                        self.put(Descriptor::Table(Arc::new(table)))?;
+                    }
+                }
             }
         }
         Ok(())
+    }
+
+    /// Takes a table out of a publication, as a column that this names goes.
+    pub(crate) fn unpublish(&mut self, table: Oid, oid: Oid) -> SqlResult<()> {
+        let mut publication = self.draft.catalog.publications().iter().find(|known| known.oid == oid).cloned();
+        publication.iter_mut().for_each(|publication| publication.tables.retain(|(_, member)| *member != table));
+        self.replace_publication(oid, publication)
     }
 
     pub(crate) fn drop_publications(&mut self, names: &[String], if_exists: bool) -> SqlResult<()> {
@@ -152,7 +202,11 @@ impl Draft {
     }
 
     /// The tables and schemas that a list stands for, each once. If they are to be published, that must be allowed.
-    fn publication_members(&self, members: &[PublicationMember], are_added: bool) -> SqlResult<Vec<Descriptor>> {
+    fn publication_members<'m>(
+        &self,
+        members: &'m [PublicationMember],
+        are_added: bool,
+    ) -> SqlResult<Vec<(Descriptor, &'m PublicationMember)>> {
         let mut found = std::collections::BTreeMap::new();
         for member in members {
             let mut left = vec![self.publication_member(member)?];
@@ -164,7 +218,9 @@ impl Draft {
                 if are_added {
                     self.check_publishable(&object)?;
                 }
-                found.insert(object.oid(), object);
+                let earlier = found.get(&object.oid()).map(|(_, earlier)| *earlier);
+                published_parts::check_mention(&object, member, earlier, are_added)?;
+                found.insert(object.oid(), (object, member));
             }
         }
         Ok(found.into_values().collect())

@@ -38,7 +38,8 @@ pub fn may_stage(client: &kv::Client, catalog: &catalog::Catalog, table: &TableD
         && !table.is_placed()
         && table.indexes.iter().all(|index| index.state == IndexState::Ready)
         && client.ranges().routes(&own).iter().all(|(route, _)| route.automatic || route.start < own.start)
-        && catalog.publications().iter().all(|publication| !publication.published(catalog).contains_key(&table.oid))
+        && !table.journaled
+        && catalog.table(table.oid).is_none_or(|table| !catalog::publication::is_published(table, catalog))
 }
 
 impl Changes<'_> {

@@ -15,7 +15,7 @@ use crate::{Actor, Changes, Env, Txn};
 pub(crate) struct SystemChange<'a> {
     env: &'a dyn Env,
     database: Oid,
-    kv: kv::Txn,
+    pub(crate) kv: kv::Txn,
     changes: Option<Arc<catalog_store::Snapshot>>,
     own_storage: OwnStorage,
     /// Nobody hears them.

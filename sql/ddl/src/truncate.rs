@@ -1,12 +1,14 @@
 //! TRUNCATE: the tables get new, empty storage.
 
 use catalog::{ConstraintKind, TableDescriptor};
+use catalog_store::journal::Truncate;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;
 use crate::{
     Changes,
+    journaling::record_truncate,
     lost_shards::{LostShards, empty_elsewhere},
 };
 
@@ -36,7 +38,8 @@ impl Changes<'_> {
                 self.restart_owned(*oid).await?;
             }
         }
-        Ok(())
+        let tables = tables.iter().map(|table| table.0).collect();
+        record_truncate(self, Truncate { tables, cascades: cascade, restarts_identity: restart_identity })
     }
 
     /// The tables and, with CASCADE, all that refer to them. Without it, one that is not truncated too is 0A000.

@@ -196,7 +196,7 @@ impl Dml<'_> {
         } else {
             plan.writer.insert(std::slice::from_ref(new), &mut self.write_env()).await?;
         }
-        plan.writer.count_inserted(1, &self.context());
+        plan.writer.note_inserted(std::slice::from_ref(new), &mut self.write_env())?;
         self.check_parents(plan, &[&new.row], None).await
     }
 }

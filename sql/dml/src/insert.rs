@@ -294,6 +294,7 @@ impl Inserter {
                 answers.extend(plan.answer(&share.place, stored, dml)?.map(|answer| (number, answer)));
             }
         }
+        record(&shares, &ready, dml)?;
         // They come as the rows came, whatever tables these went to.
         answers.sort_by_key(|(number, _)| *number);
         self.written.returned.extend(answers.into_iter().map(|(_, answer)| answer));
@@ -342,6 +343,17 @@ impl Inserter {
         }
         Ok(())
     }
+}
+
+/// Records the rows of a batch for the change feed as they came, whatever tables they went to.
+fn record(shares: &[Share], ready: &[(Arc<TablePlan>, Vec<NewRow>)], dml: &mut Dml<'_>) -> SqlResult<()> {
+    let mut recorded = Vec::new();
+    for (share, (table, rows)) in shares.iter().zip(ready).filter(|(_, (table, _))| table.table().journaled) {
+        let number = |at: usize| share.numbers.get(at).copied().unwrap_or(at);
+        recorded.extend(rows.iter().enumerate().map(|(at, new)| (number(at), table, new)));
+    }
+    recorded.sort_by_key(|(number, ..)| *number);
+    recorded.into_iter().try_for_each(|(_, table, new)| table.writer.record_inserted(new, dml.txn, dml.eval))
 }
 
 impl Dml<'_> {

@@ -159,7 +159,7 @@ impl TablePlan {
         }
         Ok(Self {
             asked,
-            writer: TableWriter::new(table.clone(), schema, indexes, checks),
+            writer: TableWriter::new(table.clone(), schema, indexes, checks).recording(catalog),
             decoder: RowDecoder::all(table)?,
             outgoing,
             incoming,

@@ -76,7 +76,7 @@ impl Dml<'_> {
             let plan = tree.plan(at, self.catalog, self.eval)?;
             let rows = plan.writer.prepare(rows, &self.write_env()).await?;
             plan.writer.insert(&rows, &mut self.write_env()).await?;
-            plan.writer.count_inserted(rows.len(), &self.context());
+            plan.writer.note_inserted(&rows, &mut self.write_env())?;
             let values: Vec<&[Datum]> = rows.iter().map(|new| new.row.as_slice()).collect();
             self.check_parents(&plan, &values, None).await?;
         }

@@ -1,10 +1,10 @@
 //! Publications, replication slots and subscriptions.
 
-use catalog::Descriptor;
+use catalog::{ColumnId, Descriptor, publication::Publishing};
 use catalog_store::{
     jobs::{Job, JobState},
     records,
-    replication::{Origin, Slot, Subscription},
+    replication::{Origin, Slot, StreamStatus, Subscription},
 };
 use proto::kv::SessionReport;
 use sql_error::SqlResult;
@@ -31,23 +31,43 @@ pub(crate) fn publications(table: &str, source: &Source<'_>, rows: &mut Rows) {
                 ("pubupdate", Datum::Bool(actions.update)),
                 ("pubdelete", Datum::Bool(actions.delete)),
                 ("pubtruncate", Datum::Bool(actions.truncate)),
+                ("pubviaroot", Datum::Bool(publication.via_root)),
             ]),
             "pg_publication_rel" => publication.tables.iter().filter(exists).for_each(|(member, table)| {
-                rows.add([("oid", oid(*member)), ("prpubid", own.clone()), ("prrelid", oid(*table))]);
+                let found = catalog.table(*table).and_then(|table| Some((table, publication.part_of(table)?)));
+                let filter = found.and_then(|(table, part)| Some(source.expression(table, part.filter.as_ref()?)));
+                rows.add([
+                    ("oid", oid(*member)),
+                    ("prpubid", own.clone()),
+                    ("prrelid", oid(*table)),
+                    ("prqual", filter.unwrap_or(Datum::Null)),
+                    ("prattrs", column_numbers(found.and_then(|(_, part)| part.columns.as_deref()))),
+                ]);
             }),
             "pg_publication_namespace" => publication.schemas.iter().filter(exists).for_each(|(member, schema)| {
                 rows.add([("oid", oid(*member)), ("pnpubid", own.clone()), ("pnnspid", oid(*schema))]);
             }),
-            _ => publication.published(catalog).into_values().for_each(|table| {
-                rows.add([
-                    ("pubname", name(&publication.name)),
-                    ("schemaname", name(catalog.schema_name(table.schema).unwrap_or_default())),
-                    ("tablename", name(&table.name)),
-                    ("attnames", array(Oid::NAME, 1, table.columns.iter().map(|column| name(&column.name)).collect())),
-                ]);
-            }),
+            _ => publication.sent(catalog).into_values().for_each(
+                |Publishing { sent_as: table, columns, filter, .. }| {
+                    let sent =
+                        table.columns.iter().filter(|column| columns.is_none_or(|list| list.contains(&column.id)));
+                    rows.add([
+                        ("pubname", name(&publication.name)),
+                        ("schemaname", name(catalog.schema_name(table.schema).unwrap_or_default())),
+                        ("tablename", name(&table.name)),
+                        ("attnames", array(Oid::NAME, 1, sent.map(|column| name(&column.name)).collect())),
+                        ("rowfilter", filter.map_or(Datum::Null, |(text, _)| source.expression(table, text))),
+                    ]);
+                },
+            ),
         }
     }
+}
+
+/// A column list as an `int2vector`.
+pub fn column_numbers(columns: Option<&[ColumnId]>) -> Datum {
+    let number = |column: &ColumnId| Datum::Int2(column.0.cast_signed());
+    columns.map_or(Datum::Null, |columns| array(Oid::INT2, 0, columns.iter().map(number).collect()))
 }
 
 /// NULL for 0.
@@ -65,15 +85,10 @@ pub async fn rows(table: &str, client: &kv::Client, source: &Source<'_>) -> SqlR
     for job in Job::all(client).await? {
         let Some(subscription) = job.subscription() else { continue };
         let origins = Origin::of(client, subscription.oid).await?;
-        let applied = lsn(origins.get(&Oid::INVALID).copied().unwrap_or(0));
+        let applied = origins.get(&Oid::INVALID).copied().unwrap_or(0);
         match table {
             "pg_subscription" => rows.push(subscription_row(subscription, job.state != JobState::Paused)),
-            "pg_stat_subscription" => {
-                let mut row = vec![Datum::Null; 9];
-                (row[0], row[1], row[4], row[7]) =
-                    (oid(subscription.oid), name(&subscription.name), applied.clone(), applied);
-                rows.push(row);
-            }
+            "pg_stat_subscription" => rows.push(status_row(subscription, job.stream, applied)),
             _ if subscription.database != source.database => {}
             _ => rows.extend(subscription.tables.iter().filter(|table| source.catalog.get(table.oid).is_some()).map(
                 |table| {
@@ -85,6 +100,23 @@ pub async fn rows(table: &str, client: &kv::Client, source: &Source<'_>) -> SqlR
         }
     }
     Ok(rows)
+}
+
+/// Without a stream, the positions are that of the last change that was applied.
+fn status_row(subscription: &Subscription, stream: Option<StreamStatus>, applied: u64) -> Vec<Datum> {
+    let status = stream.unwrap_or_default();
+    let time = |micros: i64| if micros == 0 { Datum::Null } else { Datum::TimestampTz(micros) };
+    vec![
+        oid(subscription.oid),
+        name(&subscription.name),
+        stream.map_or(Datum::Null, |stream| Datum::Int4(stream.pid)),
+        Datum::Null,
+        lsn(status.received_lsn.max(applied)),
+        time(status.sent_at),
+        time(status.received_at),
+        lsn(status.end_lsn.max(applied)),
+        time(status.end_at),
+    ]
 }
 
 fn subscription_row(subscription: &Subscription, is_enabled: bool) -> Vec<Datum> {

@@ -11,7 +11,7 @@ pub enum Command {
     IdentifySystem,
     CreateSlot { name: String, temporary: bool, plugin: String, snapshot: SnapshotUse },
     DropSlot { name: String, wait: bool },
-    Start { slot: String, lsn: u64, publications: Vec<String> },
+    Start { slot: String, lsn: u64, publications: Vec<String>, messages: bool },
 }
 
 /// What becomes of the snapshot at which a new slot begins.
@@ -88,11 +88,13 @@ fn start(tokens: &mut Tokens) -> SqlResult<Command> {
         return Err(SqlError::unsupported("physical replication"));
     };
     let (lsn, mut publications) = (parse_lsn(&tokens.name()?).ok_or_else(syntax)?, Vec::new());
+    let mut messages = false;
     for (option, value) in tokens.options()? {
         match (option.as_str(), value.as_str()) {
+            ("messages", value) => messages = !is_off(value),
             ("publication_names", names) => publications = Tokens::new(names)?.list(Tokens::name)?,
-            // Later versions add only messages that a server need not send. There are no logical decoding messages.
-            ("proto_version", "1" | "2" | "3" | "4") | ("streaming" | "messages", _) | ("origin", "any") => {}
+            // Later versions add only messages that a server need not send.
+            ("proto_version", "1" | "2" | "3" | "4") | ("streaming", _) | ("origin", "any") => {}
             ("binary" | "two_phase", value) if is_off(value) => {}
             _ => return Err(SqlError::unsupported(format!("the pgoutput option {option} \"{value}\""))),
         }
@@ -100,7 +102,7 @@ fn start(tokens: &mut Tokens) -> SqlResult<Command> {
     if publications.is_empty() {
         return Err(SqlError::new(SqlState::InvalidParameterValue, "publication_names parameter missing"));
     }
-    Ok(Command::Start { slot, lsn, publications })
+    Ok(Command::Start { slot, lsn, publications, messages })
 }
 
 /// Each with whether it was quoted. Other words are in lower case.
@@ -168,7 +170,10 @@ mod tests {
     fn commands_are_read_as_clients_write_them() {
         let start = r#"START_REPLICATION SLOT "s" LOGICAL 1/A (proto_version '3', "publication_names" '"A""b",Other')"#;
         let publications = vec!["A\"b".to_owned(), "other".to_owned()];
-        assert_eq!(parse(start).unwrap(), Some(Command::Start { slot: "s".into(), lsn: (1 << 32) + 10, publications }));
+        assert_eq!(
+            parse(start).unwrap(),
+            Some(Command::Start { slot: "s".into(), lsn: (1 << 32) + 10, publications, messages: false })
+        );
         for text in [
             "CREATE_REPLICATION_SLOT s TEMPORARY LOGICAL p (SNAPSHOT 'use');",
             "create_replication_slot s temporary logical p USE_SNAPSHOT",

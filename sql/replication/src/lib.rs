@@ -1,8 +1,7 @@
 //! PostgreSQL's logical replication: slots, the change feed, and the messages of both ends.
 //!
-//! There is no log with every commit. An LSN is a commit timestamp instead, and the feed reads the versions between two
-//! timestamps from all shards. A transaction that committed at `t` has the commit LSN `t` and ends at `t + 1`; a position `p`
-//! says that every commit below `p` has been sent.
+//! There is no log with every commit. The feed reads the journals that transactions have committed from all shards, and makes LSNs
+//! of their timestamps. A position `p` says that every commit below `p` has been sent.
 //!
 //! Does not: read or write a client's socket (the frontend does), or apply changes (`sharddb-jobs` does).
 
@@ -10,6 +9,7 @@
 
 pub mod command;
 mod feed;
+pub mod messages;
 pub mod pgoutput;
 mod publisher;
 pub mod slots;

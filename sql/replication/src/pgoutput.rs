@@ -1,6 +1,7 @@
 //! The messages of the output plugin `pgoutput`, as version 1 of its protocol has them, with values as text.
 
 use bytes::{Buf, BufMut, Bytes};
+use catalog_store::journal::LogicalMessage;
 use proto::Timestamp;
 use sql_error::SqlResult;
 
@@ -8,8 +9,11 @@ use crate::{malformed, protocol_time};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// With the LSN of its commit.
-    Begin(u64),
+    /// With the LSN of its commit, and the transaction's number.
+    Begin {
+        lsn: u64,
+        xid: u32,
+    },
     Commit {
         lsn: u64,
         end: u64,
@@ -35,8 +39,10 @@ pub enum Message {
     },
     Truncate {
         relations: Vec<u32>,
+        cascades: bool,
         restarts_identity: bool,
     },
+    Logical(LogicalMessage),
     /// Where a transaction came from, if it was itself replicated.
     Origin,
 }
@@ -75,20 +81,21 @@ pub enum Value {
     Text(String),
 }
 
+const CASCADE: u8 = 1;
 const RESTART_IDENTITY: u8 = 2;
 
 impl Message {
-    /// Times and transaction ids are made of the LSN, which here is a timestamp.
+    /// Times are made of the LSN, which here has a timestamp's milliseconds.
     pub fn encode(&self) -> Bytes {
         let time = |lsn: u64| protocol_time(Timestamp(lsn).millis().cast_signed() * 1000);
         let mut out = Vec::with_capacity(64);
         let mut begin = |tag: u8, number: u32| out.extend([tag].into_iter().chain(number.to_be_bytes()));
         match self {
-            Self::Begin(lsn) => {
+            Self::Begin { lsn, xid } => {
                 out.put_u8(b'B');
                 out.put_u64(*lsn);
                 out.put_i64(time(*lsn));
-                out.put_u32((lsn ^ lsn >> 32) as u32);
+                out.put_u32(*xid);
             }
             Self::Commit { lsn, end } => {
                 out.put_slice(b"C\0");
@@ -115,10 +122,17 @@ impl Message {
                 begin(b'D', *relation);
                 put_old(&mut out, old);
             }
-            Self::Truncate { relations, restarts_identity } => {
+            Self::Truncate { relations, cascades, restarts_identity } => {
                 begin(b'T', relations.len() as u32);
-                out.put_u8(if *restarts_identity { RESTART_IDENTITY } else { 0 });
+                out.put_u8((u8::from(*cascades) * CASCADE) | (u8::from(*restarts_identity) * RESTART_IDENTITY));
                 relations.iter().for_each(|relation| out.put_u32(*relation));
+            }
+            Self::Logical(LogicalMessage { is_transactional, lsn, prefix, content }) => {
+                out.put_slice(&[b'M', (*is_transactional).into()]);
+                out.put_u64(*lsn);
+                put_text(&mut out, prefix);
+                out.put_u32(content.len() as u32);
+                out.put_slice(content);
             }
             Self::Origin => out.put_slice(b"O\0\0\0\0\0\0\0\0\0"),
         }
@@ -223,7 +237,10 @@ impl Reader<'_> {
 
     fn message(&mut self) -> Option<Message> {
         Some(match self.byte()? {
-            b'B' => Message::Begin(self.lsn()?),
+            b'B' => {
+                let (lsn, _time) = (self.lsn()?, self.lsn()?);
+                Message::Begin { lsn, xid: self.number()? }
+            }
             b'C' => self.byte().and_then(|_flags| Some(Message::Commit { lsn: self.lsn()?, end: self.lsn()? }))?,
             b'R' => Message::Relation(Relation {
                 oid: self.number()?,
@@ -241,12 +258,22 @@ impl Reader<'_> {
             }
             b'D' => Message::Delete { relation: self.number()?, old: self.old_row()? },
             b'T' => {
-                let (count, restarts_identity) = (self.number()?, self.byte()? & RESTART_IDENTITY != 0);
+                let (count, options) = (self.number()?, self.byte()?);
                 Message::Truncate {
                     relations: (0..count).map(|_| self.number()).collect::<Option<_>>()?,
-                    restarts_identity,
+                    cascades: options & CASCADE != 0,
+                    restarts_identity: options & RESTART_IDENTITY != 0,
                 }
             }
+            b'M' => Message::Logical(LogicalMessage {
+                is_transactional: self.byte()? & 1 != 0,
+                lsn: self.lsn()?,
+                prefix: self.text()?,
+                content: self
+                    .number()
+                    .and_then(|length| self.0.split_off(..length as usize))
+                    .map(Bytes::copy_from_slice)?,
+            }),
             b'O' => Message::Origin,
             _ => return None,
         })
@@ -267,7 +294,14 @@ mod tests {
             Message::Update { relation: 7, old: Some(old.clone()), new: values.clone() },
             Message::Update { relation: 7, old: None, new: values },
             Message::Delete { relation: 7, old },
-            Message::Truncate { relations: vec![7, 8], restarts_identity: true },
+            Message::Truncate { relations: vec![7, 8], cascades: false, restarts_identity: true },
+            Message::Begin { lsn: 1 << 60, xid: 9 },
+            Message::Logical(LogicalMessage {
+                is_transactional: true,
+                lsn: 5,
+                prefix: "p".into(),
+                content: "c".into(),
+            }),
         ] {
             let encoded = message.encode();
             assert_eq!(Message::decode(&encoded).unwrap(), message);

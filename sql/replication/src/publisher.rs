@@ -32,6 +32,8 @@ fn failed(error: impl Into<ClientError>) -> SqlError {
             SqlError::raised(&report.state, format!("the publisher says: {}", report.message))
         }
         ClientError::Address(_) => SqlError::new(SqlState::SyntaxError, "invalid connection string syntax"),
+        ClientError::InvalidOption(message) => SqlError::new(SqlState::SyntaxError, message),
+        ClientError::UnsupportedOption(what) => SqlError::unsupported(what),
         ClientError::NoPassword => SqlError::new(
             SqlState::InvalidPassword,
             "the publisher asks for a password, and the connection string has none",
@@ -52,22 +54,13 @@ fn quoted(name: &str) -> String {
 impl Publisher {
     /// A connection string with only the server, database and user of another one.
     pub fn shown(connection: &str) -> SqlResult<String> {
-        let Target { host, port, database, user, .. } = Target::parse(connection).map_err(failed)?;
-        let value = |text: String| match text.contains([' ', '\'', '\\']) {
-            true => format!("'{}'", text.replace('\\', "\\\\").replace('\'', "\\'")),
-            false => text,
-        };
-        Ok(format!("host={} port={port} dbname={} user={}", value(host), value(database), value(user)))
+        Ok(Target::parse(connection).map_err(failed)?.shown())
     }
 
     /// Without `replication` it takes none of the publisher's few WAL senders, and runs only SQL.
     #[boxed::future]
     pub async fn connect(connection: &str, subscription: &str, replication: bool) -> SqlResult<Self> {
-        let target = Target {
-            application_name: subscription.to_owned(),
-            replication,
-            ..Target::parse(connection).map_err(failed)?
-        };
+        let target = Target { replication, ..Target::parse(connection).map_err(failed)?.named(subscription) };
         let mut publisher = Self(Box::pin(Connection::open(target)).await.map_err(failed)?);
         publisher.query(SETTINGS).await?;
         Ok(publisher)

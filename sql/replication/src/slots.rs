@@ -28,13 +28,23 @@ fn missing(name: &str) -> SqlError {
     SqlError::new(SqlState::UndefinedObject, format!("replication slot \"{name}\" does not exist"))
 }
 
-/// Makes a slot that sends what is committed after the snapshot that it answers. `temporary_for` is a session.
+/// The oldest timestamp that a slot's feed reads at. Journals are read by whole milliseconds.
+fn needed_by(slot: &Slot) -> Timestamp {
+    match slot.journal_from {
+        Some(from) if from <= slot.confirmed => crate::feed::before_millisecond(slot.confirmed),
+        _ => Timestamp(slot.confirmed).prev(),
+    }
+}
+
+/// Makes a slot that sends what is committed after the snapshot that it answers. `temporary_for` is a session. `has_journals`
+/// says that every published table of the database is journaled.
 #[boxed::future]
 pub async fn create(
     client: &Client,
     name: &str,
     (database, plugin): (Oid, &str),
     temporary_for: Option<i32>,
+    has_journals: bool,
 ) -> SqlResult<SnapshotPin> {
     client.require_version(ClusterVersion::EXPORTS, "a replication slot")?;
     check_name(name)?;
@@ -47,12 +57,13 @@ pub async fn create(
             format!("all {SLOTS_MAX} replication slots are in use"),
         ));
     }
-    let pin = client.pin_past(client.timestamp().await?).await?;
+    let pin = client.pin_past(client.next_millisecond().await?.prev()).await?;
     let (confirmed, temporary, holder) =
         (pin.timestamp().next().0, temporary_for.is_some(), temporary_for.unwrap_or(0));
+    let journal_from = has_journals.then_some(confirmed);
     let create = |existing: Option<Slot>| match existing {
         Some(_) => Err(SqlError::new(SqlState::DuplicateObject, format!("replication slot \"{name}\" already exists"))),
-        None => Ok(Some(Slot { name: name.to_owned(), database, confirmed, temporary, holder })),
+        None => Ok(Some(Slot { name: name.to_owned(), database, confirmed, temporary, holder, journal_from })),
     };
     records::update(client, name, create).await?;
     client.protect(&Slot::protection(name), &pin).await?;
@@ -113,15 +124,14 @@ impl ActiveSlot {
             let message = format!("replication slot \"{name}\" was not created in this database");
             return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
         }
-        let pin =
-            client.pin_past(Timestamp(slot.confirmed).prev()).await.map_err(|error| match SqlError::from(error) {
-                error if error.state() == SqlState::ObjectNotInPrerequisiteState => {
-                    error.with_message(format!("cannot read from logical replication slot \"{name}\"")).with_detail(
-                        "The history that it needs is gone: it was older than protected_history_max, or released.",
-                    )
-                }
-                error => error,
-            })?;
+        let pin = client.pin_past(needed_by(&slot)).await.map_err(|error| match SqlError::from(error) {
+            error if error.state() == SqlState::ObjectNotInPrerequisiteState => {
+                error.with_message(format!("cannot read from logical replication slot \"{name}\"")).with_detail(
+                    "The history that it needs is gone: it was older than protected_history_max, or released.",
+                )
+            }
+            error => error,
+        })?;
         let slot = Slot { holder: session, ..slot };
         records::update(client, name, |known: Option<Slot>| {
             known.map(|_| Some(slot.clone())).ok_or_else(|| missing(name))
@@ -132,6 +142,18 @@ impl ActiveSlot {
 
     pub fn confirmed(&self) -> u64 {
         self.slot.confirmed
+    }
+
+    /// See [`Slot::journal_from`].
+    pub fn journal_from(&self) -> Option<u64> {
+        self.slot.journal_from
+    }
+
+    /// Has a slot of cluster version 2 read journals from now on. Every published table must be journaled.
+    #[boxed::future]
+    pub async fn begin_journals(&mut self) -> SqlResult<()> {
+        let journal_from = Some(self.client.next_millisecond().await?.0);
+        self.store(Slot { journal_from, ..self.slot.clone() }).await
     }
 
     /// Moves it on, and never back.
@@ -158,7 +180,7 @@ impl ActiveSlot {
     /// Lets go of the history that it has passed.
     #[boxed::future]
     pub async fn release_history(&mut self) -> SqlResult<()> {
-        let needed = Timestamp(self.slot.confirmed).prev();
+        let needed = needed_by(&self.slot);
         if needed > self.pin.timestamp() {
             self.pin = self.client.pin_past(needed).await?;
             self.client.protect(&Slot::protection(&self.slot.name), &self.pin).await?;

@@ -34,10 +34,12 @@ impl Sent {
         out.into()
     }
 
-    pub fn decode(mut data: Bytes) -> SqlResult<Self> {
+    /// With the time at which it was sent, in microseconds since 1970.
+    pub fn decode(mut data: Bytes) -> SqlResult<(Self, i64)> {
+        let time = |mut field: &[u8]| field.get_i64().saturating_sub(protocol_time(0));
         match (data.try_get_u8(), data.try_get_u64(), data.len()) {
-            (Ok(b'w'), Ok(lsn), 16..) => Ok(Self::Data { lsn, message: data.slice(16..) }),
-            (Ok(b'k'), Ok(lsn), 9) => Ok(Self::Keepalive { lsn, wants_reply: data[8] != 0 }),
+            (Ok(b'w'), Ok(lsn), 16..) => Ok((Self::Data { lsn, message: data.slice(16..) }, time(&data[8..]))),
+            (Ok(b'k'), Ok(lsn), 9) => Ok((Self::Keepalive { lsn, wants_reply: data[8] != 0 }, time(&data))),
             _ => Err(malformed()),
         }
     }

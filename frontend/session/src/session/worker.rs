@@ -149,6 +149,30 @@ impl Session {
         outcome
     }
 
+    /// Its process id.
+    pub fn worker_id(&self) -> i32 {
+        self.state.process_id()
+    }
+
+    /// Runs a statement of a table's owner as if the table did not force row security, which the owner could switch off.
+    #[boxed::future]
+    pub async fn execute_unforced(&mut self, target: &JobTarget, statement: &str) -> SqlResult<Outcome> {
+        let snapshot = self.state.snapshot().await?;
+        let Some(table) = snapshot.catalog.table(target.table).filter(|table| table.access.rows.forced) else {
+            let prepared = Box::pin(self.prepare(statement, &[])).await?;
+            return self.execute_on(target, &prepared, Vec::new()).await;
+        };
+        Worker { is_subscription: false, target: Some(target.clone()) }.check_target(&snapshot.catalog)?;
+        let (mut catalog, mut table) = (Catalog::clone(&snapshot.catalog), Arc::unwrap_or_clone(Arc::clone(table)));
+        table.access.rows.forced = false;
+        catalog.put(Descriptor::Table(Arc::new(table)));
+        let tree = parser::parse(statement)?.pop().ok_or_else(|| SqlError::internal("a statement without text"))?;
+        let plan = self.state.plan(&tree, &[], Arc::new(snapshot.with_changes(Arc::new(catalog))))?;
+        plan.check_allowed()?;
+        self.state.transaction().kv.start_statement();
+        self.run_work_of(Arc::new(plan), Vec::new()).await
+    }
+
     /// Runs one statement without parameters.
     #[boxed::future]
     pub async fn execute_text(&mut self, statement: &str) -> SqlResult<Outcome> {

@@ -86,14 +86,16 @@ fn alter(cursor: &mut Cursor<'_>) -> SqlResult<Ddl> {
     Ok(Ddl::AlterPolicy(Box::new(AlterPolicy { name, table, new_name, roles, using, check })))
 }
 
+/// The text of a condition in brackets.
+pub(super) fn condition(cursor: &mut Cursor<'_>) -> SqlResult<String> {
+    cursor.expect_token(&Token::LParen)?;
+    let inside = cursor.inside_brackets()?;
+    crate::with_cursor(inside, cursor.positions, |cursor| cursor.expr())?;
+    Ok::<_, SqlError>(text_of(inside, cursor.positions).to_owned())
+}
+
 /// USING ( … ) and WITH CHECK ( … ), as text.
 fn conditions(cursor: &mut Cursor<'_>) -> SqlResult<(Option<String>, Option<String>)> {
-    let condition = |cursor: &mut Cursor<'_>| {
-        cursor.expect_token(&Token::LParen)?;
-        let inside = cursor.inside_brackets()?;
-        crate::with_cursor(inside, cursor.positions, |cursor| cursor.expr())?;
-        Ok::<_, SqlError>(text_of(inside, cursor.positions).to_owned())
-    };
     let using = if cursor.take("using") { Some(condition(cursor)?) } else { None };
     let check = if cursor.take_all(&["with", "check"]) { Some(condition(cursor)?) } else { None };
     Ok((using, check))

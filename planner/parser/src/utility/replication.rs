@@ -1,7 +1,10 @@
 //! CREATE, ALTER and DROP of publications and subscriptions.
 
 use catalog::PublishedActions;
-use plan::{Ddl, ListChange, Operation, PublicationChange, PublicationMember, StatementOptions, SubscriptionChange};
+use plan::{
+    Ddl, ListChange, Operation, PublicationChange, PublicationMember, PublicationOptions, StatementOptions,
+    SubscriptionChange,
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Token;
 
@@ -10,6 +13,7 @@ use super::{
     backups::{command, options, with_options},
     comments::comment_text,
     ddl, grants,
+    policies::condition,
 };
 use crate::cursor::Cursor;
 
@@ -29,8 +33,7 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
             () if cursor.take("for") => Some(members(cursor)?),
             () => Some(Vec::new()),
         };
-        let actions = actions(with_options(cursor)?)?.unwrap_or(PublishedActions::ALL);
-        (name, PublicationChange::Create { members, actions })
+        (name, PublicationChange::Create { members, options: publication_options(with_options(cursor)?)? })
     } else if cursor.take_all(&["alter", "publication"]) {
         (cursor.name()?, publication_change(cursor)?)
     } else if cursor.take_all(&["comment", "on", "publication"]) {
@@ -57,7 +60,7 @@ fn publication_change(cursor: &mut Cursor<'_>) -> SqlResult<PublicationChange> {
     Ok(match () {
         () if cursor.take_all(&["rename", "to"]) => PublicationChange::Rename(cursor.name()?),
         () if cursor.take_all(&["owner", "to"]) => PublicationChange::Owner(grants::role(cursor)?),
-        () if sets_options(cursor) => PublicationChange::Actions(actions(options(cursor)?)?),
+        () if sets_options(cursor) => PublicationChange::Options(publication_options(options(cursor)?)?),
         () => PublicationChange::Members(list_change(cursor)?, members(cursor)?),
     })
 }
@@ -78,26 +81,26 @@ fn members(cursor: &mut Cursor<'_>) -> SqlResult<Vec<PublicationMember>> {
             Some(true) => {
                 let (only, name) = (cursor.take("only"), cursor.qualified_name()?);
                 cursor.take_token(&Token::Mul);
-                match () {
-                    () if cursor.peek() == Some(&Token::LParen) => {
-                        Err(SqlError::unsupported("a column list in a publication"))
-                    }
-                    () if cursor.take("where") => Err(SqlError::unsupported("a row filter in a publication")),
-                    () => Ok(PublicationMember::Table { name, only }),
+                let mut columns = None;
+                if cursor.take_token(&Token::LParen) {
+                    columns = Some(cursor.names()?);
+                    cursor.expect_token(&Token::RParen)?;
                 }
+                let filter = cursor.take("where").then(|| condition(cursor)).transpose()?;
+                Ok(PublicationMember::Table { name, only, columns, filter })
             }
         }
     })
 }
 
-fn actions(options: StatementOptions) -> SqlResult<Option<PublishedActions>> {
+fn publication_options(options: StatementOptions) -> SqlResult<PublicationOptions> {
     let wrong = |message: String| Err(SqlError::new(SqlState::SyntaxError, message));
-    let mut found = None;
+    let mut found = PublicationOptions::default();
     for (name, value) in options {
         match (name.as_str(), value.map(|value| value.to_lowercase()).as_deref()) {
             ("publish", None) => return wrong("publish requires a parameter".to_owned()),
             ("publish", Some(list)) => {
-                let actions: &mut PublishedActions = found.insert(PublishedActions::default());
+                let actions: &mut PublishedActions = found.actions.insert(PublishedActions::default());
                 for action in list.split(',').map(str::trim).filter(|action| !action.is_empty()) {
                     match action {
                         "insert" => actions.insert = true,
@@ -112,8 +115,10 @@ fn actions(options: StatementOptions) -> SqlResult<Option<PublishedActions>> {
                     }
                 }
             }
-            ("publish_via_partition_root", Some("false" | "off" | "0")) => {}
-            ("publish_via_partition_root" | "publish_generated_columns", _) => return Err(SqlError::unsupported(name)),
+            ("publish_via_partition_root", Some("false" | "off" | "0")) => found.via_root = Some(false),
+            ("publish_via_partition_root", None | Some("true" | "on" | "1")) => found.via_root = Some(true),
+            ("publish_via_partition_root", _) => return wrong(format!("{name} requires a Boolean value")),
+            ("publish_generated_columns", _) => return Err(SqlError::unsupported(name)),
             _ => return wrong(format!("unrecognized publication parameter: \"{name}\"")),
         }
     }

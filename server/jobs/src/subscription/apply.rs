@@ -1,8 +1,11 @@
 //! Applying the publisher's transactions, one or more of them in each transaction here.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
 
-use catalog::{Descriptor, TableDescriptor};
+use catalog::{Catalog, Deferrable, Descriptor, TableDescriptor};
 use catalog_store::replication::{Origin, Subscription};
 use replication::{
     pgoutput::{Message, Relation},
@@ -10,7 +13,7 @@ use replication::{
 };
 use session::{Engine, JobTarget, RunAs, Session};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{CastContext, Datum, Oid, SqlType, datetime::Now, text::parse_datum};
+use types::{CastContext, Datum, Oid, SqlType, datetime::Now, quote::quote_identifier, text::parse_datum};
 
 use super::{
     job_target,
@@ -29,6 +32,8 @@ pub(super) struct Applier<'s> {
     applied: Option<u64>,
     /// The commit LSN of the transaction that is arriving.
     arriving: Option<u64>,
+    /// The deferrable keys that the open transaction has deferred, as SQL.
+    deferred: BTreeSet<String>,
 }
 
 /// A table of the publisher, and the one here that takes its changes.
@@ -36,6 +41,8 @@ struct Subscribed {
     relation: Arc<Relation>,
     table: Arc<TableDescriptor>,
     local: JobTarget,
+    /// Its deferrable keys and those of its partitions, as SQL.
+    deferrable: Vec<String>,
 }
 
 impl<'s> Applier<'s> {
@@ -53,7 +60,12 @@ impl<'s> Applier<'s> {
             committed: origins.get(&Oid::INVALID).copied(),
             applied: None,
             arriving: None,
+            deferred: BTreeSet::new(),
         })
+    }
+
+    pub(super) fn process_id(&self) -> i32 {
+        self.session.worker_id()
     }
 
     pub(super) fn committed(&self) -> u64 {
@@ -74,12 +86,13 @@ impl<'s> Applier<'s> {
         self.session.advance_origin(self.committed, origin).await?;
         self.session.execute_text("COMMIT").await?;
         self.committed = Some(lsn);
+        self.deferred.clear();
         Ok(())
     }
 
     pub(super) async fn apply(&mut self, message: Message) -> SqlResult<()> {
         match message {
-            Message::Begin(lsn) => {
+            Message::Begin { lsn, .. } => {
                 if self.is_idle() {
                     self.session.execute_text("BEGIN").await?;
                 }
@@ -87,7 +100,7 @@ impl<'s> Applier<'s> {
             }
             Message::Commit { end, .. } => (self.applied, self.arriving) = (Some(end), None),
             Message::Relation(relation) => drop(self.relations.insert(relation.oid, Arc::new(relation))),
-            Message::Type { .. } | Message::Origin => {}
+            Message::Type { .. } | Message::Logical(_) | Message::Origin => {}
             change => {
                 let lsn = self.arriving.ok_or_else(|| violation("a change outside of a transaction"))?;
                 if lsn != self.subscription.skip {
@@ -110,9 +123,11 @@ impl<'s> Applier<'s> {
             Message::Truncate { relations, .. } => relations,
             _ => &[],
         };
-        let mut truncated = Vec::new();
+        let (mut truncated, mut keys) = (Vec::new(), Vec::new());
         for relation in relations {
-            let Some(Subscribed { relation, table, local }) = self.table(*relation, lsn).await? else { continue };
+            let Some(Subscribed { relation, table, local, deferrable }) = self.table(*relation, lsn).await? else {
+                continue;
+            };
             let target = Target::new(&relation, &table)?;
             let statement = match change {
                 Message::Insert { new, .. } => Some(target.insert(new)?),
@@ -120,16 +135,33 @@ impl<'s> Applier<'s> {
                 Message::Delete { old, .. } => Some(target.delete(old)?),
                 _ => {
                     truncated.push(target.only());
+                    keys.extend(deferrable.clone());
                     None
                 }
             };
             if let Some(statement) = statement {
+                self.defer(deferrable).await?;
                 self.run(statement, &local).await?;
             }
         }
         if let (Message::Truncate { restarts_identity, .. }, false) = (change, truncated.is_empty()) {
             let restart = if *restarts_identity { " RESTART IDENTITY" } else { "" };
+            // The publisher could not have truncated them while their keys were yet to be checked.
+            for key in keys.iter().filter(|key| self.deferred.remove(*key)).collect::<Vec<_>>() {
+                self.session.execute_text(&format!("SET CONSTRAINTS {key} IMMEDIATE")).await?;
+            }
             self.session.execute_text(&format!("TRUNCATE {}{restart}", truncated.join(", "))).await?;
+        }
+        Ok(())
+    }
+
+    /// A deferrable key holds only at the end of the publisher's statement or transaction, and not after each of its rows.
+    async fn defer(&mut self, keys: Vec<String>) -> SqlResult<()> {
+        for key in keys {
+            if !self.deferred.contains(&key) {
+                self.session.execute_text(&format!("SET CONSTRAINTS {key} DEFERRED")).await?;
+                self.deferred.insert(key);
+            }
         }
         Ok(())
     }
@@ -148,7 +180,12 @@ impl<'s> Applier<'s> {
             return Ok(None);
         }
         let local = job_target(table, &snapshot.catalog)?;
-        Ok(Some(Subscribed { relation: Arc::clone(relation), table: Arc::clone(table), local }))
+        Ok(Some(Subscribed {
+            relation: Arc::clone(relation),
+            table: Arc::clone(table),
+            local,
+            deferrable: deferrable_keys(table, &snapshot.catalog),
+        }))
     }
 
     /// A row that is missing for an update or a deletion is no error, as in PostgreSQL.
@@ -166,6 +203,16 @@ impl<'s> Applier<'s> {
         let parameters = statement.parameters.iter().map(read).collect::<SqlResult<_>>()?;
         self.session.execute_on(table, &prepared, parameters).await.map(drop)
     }
+}
+
+fn deferrable_keys(table: &Arc<TableDescriptor>, catalog: &Catalog) -> Vec<String> {
+    let mut keys = Vec::new();
+    for table in access::partitions::with_children(std::slice::from_ref(table), catalog) {
+        let schema = quote_identifier(catalog.schema_name(table.schema).unwrap_or_default());
+        let deferrable = table.indexes.iter().filter(|index| index.deferrable != Deferrable::No);
+        keys.extend(deferrable.map(|index| format!("{schema}.{}", quote_identifier(&index.name))));
+    }
+    keys
 }
 
 fn violation(what: &str) -> SqlError {

@@ -12,7 +12,7 @@ mod statements;
 use std::{sync::atomic::Ordering, time::Duration};
 
 use catalog::{Catalog, TableDescriptor, rights::Rights};
-use catalog_store::replication::{Origin, Subscription};
+use catalog_store::replication::{Origin, StreamStatus, Subscription};
 use futures::FutureExt;
 use replication::{
     Publisher,
@@ -44,6 +44,15 @@ fn job_target(table: &TableDescriptor, catalog: &Catalog) -> SqlResult<JobTarget
     JobTarget::of(catalog, table.oid).ok_or_else(|| SqlError::internal("a table has no schema"))
 }
 
+fn note_received(status: &mut StreamStatus, sent: &Sent, sent_at: i64) {
+    let (Sent::Data { lsn, .. } | Sent::Keepalive { lsn, .. }) = *sent;
+    (status.received_lsn, status.sent_at, status.received_at) =
+        (status.received_lsn.max(lsn), sent_at, access::clock::micros_now());
+    if matches!(sent, Sent::Keepalive { .. }) {
+        (status.end_lsn, status.end_at) = (lsn, sent_at);
+    }
+}
+
 pub(crate) async fn run(running: &Running, subscription: &Subscription) -> SqlResult<()> {
     let client = running.engine.client();
     copy::missing_tables(running, subscription, &Origin::of(client, subscription.oid).await?).await?;
@@ -51,6 +60,7 @@ pub(crate) async fn run(running: &Running, subscription: &Subscription) -> SqlRe
     let mut publisher = Publisher::connect(&subscription.connection, &subscription.name, true).await?;
     let slot = subscription.slot.as_deref().unwrap_or_default();
     publisher.start(slot, applier.committed(), &subscription.publications).await?;
+    *running.stream.lock() = Some(StreamStatus { pid: applier.process_id(), ..StreamStatus::default() });
     let (mut flushed, mut told, mut heard) = (applier.committed(), (0, Instant::now()), Instant::now());
     // An earlier error stays in sight until it is clear that it does not come again.
     let (mut error_shown_since, mut batch_began) = (running.job.error.is_some().then(Instant::now), None);
@@ -79,7 +89,9 @@ pub(crate) async fn run(running: &Running, subscription: &Subscription) -> SqlRe
         let data =
             data.ok_or_else(|| SqlError::new(SqlState::ConnectionFailure, "the publisher has stopped sending"))?;
         running.progress.bytes.fetch_add(data.len() as u64, Ordering::Relaxed);
-        match Sent::decode(data)? {
+        let (sent, sent_at) = Sent::decode(data)?;
+        note_received(running.stream.lock().get_or_insert_default(), &sent, sent_at);
+        match sent {
             Sent::Data { message, .. } => {
                 batch_began.get_or_insert_with(Instant::now);
                 Box::pin(applier.apply(Message::decode(&message)?)).await?;

@@ -8,6 +8,7 @@ mod entries;
 mod exclusion;
 mod expand;
 mod guard;
+mod journal;
 mod latest;
 mod messages;
 mod out_of_line;
@@ -28,6 +29,7 @@ pub use expand::{
 };
 pub use guard::admits;
 pub(crate) use guard::key_values;
+pub use journal::{Recorder, journal_of};
 pub use latest::{Latest, forward, has_left_partition, lock_latest, lock_same_row};
 pub(crate) use messages::{describe_entry, describe_key, detailed};
 pub use messages::{duplicated, hidden_row, outside_partition};

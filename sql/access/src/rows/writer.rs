@@ -24,7 +24,7 @@ use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use super::{
-    Entry, IndexPlan, StoredRow, WaitingEntries,
+    Entry, IndexPlan, Recorder, StoredRow, WaitingEntries,
     entries::{is_unchanged, lacking},
     forward, messages,
     out_of_line::{Pointers, delete_values, replace_values},
@@ -72,6 +72,8 @@ pub struct TableWriter {
     checks: Vec<(ConstraintDescriptor, Expr)>,
     /// Conditions of the views that rows are written through.
     view_checks: Vec<ViewCheck>,
+    /// Set if the change feed is to hear of its changes.
+    recorder: Option<Box<Recorder>>,
 }
 
 /// A new row with its keys.
@@ -96,7 +98,12 @@ impl TableWriter {
         let keys = table.indexes.iter().filter(|index| index.unique && index.predicate.is_none());
         let columns = keys.filter(|index| !index.has_expressions()).flat_map(|index| &index.columns);
         let key_columns = columns.filter_map(|column| table.position(column.column)).collect();
-        Self { table, schema, indexes, costly_inputs, key_columns, checks, view_checks: Vec::new() }
+        Self { table, schema, indexes, costly_inputs, key_columns, checks, view_checks: Vec::new(), recorder: None }
+    }
+
+    /// The same that records its changes if the table is journaled.
+    pub fn recording(self, catalog: &catalog::Catalog) -> Self {
+        Self { recorder: Recorder::of(&self.table, catalog).map(Box::new), ..self }
     }
 
     /// Has new rows satisfy views, too. Conditions with subqueries are the session's to check.
@@ -243,6 +250,9 @@ impl TableWriter {
         let pointers = Pointers::read(env.txn, pointing).await?;
         for change in changes {
             yield_point().await?;
+            if let Some(recorder) = &self.recorder {
+                recorder.update(change, env).await?;
+            }
             self.update_one(change, pointers.of(&change.key), env).await?;
         }
         self.count(RelationUse::Updated, changes.len(), &env.context);
@@ -313,6 +323,9 @@ impl TableWriter {
         let pointers = Pointers::read(env.txn, pointing).await?;
         for (key, old) in rows {
             yield_point().await?;
+            if let Some(recorder) = &self.recorder {
+                recorder.delete(key, old, env).await?;
+            }
             for entry in self.entries(old, key, &env.context)? {
                 self.remove_entry(&entry, key, env).await?;
             }
@@ -326,6 +339,17 @@ impl TableWriter {
     /// Counts new rows for the statistics. Their statement does that, since they may be written in several ways, and twice.
     pub fn count_inserted(&self, rows: usize, context: &eval::Context<'_>) {
         self.count(RelationUse::Inserted, rows, context);
+    }
+
+    /// Records a new row for the change feed. Its statement does that, for the same reason.
+    pub fn record_inserted(&self, new: &NewRow, txn: &mut kv::Txn, eval: &functions::EvalContext) -> SqlResult<()> {
+        self.recorder.as_ref().map_or(Ok(()), |recorder| recorder.insert(txn, eval, &new.key, &new.row))
+    }
+
+    /// Counts and records new rows that were written together.
+    pub fn note_inserted(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        self.count_inserted(rows.len(), &env.context);
+        rows.iter().try_for_each(|new| self.record_inserted(new, env.txn, env.context.session))
     }
 
     fn count(&self, what: RelationUse, rows: usize, context: &eval::Context<'_>) {

@@ -82,6 +82,11 @@ pub fn entry_spans(storage_id: u32, sharding: &Sharding, index: IndexId) -> Vec<
     places.map(|place| span_of([&place[..], &index.0.to_be_bytes()].concat())).collect()
 }
 
+/// Wherever entries of [journals](proto::JOURNAL_INDEX) may lie beside a table's rows, ascending.
+pub fn journal_spans(table: &TableDescriptor) -> Vec<KeySpan> {
+    entry_spans(table.storage_id, &table.sharding, IndexId(proto::JOURNAL_INDEX))
+}
+
 /// The keys that make up a table's contents, by index: its rows, the values that are stored out of line, and the entries of
 /// complete indexes.
 pub fn stored_spans(table: &TableDescriptor) -> Vec<(IndexId, Vec<KeySpan>)> {

@@ -78,6 +78,10 @@ pub async fn restore(env: &dyn Env, source: &dyn Source, target: &RestoreTarget,
     changes.read_newest().await?;
     check(&changes, &plan).await?;
     store(&mut changes, &plan, matches!(target, RestoreTarget::Table(_)))?;
+    if let (RestoreTarget::Table(_), [(_, table)]) = (target, &plan.tables[..]) {
+        crate::journaling::finish(&mut changes).await?;
+        crate::journaling::record_rows(&mut changes, table.oid).await?;
+    }
     let current = records::lock::<Job>(changes.txn.kv, &job.name()).await?;
     let Some(mut job) = current.filter(|current| current.attempt == job.attempt) else {
         return Err(SqlError::new(SqlState::QueryCanceled, "the restore was cancelled"));

@@ -64,8 +64,19 @@ impl Planner<'_, '_> {
         for (what, _) in lost.into_iter().filter(|(_, has_any)| *has_any) {
             self.plan.notices.push(format!("table \"{}\" was restored without its {what}", table.name));
         }
-        (alone.referenced_by, alone.disabled_foreign_keys, alone.triggers, alone.rules, alone.family) =
-            Default::default();
+        (alone.referenced_by, alone.disabled_foreign_keys, alone.triggers, alone.family) = Default::default();
+        let is_here = |oid: Oid| {
+            let both = self.changes.draft.catalog.get(oid).zip(catalog.get(oid));
+            oid == table.oid || both.is_some_and(|(here, then)| serves_for(here, then))
+        };
+        let works = |rule: &RuleDescriptor| {
+            rule.depends_on.iter().copied().chain(rule.names.relations.iter().map(|named| named.oid)).all(is_here)
+        };
+        for RuleDescriptor { name, .. } in alone.rules.extract_if(.., |rule| !works(rule)) {
+            let notice = format!("rule \"{name}\" was not restored, since a relation that it uses is changed or gone");
+            self.plan.notices.push(notice);
+        }
+        (alone.journaled, alone.published_parts) = Default::default();
         alone.columns.iter_mut().for_each(|column| column.inheritance = Default::default());
         alone.indexes.iter_mut().for_each(|index| index.parent = None);
         alone

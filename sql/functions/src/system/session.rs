@@ -134,6 +134,8 @@ pub(crate) static SESSION: &[Function] = &[
     // Every node takes writes.
     function("pg_is_in_recovery", &[], Oid::BOOL, |_, _| Ok(Datum::Bool(false))).volatile(),
     function("pg_last_xact_replay_timestamp", &[], Oid::TIMESTAMPTZ, |_, _| Ok(Datum::Null)).volatile(),
+    function("pg_last_wal_receive_lsn", &[], Oid::PG_LSN, |_, _| Ok(Datum::Null)).volatile(),
+    function("pg_last_wal_replay_lsn", &[], Oid::PG_LSN, |_, _| Ok(Datum::Null)).volatile(),
     function("pg_is_wal_replay_paused", &[], Oid::BOOL, not_in_recovery).volatile(),
     // Statistics are read anew by every statement.
     function("pg_stat_clear_snapshot", &[], Oid::VOID, |_, _| Ok(Datum::text(""))).lenient().volatile(),

@@ -1,4 +1,4 @@
-//! Changes of rows, from their versions.
+//! Net changes of rows, from their versions.
 
 use bytes::Bytes;
 use kv::{Client, ExportOf};

@@ -1,21 +1,27 @@
-//! The change feed of one slot: a task reads the shards' history, and the session passes its messages on.
+//! The change feed of one slot: a task reads the shards' journals, and the session passes its messages on.
 
+mod catalogs;
 mod changes;
+mod entries;
+mod journals;
+mod net_effects;
+mod positions;
 mod published;
-mod reader;
 mod sender;
 
-use std::{sync::Arc, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use catalog::Catalog;
+use functions::EvalContext;
 use proto::Timestamp;
 use sql_error::{SqlError, SqlResult, SqlState};
 use tokio::{sync::mpsc, time::Instant};
 use tokio_util::task::AbortOnDropHandle;
-use types::{FormatSettings, Oid};
+use types::Oid;
 
-use self::{reader::Reader, sender::Chunk};
+pub(crate) use self::positions::{before_millisecond, of_reserved};
+use self::sender::{Chunk, Sender};
 use crate::{
     slots::ActiveSlot,
     stream::{Sent, Status},
@@ -27,6 +33,15 @@ const CHUNKS_MAX: usize = 4;
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
 const RELEASE_INTERVAL: Duration = Duration::from_secs(10);
 
+/// The shortest pause between two looks at the shards, and that of a feed which has had nothing to send for a while. After a slow
+/// look the pause is as long, to leave them time.
+const POLL_INTERVAL: Duration = Duration::from_millis(8);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const IDLE_AFTER: Duration = Duration::from_secs(1);
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
+/// How often the client is told how far the feed has come.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(500);
+
 type OnCatalog = dyn Fn(&Arc<Catalog>) + Send + Sync;
 
 pub struct FeedRequest {
@@ -34,8 +49,11 @@ pub struct FeedRequest {
     pub publications: Vec<String>,
     /// The client has every commit below it.
     pub from: u64,
-    pub format: FormatSettings,
-    /// Told which catalog `format` is to take the labels of enums and the names of objects from.
+    /// Whether it wants those of `pg_logical_emit_message`.
+    pub messages: bool,
+    /// For row filters, and for how values are written.
+    pub eval: EvalContext,
+    /// Told which catalog `eval` is to take the labels of enums and the names of objects from.
     pub on_catalog: Box<OnCatalog>,
 }
 
@@ -61,9 +79,10 @@ impl Feed {
             return Err(SqlError::new(SqlState::InvalidParameterValue, message));
         }
         let (out, chunks) = mpsc::channel(CHUNKS_MAX);
-        let client = client.clone();
+        let (client, journal_from) = (client.clone(), slot.journal_from());
         let reader = AbortOnDropHandle::new(tokio::spawn(async move {
-            let read = async { Reader::new(client, request, Timestamp(sent).prev(), out.clone()).await?.run().await };
+            let sender = Sender::new(request.eval.clone(), out.clone());
+            let read = read(&client, &request, sender, (sent, journal_from));
             // Nobody is left to be told if the feed has ended.
             let _ended = out.send(Err(read.await.unwrap_err())).await;
         }));
@@ -118,5 +137,49 @@ impl Feed {
         let _aborted = self.reader.await;
         self.slot.confirm(self.flushed).await?;
         self.slot.release().await
+    }
+}
+
+/// Sends everything from an LSN on: net effects up to where the slot's journals begin, and then those.
+async fn read(
+    client: &kv::Client,
+    request: &FeedRequest,
+    mut sender: Sender,
+    (from, journal_from): (u64, Option<u64>),
+) -> SqlResult<Infallible> {
+    let journal_from = journal_from.unwrap_or(u64::MAX);
+    if from < journal_from {
+        let reader = net_effects::Reader::new(client, request, &mut sender, Timestamp(from).prev()).await?;
+        Box::pin(reader.run(Timestamp(journal_from).prev())).await?;
+    }
+    journals::Reader::new(client, request, &mut sender, from.max(journal_from)).await?.run().await
+}
+
+/// When a reader looks at the shards, and when it tells the client how far it has come.
+struct Pace {
+    round_began: Instant,
+    sent_at: Instant,
+    told_at: Option<Instant>,
+}
+
+impl Pace {
+    fn new() -> Self {
+        Self { round_began: Instant::now(), sent_at: Instant::now(), told_at: None }
+    }
+
+    /// Everything up to a timestamp has been given to the sender.
+    async fn end_round(&mut self, sender: &mut Sender, reached: Timestamp, has_caught_up: bool) -> SqlResult<()> {
+        let keepalive = self.told_at.is_none_or(|told| told.elapsed() >= KEEPALIVE_INTERVAL);
+        self.told_at = if keepalive { Some(Instant::now()) } else { self.told_at };
+        sender.reach(reached, keepalive).await?;
+        if std::mem::take(&mut sender.has_sent) {
+            self.sent_at = Instant::now();
+        }
+        if has_caught_up {
+            let shortest = if self.sent_at.elapsed() < IDLE_AFTER { POLL_INTERVAL } else { IDLE_POLL_INTERVAL };
+            tokio::time::sleep(self.round_began.elapsed().clamp(shortest, POLL_INTERVAL_MAX)).await;
+        }
+        self.round_began = Instant::now();
+        Ok(())
     }
 }

@@ -1,114 +1,192 @@
-//! The tables that a feed sends, as one catalog has them.
+//! A table as a feed sends it: under which name, which columns and which rows.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
-use access::rows::{expand, wire_span};
-use bytes::Bytes;
-use catalog::{Catalog, ColumnId, PublishedActions, TableDescriptor, key, row::RowDecoder, tuning::ReplicaIdentity};
+use access::{bind, eval};
+use catalog::{
+    Catalog, ColumnId, PublishedActions, TableDescriptor, publication::Publishing, row::RowDecoder,
+    tuning::ReplicaIdentity,
+};
 use catalog_store::defining_oid;
-use kv::{Client, SnapshotReader};
-use proto::{Timestamp, TxnId, kv::Span};
-use sql_error::SqlResult;
-use types::{FormatSettings, Oid};
+use functions::EvalContext;
+use plan::Expr;
+use sql_error::{SqlError, SqlResult, SqlState};
+use types::{Datum, Oid};
 
-use crate::pgoutput::{Column, Message, Relation, Value};
+use super::FeedRequest;
+use crate::pgoutput::{Column, Message, OldRow, Relation, Value};
+
+/// A change of a row. An old row has values only in the columns of its replica identity.
+pub(super) enum RowChange {
+    Insert(Vec<Datum>),
+    /// The new row, and the old one unless its identity stays.
+    Update(Vec<Datum>, Option<Vec<Datum>>),
+    Delete(Vec<Datum>),
+}
+
+/// Conditions of which a row must satisfy one; `None` lets every row through.
+type Filter = Option<Vec<Expr>>;
 
 pub(super) struct PublishedTable {
     pub(super) table: Arc<TableDescriptor>,
+    /// The table itself, or a partitioned one above it. Columns and filters are of this one.
+    sent_as: Arc<TableDescriptor>,
     pub(super) actions: PublishedActions,
     /// What is sent before its first change: its types, then its columns.
     pub(super) description: Vec<Message>,
-    /// Positions of the columns that are sent, and whether each identifies a row.
-    columns: Vec<(usize, bool)>,
-    decoder: RowDecoder,
-}
-
-/// By storage id.
-pub(super) type Published = BTreeMap<u32, PublishedTable>;
-
-pub(super) fn published(catalog: &Catalog, publications: &[String]) -> SqlResult<Published> {
-    let mut tables = BTreeMap::<u32, (&Arc<TableDescriptor>, PublishedActions)>::new();
-    for publication in catalog.publications().iter().filter(|publication| publications.contains(&publication.name)) {
-        for table in publication.published(catalog).into_values() {
-            let (_, actions) = tables.entry(table.storage_id).or_insert((table, PublishedActions::default()));
-            *actions = actions.union(publication.actions);
-        }
-    }
-    tables
-        .into_iter()
-        .map(|(storage, (table, actions))| Ok((storage, PublishedTable::new(table, actions, catalog)?)))
-        .collect()
+    /// For a table without a replica identity, the same as with REPLICA IDENTITY FULL. Updates and deletions are sent so.
+    pub(super) description_as_full: Option<Vec<Message>>,
+    /// Positions of the columns that are sent.
+    columns: Vec<usize>,
+    /// For inserts, updates and deletions.
+    filters: [Filter; 3],
+    pub(super) decoder: RowDecoder,
 }
 
 impl PublishedTable {
-    fn new(table: &Arc<TableDescriptor>, actions: PublishedActions, catalog: &Catalog) -> SqlResult<Self> {
-        let index = table.identity_index();
-        let is_key = |id: ColumnId| index.is_none_or(|index| index.columns.iter().any(|key| key.column == id));
-        let sent = table.columns.iter().enumerate().filter(|(_, column)| column.generated.is_none());
-        let columns: Vec<_> = sent.map(|(at, column)| (at, is_key(column.id))).collect();
-        let described = |&(at, is_key): &(usize, bool)| {
-            let (name, sql_type) = (table.columns[at].name.clone(), table.columns[at].sql_type);
-            Column { is_key, name, type_oid: sql_type.oid.0, modifier: sql_type.modifier }
+    /// `None` if none of the feed's publications has it.
+    pub(super) fn new(
+        table: &Arc<TableDescriptor>,
+        catalog: &Catalog,
+        request: &FeedRequest,
+    ) -> SqlResult<Option<Self>> {
+        let asked = catalog.publications().iter().filter(|one| request.publications.contains(&one.name));
+        let mut all: Vec<Publishing<'_>> = asked.filter_map(|one| one.publishing(table, catalog)).collect();
+        let actions = all.iter().fold(PublishedActions::default(), |actions, one| actions.union(one.actions));
+        // The highest table among them gives the name, and only its column lists and filters count.
+        let Some(Publishing { sent_as, level, .. }) = all.iter().max_by_key(|one| one.level).copied() else {
+            return Ok(None);
         };
-        let relation = Relation {
-            oid: table.oid.0,
-            schema: catalog.schema_name(table.schema).unwrap_or_default().to_owned(),
-            name: table.name.clone(),
-            identity: match (index, table.tuning.replica_identity) {
-                (None, _) => b'f',
-                (_, ReplicaIdentity::Index(_)) => b'i',
-                _ => b'd',
-            },
-            columns: columns.iter().map(described).collect(),
+        all.retain(|one| one.level == level);
+        let filter = |applies: fn(PublishedActions) -> bool| -> SqlResult<Filter> {
+            let texts = all.iter().filter(|one| applies(one.actions)).map(|one| one.filter.map(|(text, _)| text));
+            let texts = texts.collect::<Option<Vec<_>>>().filter(|texts| !texts.is_empty());
+            let bind = |text| bind::row_expression(catalog, &request.eval, sent_as, text);
+            texts.map(|texts| texts.into_iter().map(bind).collect()).transpose()
         };
-        let mut description: Vec<_> =
-            relation.columns.iter().filter_map(|column| type_of(Oid(column.type_oid), catalog)).collect();
-        description.push(Message::Relation(relation));
-        Ok(Self { table: Arc::clone(table), actions, description, columns, decoder: RowDecoder::all(table)? })
+        let columns = sent_columns(&all, catalog)?;
+        let lacks_identity = table.identity_index().is_none() && table.tuning.replica_identity != ReplicaIdentity::Full;
+        let describe = |identity| description(sent_as, &columns, identity, catalog);
+        Ok(Some(Self {
+            table: Arc::clone(table),
+            sent_as: Arc::clone(sent_as),
+            actions,
+            description: describe(sent_as.tuning.replica_identity),
+            description_as_full: lacks_identity.then(|| describe(ReplicaIdentity::Full)),
+            filters: [filter(|of| of.insert)?, filter(|of| of.update)?, filter(|of| of.delete)?],
+            decoder: RowDecoder::all(table)?,
+            columns,
+        }))
     }
 
-    pub(super) fn spans(&self) -> impl Iterator<Item = Span> + use<> {
-        key::index_spans(&self.table, key::PRIMARY_INDEX).into_iter().map(wire_span)
+    /// The OID in its messages.
+    pub(super) fn relation(&self) -> u32 {
+        self.sent_as.oid.0
     }
 
-    /// Whether its rows are identified by all their columns.
-    pub(super) fn sends_whole_rows(&self) -> bool {
-        self.table.identity_index().is_none()
+    /// A partition that is sent under another name is truncated only with that table.
+    pub(super) fn sends_truncate(&self) -> bool {
+        self.actions.truncate && self.sent_as.oid == self.table.oid
     }
 
-    /// Whether the columns that identify a row may change while its key stays.
-    pub(super) fn identity_may_change(&self) -> bool {
-        self.table.identity_index().is_none_or(|index| index.id != key::PRIMARY_INDEX)
+    /// `None` if the change is not sent. An update that takes a row into the filter is an insert, and one that takes it out a deletion.
+    pub(super) fn message(&self, change: RowChange, eval: &EvalContext) -> SqlResult<Option<Message>> {
+        let (is_sent, filter, old, new) = match change {
+            RowChange::Insert(new) => (self.actions.insert, &self.filters[0], None, Some(new)),
+            RowChange::Update(new, None) => {
+                let Some(new) = self.passing(self.actions.update.then_some(new), &self.filters[1], eval)? else {
+                    return Ok(None);
+                };
+                return Ok(Some(Message::Update { relation: self.relation(), old: None, new }));
+            }
+            RowChange::Update(new, old) => (self.actions.update, &self.filters[1], old, Some(new)),
+            RowChange::Delete(old) => (self.actions.delete, &self.filters[2], Some(old), None),
+        };
+        let is_whole =
+            self.description_as_full.is_some() || self.sent_as.tuning.replica_identity == ReplicaIdentity::Full;
+        let old = self.passing(old.filter(|_| is_sent), filter, eval)?.map(|values| OldRow { is_whole, values });
+        let relation = self.relation();
+        Ok(match (old, self.passing(new.filter(|_| is_sent), filter, eval)?) {
+            (None, None) => None,
+            (None, Some(new)) => Some(Message::Insert { relation, new }),
+            (Some(old), None) => Some(Message::Delete { relation, old }),
+            (old, Some(new)) => Some(Message::Update { relation, old, new }),
+        })
     }
 
-    /// The values of a row that a reader at some timestamp has seen; with `only_keys`, NULL for the others.
-    pub(super) async fn values(
-        &self,
-        (client, at): (&Client, Timestamp),
-        (key, row): (&Bytes, &Bytes),
-        only_keys: bool,
-        format: &FormatSettings,
-    ) -> SqlResult<Vec<Value>> {
-        let mut rows = [(key.clone(), row.clone())];
-        if catalog::row::pointers(row).count() > 0 {
-            Box::pin(expand(
-                &SnapshotReader::new(client.clone(), TxnId::default(), at.0),
-                &mut rows,
-                self.decoder.columns(),
-            ))
-            .await?;
+    /// The values that are sent of a row, if it passes a filter.
+    fn passing(&self, row: Option<Vec<Datum>>, filter: &Filter, eval: &EvalContext) -> SqlResult<Option<Vec<Value>>> {
+        let Some(mut row) = row else { return Ok(None) };
+        if self.sent_as.oid != self.table.oid {
+            let own = |name: &str| self.table.position_by_name(name).map_or(Datum::Null, |at| row[at].clone());
+            row = self.sent_as.columns.iter().map(|column| own(&column.name)).collect();
         }
-        let row = self.decoder.decode(&rows[0].1)?;
-        let value = |&(at, is_key): &(usize, bool)| {
-            if row[at].is_null() || (only_keys && !is_key) {
+        let (context, mut passes) = (eval::Context { session: eval, params: &[] }, filter.is_none());
+        for condition in filter.iter().flatten() {
+            passes = passes || context.condition(condition, &row)?;
+        }
+        let value = |at: &usize| {
+            if row[*at].is_null() {
                 return Value::Null;
             }
             let mut text = String::new();
-            types::text::write_text(&row[at], self.table.columns[at].sql_type, format, &mut text);
+            types::text::write_text(&row[*at], self.sent_as.columns[*at].sql_type, &eval.format, &mut text);
             Value::Text(text)
         };
-        Ok(self.columns.iter().map(value).collect())
+        Ok(passes.then(|| self.columns.iter().map(value).collect()))
     }
+}
+
+/// Positions of the columns that some publications send of one table. They must agree.
+fn sent_columns(all: &[Publishing<'_>], catalog: &Catalog) -> SqlResult<Vec<usize>> {
+    let positions = |one: &Publishing<'_>| -> Vec<usize> {
+        let columns = one.sent_as.columns.iter().enumerate().filter(|(_, column)| column.generated.is_none());
+        columns
+            .filter(|(_, column)| one.columns.is_none_or(|list| list.contains(&column.id)))
+            .map(|(at, _)| at)
+            .collect()
+    };
+    let (first, table) = (positions(&all[0]), all[0].sent_as);
+    if all.iter().all(|one| positions(one) == first) {
+        return Ok(first);
+    }
+    let name = format!("{}.{}", catalog.schema_name(table.schema).unwrap_or_default(), table.name);
+    let message = format!("cannot use different column lists for table \"{name}\" in different publications");
+    Err(SqlError::new(SqlState::FeatureNotSupported, message))
+}
+
+fn description(
+    table: &TableDescriptor,
+    columns: &[usize],
+    identity: ReplicaIdentity,
+    catalog: &Catalog,
+) -> Vec<Message> {
+    let is_in_index =
+        |id: ColumnId| table.identity_index().is_some_and(|index| index.columns.iter().any(|key| key.column == id));
+    let described = |at: &usize| {
+        let column = &table.columns[*at];
+        let is_key = identity == ReplicaIdentity::Full || is_in_index(column.id);
+        Column {
+            is_key,
+            name: column.name.clone(),
+            type_oid: column.sql_type.oid.0,
+            modifier: column.sql_type.modifier,
+        }
+    };
+    let relation = Relation {
+        oid: table.oid.0,
+        schema: catalog.schema_name(table.schema).unwrap_or_default().to_owned(),
+        name: table.name.clone(),
+        identity: match identity {
+            ReplicaIdentity::Default => b'd',
+            ReplicaIdentity::Nothing => b'n',
+            ReplicaIdentity::Full => b'f',
+            ReplicaIdentity::Index(_) => b'i',
+        },
+        columns: columns.iter().map(described).collect(),
+    };
+    let types: Vec<_> = relation.columns.iter().filter_map(|column| type_of(Oid(column.type_oid), catalog)).collect();
+    types.into_iter().chain([Message::Relation(relation)]).collect()
 }
 
 /// The name of a user-defined type.

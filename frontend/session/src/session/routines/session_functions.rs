@@ -1,6 +1,7 @@
 //! Built-in functions that the session carries out (`catalog::session_functions`).
 
-use catalog::{Volatility, check_functions::SHARDDB_CHECK};
+use bytes::Bytes;
+use catalog::{Volatility, check_functions::SHARDDB_CHECK, publication::Publishing};
 use functions::XmlTable;
 use plan::RoutineCall;
 use routines::DynamicParameters;
@@ -23,16 +24,37 @@ impl Session {
             }
             ("pg_export_snapshot", _) => Datum::text(self.state.export_snapshot().await?),
             ("pg_get_publication_tables", [Datum::Text(name)]) => {
-                return publication_tables(call, &*self.state.take_snapshot().await?, name);
+                let eval = self.inner().await?.eval.clone();
+                return publication_tables(call, (&*self.state.take_snapshot().await?, &eval), name);
+            }
+            ("pg_logical_emit_message", [Datum::Bool(is_transactional), Datum::Text(prefix), content]) => {
+                self.emit_message(*is_transactional, prefix, content).await?
             }
             (name, args) if name.contains("_replication_slot") => self.run_slot_function(call, args).await?,
             // No log has every commit, but timestamps order them all.
             ("pg_current_wal_lsn" | "pg_current_wal_insert_lsn" | "pg_current_wal_flush_lsn", _) => {
-                Datum::Extended(Extended::Lsn(Lsn(self.state.engine.client().timestamp().await?.0)))
+                Datum::Extended(Extended::Lsn(Lsn(self.state.engine.client().next_millisecond().await?.0)))
             }
             _ => self.run_large_object_function(call, args).await?,
         };
         Ok(vec![value])
+    }
+
+    async fn emit_message(&mut self, is_transactional: bool, prefix: &str, content: &Datum) -> SqlResult<Datum> {
+        let content = match content {
+            Datum::Text(text) => Bytes::copy_from_slice(text.as_bytes()),
+            Datum::Bytes(bytes) => Bytes::copy_from_slice(bytes),
+            _ => return Err(SqlError::internal("a message of another type")),
+        };
+        let (inner, client, database) = (self.inner().await?, self.state.engine.client().clone(), self.state.database);
+        let txn = self.state.transaction();
+        if is_transactional && txn.mode.read_only {
+            let message = "cannot execute pg_logical_emit_message() in a read-only transaction";
+            return Err(SqlError::new(SqlState::ReadOnlySqlTransaction, message));
+        }
+        let txn = is_transactional.then_some(&mut txn.kv);
+        let lsn = replication::messages::emit(&client, txn, (database, &inner.eval), (prefix.to_owned(), content));
+        Ok(Datum::Extended(Extended::Lsn(Lsn(lsn.await?))))
     }
 
     async fn query_to_xml(&mut self, query: &str, (nulls, forest): (bool, bool), namespace: &str) -> SqlResult<Datum> {
@@ -55,13 +77,18 @@ impl Session {
     }
 }
 
-/// Publications have neither column lists nor row filters.
-fn publication_tables(call: &RoutineCall, catalog: &catalog::Catalog, name: &str) -> SqlResult<Vec<Datum>> {
+fn publication_tables(
+    call: &RoutineCall,
+    (catalog, eval): (&catalog::Catalog, &functions::EvalContext),
+    name: &str,
+) -> SqlResult<Vec<Datum>> {
     let missing = || SqlError::new(SqlState::UndefinedObject, format!("publication \"{name}\" does not exist"));
     let publication = catalog.publications().iter().find(|publication| publication.name == name).ok_or_else(missing)?;
-    let row = |table: types::Oid| {
-        let values = [Datum::Oid(table.0), Datum::Null, Datum::Null];
+    let row = |Publishing { sent_as, columns, filter, .. }| {
+        let shown = |(text, _)| Datum::text(functions::expression_text(eval, sent_as, text, None, false));
+        let columns = pg_catalog::replication::column_numbers(columns);
+        let values = [Datum::Oid(sent_as.oid.0), columns, filter.map_or(Datum::Null, shown)];
         Datum::Record(call.routine.outputs().map(|output| output.of.oid).zip(values).collect())
     };
-    Ok(publication.published(catalog).into_keys().map(row).collect())
+    Ok(publication.sent(catalog).into_values().map(row).collect())
 }

@@ -11,7 +11,7 @@ use types::{Oid, quote::quote_identifier};
 use crate::session::{Outcome, Session};
 
 impl Session {
-    /// Gives new columns their defaults. That is no UPDATE to the user: no trigger, rule or policy applies, nor a constraint that
+    /// Gives new columns their defaults. That is no UPDATE to the user: no trigger, rule, policy or publication applies, nor a constraint that
     /// old rows need not satisfy.
     #[boxed::future]
     pub(crate) async fn fill_columns(&mut self, columns: &[(Oid, ColumnId)]) -> SqlResult<()> {
@@ -24,7 +24,7 @@ impl Session {
             let text = format!("UPDATE ONLY {home}.{} SET {}", quote_identifier(&table.name), set.join(", "));
             let mut plain =
                 TableDescriptor { triggers: Vec::new(), rules: Vec::new(), ..TableDescriptor::clone(table) };
-            plain.access.rows.enabled = false;
+            (plain.access.rows.enabled, plain.journaled) = (false, false);
             // Their entries stay as they are, and only the table's owner may compute them in DDL.
             plain.indexes.retain(|index| !index.excludes());
             plain.constraints.retain(|known| known.validated && !matches!(known.kind, ConstraintKind::Exclude { .. }));

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use catalog::{RoleDescriptor, rights::Rights};
+use ddl::journaling::{Requester, journal_ahead};
+use functions::EvalContext;
 use futures::future::BoxFuture;
 use plan::{Field, RoutineCall};
-use proto::meta::Setting;
+use proto::{ClusterVersion, TxnId, meta::Setting};
 use replication::{
     Feed, FeedRequest,
     command::{Command, SnapshotUse},
@@ -94,7 +96,8 @@ impl Session {
         let (client, text) = (self.state.engine.client().clone(), Oid::TEXT);
         Ok(match command {
             Command::IdentifySystem => {
-                let (now, database) = (client.timestamp().await?, self.state.snapshot().await?.database.name.clone());
+                let (now, database) =
+                    (client.next_millisecond().await?, self.state.snapshot().await?.database.name.clone());
                 let system = ("systemid", text, Datum::text(system_identifier(&client).await?));
                 let position = ("xlogpos", text, Datum::text(show_lsn(now.0)));
                 one_row(
@@ -129,8 +132,8 @@ impl Session {
                 slots::remove(&client, &name, wait).await?;
                 Replicated::Done(Outcome::Command(CommandTag::Named("DROP_REPLICATION_SLOT")))
             }
-            Command::Start { slot, lsn, publications } => {
-                Replicated::Stream(Box::new(self.start_feed(&slot, lsn, publications).await?))
+            Command::Start { slot, lsn, publications, messages } => {
+                Replicated::Stream(Box::new(self.start_feed(&slot, lsn, (publications, messages)).await?))
             }
         })
     }
@@ -138,10 +141,17 @@ impl Session {
     async fn create_slot(&mut self, name: &str, plugin: &str, temporary: bool) -> SqlResult<kv::SnapshotPin> {
         self.walsender.has_temporary_slots |= temporary;
         let session = temporary.then(|| self.state.process_id());
-        slots::create(self.state.engine.client(), name, (self.state.database, plugin), session).await
+        let has_journals =
+            unjournaled(&self.state.engine, self.state.database).await?.is_some_and(|tables| tables.is_empty());
+        slots::create(self.state.engine.client(), name, (self.state.database, plugin), session, has_journals).await
     }
 
-    async fn start_feed(&mut self, slot: &str, from: u64, publications: Vec<String>) -> SqlResult<Feed> {
+    async fn start_feed(
+        &mut self,
+        slot: &str,
+        from: u64,
+        (publications, messages): (Vec<String>, bool),
+    ) -> SqlResult<Feed> {
         if self.state.block != Block::None {
             return Err(SqlError::new(
                 SqlState::ActiveSqlTransaction,
@@ -149,7 +159,9 @@ impl Session {
             ));
         }
         let snapshot = self.state.snapshot().await?;
-        let format = self.state.environment(&snapshot).0.format;
+        // A row filter means the same in every session.
+        let eval = EvalContext { search_path: [].into(), ..self.state.environment(&snapshot).0 };
+        let format = &eval.format;
         if ![Encoding::UTF8, Encoding::SQL_ASCII].contains(&format.encoding) {
             return Err(SqlError::unsupported(format!(
                 "logical replication in client encoding {}",
@@ -162,10 +174,17 @@ impl Session {
             return Err(SqlError::new(SqlState::UndefinedObject, format!("publication \"{name}\" does not exist")));
         }
         let (client, database, host) = (self.state.engine.client(), self.state.database, Arc::clone(&self.state.host));
-        let slot = ActiveSlot::acquire(client, slot, database, self.state.process_id()).await?;
+        let mut slot = ActiveSlot::acquire(client, slot, database, self.state.process_id()).await?;
+        if let Some(tables) = unjournaled(&self.state.engine, database).await? {
+            let requester = Requester { database, lock_timeout_ms: 0, txn: TxnId::default() };
+            journal_ahead(&self.state.engine, requester, tables).await?;
+            if slot.journal_from().is_none() {
+                slot.begin_journals().await?;
+            }
+        }
         let on_catalog =
             Box::new(move |catalog: &_| host.snapshot.store(Arc::new(snapshot.with_changes(Arc::clone(catalog)))));
-        Feed::start(client, slot, FeedRequest { database, publications, from, format, on_catalog }).await
+        Feed::start(client, slot, FeedRequest { database, publications, from, messages, eval, on_catalog }).await
     }
 
     /// How long a feed's client may stay silent (`wal_sender_timeout`).
@@ -216,7 +235,7 @@ impl Session {
             }
             [Datum::Text(name), Datum::Extended(Extended::Lsn(Lsn(wanted)))] => {
                 let mut slot = ActiveSlot::acquire(&client, name, self.state.database, self.state.process_id()).await?;
-                slot.confirm(client.timestamp().await?.0.min(*wanted)).await?;
+                slot.confirm(client.next_millisecond().await?.0.min(*wanted)).await?;
                 let reached = slot.confirmed();
                 slot.release().await.map(|()| reached)?
             }
@@ -226,6 +245,14 @@ impl Session {
         let values = [args[0].clone(), Datum::Extended(Extended::Lsn(Lsn(lsn)))];
         Ok(Datum::Record(call.routine.outputs().map(|output| output.of.oid).zip(values).collect()))
     }
+}
+
+/// The published tables of a database that have yet to be journaled; `None` while the cluster's version has no journals.
+async fn unjournaled(engine: &crate::Engine, database: Oid) -> SqlResult<Option<Vec<Oid>>> {
+    if engine.client().cluster_version() < ClusterVersion::JOURNALS {
+        return Ok(None);
+    }
+    Ok(Some(catalog::publication::unjournaled(&engine.catalog().get(database).await?.catalog)))
 }
 
 async fn system_identifier(client: &kv::Client) -> SqlResult<String> {

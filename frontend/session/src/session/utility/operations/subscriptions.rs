@@ -101,7 +101,15 @@ impl Session {
         let _alone =
             Claim::take::<Job>(self.state.engine.client(), "subscriptions", STOP_MS).await?.ok_or_else(busy)?;
         let missing = format!("subscription \"{name}\" does not exist");
-        match (self.subscription_job(name).await?, change) {
+        let mut found = self.subscription_job(name).await?;
+        // A new connection string needs no key for the old one.
+        if let Some((job, subscription)) =
+            found.as_mut().filter(|_| !matches!(change, SubscriptionChange::Connection(_)))
+        {
+            let opened = self.state.engine.store().credentials.open(job.clone())?;
+            opened.subscription().into_iter().for_each(|opened| subscription.clone_from(opened));
+        }
+        match (found, change) {
             (Some(_), SubscriptionChange::Create { .. }) => Err(taken(name)),
             (None, SubscriptionChange::Create { connection, publications, options }) => {
                 self.create_subscription(caller, (name, connection, publications), options).await
@@ -244,7 +252,16 @@ impl Session {
         let (client, name) = (self.state.engine.client(), job.name());
         let store = |job: Option<Job>, state| {
             let (description, task) = (description(&subscription), Some(Task::Subscription(subscription.clone())));
-            Ok(job.map(|job| Job { description, task, state, attempt: job.attempt + 1, error: None, ..job }))
+            let job = job.map(|job| Job {
+                description,
+                task,
+                state,
+                attempt: job.attempt + 1,
+                error: None,
+                stream: None,
+                ..job
+            });
+            job.map(|job| self.state.engine.store().credentials.seal(job, client.cluster_version())).transpose()
         };
         records::update(client, &name, |job| store(job, JobState::Paused)).await?;
         let stopped = Claim::take::<Job>(client, &name, STOP_MS).await?;

@@ -1,0 +1,107 @@
+"""Backups and restores through an object store that fails."""
+
+import http.client
+import http.server
+import threading
+import time
+from collections import Counter
+from contextlib import contextmanager
+
+from conftest import SECRET
+from servers import cluster, eventually
+
+
+class Relay(http.server.BaseHTTPRequestHandler):
+    """Passes requests on to S3. Each first meets a dropped connection and then a lost answer; one begins an outage."""
+
+    protocol_version = "HTTP/1.1"
+
+    def do_GET(self):
+        store, body = self.server, self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        with store.lock:
+            if (self.command, len({path for command, path in store.tries if command == self.command})) == store.outage_at:
+                store.outage_at, store.back_at = None, time.monotonic() + store.outage_seconds
+            is_out = time.monotonic() < store.back_at
+            store.refused += is_out
+            store.tries[self.command, self.path] += not is_out
+            tries = store.tries[self.command, self.path]
+        if is_out:
+            return self.answer(503, [("Content-Length", "0")], b"")
+        self.close_connection = True
+        if tries == 1:
+            return None
+        upstream = http.client.HTTPConnection(store.upstream)
+        upstream.request(self.command, self.path, body, dict(self.headers))
+        answer = upstream.getresponse()
+        content = answer.read()
+        upstream.close()
+        if tries == 2 and self.command != "GET":
+            return None
+        return self.answer(answer.status, answer.getheaders(), content[: len(content) // 2] if tries == 2 else content)
+
+    do_PUT = do_POST = do_HEAD = do_DELETE = do_GET
+
+    def answer(self, status, headers, content):
+        self.send_response_only(status)
+        for header in headers:
+            self.send_header(*header)
+        self.end_headers()
+        self.wfile.write(content)
+
+    def log_message(self, *_):
+        pass
+
+
+@contextmanager
+def failing(s3, outage_seconds):
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay) as store:
+        store.upstream, store.outage_seconds = s3.endpoint.removeprefix("http://"), outage_seconds
+        store.lock, store.tries, store.outage_at, store.back_at, store.refused = threading.Lock(), Counter(), None, 0, 0
+        threading.Thread(target=store.serve_forever).start()
+        try:
+            yield store
+        finally:
+            store.shutdown()
+
+
+def test_a_backup_and_a_restore_sit_out_an_outage(s3, full):
+    with cluster(3 if full else 1) as nodes, failing(s3, 120 if full else 2) as store:
+        node, url = nodes[-1], s3.url(f"outage{full}").replace(s3.endpoint, f"http://127.0.0.1:{store.server_port}")
+        node.sql("CREATE DATABASE shop")
+        node.sql(f"""CREATE TABLE t (id int PRIMARY KEY, v text) WITH (shards = 4);
+            INSERT INTO t SELECT n, md5(n::text) FROM generate_series(1, {200000 if full else 1000}) n""", "shop")
+        for command, statement in [("PUT", f"BACKUP DATABASE shop TO '{url}'"), ("GET", f"RESTORE DATABASE shop AS copy FROM '{url}'")]:
+            store.outage_at, store.refused = (command, 2), 0
+            store.tries.clear()
+            node.sql(statement)
+            assert store.refused > 1
+            # Nothing was begun again.
+            assert max(tries for (method, _), tries in store.tries.items() if method == command) <= 4, store.tries
+        assert node.checksums("copy") == node.checksums("shop")
+        assert node.json("backup", "verify", "--from", s3.url(f"outage{full}"))["backups"] == 1
+
+
+def test_the_url_wins_over_the_environment(s3, monkeypatch):
+    with failing(s3, 0) as other:
+        for name in ("AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"):
+            monkeypatch.setenv(name, f"http://127.0.0.1:{other.server_port}")
+        with cluster(1) as (node,):
+            node.sql(f"BACKUP TO '{s3.url('named')}'")
+        assert not other.tries
+    assert s3.client.list_objects_v2(Bucket="backups", Prefix="named/")["KeyCount"] > 0
+
+
+def test_a_schedule_stores_no_secret_and_outlives_the_join_token(s3, tmp_path):
+    with cluster(1) as (node,):
+        job = node.value(f"BACKUP TO '{s3.url('sealed')}' WITH (every = '1 second', passphrase = 'open sesame')")
+        node.kill()
+        stored = b"".join(path.read_bytes() for path in node.folder.rglob("*") if path.is_file() and path.name != "BALLAST")
+        assert b"s3://backups/sealed" in stored
+        assert SECRET.encode() not in stored and b"open sesame" not in stored
+
+        (tmp_path / "token").write_text("another" * 6)
+        node.arguments += ["--join-token-file", str(tmp_path / "token")]
+        files = s3.client.list_objects_v2(Bucket="backups", Prefix="sealed/")["KeyCount"]
+        node.start()
+        eventually("another backup", lambda: s3.client.list_objects_v2(Bucket="backups", Prefix="sealed/")["KeyCount"] > files)
+        assert node.job(job, "error") is None
