@@ -75,7 +75,7 @@ impl Binder<'_> {
                 let statement = self.command(command)?;
                 check_explainable(&statement)?;
                 Statement::Explain(Box::new(Explain {
-                    statement,
+                    statement: self.with_changes(statement)?,
                     analyze: options.analyze,
                     verbose: options.verbose,
                     costs: options.costs,

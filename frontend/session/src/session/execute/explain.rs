@@ -19,7 +19,7 @@ use types::Datum;
 
 use crate::session::{
     Session,
-    execute::{audit::AuditedStatement, rewritten::part_of},
+    execute::{audit::AuditedStatement, rewritten::part_of, writable_cte::with_placeholders},
 };
 
 impl Session {
@@ -128,6 +128,7 @@ impl Session {
                 Note::titled(title).with_child(self.note_of(&merge.rows, params).await?)
             }
             (Statement::WithChanges(with), _) => {
+                let with = with_placeholders(with)?;
                 let changes = with.changes.iter().map(|(_, change)| change);
                 let note = self.part_note(plan, &with.main, eval, params).await?;
                 self.notes_below(note, plan, changes, eval, params).await?

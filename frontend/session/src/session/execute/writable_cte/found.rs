@@ -1,6 +1,6 @@
 //! Rows that changes in WITH have returned, in the place of these changes.
 
-use plan::{Cte, Expr, Field, Relation, Statement};
+use plan::{Cte, Expr, Field, Relation, Statement, WithChanges};
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
@@ -42,6 +42,19 @@ pub(super) fn fill(statement: &mut Statement, found: &Found, rules: usize) -> Sq
         }
     }
     Ok(())
+}
+
+/// For EXPLAIN, which runs no change: the parts of a statement with a row of NULLs for what each change returns.
+pub(crate) fn with_placeholders(with: &WithChanges) -> SqlResult<WithChanges> {
+    let mut with = with.clone();
+    let ctes = ctes_of(&mut with.main).map(|ctes| ctes.clone()).unwrap_or_default();
+    let width = |at: usize| ctes.get(at).map_or(0, |cte| cte.fields.len());
+    let row = |(at, _): &(usize, Statement)| (*at, vec![vec![Datum::Null; width(*at)]]);
+    let found: Found = with.changes.iter().map(row).collect();
+    with.changes
+        .iter_mut()
+        .try_for_each(|(at, change)| fill(change, &found.iter().filter(|(of, _)| of != at).cloned().collect(), 0))?;
+    fill(&mut with.main, &found, 0).map(|()| with)
 }
 
 /// Rows that are known as a relation.

@@ -26,6 +26,7 @@ use sql_error::{SqlError, SqlResult};
 use triggers::{At, Triggered};
 use types::Datum;
 
+pub(crate) use self::found::with_placeholders;
 use crate::session::{
     Outcome, Session,
     execute::{
