@@ -123,6 +123,7 @@ pub struct Instance {
     rpc_addr: SocketAddr,
     http_addr: SocketAddr,
     kv_addr: Option<SocketAddr>,
+    kv: Option<kv_api::Listener>,
     http: JoinHandle<()>,
     background: JoinSet<()>,
     attachments: Attachments,
@@ -159,8 +160,8 @@ impl Instance {
         let addresses = Addresses { sql: sql_addr, rpc: rpc_addr, http: http_addr };
         let volumes = Arc::new(Volumes::start(claimed, &config, rpc, &addresses, integrity).await?);
         let directory = volumes.first_directory();
-        let (engine, relay, ready) = Default::default();
-        let status = Arc::new(Status { volumes: Arc::clone(&volumes), engine, relay, ready });
+        let (engine, relay, ready, probe) = Default::default();
+        let status = Arc::new(Status { volumes: Arc::clone(&volumes), engine, relay, ready, probe });
         attachments.start(&volumes, &config)?;
         let console = config.console.then(|| http::console(&status, &config, sql_addr));
         let http = tokio::spawn(http::serve(http, Arc::clone(&status), console, tls.clone()));
@@ -196,9 +197,8 @@ impl Instance {
         background.spawn(sampler::run(engine.clone(), Arc::clone(&volumes)));
         let leading = Arc::clone(&volumes);
         background.spawn(jobs::expire_rows(engine.clone(), move || leading.iter().any(Volume::leads_meta)));
-        if let Some(listener) = kv {
-            background.spawn(kv_api::serve(listener, tls, sql.relay(), engine.clone()));
-        }
+        let kv = kv
+            .map(|listener| kv_api::Listener::start(listener, tls, (sql.relay(), engine.clone()), status.readiness()));
         // Statistics would take room that is needed for more urgent writes.
         background.spawn(engine.clone().auto_analyze(move || volumes.is_short()));
         background.spawn(jobs::run(engine.clone()));
@@ -209,6 +209,7 @@ impl Instance {
             rpc_addr,
             http_addr,
             kv_addr,
+            kv,
             http,
             background,
             attachments,
@@ -280,7 +281,12 @@ impl Instance {
     pub async fn stop(self) {
         self.status.ready.store(false, Ordering::Release);
         drop(self.background);
-        self.sql.shutdown(self.config.stop_grace).await;
+        // First, since a key-value call may need several statements.
+        let began = tokio::time::Instant::now();
+        if let Some(kv) = self.kv {
+            kv.stop(self.config.stop_grace).await;
+        }
+        self.sql.shutdown(self.config.stop_grace.saturating_sub(began.elapsed())).await;
         self.attachments.stop().await;
         self.http.abort();
         self.status.volumes.shutdown().await;

@@ -172,16 +172,18 @@ fn start(flags: Flags) -> Result<(), Failure> {
     if let Some(parent) = flags.ends_with {
         sharddb_server::end_with(parent)?;
     }
+    let lifecycle = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    // From here on SIGHUP does not end the process. One that comes during the start is handled after it.
+    let hangups = lifecycle.block_on(async { signal(SignalKind::hangup()) })?;
     let config = Config::read(flags)?;
     let logs = Logs::start(&config.log)?;
     sharddb_server::raise_file_limit();
     sharddb_server::load_time_zones();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let workers = builder.enable_all().thread_name("sharddb").thread_stack_size(THREAD_STACK_BYTES).build()?;
-    let lifecycle = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let stop = CancellationToken::new();
     let stop_time = config.stop_grace + STOP_TIME;
-    let serving = workers.spawn(serve(config, logs, stop.clone()));
+    let serving = workers.spawn(serve(config, logs, hangups, stop.clone()));
     lifecycle.spawn(keep_polling(workers.handle().clone()));
     let outcome = lifecycle.block_on(supervise(serving, stop.clone(), stop_time));
     // Tokio ends a task that is still running by a panic at its next timer. All that matters has stopped, so that is no news.
@@ -234,7 +236,7 @@ async fn supervise(
 }
 
 /// Serves until it is told to stop or the storage fails.
-async fn serve(config: Config, logs: Logs, stop: CancellationToken) -> Result<(), Failure> {
+async fn serve(config: Config, logs: Logs, mut hangups: Signal, stop: CancellationToken) -> Result<(), Failure> {
     let data = [std::slice::from_ref(&config.data), &config.further_data].concat();
     let traces = config.traces.clone();
     let instance = tokio::select! {
@@ -246,7 +248,6 @@ async fn serve(config: Config, logs: Logs, stop: CancellationToken) -> Result<()
         }
     };
     let traces = traces.map(|options| Traces::start(options, instance.engine().client().node())).transpose()?;
-    let mut hangups = signal(SignalKind::hangup())?;
     say_ready(&instance, &data)?;
     let outcome: Result<(), Failure> = loop {
         tokio::select! {

@@ -1,6 +1,7 @@
 import itertools
 import json
 import shutil
+import signal
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -241,6 +242,27 @@ def test_making_and_closing_a_shard_is_ddl_of_the_caller(tmp_path):
     lines = [json.loads(line) for line in log.read_text().splitlines()]
     assert [line["user"] for line in lines if line["event"] == "denied"] == ["guest", "guest", "one"]
     assert {(line["user"], line["role"]) for line in lines if "sharddb_kv.shard_" in line.get("statement", "")} == {("one", "one")}
+
+
+def test_a_running_call_outlives_cancelled_ones_and_ends_before_its_node():
+    with cluster(1, listening) as (node,), node.connect() as holder, ThreadPoolExecutor() as pool:
+        client = Client(node)
+        shard = client.new()
+        client.Put(shard, entry=entry(b"k"))
+        holder.execute(f"BEGIN; SELECT FROM sharddb_kv.shard_{shard} FOR UPDATE".encode())
+        put = pool.submit(status, client.Put, shard, entry=entry(b"k", b"new"))
+        eventually("its wait", lambda: node.value("SELECT count(*) FROM pg_locks WHERE NOT granted"))
+
+        node.process.send_signal(signal.SIGSTOP)
+        request, hasty = messages.GetRequest(shard_id=shard, key=b"k"), client.options | {"timeout": 0.3}
+        codes = {call.code() for call in [client.stub.Get.future(request, **hasty) for _ in range(40)]}
+        node.process.send_signal(signal.SIGCONT)
+        assert codes == {grpc.StatusCode.DEADLINE_EXCEEDED}
+
+        node.process.terminate()
+        eventually("a refusal", lambda: status(Client(node).Get, shard, key=b"k") == "UNAVAILABLE")
+        holder.execute("COMMIT")
+        assert put.result() == "OK"
 
 
 @pytest.mark.skipif(not shutil.which("grpcurl"), reason="grpcurl is not installed")

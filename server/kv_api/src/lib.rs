@@ -24,6 +24,6 @@ pub mod v1 {
 }
 
 pub use limits::{BATCH_ENTRIES_MAX, MESSAGE_BYTES_MAX, check_entry};
-pub use listener::serve;
+pub use listener::{Listener, Readiness};
 pub use store::{Access, Range, Store};
 pub use tonic::Status;

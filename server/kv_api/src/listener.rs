@@ -15,8 +15,9 @@ use tokio::{
     time::{sleep, timeout},
 };
 use tokio_rustls::TlsAcceptor;
-use tokio_util::either::Either;
+use tokio_util::{either::Either, sync::CancellationToken, task::AbortOnDropHandle};
 use tonic::{Status, body::Body, codegen::Service, server::NamedService};
+use tonic_health::{ServingStatus, server::HealthReporter};
 
 use crate::{
     limits::{MESSAGE_BYTES_MAX, STEP_TIME_MAX, in_time},
@@ -39,6 +40,13 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 /// Looks at a connection without a login until it is asked to go away. After one more it is closed.
 const IDLE_LOOKS_MAX: u32 = 12;
+/// Calls of one connection that were cancelled before the node could look at them, as when deadlines pass during a stall. Beyond
+/// that the connection is closed as a flood.
+const CANCELLED_UNSEEN_MAX: usize = 16 * STREAMS_MAX;
+const HEALTH_INTERVAL: Duration = Duration::from_secs(2);
+/// At a stop: between two looks at the calls, and after the last for answers to leave and clients to close.
+const STOP_LOOK_INTERVAL: Duration = Duration::from_millis(10);
+const CLOSE_TIME: Duration = Duration::from_secs(1);
 
 type Answering = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 type Route = (&'static str, Box<dyn Fn(Request<Incoming>) -> Answering + Send + Sync>);
@@ -48,15 +56,72 @@ struct Server {
     relay: Relay,
     engine: Engine,
     calls: Arc<Semaphore>,
+    stopping: CancellationToken,
     /// The services that need no login.
     open: [Route; 3],
 }
 
-/// Serves until it is dropped. With a certificate, clients must use TLS.
-#[boxed::future]
-pub async fn serve(listener: TcpListener, tls: Option<Tls>, relay: Relay, engine: Engine) {
+/// Tells whether the node can serve.
+pub type Readiness = Box<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>;
+
+/// Serves until it is stopped or dropped.
+pub struct Listener {
+    task: AbortOnDropHandle<()>,
+    calls: Arc<Semaphore>,
+    stopping: CancellationToken,
+}
+
+impl Listener {
+    /// With a certificate, clients must use TLS.
+    pub fn start(
+        listener: TcpListener,
+        tls: Option<Tls>,
+        (relay, engine): (Relay, Engine),
+        is_ready: Readiness,
+    ) -> Self {
+        let (calls, stopping) = (Arc::new(Semaphore::new(CALLS_MAX)), CancellationToken::new());
+        let (reporter, open) = open_services();
+        let server = Server { tls, relay, engine, calls: Arc::clone(&calls), stopping: stopping.clone(), open };
+        let serving = async move {
+            tokio::select! {
+                () = Arc::new(server).accept(listener) => {}
+                never = report_health(reporter, is_ready) => match never {},
+            }
+        };
+        Self { task: AbortOnDropHandle::new(tokio::spawn(serving)), calls, stopping }
+    }
+
+    /// Takes no more connections, tells those that there are to go away, and gives running calls so long to end.
+    pub async fn stop(self, grace: Duration) {
+        self.stopping.cancel();
+        let calls_have_ended = async {
+            while self.calls.available_permits() < CALLS_MAX {
+                sleep(STOP_LOOK_INTERVAL).await;
+            }
+            sleep(CLOSE_TIME).await;
+        };
+        tokio::select! {
+            _ = self.task => {}
+            _ = timeout(grace, calls_have_ended) => {}
+        }
+    }
+}
+
+async fn report_health(reporter: HealthReporter, is_ready: Readiness) -> Infallible {
+    let mut reported = None;
+    loop {
+        let status = if is_ready().await { ServingStatus::Serving } else { ServingStatus::NotServing };
+        if reported.replace(status) != Some(status) {
+            for service in ["", SERVICE_NAME] {
+                reporter.set_service_status(service, status).await;
+            }
+        }
+        sleep(HEALTH_INTERVAL).await;
+    }
+}
+
+fn open_services() -> (HealthReporter, [Route; 3]) {
     let (reporter, health) = tonic_health::server::health_reporter();
-    reporter.set_serving::<KeyValueServer<Call>>().await;
     let reflection = || {
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(v1::DESCRIPTORS)
@@ -67,21 +132,7 @@ pub async fn serve(listener: TcpListener, tls: Option<Tls>, relay: Relay, engine
         route(reflection().build_v1().expect("compiled descriptors").max_decoding_message_size(OPEN_BYTES_MAX)),
         route(reflection().build_v1alpha().expect("compiled descriptors").max_decoding_message_size(OPEN_BYTES_MAX)),
     ];
-    let server = Arc::new(Server { tls, relay, engine, calls: Arc::new(Semaphore::new(CALLS_MAX)), open });
-    let mut connections = JoinSet::new();
-    loop {
-        tokio::select! {
-            Some(ended) = connections.join_next() => tracing::debug!(?ended, "a gRPC connection has ended"),
-            accepted = listener.accept() => match accepted {
-                Ok(_) if connections.len() >= CONNECTIONS_MAX => tracing::debug!("too many gRPC connections"),
-                Ok((stream, _)) => drop(connections.spawn(Arc::clone(&server).connection(stream))),
-                Err(error) => {
-                    tracing::warn!(%error, "could not accept a gRPC connection");
-                    sleep(ACCEPT_PAUSE).await;
-                }
-            },
-        }
-    }
+    (reporter, open)
 }
 
 fn route<S>(service: S) -> Route
@@ -92,6 +143,28 @@ where
 }
 
 impl Server {
+    /// Ends once it is stopping and its connections have ended.
+    #[boxed::future]
+    async fn accept(self: Arc<Self>, listener: TcpListener) {
+        let mut connections = JoinSet::new();
+        loop {
+            tokio::select! {
+                () = self.stopping.cancelled() => break,
+                Some(ended) = connections.join_next() => tracing::debug!(?ended, "a gRPC connection has ended"),
+                accepted = listener.accept() => match accepted {
+                    Ok(_) if connections.len() >= CONNECTIONS_MAX => tracing::debug!("too many gRPC connections"),
+                    Ok((stream, _)) => drop(connections.spawn(Arc::clone(&self).connection(stream))),
+                    Err(error) => {
+                        tracing::warn!(%error, "could not accept a gRPC connection");
+                        sleep(ACCEPT_PAUSE).await;
+                    }
+                },
+            }
+        }
+        drop(listener);
+        while connections.join_next().await.is_some() {}
+    }
+
     async fn connection(self: Arc<Self>, stream: TcpStream) -> io::Result<()> {
         let (client, server) = (stream.peer_addr()?, stream.local_addr()?);
         let needs_password = !client.ip().to_canonical().is_loopback();
@@ -108,11 +181,16 @@ impl Server {
         let pool = Arc::new(Pool::new(self.relay.clone(), peer, Arc::clone(&self.calls)));
         let service = service_fn(|request| self.answer(&pool, request));
         let mut builder = http2::Builder::new(TokioExecutor::new());
-        builder.max_concurrent_streams(STREAMS_MAX as u32);
+        builder.max_concurrent_streams(STREAMS_MAX as u32).max_pending_accept_reset_streams(CANCELLED_UNSEEN_MAX);
         let (mut connection, mut idle_looks) = (pin!(builder.serve_connection(TokioIo::new(stream), service)), 0);
         while idle_looks <= IDLE_LOOKS_MAX {
-            if let Ok(ended) = timeout(LOOK_INTERVAL, &mut connection).await {
-                return ended.map_err(io::Error::other);
+            tokio::select! {
+                ended = &mut connection => return ended.map_err(io::Error::other),
+                () = self.stopping.cancelled() => {
+                    connection.as_mut().graceful_shutdown();
+                    return connection.await.map_err(io::Error::other);
+                }
+                () = sleep(LOOK_INTERVAL) => {}
             }
             // Each running call holds the pool.
             idle_looks = if pool.expire() || Arc::strong_count(&pool) > 1 { 0 } else { idle_looks + 1 };

@@ -1,6 +1,7 @@
 //! The HTTP port: health, metrics and the web console.
 
 mod listener;
+mod probe;
 
 use std::{
     io,
@@ -35,15 +36,28 @@ pub(crate) struct Status {
     pub(crate) relay: OnceLock<Relay>,
     /// Clients are served.
     pub(crate) ready: AtomicBool,
+    pub(crate) probe: probe::Probe,
 }
 
 impl Status {
     /// Why the server does not serve, if it does not.
-    fn trouble(&self) -> Option<String> {
+    async fn trouble(&self) -> Option<String> {
         if let Some(failure) = self.volumes.failure() {
             return Some(format!("storage has failed: {failure}"));
         }
-        (!self.ready.load(Ordering::Acquire)).then(|| "starting or stopping".to_owned())
+        if !self.ready.load(Ordering::Acquire) {
+            return Some("starting or stopping".to_owned());
+        }
+        self.probe.trouble(self.volumes.first()).await.map(str::to_owned)
+    }
+
+    /// The same as `/readyz`, for gRPC's health service.
+    pub(crate) fn readiness(self: &Arc<Self>) -> kv_api::Readiness {
+        let status = Arc::clone(self);
+        Box::new(move || {
+            let status = Arc::clone(&status);
+            Box::pin(async move { status.trouble().await.is_none() })
+        })
     }
 }
 
@@ -87,9 +101,9 @@ async fn healthz(State(status): State<Arc<Status>>) -> impl IntoResponse {
     }
 }
 
-/// Clients are served.
+/// Clients are served, and their statements can run.
 async fn readyz(State(status): State<Arc<Status>>) -> impl IntoResponse {
-    match status.trouble() {
+    match status.trouble().await {
         None => (StatusCode::OK, "ready\n".to_owned()),
         Some(trouble) => (StatusCode::SERVICE_UNAVAILABLE, format!("{trouble}\n")),
     }
