@@ -8,9 +8,11 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,targe
 FROM debian:bookworm-slim
 # A fixed number lets Kubernetes check that the user is not root, and keeps volumes readable by later images.
 RUN useradd --uid 5433 --user-group --home-dir /var/lib/sharddb sharddb
-# `sharddb import` runs pg_dump.
+# `sharddb import` runs pg_dump, which refuses servers that are newer than itself. Debian's is version 15, so it comes from PostgreSQL's
+# own repository.
 RUN --mount=from=build,source=/packages,target=/packages \
-    apt-get update && apt-get install -y --no-install-recommends /packages/*.deb ca-certificates curl postgresql-client tzdata \
+    apt-get update && apt-get install -y --no-install-recommends /packages/*.deb ca-certificates curl postgresql-common tzdata \
+    && /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y && apt-get install -y --no-install-recommends postgresql-client-18 \
     && rm -rf /var/lib/apt/lists/* && install -d -o sharddb -g sharddb /certs
 COPY deploy/container/sharddb-node /usr/local/bin/
 USER 5433:5433

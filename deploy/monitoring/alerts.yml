@@ -1,9 +1,12 @@
-# Prometheus rules. They expect a scrape job for each cluster, with a name that begins with "sharddb".
+# Prometheus rules. They expect a scrape job for each cluster, which may have other targets too.
 groups:
   - name: sharddb
     rules:
       - alert: ShardDBNodeDown
-        expr: up{job=~"sharddb.*"} == 0
+        # A node is known by its job's name, by the label of the chart's pods, or by what it has answered before.
+        expr: >-
+          up{job=~"sharddb.*"} == 0 or up{app_kubernetes_io_name="sharddb"} == 0
+          or (up == 0 and on (job, instance) last_over_time(sharddb_storage_failed[1d]))
         for: 2m
         labels: {severity: critical}
         annotations:
