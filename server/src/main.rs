@@ -99,6 +99,11 @@ fn main() -> ExitCode {
         Command::Cert(cert) => make(&cert),
         Command::Key(key) => key.run().map_err(Failure::from),
         Command::Volume(volume) => {
+            tracing_subscriber::fmt()
+                .with_max_level(tracing::Level::WARN)
+                .without_time()
+                .with_writer(io::stderr)
+                .init();
             ask(async move { Ok(volume.run().await?.map_or(Ok(()), |id| writeln!(io::stdout(), "{id}"))?) })
         }
         Command::Node(node) => ask(async move { Ok(node.run().await?) }),

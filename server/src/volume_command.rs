@@ -30,7 +30,7 @@ pub enum VolumeCommand {
         #[arg(long, value_name = "MS", default_value_t = 1500, conflicts_with = "zone")]
         lease_ms: u64,
     },
-    /// Attaches an EBS volume to this instance
+    /// Attaches an EBS volume to this instance, and registers it for NVMe reservations
     Attach {
         /// As ebs:vol-…
         #[arg(value_parser = ebs_id)]
@@ -49,7 +49,7 @@ pub enum VolumeCommand {
         /// A new or empty directory of that file system
         #[arg(long, value_name = "DIR")]
         directory: PathBuf,
-        /// Silence of the primary after which its instance is detached and a standby promoted
+        /// Silence of the primary after which its instance is fenced and a standby promoted
         #[arg(long, value_name = "MS", default_value_t = 10_000)]
         lease_ms: u64,
     },

@@ -5,7 +5,7 @@ use std::{ops::RangeInclusive, time::Duration};
 use async_trait::async_trait;
 use serde::{Deserialize, de::IgnoredAny};
 
-use crate::{Descriptor, EpochLink, Error, Result, SharedVolume, VolumeProvider, ec2::Ec2};
+use crate::{Descriptor, EpochLink, Error, Result, SharedVolume, VolumeProvider, ec2::Ec2, reservations::Reservations};
 
 /// Where an instance on the Nitro System, which Multi-Attach requires, has its id.
 const ASSET_TAG: &str = "/sys/devices/virtual/dmi/id/board_asset_tag";
@@ -59,6 +59,11 @@ struct Snapshot {
 }
 
 impl Volume {
+    fn instances(&self) -> impl Iterator<Item = &str> {
+        let attachments = self.attachment_set.iter().flat_map(|set| &set.item);
+        attachments.filter(|attachment| attachment.status != "detached").map(|attachment| &*attachment.instance_id)
+    }
+
     fn state_at(&self, instance: &str) -> &str {
         let mut attachments = self.attachment_set.iter().flat_map(|set| &set.item);
         attachments.find(|attachment| attachment.instance_id == instance).map_or("detached", |found| &found.status)
@@ -75,6 +80,23 @@ fn checked_size(size_gib: Option<u32>) -> Result<String> {
     let wrong =
         || Error::Refused(format!("an EBS volume needs a size from {} to {} GiB", SIZE_GIB.start(), SIZE_GIB.end()));
     size_gib.filter(|size| SIZE_GIB.contains(size)).map(|size| size.to_string()).ok_or_else(wrong)
+}
+
+/// Registers this instance. The last of the attached ones to do so reserves the volume: earlier, that would lock the others out.
+fn register(volume: &Volume, own: &str) {
+    let reservations = Reservations::of(&volume.volume_id);
+    let registered = reservations.report().and_then(|report| {
+        if !report.has(own) {
+            reservations.register(own)?;
+        }
+        if !report.is_reserved() && volume.instances().all(|instance| instance == own || report.has(instance)) {
+            reservations.reserve(own)?;
+        }
+        Ok(())
+    });
+    if let Err(error) = registered {
+        tracing::warn!(%error, "this instance is not registered with the EBS volume, so it cannot fence by reservations");
+    }
 }
 
 impl Ebs {
@@ -102,6 +124,30 @@ impl Ebs {
             tokio::time::sleep(LOOK_INTERVAL).await;
         }
         Err(Error::Ec2 { action, reason })
+    }
+
+    async fn attach_to(&self, id: &str, instance: &str) -> Result<Volume> {
+        let volume = self.describe(id).await?;
+        if !volume.multi_attach_enabled {
+            return Err(Error::Refused(format!("the EBS volume {id} does not have Multi-Attach enabled")));
+        }
+        if volume.state_at(instance) == "detached" {
+            let parameters = [("VolumeId", id), ("InstanceId", instance), ("Device", &self.device)];
+            self.ec2.call::<IgnoredAny>("AttachVolume", &parameters).await?;
+        }
+        self.until("AttachVolume", id, |volume| volume.state_at(instance) == "attached").await.map(|()| volume)
+    }
+
+    /// Ends another instance's writes. A forced detachment is the last resort: it can take the whole machine down.
+    async fn cut_off(&self, id: &str, own: &str, other: &str) -> Result<()> {
+        let reservations = Reservations::of(id);
+        match reservations.report() {
+            Ok(report) if report.is_reserved() && !report.has(other) => return Ok(()),
+            Ok(report) if report.is_reserved() => return reservations.preempt(own, other),
+            Ok(_) => tracing::warn!(other, "the EBS volume has no reservation, so the old primary is detached"),
+            Err(error) => tracing::warn!(other, %error, "reservations cannot be used, so the old primary is detached"),
+        }
+        self.detach(id, other).await
     }
 
     async fn detach(&self, id: &str, instance: &str) -> Result<()> {
@@ -136,28 +182,36 @@ impl VolumeProvider for Ebs {
     }
 
     async fn attach(&self, id: &str) -> Result<()> {
-        let (instance, volume) = (own_instance()?, self.describe(id).await?);
-        if !volume.multi_attach_enabled {
-            return Err(Error::Refused(format!("the EBS volume {id} does not have Multi-Attach enabled")));
-        }
-        if volume.state_at(&instance) == "detached" {
-            let parameters = [("VolumeId", id), ("InstanceId", &instance), ("Device", &self.device)];
-            self.ec2.call::<IgnoredAny>("AttachVolume", &parameters).await?;
-        }
-        self.until("AttachVolume", id, |volume| volume.state_at(&instance) == "attached").await
+        let instance = own_instance()?;
+        self.attach_to(id, &instance).await.map(|volume| register(&volume, &instance))
     }
 
-    /// Detaches the old primary's instance, whose kernel may still hold blocks to write, and then fences within the file system.
+    /// A mounted volume works without EC2's API.
+    async fn check_mounted(&self, id: &str) -> Result<()> {
+        let instance = own_instance()?;
+        // Registering again would let the kernel write the blocks that it held when it was fenced.
+        if Reservations::of(id).report().is_ok_and(|report| report.is_reserved() && !report.has(&instance)) {
+            return Err(Error::Refused(format!(
+                "this instance is fenced off {id}: unmount it, run `sharddb volume attach ebs:{id}`, and mount it again"
+            )));
+        }
+        match self.attach_to(id, &instance).await {
+            Err(error @ Error::Ec2 { .. }) => tracing::warn!(%error, "could not check the mounted EBS volume"),
+            attached => register(&attached?, &instance),
+        }
+        Ok(())
+    }
+
+    /// Cuts off the instance of an old primary that may still run, and then fences within the file system.
     async fn fence(&self, volume: &SharedVolume, epoch: u64) -> Result<EpochLink> {
         let id =
             volume.descriptor.ebs.as_deref().ok_or_else(|| Error::Refused("the volume is not on EBS".to_owned()))?;
-        let (instance, holder) = (own_instance()?, storage::blocking(|| volume.holder())?);
+        let (instance, holder) = (own_instance()?, storage::blocking(|| volume.live_holder())?);
         // Whoever comes after its own successor must not cut that one off.
         if let Some(holder) = holder.filter(|holder| *holder != instance && volume.stored_epoch(epoch) < epoch) {
-            self.detach(id, &holder).await?;
+            self.cut_off(id, &instance, &holder).await?;
         }
-        let link = volume.take_over(epoch)?;
-        link.set_holder(&instance).map(|()| link)
+        volume.take_over(epoch)?.held_by(&instance)
     }
 
     async fn snapshot(&self, id: &str) -> Result<String> {

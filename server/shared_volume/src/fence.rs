@@ -13,6 +13,7 @@ use std::{
     fs, io,
     os::unix::fs::symlink,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use crate::{
@@ -20,7 +21,7 @@ use crate::{
     layout::{EPOCHS, STORE, names, replace, sync},
 };
 
-/// Names the machine of a primary that has not stopped in order, where the provider needs that.
+/// Names the machine of a primary that has not stopped in order, where the provider needs that. The primary keeps it locked.
 const HOLDER: &str = "HOLDER";
 
 /// Files that a start makes anew.
@@ -31,30 +32,39 @@ const READS_MAX: u32 = 16;
 
 /// A primary's access to a shared volume.
 #[derive(Clone, Debug)]
-pub struct EpochLink(PathBuf);
+pub struct EpochLink {
+    directory: PathBuf,
+    _holder_lock: Option<Arc<fs::File>>,
+}
 
 impl EpochLink {
     /// The data directory. The path must not be resolved.
     pub fn directory(&self) -> &Path {
-        &self.0
+        &self.directory
     }
 
     pub fn is_fenced(&self) -> bool {
-        !self.0.is_symlink()
+        !self.directory.is_symlink()
     }
 
-    pub(crate) fn set_holder(&self, machine: &str) -> Result<()> {
-        let path = self.0.join("..").join(HOLDER);
-        replace(&path, machine.as_bytes()).and_then(|()| sync(&self.0.join(".."))).map_err(failed("write", path))
+    pub(crate) fn held_by(self, machine: &str) -> Result<Self> {
+        let root = self.directory.join("..");
+        let hold = || {
+            replace(&root.join(HOLDER), machine.as_bytes()).and_then(|()| sync(&root))?;
+            let file = fs::File::options().write(true).open(root.join(HOLDER))?;
+            file.lock().map(|()| file)
+        };
+        let file = storage::blocking(hold).map_err(failed("write", root.join(HOLDER)))?;
+        Ok(Self { directory: self.directory, _holder_lock: Some(Arc::new(file)) })
     }
 
     /// Tells the successor that this machine need not be cut off.
     pub fn release(&self) {
         // It is not found if this machine is fenced, or has never set it.
-        if let Err(error) = fs::remove_file(self.0.join("..").join(HOLDER))
+        if let Err(error) = fs::remove_file(self.directory.join("..").join(HOLDER))
             && error.kind() != io::ErrorKind::NotFound
         {
-            tracing::warn!(%error, "could not release the shared volume: its next primary will detach this machine");
+            tracing::warn!(%error, "could not release the shared volume: its next primary may cut this machine off");
         }
     }
 }
@@ -70,10 +80,17 @@ impl SharedVolume {
         self.root.join(EPOCHS).join(epoch.to_string())
     }
 
-    pub(crate) fn holder(&self) -> Result<Option<String>> {
-        match fs::read_to_string(self.root.join(HOLDER)) {
+    /// The machine of a primary that may still run. Once its lock is free, its process has ended and the file system has settled
+    /// what it wrote.
+    pub(crate) fn live_holder(&self) -> Result<Option<String>> {
+        let path = self.root.join(HOLDER);
+        let read = fs::File::open(&path).and_then(|file| match file.try_lock_shared() {
+            Ok(()) => Ok(None),
+            Err(_) => io::read_to_string(file).map(Some),
+        });
+        match read {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            read => read.map(Some).map_err(failed("read", self.root.join(HOLDER))),
+            read => read.map_err(failed("read", path)),
         }
     }
 
@@ -88,7 +105,7 @@ impl SharedVolume {
             ["", "data", "raft"].into_iter().try_for_each(|part| renew(&directory.join(part)))
         };
         storage::blocking(take).map_err(failed("take over", &directory))?;
-        Ok(EpochLink(directory))
+        Ok(EpochLink { directory, _holder_lock: None })
     }
 }
 

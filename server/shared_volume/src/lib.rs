@@ -7,6 +7,7 @@ mod ec2;
 mod fence;
 mod layout;
 mod local;
+mod reservations;
 
 use std::{io, path::PathBuf};
 
@@ -32,6 +33,8 @@ pub enum Error {
     Refused(String),
     #[error("EC2's {action} has failed: {reason}")]
     Ec2 { action: &'static str, reason: String },
+    #[error("`nvme {action}` has failed: {reason}")]
+    Nvme { action: &'static str, reason: String },
 }
 
 /// Makes the error for a failed file operation.
@@ -47,6 +50,11 @@ pub trait VolumeProvider: Send + Sync {
 
     /// Makes a volume usable on this machine. It may be already.
     async fn attach(&self, id: &str) -> Result<()>;
+
+    /// Checks that a node may use a volume that is mounted on its machine.
+    async fn check_mounted(&self, id: &str) -> Result<()> {
+        self.attach(id).await
+    }
 
     /// Sees to it that no primary of a lower epoch changes the volume any more. Fails if a higher one has been there.
     async fn fence(&self, volume: &SharedVolume, epoch: u64) -> Result<EpochLink>;

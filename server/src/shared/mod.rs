@@ -38,7 +38,7 @@ pub(crate) struct Attachments {
 }
 
 impl Attachments {
-    /// Attaches the configured volumes and checks that this node could open them. Writes nothing to them.
+    /// Checks that this node could open the configured volumes. Writes nothing to them.
     pub(crate) async fn check(config: &Config) -> Result<Self, InstanceError> {
         let mut attachments = Self::default();
         for root in &config.storage.shared_volumes {
@@ -48,7 +48,7 @@ impl Attachments {
                 return Err(shared_volume::Error::Refused(format!("two shared volumes are called \"{name}\"")).into());
             }
             let (provider, id) = volume.provider()?;
-            provider.attach(&id).await?;
+            provider.check_mounted(&id).await?;
             read_setup(&volume, config)?;
             attachments.checked.push((volume, provider));
         }
