@@ -115,3 +115,27 @@ def test_what_cannot_work_is_refused(node):
         f"ALTER TABLE m SET {TTL}": "0A000",
     }
     assert {statement: node.error(statement)[:5] for statement in refused} == refused
+
+
+@pytest.mark.parametrize("key", [", PRIMARY KEY (name, id)", ""])
+def test_protected_rows_are_shown_to_the_owner_and_hold_up_no_other(node, key):
+    node.sql(f"""
+        CREATE TABLE carts (id int UNIQUE, name text, at date{key}); CREATE ROLE stranger LOGIN;
+        CREATE TABLE orders (cart int REFERENCES carts (id) DEFERRABLE INITIALLY DEFERRED);
+        INSERT INTO carts SELECT n, 'it''s', '2000-01-01' FROM generate_series(1, 1200) n; INSERT INTO orders VALUES (1), (2), (1100);
+        ALTER TABLE carts SET {TTL}""")
+    await_rows(node, "sharddb.undeleted_rows WHERE table_name = 'carts' AND total = 3 AND error LIKE '%orders_cart_fkey%'", 3)
+    assert node.sql("SELECT id FROM carts ORDER BY 1") == [(1,), (2,), (1100,)]
+    assert node.value("SELECT min(key) FROM sharddb.undeleted_rows").startswith("(name, id)=(it's, 1)" if key else "(ctid)=")
+    assert node.sql("TABLE sharddb.undeleted_rows", user="stranger") == []
+    node.sql("DROP TABLE orders")
+    await_rows(node, "sharddb.undeleted_rows", 0)
+    assert node.sql("TABLE carts") == []
+    node.sql("DROP TABLE carts; DROP ROLE stranger")
+
+
+def test_forced_row_security_keeps_no_row(node):
+    node.sql(f"""
+        CREATE ROLE tenant; CREATE TABLE tokens (at date) WITH {TTL}; ALTER TABLE tokens OWNER TO tenant;
+        ALTER TABLE tokens ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; INSERT INTO tokens VALUES ('2000-01-01'), (now())""")
+    await_rows(node, "tokens", 1)

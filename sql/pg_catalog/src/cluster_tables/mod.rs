@@ -11,6 +11,7 @@ mod shards;
 use std::cell::LazyCell;
 
 use catalog::TableDescriptor;
+use catalog_store::undeleted::UndeletedRows;
 use kv::ReplicaChecksum;
 use sql_error::SqlResult;
 use types::{Datum, Oid};
@@ -60,6 +61,10 @@ pub async fn rows(name: &str, store: &catalog_store::Store, source: &Source<'_>)
             };
             client.certificates().await.into_iter().map(row).collect()
         }
+        "undeleted_rows" => {
+            let tables = catalog_store::records::all::<UndeletedRows>(client).await?;
+            tables.iter().filter_map(|rows| undeleted(rows, source)).flatten().collect()
+        }
         "planned_jobs" => {
             (1..).zip(&cluster.plan().await?).map(|(step, job)| jobs::planned(step, job, &owners)).collect()
         }
@@ -69,6 +74,17 @@ pub async fn rows(name: &str, store: &catalog_store::Store, source: &Source<'_>)
         }
         _ => return Ok(None),
     }))
+}
+
+/// Keys and errors hold a table's values, so only its owner sees them.
+fn undeleted(rows: &UndeletedRows, source: &Source<'_>) -> Option<Rows> {
+    source.catalog.database().filter(|database| database.oid == rows.database)?;
+    let table = source.catalog.table(rows.table).filter(|table| source.rights().has_role(table.owner))?;
+    let row = |(key, error): &(String, String)| {
+        let (key, error) = (Datum::text(key.as_str()), Datum::text(error.as_str()));
+        vec![Datum::Oid(table.oid.0), table_name(Some(table)), key, error, number(rows.count)]
+    };
+    Some(rows.first.iter().map(row).collect())
 }
 
 /// A replica, with the table that its shard begins with.
