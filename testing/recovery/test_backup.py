@@ -187,3 +187,27 @@ def test_an_incremental_is_small_and_memory_is_bounded(full, tmp_path):
             print(f"{rows} rows: {first['bytes']} and {second['bytes']} bytes; peak {peaks[-1] >> 20} MiB, restore {restored >> 20} MiB")
             assert second["bytes"] < 0.05 * first["bytes"]
     assert peaks[-1] < 2 * peaks[0]
+
+
+def test_what_is_restored_has_its_sequences_colocation_rules_and_role_settings(node, database, tmp_path):
+    node.sql(f"""
+        CREATE TABLE customers (id int PRIMARY KEY) WITH (shards = 3); CREATE TABLE log (code text); CREATE TABLE gone (code text);
+        CREATE TABLE invoices (customer int, code text, PRIMARY KEY (customer, code)) WITH (colocate_with = customers);
+        CREATE SEQUENCE numbers OWNED BY invoices.code; ALTER TABLE invoices ALTER code SET DEFAULT 'INV-' || nextval('numbers');
+        CREATE RULE logged AS ON DELETE TO invoices DO ALSO INSERT INTO log VALUES (OLD.code);
+        CREATE RULE lost AS ON DELETE TO invoices DO ALSO INSERT INTO gone VALUES (OLD.code);
+        INSERT INTO invoices VALUES (1); CREATE ROLE cashier LOGIN; ALTER ROLE cashier IN DATABASE {database} SET work_mem = '9MB'""", database)
+    node.sql(f"BACKUP DATABASE {database} TO '{tmp_path}'")
+    node.sql("DROP TABLE invoices, gone", database)
+    for name in ("invoices", "twin"):
+        node.sql(f"RESTORE TABLE invoices AS {name} FROM '{tmp_path}'", database)
+    position = node.value("SELECT nextval('numbers')", database)
+    node.sql("INSERT INTO twin VALUES (2), (3); DELETE FROM twin WHERE customer = 1", database)
+    assert node.value("INSERT INTO invoices VALUES (2) RETURNING code", database) == f"INV-{position + 1}"
+    assert node.sql("TABLE log", database) == [("INV-1",)]
+    assert node.sql("SELECT tablename, rulename FROM pg_rules WHERE schemaname = 'public' ORDER BY 1", database) == [("invoices", "logged"), ("twin", "logged")]
+    assert node.tool("pg_dump", database, "--schema-only").count("colocate_with=public.customers") == 3
+
+    node.sql(f"DROP DATABASE {database}")
+    node.sql(f"RESTORE DATABASE {database} FROM '{tmp_path}'")
+    assert node.sql("SHOW work_mem", database, "cashier") == [("9MB",)]

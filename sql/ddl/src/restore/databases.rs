@@ -157,6 +157,12 @@ impl Planner<'_, '_> {
             None => self.changes.new_oid().await?,
         };
         let home = database.oid;
+        for role in self.source_roles().iter().filter(|_| owner.is_none()) {
+            let Some(here) = self.changes.draft.catalog.role(&role.name) else { continue };
+            for (_, name, value) in role.settings.iter().filter(|(database, ..)| *database == former) {
+                self.plan.role_settings.entry(here.oid).or_default().push((home, name.clone(), value.clone()));
+            }
+        }
         self.plan.needed.extend(owner);
         self.plan.replaced.extend(replaces);
         self.plan.databases.push((former, home, database.owner));

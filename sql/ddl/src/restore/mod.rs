@@ -15,7 +15,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use catalog::{Descriptor, TableDescriptor};
+use catalog::{Descriptor, RoleDescriptor, TableDescriptor};
 use catalog_store::{
     POSTGRES_DATABASE, changed_concurrently, descriptor_key,
     history::{CatalogImage, Versions},
@@ -57,6 +57,8 @@ struct Plan {
     databases: Vec<(Oid, Oid, Oid)>,
     /// OIDs of the roles that there will be, by their former ones.
     roles: HashMap<Oid, Oid>,
+    /// What roles of this cluster had set in the restored databases, as `RoleDescriptor::settings` has it.
+    role_settings: HashMap<Oid, Vec<(Oid, String, String)>>,
     /// Objects of this cluster that the new ones refer to.
     needed: BTreeSet<Oid>,
     /// See `DatabaseDescriptor::first_free_id`.
@@ -138,6 +140,13 @@ fn store(changes: &mut Changes<'_>, plan: &Plan, is_own_database: bool) -> SqlRe
             true => changes.put_as_given(object)?,
             false => changes.txn.kv.put_guarded(descriptor_key(*home, object.oid()), catalog_store::encode(&object)?),
         }
+    }
+    for (role, settings) in &plan.role_settings {
+        let Some(Descriptor::Role(role)) = changes.draft.catalog.get(*role) else { continue };
+        let mut role = RoleDescriptor::clone(role);
+        role.settings.retain(|own| !settings.iter().any(|restored| (own.0, &own.1) == (restored.0, &restored.1)));
+        role.settings.extend_from_slice(settings);
+        changes.put_as_given(Descriptor::Role(role.into()))?;
     }
     for (sequence, position) in &plan.positions {
         changes.txn.kv.put_guarded(catalog_store::sequence_key(*sequence), position.clone());

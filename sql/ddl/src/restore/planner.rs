@@ -1,6 +1,6 @@
 //! What restoring a database and restoring a table have in common: roles, OIDs and storage.
 //!
-//! Roles are matched by name. One that exists is left as it is.
+//! Roles are matched by name. One that exists is left as it is, but for its settings in restored databases.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -23,7 +23,7 @@ pub(super) struct Planner<'p, 'c> {
     /// Former OIDs of the roles that restored objects name.
     used_roles: BTreeSet<Oid>,
     /// New ids of colocation groups by their former ones.
-    groups: HashMap<u32, u32>,
+    pub(super) groups: HashMap<u32, u32>,
     pub(super) plan: Plan,
 }
 
@@ -49,7 +49,7 @@ impl<'p, 'c> Planner<'p, 'c> {
         Ok(self.plan)
     }
 
-    fn source_roles(&self) -> Vec<Arc<RoleDescriptor>> {
+    pub(super) fn source_roles(&self) -> Vec<Arc<RoleDescriptor>> {
         let role =
             |object: &Descriptor| if let Descriptor::Role(role) = object { Some(Arc::clone(role)) } else { None };
         self.shared.objects().filter_map(role).collect()

@@ -1,13 +1,19 @@
-//! Restoring one table into a database that exists, with its indexes, checks, policies and own sequences.
+//! Restoring one table into a database that exists, with its indexes, checks, policies, rules and own sequences.
 //!
-//! What ties it to other tables is left out, since those have moved on.
+//! Foreign keys, triggers and inheritance are left out, since other tables have moved on.
 
 use std::sync::Arc;
 
-use catalog::{Catalog, ConstraintKind, Descriptor, SequenceDescriptor, TableDescriptor, TypeKind};
+use catalog::{
+    Catalog, ConstraintKind, Descriptor, RuleDescriptor, SequenceDescriptor, Sharding, TableDescriptor, TypeKind,
+};
 use catalog_store::{defining_oid, jobs::RestoredTable};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Oid, renumbering::Renumbering};
+use types::{
+    Oid,
+    quote::{quote_identifier, quote_literal},
+    renumbering::Renumbering,
+};
 
 use super::planner::{Planner, oids_in};
 use crate::{copy_database::is_own, names};
@@ -27,7 +33,7 @@ impl Planner<'_, '_> {
         if self.changes.draft.relation_exists(schema, &asked.new_name) {
             return Err(taken(&asked.new_name));
         }
-        let alone = Descriptor::Table(self.without_ties(&old).into());
+        let alone = Descriptor::Table(self.without_ties(&catalog, &old).into());
         let mut renumbering = self.map_roles().await?;
         renumbering.insert(old.schema, schema);
         self.plan.needed.insert(schema);
@@ -39,7 +45,7 @@ impl Planner<'_, '_> {
             match object {
                 Descriptor::Sequence(sequence) if sequence.owned_by.is_some_and(|(table, _)| table == old.oid) => {
                     renumbering.insert(sequence.oid, self.changes.new_oid().await?);
-                    self.add_sequence(sequence, &mut new, &mut renumbering)?;
+                    self.add_sequence(&catalog, sequence, &mut new, &mut renumbering)?;
                 }
                 Descriptor::Comment(comment) if own.contains(&comment.object) => {
                     renumbering.insert(comment.oid, self.changes.new_oid().await?);
@@ -49,16 +55,16 @@ impl Planner<'_, '_> {
                 _ => {}
             }
         }
+        self.rejoin_group(&catalog, &old, &mut new);
         self.add_table(asked.into, &old, new).await
     }
 
-    fn without_ties(&mut self, table: &TableDescriptor) -> TableDescriptor {
+    fn without_ties(&mut self, catalog: &Catalog, table: &TableDescriptor) -> TableDescriptor {
         let mut alone = table.clone();
         alone.constraints.retain(|constraint| !matches!(constraint.kind, ConstraintKind::ForeignKey { .. }));
         let lost = [
             ("foreign keys", alone.constraints.len() < table.constraints.len()),
             ("triggers", !table.triggers.is_empty()),
-            ("rules", !table.rules.is_empty()),
             ("parents", !table.family.parents.is_empty()),
         ];
         for (what, _) in lost.into_iter().filter(|(_, has_any)| *has_any) {
@@ -113,6 +119,40 @@ impl Planner<'_, '_> {
         Ok(own)
     }
 
+    /// Puts the table beside those that it was colocated with, if one of them is still spread as it was.
+    fn rejoin_group(&mut self, catalog: &Catalog, old: &TableDescriptor, new: &mut TableDescriptor) {
+        let (Sharding::Hash { group: former, .. }, Sharding::Hash { shards: own_shards, .. }) =
+            (&old.sharding, &mut new.sharding)
+        else {
+            return;
+        };
+        let mut had_peers = false;
+        for object in catalog.objects().filter(|object| object.oid() != old.oid) {
+            let Descriptor::Table(then) = object else { continue };
+            if !matches!(&then.sharding, Sharding::Hash { group, .. } if group == former) {
+                continue;
+            }
+            had_peers = true;
+            let schema = catalog.schema_name(then.schema).unwrap_or_default();
+            if let Some(Descriptor::Table(here)) = self.changes.draft.catalog.relation(schema, &then.name)
+                && let Sharding::Hash { shards, group, .. } = &here.sharding
+                && group.slots == former.slots
+                && hashed_types(here) == hashed_types(then)
+            {
+                *own_shards = *shards;
+                (new.replication_factor, new.placement) = (here.replication_factor, here.placement.clone());
+                self.groups.insert(former.id, group.id);
+                self.plan.needed.insert(here.oid);
+                return;
+            }
+        }
+        if had_peers {
+            self.plan
+                .notices
+                .push(format!("table \"{}\" is no longer colocated with the tables that it was", new.name));
+        }
+    }
+
     /// Names that were made of the table's follow it, and those that are taken get a number.
     fn rename_indexes(&self, former_name: &str, table: &mut TableDescriptor) {
         for at in 0..table.indexes.len() {
@@ -141,6 +181,7 @@ impl Planner<'_, '_> {
 
     fn add_sequence(
         &mut self,
+        catalog: &Catalog,
         old: &Arc<SequenceDescriptor>,
         table: &mut TableDescriptor,
         renumbering: &mut Renumbering,
@@ -148,18 +189,35 @@ impl Planner<'_, '_> {
         let Descriptor::Sequence(new) = self.renumbered(&Descriptor::Sequence(Arc::clone(old)), renumbering)? else {
             return Ok(());
         };
-        let Some(at) = old.owned_by.and_then(|(_, column)| table.position(column)) else { return Ok(()) };
+        let Some((former, column)) = old.owned_by else { return Ok(()) };
+        let (Some(former), Some(at)) = (catalog.table(former), table.position(column)) else { return Ok(()) };
         let draft = &self.changes.draft;
-        let name = draft.choose_relation_name(table.schema, &table.name, Some(&table.columns[at].name), "seq");
+        let follows_table = former.name != table.name && old.name.starts_with(&format!("{}_", former.name));
+        let is_own = old.name == table.name || names::has_index(table, &old.name);
+        let name = match follows_table || is_own || draft.relation_exists(table.schema, &old.name) {
+            true => draft.choose_relation_name(table.schema, &table.name, Some(&table.columns[at].name), "seq"),
+            false => old.name.clone(),
+        };
         let new = SequenceDescriptor { name, schema: table.schema, ..Arc::unwrap_or_clone(new) };
-        let default = &mut table.columns[at].default;
-        if default.as_ref().is_some_and(|text| text.starts_with("nextval(") && text.ends_with("::regclass)")) {
-            *default = Some(draft.nextval_text(&new));
+        let qualified = |catalog: &Catalog, sequence: &SequenceDescriptor| {
+            let schema = catalog.schema_name(sequence.schema).unwrap_or_default();
+            format!("{}.{}", quote_identifier(schema), quote_identifier(&sequence.name))
+        };
+        let call = |name: &str| format!("nextval({}", quote_literal(name));
+        let before = [call(&qualified(catalog, old)), call(&quote_identifier(&old.name))];
+        let after = call(&qualified(&draft.catalog, &new));
+        for default in table.columns.iter_mut().filter_map(|column| column.default.as_mut()) {
+            *default = default.replace(&before[0], &after).replace(&before[1], &after);
         }
         self.plan.positions.push((new.oid, self.source.image().position(old.oid)?));
         self.plan.objects.push((draft.actor.database, Descriptor::Sequence(new.into())));
         Ok(())
     }
+}
+
+fn hashed_types(table: &TableDescriptor) -> Vec<Oid> {
+    let columns = if let Sharding::Hash { columns, .. } = &table.sharding { &columns[..] } else { &[] };
+    columns.iter().filter_map(|id| table.column(*id)).map(|column| column.sql_type.oid).collect()
 }
 
 fn taken(name: &str) -> SqlError {
