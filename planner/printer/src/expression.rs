@@ -1,6 +1,6 @@
 //! Expressions.
 
-use functions::Function;
+use functions::{Function, shown};
 use plan::{Expr, SubqueryKind, same::same};
 use types::{CastContext, Datum, FormatSettings, Oid, SqlType};
 
@@ -269,7 +269,7 @@ impl<'a> Writer<'a> {
         }
         // What the binder has added is not said.
         let args = if functions::is_enum_support(function) { &args[..function.args.len()] } else { args };
-        match (function.operator, args) {
+        match (function.operator.map(|_| shown::operator(function, self.format)), args) {
             (Some(symbol), [left, right]) => self.bracketed(|writer| {
                 writer.operand(left, true, expr);
                 writer.push(&format!(" {symbol} "));
@@ -280,7 +280,7 @@ impl<'a> Writer<'a> {
                 writer.operand(input, true, expr);
             }),
             _ if self.worded_call(expr, function.name, args) => {}
-            _ => self.named(&types::quote::quote_identifier(function.name), args),
+            _ => self.named(&shown::function(function, self.format), args),
         }
     }
 
@@ -373,7 +373,7 @@ impl<'a> Writer<'a> {
     fn quantified(&mut self, expr: &Expr, input: &Expr, operator: &Function, all: bool, array: &Expr) {
         self.bracketed(|writer| {
             writer.operand(input, true, expr);
-            let symbol = operator.operator.unwrap_or(operator.name);
+            let symbol = shown::operator(operator, writer.format);
             writer.push(&format!(" {symbol} {} (", if all { "ALL" } else { "ANY" }));
             writer.operand(array, true, expr);
             // With its type nobody takes it for a subquery that answers several values.

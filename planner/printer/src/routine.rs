@@ -72,5 +72,6 @@ pub fn show_trigger_condition(
 fn written(expr: &plan::Expr, names: &dyn Names, pretty: bool, context: &BindContext<'_>) -> SqlResult<String> {
     let mut writer = Writer::new(names, pretty, &context.eval.format, 0);
     writer.expr(expr, false);
-    writer.finish().ok_or_else(|| SqlError::unsupported("showing this expression"))
+    let text = writer.finish().ok_or_else(|| SqlError::unsupported("showing this expression"))?;
+    Ok(crate::spelled(text, context))
 }

@@ -46,7 +46,7 @@ impl Writer<'_> {
             }
             ("COLLATE", [text, Expr::Constant { value: Datum::Text(name), .. }]) => self.bracketed(|writer| {
                 writer.operand(text, true, expr);
-                writer.push(&format!(" COLLATE {}", types::quote::quote_identifier(name)));
+                writer.push(&format!(" COLLATE {}", functions::shown::collation(name, writer.format)));
             }),
             ("COLLATION FOR", [value, ..]) => self.between_words(&["COLLATION FOR (", ")"], &[value]),
             ("AT TIME ZONE", [zone, moment]) => {

@@ -57,6 +57,7 @@ pub use enums::is_enum_support;
 pub(crate) use enums::value_of as enum_value_of;
 pub use extension::{
     EXTENSIONS, Extension, Extensions, MODDATETIME, extension_functions, extension_named, hstore_assign, hstore_of_row,
+    shown,
 };
 pub(crate) use extension::{hstore_from_array, hstore_to_json, hstore_to_jsonb};
 pub use geometry::{shape_assign, subscript_type, subscripted};

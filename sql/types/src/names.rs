@@ -37,6 +37,10 @@ pub trait Names: Any + Debug + Send + Sync {
     fn check_domain(&self, domain: Oid, value: &Datum) -> SqlResult<()>;
     /// Text with the names of the types that [`type_name`](crate::type_names::type_name) has marked.
     fn spell<'t>(&self, text: &'t str) -> Cow<'t, str>;
+    /// The schema of an extension with a dot behind it, or nothing if its members are found without that.
+    fn extension_prefix(&self, extension: &str) -> String;
+    /// A collation's name, with its schema if that is not on the search path.
+    fn collation_shown(&self, name: &str) -> String;
     /// Whether both are of one session and role, with one search path.
     fn is_same(&self, other: &dyn Names) -> bool;
 }

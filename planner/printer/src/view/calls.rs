@@ -102,7 +102,7 @@ impl<'a, 's> ScopeNames<'a, 's> {
             true => String::new(),
             false => format!(" ORDER BY {}", self.keys(&call.order_by)),
         };
-        let name = types::quote::quote_identifier(call.function.name);
+        let name = functions::shown::aggregate(call.function, self.format);
         format!("{name}({distinct}{args}{order}){}", self.filter(call.filter.as_ref()))
     }
 
@@ -110,7 +110,7 @@ impl<'a, 's> ScopeNames<'a, 's> {
         let Some(over) = over else { return self.give_up() };
         let (name, star) = match &call.function {
             WindowFunction::Aggregate(function) => {
-                (types::quote::quote_identifier(function.name), call.args.is_empty())
+                (functions::shown::aggregate(function, self.format).into(), call.args.is_empty())
             }
             WindowFunction::Builtin(name) => (types::quote::quote_identifier(name), false),
             WindowFunction::Own(calls) => match calls.first() {

@@ -15,6 +15,7 @@ mod isn;
 mod ltree;
 mod openpgp;
 mod passwords;
+pub mod shown;
 mod statements;
 mod tablefunc;
 pub(crate) mod trigram;

@@ -63,10 +63,14 @@ fn decorated(
     let mut out = index_key_text(env, table, column, pretty)?;
     if let Some(collation) = &column.collation {
         out.push_str(" COLLATE ");
-        out.push_str(&quote_identifier(collation));
+        out.push_str(&crate::shown::collation(collation, &env.format));
     }
     if let Some(class) = &column.operator_class {
         out.push(' ');
+        let extension = builtin::operator_class_named(index.method, class).and_then(builtin::extension_of_class);
+        out.extend(
+            env.format.names.as_ref().zip(extension).map(|(names, extension)| names.extension_prefix(extension)),
+        );
         out.push_str(&quote_identifier(class));
         if !column.class_options.is_empty() {
             out.push_str(&format!(" ({})", storage_options(&column.class_options)));

@@ -94,6 +94,12 @@ impl ObjectNames {
         Some(Arc::new(Self::of(env)?))
     }
 
+    /// A schema with a dot behind it, unless it is on the search path.
+    pub(super) fn prefix(&self, schema: Option<&str>) -> String {
+        let schema = schema.filter(|schema| !self.path.iter().any(|known| known == schema));
+        schema.map_or_else(String::new, |schema| format!("{}.", types::quote::quote_identifier(schema)))
+    }
+
     /// The catalog as the running statement sees it.
     pub fn catalog(&self) -> Arc<Catalog> {
         self.host.catalog()

@@ -62,7 +62,7 @@ fn key_definition(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
 fn comparison(env: &EvalContext, catalog: &Catalog, key: &PartitionKey) -> String {
     let mut shown = String::new();
     if let Some(collation) = &key.collation {
-        shown = format!(" COLLATE {}", quote_identifier(collation));
+        shown = format!(" COLLATE {}", crate::shown::collation(collation, &env.format));
     }
     let own = |class: Oid| {
         let mut schemas = catalog.extended_schemas();

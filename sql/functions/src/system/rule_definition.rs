@@ -15,7 +15,7 @@ pub fn rule_definition(env: &EvalContext, catalog: &Catalog, oid: Oid, pretty: b
             _ => return None,
         };
         let rule = rules.iter().find(|rule| rule.oid == oid)?;
-        Some(own_rule(rule, &relation(env, catalog, (object.oid(), schema, name), pretty)?))
+        Some(with_type_names(env, &own_rule(rule, &relation(env, catalog, (object.oid(), schema, name), pretty)?)))
     };
     catalog.objects().find_map(own).or_else(|| view_rule(env, catalog, oid, pretty))
 }
@@ -30,6 +30,20 @@ fn relation(
         true => object_name(env, Oid::REGCLASS, oid.0),
         false => format!("{}.{}", quote_identifier(catalog.schema_name(schema)?), quote_identifier(name)),
     })
+}
+
+/// Stored text names user-defined types by their OIDs, so that they can be renamed.
+fn with_type_names(env: &EvalContext, text: &str) -> String {
+    const PINNED: &str = "pg_catalog.\"type ";
+    let mut parts = text.split(PINNED);
+    let mut out = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.split_once('"').and_then(|(oid, rest)| Some((oid.parse().ok()?, rest))) {
+            Some((oid, rest)) => out.extend([&object_name(env, Oid::REGTYPE, oid), rest]),
+            None => out.extend([PINNED, part]),
+        }
+    }
+    out
 }
 
 /// A condition with one pair of brackets around all of it.

@@ -10,6 +10,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid, SqlType,
     names::Names,
+    quote::quote_identifier,
     type_names::{CLOSE, OPEN, type_name},
 };
 
@@ -116,6 +117,18 @@ impl Names for ObjectNames {
         }
         out.push_str(rest);
         Cow::Owned(out)
+    }
+
+    fn extension_prefix(&self, extension: &str) -> String {
+        let catalog = self.catalog();
+        let home = catalog.extended_schemas().find(|schema| schema.extensions.iter().any(|own| own.name == extension));
+        self.prefix(home.map(|schema| schema.name.as_str()))
+    }
+
+    fn collation_shown(&self, name: &str) -> String {
+        let catalog = self.catalog();
+        self.prefix(catalog.collation(name).and_then(|(schema, _)| catalog.schema_name(schema)))
+            + &quote_identifier(name)
     }
 
     fn is_same(&self, other: &dyn Names) -> bool {
