@@ -1,27 +1,31 @@
-//! What the source must allow, and its roles and schema here.
+//! What the source must allow, and its schema here.
+//!
+//! The comment on the source's publication records which statements of its dump have been run here. So a later run finds what the
+//! source has gained or lost since.
 
-use std::process::Command;
+use std::{collections::BTreeMap, process::Command};
 
 use client::{ClientError, Connection};
+use ring::digest::{SHA256, digest};
 use types::quote::{quote_identifier, quote_literal};
 
-use super::{CommandError, column};
+use super::{CommandError, NAME_PREFIX, column};
 
 /// Characters of a statement that name it in a report.
 const SHOWN_MAX: usize = 100;
 
-const OWN_TABLES: &str = "FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \
+pub(super) const OWN_TABLES: &str = "FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \
     WHERE relkind = 'r' AND nspname !~ '^pg_' AND nspname <> 'information_schema'";
 
 /// What has to be changed at the source before it can publish all its tables.
-pub(super) async fn obstacles(source: &mut Connection, slot: &str) -> Result<Vec<String>, CommandError> {
+pub(super) async fn obstacles(source: &mut Connection, new_slot: &str) -> Result<Vec<String>, CommandError> {
     // A published table without an identity would refuse the applications' updates and deletions.
     let has_identity = "relreplident = 'f' OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indimmediate \
         AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END)";
     let query = format!(
         "SELECT 'wal_level must be logical, which takes a restart' WHERE current_setting('wal_level') <> 'logical'
-         UNION ALL SELECT 'the replication slot {slot} is left from another import: SELECT pg_drop_replication_slot(''{slot}'')'
-             FROM pg_replication_slots WHERE slot_name = '{slot}'
+         UNION ALL SELECT 'the replication slot {new_slot} is left from another import: SELECT pg_drop_replication_slot(''{new_slot}'')'
+             FROM pg_replication_slots WHERE slot_name = '{new_slot}'
          UNION ALL SELECT format('a table is unlogged: ALTER TABLE %I.%I SET LOGGED', nspname, relname) {OWN_TABLES} AND relpersistence = 'u'
          UNION ALL SELECT format('a table has no primary key: ALTER TABLE %I.%I REPLICA IDENTITY FULL', nspname, relname) {OWN_TABLES}
              AND NOT ({has_identity})"
@@ -51,64 +55,129 @@ pub(super) async fn create_database(
     Ok(home.query(&create).await.map(drop)?)
 }
 
-/// Makes the roles and the schema in a transaction that it leaves open. Answers what cannot be moved.
-pub(super) async fn try_schema(
-    source: &mut Connection,
-    target: &mut Connection,
-    url: &str,
-) -> Result<Vec<String>, CommandError> {
-    if !column(target, super::finish::TABLES).await?.is_empty() {
-        let database = &target.target().database;
-        return Err(CommandError::Given(format!(
-            "database {database} has tables already; name another one in the URL of --sql-addr"
-        )));
-    }
-    let count = "SELECT count(*) || ' large objects, which logical replication does not carry' FROM pg_largeobject_metadata HAVING count(*) > 0";
-    let mut unsupported = column(source, count).await?;
-    let statements = [roles(source, target).await?, dump(source, url)?].concat();
-    target.query("BEGIN").await?;
-    for statement in statements {
-        // By itself: nothing of a text with a syntax error is run.
-        target.query("SAVEPOINT object").await?;
-        match target.query(&format!("{statement}\n; RELEASE object")).await {
-            Ok(_) => {}
-            Err(ClientError::Server(report)) => {
-                target.query("ROLLBACK TO object; RELEASE object").await?;
-                let words =
-                    statement.split_whitespace().take_while(|word| *word != "PASSWORD").collect::<Vec<_>>().join(" ");
-                unsupported.push(format!("{}: {}", words.chars().take(SHOWN_MAX).collect::<String>(), report.message));
-            }
-            Err(error) => return Err(error.into()),
-        }
-    }
-    Ok(unsupported)
+/// The start of a statement, to name it in a report.
+pub(super) fn shown(statement: &str) -> String {
+    let statement = statement.split_inclusive(" PASSWORD").next().unwrap_or_default();
+    statement.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(SHOWN_MAX).collect()
 }
 
-/// Statements that make the roles which the target lacks, with their memberships. Only a superuser can read their passwords.
-async fn roles(source: &mut Connection, target: &mut Connection) -> Result<Vec<String>, CommandError> {
-    let existing = column(target, "SELECT quote_literal(rolname) FROM pg_roles").await?.join(", ");
-    let is_new = format!("r.rolname !~ '^pg_' AND r.rolname NOT IN ({existing})");
-    let reads_passwords = source.value("SELECT has_table_privilege('pg_authid', 'SELECT')").await? == "t";
-    let (table, password) = if reads_passwords { ("pg_authid", "rolpassword") } else { ("pg_roles", "NULL::text") };
-    let flags =
-        [("super", "SUPERUSER"), ("inherit", "INHERIT"), ("createrole", "CREATEROLE"), ("createdb", "CREATEDB")];
-    let flags =
-        flags.into_iter().chain([("canlogin", "LOGIN"), ("replication", "REPLICATION"), ("bypassrls", "BYPASSRLS")]);
-    let flags: String =
-        flags.map(|(column, word)| format!("CASE WHEN rol{column} THEN '{word}' ELSE 'NO{word}' END, ")).collect();
-    let query = format!(
-        "SELECT concat_ws(' ', 'CREATE ROLE', quote_ident(rolname), {flags} 'CONNECTION LIMIT', rolconnlimit,
-             'VALID UNTIL ' || quote_literal(rolvaliduntil), 'PASSWORD ' || quote_literal({password})) FROM {table} r WHERE {is_new};
-         SELECT DISTINCT format('GRANT %I TO %I', g.rolname, r.rolname) || CASE WHEN admin_option THEN ' WITH ADMIN OPTION' ELSE '' END
-             FROM pg_auth_members JOIN pg_roles g ON g.oid = roleid JOIN pg_roles r ON r.oid = member WHERE {is_new}"
-    );
-    column(source, &query).await
+/// Runs a statement in the open transaction. Answers a report if it is refused.
+pub(super) async fn attempt(target: &mut Connection, statement: &str) -> Result<Option<String>, CommandError> {
+    // By itself: nothing of a text with a syntax error is run.
+    target.query("SAVEPOINT object").await?;
+    match target.query(&format!("{statement}\n; RELEASE object")).await {
+        Ok(_) => Ok(None),
+        Err(ClientError::Server(report)) => {
+            target.query("ROLLBACK TO object; RELEASE object").await?;
+            Ok(Some(format!("{}: {}", shown(statement), report.message)))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// When a statement is run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    BeforeCopy,
+    /// Old rows may break a constraint that is NOT VALID.
+    AfterCopy,
+}
+
+impl Phase {
+    /// `None` for a statement that prepares the session for the others.
+    fn of(statement: &str) -> Option<Self> {
+        let starts = |starts: &[&str]| starts.iter().any(|start| statement.starts_with(start));
+        let is_late = statement.ends_with(" NOT VALID") || starts(&["COMMENT ON CONSTRAINT "]);
+        let phase = if is_late { Self::AfterCopy } else { Self::BeforeCopy };
+        (!starts(&["SET ", "RESET ", "SELECT pg_catalog.set_config("])).then_some(phase)
+    }
+}
+
+fn hash(statement: &str) -> String {
+    digest(&SHA256, statement.as_bytes()).as_ref()[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The hashes of the statements that have been tried, and whether each has succeeded.
+#[derive(Clone, Default)]
+pub(super) struct Record(BTreeMap<String, bool>);
+
+impl Record {
+    const HEADING: &str = "Statements that sharddb import has run (+) or skipped (-):";
+
+    /// `None` if an earlier release has begun the import.
+    pub(super) async fn read(source: &mut Connection, publication: &str) -> Result<Option<Self>, CommandError> {
+        let query = format!(
+            "SELECT obj_description(oid, 'pg_publication') FROM pg_publication WHERE pubname = '{publication}'"
+        );
+        let comment = source.value(&query).await?;
+        let entry = |word: &str| (word.trim_start_matches(['+', '-']).to_owned(), word.starts_with('+'));
+        Ok(comment.strip_prefix(Self::HEADING).map(|words| Self(words.split_whitespace().map(entry).collect())))
+    }
+
+    /// The statement that stores it.
+    pub(super) fn stored_in(&self, publication: &str) -> String {
+        let words: String =
+            self.0.iter().map(|(hash, has_run)| format!(" {}{hash}", if *has_run { '+' } else { '-' })).collect();
+        format!("COMMENT ON PUBLICATION {publication} IS '{}{words}'", Self::HEADING)
+    }
+
+    /// Forgets the statements that a dump no longer has. Answers how many of them have been run here.
+    pub(super) fn forget_all_but(&mut self, dump: &[String]) -> usize {
+        let mut gone = std::mem::take(&mut self.0);
+        self.0 = dump.iter().filter_map(|statement| gone.remove_entry(&hash(statement))).collect();
+        gone.into_values().filter(|has_run| *has_run).count()
+    }
+
+    /// Takes over what a trial has found not to work.
+    pub(super) fn skip_as(&mut self, trial: Self) {
+        self.0.extend(trial.0.into_iter().filter(|(_, has_run)| !has_run));
+    }
+
+    pub(super) fn skipped<'d>(&self, dump: &'d [String]) -> Vec<&'d String> {
+        dump.iter().filter(|statement| self.0.get(&hash(statement)) == Some(&false)).collect()
+    }
+
+    pub(super) fn untried<'d>(&self, dump: &'d [String], phase: Phase) -> Vec<&'d String> {
+        let is_new =
+            |statement: &&String| Phase::of(statement) == Some(phase) && !self.0.contains_key(&hash(statement));
+        dump.iter().filter(is_new).collect()
+    }
+
+    /// Runs the untried statements of a phase in the open transaction. Answers reports of those that are refused.
+    pub(super) async fn run(
+        &mut self,
+        target: &mut Connection,
+        dump: &[String],
+        phase: Phase,
+    ) -> Result<Vec<String>, CommandError> {
+        let (mut refused, is_first) = (Vec::new(), self.0.is_empty());
+        let mut ordered: Vec<&String> = dump.iter().collect();
+        if !is_first {
+            // A parent that has its indexes already would give a new partition those that the dump makes later.
+            ordered.sort_by_key(|statement| match statement.contains(" ATTACH PARTITION ") {
+                true => ["ALTER TABLE ", "ALTER INDEX "].iter().position(|start| statement.starts_with(start)),
+                false => None,
+            });
+        }
+        for statement in ordered {
+            let (own, hash) = (Phase::of(statement), hash(statement));
+            if own.is_none() {
+                refused.extend(attempt(target, statement).await?.filter(|_| is_first));
+            } else if own == Some(phase) && !self.0.contains_key(&hash) {
+                let report = attempt(target, statement).await?;
+                self.0.insert(hash, report.is_none());
+                // A publication that cannot be made is only named: nothing in the database depends on it.
+                refused.extend(report.filter(|_| statement.split_whitespace().nth(1) != Some("PUBLICATION")));
+            }
+        }
+        Ok(refused)
+    }
 }
 
 /// The statements of `pg_dump --schema-only`.
-fn dump(source: &Connection, url: &str) -> Result<Vec<String>, CommandError> {
+pub(super) fn dump(source: &Connection, url: &str) -> Result<Vec<String>, CommandError> {
     let mut command = Command::new("pg_dump");
-    command.args(["--schema-only", "--no-publications", "--no-subscriptions", "--no-tablespaces", "--no-password"]);
+    command.args(["--schema-only", "--no-subscriptions", "--no-tablespaces", "--no-password"]);
     command.args(["--encoding", "UTF8", "--username", &source.target().user, "--dbname", url]);
     let failed = |why: &dyn std::fmt::Display| {
         CommandError::Given(format!("pg_dump, which reads the source's schema, has failed: {why}"))
@@ -121,5 +190,8 @@ fn dump(source: &Connection, url: &str) -> Result<Vec<String>, CommandError> {
     // These two lines are for psql, and their key is random.
     let key = script.lines().find_map(|line| line.strip_prefix("\\restrict ")).unwrap_or("\0");
     let script = script.replace(&format!("\\restrict {key}\n"), "").replace(&format!("\\unrestrict {key}\n"), "");
-    parser::statement_texts(&script).map_err(|error| failed(&error))
+    let mut statements = parser::statement_texts(&script).map_err(|error| failed(&error))?;
+    let own = ["CREATE", "ALTER", "COMMENT ON"].map(|verb| format!("{verb} PUBLICATION {NAME_PREFIX}"));
+    statements.retain(|statement| !own.iter().any(|start| statement.starts_with(start)));
+    Ok(statements)
 }
