@@ -74,6 +74,7 @@ def test_an_application_moves_in(application, monkeypatch):
         if there != here:
             # PostgreSQL itself words some CHECK constraints differently once it has read them from a dump.
             with postgresql() as restored:
+                restored.sql("CREATE ROLE keeper")
                 run(restored.command("psql", "postgres", "-Xq", "-v", "ON_ERROR_STOP=1"), input=old.tool("pg_dump", database, "--create"))
                 reworded, there = there - dump(restored, database), dump(restored, database)
             print(f"PostgreSQL rewords {len(reworded)} lines")

@@ -219,7 +219,7 @@ def test_a_consumer_that_only_reports_is_kept(node, database):
     for _ in range(50):
         report()
         time.sleep(0.1)
-    kinds = []
+    kinds: list[bytes] = []
     while b"C" not in kinds[-1:]:
         report()
         kinds.append(bytes(wire.get_copy_data(0)[1][25:26]))

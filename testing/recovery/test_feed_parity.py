@@ -6,7 +6,7 @@ import os
 import psycopg
 import pytest
 from pgoutput import until_now
-from random_transactions import READINGS, SCHEMA, Statements
+from random_transactions import READINGS, SCHEMA, Statement, Statements
 from servers import cluster
 
 STORAGE_CHANGES = [
@@ -65,7 +65,7 @@ class Pair:
 
     def comparable(self, messages):
         """Each statement with its changes."""
-        statement = None
+        statement = Statement("")
         contents = (message.content for message in messages if message.content[:3] != ("M", 1, "spacer"))
         for is_change, group in itertools.groupby(contents, lambda content: content[0] in "IUDT"):
             run = list(group)
@@ -81,7 +81,7 @@ def check_positions(messages, xids):
     assert len({message.lsn for message in messages}) == len(messages)
     commits = [message.commit for message in messages if message.content[0] == "B"]
     assert commits == sorted(set(commits))
-    begin, last = None, 0
+    begin, last = messages[0], 0
     for message in messages:
         if message.content[0] == "B":
             begin = message
@@ -110,7 +110,7 @@ def test_random_transactions_give_postgresqls_messages(postgresql, full, size):
                 pair.play(number, statements)
                 if number % (count // len(STORAGE_CHANGES)) == 5 and (change := next(storage_changes, None)):
                     nodes[0].sql(change)
-        kinds = set()
+        kinds: set[str] = set()
         for slot, publications in enumerate(READINGS):
             expected = until_now(postgresql, "postgres", f"slot_{slot}", publications)
             got = until_now(nodes[slot % size], "postgres", f"slot_{slot}", publications)

@@ -15,6 +15,7 @@ class Relay(http.server.BaseHTTPRequestHandler):
     """Passes requests on to S3. Each first meets a dropped connection and then a lost answer; one begins an outage."""
 
     protocol_version = "HTTP/1.1"
+    server: "Store"
 
     def do_GET(self):
         store, body = self.server, self.rfile.read(int(self.headers.get("Content-Length", 0)))
@@ -52,11 +53,19 @@ class Relay(http.server.BaseHTTPRequestHandler):
         pass
 
 
+class Store(http.server.ThreadingHTTPServer):
+    def __init__(self, s3, outage_seconds):
+        super().__init__(("127.0.0.1", 0), Relay)
+        self.upstream, self.outage_seconds, self.lock = s3.endpoint.removeprefix("http://"), outage_seconds, threading.Lock()
+        self.tries: Counter[tuple[str, str]] = Counter()
+        # The outage begins once so many files have been asked for with this method.
+        self.outage_at: tuple[str, int] | None = None
+        self.back_at, self.refused = 0.0, 0
+
+
 @contextmanager
 def failing(s3, outage_seconds):
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay) as store:
-        store.upstream, store.outage_seconds = s3.endpoint.removeprefix("http://"), outage_seconds
-        store.lock, store.tries, store.outage_at, store.back_at, store.refused = threading.Lock(), Counter(), None, 0, 0
+    with Store(s3, outage_seconds) as store:
         threading.Thread(target=store.serve_forever).start()
         try:
             yield store
