@@ -16,7 +16,10 @@ use parking_lot::Mutex;
 use proto::Timestamp;
 use storage::{Batch, Cf, Operation, Span};
 
-use crate::mvcc::{Tally, split_version};
+use crate::{
+    journal_tails::JournalTails,
+    mvcc::{Tally, split_version},
+};
 
 /// A written key costs garbage collection at most one bucket, and a bucket costs about a thousandth of its size in memory.
 pub(crate) const BUCKET_BYTES: u64 = 128 << 10;
@@ -53,6 +56,8 @@ pub(crate) struct Buckets {
     seen: (u64, bool),
     /// The batch that the engine may have already, and that is not noted yet. Apply writes one at a time.
     writing: Option<Arc<Batch>>,
+    /// Begun by the first entry of a journal while no bucket is a guess, and dropped whenever versions come other than by `note`.
+    tails: Option<JournalTails>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -161,6 +166,10 @@ impl Buckets {
     fn note<'k>(&mut self, versions: impl Iterator<Item = (&'k [u8], Timestamp, usize)>) {
         let mut position = 0;
         for (key, ts, bytes) in versions {
+            if proto::is_journal(key) && (self.tails.is_some() || self.guesses == 0) {
+                let newest = || self.list.iter().map(|bucket| bucket.newest).max().unwrap_or_default();
+                self.tails.get_or_insert_with(|| JournalTails::after(newest())).note(key, ts);
+            }
             let end = self.end_of(position);
             if *key < self.list[position].start[..] || (!end.is_empty() && *key >= end[..]) {
                 position = self.position(key);
@@ -178,6 +187,21 @@ impl Buckets {
     fn being_written(&self, since: Timestamp) -> BTreeSet<usize> {
         let newer = self.writing.iter().flat_map(|batch| versions_of(batch)).filter(|(_, ts, _)| *ts > since);
         newer.map(|(key, ..)| self.position(key)).collect()
+    }
+
+    /// A span without what is known to be no newer than a timestamp at its start; `None` if nothing is left.
+    fn tail_of(&self, span: &Span, since: Timestamp) -> Option<Span> {
+        let place = proto::table_part(&span.start);
+        // The index after the journal's is where its span ends.
+        let is_one_journal = proto::is_journal(&span.start)
+            && span.end[..] <= [place, &(proto::JOURNAL_INDEX + 1).to_be_bytes()].concat()[..]
+            && !span.end.is_empty();
+        let bounds = self.tails.as_ref().filter(|_| is_one_journal).and_then(|tails| tails.lower_bounds(place, since));
+        let Some(bounds) = bounds else { return Some(span.clone()) };
+        let writing = self.writing.iter().flat_map(|batch| versions_of(batch));
+        let writing = writing.filter(|(key, ts, _)| *ts > since && span.contains(key)).map(|(key, ..)| key);
+        let start = bounds.chain(writing).min()?.max(&span.start[..]);
+        (start < &span.end[..]).then(|| Span::new(start, &span.end[..]))
     }
 
     /// Makes a bucket start at a key inside the span; answers its position.
@@ -215,7 +239,7 @@ impl Histogram {
         let mut buckets = self.0.lock();
         let generation = buckets.generation + 1;
         let outcome = change(&mut buckets);
-        *buckets = Buckets { generation, ..std::mem::take(&mut *buckets).summed() };
+        *buckets = Buckets { generation, tails: None, ..std::mem::take(&mut *buckets).summed() };
         outcome
     }
 
@@ -314,6 +338,7 @@ impl Histogram {
     /// The parts of a span that may have versions after a timestamp.
     pub(crate) fn written_after(&self, span: &Span, since: Timestamp) -> Vec<Span> {
         let buckets = self.0.lock();
+        let Some(span) = &buckets.tail_of(span, since) else { return Vec::new() };
         let onward = buckets.list.iter().enumerate().skip(buckets.position(&span.start));
         let inside = onward.take_while(|(_, bucket)| span.end.is_empty() || bucket.start[..] < span.end[..]);
         let mut parts: Vec<Span> = Vec::new();
@@ -427,6 +452,27 @@ mod tests {
         assert_eq!(written_after(4), [Span::new("c", "v")]);
         assert_eq!(written_after(5), [Span::new("c", "g"), Span::new("m", "v")]);
         assert_eq!(written_after(9), []);
+    }
+
+    #[test]
+    fn a_search_in_a_journal_skips_old_entries_and_misses_no_late_one() {
+        let key = |rest: &[u32]| [&[100], rest].concat().into_iter().flat_map(u32::to_be_bytes).collect::<Vec<u8>>();
+        let entry = |number: u32| key(&[proto::JOURNAL_INDEX, number]);
+        let (histogram, journal) = (counted(), Span::new(key(&[proto::JOURNAL_INDEX]), key(&[u32::MAX])));
+        histogram.reset(Buckets::guess(&Span::new("", ""), 0));
+        histogram.finish(&histogram.plan(Purpose::Count), vec![vec![tally("", 100)]]);
+        let write = |number, ts| histogram.note([(&entry(number)[..], Timestamp(ts), 10)].into_iter());
+        let start = |since| histogram.written_after(&journal, Timestamp(since)).first().map(|part| part.start.clone());
+        (0..3200).for_each(|number| write(number, 10 + u64::from(number)));
+        assert_eq!([start(3209), start(3200), start(20)], [None, Some(entry(3168)), Some(journal.start.clone())]);
+
+        let mut batch = Batch::default();
+        let late = crate::mvcc::version_key(&entry(7), Timestamp(4000));
+        batch.put(Cf::Data, late.clone(), [2]);
+        histogram.write(&Arc::new(batch), || assert_eq!(start(3209), Some(late.clone())));
+        assert_eq!(start(3209), Some(late));
+        histogram.clear(&Span::new("x", "y"));
+        assert_eq!(start(3209), Some(journal.start.clone()));
     }
 
     #[test]

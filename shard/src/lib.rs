@@ -29,6 +29,7 @@ mod histogram;
 mod housekeeping;
 mod intent_keys;
 mod intent_resolution;
+mod journal_tails;
 mod large;
 mod latches;
 mod liveness;
