@@ -11,6 +11,7 @@ import time
 from collections import defaultdict
 from contextlib import suppress
 from itertools import count
+from pathlib import Path
 
 import psycopg
 from servers import cluster, eventually
@@ -32,7 +33,8 @@ class Connector:
     def start(self, node):
         self.node = node
         with (self.folder / "connector.log").open("a") as log:
-            self.process = subprocess.Popen([sys.executable, "connector.py", str(node.port), self.folder], stdout=log, stderr=log)
+            command = [sys.executable, Path(__file__).with_name("connector.py"), str(node.port), self.folder]
+            self.process = subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log)
 
     def stop(self, is_orderly):
         if is_orderly:
