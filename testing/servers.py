@@ -76,7 +76,7 @@ class Server:
             cursor = connection.execute(text.encode())
             while cursor.nextset():
                 pass
-            return cursor.fetchall() if cursor.description else []
+            return [] if cursor.description is None else cursor.fetchall()
 
     def value(self, text: str, database: str = "postgres") -> Any:
         return self.sql(text, database)[0][0]

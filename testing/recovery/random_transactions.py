@@ -139,5 +139,5 @@ class Statements(random.Random):
             return self.choice([Statement(many, True), Statement("DELETE FROM twins WHERE id >= 100")])
         if kind < 0.89:
             attempt = f"{self.insert(table).text}; PERFORM 1 / {self.randrange(2)}"
-            return Statement(f"DO $$ BEGIN {attempt}; EXCEPTION WHEN OTHERS THEN INSERT INTO audit VALUES (SQLSTATE); END $$", True)
+            return Statement(f"DO $$ BEGIN {attempt}; EXCEPTION WHEN OTHERS THEN INSERT INTO audit VALUES (left(SQLSTATE, 2)); END $$", True)
         return Statement(self.choice(["SAVEPOINT s", "SAVEPOINT s", "ROLLBACK TO s", "RELEASE s"]))
