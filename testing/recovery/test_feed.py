@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
 import psycopg
-from pgoutput import until_now
+from pgoutput import stream, until_now
 from servers import POSTGRESQL, background, cluster, eventually
 
 SUMS = """SELECT (SELECT sum(abalance) FROM pgbench_accounts), (SELECT sum(tbalance) FROM pgbench_tellers),
@@ -225,3 +225,32 @@ def test_a_consumer_that_only_reports_is_kept(node, database):
         kinds.append(bytes(wire.get_copy_data(0)[1][25:26]))
     assert kinds.count(b"I") == 1500
     wire.finish()
+
+
+def test_the_first_slot_waits_for_a_writer_and_the_publication_does_not(node, database):
+    node.sql("CREATE TABLE t (id int PRIMARY KEY)", database)
+    with node.connect(database) as writer, ThreadPoolExecutor() as pool:
+        with writer.transaction():
+            writer.execute("INSERT INTO t VALUES (1)")
+            node.sql("CREATE PUBLICATION p FOR TABLE t", database)
+            slot = pool.submit(node.sql, "SELECT pg_create_logical_replication_slot('first', 'pgoutput')", database)
+            running = "SELECT FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT pg_create%'"
+            eventually("its wait", lambda: node.sql(running))
+            writer.execute("INSERT INTO t VALUES (2)")
+            assert not slot.done()
+        slot.result()
+        writer.execute("INSERT INTO t VALUES (3); DELETE FROM t WHERE id = 3")
+    assert [message.content[0] for message in until_now(node, database, "first", "p")] == list("BIDC")
+
+
+def test_a_slot_without_journals_changes_over_without_a_gap(node, database):
+    """As one from before cluster version 3 does."""
+    node.sql("""CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION p FOR TABLE t;
+        SELECT pg_create_logical_replication_slot('early', 'pgoutput')""", database)
+    node.sql("INSERT INTO t VALUES (2), (1), (3); DELETE FROM t WHERE id = 3", database)
+    with stream(node.url(database), "early", "p") as messages:
+        before = [next(messages).content for _ in range(4)]
+    node.sql("INSERT INTO t VALUES (5), (4)", database)
+    contents = [message.content for message in until_now(node, database, "early", "p")]
+    assert contents[:4] == before
+    assert [content[2][1] for content in contents if content[0] == "I"] == ["1", "2", "5", "4"]

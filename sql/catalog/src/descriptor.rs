@@ -75,6 +75,9 @@ pub struct DatabaseDescriptor {
     /// Set on a restored database, whose objects have OIDs from another cluster: no new object gets one below this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_free_id: Option<u32>,
+    /// Set for good by its first slot that reads journals. Until then a table may be published without having one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_had_slot: bool,
 }
 
 impl DatabaseDescriptor {
@@ -88,6 +91,7 @@ impl DatabaseDescriptor {
             icu_locale: None,
             publications: Vec::new(),
             first_free_id: None,
+            has_had_slot: false,
             ctype: None,
             allow_connections: None,
             is_template: None,

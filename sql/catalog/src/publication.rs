@@ -135,6 +135,11 @@ pub fn is_published(table: &Arc<TableDescriptor>, catalog: &Catalog) -> bool {
     catalog.publications().iter().any(|publication| publication.publishing(table, catalog).is_some())
 }
 
+/// Whether a table must be journaled by the time that it is published.
+pub fn needs_journals(catalog: &Catalog) -> bool {
+    catalog.database().is_some_and(|database| database.has_had_slot)
+}
+
 /// The published tables whose writers record nothing.
 pub fn unjournaled(catalog: &Catalog) -> Vec<Oid> {
     let tables = catalog.objects().filter_map(as_table);

@@ -70,7 +70,8 @@ impl Store {
         self.lock_version(txn, WaitPolicy::Block, 0).await?;
         let own = self.catalog().rebase(own).await?.ok_or_else(changed_concurrently)?;
         // One transaction has made a publication, and the other a table that falls under it.
-        let has_journals = self.client().cluster_version() >= ClusterVersion::JOURNALS;
+        let has_journals = self.client().cluster_version() >= ClusterVersion::JOURNALS
+            && catalog::publication::needs_journals(&own.catalog);
         if has_journals && !catalog::publication::newly_published(&own.committed().catalog, &own.catalog).is_empty() {
             return Err(changed_concurrently());
         }

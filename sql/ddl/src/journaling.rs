@@ -1,19 +1,21 @@
 //! Keeping published tables journaled, and telling the journal what a statement has changed.
 //!
-//! A table becomes journaled under a lock that waits for its writers, with a new version. So every transaction that commits after a
-//! publication has recorded all its changes of that publication's tables.
+//! A table becomes journaled under a lock that waits for its writers, with a new version. The first slot of a database does
+//! that for the tables that are published by then. As in PostgreSQL, it is the slot that waits for open transactions.
 //!
 //! # Invariants
-//! * At cluster version 3 no commit publishes a table that is not journaled. `Store::validate` checks that against concurrent DDL.
-//! * A table that was published at version 2 is journaled before a slot first reads the journal.
+//! * Once a database has had a slot, no commit publishes a table that is not journaled. `Store::validate` checks that against concurrent DDL.
+//! * A table that was published earlier is journaled before the position at which a slot first reads journals.
 
 use std::sync::{Arc, atomic::AtomicU64};
 
 use access::rows::{Recorder, TableScanner, journal_of, wire_span};
-use catalog::{Catalog, Descriptor, Difference, TableDescriptor, key, publication, row::RowDecoder};
+use catalog::{
+    Catalog, DatabaseDescriptor, Descriptor, Difference, TableDescriptor, key, publication, row::RowDecoder,
+};
 use catalog_store::journal::{CatalogStep, Entry, Step, Truncate};
 use proto::{ClusterVersion, TxnId, kv::WaitPolicy};
-use sql_error::{SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{Changes, Env, SystemChange, is_outdated};
@@ -36,6 +38,9 @@ pub(crate) async fn finish(changes: &mut Changes<'_>) -> SqlResult<()> {
     let after = changes.draft.catalog.clone();
     for table in publication::newly_published(&before, &after) {
         if changes.base.committed().catalog.table(table.oid).is_some() {
+            if !publication::needs_journals(&after) {
+                continue;
+            }
             freeze(changes, table, WaitPolicy::Block).await?;
         }
         set_journaled(changes, table, true)?;
@@ -120,14 +125,55 @@ pub struct Requester {
     pub txn: TxnId,
 }
 
+/// Sees to it that every table which is or will be published in a database is journaled.
+#[boxed::future]
+pub async fn journal_for_slot(env: &dyn Env, requester: Requester) -> SqlResult<()> {
+    let mut failures = 0;
+    loop {
+        let mut change = beside(env, requester);
+        let mut changes = change.begin().await?;
+        changes.draft.actor.lock_timeout_ms = requester.lock_timeout_ms;
+        if publication::needs_journals(&changes.draft.catalog) {
+            let tables = publication::unjournaled(&changes.draft.catalog);
+            drop(changes);
+            change.kv.rollback().await;
+            return journal_ahead(env, requester, tables).await;
+        }
+        let noted = match note_slot(changes).await {
+            Ok(()) => change.commit().await,
+            failed => failed,
+        };
+        match noted {
+            Err(error) if error.state() == SqlState::SerializationFailure && failures < ATTEMPTS_MAX => failures += 1,
+            noted => noted?,
+        }
+    }
+}
+
+async fn note_slot(mut changes: Changes<'_>) -> SqlResult<()> {
+    // It may have published a table, which nobody can journal before it commits.
+    if let Some((gid, _)) = changes.prepared.first() {
+        return Err(catalog_store::prepared_transactions::not_available("pg_publication", gid));
+    }
+    let database = changes.draft.catalog.database().ok_or_else(|| SqlError::internal("a slot without a database"))?;
+    let database = DatabaseDescriptor { has_had_slot: true, ..DatabaseDescriptor::clone(database) };
+    changes.put(Descriptor::Database(Arc::new(database)))?;
+    changes.finish().await
+}
+
+fn beside(env: &dyn Env, requester: Requester) -> SystemChange<'_> {
+    let mut change = SystemChange::new(env, requester.database);
+    change.kv.stand_beside(Arc::new(AtomicU64::new(requester.txn.0)));
+    change
+}
+
 /// Journals tables in transactions of their own. None waits for the writers of one table while it keeps those of another waiting,
 /// which could deadlock with an application that writes both.
 #[boxed::future]
-pub async fn journal_ahead(env: &dyn Env, requester: Requester, mut tables: Vec<Oid>) -> SqlResult<()> {
+pub(crate) async fn journal_ahead(env: &dyn Env, requester: Requester, mut tables: Vec<Oid>) -> SqlResult<()> {
     let mut failures = 0;
     while !tables.is_empty() {
-        let mut change = SystemChange::new(env, requester.database);
-        change.kv.stand_beside(Arc::new(AtomicU64::new(requester.txn.0)));
+        let mut change = beside(env, requester);
         let mut changes = change.begin().await?;
         changes.draft.actor.lock_timeout_ms = requester.lock_timeout_ms;
         match journal_some(changes, &tables).await {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{
     Descriptor, PublicationDescriptor, PublishedActions, is_publishable,
-    publication::newly_published,
+    publication::{needs_journals, newly_published},
     rights::{Privileges, denied, must_own},
     temporary::TEMP_SCHEMA_PREFIX,
 };
@@ -67,7 +67,7 @@ impl Changes<'_> {
     /// Has the tables that a statement publishes journaled beforehand if it can, and the statement run again then. Otherwise its
     /// own transaction locks them.
     async fn journal_published(&mut self, holds_nothing: bool) -> SqlResult<()> {
-        if self.store.client().cluster_version() < ClusterVersion::JOURNALS {
+        if self.store.client().cluster_version() < ClusterVersion::JOURNALS || !needs_journals(&self.draft.catalog) {
             return Ok(());
         }
         // It may have made a table, which nobody can journal before it commits.

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use catalog::{RoleDescriptor, rights::Rights};
-use ddl::journaling::{Requester, journal_ahead};
+use catalog::{RoleDescriptor, publication, rights::Rights};
+use ddl::journaling::{Requester, journal_for_slot};
 use functions::EvalContext;
 use futures::future::BoxFuture;
 use plan::{Field, RoutineCall};
@@ -141,8 +141,15 @@ impl Session {
     async fn create_slot(&mut self, name: &str, plugin: &str, temporary: bool) -> SqlResult<kv::SnapshotPin> {
         self.walsender.has_temporary_slots |= temporary;
         let session = temporary.then(|| self.state.process_id());
-        let has_journals =
-            unjournaled(&self.state.engine, self.state.database).await?.is_some_and(|tables| tables.is_empty());
+        let (engine, database) = (&self.state.engine, self.state.database);
+        let has_journals = match self.state.txn.as_ref().map(|txn| (txn.kv.id(), txn.kv.has_writes())) {
+            // It could wait for itself. PostgreSQL refuses that; here the slot may have only net effects until its first connection.
+            Some((_, true)) => {
+                let catalog = &engine.catalog().get(database).await?.catalog;
+                publication::needs_journals(catalog) && publication::unjournaled(catalog).is_empty()
+            }
+            txn => prepare_journals(engine, database, txn.unwrap_or_default().0).await?,
+        };
         slots::create(self.state.engine.client(), name, (self.state.database, plugin), session, has_journals).await
     }
 
@@ -175,12 +182,8 @@ impl Session {
         }
         let (client, database, host) = (self.state.engine.client(), self.state.database, Arc::clone(&self.state.host));
         let mut slot = ActiveSlot::acquire(client, slot, database, self.state.process_id()).await?;
-        if let Some(tables) = unjournaled(&self.state.engine, database).await? {
-            let requester = Requester { database, lock_timeout_ms: 0, txn: TxnId::default() };
-            journal_ahead(&self.state.engine, requester, tables).await?;
-            if slot.journal_from().is_none() {
-                slot.begin_journals().await?;
-            }
+        if slot.journal_from().is_none() && prepare_journals(&self.state.engine, database, TxnId::default()).await? {
+            slot.begin_journals().await?;
         }
         let on_catalog =
             Box::new(move |catalog: &_| host.snapshot.store(Arc::new(snapshot.with_changes(Arc::clone(catalog)))));
@@ -247,12 +250,12 @@ impl Session {
     }
 }
 
-/// The published tables of a database that have yet to be journaled; `None` while the cluster's version has no journals.
-async fn unjournaled(engine: &crate::Engine, database: Oid) -> SqlResult<Option<Vec<Oid>>> {
+/// Has the published tables of a database journaled. Answers false while the cluster's version has no journals.
+async fn prepare_journals(engine: &crate::Engine, database: Oid, txn: TxnId) -> SqlResult<bool> {
     if engine.client().cluster_version() < ClusterVersion::JOURNALS {
-        return Ok(None);
+        return Ok(false);
     }
-    Ok(Some(catalog::publication::unjournaled(&engine.catalog().get(database).await?.catalog)))
+    journal_for_slot(engine, Requester { database, lock_timeout_ms: 0, txn }).await.map(|()| true)
 }
 
 async fn system_identifier(client: &kv::Client) -> SqlResult<String> {
