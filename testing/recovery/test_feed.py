@@ -254,3 +254,11 @@ def test_a_slot_without_journals_changes_over_without_a_gap(node, database):
     contents = [message.content for message in until_now(node, database, "early", "p")]
     assert contents[:4] == before
     assert [content[2][1] for content in contents if content[0] == "I"] == ["1", "2", "5", "4"]
+
+
+def test_a_change_that_a_publication_could_not_send_is_refused(node, database):
+    node.sql("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1); CREATE PUBLICATION p", database)
+    node.sql("SELECT pg_create_logical_replication_slot('strict', 'pgoutput', true)", database)
+    for beside_the_identity in ("WHERE (n > 0)", "(n)"):
+        node.sql(f"ALTER PUBLICATION p SET TABLE t {beside_the_identity}", database)
+        assert [node.error(change, database)[:5] for change in ("UPDATE t SET n = 1", "DELETE FROM t")] == ["42P10"] * 2
