@@ -185,6 +185,31 @@ impl Cache {
         Ok(objects.filter_map(role).collect())
     }
 
+    /// Applies a change that this process has committed on top of version `base`, which spares it reading the change back. If the cache
+    /// is at another version or is being loaded, it catches up as for anybody's change.
+    pub(crate) fn apply_own(
+        &self,
+        (base, version): (CatalogVersion, CatalogVersion),
+        written: Vec<(Id, Option<Bytes>)>,
+        at: Timestamp,
+    ) {
+        let Ok(_one) = self.loading.try_lock() else { return };
+        let known = self.loaded.load_full();
+        if known.row == base.0
+            && let Ok(objects) = decode_all(written)
+        {
+            let (row, databases) = (version.0, known.databases.changed(objects, version.0, true));
+            self.loaded.store(Arc::new(Loaded {
+                version: row,
+                stable: true,
+                row,
+                read_at: at,
+                at: Instant::now(),
+                databases,
+            }));
+        }
+    }
+
     async fn newest(&self) -> SqlResult<Arc<Loaded>> {
         let loaded = self.loaded.load_full();
         if loaded.stable && loaded.version == self.client.catalog_version().0 {
@@ -263,11 +288,11 @@ async fn read_changed(
     let ids: Vec<Id> = changed.into_iter().collect();
     let keys: Vec<Bytes> = ids.iter().map(|(owner, oid)| keys::descriptor_key(*owner, *oid)).collect();
     let stored = if keys.is_empty() { Vec::new() } else { txn.get(&keys).await? };
-    let mut objects = Vec::with_capacity(ids.len());
-    for (id, stored) in ids.into_iter().zip(stored) {
-        objects.push((id, stored.as_deref().map(codec::decode).transpose()?));
-    }
-    Ok(Some(known.databases.changed(objects, version, stable)))
+    Ok(Some(known.databases.changed(decode_all(ids.into_iter().zip(stored))?, version, stable)))
+}
+
+fn decode_all(stored: impl IntoIterator<Item = (Id, Option<Bytes>)>) -> SqlResult<Vec<(Id, Option<Descriptor>)>> {
+    stored.into_iter().map(|(id, stored)| Ok((id, stored.as_deref().map(codec::decode).transpose()?))).collect()
 }
 
 /// Reads every descriptor: a snapshot for each database, of the shared objects and its own.

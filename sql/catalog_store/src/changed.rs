@@ -27,15 +27,19 @@ fn note_key(version: u64) -> Bytes {
 
 /// The note on what a transaction has written, to be committed with it.
 pub(crate) fn note(txn: &kv::Txn, version: u64) -> (Bytes, Bytes) {
-    let (start, end) = keys::descriptor_span();
-    let written = txn.overlay(&Span { start, end });
-    let ids: Vec<Id> = written.iter().filter_map(|write| keys::parse_descriptor_key(&write.key)).collect();
-    // What went to the shards ahead of the commit is not in the buffer any more.
-    let named = !txn.is_large() && ids.len() <= NAMED_MAX;
-    (note_key(version), encode(version, named.then_some(ids)))
+    let ids = written(txn).filter(|written| written.len() <= NAMED_MAX);
+    (note_key(version), encode(version, ids.map(|written| written.into_iter().map(|(id, _)| id).collect())))
 }
 
-/// The same for a version that changes these descriptors.
+/// The descriptors that a transaction has written, as they are stored; `None` if its buffer no longer has them all.
+pub(crate) fn written(txn: &kv::Txn) -> Option<Vec<(Id, Option<Bytes>)>> {
+    let (start, end) = keys::descriptor_span();
+    let writes = txn.overlay(&Span { start, end }).into_iter();
+    let written = writes.filter_map(|write| Some((keys::parse_descriptor_key(&write.key)?, write.value)));
+    (!txn.is_large()).then(|| written.collect())
+}
+
+/// The note for a version that changes these descriptors.
 pub(crate) fn note_on(version: u64, ids: Vec<Id>) -> (Bytes, Bytes) {
     let named = ids.len() <= NAMED_MAX;
     (note_key(version), encode(version, named.then_some(ids)))

@@ -6,7 +6,8 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::OBJECT_OIDS_END;
 
 use crate::{
-    Cache, Snapshot, bootstrap, credentials::Credentials, encode_version, note, sequence::Sequences, version_key,
+    Cache, Snapshot, bootstrap, changed, credentials::Credentials, encode_version, note, sequence::Sequences,
+    version_key,
 };
 
 /// Object ids taken from meta at once: a table needs a few, and taking them is a consensus round.
@@ -82,6 +83,7 @@ impl Store {
             txn.rollback().await;
             return Err(error);
         }
+        let (base, written) = (self.catalog.committed_version().await?, changed::written(&txn));
         let version = self.client.meta().bump_catalog().await?;
         let (key, note) = note(&txn, version.0);
         // An older note has the same place. The version row's lock protects both.
@@ -89,6 +91,9 @@ impl Store {
         txn.put(version_key(), encode_version(version.0));
         txn.fence_shut_tables(version);
         let committed = txn.commit().await?;
+        if let Some((written, at)) = written.zip(committed) {
+            self.catalog.apply_own((base, version), written, at);
+        }
         self.client.announce_catalog().await;
         Ok(committed)
     }
