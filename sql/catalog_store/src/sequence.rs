@@ -24,6 +24,10 @@ const BLOCK_MIN: u64 = 33;
 const BLOCK_MAX: u64 = 4096;
 /// A block that was used up within this time is followed by one twice as large.
 const QUICK: Duration = Duration::from_millis(200);
+/// The same for a block from another node.
+const QUICK_IF_FAR: Duration = Duration::from_secs(10);
+/// Growth after a block from another node that took longer to fetch than to use up.
+const STARVED_GROWTH: u64 = 16;
 
 /// Where a sequence stands: `last_value` and `is_called`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,6 +132,16 @@ struct Block {
     left: u64,
     size: u64,
     filled: Instant,
+    /// How long it took to fetch from another node; zero if it came from this one.
+    latency: Duration,
+}
+
+impl Block {
+    fn next_size(&self, lasted: Duration) -> u64 {
+        let quick = if self.latency.is_zero() { QUICK } else { QUICK_IF_FAR };
+        let growth = [(self.latency, STARVED_GROWTH), (quick, 2)].into_iter().find(|(time, _)| lasted < *time);
+        growth.map_or(BLOCK_MIN, |(_, factor)| (self.size * factor).clamp(BLOCK_MIN, BLOCK_MAX))
+    }
 }
 
 /// Cached blocks of every sequence this process uses.
@@ -245,7 +259,8 @@ impl Sequences {
 
     fn block(&self, sequence: Oid) -> Arc<tokio::sync::Mutex<Block>> {
         let empty = || {
-            let block = Block { next: 0, increment: 0, left: 0, size: 0, filled: Instant::now() };
+            let block =
+                Block { next: 0, increment: 0, left: 0, size: 0, filled: Instant::now(), latency: Duration::ZERO };
             Arc::new(tokio::sync::Mutex::new(block))
         };
         Arc::clone(self.blocks.lock().entry(sequence).or_insert_with(empty))
@@ -254,9 +269,9 @@ impl Sequences {
 
 /// Takes the next block in a transaction of its own.
 async fn fill(store: &Store, database: Oid, sequence: &SequenceDescriptor, block: &mut Block) -> SqlResult<()> {
-    let quick = block.filled.elapsed() < QUICK;
-    let size = if quick { (block.size * 2).clamp(BLOCK_MIN, BLOCK_MAX) } else { BLOCK_MIN };
+    let (began, size) = (Instant::now(), block.next_size(block.filled.elapsed()));
     let key = crate::sequence_key(sequence.oid);
+    let is_near = store.client().is_near(store.client().ranges().route(&key).node);
     let mut txn = store.client().begin(kv::TxnOptions::default());
     let stored = lock_position(&mut txn, &key).await?;
     // Whoever had the lock may have altered the sequence.
@@ -280,7 +295,8 @@ async fn fill(store: &Store, database: Oid, sequence: &SequenceDescriptor, block
     let last = i64::try_from(last).map_err(|_| SqlError::internal("a sequence block leaves int8"))?;
     txn.put(key, Position { value: last, called: true }.encode());
     txn.commit().await?;
-    *block = Block { next: first, increment: sequence.increment, left: count, size, filled: Instant::now() };
+    let latency = if is_near { Duration::ZERO } else { began.elapsed() };
+    *block = Block { next: first, increment: sequence.increment, left: count, size, filled: Instant::now(), latency };
     Ok(())
 }
 
@@ -316,6 +332,14 @@ mod tests {
             acl: None,
             unlogged: None,
         }
+    }
+
+    #[test]
+    fn blocks_grow_with_the_rate_of_their_use() {
+        let latency = Duration::from_millis(30);
+        let block = Block { next: 0, increment: 1, left: 0, size: 100, filled: Instant::now(), latency };
+        let sizes = [1, 100, 1000, 60_000].map(|lasted| block.next_size(Duration::from_millis(lasted)));
+        assert_eq!(sizes, [1600, 200, 200, BLOCK_MIN]);
     }
 
     #[test]
