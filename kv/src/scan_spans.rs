@@ -46,8 +46,10 @@ pub(crate) async fn fetch_each(
         let groups = grouped(client, own, scans);
         let requests: Vec<_> = groups.iter().map(|group| send(client, at, group, scans)).collect();
         for (group, results) in groups.iter().zip(try_join_all(requests).await?) {
-            let Some(mut results) = results.map(Vec::into_iter) else { continue };
-            for (position, part) in &group.parts {
+            // If the route is stale, the group's first scan finds the new one, and the others wait for the next call.
+            let alone = group.parts.iter().map(|(position, _)| *position).min().filter(|_| results.is_none());
+            let mut results = results.unwrap_or_default().into_iter();
+            for (position, part) in group.parts.iter().filter(|(position, _)| Some(*position) != alone) {
                 let span = &scans[*position].0;
                 let Some(kv::ScanResult { rows, rest }) = results.next() else {
                     answers[*position] = Some((Vec::new(), Some(span.clone())));

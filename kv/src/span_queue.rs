@@ -13,6 +13,9 @@ use crate::scan::{Batch, KeyValue, ScanOptions};
 pub const SPANS_AT_ONCE_MAX: usize = 256;
 /// Rows that are asked of a span beside others. It bounds what is read in vain.
 const SHORT_SPAN_ROWS: u32 = 32;
+/// A reader whose batches have so many rows reads everything. It asks more of each span, up to some batches in all.
+const BULK_ROWS_MIN: u32 = 512;
+const BULK_BATCHES: u32 = 4;
 /// By how much the number of spans grows after a round of short ones.
 const WIDENING: usize = 8;
 
@@ -39,9 +42,11 @@ impl SpanQueue {
 
     /// The scans of the next round.
     pub fn next_scans(&self, mut options: ScanOptions) -> impl Iterator<Item = (Span, ScanOptions)> {
-        if self.width.min(self.spans.len()) > 1 && !(1..SHORT_SPAN_ROWS).contains(&options.batch_rows) {
-            options.batch_rows = SHORT_SPAN_ROWS;
-        }
+        options.batch_rows = match (self.width.min(self.spans.len()) as u32, options.batch_rows) {
+            (..=1, rows) | (_, rows @ 1..SHORT_SPAN_ROWS) => rows,
+            (width, rows @ BULK_ROWS_MIN..) => (rows.saturating_mul(BULK_BATCHES) / width).clamp(SHORT_SPAN_ROWS, rows),
+            _ => SHORT_SPAN_ROWS,
+        };
         self.spans.iter().take(self.width).map(move |span| (span.clone(), options))
     }
 
@@ -49,7 +54,7 @@ impl SpanQueue {
     pub fn take(&mut self, answers: impl IntoIterator<Item = Batch>, enough: usize) -> Vec<KeyValue> {
         let (mut rows, mut are_short) = (Vec::new(), !self.is_resumed);
         for (found, rest) in answers {
-            are_short &= rest.is_none() && found.len() < SHORT_SPAN_ROWS as usize;
+            are_short &= rest.is_none() && (self.width > 1 || found.len() < SHORT_SPAN_ROWS as usize);
             match rows.is_empty() {
                 true => rows = found,
                 false => rows.extend(found),
@@ -81,6 +86,10 @@ mod tests {
 
     /// Reads spans with so many rows each. Answers the keys, the rounds, and the rows that were sent.
     fn read(sizes: &[u8], width: usize) -> (Vec<Bytes>, usize, usize) {
+        read_in_batches(sizes, width, 100)
+    }
+
+    fn read_in_batches(sizes: &[u8], width: usize, batch_rows: u32) -> (Vec<Bytes>, usize, usize) {
         let spans = (0..).zip(sizes).map(|(span, size)| Span { start: key(span, 0), end: key(span, *size) });
         let mut queue = SpanQueue::new(spans, width);
         let (mut keys, mut rounds, mut sent) = (Vec::new(), 0, 0);
@@ -90,10 +99,9 @@ mod tests {
                 let rows: Vec<_> = (span.start[1]..to).map(|row| (key(span.start[0], row), Bytes::new())).collect();
                 (rows, (to < span.end[1]).then(|| Span { start: key(span.start[0], to), end: span.end }))
             };
-            let answers: Vec<_> =
-                queue.next_scans(ScanOptions { reverse: false, batch_rows: 100 }).map(answer).collect();
+            let answers: Vec<_> = queue.next_scans(ScanOptions { reverse: false, batch_rows }).map(answer).collect();
             sent += answers.iter().map(|(rows, _)| rows.len()).sum::<usize>();
-            keys.extend(queue.take(answers, 100).into_iter().map(|(key, _)| key));
+            keys.extend(queue.take(answers, batch_rows as usize).into_iter().map(|(key, _)| key));
             rounds += 1;
         }
         (keys, rounds, sent)
@@ -116,6 +124,12 @@ mod tests {
         assert_eq!(read(&[1; 64], 1).1, 3);
         assert_eq!(read(&[180; 64], 1).2, 180 * 64);
         assert_eq!(read(&[180; 64], SPANS_AT_ONCE_MAX).2, 180 * 64 + 63 * SHORT_SPAN_ROWS as usize);
+    }
+
+    #[test]
+    fn a_reader_of_everything_takes_a_round_for_each_batch() {
+        assert_eq!(read_in_batches(&[40; 12], SPANS_AT_ONCE_MAX, BULK_ROWS_MIN).1, 1);
+        assert_eq!(read_in_batches(&[64; 16], SPANS_AT_ONCE_MAX, BULK_ROWS_MIN).1, 2);
     }
 
     #[test]

@@ -46,6 +46,15 @@ impl<T> Formula<T> {
         parts.into_iter().collect::<Option<_>>().map(Self::Any)
     }
 
+    /// Whether no list can spare the reading of another, so that nothing is lost by reading them at once.
+    fn needs_every_list(&self) -> bool {
+        match self {
+            Self::One(_) => true,
+            Self::Any(parts) => parts.iter().all(Self::needs_every_list),
+            Self::All(parts) | Self::AtLeast(_, parts) => matches!(&parts[..], [part] if part.needs_every_list()),
+        }
+    }
+
     fn map<U>(self, change: &mut impl FnMut(T) -> U) -> Formula<U> {
         let mut each = |parts: Vec<Self>| parts.into_iter().map(|part| part.map(change)).collect();
         match self {
@@ -114,7 +123,12 @@ impl Postings {
             self.turn_entries = (self.turn_entries * 4).min(TURN_ENTRIES_MAX);
         }
         let waiting = self.waiting.iter().rev().map(|list| &self.lists[*list]);
-        let together = waiting.clone().take(SPANS_AT_ONCE_MAX).take_while(|list| list.shares > 1).count().max(1);
+        let together = match self.formula.needs_every_list() {
+            true => SPANS_AT_ONCE_MAX.min(ENTRIES_MAX / self.turn_entries as usize),
+            false => 0,
+        };
+        let together =
+            waiting.clone().take(SPANS_AT_ONCE_MAX).take_while(|list| list.shares > 1).count().max(together).max(1);
         let read = |list: &List| Some((list.rest.clone()?, self.turn_entries / list.shares as u32));
         waiting.take(together).map_while(read).collect()
     }
