@@ -6,7 +6,7 @@ use futures::FutureExt;
 use rustix::process::{Resource, getrlimit};
 use session::Engine;
 use sql_error::{SqlError, SqlState};
-use telemetry::trace;
+use telemetry::{round_trips, trace};
 use tokio::{
     io::DuplexStream,
     net::{TcpListener, UnixStream},
@@ -199,7 +199,7 @@ impl Relay {
 
     fn spawn(&self, stream: Stream, client: Relayed) {
         let (shared, peer) = (Arc::clone(&self.shared), Peer::Relayed(client));
-        self.connections.spawn(async move { trace::scope(Box::pin(serve(&shared, stream, peer))).await });
+        self.connections.spawn(async move { serve_observed(&shared, stream, peer).await });
     }
 }
 
@@ -293,10 +293,15 @@ async fn accept(listener: Listener, shared: Arc<Shared>, connections: TaskTracke
         };
         let shared = Arc::clone(&shared);
         connections.spawn(async move {
-            trace::scope(Box::pin(serve(&shared, stream, peer))).await;
+            serve_observed(&shared, stream, peer).await;
             drop(permit);
         });
     }
+}
+
+/// A connection with a trace context and a count of round trips of its own.
+fn serve_observed(shared: &Arc<Shared>, stream: Stream, peer: Peer) -> impl Future<Output = ()> {
+    round_trips::scope(trace::scope(Box::pin(serve(shared, stream, peer))))
 }
 
 /// One connection from its first byte to its last.

@@ -64,13 +64,15 @@ pub(crate) struct Socket {
     pub(crate) output: BytesMut,
     /// The client waits for the output.
     due: bool,
+    /// Where the output begins that is not to be sent yet.
+    withheld: Option<usize>,
     metrics: &'static Metrics,
 }
 
 impl Socket {
     pub(crate) fn new(stream: Stream, metrics: &'static Metrics) -> Self {
         let (input, output) = (BytesMut::with_capacity(BUFFER_BYTES), BytesMut::with_capacity(BUFFER_BYTES));
-        Self { stream, input, output, due: false, metrics }
+        Self { stream, input, output, due: false, withheld: None, metrics }
     }
 
     /// Gives the stream up, for the TLS handshake.
@@ -115,6 +117,18 @@ impl Socket {
         self.due = true;
     }
 
+    /// Keeps back what is written from now on. Answers how much is kept back already.
+    pub(crate) fn withhold(&mut self) -> usize {
+        self.output.len() - *self.withheld.get_or_insert(self.output.len())
+    }
+
+    /// Lets at most so many bytes of it go, and drops the rest.
+    pub(crate) fn release(&mut self, bytes: usize) {
+        if let Some(start) = self.withheld.take() {
+            self.output.truncate(start.saturating_add(bytes));
+        }
+    }
+
     /// Makes room for a message of so many bytes in all; for a long one, as it comes in.
     fn make_room(&mut self, needs: usize) {
         if self.input.is_empty() && self.input.capacity() > KEEP_BYTES && needs < KEEP_BYTES {
@@ -143,14 +157,14 @@ impl Socket {
         if self.due { self.poll_flush(cx) } else { Poll::Ready(Ok(())) }
     }
 
-    /// Sends everything.
+    /// Sends everything that is not withheld.
     pub(crate) fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.output.is_empty() {
+        while let output @ [_, ..] = &self.output[..self.withheld.unwrap_or(self.output.len())] {
             let sent = match &mut self.stream {
-                Stream::Plain(stream) => Pin::new(stream).poll_write(cx, &self.output),
-                Stream::Tls(stream, _) => Pin::new(stream.as_mut()).poll_write(cx, &self.output),
-                Stream::Local(stream) => Pin::new(stream).poll_write(cx, &self.output),
-                Stream::Memory(stream) => Pin::new(stream).poll_write(cx, &self.output),
+                Stream::Plain(stream) => Pin::new(stream).poll_write(cx, output),
+                Stream::Tls(stream, _) => Pin::new(stream.as_mut()).poll_write(cx, output),
+                Stream::Local(stream) => Pin::new(stream).poll_write(cx, output),
+                Stream::Memory(stream) => Pin::new(stream).poll_write(cx, output),
             };
             let sent = ready!(sent)?;
             if sent == 0 {
@@ -158,12 +172,13 @@ impl Socket {
             }
             self.metrics.bytes_sent.add(sent as u64);
             self.output.advance(sent);
+            self.withheld = self.withheld.map(|start| start - sent);
         }
         if let Stream::Tls(stream, _) = &mut self.stream {
             ready!(Pin::new(stream.as_mut()).poll_flush(cx))?;
         }
-        self.due = false;
-        if self.output.capacity() > KEEP_BYTES {
+        self.due &= !self.output.is_empty();
+        if self.output.is_empty() && self.output.capacity() > KEEP_BYTES {
             self.output = BytesMut::with_capacity(BUFFER_BYTES);
         }
         Poll::Ready(Ok(()))

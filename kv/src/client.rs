@@ -7,23 +7,23 @@ use std::{
 
 use arc_swap::Guard;
 use bytes::Bytes;
-use futures::future::try_join_all;
 use proto::{
     CatalogVersion, ClusterVersion, Coordinator, NodeId, Timestamp, TxnId,
     kv::{self, failure, request, response},
 };
+use telemetry::round_trips;
 
 use crate::{
     Error, MetaClient, RangeMap, Result, Route, Transport, Txn, TxnOptions,
     as_of::Past,
     fast_path::FastPath,
     lock_spans::Running,
-    meta_client::TIMESTAMPS_MAX,
     releasing::Releasing,
     retry::{Attempts, Stale},
     router::Router,
     sessions::SessionsHost,
     snapshots::Snapshots,
+    unique_ids::UniqueIds,
 };
 
 /// How long whoever has news waits for other nodes to hear of them.
@@ -45,6 +45,7 @@ pub(crate) struct Inner {
     pub(crate) releasing: Releasing,
     pub(crate) fast_path: FastPath,
     pub(crate) past: Past,
+    unique_ids: UniqueIds,
     /// Commits being resolved in the background: a bound on how far resolving may fall behind.
     pub(crate) resolving: Arc<tokio::sync::Semaphore>,
     /// Number of the newest notification that this process has heard of.
@@ -87,6 +88,7 @@ impl Client {
                 releasing: Releasing::default(),
                 fast_path: FastPath::default(),
                 past: Past::default(),
+                unique_ids: UniqueIds::default(),
                 resolving,
                 notified: Default::default(),
                 sessions: OnceLock::new(),
@@ -109,21 +111,9 @@ impl Client {
         }
     }
 
-    /// Several such timestamps, in ascending order.
-    pub async fn timestamps(&self, count: usize) -> Result<Vec<Timestamp>> {
-        let mut timestamps = Vec::with_capacity(count);
-        while timestamps.len() < count {
-            let some = (count - timestamps.len()).min(TIMESTAMPS_MAX as usize);
-            let Some(first) = self.inner.meta.try_timestamps(some as u64) else { break };
-            timestamps.extend((first.0..).take(some).map(Timestamp));
-        }
-        if timestamps.len() < count {
-            // Asked for together, they come together.
-            let others = (timestamps.len()..count).map(|_| self.timestamp());
-            timestamps.extend(try_join_all(others).await?);
-            timestamps.sort_unstable();
-        }
-        Ok(timestamps)
+    /// Timestamps that nobody else gets, in ascending order. They may have been handed out long ago.
+    pub async fn unique_timestamps(&self, count: usize) -> Result<Vec<Timestamp>> {
+        self.inner.unique_ids.take(self, count).await
     }
 
     /// This process's node, modulo 4096.
@@ -269,15 +259,29 @@ impl Client {
             header.trace_parent = parent.encode();
         }
         // Within a process everybody knows already.
-        if !self.is_near(node) {
+        let wait = (!self.is_near(node)).then(|| {
             header.catalog_version = self.catalog_version().0;
             header.sender = self.inner.coordinator.node;
-        }
+            (round_trips::Wait::begin(), body.name())
+        });
         let answer = self.inner.transport.call(node, kv::Request { header: Some(header), body: Some(body) }).await;
+        if let Some((wait, name)) = wait {
+            wait.end(1 + answer.round_trips, name);
+        }
         if answer.catalog_version != 0 {
             self.inner.meta.note_catalog_version(CatalogVersion(answer.catalog_version));
         }
         answer.body
+    }
+
+    /// Sends releases of locks to their nodes at once. A release that is lost leaves its locks until the transaction is found to have ended.
+    pub(crate) async fn send_releases(&self, txn: TxnId, releases: Vec<(NodeId, kv::ReleaseLocks)>) {
+        if releases.is_empty() {
+            return;
+        }
+        let header = || kv::Header { txn: txn.0, ..kv::Header::default() };
+        let send = |(node, release)| self.exchange(node, header(), request::Body::ReleaseLocks(release));
+        Box::pin(crate::fan_out::fan_out(releases.into_iter().map(send).collect())).await;
     }
 
     /// Tells every node that can be reached of the newest catalog version, so that statements that begin later anywhere see

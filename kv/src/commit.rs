@@ -5,8 +5,8 @@
 
 use ahash::AHashMap;
 use bytes::Bytes;
-use proto::{Timestamp, TxnId, kv};
-use telemetry::{metrics::CommitKind, trace};
+use proto::{LOCKED_ELSEWHERE, Timestamp, TxnId, kv};
+use telemetry::{metrics::CommitKind, round_trips, trace};
 use tokio::sync::{oneshot, watch};
 
 use crate::{
@@ -16,7 +16,10 @@ use crate::{
     lock_spans::LockSpans,
     locks::Grant,
     one_phase::OnePhase,
-    two_phase::{TwoPhase, record_abort, resolve_spans},
+    parallel_commit::Staged,
+    reads::ReadSet,
+    resolver::resolve_spans,
+    two_phase::{Floor, Outcome, TwoPhase, record_abort},
 };
 
 /// Two-phase commits whose intents are not all resolved. At this bound a commit waits for an earlier one.
@@ -116,7 +119,7 @@ impl Txn {
         let (first, last) = self.buffer.ends()?;
         let route = map.route(first);
         let spans_inside = || {
-            self.read_spans.iter().all(|span| {
+            self.reads.spans.iter().all(|span| {
                 route.contains(&span.start) && (route.end.is_empty() || (!span.end.is_empty() && span.end <= route.end))
             })
         };
@@ -127,14 +130,14 @@ impl Txn {
     async fn commit_one_phase(&mut self, route: Route) -> Result<Timestamp> {
         let beginning = self.beginning().await?;
         self.begin_at(beginning);
-        let Changes { writes, locked } = self.take_changes();
+        let Changes { writes, locked, may_guard } = self.take_changes();
         let commit = kv::Commit {
             writes,
             locked,
-            read_spans: self.read_spans.clone(),
+            read_spans: self.reads.spans.clone(),
             snapshot_ts: self.registered_snapshot().map_or(0, |snapshot| snapshot.0),
             min_commit_ts: self.observed.0,
-            handed_out_ts: self.handed_out().0,
+            handed_out_ts: self.commit_floor().0,
             fences: self.fences.clone(),
             retried: false,
         };
@@ -149,7 +152,7 @@ impl Txn {
             // The range was cut: the writes may belong to several shards now.
             Ok(None) => {
                 let kv::Commit { writes, locked, .. } = attempts.into_commit();
-                self.two_phase(Changes { writes, locked }).await
+                self.two_phase(Changes { writes, locked, may_guard }).await
             }
             Err(error) => {
                 self.undo().await;
@@ -169,29 +172,41 @@ impl Txn {
         let keys = task.writes.iter().map(|write| &write.key).chain(task.locked.iter().map(|locked| &locked.key));
         let (keys, has_tables) = (keys.cloned().collect(), !task.shut_tables.is_empty());
         let ((answer, answered), (holding, released)) = (oneshot::channel(), watch::channel(()));
-        tokio::spawn(trace::scope(async move {
-            task.run(answer).await;
-            drop((permit, holding));
-        }));
+        let wait = round_trips::Wait::begin();
+        tokio::spawn(trace::scope(round_trips::scope(async move {
+            task.run(Outcome(answer), holding).await;
+            drop(permit);
+        })));
         let outcome = answered.await;
         self.client.inner.releasing.add(keys, has_tables, released);
-        outcome.unwrap_or_else(|_| Err(Error::CommitUnknown { reason: "the commit task ended".to_owned() }))
+        let (result, count) =
+            outcome.map_err(|_| Error::CommitUnknown { reason: "the commit task ended".to_owned() })?;
+        wait.end(count, "distributed commit");
+        result
     }
 
     /// Hands everything that the transaction has done to a task of its own.
     pub(crate) fn hand_over(&mut self, changes: Changes) -> Result<TwoPhase> {
         let flushed = self.flushed.take();
-        let first = changes.writes.first().map(|write| write.key.clone());
+        // One whose version the transaction knows, if there is one.
+        let known = changes.writes.iter().find(|write| write.locked_version != LOCKED_ELSEWHERE || !changes.may_guard);
+        let first = known.or(changes.writes.first()).map(|write| write.key.clone());
         let Some(primary) = flushed.as_ref().map(|flushed| flushed.primary.clone()).or(first) else {
             return Err(Error::Internal("a two-phase commit without writes".to_owned()));
         };
-        let read_spans = std::mem::take(&mut self.read_spans);
+        let mut reads = std::mem::take(&mut self.reads);
+        if self.options.isolation != Isolation::Serializable {
+            reads = ReadSet::default();
+        }
+        let is_plain = flushed.is_none() && self.fences.is_empty() && self.shut_tables.is_empty();
         Ok(TwoPhase {
+            staged: is_plain.then(|| Staged::of(&self.client, &changes, &reads)).flatten(),
+            floor: (is_plain && known.is_some()).then(|| Floor::of(self)).flatten(),
             client: self.client.clone(),
             id: self.id,
             primary,
             writes: changes.writes,
-            read_spans: if self.options.isolation == Isolation::Serializable { read_spans } else { Vec::new() },
+            read_spans: reads.spans,
             locked: changes.locked,
             snapshot: self.registered_snapshot().unwrap_or(Timestamp::ZERO),
             fences: std::mem::take(&mut self.fences),
@@ -205,19 +220,22 @@ impl Txn {
     /// Takes out what a commit is about.
     pub(crate) fn take_changes(&mut self) -> Changes {
         assert!(self.claim.is_none(), "a claim or load is settled before the transaction commits");
+        let may_guard = self.locks.values().any(|grant| grant.mode != kv::LockMode::KeyShare);
         let writes = self.buffer.take_all().into_iter().map(|write| with_grant(&mut self.locks, write)).collect();
         let locked = |(key, Grant { version, tenure, .. })| kv::LockedKey { key, locked_version: version, tenure };
         let mut locked: Vec<kv::LockedKey> = std::mem::take(&mut self.locks).into_iter().map(locked).collect();
         locked.sort_unstable_by(|a, b| a.key.cmp(&b.key));
-        Changes { writes, locked }
+        Changes { writes, locked, may_guard }
     }
 }
 
 /// What a commit is about, in key order.
 pub(crate) struct Changes {
-    writes: Vec<kv::Write>,
+    pub(crate) writes: Vec<kv::Write>,
     /// Keys locked but not written.
-    locked: Vec<kv::LockedKey>,
+    pub(crate) locked: Vec<kv::LockedKey>,
+    /// It holds a lock that can protect other keys. Otherwise the keys that it writes without a lock are new.
+    may_guard: bool,
 }
 
 /// A write as requests carry it, with the lock on its key, which is taken out.

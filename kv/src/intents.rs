@@ -19,8 +19,8 @@ use proto::{
 use tokio::task::AbortHandle;
 
 use crate::{
-    Attempts, Client, Result, Route, Txn, buffer::Buffered, client::Routed, commit::with_grant, order::sort_by_key,
-    reads::point_span, retry::Stale,
+    Attempts, Client, Prefetch, Result, Route, Txn, buffer::Buffered, client::Routed, commit::with_grant,
+    order::sort_by_key, reads::point_span, retry::Stale,
 };
 
 /// Buffer size from which writes are flushed. One consensus round carries a few MiB well; more would delay others.
@@ -86,6 +86,8 @@ impl Txn {
 
     /// Sends the buffer as intents. Only without open savepoints.
     pub(crate) async fn flush_buffer(&mut self) -> Result<()> {
+        // Its versions would be outdated by the intents.
+        Prefetch::of(self).end().await;
         let begun_ms = self.client.timestamp().await?.millis();
         let writes = self.buffer.take();
         let Some(first) = writes.keys().next().cloned() else { return Ok(()) };

@@ -9,7 +9,7 @@
 //! 2. [`Txn::get`] and [`Txn::scan`] read at the statement's snapshot, the own buffered writes laid over it.
 //! 3. [`Txn::lock`] takes row locks at the shards' leaders; [`Txn::put`] and [`Txn::delete`] only buffer.
 //! 4. [`Txn::commit`] sends one request when one shard was written (one-phase commit). Otherwise it prepares every
-//!    shard in parallel. Mostly that is all, and the record of the transaction follows in the background. With reads to
+//!    shard in parallel. Mostly that is all, and the record of the transaction follows in the background. With ranges to
 //!    validate (SERIALIZABLE) it fixes the commit timestamp above every answer, validates, and writes the commit record at
 //!    the primary's shard before it answers. The intents are resolved in the background.
 //!
@@ -27,12 +27,15 @@ mod deletions;
 mod error;
 mod exclusive_locks;
 mod export;
+mod fan_out;
 mod fast_path;
 mod history;
 mod intents;
 mod journal;
 mod loads;
+mod lock_requests;
 mod lock_spans;
+mod lock_tables;
 mod locks;
 mod lost_shards;
 mod merge;
@@ -45,12 +48,14 @@ mod order;
 mod packed;
 mod parallel_commit;
 mod pipelined_inserts;
+mod prefetch;
 mod prepared;
 mod prior_locks;
 mod reads;
 mod releasing;
 mod replicas;
 mod replicated_locks;
+mod resolver;
 mod retry;
 mod router;
 mod row_size;
@@ -58,7 +63,6 @@ mod savepoint;
 mod scan;
 mod scan_spans;
 mod sessions;
-mod skip_locked;
 mod snapshot_reader;
 mod snapshots;
 mod sorted_runs;
@@ -69,6 +73,7 @@ mod tiling;
 mod transport;
 mod two_phase;
 mod txn;
+mod unique_ids;
 mod validation;
 
 pub use buffer::OwnWrites;
@@ -85,6 +90,7 @@ pub use lost_shards::{is_partly_in, reachable_parts};
 pub use meta_client::MetaClient;
 pub use packed::PackedKeys;
 pub use pipelined_inserts::NewKey;
+pub use prefetch::{Lookahead, Prefetch, WantedLocks};
 pub use prepared::{Preparation, Standing};
 pub use prior_locks::PriorLocks;
 pub use replicas::CopyProgress;

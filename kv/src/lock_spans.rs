@@ -12,7 +12,7 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 use proto::{
-    NodeId, TxnId,
+    NodeId, Timestamp, TxnId,
     kv::{self, request},
 };
 
@@ -56,13 +56,8 @@ impl Run {
         self.client.inner.running.part(self.txn).lock().remove(&self.txn).unwrap_or_default()
     }
 
-    /// Releases some keys, or everything.
-    async fn release(&self, nodes: &[NodeId], keys: &[bytes::Bytes]) {
-        for node in nodes {
-            let header = kv::Header { txn: self.txn.0, ..kv::Header::default() };
-            let release = kv::ReleaseLocks { keys: keys.to_vec(), ..kv::ReleaseLocks::default() };
-            self.client.exchange(*node, header, request::Body::ReleaseLocks(release)).await;
-        }
+    async fn release(&self, nodes: &[NodeId], release: &kv::ReleaseLocks) {
+        self.client.send_releases(self.txn, nodes.iter().map(|node| (*node, release.clone())).collect()).await;
     }
 }
 
@@ -90,13 +85,22 @@ impl LockSpans {
     }
 
     /// Releases everything, but at a node that has done so by itself.
-    pub(crate) async fn release_but(mut self, done: Option<NodeId>) {
+    pub(crate) async fn release_but(self, done: Option<NodeId>) {
+        self.end(done, &kv::ReleaseLocks::default()).await;
+    }
+
+    /// Releases everything, and tells the nodes that the transaction is committed.
+    pub(crate) async fn release_committed(self, commit_ts: Timestamp) {
+        self.end(None, &kv::ReleaseLocks { commit_ts: commit_ts.0, ..kv::ReleaseLocks::default() }).await;
+    }
+
+    async fn end(mut self, done: Option<NodeId>, release: &kv::ReleaseLocks) {
         let Some(run) = &self.run else { return };
         self.nodes.retain(|node| Some(*node) != done);
-        run.release(&self.nodes, &[]).await;
+        run.release(&self.nodes, release).await;
         let mut others = run.end();
         others.retain(|node| Some(*node) != done && !self.nodes.contains(node));
-        run.release(&others, &[]).await;
+        run.release(&others, release).await;
     }
 
     /// Every node that may have locks of the transaction, as far as is known.
@@ -114,7 +118,7 @@ impl LockSpans {
     /// Releases some keys. Where they went with their shard's lead, they stay until the transaction ends.
     pub(crate) async fn release_keys(&self, keys: &[bytes::Bytes]) {
         if let Some(run) = &self.run {
-            run.release(&self.nodes, keys).await;
+            run.release(&self.nodes, &kv::ReleaseLocks { keys: keys.to_vec(), ..kv::ReleaseLocks::default() }).await;
         }
     }
 }

@@ -1,22 +1,18 @@
-//! Row and table locks of a transaction.
+//! Row locks of a transaction.
 
-use std::{collections::hash_map::Entry, sync::atomic::Ordering};
+use std::collections::hash_map::Entry;
 
 use ahash::AHashSet;
 use bytes::Bytes;
 use proto::{
-    ClusterVersion, LOCKED_ELSEWHERE, TableMode, Timestamp,
-    kv::{self, LockMode, TableStep, WaitPolicy, request, response},
+    ClusterVersion, LOCKED_ELSEWHERE, Timestamp,
+    kv::{self, LockMode, WaitPolicy, request},
 };
 
 use crate::{
-    Attempts, Error, Result, SnapshotPin, Txn,
-    client::{Routed, unexpected},
-    reads::group_by_route,
+    Error, Prefetch, Result, Txn,
+    lock_requests::{self, Answer, Granted, LockBatch, Until},
 };
-
-/// Keys of one lock request: a bound on what one answer carries.
-const LOCK_KEYS_MAX: usize = 1024;
 
 /// How rows are locked.
 #[derive(Clone, Copy, Debug)]
@@ -27,14 +23,6 @@ pub struct RowLock {
     pub wait: WaitPolicy,
     /// Longest wait in milliseconds; 0 waits without bound.
     pub timeout_ms: u32,
-}
-
-/// How far a list of keys is locked.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Until {
-    End,
-    /// No further than the first wait after a key without a value.
-    Missing,
 }
 
 /// Answer for one key.
@@ -125,9 +113,9 @@ impl Txn {
         Ok(row)
     }
 
-    /// One request for each shard would lock out of order. That is harmless as long as none of them waits.
+    /// Requests to several shards lock out of order, and so does a prefetch. That is harmless as long as nothing waits.
     async fn lock_in_order(&mut self, keys: &[Bytes], lock: RowLock, until: Until) -> Result<Vec<LockedRow>> {
-        if lock.wait != WaitPolicy::Block || keys.len() < 3 || self.is_grouped(keys) {
+        if lock.wait != WaitPolicy::Block || (self.prefetched.is_empty() && self.is_in_one_shard(keys)) {
             return self.lock_rows(keys, lock, until).await;
         }
         let (mut rows, mut left) = (Vec::<LockedRow>::with_capacity(keys.len()), keys);
@@ -141,11 +129,12 @@ impl Txn {
             rows.extend(found.into_iter().take(free));
             (left, count) = (&left[free..], count.saturating_mul(2));
             if free < tried.len() {
-                let kept: AHashSet<&Bytes> = tried[..free].iter().collect();
+                let kept: AHashSet<&Bytes> = tried[..=free].iter().collect();
                 Box::pin(self.restore_locks(prior.without(|key| kept.contains(key)))).await;
                 if until == Until::Missing && rows.iter().any(|row| row.value.is_none()) {
                     break;
                 }
+                Prefetch::of(self).end().await;
                 rows.extend(self.lock_rows(&left[..1], lock, Until::End).await?);
                 (left, count) = (&left[1..], 1);
             }
@@ -153,59 +142,53 @@ impl Txn {
         Ok(rows)
     }
 
-    /// Whether the keys of each shard follow each other.
-    fn is_grouped(&self, keys: &[Bytes]) -> bool {
-        let map = self.client.ranges();
-        let (mut last, mut passed) = (None, AHashSet::new());
-        keys.iter()
-            .map(|key| map.route(key).shard)
-            .all(|shard| last.replace(shard) == Some(shard) || passed.insert(shard))
+    fn is_in_one_shard(&self, keys: &[Bytes]) -> bool {
+        let [first, others @ ..] = keys else { return true };
+        others.is_empty() || {
+            let map = self.client.ranges();
+            let route = map.route(first);
+            others.iter().all(|key| route.contains(key))
+        }
     }
 
     async fn lock_rows(&mut self, keys: &[Bytes], lock: RowLock, until: Until) -> Result<Vec<LockedRow>> {
-        let mut rows: Vec<Option<LockedRow>> = vec![None; keys.len()];
-        let mut attempts = Attempts::default();
-        loop {
-            let missing = keys.iter().enumerate().filter(|(i, _)| rows[*i].is_none());
-            let mut stale = None;
-            'routes: for (route, positions) in group_by_route(&self.client, missing) {
-                self.holdings.note(&self.client, self.id, route.node);
-                for chunk in positions.chunks(LOCK_KEYS_MAX) {
-                    let beside = self.beside.load(Ordering::Relaxed);
-                    let body = lock_request(chunk.iter().map(|i| keys[*i].clone()).collect(), lock, until, beside);
-                    let least = if until == Until::Missing { 1 } else { chunk.len() };
-                    match self.client.send(&route, self.id, body).await? {
-                        Routed::Done(response::Body::Lock(answer))
-                            if (least..=chunk.len()).contains(&answer.rows.len()) =>
-                        {
-                            let is_missing = |row: &kv::LockedRow| row.newest.as_ref().is_some_and(|it| !it.present);
-                            let stops = until == Until::Missing && answer.rows.iter().any(is_missing);
-                            let tenures = (answer.tenure, &answer.unbroken_tenures[..]);
-                            for (i, row) in chunk.iter().zip(answer.rows) {
-                                rows[*i] = Some(self.granted(&keys[*i], row, lock.mode, tenures)?);
-                            }
-                            if stops {
-                                break 'routes;
-                            }
-                        }
-                        Routed::Done(_) => return Err(unexpected("Lock")),
-                        Routed::Stale(reason) => stale = Some(reason),
-                    }
+        let known = |key: &Bytes| match self.has_written(key, lock.mode) {
+            true => Some(Answer::Own),
+            false => self.prefetched.answer(key, lock.mode).cloned().map(Answer::Granted),
+        };
+        let mut batches = [LockBatch { keys, lock, until, answers: keys.iter().map(known).collect() }];
+        lock_requests::request(self, &mut batches).await?;
+        let [LockBatch { answers, .. }] = batches;
+        let mut rows = Vec::with_capacity(keys.len());
+        for (key, answer) in keys.iter().zip(answers) {
+            rows.push(match answer {
+                None => break,
+                // It may have been skipped because its table is being changed, and the guard must be newer than that.
+                Some(Answer::Skipped) => LockedRow::default(),
+                Some(Answer::Own) => self.own_row(key, true).unwrap_or_default(),
+                Some(Answer::Granted(granted)) => {
+                    self.guard(key, lock.mode.table_mode());
+                    self.prefetched.note_grant(key, lock.mode, &granted);
+                    self.granted(key, granted, lock.mode)?
                 }
-            }
-            match stale {
-                None => {
-                    // A row may have been skipped because its table is being changed, and the guard must be newer than that.
-                    let is_locked = |row: &Option<LockedRow>| row.as_ref().is_some_and(|row| row.locked);
-                    keys.iter()
-                        .zip(&rows)
-                        .filter(|(_, row)| is_locked(row))
-                        .for_each(|(key, _)| self.guard(key, lock.mode.table_mode()));
-                    return Ok(rows.into_iter().map_while(|row| row).collect());
-                }
-                Some(reason) => self.client.reroute(&mut attempts, reason).await?,
-            }
+            });
         }
+        Ok(rows)
+    }
+
+    /// Whether it has locked a row in this mode or a stronger one.
+    pub fn holds_row(&self, key: &Bytes, mode: LockMode) -> bool {
+        self.locks.get(key).is_some_and(|grant| grant.mode.with(mode) == grant.mode)
+    }
+
+    /// Whether it has also written the row, so that the shard has nothing to tell. If the lock was lost, the commit finds that out.
+    pub(crate) fn has_written(&self, key: &Bytes, mode: LockMode) -> bool {
+        self.holds_row(key, mode) && self.buffer.get(key).is_some()
+    }
+
+    fn own_row(&self, key: &Bytes, was_held: bool) -> Option<LockedRow> {
+        let value = self.buffer.get(key)?.clone();
+        Some(LockedRow { locked: true, value, was_held, ..LockedRow::default() })
     }
 
     /// The first byte of a locked key's value, with which every stored encoding names its format; 0 if there is no value. `None` if
@@ -221,7 +204,7 @@ impl Txn {
     /// locked. One that [was held](LockedRow::was_held) before may protect what was read then.
     #[boxed::future]
     pub async fn unlock(&mut self, key: &Bytes) -> Result<()> {
-        if self.buffer.get(key).is_some() || self.locks.remove(key).is_none() {
+        if self.buffer.get(key).is_some() || self.locks.remove(key).is_none() || self.prefetched.contains(key) {
             return Ok(());
         }
         let release = kv::ReleaseLocks { keys: vec![key.clone()], ..kv::ReleaseLocks::default() };
@@ -235,125 +218,10 @@ impl Txn {
         self.locks.remove(key);
     }
 
-    /// Waits for every writer of a table and keeps new ones out, on each shard of its spans.
-    #[boxed::future]
-    pub async fn shut_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
-        let is_shut = self.shut_tables.covers(spans);
-        if wait == WaitPolicy::Block && !is_shut && !self.is_in_one_place(spans) {
-            for step in [TableStep::Close, TableStep::Empty] {
-                self.lock_spans(spans, step, wait, timeout_ms).await?;
-            }
-        }
-        if !is_shut {
-            spans.iter().for_each(|span| self.log_table(&span.start, TableMode::Exclusive));
-            self.shut_tables.request(spans);
-        }
-        self.lock_spans(spans, TableStep::Shut, wait, timeout_ms).await?;
-        self.note_table_grant(spans).await
-    }
-
-    async fn note_table_grant(&mut self, spans: &[kv::Span]) -> Result<()> {
-        if !self.shut_tables.covers(spans) {
-            let at = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
-            self.shut_tables.grant(spans, at);
-        }
-        Ok(())
-    }
-
-    fn is_in_one_place(&self, spans: &[kv::Span]) -> bool {
-        matches!(spans, [span] if self.client.ranges().routes(span).len() == 1)
-    }
-
-    /// The same in a way that lets others lock rows, and that several transactions can share.
-    #[boxed::future]
-    pub async fn freeze_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
-        if self.client.cluster_version() < ClusterVersion::OBJECT_LOCKS {
-            return self.shut_table(spans, wait, timeout_ms).await;
-        }
-        if wait != WaitPolicy::Block || self.is_in_one_place(spans) {
-            self.lock_spans(spans, TableStep::Freeze, wait, timeout_ms).await?;
-        } else {
-            // To wait for a writer at one place while another is frozen could deadlock, which shutting avoids.
-            let prior = self.prior_tables(spans.iter().map(|span| &span.start), TableMode::Frozen);
-            match self.lock_spans(spans, TableStep::Freeze, WaitPolicy::Nowait, 0).await {
-                Err(Error::LockNotAvailable { .. }) => {
-                    self.restore_locks(prior).await;
-                    self.shut_table(spans, wait, timeout_ms).await?;
-                }
-                frozen => frozen?,
-            }
-        }
-        self.note_table_grant(spans).await
-    }
-
-    /// Keeps a table from being shut.
-    #[boxed::future]
-    pub async fn share_table(&mut self, span: kv::Span, wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
-        self.lock_span(span, None, wait, timeout_ms).await
-    }
-
-    async fn lock_spans(
-        &mut self,
-        spans: &[kv::Span],
-        step: TableStep,
-        wait: WaitPolicy,
-        timeout_ms: u32,
-    ) -> Result<()> {
-        for span in spans {
-            self.lock_span(span.clone(), Some(step), wait, timeout_ms).await?;
-        }
-        Ok(())
-    }
-
-    async fn lock_span(
-        &mut self,
-        span: kv::Span,
-        step: Option<TableStep>,
-        wait: WaitPolicy,
-        timeout_ms: u32,
-    ) -> Result<()> {
-        let mode = step.map_or(TableMode::Writing, TableMode::from);
-        let (exclusive, step) = (step.is_some(), step.unwrap_or_default().into());
-        self.log_table(&span.start, mode);
-        if wait != WaitPolicy::Block {
-            self.client.inner.releasing.wait(None).await;
-        }
-        let mut rest = Some(span);
-        let mut attempts = Attempts::default();
-        while let Some(span) = rest.take() {
-            let (route, part) = self.client.ranges().routes(&span).swap_remove(0);
-            self.holdings.note(&self.client, self.id, route.node);
-            let (wait, beside) = (wait.into(), self.beside.load(Ordering::Relaxed));
-            let lock = kv::LockTable { span: Some(part.clone()), wait, timeout_ms, exclusive, beside, step };
-            let body = request::Body::LockTable(lock);
-            match self.client.send(&route, self.id, body).await? {
-                Routed::Done(_) => {
-                    self.guard(&part.start, mode);
-                    let done = part.end.is_empty() || (!span.end.is_empty() && part.end >= span.end);
-                    rest = (!done).then(|| kv::Span { start: part.end, end: span.end });
-                }
-                Routed::Stale(reason) => {
-                    self.client.reroute(&mut attempts, reason).await?;
-                    rest = Some(span);
-                }
-            }
-        }
-        Ok(())
-    }
-
     /// Records a grant. The version seen at the first grant is the one the commit checks against. Granted again in another
     /// tenure, the lock may have been lost meanwhile, unless the shard knows better: nobody may have written the key.
-    fn granted(
-        &mut self,
-        key: &Bytes,
-        row: kv::LockedRow,
-        mode: LockMode,
-        (tenure, unbroken): (u64, &[u64]),
-    ) -> Result<LockedRow> {
-        if !row.locked {
-            return Ok(LockedRow::default());
-        }
-        let newest = row.newest.unwrap_or_default();
+    pub(crate) fn granted(&mut self, key: &Bytes, granted: Granted, mode: LockMode) -> Result<LockedRow> {
+        let Granted { newest, may_be_replaced, tenure, unbroken_tenures: unbroken } = granted;
         self.observed = self.observed.max(Timestamp(newest.commit_ts));
         let format = format_of(&newest.value);
         let was_held = match self.locks.entry(key.clone()) {
@@ -371,28 +239,15 @@ impl Txn {
                 true
             }
         };
-        if let Some(own) = self.buffer.get(key) {
-            return Ok(LockedRow { locked: true, value: own.clone(), was_held, ..LockedRow::default() });
+        if let Some(own) = self.own_row(key, was_held) {
+            return Ok(own);
         }
         let newer_than_snapshot = self.registered_snapshot().is_some_and(|snapshot| newest.commit_ts > snapshot.0);
         let value = newest.present.then_some(newest.value);
-        Ok(LockedRow { locked: true, value, newer_than_snapshot, was_held, may_be_replaced: row.may_be_replaced })
+        Ok(LockedRow { locked: true, value, newer_than_snapshot, was_held, may_be_replaced })
     }
 }
 
 fn format_of(value: &[u8]) -> u8 {
     value.first().copied().unwrap_or(0)
-}
-
-fn lock_request(keys: Vec<Bytes>, lock: RowLock, until: Until, beside: u64) -> request::Body {
-    let (mode, wait, until_missing) = (lock.mode.into(), lock.wait.into(), until == Until::Missing);
-    request::Body::Lock(kv::Lock {
-        keys,
-        mode,
-        wait,
-        timeout_ms: lock.timeout_ms,
-        only_look: false,
-        beside,
-        until_missing,
-    })
 }

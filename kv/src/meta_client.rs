@@ -26,6 +26,9 @@ pub trait MetaClient: Send + Sync {
     /// The same, waiting for them.
     fn timestamps(&self, count: u64) -> BoxFuture<'_, Result<Timestamp>>;
 
+    /// The newest timestamp that this process knows to be handed out, to whomever.
+    fn latest_timestamp(&self) -> Timestamp;
+
     /// The newest catalog version this process has heard of with a timestamp.
     fn catalog_version(&self) -> CatalogVersion;
 

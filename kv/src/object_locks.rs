@@ -11,7 +11,7 @@ use proto::{
     kv::{self, WaitPolicy, request},
 };
 
-use crate::{Attempts, Client, Result, Txn, client::Routed};
+use crate::{Attempts, Client, Prefetch, Result, Txn, client::Routed};
 
 /// Locks of one request.
 const LOCKS_MAX: usize = 4096;
@@ -100,6 +100,7 @@ impl Txn {
         if missing.is_empty() || self.client.cluster_version() < ClusterVersion::OBJECT_LOCKS {
             return Ok(false);
         }
+        Prefetch::of(self).end().await;
         // Of several modes the strongest comes first, as an upgrade could deadlock.
         missing.sort_unstable_by_key(|(object, modes)| (*object, std::cmp::Reverse(*modes)));
         // Logged first: a request that fails may have been granted in part.
@@ -188,7 +189,12 @@ impl Client {
         let node_of = |key: &[u8]| self.ranges().route(key).node;
         for keys in keys.chunk_by(|a, b| node_of(a) == node_of(b)) {
             let keep_mode = (!kept.is_empty()).then(|| kept.code());
-            let release = kv::ReleaseLocks { keys: keys.to_vec(), keep_share: keep_mode.is_some(), keep_mode, heir: 0 };
+            let release = kv::ReleaseLocks {
+                keys: keys.to_vec(),
+                keep_share: keep_mode.is_some(),
+                keep_mode,
+                ..Default::default()
+            };
             let header = kv::Header { txn: txn.0, ..kv::Header::default() };
             self.exchange(node_of(&keys[0]), header, request::Body::ReleaseLocks(release)).await;
         }

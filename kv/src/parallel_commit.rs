@@ -12,7 +12,11 @@
 //!   conclude counts only once the record says so.
 //! * The record's first outcome stands, and everybody goes by it.
 //!
-//! Not so committed, because more has to happen between prepare and commit: transactions with reads or locks to validate,
+//! A key that the transaction has only locked, or has read under SERIALIZABLE, is staged like a written one. Its shard checks it and
+//! stores the lock or a read marker, which counts as its intent. To check it beside the prepares would not do: they would commit the
+//! transaction whatever the check says.
+//!
+//! Not so committed, because more has to happen between prepare and commit: transactions with ranges to validate,
 //! fences or tables to shut; and those with intents from before their commit, about which readers may have been promised something.
 
 use std::time::Duration;
@@ -20,65 +24,122 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use proto::{
-    Timestamp, TxnId,
+    ClusterVersion, Timestamp, TxnId,
     kv::{self, request, response, txn_status},
 };
-use tokio::{sync::oneshot, time::Instant};
+use tokio::{sync::watch, time::Instant};
 
 use crate::{
     Attempts, Client, Error, Result,
     client::{Routed, unexpected},
+    commit::Changes,
     intents::keep_alive,
     one_phase::unknown_outcome,
-    reads::{group_by_route, point_span},
-    two_phase::{TwoPhase, outcome_of},
+    reads::{ReadSet, group_by_route, point_span},
+    two_phase::{Outcome, TwoPhase, outcome_of},
+    validation::are_safe,
 };
 
 /// Keys of a transaction that is committed in one round. Whoever meets it may have to ask for each of them.
-const STAGED_KEYS_MAX: usize = 256;
+const STAGED_KEYS_MAX: usize = 1024;
 /// Bytes of these keys, which the record holds.
-const STAGED_BYTES_MAX: usize = 16 << 10;
+const STAGED_BYTES_MAX: usize = 64 << 10;
 /// A committed record is forgotten once its intents are resolved, by others than the coordinator not before it is older than
 /// the safe point, which lags by 25 s. Until then a missing record means that the transaction was not committed.
 const RECORD_KEPT: Duration = Duration::from_secs(20);
 
-impl TwoPhase {
-    /// Whether it can be committed in one round.
-    pub(crate) fn is_staged(&self) -> bool {
-        let bytes = || self.writes.iter().map(|write| write.key.len()).sum::<usize>();
-        self.flushed.is_none()
-            && self.read_spans.is_empty()
-            && self.has_safe_locks()
-            && self.fences.is_empty()
-            && self.shut_tables.is_empty()
-            && self.writes.len() <= STAGED_KEYS_MAX
-            && bytes() <= STAGED_BYTES_MAX
+/// The keys that a staged transaction relies on, beside those that it writes.
+pub(crate) struct Staged {
+    locked: Vec<kv::LockedKey>,
+    reads: Vec<Bytes>,
+}
+
+impl Staged {
+    /// `None` if the transaction takes two rounds.
+    pub(crate) fn of(client: &Client, changes: &Changes, reads: &ReadSet) -> Option<Self> {
+        let locked = if are_safe(client, &changes.locked) { &[] } else { &changes.locked[..] };
+        if reads.has_ranges || changes.writes.len() + locked.len() > STAGED_KEYS_MAX {
+            return None;
+        }
+        let mut reads: Vec<Bytes> = reads.spans.iter().map(|span| span.start.clone()).collect();
+        reads.sort_unstable();
+        reads.dedup();
+        let staged = Self { locked: locked.to_vec(), reads };
+        let keys = || changes.writes.iter().map(|write| &write.key).chain(staged.keys());
+        let fits = keys().count() <= STAGED_KEYS_MAX && keys().map(Bytes::len).sum::<usize>() <= STAGED_BYTES_MAX;
+        let is_known = staged.keys().next().is_none() || client.cluster_version() >= ClusterVersion::STAGED_LOCKS;
+        (fits && is_known).then_some(staged)
     }
 
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.locked.iter().map(|locked| &locked.key).chain(&self.reads)
+    }
+
+    /// Has a prepare name some of these keys, by their positions.
+    pub(crate) fn add_to(
+        &self,
+        prepare: &mut kv::Prepare,
+        positions: impl Iterator<Item = usize>,
+        snapshot: Timestamp,
+    ) {
+        for at in positions {
+            match at.checked_sub(self.locked.len()) {
+                None => prepare.locked.push(self.locked[at].clone()),
+                Some(read) => prepare.read_keys.push(self.reads[read].clone()),
+            }
+        }
+        // Every participant learns by it that the transaction may have read markers.
+        prepare.snapshot_ts = if self.reads.is_empty() { 0 } else { snapshot.0 };
+    }
+}
+
+impl TwoPhase {
     /// Commits in one round; resolves afterwards.
-    pub(crate) async fn run_staged(&self, answer: oneshot::Sender<Result<Timestamp>>) {
+    pub(crate) async fn run_staged(&mut self, answer: Outcome, holding: watch::Sender<()>) {
         let since = Instant::now();
         let prepared = tokio::select! {
             biased;
-            prepared = self.prepare(true) => prepared,
+            prepared = self.prepare() => prepared,
             never = keep_alive(self.client.clone(), self.id, self.primary.clone()) => match never {},
         };
         let result = match prepared {
+            Ok(commit_ts) if self.client.cluster_version() >= ClusterVersion::STAGED_LOCKS => {
+                answer.send(Ok(commit_ts));
+                return self.release_and_resolve(commit_ts, holding).await;
+            }
             Ok(commit_ts) => Ok(commit_ts),
             Err(error) => self.give_up(error, || since.elapsed() < RECORD_KEPT).await,
         };
         let outcome = outcome_of(&result);
-        // A client that went away hears nothing; the outcome holds all the same.
-        let _gone = answer.send(result);
+        answer.send(result);
         match outcome {
-            Some(Some(commit_ts)) => {
-                if let Some(recorded) = self.record_staged(commit_ts).await {
-                    self.resolve(Some(recorded)).await;
-                }
-            }
-            Some(None) => self.resolve(None).await,
+            Some(Some(commit_ts)) => self.record_and_resolve(commit_ts, false).await,
+            Some(None) => self.resolve(None, false).await,
+            // A late prepare may still commit it, so stored locks must stay. The shards free the others once they hear that it has ended.
+            None if self.staged.as_ref().is_some_and(|staged| !staged.locked.is_empty()) => return,
             // Left to whoever meets it.
             None => {}
+        }
+        self.take_holdings().release().await;
+    }
+
+    /// The outcome is final, so the locks need not wait for the record.
+    async fn release_and_resolve(&mut self, commit_ts: Timestamp, holding: watch::Sender<()>) {
+        let mut holdings = self.take_holdings();
+        for write in &self.writes {
+            holdings.note(&self.client, self.id, self.client.ranges().route(&write.key).node);
+        }
+        let release = async {
+            holdings.release_committed(commit_ts).await;
+            drop(holding);
+        };
+        tokio::join!(release, self.record_and_resolve(commit_ts, true));
+    }
+
+    async fn record_and_resolve(&self, commit_ts: Timestamp, may_wait: bool) {
+        if let Some(recorded) = self.record_staged(commit_ts).await {
+            assert_eq!(recorded, commit_ts, "everybody finds the same commit timestamp");
+            self.resolve(Some(recorded), may_wait).await;
         }
     }
 

@@ -17,7 +17,7 @@ use proto::{
 use tokio::task::JoinHandle;
 
 use crate::{
-    Error, Result, Txn,
+    Error, Prefetch, Result, Txn,
     buffer::Buffered,
     client::Routed,
     intents::{IntentRequest, IntentSender, REQUESTS_MAX},
@@ -69,6 +69,7 @@ impl Txn {
         if self.buffer.has_savepoints() || writes.windows(2).any(|pair| pair[0].key == pair[1].key) {
             return Ok(false);
         }
+        Prefetch::of(self).end().await;
         if !self.buffer.is_empty() {
             self.flush_buffer().await?;
         }

@@ -20,7 +20,8 @@ use crate::{
     client::{Routed, unexpected},
     one_phase::unknown_outcome,
     reads::{group_by_route, point_span},
-    two_phase::{TwoPhase, record_abort, resolve_spans},
+    resolver::resolve_spans,
+    two_phase::{TwoPhase, record_abort},
 };
 
 /// The expiry of a record that waits for whoever ends its transaction.

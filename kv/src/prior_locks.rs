@@ -11,7 +11,7 @@ use ahash::AHashSet;
 use bytes::Bytes;
 use proto::{
     ClusterVersion, HeldMode, NodeId, TableMode, is_in_table,
-    kv::{self, LockMode, request},
+    kv::{self, LockMode},
     table_id, table_part, table_prefix,
 };
 
@@ -28,6 +28,12 @@ type Prior = Option<HeldMode>;
 pub struct PriorLocks(Vec<(Bytes, Prior)>);
 
 impl PriorLocks {
+    /// Rows with the modes that they are to be left in.
+    pub(crate) fn of_rows(mut rows: Vec<(Bytes, Option<LockMode>)>) -> Self {
+        rows.sort_unstable();
+        Self(rows.into_iter().map(|(key, mode)| (key, mode.map(HeldMode::Row))).collect())
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
@@ -105,20 +111,22 @@ impl Txn {
                 continue;
             }
             self.forget_lock(&key, prior);
+            if self.prefetched.contains(&key) {
+                continue;
+            }
             let nodes =
                 if is_in_table(&key) { vec![self.client.ranges().route(&key).node] } else { self.holdings.known() };
             for node in nodes {
                 requests.entry((node, prior.map(HeldMode::code))).or_default().push(key.clone());
             }
         }
+        let mut releases = Vec::new();
         for ((node, keep_mode), keys) in requests {
-            for keys in keys.chunks(RELEASED_KEYS_MAX) {
-                let header = kv::Header { txn: self.id.0, ..kv::Header::default() };
-                let keep_share = keep_mode.is_some();
-                let release = kv::ReleaseLocks { keys: keys.to_vec(), keep_share, keep_mode, heir: 0 };
-                self.client.exchange(node, header, request::Body::ReleaseLocks(release)).await;
-            }
+            let kept = kv::ReleaseLocks { keep_share: keep_mode.is_some(), keep_mode, ..kv::ReleaseLocks::default() };
+            let release = |keys: &[Bytes]| (node, kv::ReleaseLocks { keys: keys.to_vec(), ..kept.clone() });
+            releases.extend(keys.chunks(RELEASED_KEYS_MAX).map(release));
         }
+        self.client.send_releases(self.id, releases).await;
     }
 
     fn forget_lock(&mut self, key: &Bytes, prior: Prior) {

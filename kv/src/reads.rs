@@ -10,10 +10,31 @@ use crate::{
     Attempts, Client, Result, Route, Scanner, Txn,
     as_of::ReadAt,
     client::{Routed, unexpected},
+    fan_out::fan_out,
 };
 
 /// Keys of one request. The shard has its own bound; this keeps a request's answer within memory.
 pub(crate) const GET_KEYS_MAX: usize = 4096;
+
+/// What a SERIALIZABLE transaction has read.
+#[derive(Debug, Default)]
+pub(crate) struct ReadSet {
+    pub(crate) spans: Vec<kv::Span>,
+    /// Otherwise each span is that of the one key at its start.
+    pub(crate) has_ranges: bool,
+}
+
+impl ReadSet {
+    pub(crate) fn add_range(&mut self, span: kv::Span) {
+        self.spans.push(span);
+        self.has_ranges = true;
+    }
+
+    pub(crate) fn append(&mut self, other: &mut Self) {
+        self.spans.append(&mut other.spans);
+        self.has_ranges |= other.has_ranges;
+    }
+}
 
 /// Positions of `keys` grouped by the shard that holds them, in order of first appearance.
 pub(crate) fn group_by_route<'k>(
@@ -37,9 +58,7 @@ impl Txn {
     #[boxed::future]
     pub async fn get(&mut self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
         let read_ts = if keys.iter().all(|key| self.buffer.get(key).is_some()) { 0 } else { self.snapshot().await?.0 };
-        for key in keys {
-            self.note_read(point_span(key));
-        }
+        keys.iter().for_each(|key| self.note_key_read(key));
         self.get_at(keys, read_ts).await
     }
 
@@ -56,7 +75,13 @@ impl Txn {
         if let Some(own) = self.buffer.get(key) {
             return Ok(own.clone().map(|own| (own, Timestamp::ZERO)));
         }
-        let version = self.client.newest_version(key, self.read_id()).await?;
+        let version = match self.prefetched.confirmed(key) {
+            Some(version) => version.clone(),
+            None => {
+                self.prefetched.forget(key);
+                self.client.newest_version(key, self.read_id()).await?
+            }
+        };
         self.observed = self.observed.max(Timestamp(version.commit_ts));
         Ok(version.present.then_some((version.value, Timestamp(version.commit_ts))))
     }
@@ -66,9 +91,7 @@ impl Txn {
     #[boxed::future]
     pub async fn get_newest(&mut self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
         self.snapshot_if_validated().await?;
-        for key in keys {
-            self.note_read(point_span(key));
-        }
+        keys.iter().for_each(|key| self.note_key_read(key));
         let read_ts = if keys.len() > 1 { self.client.timestamp().await?.0 } else { 0 };
         self.get_at(keys, read_ts).await
     }
@@ -76,9 +99,7 @@ impl Txn {
     /// Values as of the same moment as a scan, own writes first: the rows that the entries of an index lead to.
     #[boxed::future]
     pub async fn get_beside(&mut self, scanner: &Scanner, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
-        for key in keys {
-            self.note_read(point_span(key));
-        }
+        keys.iter().for_each(|key| self.note_key_read(key));
         self.get_at(keys, scanner.read_ts).await
     }
 
@@ -109,19 +130,22 @@ pub(crate) async fn fetch_missing(
         client.check_snapshot(at.ts)?;
         let missing = keys.iter().enumerate().filter(|(i, _)| values[*i].is_none());
         let groups = group_by_route(client, missing);
+        let mut parts = Vec::with_capacity(groups.len());
+        for (route, positions) in &groups {
+            parts.extend(positions.chunks(GET_KEYS_MAX).map(|chunk| (route, chunk)));
+        }
+        let wanted = |chunk: &[usize]| chunk.iter().map(|i| keys[*i].clone()).collect();
+        let requests = parts.iter().map(|(route, chunk)| fetch(client, route, at, wanted(chunk))).collect();
         let mut stale = None;
-        for (route, positions) in groups {
-            for chunk in positions.chunks(GET_KEYS_MAX) {
-                let wanted = chunk.iter().map(|i| keys[*i].clone()).collect();
-                match fetch(client, &route, at, wanted).await? {
-                    Routed::Done(versions) => {
-                        for (i, version) in chunk.iter().zip(versions) {
-                            newest = newest.max(Timestamp(version.commit_ts));
-                            values[*i] = Some(version.present.then_some(version.value));
-                        }
+        for ((_, chunk), answer) in parts.iter().zip(fan_out(requests).await) {
+            match answer? {
+                Routed::Done(versions) => {
+                    for (i, version) in chunk.iter().zip(versions) {
+                        newest = newest.max(Timestamp(version.commit_ts));
+                        values[*i] = Some(version.present.then_some(version.value));
                     }
-                    Routed::Stale(reason) => stale = Some(reason),
                 }
+                Routed::Stale(reason) => stale = Some(reason),
             }
         }
         match stale {

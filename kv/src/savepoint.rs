@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{PriorLocks, Txn, buffer};
+use crate::{Prefetch, PriorLocks, Txn, buffer};
 
 /// A mark to roll back to. Rolling back to one forgets later ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +32,7 @@ impl Txn {
     /// After a rollback to a savepoint: gives back the locks taken since, and weakens those that were strengthened. Rows for which
     /// `stays` is true remain locked, and so do their tables.
     pub async fn release_locks_since(&mut self, savepoint: Savepoint, stays: impl Fn(&Bytes) -> bool) {
+        Prefetch::of(self).end().await;
         let prior = self.lock_log.split_off(savepoint.locks).without(stays);
         self.restore_locks(prior).await;
         self.release_objects_since(savepoint.objects).await;

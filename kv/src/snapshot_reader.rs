@@ -9,7 +9,7 @@ use proto::{TxnId, kv};
 use crate::{
     Client, OwnWrites, Result, ScanOptions, Scanner, SnapshotPin, Txn,
     as_of::ReadAt,
-    reads::{fetch_missing, point_span},
+    reads::{ReadSet, fetch_missing, point_span},
     scan::{Batch, covered, fetch_with_own},
     scan_spans::fetch_each,
 };
@@ -22,7 +22,7 @@ pub struct SnapshotReader {
     at: ReadAt,
     own: OwnWrites,
     /// The spans read, if a transaction has to validate them.
-    reads: Option<Arc<Mutex<Vec<kv::Span>>>>,
+    reads: Option<Arc<Mutex<ReadSet>>>,
 }
 
 impl Txn {
@@ -56,7 +56,7 @@ impl Txn {
     /// Remembers what a reader has read, for SERIALIZABLE.
     pub fn note_reads(&mut self, reader: SnapshotReader) {
         if let Some(reads) = reader.reads {
-            self.read_spans.append(&mut reads.lock());
+            self.reads.append(&mut reads.lock());
         }
     }
 }
@@ -81,7 +81,7 @@ impl SnapshotReader {
     #[boxed::future]
     pub async fn get(&self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
         if let Some(reads) = &self.reads {
-            reads.lock().extend(keys.iter().map(point_span));
+            reads.lock().spans.extend(keys.iter().map(point_span));
         }
         let own = keys.iter().map(|key| self.own.get(key).cloned()).collect();
         Ok(fetch_missing(&self.client, self.at, keys, own).await?.values)
@@ -98,7 +98,7 @@ impl SnapshotReader {
     pub async fn scan(&self, span: &kv::Span, options: ScanOptions) -> Result<Batch> {
         let (rows, rest) = fetch_with_own(&self.client, (self.at, &self.own), span, options).await?;
         if let Some(reads) = &self.reads {
-            reads.lock().push(covered(span, rest.as_ref(), options.reverse));
+            reads.lock().add_range(covered(span, rest.as_ref(), options.reverse));
         }
         Ok((rows, rest))
     }
@@ -109,7 +109,10 @@ impl SnapshotReader {
         let answers = fetch_each(&self.client, (self.at, &self.own), scans).await?;
         if let Some(reads) = &self.reads {
             let read = scans.iter().zip(&answers).filter(|((span, _), (_, rest))| rest.as_ref() != Some(span));
-            reads.lock().extend(read.map(|((span, options), (_, rest))| covered(span, rest.as_ref(), options.reverse)));
+            let mut reads = reads.lock();
+            read.for_each(|((span, options), (_, rest))| {
+                reads.add_range(covered(span, rest.as_ref(), options.reverse))
+            });
         }
         Ok(answers)
     }

@@ -30,6 +30,13 @@ impl TableLocks {
         self.0.extend(mode.map(|mode| (place, mode)));
     }
 
+    /// Whether it holds a lock on any part of a table that lets it write there.
+    pub(crate) fn is_writing(&self, table: u32) -> bool {
+        let writes =
+            |mode: &TableMode| matches!(mode, TableMode::Writing | TableMode::SoleWriter | TableMode::Exclusive);
+        self.0.range((table, 0)..=(table, u64::MAX)).any(|(_, mode)| writes(mode))
+    }
+
     /// The strongest lock on any part of a table.
     pub(crate) fn strongest(&self, table: u32) -> Option<TableMode> {
         self.0.range((table, 0)..=(table, u64::MAX)).map(|(_, mode)| *mode).max()

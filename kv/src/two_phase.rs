@@ -2,7 +2,8 @@
 //!
 //! # Order
 //! 1. Prepare on every written shard, in parallel: intents in the log, and a lower bound for the commit timestamp.
-//! 2. The commit timestamp: above every answer and above every timestamp handed out so far.
+//! 2. The commit timestamp: the highest answer. With earlier intents or table locks, or once readers have passed by, also above every
+//!    timestamp handed out so far.
 //! 3. Validate what was locked and not written, and for SERIALIZABLE every read span. Only now, when all writes are in place,
 //!    does a clean answer prove that no writer slipped in between.
 //! 4. The commit record at the primary's shard: the transaction is committed.
@@ -10,30 +11,73 @@
 //!
 //! Most transactions need no second round ([`parallel_commit`](crate::parallel_commit)).
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures::future::join_all;
 use proto::{
-    Timestamp, TxnId,
+    ClusterVersion, Timestamp, TxnId,
     kv::{self, request, response, txn_status},
 };
-use tokio::sync::oneshot;
+use telemetry::round_trips;
+use tokio::sync::{oneshot, watch};
 
 use crate::{
-    Attempts, Client, Error, Result, Route,
+    Attempts, Client, Error, Result, Route, Txn,
     client::{Routed, unexpected},
     exclusive_locks::ExclusiveLocks,
     intents::{EXPIRY_MS, Flushed, hull, keep_alive},
     lock_spans::LockSpans,
     one_phase::unknown_outcome,
+    parallel_commit::Staged,
     reads::{group_by_route, point_span},
+    resolver::Resolver,
 };
 
 /// Timestamps tried for a commit that readers keep passing by.
 const DECIDE_ATTEMPTS_MAX: u32 = 64;
 /// Keys that a Resolve names one by one; above this it names the spans around them.
 const RESOLVE_KEYS_MAX: usize = 1024;
-/// Splits that resolving follows.
-const RESOLVE_SPLITS_MAX: usize = 256;
+
+/// Up to this age a transaction's timestamp serves for its prepares. Shards judge the age of intents and records by it.
+const FLOOR_AGE_MAX: Duration = Duration::from_secs(2);
+
+/// Lower bounds for a commit that spare it a timestamp of its own. Real-time order needs only one from after the transaction began.
+#[derive(Clone, Copy)]
+pub(crate) struct Floor {
+    handed_out: Timestamp,
+    /// The newest version that the transaction has seen. The primary has no newer one.
+    observed: Timestamp,
+    /// About the present, as the oracle has it.
+    present_ms: u64,
+}
+
+impl Floor {
+    pub(crate) fn of(txn: &Txn) -> Option<Self> {
+        let age = txn.handed_out_at?.elapsed();
+        let handed_out = txn.commit_floor();
+        let present_ms = handed_out.millis().max(txn.handed_out().millis() + age.as_millis() as u64);
+        (age < FLOOR_AGE_MAX && txn.client.cluster_version() >= ClusterVersion::STAGED_LOCKS).then_some(Self {
+            handed_out,
+            observed: txn.observed,
+            present_ms,
+        })
+    }
+
+    fn at(now: Timestamp) -> Self {
+        Self { handed_out: now, observed: Timestamp::ZERO, present_ms: now.millis() }
+    }
+}
+
+/// Tells the session how its commit has ended, and after how many round trips.
+pub(crate) struct Outcome(pub(crate) oneshot::Sender<(Result<Timestamp>, u64)>);
+
+impl Outcome {
+    pub(crate) fn send(self, result: Result<Timestamp>) {
+        // A client that went away hears nothing; the outcome holds all the same.
+        let _gone = self.0.send((result, round_trips::count()));
+    }
+}
 
 /// What every prepare of a transaction says.
 #[derive(Clone, Copy, Default)]
@@ -41,7 +85,7 @@ struct Round {
     begun_ms: u64,
     expires_ms: u64,
     min_commit_ts: u64,
-    staged: bool,
+    observed_ts: u64,
     batch: u64,
 }
 
@@ -62,22 +106,29 @@ pub(crate) struct TwoPhase {
     pub(crate) shut_tables: ExclusiveLocks,
     pub(crate) flushed: Option<Flushed>,
     pub(crate) holdings: LockSpans,
+    /// Set if it commits in one round.
+    pub(crate) staged: Option<Staged>,
+    pub(crate) floor: Option<Floor>,
 }
 
 impl TwoPhase {
-    pub(crate) async fn run(self, answer: oneshot::Sender<Result<Timestamp>>) {
-        if self.is_staged() {
-            self.run_staged(answer).await;
-        } else {
-            self.run_recorded(answer).await;
+    /// `holding` is dropped once the locks are released.
+    pub(crate) async fn run(mut self, answer: Outcome, holding: watch::Sender<()>) {
+        if self.staged.is_some() {
+            return self.run_staged(answer, holding).await;
         }
-        let Self { client, id, locked, mut holdings, .. } = self;
-        // Locks that were lost with their leaders have been taken again at the next ones.
-        locked.iter().for_each(|locked| holdings.note(&client, id, client.ranges().route(&locked.key).node));
-        holdings.release().await;
+        self.run_recorded(answer).await;
+        self.take_holdings().release().await;
     }
 
-    async fn run_recorded(&self, answer: oneshot::Sender<Result<Timestamp>>) {
+    /// Locks that were lost with their leaders have been taken again at the next ones.
+    pub(crate) fn take_holdings(&mut self) -> LockSpans {
+        let (mut holdings, map) = (std::mem::take(&mut self.holdings), self.client.ranges());
+        self.locked.iter().for_each(|locked| holdings.note(&self.client, self.id, map.route(&locked.key).node));
+        holdings
+    }
+
+    async fn run_recorded(&self, answer: Outcome) {
         let mut sent = false;
         // Validating a locked table may take longer than the lease.
         let decided = tokio::select! {
@@ -93,24 +144,27 @@ impl TwoPhase {
             result => result,
         };
         let mut outcome = outcome_of(&result);
-        // A client that went away hears nothing; the outcome holds all the same.
-        let _gone = answer.send(result);
+        answer.send(result);
         if outcome == Some(None) && !is_open {
             // Only what the record says counts. Without its answer the intents are left to whoever meets them.
             outcome = self.record_abort().await;
         }
         if let Some(outcome) = outcome {
-            self.resolve(outcome).await;
+            self.resolve(outcome, false).await;
         }
     }
 
     /// `sent` tells whether an attempt may have been carried out that had no answer.
     async fn decide(&self, sent: &mut bool) -> Result<Timestamp> {
-        let prepared = self.prepare(false).await?;
+        let prepared = self.prepare().await?;
         pause::task("two-phase commit: after the intents").await;
         self.fence_shut_tables().await?;
-        for _ in 0..DECIDE_ATTEMPTS_MAX {
-            let commit_ts = prepared.max(self.client.timestamp().await?);
+        for attempt in 0..DECIDE_ATTEMPTS_MAX {
+            let commit_ts = match self.client.meta().try_timestamp() {
+                None if attempt == 0 && self.floor.is_some() => prepared,
+                None => prepared.max(self.client.timestamp().await?),
+                Some(now) => prepared.max(now),
+            };
             self.validate(commit_ts).await?;
             pause::task("two-phase commit: after the validation").await;
             let status = self.record_commit(commit_ts, sent).await?;
@@ -153,19 +207,26 @@ impl TwoPhase {
     }
 
     /// Prepares every shard and answers the highest lower bound of the commit timestamp.
-    pub(crate) async fn prepare(&self, staged: bool) -> Result<Timestamp> {
-        let now = self.client.timestamp().await?;
+    pub(crate) async fn prepare(&self) -> Result<Timestamp> {
+        let floor = match (self.client.meta().try_timestamp(), self.floor) {
+            (Some(now), _) => Floor::at(now),
+            (None, Some(floor)) => floor,
+            (None, None) => Floor::at(self.client.timestamp().await?),
+        };
         let flushed = self.flushed.as_ref().map(|flushed| (flushed.begun_ms, flushed.batches + 1));
-        let (begun_ms, batch) = flushed.unwrap_or((now.millis(), 0));
-        let mut round = Round { begun_ms, expires_ms: 0, min_commit_ts: now.0, staged, batch };
+        let (begun_ms, batch) = flushed.unwrap_or((floor.handed_out.millis(), 0));
+        let mut round =
+            Round { begun_ms, expires_ms: 0, min_commit_ts: floor.handed_out.0, observed_ts: floor.observed.0, batch };
         let mut highest = Timestamp::ZERO;
-        let mut left: Vec<usize> = (0..self.writes.len()).collect();
+        let keys: Vec<&Bytes> = self.prepared_keys().collect();
+        let mut left: Vec<usize> = (0..keys.len()).collect();
         let mut attempts = Attempts::default();
         while !left.is_empty() {
-            let present = if attempts.is_first() { now } else { self.client.timestamp().await? };
-            round.expires_ms = present.millis() + EXPIRY_MS;
-            let keys = left.iter().map(|i| (*i, &self.writes[*i].key));
-            let groups = group_by_route(&self.client, keys);
+            let present_ms =
+                if attempts.is_first() { floor.present_ms } else { self.client.timestamp().await?.millis() };
+            round.expires_ms = present_ms + EXPIRY_MS;
+            left.sort_unstable();
+            let groups = group_by_route(&self.client, left.iter().map(|i| (*i, keys[*i])));
             let answers = groups.iter().map(|(route, positions)| self.prepare_shard(route, positions, round));
             let mut stale = None;
             left.clear();
@@ -184,6 +245,19 @@ impl TwoPhase {
             }
         }
         Ok(highest)
+    }
+
+    /// The written keys, followed by the others that prepares name.
+    fn prepared_keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.writes.iter().map(|write| &write.key).chain(self.staged.iter().flat_map(Staged::keys))
+    }
+
+    /// The same in order, each once.
+    fn distinct_keys(&self) -> Vec<Bytes> {
+        let mut keys: Vec<Bytes> = self.prepared_keys().cloned().collect();
+        keys.sort();
+        keys.dedup();
+        keys
     }
 
     /// Brings the fences to shards of the tables where nothing is written.
@@ -210,21 +284,27 @@ impl TwoPhase {
 
     async fn prepare_shard(&self, route: &Route, positions: &[usize], round: Round) -> Result<Routed<response::Body>> {
         // A staged record is written together with the primary's intent, or not at all.
-        let has_primary = || positions.iter().any(|i| self.writes[*i].key == self.primary);
-        let is_primary = !positions.is_empty() && route.contains(&self.primary) && (!round.staged || has_primary());
-        let staged_keys = || self.writes.iter().map(|write| write.key.clone()).collect();
-        let prepare = kv::Prepare {
-            writes: positions.iter().map(|i| self.writes[*i].clone()).collect(),
+        let (written, others) = positions.split_at(positions.partition_point(|i| *i < self.writes.len()));
+        let has_primary = || written.iter().any(|i| self.writes[*i].key == self.primary);
+        let staged = self.staged.is_some();
+        let is_primary = !written.is_empty() && route.contains(&self.primary) && (!staged || has_primary());
+        let mut prepare = kv::Prepare {
+            writes: written.iter().map(|i| self.writes[*i].clone()).collect(),
             primary: self.primary.clone(),
             expires_ms: round.expires_ms,
             fences: self.fences.clone(),
             is_primary,
             begun_ms: round.begun_ms,
             min_commit_ts: round.min_commit_ts,
-            staged: round.staged,
-            staged_keys: if round.staged && is_primary { staged_keys() } else { Vec::new() },
+            observed_ts: round.observed_ts,
+            staged,
+            staged_keys: if staged && is_primary { self.distinct_keys() } else { Vec::new() },
             batch: round.batch,
+            ..kv::Prepare::default()
         };
+        if let Some(staged) = &self.staged {
+            staged.add_to(&mut prepare, others.iter().map(|i| i - self.writes.len()), self.snapshot);
+        }
         self.client.send_guarded(route, self.id, self.guards.clone(), request::Body::Prepare(prepare)).await
     }
 
@@ -235,22 +315,23 @@ impl TwoPhase {
             let (first, last) = (*positions.first()?, *positions.last()?);
             hull(&self.writes[first..=last])
         });
-        hulls.chain(self.flushed.iter().flat_map(|flushed| flushed.spans.iter().cloned())).collect()
+        let stored = self.staged.iter().flat_map(Staged::keys).map(point_span);
+        hulls.chain(stored).chain(self.flushed.iter().flat_map(|flushed| flushed.spans.iter().cloned())).collect()
     }
 
     async fn record_abort(&self) -> Option<Option<Timestamp>> {
         record_abort(&self.client, self.id, &self.primary, self.intent_spans()).await
     }
 
-    /// Resolves every intent, the primary's shard last, and forgets the record.
-    pub(crate) async fn resolve(&self, outcome: Option<Timestamp>) {
+    /// Resolves every intent, the primary's shard last, and forgets the record. That `may_wait` once the locks are released.
+    pub(crate) async fn resolve(&self, outcome: Option<Timestamp>, may_wait: bool) {
         pause::task("commit: before intents are resolved").await;
         let spans = if self.flushed.is_none() && self.writes.len() <= RESOLVE_KEYS_MAX {
-            self.writes.iter().map(|write| point_span(&write.key)).collect()
+            self.distinct_keys().iter().map(point_span).collect()
         } else {
             self.intent_spans()
         };
-        resolve_spans(&self.client, self.id, outcome, spans, &self.primary).await;
+        Resolver { client: &self.client, id: self.id, outcome, primary: &self.primary, may_wait }.resolve(&spans).await;
     }
 }
 
@@ -291,93 +372,6 @@ pub(crate) async fn record_abort(
         Err(error) => {
             tracing::debug!(txn = %id, %error, "could not record an abort; it expires");
             None
-        }
-    }
-}
-
-impl Client {
-    /// Does what is left to do for a decided transaction: resolves its intents and forgets its record.
-    #[boxed::future]
-    pub async fn finish_txn(&self, txn: TxnId, primary: &Bytes, status: kv::TxnStatus) {
-        let committed = status.state() == txn_status::State::Committed;
-        let outcome = committed.then_some(Timestamp(status.commit_ts));
-        resolve_spans(self, txn, outcome, status.intent_spans, primary).await;
-    }
-}
-
-/// Resolves the intents in `spans`, those in the primary's shard last. A shard that cannot be reached keeps its
-/// intents until somebody meets them, and the record stays for those.
-pub(crate) async fn resolve_spans(
-    client: &Client,
-    id: TxnId,
-    outcome: Option<Timestamp>,
-    spans: Vec<kv::Span>,
-    primary: &Bytes,
-) {
-    // Resolving a load fills its shard, which is split meanwhile. The sweep would take far longer for the rest.
-    for _ in 0..RESOLVE_SPLITS_MAX {
-        let before = client.ranges().clone();
-        if resolve_once(client, id, outcome, &spans, primary).await || client.refresh_ranges().await.is_err() {
-            return;
-        }
-        let now = client.ranges();
-        if spans.iter().all(|span| now.routes(span).len() <= before.routes(span).len()) {
-            return;
-        }
-    }
-}
-
-/// Answers whether every shard has resolved its part.
-async fn resolve_once(
-    client: &Client,
-    id: TxnId,
-    outcome: Option<Timestamp>,
-    spans: &[kv::Span],
-    primary: &Bytes,
-) -> bool {
-    let mut by_shard: Vec<(Route, Vec<kv::Span>)> = Vec::new();
-    for (route, part) in spans.iter().flat_map(|span| client.ranges().routes(span)) {
-        match by_shard.iter_mut().find(|(known, _)| *known == route) {
-            Some((_, parts)) => parts.push(part),
-            None => by_shard.push((route, vec![part])),
-        }
-    }
-    let (last, others): (Vec<_>, Vec<_>) = by_shard.into_iter().partition(|(route, _)| route.contains(primary));
-    let others = others.into_iter().map(|(route, parts)| resolve_at(client, id, outcome, route, parts, None));
-    let mut complete = join_all(others).await.into_iter().all(|complete| complete);
-    for (route, parts) in last {
-        complete &= resolve_at(client, id, outcome, route, parts, complete.then_some(primary)).await;
-    }
-    complete
-}
-
-async fn resolve_at(
-    client: &Client,
-    id: TxnId,
-    outcome: Option<Timestamp>,
-    route: Route,
-    parts: Vec<kv::Span>,
-    forget: Option<&Bytes>,
-) -> bool {
-    let is_point = |span: &kv::Span| span.end == proto::after_prefix(&span.start);
-    let (points, spans): (Vec<_>, Vec<_>) = parts.into_iter().partition(is_point);
-    let resolve = kv::Resolve {
-        commit: outcome.is_some(),
-        commit_ts: outcome.unwrap_or_default().0,
-        keys: points.into_iter().map(|span| span.start).collect(),
-        spans,
-        forget_record: forget.is_some(),
-        primary: forget.cloned().unwrap_or_default(),
-    };
-    match client.send(&route, id, request::Body::Resolve(resolve)).await {
-        Ok(Routed::Done(_)) => true,
-        Ok(Routed::Stale(stale)) => {
-            tracing::debug!(txn = %id, reason = stale.reason, "intents are left for whoever meets them");
-            false
-        }
-        Err(error) => {
-            tracing::debug!(txn = %id, %error, "intents are left for whoever meets them");
-            false
         }
     }
 }

@@ -8,6 +8,7 @@ use std::{
 use ahash::AHashMap;
 use bytes::Bytes;
 use proto::{CatalogVersion, TableMode, Timestamp, TxnId, kv, table_id};
+use tokio::time::Instant;
 
 use crate::{
     Client, Error, PriorLocks, Result, SnapshotPin,
@@ -20,6 +21,8 @@ use crate::{
     locks::Grant,
     object_locks::ObjectLocks,
     pipelined_inserts::Claim,
+    prefetch::Prefetched,
+    reads::{ReadSet, point_span},
     table_locks::TableLocks,
 };
 
@@ -64,6 +67,8 @@ pub struct Txn {
     past: bool,
     /// The newest timestamp that was handed out for it.
     handed_out: Timestamp,
+    /// When that came.
+    pub(crate) handed_out_at: Option<Instant>,
     /// Commit timestamp of the newest version it has seen without a snapshot.
     pub(crate) observed: Timestamp,
     pub(crate) buffer: WriteBuffer,
@@ -71,12 +76,12 @@ pub struct Txn {
     steps: u64,
     pub(crate) journal: JournalState,
     pub(crate) locks: AHashMap<Bytes, Grant>,
+    pub(crate) prefetched: Prefetched,
     /// What was locked how before each request since the oldest open savepoint.
     pub(crate) lock_log: PriorLocks,
     pub(crate) objects: ObjectLocks,
     pub(crate) holdings: LockSpans,
-    /// Spans read, for SERIALIZABLE.
-    pub(crate) read_spans: Vec<kv::Span>,
+    pub(crate) reads: ReadSet,
     pub(crate) flushed: Option<Flushed>,
     /// Buffer size from which writes are flushed.
     pub(crate) flush_bytes: usize,
@@ -105,15 +110,17 @@ impl Txn {
             snapshot: None,
             past: false,
             handed_out: Timestamp::ZERO,
+            handed_out_at: None,
             observed: Timestamp::ZERO,
             buffer: WriteBuffer::default(),
             steps: 0,
             journal: JournalState::default(),
             locks: AHashMap::new(),
+            prefetched: Prefetched::default(),
             lock_log: PriorLocks::default(),
             objects: ObjectLocks::default(),
             holdings: LockSpans::default(),
-            read_spans: Vec::new(),
+            reads: ReadSet::default(),
             flushed: None,
             flush_bytes: FLUSH_BYTES,
             largest_write: 0,
@@ -224,7 +231,8 @@ impl Txn {
     #[boxed::future]
     pub async fn adopt_snapshot(&mut self, snapshot: Timestamp, now: Timestamp) -> Result<()> {
         self.go_back(snapshot, now).await?;
-        (self.past, self.handed_out) = (false, now);
+        self.past = false;
+        self.begin_at(now);
         Ok(())
     }
 
@@ -246,7 +254,7 @@ impl Txn {
         let snapshot = self.client.timestamp().await?;
         self.client.inner.snapshots.register(snapshot);
         self.snapshot = Some(snapshot);
-        self.handed_out = snapshot;
+        self.begin_at(snapshot);
         Ok(snapshot)
     }
 
@@ -262,9 +270,17 @@ impl Txn {
         self.handed_out
     }
 
+    /// A timestamp that was handed out, above which it commits. It is the newest that this process knows, so it also lies above whatever
+    /// the transaction has learned through others here, such as the catalog.
+    pub(crate) fn commit_floor(&self) -> Timestamp {
+        self.handed_out.max(self.client.meta().latest_timestamp())
+    }
+
     /// Takes note of what `beginning` answered.
     pub(crate) fn begin_at(&mut self, handed_out: Timestamp) {
-        self.handed_out = self.handed_out.max(handed_out);
+        if handed_out > self.handed_out {
+            (self.handed_out, self.handed_out_at) = (handed_out, Some(Instant::now()));
+        }
     }
 
     /// Keeps what the present snapshot sees from being collected as garbage for as long as the pin lives, whatever this
@@ -394,13 +410,20 @@ impl Txn {
     /// Remembers a span read by a fragment, for SERIALIZABLE.
     pub fn note_read(&mut self, span: kv::Span) {
         if self.tracks_reads() {
-            self.read_spans.push(span);
+            self.reads.add_range(span);
+        }
+    }
+
+    /// The same for one key.
+    pub fn note_key_read(&mut self, key: &Bytes) {
+        if self.tracks_reads() {
+            self.reads.spans.push(point_span(key));
         }
     }
 
     /// Storage ids of the tables in which its reads will be validated.
     pub fn tables_read(&self) -> BTreeSet<u32> {
-        self.read_spans.iter().filter_map(|span| table_id(&span.start)).collect()
+        self.reads.spans.iter().filter_map(|span| table_id(&span.start)).collect()
     }
 
     /// The id that reads carry: none unless own intents may be met.

@@ -50,22 +50,22 @@ impl Check {
     }
 }
 
-impl TwoPhase {
-    /// Whether no lock can be lost under which nothing was written: they are in this process, and nobody else could lead.
-    pub(crate) fn has_safe_locks(&self) -> bool {
-        let map = self.client.ranges();
-        self.locked.iter().all(|locked| {
-            let route = map.route(&locked.key);
-            self.client.is_near(route.node) && route.replicas.len() == 1
-        })
-    }
+/// Whether none of these locks can be lost: they are in this process, and nobody else could lead.
+pub(crate) fn are_safe(client: &Client, locked: &[kv::LockedKey]) -> bool {
+    let map = client.ranges();
+    locked
+        .iter()
+        .map(|locked| map.route(&locked.key))
+        .all(|route| client.is_near(route.node) && route.replicas.len() == 1)
+}
 
+impl TwoPhase {
     /// Checks what was read and locked, and that tables that others are kept from still are.
     pub(crate) async fn validate(&self, commit_ts: Timestamp) -> Result<()> {
         let reads = self.read_spans.iter().cloned().map(Check::Read);
         let tables = self.shut_tables.to_validate().map(|(span, at)| Check::Shut(span, at));
         let mut left: Vec<Check> = reads.chain(tables).collect();
-        if !self.has_safe_locks() {
+        if !are_safe(&self.client, &self.locked) {
             left.extend(self.locked.iter().cloned().map(Check::Locked));
         }
         let mut attempts = Attempts::default();

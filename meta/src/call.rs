@@ -37,7 +37,7 @@ impl Meta {
                 Body::Refused(Refused { sqlstate, message: error.to_string() })
             }
         };
-        Answer { body: Some(body) }
+        Answer { body: Some(body), round_trips: 0 }
     }
 
     async fn answer(&self, call: Call) -> Result<Body, Error> {

@@ -35,6 +35,26 @@ pub mod kv {
 
     /// The [`Conflict::reason`] of a key that was read and has changed since.
     pub const READ_CONFLICT: &str = "read";
+
+    impl request::Body {
+        /// What traces call it.
+        pub fn name(&self) -> &'static str {
+            match self {
+                Self::Get(_) => "get",
+                Self::Scan(_) | Self::ScanSpans(_) => "scan",
+                Self::Lock(_) | Self::LockTable(_) | Self::LockObjects(_) => "lock",
+                Self::ReleaseLocks(_) => "release locks",
+                Self::Commit(_) => "commit",
+                Self::Prepare(_) => "prepare",
+                Self::WriteIntents(_) | Self::Load(_) => "write",
+                Self::Validate(_) => "validate",
+                Self::Decide(_) => "decide",
+                Self::Resolve(_) => "resolve intents",
+                Self::QueryTxn(_) => "query transaction",
+                _ => "request",
+            }
+        }
+    }
 }
 
 /// Records of the meta group: range map, nodes, settings.

@@ -83,6 +83,13 @@ impl ClusterVersion {
     /// Records of the expired rows that could not be deleted.
     pub const UNDELETED_ROWS: Self = Self(3);
 
+    /// Parallel commits that log locks and reads, release their locks when they are acknowledged, and take no timestamp of their own;
+    /// commands that carry resolutions.
+    pub const STAGED_LOCKS: Self = Self(3);
+
+    /// Lock requests that stop after some grants, or count as a read at a snapshot.
+    pub const LOCKING_READS: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 use proto::{
-    LOCKED_ELSEWHERE, TableMode, Timestamp, TxnId,
+    ClusterVersion, LOCKED_ELSEWHERE, TableMode, Timestamp, TxnId,
     kv::{self, LockMode, WaitPolicy, txn_status},
     table_part,
 };
 use storage::Span;
 
 use crate::{
+    intent_resolution::committed,
     locks::Wait,
     mvcc,
     read::inner_span,
@@ -45,17 +46,37 @@ impl<'a> From<&'a kv::LockedKey> for Checked<'a> {
     }
 }
 
+/// What checking the locks of a request has left for its command.
+#[derive(Default)]
+pub(crate) struct Repairs {
+    /// Keys locked only now; the coordinator does not know that there is something to release.
+    pub(crate) relocked: Vec<Bytes>,
+    /// Of committed intents on written keys.
+    pub(crate) resolutions: Vec<kv::ResolveCommand>,
+}
+
+impl Repairs {
+    fn resolve(&mut self, txn: u64, commit_ts: Timestamp, key: &Bytes) {
+        match self.resolutions.iter_mut().find(|resolve| resolve.txn == txn) {
+            Some(resolve) => resolve.keys.push(key.clone()),
+            None => {
+                let (commit_ts, keys) = (commit_ts.0, vec![key.clone()]);
+                self.resolutions.push(kv::ResolveCommand { txn, commit: true, commit_ts, keys, ..Default::default() });
+            }
+        }
+    }
+}
+
 impl Replica {
     /// Every write must still be protected by its lock, and whatever else was locked still be as it was. A lock that may
     /// have been lost, even if it has been taken again since, is made up for by the version that the transaction saw when it
-    /// was granted first. Nobody else may hold it by now, or get it before the writes can be read: it is taken again, into
-    /// `relocked`.
+    /// was granted first. Nobody else may hold it by now, or get it before the writes can be read: it is taken again.
     pub(crate) async fn check_locks<'k>(
         &self,
         at: At,
         header: &kv::Header,
         keys: impl Iterator<Item = Checked<'k>>,
-        relocked: &mut Vec<Bytes>,
+        repairs: &mut Repairs,
     ) -> Result<(), Failure> {
         let txn = TxnId(header.txn);
         let tenure = at.tenure(self.shared.shard, self.shared.locks.seizures());
@@ -70,7 +91,15 @@ impl Replica {
             if is_locked && !checked.mode.writes() {
                 continue;
             }
-            let is_own = self.clear(txn, checked.key).await?;
+            // Making up for a lost lock reads the key's versions, so there the intent must be resolved at once.
+            let may_carry = checked.mode.writes() && (is_locked || checked.version == LOCKED_ELSEWHERE);
+            let is_own = match self.intent(checked.key)? {
+                Some(intent) if intent.txn != txn.0 => {
+                    self.clear(checked.key, &intent, may_carry.then_some(&mut *repairs)).await?;
+                    false
+                }
+                own => own.is_some(),
+            };
             if is_own || is_locked {
                 continue;
             }
@@ -89,25 +118,30 @@ impl Replica {
             if checked.version != LOCKED_ELSEWHERE {
                 let id = proto::table_id(checked.key);
                 self.check_guards(header.guards.iter().filter(|guard| guard.only_locks && Some(guard.table) == id))?;
-                self.make_up_for_lock(txn, &checked, relocked).await?;
+                self.make_up_for_lock(txn, &checked, &mut repairs.relocked).await?;
             }
         }
         Ok(())
     }
 
-    /// Sees to it that no intent of another transaction stands on a key; answers whether one of this transaction does.
-    async fn clear(&self, txn: TxnId, key: &Bytes) -> Result<bool, Failure> {
-        let Some(intent) = self.intent(key)? else { return Ok(false) };
-        if intent.txn == txn.0 {
-            return Ok(true);
+    /// Has another transaction's intent resolved, now or by the command that the repairs are for.
+    #[boxed::future]
+    async fn clear(&self, key: &Bytes, intent: &kv::Intent, repairs: Option<&mut Repairs>) -> Result<(), Failure> {
+        let owner = TxnId(intent.txn);
+        let Some(commit_ts) = self.environment.commits.commit_ts(owner) else {
+            // One that is only still to be resolved keeps nobody out.
+            return match self.status_of_standing(key, intent).await? {
+                Some(status) if status.state() == txn_status::State::Pending => Err(conflict(key, "intent")),
+                Some(status) => self.resolve_keys(owner, &status, vec![key.clone()]).await,
+                None => Ok(()),
+            };
+        };
+        self.environment.await_decision(intent).await?;
+        match repairs.filter(|_| self.environment.oracle.cluster_version() >= ClusterVersion::STAGED_LOCKS) {
+            Some(repairs) => repairs.resolve(intent.txn, commit_ts, key),
+            None => self.resolve_keys(owner, &committed(commit_ts), vec![key.clone()]).await?,
         }
-        // One that is only still to be resolved keeps nobody out.
-        let Some(status) = self.status_of_standing(key, &intent).await? else { return Ok(false) };
-        if status.state() == txn_status::State::Pending {
-            return Err(conflict(key, "intent"));
-        }
-        Box::pin(self.resolve_keys(TxnId(intent.txn), &status, vec![key.clone()])).await?;
-        Ok(false)
+        Ok(())
     }
 
     #[boxed::future]
@@ -174,7 +208,11 @@ impl Replica {
                     continue;
                 }
                 // What it has become is among the versions, which are checked next.
-                let Some(status) = self.status_of_standing(&key, &intent).await? else { continue };
+                let status = match self.environment.commits.commit_ts(TxnId(intent.txn)) {
+                    Some(commit_ts) => Some(committed(commit_ts)),
+                    None => self.status_of_standing(&key, &intent).await?,
+                };
+                let Some(status) = status else { continue };
                 let unchanged = match status.state() {
                     txn_status::State::Committed => status.commit_ts <= snapshot.0,
                     txn_status::State::Aborted => true,
@@ -204,7 +242,7 @@ impl Replica {
             return Err(conflict(table, "write"));
         }
         // Those that are taken again go with the transaction's others.
-        self.check_locks(at, header, validate.locked.iter().map(Checked::from), &mut Vec::new()).await?;
+        self.check_locks(at, header, validate.locked.iter().map(Checked::from), &mut Repairs::default()).await?;
         if !validate.spans.is_empty() {
             self.shared.marks.raise_read_ts(Timestamp(validate.commit_ts));
             let since = Timestamp(validate.snapshot_ts);
@@ -218,6 +256,6 @@ impl Replica {
     }
 }
 
-fn conflict(key: &Bytes, reason: &str) -> Failure {
+pub(crate) fn conflict(key: &Bytes, reason: &str) -> Failure {
     Failure::Conflict(kv::Conflict { key: key.clone(), reason: reason.to_owned() })
 }

@@ -65,9 +65,24 @@ pub(crate) async fn sweep(node: Weak<Inner>) {
     }
 }
 
+/// Ends staged transactions that have stored locks and lost their coordinator. Others wait for those locks, so this is not left to the sweep.
+pub(crate) async fn sweep_orphaned_locks(node: Weak<Inner>) {
+    let Some(orphaned) = node.upgrade().map(|inner| Arc::clone(&inner.environment.orphaned)) else { return };
+    loop {
+        // Now and then it looks whether its node has ended.
+        let is_due = tokio::time::timeout(SWEEP_INTERVAL, orphaned.notified()).await.is_ok();
+        let Some(replicas) = node.upgrade().map(|inner| inner.replicas()) else { return };
+        for replica in replicas.iter().filter(|replica| is_due && replica.serving_term().is_ok()) {
+            if let Err(failure) = replica.sweep_kept_locks(|txn| replica.environment.living.is_gone(txn)).await {
+                tracing::debug!(shard = %replica.shared.shard, ?failure, "could not free orphaned locks");
+            }
+        }
+    }
+}
+
 async fn sweep_replica(replica: &Replica, rest: Option<kv::Span>) -> Result<Option<kv::Span>, Failure> {
     if !replica.shared.kept.is_empty() && replica.serving_term().is_ok() {
-        replica.sweep_kept_locks().await?;
+        replica.sweep_kept_locks(|_| true).await?;
     }
     if replica.shared.intents.is_empty() || replica.serving_term().is_err() {
         return Ok(None);

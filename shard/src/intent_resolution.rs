@@ -123,7 +123,10 @@ impl Replica {
         let above = if ts == Timestamp::MAX { Timestamp::ZERO } else { ts };
         loop {
             let changed = self.shared.marks.changed();
-            let status = self.environment.query(intent, met, above).await?;
+            let status = match self.environment.commits.commit_ts(TxnId(intent.txn)) {
+                Some(commit_ts) => committed(commit_ts),
+                None => self.environment.query(intent, met, above).await?,
+            };
             match status.state() {
                 // A late copy of a prepare has left it after the transaction's own was resolved.
                 txn_status::State::Committed if status.commit_ts < intent.prepare_ts => return Ok(Met::Stray),
@@ -227,16 +230,15 @@ impl Replica {
         let mut rest = Some(span.clone()).filter(|_| !self.shared.intents.is_empty());
         while let Some(part) = rest {
             let (intents, next) = self.intents_in(&part, |intent| met.matters(intent))?;
-            let mut committed: BTreeMap<u64, (Timestamp, Vec<Bytes>)> = BTreeMap::new();
+            let mut visible: BTreeMap<u64, (kv::Intent, Timestamp, Vec<Bytes>)> = BTreeMap::new();
             for (key, intent) in intents {
                 if let Met::Visible(commit_ts) = met.meet(self, &key, &intent).await? {
-                    committed.entry(intent.txn).or_insert_with(|| (commit_ts, Vec::new())).1.push(key);
+                    visible.entry(intent.txn).or_insert_with(|| (intent, commit_ts, Vec::new())).2.push(key);
                 }
             }
-            for (txn, (commit_ts, keys)) in committed {
-                let state = txn_status::State::Committed.into();
-                let status = kv::TxnStatus { state, commit_ts: commit_ts.0, ..kv::TxnStatus::default() };
-                self.resolve_keys(TxnId(txn), &status, keys).await?;
+            for (txn, (intent, commit_ts, keys)) in visible {
+                self.environment.await_decision(&intent).await?;
+                self.resolve_keys(TxnId(txn), &committed(commit_ts), keys).await?;
             }
             rest = next;
         }
@@ -306,6 +308,10 @@ impl Replica {
         }
         Ok((found, None))
     }
+}
+
+pub(crate) fn committed(commit_ts: Timestamp) -> kv::TxnStatus {
+    kv::TxnStatus { state: txn_status::State::Committed.into(), commit_ts: commit_ts.0, ..kv::TxnStatus::default() }
 }
 
 fn decode_intent(bytes: &[u8]) -> Result<kv::Intent, Failure> {

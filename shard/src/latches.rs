@@ -47,6 +47,8 @@ struct Entered {
     contested: Vec<(Bytes, Mark)>,
     /// Marks with many keys, which are in order.
     runs: Vec<(Mark, Arc<[Bytes]>)>,
+    /// Prepares that store locks or [read markers](crate::read_markers), with the keys of the latter. No reader waits for them.
+    markers: Vec<(Mark, Arc<[Bytes]>)>,
     /// The last timestamp given. Two writers of a key must not get theirs out of order, however old the floor is that
     /// the second brings.
     last: Timestamp,
@@ -103,6 +105,7 @@ impl Latches {
         entered.keys.clear();
         entered.contested.clear();
         entered.runs.clear();
+        entered.markers.clear();
         drop(entered);
         self.changed.notify_waiters();
     }
@@ -126,12 +129,19 @@ impl Latches {
     }
 
     /// Enters a transaction's keys and fixes its timestamp: above every read so far and above `floor`.
-    pub(crate) fn enter(&self, txn: TxnId, keys: &Arc<[Bytes]>, floor: Timestamp) -> Timestamp {
+    pub(crate) fn enter(
+        &self,
+        txn: TxnId,
+        keys: &Arc<[Bytes]>,
+        markers: Option<Arc<[Bytes]>>,
+        floor: Timestamp,
+    ) -> Timestamp {
         let is_run = keys.len() >= RUN_KEYS_MIN && keys.is_sorted();
         let mut entered = self.entered.lock();
         let applied = Timestamp(self.applied.load(Ordering::SeqCst));
         let ts = self.max_read_ts().max(floor).max(entered.last).max(applied).next();
         entered.last = ts;
+        entered.markers.extend(markers.map(|markers| ((txn, ts), markers)));
         match is_run {
             true => entered.runs.push(((txn, ts), Arc::clone(keys))),
             false => keys.iter().for_each(|key| entered.enter(key, (txn, ts))),
@@ -142,6 +152,7 @@ impl Latches {
     /// Removes all keys of an attempt and wakes those that wait for them.
     pub(crate) fn leave<'k>(&self, mark: Mark, keys: impl Iterator<Item = &'k Bytes>) {
         let mut entered = self.entered.lock();
+        entered.markers.retain(|(other, _)| *other != mark);
         let has_single = !entered.keys.is_empty() || !entered.contested.is_empty();
         if !entered.leave_run(mark) && has_single {
             keys.for_each(|key| entered.leave(key, mark));
@@ -175,7 +186,19 @@ impl Latches {
         let entered = self.entered.lock();
         entered.keys.values().any(|(owner, _)| *owner == txn)
             || entered.contested.iter().any(|(_, (owner, _))| *owner == txn)
-            || entered.runs.iter().any(|((owner, _), _)| *owner == txn)
+            || entered.runs.iter().chain(&entered.markers).any(|((owner, _), _)| *owner == txn)
+    }
+
+    /// Whether a transaction is storing locks or read markers at or below `ts`.
+    pub(crate) fn is_marking(&self, txn: TxnId, ts: Timestamp) -> bool {
+        self.entered.lock().markers.iter().any(|((owner, at), _)| *owner == txn && *at <= ts)
+    }
+
+    /// A read marker that is being stored.
+    pub(crate) fn find_marker(&self, matters: impl Fn(TxnId, &Bytes) -> bool) -> Option<(TxnId, Bytes)> {
+        let entered = self.entered.lock();
+        let mut all = entered.markers.iter().flat_map(|((txn, _), keys)| keys.iter().map(|key| (*txn, key)));
+        all.find(|(txn, key)| matters(*txn, key)).map(|(txn, key)| (txn, key.clone()))
     }
 
     /// Whether a reader of `span` at `ts` has to wait.
@@ -207,7 +230,7 @@ mod tests {
         marks.note_applied(20);
         marks.reset(Timestamp(10));
         let key = Bytes::from_static(b"k");
-        assert_eq!(marks.enter(TxnId(1), &[key.clone()].into(), Timestamp(12)), Timestamp(21));
+        assert_eq!(marks.enter(TxnId(1), &[key.clone()].into(), None, Timestamp(12)), Timestamp(21));
     }
 
     #[test]
@@ -215,7 +238,7 @@ mod tests {
         let marks = Latches::default();
         marks.reset(Timestamp(10));
         let key = Bytes::from_static(b"k");
-        let ts = marks.enter(TxnId(1), &[key.clone()].into(), Timestamp(7));
+        let ts = marks.enter(TxnId(1), &[key.clone()].into(), None, Timestamp(7));
         assert_eq!(ts, Timestamp(11));
         assert!(!marks.blocks_key(b"k", Timestamp(10)));
         assert!(marks.blocks_key(b"k", Timestamp(11)));
@@ -231,10 +254,10 @@ mod tests {
     fn a_second_attempt_does_not_hide_the_first() {
         let marks = Latches::default();
         let key = Bytes::from_static(b"k");
-        let first = marks.enter(TxnId(1), &[key.clone()].into(), Timestamp(7));
+        let first = marks.enter(TxnId(1), &[key.clone()].into(), None, Timestamp(7));
         let snapshot = Timestamp(20);
         marks.raise_read_ts(snapshot);
-        let second = marks.enter(TxnId(1), &[key.clone()].into(), Timestamp(7));
+        let second = marks.enter(TxnId(1), &[key.clone()].into(), None, Timestamp(7));
         assert!(second > snapshot && marks.blocks_key(b"k", snapshot), "the first may still be applied");
         marks.leave((TxnId(1), second), [&key].into_iter());
         assert!(marks.blocks_key(b"k", snapshot) && marks.has(TxnId(1)));
@@ -247,12 +270,12 @@ mod tests {
         let marks = Latches::default();
         let key = Bytes::from_static(b"k");
         let span = kv::Span { start: key.clone(), end: Bytes::new() };
-        let first = marks.enter(TxnId(1), &[key.clone()].into(), Timestamp(7));
-        let second = marks.enter(TxnId(2), &[key.clone()].into(), Timestamp(7));
+        let first = marks.enter(TxnId(1), &[key.clone()].into(), None, Timestamp(7));
+        let second = marks.enter(TxnId(2), &[key.clone()].into(), None, Timestamp(7));
         assert!(marks.holds(TxnId(2), b"k") && marks.foreign_in_span(TxnId(1), &span).is_some());
         marks.leave((TxnId(2), second), [&key].into_iter());
         assert!(marks.blocks_key(b"k", first) && marks.blocks_span(&span, first) && !marks.has(TxnId(2)));
-        let third = marks.enter(TxnId(2), &[key.clone()].into(), Timestamp(7));
+        let third = marks.enter(TxnId(2), &[key.clone()].into(), None, Timestamp(7));
         marks.leave((TxnId(1), first), [&key].into_iter());
         assert!(marks.blocks_key(b"k", Timestamp::MAX), "the other's may be committed");
         marks.leave((TxnId(2), third), [&key].into_iter());
@@ -263,7 +286,7 @@ mod tests {
     fn many_keys_of_one_writer_are_marked_like_single_ones() {
         let marks = Latches::default();
         let keys: Arc<[Bytes]> = (0..RUN_KEYS_MIN as u32).map(|at| (2 * at).to_be_bytes().to_vec().into()).collect();
-        let ts = marks.enter(TxnId(1), &keys, Timestamp(7));
+        let ts = marks.enter(TxnId(1), &keys, None, Timestamp(7));
         let (inside, between) = (8_u32.to_be_bytes(), 9_u32.to_be_bytes());
         assert!(marks.blocks_key(&inside, ts) && !marks.blocks_key(&inside, ts.prev()));
         assert!(!marks.blocks_key(&between, ts) && marks.holds(TxnId(1), &inside) && marks.has(TxnId(1)));
@@ -273,7 +296,7 @@ mod tests {
         };
         assert!(marks.blocks_span(&span(8, 9), ts) && !marks.blocks_span(&span(9, 10), ts));
         assert_eq!(marks.foreign_in_span(TxnId(2), &span(7, 100)), Some(keys[4].clone()));
-        let other = marks.enter(TxnId(2), &[keys[4].clone()].into(), Timestamp(7));
+        let other = marks.enter(TxnId(2), &[keys[4].clone()].into(), None, Timestamp(7));
         marks.leave((TxnId(1), ts), keys.iter());
         assert!(!marks.has(TxnId(1)) && marks.blocks_key(&inside, other));
     }

@@ -19,7 +19,7 @@ use storage::{Cf, Cursor, Span};
 use crate::{
     mvcc,
     replica::{Failure, Replica, read_failure},
-    write::Marked,
+    write::Latched,
 };
 
 /// Age of a request from which it is refused. Versions are kept for 25 s at least.
@@ -46,13 +46,13 @@ impl Replica {
         self.environment.oracle.note(begun);
         self.check_free(&load.entries, (&first, &last), begun)?;
         let txn = TxnId(header.txn);
-        let marked = [kv::Write { key: first, ..kv::Write::default() }];
-        let (commit_ts, marked) = Marked::enter(self, txn, &marked, self.fresh().max(begun));
+        let first = [kv::Write { key: first, ..kv::Write::default() }];
+        let (commit_ts, latched) = Latched::enter(self, txn, &first, self.fresh().max(begun));
         let (shared, entries) = (Arc::clone(&self.shared), load.entries.clone());
         let _table =
             self.environment.raft.blocking().run(move || shared.prepare_load((txn, commit_ts), &entries)).await;
         let command = kv::LoadCommand { txn: txn.0, commit_ts: commit_ts.0, begun_ts: begun.0, entries: load.entries };
-        let proposed = marked.propose(at, command::Body::Load(command));
+        let proposed = latched.propose(at, command::Body::Load(command));
         let (proposed, reached) = tokio::join!(proposed, self.environment.reach(commit_ts));
         match proposed? {
             response::Body::Commit(result) => reached.map(|()| result),

@@ -49,14 +49,18 @@ impl Replica {
         if mode.strength().writes() {
             self.check_writable(lock.keys.iter())?;
         }
+        self.shared.marks.raise_read_ts(Timestamp(lock.read_ts));
         let tenure = self.shared.locks.enter_tenure(txn, mode, |seizures| at.tenure(self.shared.shard, seizures));
         let mut rows = Vec::with_capacity(lock.keys.len());
         let mut left = &lock.keys[..];
         let mut still = None;
-        loop {
-            let free = self.shared.locks.grant_rows(txn, left, mode, |key| !self.shared.intents.may_have(key));
+        let mut grants_left = if lock.grants_max == 0 { usize::MAX } else { lock.grants_max as usize };
+        while grants_left > 0 {
+            let wanted = &left[..left.len().min(grants_left)];
+            let free = self.shared.locks.grant_rows(txn, wanted, mode, |key| !self.shared.intents.may_have(key));
             rows.extend(self.newest_of_free(&left[..free]).await?);
-            let Some((key, others)) = left[free..].split_first() else { break };
+            grants_left -= free;
+            let Some((key, others)) = left[free..].split_first().filter(|_| grants_left > 0) else { break };
             if lock.until_missing && rows.iter().any(is_missing) {
                 break;
             }
@@ -65,6 +69,7 @@ impl Replica {
                 Ok(newest) => {
                     let may_be_replaced = self.shared.locks.had_key_writer(key);
                     rows.push(kv::LockedRow { locked: true, newest: Some(newest), may_be_replaced });
+                    grants_left -= 1;
                 }
                 Err(Failure::LockNotAvailable(_)) if policy == WaitPolicy::Skip => rows.push(kv::LockedRow::default()),
                 Err(failure) => return Err(failure),
@@ -149,6 +154,10 @@ impl Replica {
             let changed = self.shared.marks.changed();
             let Some(intent) = self.intent(key)?.filter(|intent| intent.txn != txn.0) else { return Ok(()) };
             let owner = TxnId(intent.txn);
+            // It is read like a version, and resolved with this transaction's write at the latest.
+            if self.environment.commits.commit_ts(owner).is_some() {
+                return Ok(());
+            }
             let status = self.environment.query(&intent, met, Timestamp::ZERO).await?;
             if status.state() != txn_status::State::Pending {
                 self.resolve_keys(owner, &status, vec![key.clone()]).await?;
@@ -163,6 +172,11 @@ impl Replica {
             }
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Err(self.lock_failure(Refusal::Timeout, key));
+            }
+            // That wait is short and closes no cycle, and other requests of the transaction may be waiting beside it.
+            if wait.policy != WaitPolicy::Block {
+                let _woken = timeout(PENDING_RECHECK, changed).await;
+                continue;
             }
             let waiting = match behind.take().filter(|(before, _)| *before == owner) {
                 Some((_, waiting)) => waiting,

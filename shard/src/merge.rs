@@ -51,7 +51,7 @@ impl Node {
         // In a task of its own, so that the members stay for as long as the outcome is open.
         let proposer = Arc::clone(&replica);
         let proposal = tokio::spawn(async move {
-            let outcome = proposer.propose_to_end(at, command::Body::ChangeRange(change)).await;
+            let outcome = proposer.propose_to_end(at, command::Body::ChangeRange(change), Vec::new()).await;
             proposer.group.heartbeat();
             drop(members);
             outcome

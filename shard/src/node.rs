@@ -30,6 +30,7 @@ use crate::{
     local,
     locks::{LockTable, LongWait},
     neighbours::Neighbours,
+    recent_commits::RecentCommits,
     replica::{Failure, Replica, Start},
     serving::LateTakeovers,
 };
@@ -122,6 +123,9 @@ pub struct Environment {
     pub(crate) late_takeovers: LateTakeovers,
     /// Told whenever a new leader here has taken over locks.
     pub(crate) inherited: Notify,
+    /// Told when a staged transaction has stored locks here and its coordinator is gone.
+    pub(crate) orphaned: Arc<Notify>,
+    pub(crate) commits: RecentCommits,
     /// Turns at computing a part of a checksum.
     pub(crate) checksums: Arc<Semaphore>,
     pub(crate) large: Arc<crate::large::LargeTables>,
@@ -211,6 +215,8 @@ impl Environment {
             ranges_version: Arc::default(),
             late_takeovers: LateTakeovers::default(),
             inherited: Notify::new(),
+            orphaned: Arc::default(),
+            commits: RecentCommits::default(),
             large: Arc::default(),
             checksums: Arc::new(Semaphore::new(crate::checksum::PARTS_AT_ONCE)),
         }
@@ -245,6 +251,23 @@ impl Environment {
                 return Ok(status);
             }
             tokio::time::sleep(PENDING_RECHECK).await;
+        }
+    }
+
+    /// Returns once the record of an intent's transaction, which is known to be committed, says so: then the intent may be resolved.
+    pub(crate) async fn await_decision(&self, intent: &kv::Intent) -> Result<(), Failure> {
+        let query = async {
+            if self.commits.commit_ts(TxnId(intent.txn)).is_some() {
+                // Its coordinator is about to tell.
+                tokio::time::sleep(PENDING_RECHECK).await;
+            }
+            // Whatever the answer: a record that is gone was decided.
+            Box::pin(self.query_to_end(intent)).await.map(drop)
+        };
+        tokio::select! {
+            biased;
+            () = self.commits.decided(TxnId(intent.txn)) => Ok(()),
+            queried = query => queried,
         }
     }
 
@@ -329,6 +352,7 @@ impl Node {
     pub fn set_other_shards(&self, other_shards: Arc<dyn OtherShards>) {
         if self.inner.environment.other_shards.write().replace(other_shards).is_none() {
             tokio::spawn(housekeeping::sweep(Arc::downgrade(&self.inner)));
+            tokio::spawn(housekeeping::sweep_orphaned_locks(Arc::downgrade(&self.inner)));
         }
     }
 
@@ -420,6 +444,12 @@ impl Node {
             return 0;
         }
         let replicas = self.inner.replicas();
+        if replicas
+            .iter()
+            .any(|replica| replica.has_begun() && replica.shared.kept.has_staged(|txn| known.is_gone(txn)))
+        {
+            self.inner.environment.orphaned.notify_one();
+        }
         self.inner.locks.release_where(|txn| known.is_gone(txn) && !is_busy(&replicas, txn))
     }
 
@@ -464,7 +494,7 @@ impl Node {
     }
 }
 
-/// Whether a commit of a transaction is under way, or the transaction is prepared. Its locks go when its end is applied:
+/// Whether a commit of a transaction is under way, or the transaction has stored locks. Its locks go when its end is applied:
 /// whoever got them before would not see what it writes.
 fn is_busy(replicas: &[Arc<Replica>], txn: TxnId) -> bool {
     replicas.iter().any(|replica| replica.is_committing(txn) || replica.shared.kept.has(txn))

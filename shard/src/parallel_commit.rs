@@ -2,10 +2,10 @@
 //!
 //! # What an answer means
 //! A key without an intent had none at some moment of the question. Asked for a timestamp, the shard gives it one above that
-//! timestamp, if ever: it counts as read there. Barred, it never gets one.
+//! timestamp, if ever: it counts as read there. Barred, it never gets one. A stored lock or read marker counts as an intent.
 
 use proto::{
-    Timestamp,
+    Timestamp, TxnId,
     kv::{self, command, response, txn_status},
 };
 use sql_error::SqlState;
@@ -29,10 +29,13 @@ impl Replica {
         let above = Timestamp(find.above_ts);
         self.shared.marks.raise_read_ts(above);
         let mut found = kv::FoundIntents { all: true, highest_ts: 0 };
+        let txn = TxnId(header.txn);
+        self.wait_while(|| self.shared.marks.is_marking(txn, above)).await?;
         for key in &find.keys {
             self.wait_for_key(key, above).await?;
-            match self.intent(key)?.filter(|intent| intent.txn == header.txn) {
-                Some(intent) => found.highest_ts = found.highest_ts.max(intent.prepare_ts),
+            let intent = self.intent(key)?.filter(|intent| intent.txn == txn.0);
+            match intent.map(|intent| intent.prepare_ts).or_else(|| self.shared.kept.staged_at(txn, key)) {
+                Some(ts) => found.highest_ts = found.highest_ts.max(ts),
                 None => found.all = false,
             }
         }

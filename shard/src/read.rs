@@ -77,7 +77,7 @@ impl Replica {
     }
 
     /// Waits for writes under way. Who serves no more does not know what becomes of them.
-    async fn wait_while(&self, is_blocked: impl Fn() -> bool) -> Result<(), Failure> {
+    pub(crate) async fn wait_while(&self, is_blocked: impl Fn() -> bool) -> Result<(), Failure> {
         while is_blocked() {
             let changed = self.shared.marks.changed();
             if !self.has_begun() {

@@ -13,6 +13,7 @@ use crate::{
     local,
     node::PENDING_RECHECK,
     replica::{Failure, Replica, is_open, read_failure},
+    resolution_queue::resolve_soon,
     serving::At,
 };
 
@@ -52,7 +53,11 @@ impl Replica {
         // Not all of its prepares may have come so far.
         let reached = self.environment.reach(Timestamp(decide.commit_ts));
         let (decided, reached) = tokio::join!(self.propose_decision(at, command), reached);
-        decided.and_then(|status| reached.map(|()| status))
+        let status = decided.and_then(|status| reached.map(|()| status))?;
+        if status.state() == txn_status::State::Committed {
+            self.environment.commits.note_decided(txn, Timestamp(status.commit_ts));
+        }
+        Ok(status)
     }
 
     async fn propose_decision(&self, at: At, command: kv::DecideCommand) -> Result<kv::TxnStatus, Failure> {
@@ -167,6 +172,9 @@ impl Replica {
         for span in &resolve.spans {
             self.check_span(header, span)?;
         }
+        if resolve.may_wait && resolve.commit {
+            self.environment.commits.note_decided(TxnId(header.txn), Timestamp(resolve.commit_ts));
+        }
         let command = kv::ResolveCommand {
             txn: header.txn,
             commit: resolve.commit,
@@ -183,6 +191,9 @@ impl Replica {
             primary: resolve.primary,
             ..command
         };
+        if resolve.may_wait {
+            return resolve_soon(self, at, last).await;
+        }
         self.propose(at, command::Body::Resolve(last)).await.map(drop)
     }
 

@@ -20,6 +20,7 @@ use crate::{
     locks::LockTable,
     min_commit::MinCommitTimestamps,
     node::{Environment, OpenError},
+    resolution_queue::ResolutionQueue,
     serving,
     serving::At,
     traffic::Traffic,
@@ -38,6 +39,7 @@ pub(crate) struct Replica {
     pub(crate) group: Group,
     pub(crate) environment: Arc<Environment>,
     pub(crate) promises: MinCommitTimestamps,
+    pub(crate) resolutions: ResolutionQueue,
     /// The term it has taken over in; 0 while it has not.
     pub(crate) serving: AtomicU64,
     /// The last term it has taken over in.
@@ -100,6 +102,7 @@ impl Replica {
             group,
             environment,
             promises: MinCommitTimestamps::default(),
+            resolutions: ResolutionQueue::default(),
             serving: AtomicU64::new(0),
             begun: AtomicU64::new(0),
             began: Notify::new(),
@@ -194,14 +197,34 @@ impl Replica {
     pub(crate) async fn propose(&self, at: At, body: command::Body) -> Result<response::Body, Failure> {
         tokio::select! {
             biased;
-            outcome = self.propose_to_end(at, body) => outcome,
+            outcome = self.propose_to_end(at, body, Vec::new()) => outcome,
             () = self.group.deposed(at.term) => Err(Failure::Ambiguous("the leader lost touch".to_owned())),
         }
     }
 
-    /// Replicates a command and answers its outcome, however long it stays open.
-    pub(crate) async fn propose_to_end(&self, at: At, body: command::Body) -> Result<response::Body, Failure> {
-        let command = kv::Command { epoch: at.epoch.0, body: Some(body) };
+    /// Replicates a command and answers its outcome, however long it stays open. `resolutions` are applied before it, and so are
+    /// those that wait for an entry.
+    pub(crate) async fn propose_to_end(
+        &self,
+        at: At,
+        body: command::Body,
+        mut resolutions: Vec<kv::ResolveCommand>,
+    ) -> Result<response::Body, Failure> {
+        use command::Body::{Commit, Decide, Intent, Resolve};
+        let carries = matches!(body, Commit(_) | Intent(_) | Decide(_) | Resolve(_));
+        let mut waiting = Vec::new();
+        for queued in if carries { self.resolutions.take(at) } else { Vec::new() } {
+            resolutions.push(queued.command);
+            waiting.push(queued.applied);
+        }
+        let outcome = self.replicate(at, kv::Command { epoch: at.epoch.0, body: Some(body), resolutions }).await?;
+        for applied in waiting {
+            let _gone = applied.send(());
+        }
+        Ok(outcome)
+    }
+
+    async fn replicate(&self, at: At, command: kv::Command) -> Result<response::Body, Failure> {
         let bytes = command.encoded_len();
         if bytes > OLDEST_PROPOSAL_BYTES_MAX && self.environment.oracle.cluster_version() < ClusterVersion::LARGE_VALUES
         {

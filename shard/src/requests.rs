@@ -29,13 +29,13 @@ impl Node {
         };
         let body = outcome.unwrap_or_else(|kind| response::Body::Failure(kv::Failure { kind: Some(kind) }));
         tables.note_answer(table, &body);
-        kv::Response { body: Some(body), catalog_version: 0 }
+        kv::Response { body: Some(body), ..kv::Response::default() }
     }
 
     async fn dispatch(&self, request: kv::Request) -> Result<response::Body, Failure> {
         let header = request.header.unwrap_or_default();
         let body = request.body.ok_or_else(|| Failure::Internal("an empty request".to_owned()))?;
-        let _span = traced::span(&header, || traced::name(&body));
+        let _span = traced::span(&header, || body.name());
         let node = self.clone();
         match body {
             Body::ReleaseLocks(release) => {
@@ -123,6 +123,12 @@ impl Node {
     }
 
     fn release(&self, txn: TxnId, release: &kv::ReleaseLocks) {
+        if release.commit_ts != 0 {
+            let (environment, commit_ts) = (&self.inner.environment, Timestamp(release.commit_ts));
+            // A commit is acknowledged only once no snapshot can begin below it.
+            environment.oracle.note(commit_ts.prev());
+            environment.commits.note_acknowledged(txn, commit_ts);
+        }
         if release.heir != 0 {
             return self.inner.locks.bequeath(txn, TxnId(release.heir), &release.keys);
         }

@@ -172,8 +172,11 @@ impl Salvage {
             let (origin, applied_epoch) = parent.unwrap_or((before.shard, before.epoch));
             let keeps = |bytes: &Bytes| {
                 // One that cannot be read is for the machine to refuse.
-                let Ok(kv::Command { body: Some(body), .. }) = kv::Command::decode(bytes.clone()) else { return true };
-                survey.timestamp = survey.timestamp.max(timestamp_of(&body));
+                let Ok(kv::Command { body: Some(body), resolutions, .. }) = kv::Command::decode(bytes.clone()) else {
+                    return true;
+                };
+                let resolved = resolutions.iter().map(|resolve| resolve.commit_ts);
+                survey.timestamp = resolved.fold(survey.timestamp.max(timestamp_of(&body)), u64::max);
                 match body {
                     command::Body::ChangeRange(change) => self.is_possible(&change),
                     command::Body::Split(_) => true,

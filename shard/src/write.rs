@@ -1,6 +1,6 @@
 //! Serving commits and prepares.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use proto::{
@@ -9,10 +9,11 @@ use proto::{
 };
 
 use crate::{
-    checks::Checked,
+    checks::{Checked, Repairs, conflict},
     latches::Mark,
     locks::Lent,
     mvcc,
+    read_markers::Writer,
     replica::{Failure, Replica, is_open, read_failure},
     serving::{At, refusal},
     uncancellable::Uncancellable,
@@ -71,9 +72,10 @@ impl Replica {
         self.admit_writes(&commit.writes)?;
         self.environment.oracle.note(Timestamp(commit.handed_out_ts));
         let floor = self.fresh().max(Timestamp(commit.min_commit_ts)).max(Timestamp(commit.handed_out_ts));
-        let (commit_ts, mut marked) = Marked::enter(self, txn, &commit.writes, floor);
+        let writer = Writer { txn, writes: &commit.writes, markers: None, has_markers: false };
+        let (commit_ts, mut latched) = writer.latch(self, at, floor).await?;
         let checked = commit.writes.iter().map(Checked::from).chain(commit.locked.iter().map(Checked::from));
-        self.check_locks(at, header, checked, &mut marked.relocked).await?;
+        self.check_locks(at, header, checked, &mut latched.repairs).await?;
         self.check_spans(txn, &commit.read_spans, Timestamp(commit.snapshot_ts)).await?;
         pause::task("commit: after the checks").await;
         let command = kv::CommitCommand {
@@ -82,7 +84,7 @@ impl Replica {
             writes: without_locks(commit.writes),
             fences: commit.fences,
         };
-        let proposed = marked.propose(at, command::Body::Commit(command));
+        let proposed = latched.propose(at, command::Body::Commit(command));
         let (proposed, reached) = tokio::join!(proposed, self.environment.reach(commit_ts));
         match proposed? {
             response::Body::Commit(result) => reached.map(|()| result),
@@ -109,7 +111,9 @@ impl Replica {
         header: &kv::Header,
         prepare: kv::Prepare,
     ) -> Result<kv::PrepareResult, Failure> {
-        let at = self.check(header, prepare.writes.iter().map(|write| &write.key))?;
+        let locked = prepare.locked.iter().map(|locked| &locked.key);
+        let at =
+            self.check(header, prepare.writes.iter().map(|write| &write.key).chain(locked).chain(&prepare.read_keys))?;
         self.write_locked(at, header, prepare, None).await
     }
 
@@ -123,13 +127,22 @@ impl Replica {
     ) -> Result<kv::PrepareResult, Failure> {
         let txn = TxnId(header.txn);
         self.admit_writes(&prepare.writes)?;
-        let floor = Timestamp(prepare.min_commit_ts);
-        self.environment.oracle.note(floor);
-        let floor = floor.max(self.fresh());
-        let (prepare_ts, mut marked) = Marked::enter(self, txn, &prepare.writes, floor);
+        self.environment.oracle.note(Timestamp(prepare.min_commit_ts));
+        let min_commit_ts = prepare.min_commit_ts.max(prepare.observed_ts);
+        let is_unwritten = |key: &&Bytes| prepare.writes.binary_search_by(|write| write.key.cmp(key)).is_err();
+        let markers: Vec<Bytes> = prepare.read_keys.iter().filter(is_unwritten).cloned().collect();
+        let latched_markers = (!markers.is_empty() || !prepare.locked.is_empty()).then(|| markers.as_slice().into());
+        let writer =
+            Writer { txn, writes: &prepare.writes, markers: latched_markers, has_markers: prepare.snapshot_ts != 0 };
+        let (prepare_ts, mut latched) = writer.latch(self, at, Timestamp(min_commit_ts).max(self.fresh())).await?;
         let others = prepare.writes.iter().filter(|write| lent.is_none() || write.locked_version == LOCKED_ELSEWHERE);
-        self.check_locks(at, header, others.map(Checked::from), &mut marked.relocked).await?;
-        marked.lent = lent;
+        let checked = others.map(Checked::from).chain(prepare.locked.iter().map(Checked::from));
+        self.check_locks(at, header, checked, &mut latched.repairs).await?;
+        let point = |key: &Bytes| kv::Span { start: key.clone(), end: proto::after_prefix(key) };
+        let reads: Vec<kv::Span> = prepare.read_keys.iter().map(point).collect();
+        self.check_spans(txn, &reads, Timestamp(prepare.snapshot_ts)).await?;
+        let locks = self.staged_locks(txn, prepare.locked, markers)?;
+        latched.lent = lent;
         pause::task("prepare: after the checks").await;
         let command = kv::IntentCommand {
             txn: txn.0,
@@ -142,15 +155,32 @@ impl Replica {
             begun_ms: prepare.begun_ms,
             staged: prepare.staged,
             staged_keys: prepare.staged_keys,
-            min_commit_ts: prepare.min_commit_ts,
+            min_commit_ts,
             batch: prepare.batch,
+            locks,
         };
-        let proposed = marked.propose(at, command::Body::Intent(command));
+        let proposed = latched.propose(at, command::Body::Intent(command));
         let (proposed, reached) = tokio::join!(proposed, self.environment.reach(prepare_ts));
         match proposed? {
             response::Body::Prepare(result) => reached.map(|()| result),
             _ => Err(Failure::Internal("a prepare with an outcome of the wrong kind".to_owned())),
         }
+    }
+
+    /// What a staged transaction stores on keys that it does not write, once its locks are checked.
+    fn staged_locks(
+        &self,
+        txn: TxnId,
+        locked: Vec<kv::LockedKey>,
+        markers: Vec<Bytes>,
+    ) -> Result<Vec<kv::StagedLock>, Failure> {
+        let mut locks: BTreeMap<Bytes, kv::StagedLock> = BTreeMap::new();
+        for kv::LockedKey { key, .. } in locked {
+            let mode = self.shared.locks.secure(txn, &key).ok_or_else(|| conflict(&key, "write"))?;
+            locks.entry(key).or_default().mode = Some(mode);
+        }
+        markers.into_iter().for_each(|key| locks.entry(key).or_default().is_read = true);
+        Ok(locks.into_iter().map(|(key, lock)| kv::StagedLock { key, ..lock }).collect())
     }
 
     /// Part of a large transaction's writes, before its commit.
@@ -181,39 +211,50 @@ fn without_locks(writes: Vec<kv::Write>) -> Vec<kv::Write> {
     writes.into_iter().map(|write| kv::Write { locked_version: 0, tenure: 0, ..write }).collect()
 }
 
-/// Keys entered in the marks. Dropped before the proposal, it removes them.
-pub(crate) struct Marked<'a> {
+/// Latched keys. Dropped before the proposal, it releases them.
+pub(crate) struct Latched<'a> {
     replica: &'a Arc<Replica>,
     mark: Mark,
-    keys: Arc<[Bytes]>,
-    /// Keys locked only now; whoever asked does not know that there is something to release.
-    relocked: Vec<Bytes>,
+    /// `None` once the proposal has taken them over.
+    keys: Option<Arc<[Bytes]>>,
+    repairs: Repairs,
     /// Keys locked until their intents stand.
     lent: Option<Lent>,
 }
 
-impl<'a> Marked<'a> {
-    /// Enters the keys of some writes; answers their timestamp.
+impl<'a> Latched<'a> {
+    /// Latches keys that nobody else can have read; answers their timestamp.
     pub(crate) fn enter(
         replica: &'a Arc<Replica>,
         txn: TxnId,
         writes: &[kv::Write],
         floor: Timestamp,
     ) -> (Timestamp, Self) {
-        let keys: Arc<[Bytes]> = writes.iter().map(|write| write.key.clone()).collect();
-        let ts = replica.shared.marks.enter(txn, &keys, floor);
-        (ts, Self { replica, mark: (txn, ts), keys, relocked: Vec::new(), lent: None })
+        Self::with_markers(replica, txn, writes, None, floor)
     }
 
-    /// Proposes. The marks are removed whether or not the caller waits for the outcome:
+    /// The same for any keys, and for read markers. The caller [looks](Writer::latch) for the markers of others.
+    pub(crate) fn with_markers(
+        replica: &'a Arc<Replica>,
+        txn: TxnId,
+        writes: &[kv::Write],
+        markers: Option<Arc<[Bytes]>>,
+        floor: Timestamp,
+    ) -> (Timestamp, Self) {
+        let keys: Arc<[Bytes]> = writes.iter().map(|write| write.key.clone()).collect();
+        let ts = replica.shared.marks.enter(txn, &keys, markers, floor);
+        (ts, Self { replica, mark: (txn, ts), keys: Some(keys), repairs: Repairs::default(), lent: None })
+    }
+
+    /// Proposes. The latches are released whether or not the caller waits for the outcome:
     /// by applying the command, or here if it is refused. While the outcome is open, here or after a failure of the node,
-    /// the marks keep readers from what may be committed.
+    /// they keep readers from what may be committed.
     pub(crate) async fn propose(mut self, at: At, body: command::Body) -> Result<response::Body, Failure> {
         let (replica, mark) = (Arc::clone(self.replica), self.mark);
-        let (keys, relocked) = (std::mem::take(&mut self.keys), std::mem::take(&mut self.relocked));
-        let lent = self.lent.take();
+        let (keys, lent) = (self.keys.take().unwrap_or_default(), self.lent.take());
+        let Repairs { relocked, resolutions } = std::mem::take(&mut self.repairs);
         let proposal = Uncancellable::new(async move {
-            let outcome = replica.propose_to_end(at, body).await;
+            let outcome = replica.propose_to_end(at, body, resolutions).await;
             match &outcome {
                 Err(failure) if is_open(failure) => lent.into_iter().for_each(Lent::keep),
                 Err(_) => {
@@ -232,11 +273,11 @@ impl<'a> Marked<'a> {
     }
 }
 
-impl Drop for Marked<'_> {
+impl Drop for Latched<'_> {
     fn drop(&mut self) {
-        if !self.keys.is_empty() {
-            self.replica.shared.marks.leave(self.mark, self.keys.iter());
-            self.replica.shared.locks.release(self.mark.0, &self.relocked);
+        if let Some(keys) = &self.keys {
+            self.replica.shared.marks.leave(self.mark, keys.iter());
+            self.replica.shared.locks.release(self.mark.0, &self.repairs.relocked);
         }
     }
 }

@@ -38,7 +38,7 @@ pub use load_history::LoadHistory;
 pub use notifications::Notification;
 pub use results::{CommandTag, RowBatch, RowStream};
 pub use session::{
-    Columns, CopyIn, CopyOut, Elevated, JobTarget, NoticeStream, Observation, Outcome, Parsed, Prepared, Replicated,
-    Session, SessionStart, TransactionStatus,
+    Columns, CopyIn, CopyOut, DeferredInserts, Elevated, JobTarget, NoticeStream, Observation, Outcome, Parsed,
+    Prepared, Replicated, Session, SessionStart, TransactionStatus,
 };
 pub use task_pool::{Ended, TaskPool};

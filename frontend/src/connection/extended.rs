@@ -120,6 +120,9 @@ impl Connection {
     pub(super) async fn execute(&mut self, message: &Execute) -> Result<(), Stop> {
         let name = message.name.as_deref().unwrap_or_default();
         let limit = u64::try_from(message.max_rows).ok().filter(|limit| *limit > 0);
+        if !self.checkpoints.is_empty() && !self.portals.is_bound(name) {
+            Box::pin(self.write_deferred()).await?;
+        }
         if !self.portals.contains(name) && self.session.cursor_shape(name).is_some() {
             return self.execute_cursor(name, limit).await;
         }
@@ -173,6 +176,10 @@ impl Connection {
     ) -> Result<PortalState, Stop> {
         metrics().statements.add(1);
         self.begin_unless_alone(&portal.prepared);
+        let has_next = matches!(wire::next_whole(&self.socket.input), Some(b'P' | b'B'));
+        if has_next || !self.checkpoints.is_empty() {
+            self.defer_or_write(&portal.prepared, has_next).await?;
+        }
         match self.run_prepared(&portal.prepared, parameters, session::Columns::Described).await? {
             // Rows of a query that a rule has put beside a change: nobody was told of them.
             Outcome::Rows { rows, .. } if portal.prepared.fields.is_none() => self.complete(rows.tag()),

@@ -23,8 +23,9 @@ mod portal;
 mod replication;
 mod simple;
 mod wait;
+mod withheld;
 
-use std::{collections::HashMap, io, sync::Arc};
+use std::{collections::HashMap, io, pin::pin, sync::Arc};
 
 use bytes::BytesMut;
 use pgwire::messages::{
@@ -36,6 +37,8 @@ use portal::Portals;
 use session::{Prepared, Session, TransactionStatus};
 use settings::TcpSettings;
 use sql_error::{SqlError, SqlResult, SqlState};
+use wait::watch;
+use withheld::Checkpoint;
 
 use crate::{
     control::{ConnectionSlot, Control},
@@ -121,6 +124,8 @@ pub(crate) struct Connection {
     skipping: bool,
     /// Statements since the last Sync, or of one query string, commit together.
     implicit: bool,
+    /// One for each statement whose answer is withheld.
+    checkpoints: Vec<Checkpoint>,
     /// Bytes of a CopyData message that are to be passed over.
     passing_over: usize,
     /// Parameters as the client was told last.
@@ -149,6 +154,7 @@ impl Connection {
             portals,
             skipping: false,
             implicit: false,
+            checkpoints: Vec::new(),
             passing_over: 0,
             told,
             tcp,
@@ -158,7 +164,8 @@ impl Connection {
     }
 
     /// What is left when the connection has ended.
-    pub(crate) fn into_parts(self) -> (Session, Socket) {
+    pub(crate) fn into_parts(mut self) -> (Session, Socket) {
+        self.socket.release(0);
         (self.session, self.socket)
     }
 
@@ -175,6 +182,10 @@ impl Connection {
     async fn step(&mut self) -> Result<(), End> {
         if self.passing_over > 0 {
             return self.pass_over().await;
+        }
+        if self.must_write_deferred() {
+            let written = Box::pin(self.write_deferred()).await;
+            return self.end_message(written).await;
         }
         match wire::take_frame(&mut self.socket.input)? {
             Taken::Needs(bytes) => self.wait_for_input(bytes).await,
@@ -228,6 +239,11 @@ impl Connection {
             // Authentication is over.
             _ => return Err(FrameError::UnknownType(tag).into()),
         };
+        self.end_message(done).await
+    }
+
+    #[inline]
+    async fn end_message(&mut self, done: Result<(), Stop>) -> Result<(), End> {
         match done {
             Ok(()) => self.bound_output().await,
             Err(Stop::Connection(end)) => Err(end),
@@ -259,13 +275,22 @@ impl Connection {
 
     /// A statement has failed: tells the session and the client.
     async fn fail(&mut self, error: &SqlError) {
+        self.write_notices();
+        let earlier = match self.checkpoints.is_empty() {
+            true => None,
+            false => {
+                // It may wait for locks. If the connection ends meanwhile, the next wait finds that out again.
+                let _ended = watch(&mut self.socket, &self.control, pin!(self.session.abort())).await;
+                self.rewind()
+            }
+        };
+        let error = earlier.as_ref().unwrap_or(error);
         metrics().errors.add(1);
         self.session.audit_error(error);
         if error.state() == SqlState::InternalError {
             // RAISE can give any text this SQLSTATE, so it must not pass for the server's own message.
             tracing::error!(error = error.message(), "internal error");
         }
-        self.write_notices();
         self.session.abort().await;
         if self.session.status() == TransactionStatus::Idle {
             self.portals.clear();

@@ -103,6 +103,11 @@ impl Portals {
         self.get(name).is_ok()
     }
 
+    /// Whether there is one that has not run yet.
+    pub(super) fn is_bound(&self, name: &str) -> bool {
+        matches!(self.get(name), Ok(Portal { state: PortalState::Bound(_), .. }))
+    }
+
     /// Takes a portal out to run it.
     #[inline]
     pub(super) fn take(&mut self, name: &str) -> SqlResult<Portal> {

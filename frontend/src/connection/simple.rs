@@ -47,7 +47,8 @@ impl Connection {
             self.session.begin_implicit();
             self.implicit = true;
         }
-        let tag = self.run_parsed(last).await?;
+        let tag = self.run_parsed(last, false).await?;
+        self.write_deferred().await?;
         // A commit that fails is the failure of the last statement.
         self.end_implicit(true).await??;
         self.finish_statement(tag);
@@ -60,7 +61,7 @@ impl Connection {
         for statement in statements {
             self.session.begin_implicit();
             self.implicit = true;
-            let tag = self.run_parsed(statement).await?;
+            let tag = self.run_parsed(statement, true).await?;
             self.finish_statement(tag);
             self.after_statement();
             if statements.len() > UNINTERRUPTED_MAX {
@@ -71,10 +72,13 @@ impl Connection {
         Ok(())
     }
 
-    async fn run_parsed(&mut self, statement: &Parsed) -> Result<Option<CommandTag>, Stop> {
+    async fn run_parsed(&mut self, statement: &Parsed, has_next: bool) -> Result<Option<CommandTag>, Stop> {
         metrics().statements.add(1);
         let observation = Observation::begin();
         let prepared = watch(&mut self.socket, &self.control, pin!(self.session.prepare_parsed(statement))).await??;
+        if has_next || !self.checkpoints.is_empty() {
+            self.defer_or_write(&prepared, has_next).await?;
+        }
         let answered = match self.run_prepared(&prepared, Vec::new(), session::Columns::WithRows).await {
             Ok(outcome) => self.answer(outcome).await,
             Err(stop) => Err(stop),

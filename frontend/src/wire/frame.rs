@@ -14,7 +14,7 @@ pub const STARTUP_BYTES_MAX: usize = 10_000;
 pub const AUTHENTICATION_BYTES_MAX: usize = 65_535;
 
 /// Bytes of a message's type and length.
-const HEADER: usize = 5;
+pub const HEADER_BYTES: usize = 5;
 
 /// A whole message: its type and what follows the length.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ fn bound(tag: u8) -> Option<usize> {
 fn header(input: &[u8]) -> Result<Option<(u8, usize)>, FrameError> {
     let Some(&tag) = input.first() else { return Ok(None) };
     let bound = bound(tag).ok_or(FrameError::UnknownType(tag))?;
-    let Some(length) = input.get(1..HEADER).and_then(|bytes| bytes.try_into().ok()) else { return Ok(None) };
+    let Some(length) = input.get(1..HEADER_BYTES).and_then(|bytes| bytes.try_into().ok()) else { return Ok(None) };
     match usize::try_from(i32::from_be_bytes(length)) {
         Ok(length) if (4..=bound).contains(&length) => Ok(Some((tag, length))),
         _ => Err(FrameError::Length),
@@ -49,11 +49,11 @@ fn header(input: &[u8]) -> Result<Option<(u8, usize)>, FrameError> {
 /// Takes the next message off the input.
 #[inline]
 pub fn take_frame(input: &mut BytesMut) -> Result<Taken<Frame>, FrameError> {
-    let Some((tag, length)) = header(input)? else { return Ok(Taken::Needs(HEADER)) };
+    let Some((tag, length)) = header(input)? else { return Ok(Taken::Needs(HEADER_BYTES)) };
     if input.len() < length + 1 {
         return Ok(Taken::Needs(length + 1));
     }
-    input.advance(HEADER);
+    input.advance(HEADER_BYTES);
     Ok(Taken::Whole(Frame { tag, body: input.split_to(length - 4) }))
 }
 
@@ -87,9 +87,9 @@ pub enum Piece {
 pub fn take_piece(input: &mut BytesMut, rest: &mut usize) -> Result<Taken<Piece>, FrameError> {
     if *rest == 0 {
         match header(input)? {
-            None => return Ok(Taken::Needs(HEADER)),
+            None => return Ok(Taken::Needs(HEADER_BYTES)),
             Some((b'd', length)) => {
-                input.advance(HEADER);
+                input.advance(HEADER_BYTES);
                 *rest = length - 4;
                 if *rest == 0 {
                     return Ok(Taken::Whole(Piece::Data(BytesMut::new())));

@@ -26,8 +26,8 @@ mod tests;
 
 pub use error::{DecodeError, FrameError};
 pub use frame::{
-    AUTHENTICATION_BYTES_MAX, Frame, MESSAGE_BYTES_MAX, Piece, SHORT_MESSAGE_BYTES_MAX, STARTUP_BYTES_MAX, Taken,
-    next_whole, startup_packet, take_frame, take_piece,
+    AUTHENTICATION_BYTES_MAX, Frame, HEADER_BYTES, MESSAGE_BYTES_MAX, Piece, SHORT_MESSAGE_BYTES_MAX,
+    STARTUP_BYTES_MAX, Taken, next_whole, startup_packet, take_frame, take_piece,
 };
 pub use reader::Reader;
 pub use request::{FunctionCall, Request, format_code, sasl_initial_response, sasl_response};

@@ -1,15 +1,17 @@
 //! Timestamps of a process, asked for together.
 //!
-//! One request is under way at a time; whoever comes meanwhile shares the next one. Nobody gets a timestamp of a request
-//! that was sent before they asked: it might lie below one handed out before.
+//! One request is under way at a time; whoever comes meanwhile shares the next one. Far from the oracle that would add up to a whole
+//! round trip, so there several are. Nobody gets a timestamp of a request that was sent before they asked: it might lie below one
+//! handed out before.
 
-use std::sync::atomic::Ordering;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use parking_lot::Mutex;
 use proto::{
     Timestamp,
     meta::{TakeTimestamps, Timestamps, answer, call},
 };
+use telemetry::round_trips;
 use tokio::{
     sync::oneshot,
     time::{Instant, sleep},
@@ -17,6 +19,13 @@ use tokio::{
 
 use super::{CALL_DEADLINE, Missed, RemoteMeta, Tries};
 use crate::oracle::COUNT_MAX;
+
+/// The oracle is far if no answer comes faster than this. Nearer to it, sharing requests saves more than waiting costs.
+const FAR: Duration = Duration::from_millis(2);
+/// Slow answers in a row that tell distance from load.
+const SLOW_ANSWERS_MIN: u32 = 16;
+/// Requests under way to a far oracle.
+const FAR_REQUESTS_MAX: usize = 8;
 
 /// Who waits for the next request.
 #[derive(Default)]
@@ -27,8 +36,23 @@ pub(super) struct Batch {
 #[derive(Default)]
 struct Queue {
     waiting: Vec<Waiter>,
-    /// Whether a task sends requests.
-    driven: bool,
+    /// Tasks that send requests.
+    senders: usize,
+    /// One of them has yet to take over whoever waits.
+    is_starting: bool,
+    /// The last answers that took longer than [`FAR`].
+    slow_answers: u32,
+}
+
+impl Queue {
+    /// Counts another sending task if one is due.
+    fn add_sender(&mut self) -> bool {
+        let senders_max = if self.slow_answers >= SLOW_ANSWERS_MIN { FAR_REQUESTS_MAX } else { 1 };
+        let is_due = self.senders < senders_max && !self.is_starting;
+        self.senders += usize::from(is_due);
+        self.is_starting |= is_due;
+        is_due
+    }
 }
 
 struct Waiter {
@@ -53,13 +77,16 @@ impl RemoteMeta {
         let idle = {
             let mut queue = self.inner.batch.queue.lock();
             queue.waiting.push(waiter);
-            !std::mem::replace(&mut queue.driven, true)
+            queue.add_sender()
         };
         if idle {
             tokio::spawn(self.clone().drive());
         }
         let gone = || kv::Error::Unavailable { reason: "the process stops".to_owned() };
-        answered.await.unwrap_or_else(|_| Err(gone()))
+        let wait = round_trips::Wait::begin();
+        let timestamp = answered.await.unwrap_or_else(|_| Err(gone()));
+        wait.end(1, "timestamp");
+        timestamp
     }
 
     /// The first of `count` timestamps in a row, by a request of its own.
@@ -89,8 +116,10 @@ impl RemoteMeta {
             if self.gather(&mut batch) {
                 return;
             }
+            let sent = Instant::now();
             match self.request(&batch, tries.count).await {
                 Ok(taken) => {
+                    self.note_answer(sent.elapsed());
                     tries = Tries::default();
                     self.hand_out(&mut batch, taken);
                 }
@@ -112,8 +141,14 @@ impl RemoteMeta {
         let mut queue = self.inner.batch.queue.lock();
         batch.append(&mut queue.waiting);
         batch.retain(|waiter| !waiter.answer.is_closed());
-        queue.driven = !batch.is_empty();
-        !queue.driven
+        queue.is_starting = false;
+        queue.senders -= usize::from(batch.is_empty());
+        batch.is_empty()
+    }
+
+    fn note_answer(&self, took: Duration) {
+        let mut queue = self.inner.batch.queue.lock();
+        queue.slow_answers = if took >= FAR { queue.slow_answers.saturating_add(1) } else { 0 };
     }
 
     async fn request(&self, batch: &[Waiter], tries: u32) -> Result<Timestamps, Missed> {

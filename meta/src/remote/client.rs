@@ -24,6 +24,10 @@ impl MetaClient for RemoteMeta {
         Box::pin(self.timestamps_in_a_row(count))
     }
 
+    fn latest_timestamp(&self) -> Timestamp {
+        self.latest_seen()
+    }
+
     fn catalog_version(&self) -> CatalogVersion {
         self.newest_catalog_version()
     }

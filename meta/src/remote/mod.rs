@@ -28,6 +28,7 @@ use proto::{
 };
 pub use reports::{HeartbeatSource, Waits};
 use sql_error::SqlState;
+use telemetry::round_trips;
 use tokio::time::{Instant, timeout};
 
 use crate::{Meta, RangeTable};
@@ -238,7 +239,12 @@ impl RemoteMeta {
         let answer = async {
             match self.local().filter(|_| target == self.inner.node) {
                 Some(local) => Ok(local.call(call).await),
-                None => self.inner.transport.call(target, call, patience).await,
+                None => {
+                    let wait = round_trips::Wait::begin();
+                    let answer = self.inner.transport.call(target, call, patience).await;
+                    wait.end(1 + answer.as_ref().map_or(0, |answer| answer.round_trips), "meta call");
+                    answer
+                }
             }
         };
         timeout(patience, answer).await.unwrap_or_else(|_| Err("it took too long".to_owned()))

@@ -1,10 +1,11 @@
-//! What a process measures of itself: counters, latency histograms and trace spans.
+//! What a process measures of itself: counters, latency histograms, round trips and trace spans.
 //!
 //! Every layer may record here, and no layer decides anything by what was recorded. The server exports it.
 
 mod counter;
 mod histogram;
 pub mod metrics;
+pub mod round_trips;
 pub mod trace;
 
 pub use counter::Counter;

@@ -16,6 +16,7 @@ use proto::{
 use raft::{RaftHost, TransportError};
 use shard::Node;
 use sql_error::SqlState;
+use telemetry::round_trips;
 
 use crate::meta_member::MetaMember;
 
@@ -65,7 +66,7 @@ impl Hub {
     /// Carries out a request to a shard of this node. Dropping the future gives up; what was proposed goes on.
     pub fn request(&self, request: kv::Request) -> BoxFuture<'static, kv::Response> {
         let layers = Arc::clone(&self.layers);
-        Box::pin(async move {
+        Box::pin(round_trips::scope(async move {
             let (Some(node), Some(member)) = (layers.node.get(), layers.member.get()) else {
                 return failed(starting());
             };
@@ -107,8 +108,8 @@ impl Hub {
                 _ => node.execute(request).await,
             };
             let catalog_version = news.map_or(0, |meta| meta.newest_catalog_version().0);
-            kv::Response { catalog_version, ..answer }
-        })
+            kv::Response { catalog_version, round_trips: round_trips::count(), ..answer }
+        }))
     }
 
     /// Runs a fragment at a shard of this node.
@@ -138,15 +139,18 @@ impl Hub {
     /// Answers a call to the meta group as this node's member knows it.
     pub fn meta(&self, call: wire::Call) -> BoxFuture<'static, wire::Answer> {
         let local = self.layers.meta.get().and_then(RemoteMeta::local);
-        Box::pin(async move {
+        Box::pin(round_trips::scope(async move {
             match local {
-                Some(meta) => meta.call(call).await,
+                Some(meta) => {
+                    let answer = meta.call(call).await;
+                    wire::Answer { round_trips: round_trips::count(), ..answer }
+                }
                 None => {
                     let nobody = wire::NotLeader { leader: 0 };
-                    wire::Answer { body: Some(wire::answer::Body::NotLeader(nobody)) }
+                    wire::Answer { body: Some(wire::answer::Body::NotLeader(nobody)), round_trips: 0 }
                 }
             }
-        })
+        }))
     }
 
     /// Decides about a process that wants to become a node of this cluster.

@@ -35,6 +35,7 @@ mod reclaim;
 mod records;
 mod released;
 mod signals;
+mod staged_locks;
 mod startup;
 mod stretch;
 mod table_statistics;

@@ -17,15 +17,15 @@ use crate::{
     transactions::{Fixture, UPDATE, all, key, pairs},
 };
 
-const NAMES: [&str; 3] = ["a", "d", "h"];
+pub(crate) const NAMES: [&str; 3] = ["a", "d", "h"];
 /// Far from now.
-const LONG_MS: u64 = 3_600_000;
+pub(crate) const LONG_MS: u64 = 3_600_000;
 
 /// What a transport does with a request.
 type Rule = Box<dyn Fn(&request::Body) -> Fate + Send + Sync>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
+pub(crate) enum Fate {
     Pass,
     /// Waits until the test lets it go on.
     Wait,
@@ -50,6 +50,7 @@ fn kind(body: &request::Body) -> &'static str {
         request::Body::Decide(_) => "decide",
         request::Body::Resolve(_) => "resolve",
         request::Body::Validate(_) => "validate",
+        request::Body::ReleaseLocks(_) => "release",
         _ => "other",
     }
 }
@@ -82,14 +83,14 @@ impl Transport for Ruled {
 }
 
 /// A client whose requests a rule concerns.
-struct RuledClient {
-    client: Client,
-    open: watch::Sender<bool>,
+pub(crate) struct RuledClient {
+    pub(crate) client: Client,
+    pub(crate) open: watch::Sender<bool>,
     sent: Arc<Mutex<Vec<&'static str>>>,
 }
 
 impl RuledClient {
-    async fn new(fixture: &Fixture, rule: impl Fn(&request::Body) -> Fate + Send + Sync + 'static) -> Self {
+    pub(crate) async fn new(fixture: &Fixture, rule: impl Fn(&request::Body) -> Fate + Send + Sync + 'static) -> Self {
         let (open, opened) = watch::channel(false);
         let sent = Arc::default();
         let transport = Ruled {
@@ -104,27 +105,27 @@ impl RuledClient {
         Self { client: client.expect("the range map is read"), open, sent }
     }
 
-    fn sent(&self) -> Vec<&'static str> {
+    pub(crate) fn sent(&self) -> Vec<&'static str> {
         self.sent.lock().expect("no test panics here").clone()
     }
 }
 
 /// A transaction of a coordinator that lives.
-fn txn(number: u64) -> u64 {
+pub(crate) fn txn(number: u64) -> u64 {
     Coordinator::new(NodeId(1), 1).txn(number).0
 }
 
-fn value(text: &'static str) -> Bytes {
+pub(crate) fn value(text: &'static str) -> Bytes {
     Bytes::from_static(text.as_bytes())
 }
 
-fn writer(client: &Client, isolation: Isolation, text: &'static str) -> Txn {
+pub(crate) fn writer(client: &Client, isolation: Isolation, text: &'static str) -> Txn {
     let mut txn = client.begin(TxnOptions { isolation, read_only: false });
     NAMES.into_iter().for_each(|name| txn.put_guarded(key(name), value(text)));
     txn
 }
 
-fn everywhere(text: &str) -> Vec<(String, String)> {
+pub(crate) fn everywhere(text: &str) -> Vec<(String, String)> {
     pairs(&NAMES.map(|name| (name, text)))
 }
 
@@ -132,7 +133,7 @@ fn waits_after_prepare(body: &request::Body) -> Fate {
     if matches!(body, request::Body::Decide(_) | request::Body::Resolve(_)) { Fate::Wait } else { Fate::Pass }
 }
 
-async fn until_resolved(fixture: &Fixture) {
+pub(crate) async fn until_resolved(fixture: &Fixture) {
     while fixture.volume.node().statistics().intents > 0 {
         tokio::task::yield_now().await;
     }
@@ -147,7 +148,7 @@ async fn a_commit_is_acknowledged_after_its_prepares() {
         let timestamp = txn.commit().await.expect("prepares are enough").expect("something was written");
         let prepares = ruled.sent().iter().filter(|kind| **kind == "prepare").count();
         assert_eq!(prepares, NAMES.len());
-        assert!(ruled.sent().iter().all(|kind| ["prepare", "decide"].contains(kind)), "{:?}", ruled.sent());
+        assert!(ruled.sent().iter().all(|kind| ["prepare", "release", "decide"].contains(kind)), "{:?}", ruled.sent());
 
         assert_eq!(fixture.client().read_latest(key("h")).await.expect("reads"), Some(value("new")));
         assert_eq!(all(fixture.client()).await, everywhere("new"), "what is acknowledged is seen");
@@ -160,11 +161,11 @@ async fn a_commit_is_acknowledged_after_its_prepares() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reads_are_validated_between_two_rounds() {
+async fn ranges_are_validated_between_two_rounds() {
     let fixture = Fixture::sharded().await;
     let ruled = RuledClient::new(&fixture, |_| Fate::Pass).await;
     let mut txn = writer(&ruled.client, Isolation::Serializable, "new");
-    txn.get(&[key("c")]).await.expect("nobody writes it");
+    txn.scan_all(key("c"), key("c5")).await.expect("nobody writes there");
     txn.commit().await.expect("nothing has changed");
     let sent = ruled.sent();
     let first = |wanted| sent.iter().position(|kind| *kind == wanted).expect("it was sent");
@@ -186,7 +187,7 @@ async fn an_acknowledged_commit_is_no_reason_to_refuse_a_lock() {
     ruled.open.send(true).expect("the commit goes on");
 }
 
-fn is_prepare_of(body: &request::Body, name: &str) -> bool {
+pub(crate) fn is_prepare_of(body: &request::Body, name: &str) -> bool {
     matches!(body, request::Body::Prepare(prepare) if prepare.writes.iter().any(|write| write.key == key(name)))
 }
 
@@ -242,7 +243,7 @@ async fn stage(fixture: &Fixture, id: u64, name: &str, begun: Timestamp, lives_m
 }
 
 /// The same for a transaction that writes these keys, the first of which is its primary.
-async fn stage_of(
+pub(crate) async fn stage_of(
     fixture: &Fixture,
     id: u64,
     at: &Bytes,
@@ -271,14 +272,14 @@ async fn stage_of(
     send(fixture, id, at, request::Body::Prepare(prepare)).await
 }
 
-fn prepared(body: &response::Body) -> Timestamp {
+pub(crate) fn prepared(body: &response::Body) -> Timestamp {
     match body {
         response::Body::Prepare(done) => Timestamp(done.min_commit_ts),
         other => panic!("{other:?}"),
     }
 }
 
-async fn status(fixture: &Fixture, id: u64) -> kv::TxnStatus {
+pub(crate) async fn status(fixture: &Fixture, id: u64) -> kv::TxnStatus {
     let query = kv::QueryTxn { txn: id, primary: key(NAMES[0]), ..kv::QueryTxn::default() };
     match send(fixture, id, &key(NAMES[0]), request::Body::QueryTxn(query)).await {
         response::Body::TxnStatus(status) => status,

@@ -299,7 +299,7 @@ impl Transport for LostDecision {
     }
 }
 
-/// Commits a transaction whose decision is what commits it: it has reads to validate.
+/// Commits a transaction whose decision is what commits it: it has a range to validate.
 async fn commit_losing(fixture: &Fixture, loss: failure::Kind, meanwhile: Meanwhile) -> Result<(), Error> {
     let (node, client) = (fixture.volume.node().clone(), fixture.client().clone());
     let meta = Through(client.clone());
@@ -307,7 +307,7 @@ async fn commit_losing(fixture: &Fixture, loss: failure::Kind, meanwhile: Meanwh
     let client = Client::open(Arc::new(transport), Arc::new(meta), Coordinator::default()).await;
     let options = TxnOptions { isolation: Isolation::Serializable, read_only: false };
     let mut txn = client.expect("the range map is read").begin(options);
-    txn.get(&[key("b")]).await.expect("nobody writes it");
+    txn.scan_all(key("b"), key("b5")).await.expect("nobody writes there");
     for at in ["a", "d", "h"] {
         txn.put_guarded(key(at), Bytes::from_static(b"new"));
     }

@@ -22,6 +22,10 @@ impl MetaClient for Through {
         self.0.meta().timestamps(count)
     }
 
+    fn latest_timestamp(&self) -> Timestamp {
+        self.0.meta().latest_timestamp()
+    }
+
     fn catalog_version(&self) -> CatalogVersion {
         self.0.meta().catalog_version()
     }

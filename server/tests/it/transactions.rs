@@ -100,7 +100,7 @@ async fn write(txn: &mut Txn, name: &str, value: &str) {
     txn.put(key(name), Bytes::from(value.to_owned()));
 }
 
-async fn set(client: &Client, pairs: &[(&str, &str)]) {
+pub(crate) async fn set(client: &Client, pairs: &[(&str, &str)]) {
     let mut txn = begin(client, Isolation::ReadCommitted);
     for (name, value) in pairs {
         write(&mut txn, name, value).await;

@@ -109,7 +109,12 @@ impl Group {
         if let Err(error) = self.raft().write(Command(command)).with_leader(leader).responder(responder).await {
             return Err(self.unknown(&error.to_string()));
         }
-        match outcome.await {
+        let wait = telemetry::round_trips::Wait::begin();
+        let outcome = outcome.await;
+        if !self.replica.standing.alone.load(Ordering::Acquire) {
+            wait.end(1, "consensus");
+        }
+        match outcome {
             Ok(Ok(written)) => Ok(written.data),
             Ok(Err(ClientWriteError::ForwardToLeader(forward))) => Err(Error::NotLeader { leader: forward.leader_id }),
             // It was dropped here with the lead, and may have been committed all the same.

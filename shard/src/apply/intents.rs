@@ -42,7 +42,7 @@ impl Run<'_> {
             self.after(Effect::Prepared(mark, command.writes));
             return Ok(failed(failure::Kind::Aborted(kv::Done {})));
         }
-        let min_commit_ts = self.put_intents(&command, standing);
+        let min_commit_ts = self.put_intents(&command, standing).max(self.keep_staged(&command));
         self.put_fences(&command.fences);
         self.after(Effect::Prepared(mark, command.writes));
         Ok(response::Body::Prepare(kv::PrepareResult { min_commit_ts }))
@@ -101,8 +101,9 @@ impl Run<'_> {
         if !self.shared.has_aborts.load(Ordering::SeqCst) {
             return Ok(false);
         }
-        for write in command.writes.iter().filter(|write| write.key != command.primary) {
-            if self.read_record(&local::record(&write.key, TxnId(command.txn)))?.is_some() {
+        let keys = command.writes.iter().map(|write| &write.key).chain(command.locks.iter().map(|lock| &lock.key));
+        for key in keys.filter(|key| **key != command.primary) {
+            if self.read_record(&local::record(key, TxnId(command.txn)))?.is_some() {
                 return Ok(true);
             }
         }

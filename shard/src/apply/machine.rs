@@ -296,15 +296,14 @@ impl<'a> Run<'a> {
             return Ok(failed(stale(&range)));
         }
         drop(range);
+        for resolve in command.resolutions {
+            self.resolve_any(resolve)?;
+        }
         match command.body {
             Some(command::Body::Commit(commit)) => self.commit(commit),
             Some(command::Body::Intent(intent)) => self.intent(intent),
             Some(command::Body::Decide(decide)) => self.decide(decide),
-            Some(command::Body::Resolve(resolve)) if self.may_move_large_values(&resolve) => storage::blocking(|| {
-                let outcome = self.resolve(resolve)?;
-                self.settle().map(|()| outcome)
-            }),
-            Some(command::Body::Resolve(resolve)) => self.resolve(resolve),
+            Some(command::Body::Resolve(resolve)) => self.resolve_any(resolve),
             Some(command::Body::Heartbeat(heartbeat)) => self.heartbeat(heartbeat),
             Some(command::Body::Split(split)) => self.split(split),
             Some(command::Body::ChangeRange(change)) => self.change_range(&change),
@@ -315,6 +314,16 @@ impl<'a> Run<'a> {
             Some(command::Body::Load(load)) => self.load(&load),
             None => Err(Fatal::damaged("a command of an unknown kind")),
         }
+    }
+
+    fn resolve_any(&mut self, resolve: kv::ResolveCommand) -> Result<response::Body, Fatal> {
+        if !self.may_move_large_values(&resolve) {
+            return self.resolve(resolve);
+        }
+        storage::blocking(|| {
+            let outcome = self.resolve(resolve)?;
+            self.settle().map(|()| outcome)
+        })
     }
 
     /// Spans are resolved for large transactions only, which any large value makes one.

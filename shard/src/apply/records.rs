@@ -58,8 +58,10 @@ impl Run<'_> {
         self.settle()?;
         let mut found = kv::FoundIntents { all: true, highest_ts: 0 };
         for key in &command.keys {
-            if let Some(intent) = self.read_intent(key)?.filter(|intent| intent.txn == command.txn) {
-                found.highest_ts = found.highest_ts.max(intent.prepare_ts);
+            let intent = self.read_intent(key)?.filter(|intent| intent.txn == command.txn);
+            let stored = || self.shared.kept.staged_at(TxnId(command.txn), key);
+            if let Some(ts) = intent.map(|intent| intent.prepare_ts).or_else(stored) {
+                found.highest_ts = found.highest_ts.max(ts);
                 continue;
             }
             found.all = false;

@@ -18,12 +18,38 @@ impl Run<'_> {
     /// Stores locks of a transaction.
     pub(super) fn keep(&mut self, command: &kv::KeepCommand) -> response::Body {
         for lock in &command.locks {
-            let kept = kv::KeptLock { primary: command.primary.clone(), since_ts: command.since_ts, mode: lock.mode };
-            let txn = TxnId(lock.txn);
-            self.batch().put(Cf::Local, local::kept(&lock.key, txn), kept.encode_to_vec());
-            self.shared.kept.add(txn, lock.key.clone(), kept);
+            let (primary, since_ts) = (command.primary.clone(), command.since_ts);
+            let kept = kv::KeptLock { primary, since_ts, mode: lock.mode, ..kv::KeptLock::default() };
+            self.store_lock(TxnId(lock.txn), &lock.key, kept);
         }
         done()
+    }
+
+    /// Stores the locks and read markers of a staged transaction; answers their highest timestamp. Like its intents they never change.
+    pub(super) fn keep_staged(&mut self, command: &kv::IntentCommand) -> u64 {
+        assert!(command.staged || command.locks.is_empty(), "only a staged transaction stores locks with its intents");
+        let (txn, mut highest) = (TxnId(command.txn), 0);
+        for lock in &command.locks {
+            let stored_at = self.shared.kept.staged_at(txn, &lock.key);
+            highest = highest.max(stored_at.unwrap_or(command.prepare_ts));
+            if stored_at.is_none() {
+                let kept = kv::KeptLock {
+                    primary: command.primary.clone(),
+                    since_ts: command.prepare_ts,
+                    mode: lock.mode.unwrap_or_default(),
+                    staged: true,
+                    is_read: lock.is_read,
+                    is_unlocked: lock.mode.is_none(),
+                };
+                self.store_lock(txn, &lock.key, kept);
+            }
+        }
+        highest
+    }
+
+    fn store_lock(&mut self, txn: TxnId, key: &Bytes, lock: kv::KeptLock) {
+        self.batch().put(Cf::Local, local::kept(key, txn), lock.encode_to_vec());
+        self.shared.kept.add(txn, key.clone(), lock);
     }
 
     /// Forgets those that a command resolves.

@@ -5,8 +5,6 @@
 //!
 //! Here a cascade runs as the statement's user. Where that could be told from the child's owner, the session runs it instead.
 
-use std::sync::Arc;
-
 use access::rows::ForeignKey;
 use catalog::{Catalog, ReferentialAction, Volatility};
 use functions::EvalContext;
@@ -15,7 +13,7 @@ use plan::Expr;
 use sql_error::SqlResult;
 use types::Oid;
 
-use crate::{Cascade, Dml, Followed, Replaced, TablePlan, target::TargetRow};
+use crate::{Cascade, Dml, Followed, TablePlan};
 
 /// More levels than a schema has tables below each other, and few enough for any thread's stack.
 const NESTING_MAX: usize = 16;
@@ -60,40 +58,22 @@ pub(crate) fn depends_on_role(expr: &Expr) -> bool {
     })
 }
 
-/// What becomes of locked child rows.
-pub(crate) enum ChildChange {
-    Delete(Vec<TargetRow>),
-    Update(Vec<Replaced>),
-}
-
 impl Dml<'_> {
     /// Changes child rows, and all that follows from that. Boxed, as it calls itself.
-    pub(crate) fn change_children(
-        &mut self,
-        plan: Arc<TablePlan>,
-        change: ChildChange,
-    ) -> BoxFuture<'_, SqlResult<()>> {
+    pub(crate) fn change_children(&mut self, cascade: Cascade) -> BoxFuture<'_, SqlResult<()>> {
         Box::pin(async move {
             self.nesting.depth += 1;
-            let mut next = Some((plan, change));
-            while let Some((plan, change)) = next.take() {
-                match change {
-                    ChildChange::Delete(rows) => self.delete_rows(&plan, rows).await?,
-                    ChildChange::Update(rows) => self.update_anywhere(&plan, rows).await?,
+            let mut next = Some(cascade);
+            while let Some(cascade) = next {
+                let Followed { child, rows, .. } = self.follow(&cascade).await?;
+                let plan = self.table_plan(&child)?;
+                if rows.iter().any(|(_, _, new)| new.is_some()) {
+                    let rows = rows.into_iter().filter_map(|(key, old, new)| Some((key, old, new?)));
+                    self.update_anywhere(&plan, rows.collect()).await?;
+                } else {
+                    self.delete_rows(&plan, rows.into_iter().map(|(key, old, _)| (key, old)).collect()).await?;
                 }
-                if self.nesting.depth == 1
-                    && let Some(cascade) = self.nesting.queued.pop()
-                {
-                    let Followed { child, rows, .. } = self.follow(&cascade).await?;
-                    let change = if rows.iter().any(|(_, _, new)| new.is_some()) {
-                        ChildChange::Update(
-                            rows.into_iter().filter_map(|(key, old, new)| Some((key, old, new?))).collect(),
-                        )
-                    } else {
-                        ChildChange::Delete(rows.into_iter().map(|(key, old, _)| (key, old)).collect())
-                    };
-                    next = Some((self.table_plan(&child)?, change));
-                }
+                next = if self.nesting.depth == 1 { self.nesting.queued.pop() } else { None };
             }
             self.nesting.depth -= 1;
             Ok(())

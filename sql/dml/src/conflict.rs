@@ -5,7 +5,7 @@ use ahash::AHashSet;
 use bytes::Bytes;
 use catalog::{ColumnId, IndexId, row::pointers};
 use plan::{ConflictAction, Expr};
-use proto::kv::{LockMode, Span};
+use proto::kv::LockMode;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
@@ -101,10 +101,7 @@ impl Dml<'_> {
         arbiters: Option<&[IndexId]>,
         updates: bool,
     ) -> SqlResult<(NewRow, Option<kv::KeyValue>)> {
-        // If this is the transaction's first statement, the row in the way is judged by the snapshot that it takes here.
-        if self.txn.isolation() != kv::Isolation::ReadCommitted {
-            self.txn.snapshot().await?;
-        }
+        self.take_kept_snapshot().await?;
         let new = plan.writer.prepare(vec![row], &self.write_env()).await?.swap_remove(0);
         plan.check_place(&new.row, &self.context())?;
         let search = ConflictSearch { arbiters, locks: updates };
@@ -115,10 +112,17 @@ impl Dml<'_> {
         // Also for DO NOTHING: a query would find neither that row nor the proposed one.
         self.check_serializable(conflict.newer_than_snapshot, false)?;
         if !updates {
-            let row = Span { start: conflict.row_key.clone(), end: proto::after_prefix(&conflict.row_key) };
-            self.txn.note_read(row);
+            self.txn.note_key_read(&conflict.row_key);
         }
         Ok((new, Some((conflict.row_key, conflict.value))))
+    }
+
+    /// If this is the transaction's first statement, a row in the way is judged by the snapshot that it takes here.
+    pub async fn take_kept_snapshot(&mut self) -> SqlResult<()> {
+        if self.txn.isolation() != kv::Isolation::ReadCommitted {
+            self.txn.snapshot().await?;
+        }
+        Ok(())
     }
 
     /// Whether DO UPDATE can change a row: not a second time in one statement. A change in WITH that only its expressions read runs

@@ -9,7 +9,13 @@ use functions::RunAs;
 use sql_error::SqlResult;
 use types::{Datum, Oid};
 
-use crate::{Dml, references::Deferred};
+use crate::{
+    Dml,
+    references::{Deferred, Orphan},
+};
+
+/// Checks that are brought up to date and made together.
+const CHECKS_MAX: usize = 4096;
 
 /// What a transaction still has to check.
 #[derive(Debug, Default)]
@@ -180,34 +186,36 @@ impl Dml<'_> {
         for checks in waiting.0.chunk_by(|one, next| one.queuer() == next.queuer()) {
             let user = self.catalog.role(&self.eval.user).map(|role| role.oid);
             let Some(queuer) = checks[0].queuer().filter(|queuer| Some(*queuer) != user) else {
-                self.make_checks(checks).await?;
+                self.make_waiting(checks).await?;
                 continue;
             };
             let queuer = RunAs::Queuer(queuer).enter(self.catalog, self.eval)?;
             let Self { txn, client, catalog, lock_timeout_ms, cancel, deferral, own_storage, .. } = self;
             let (eval, timeout) = (&queuer.eval, *lock_timeout_ms);
             let mut dml = Dml::new(txn, client, catalog, eval, &[], timeout, cancel, deferral, own_storage);
-            Box::pin(dml.make_checks(checks)).await?;
+            Box::pin(dml.make_waiting(checks)).await?;
         }
         Ok(())
     }
 
-    async fn make_checks(&mut self, checks: &[Deferred]) -> SqlResult<()> {
-        for check in checks {
-            yield_point().await?;
-            match check {
-                Deferred::Parent(foreign, row) => {
-                    let Some(now) = self.present(foreign)? else { continue };
-                    let row = moved(row, (&foreign.columns, &now.columns), now.child.columns.len());
-                    self.check_parent_of_present(&now, &row).await?;
-                }
-                Deferred::NoChildren(foreign, old) => {
-                    let Some(now) = self.present(foreign)? else { continue };
-                    let old = moved(old, (&foreign.referenced, &now.referenced), now.parent.columns.len());
-                    self.check_no_children(&now, &old).await?;
-                }
-                Deferred::Alone(entry, _) => self.check_alone(entry).await?,
+    async fn make_waiting(&mut self, checks: &[Deferred]) -> SqlResult<()> {
+        for checks in checks.chunks(CHECKS_MAX) {
+            let mut present = Vec::with_capacity(checks.len());
+            for check in checks {
+                yield_point().await?;
+                present.extend(match check {
+                    Deferred::Parent(foreign, row) => self.present(foreign)?.map(|now| {
+                        let row = moved(row, (&foreign.columns, &now.columns), now.child.columns.len());
+                        Deferred::Parent(now, row)
+                    }),
+                    Deferred::NoChildren(foreign, old) => self.present(foreign)?.map(|now| {
+                        let old = moved(old, (&foreign.referenced, &now.referenced), now.parent.columns.len());
+                        Deferred::NoChildren(now, old)
+                    }),
+                    Deferred::Alone(..) => Some(check.clone()),
+                });
             }
+            self.make_checks(&present, Orphan::FailsIfPresent).await?;
         }
         Ok(())
     }

@@ -11,6 +11,7 @@ use sql_error::SqlResult;
 
 use crate::{
     BATCH_ROWS, Change, Dml, TablePlan, Written,
+    actions::ParentRow,
     target::{LockRequest, TargetPlan, TargetRow},
     wanted::returned_columns,
 };
@@ -95,15 +96,8 @@ impl Dml<'_> {
     pub async fn delete_rows(&mut self, plan: &TablePlan, rows: Vec<TargetRow>) -> SqlResult<()> {
         plan.writer.delete(&rows, &mut self.write_env()).await?;
         if !plan.incoming.is_empty() {
-            let mut childless = Vec::with_capacity(plan.incoming.len());
-            for foreign in &plan.incoming {
-                childless.push(self.childless(foreign, &rows).await?);
-            }
-            for (at, (_, row)) in rows.iter().enumerate() {
-                for (foreign, _) in plan.incoming.iter().zip(&childless).filter(|(_, childless)| !childless[at]) {
-                    self.follow_delete(std::slice::from_ref(foreign), row).await?;
-                }
-            }
+            let gone: Vec<ParentRow<'_>> = rows.iter().map(|(_, row)| (row.as_slice(), None)).collect();
+            self.follow_keys(&plan.incoming, &gone).await?;
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! INSERT, and the rows of COPY FROM.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 use access::{
     relation_counts::change_key,
@@ -10,12 +10,13 @@ use bytes::Bytes;
 use catalog::{Catalog, SystemColumns, TableDescriptor};
 use copy::at_line;
 use functions::{EvalContext, RelationUse};
+use kv::Lookahead;
 use plan::{ConflictAction, ConflictTarget, Cte, Expr, Insert, InsertSource, Returning};
 use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{
-    Change, Checked, Dml, RowPolicies, Stored, TablePlan, Written, insert_checks,
+    Change, Checked, Dml, Prefetcher, RowPolicies, Stored, TablePlan, Written, insert_checks,
     references::Deferred,
     tree::{Place, Share, Tree},
 };
@@ -53,6 +54,8 @@ pub struct InsertPlan {
     pub tree: Option<Arc<Tree>>,
     /// For new rows, for those that ON CONFLICT comes upon, and for what it makes of them.
     pub policies: [RowPolicies; 3],
+    /// It can be a [`DeferredInsert`](crate::DeferredInsert).
+    pub is_deferrable: bool,
 }
 
 impl InsertPlan {
@@ -72,7 +75,8 @@ impl InsertPlan {
             InsertSource::Query(_) => None,
         };
         let members = insert.members.as_ref().filter(|members| members.are_partitions());
-        Ok(Self {
+        let plan = Self {
+            is_deferrable: false,
             system: insert.system,
             tree: members.map(|members| Tree::through_views(members, &insert.view_checks)),
             columns: insert.columns.clone(),
@@ -85,12 +89,13 @@ impl InsertPlan {
             policies: [Checked::New, Checked::Existing, Checked::Resolved]
                 .map(|kind| RowPolicies::new(insert_checks(insert, kind))),
             table,
-        })
+        };
+        Ok(Self { is_deferrable: crate::deferred_insert::is_deferrable(&plan), ..plan })
     }
 
     /// The same for the rows of the source for which a condition is true.
     pub fn of_rows(self, condition: Option<Expr>) -> Self {
-        Self { condition, ..self }
+        Self { is_deferrable: self.is_deferrable && condition.is_none(), condition, ..self }
     }
 
     /// Rows of a batch by the tables that they go to.
@@ -197,8 +202,13 @@ impl Inserter {
 
     /// The same for a line of COPY data, which errors then name.
     pub async fn push_line(&mut self, values: Vec<Datum>, line: u64, dml: &mut Dml<'_>) -> SqlResult<()> {
-        yield_point().await?;
         let row = dml.new_row(&self.plan, values).map_err(|error| at_line(error, line))?;
+        self.push_row(row, line, dml).await
+    }
+
+    /// The same for a [complete](Dml::new_row) row.
+    pub(crate) async fn push_row(&mut self, row: Vec<Datum>, line: u64, dml: &mut Dml<'_>) -> SqlResult<()> {
+        yield_point().await?;
         if let Some(condition) = &self.plan.condition
             && !dml.context().condition(condition, &row).map_err(|error| at_line(error, line))?
         {
@@ -235,14 +245,7 @@ impl Inserter {
         }
         match &self.plan.on_conflict {
             None => self.insert(rows, dml).await?,
-            Some(_) => {
-                let plan = self.plan.clone();
-                for row in rows {
-                    let Some(Share { place, mut rows, .. }) = plan.shares(vec![row], &[], dml)?.pop() else { continue };
-                    let row = rows.swap_remove(0);
-                    dml.insert_or_resolve(&plan, &place, row, (&mut self.seen, &mut self.written)).await?;
-                }
-            }
+            Some(_) => self.upsert(rows, dml).await?,
         }
         self.deferred.append(&mut dml.deferred);
         if self.deferred.len() > self.deferred_max {
@@ -251,6 +254,24 @@ impl Inserter {
             self.deferred_max = DEFERRED_MAX.max(2 * self.deferred.len());
         }
         dml.txn.relieve().await?;
+        Ok(())
+    }
+
+    async fn upsert(&mut self, mut rows: Vec<Vec<Datum>>, dml: &mut Dml<'_>) -> SqlResult<()> {
+        let (plan, mut ahead) = (self.plan.clone(), Lookahead::begin(dml.txn));
+        for at in 0..rows.len() {
+            let is_worth_it = |window: &Range<usize>| window.len() > 1 || !plan.table.outgoing.is_empty();
+            if let Some(window) = ahead.due(dml.txn, at, rows.len()).filter(is_worth_it) {
+                dml.take_kept_snapshot().await?;
+                let mut prefetcher = Prefetcher::default();
+                prefetcher.add_source(dml, &plan, &rows[window].iter().map(Vec::as_slice).collect::<Vec<_>>());
+                prefetcher.lock(dml).await?;
+            }
+            let row = vec![std::mem::take(&mut rows[at])];
+            let Some(Share { place, mut rows, .. }) = plan.shares(row, &[], dml)?.pop() else { continue };
+            dml.insert_or_resolve(&plan, &place, rows.swap_remove(0), (&mut self.seen, &mut self.written)).await?;
+        }
+        ahead.end(dml.txn).await;
         Ok(())
     }
 
@@ -275,7 +296,11 @@ impl Inserter {
         // Rows that are compared with others are written one after the other.
         let compares = ready.iter().any(|(table, _)| table.writer.compares_rows());
         let is_claimed = !compares && self.write_ahead(&ready, dml).await?;
-        let mut answers = Vec::new();
+        let (ahead, mut answers) = (Lookahead::begin(dml.txn), Vec::new());
+        if !is_claimed && (ready.len() > 1 || ready.iter().any(|(table, _)| !table.outgoing.is_empty())) {
+            let tables: Vec<_> = ready.iter().map(|(table, rows)| (&**table, rows.as_slice())).collect();
+            dml.prefetch_new(&tables).await?;
+        }
         for (share, (table, rows)) in shares.iter().zip(&ready) {
             if is_claimed {
                 rows.iter().try_for_each(|new| table.writer.check_shown(&new.row, &dml.context()))?;
@@ -294,6 +319,7 @@ impl Inserter {
                 answers.extend(plan.answer(&share.place, stored, dml)?.map(|answer| (number, answer)));
             }
         }
+        ahead.end(dml.txn).await;
         record(&shares, &ready, dml)?;
         // They come as the rows came, whatever tables these went to.
         answers.sort_by_key(|(number, _)| *number);
@@ -361,16 +387,44 @@ impl Dml<'_> {
     pub async fn insert_values(&mut self, plan: &Arc<InsertPlan>) -> SqlResult<Written> {
         let mut inserter = Inserter::new(plan.clone());
         for exprs in plan.values.iter().flatten() {
-            let mut values = Vec::with_capacity(exprs.len());
-            for (expr, column) in exprs.iter().zip(&plan.columns) {
-                values.push(match expr {
-                    Expr::Default => self.default_of(&plan.table, *column)?,
-                    expr => self.context().value(expr, &[])?,
-                });
-            }
-            inserter.push(values, self).await?;
+            inserter.push(self.given_values(plan, exprs)?, self).await?;
         }
         self.finish_insert(inserter).await
+    }
+
+    /// One row of VALUES.
+    pub(crate) fn given_values(&self, plan: &InsertPlan, exprs: &[Expr]) -> SqlResult<Vec<Datum>> {
+        let value = |(expr, column): (&Expr, &usize)| match expr {
+            Expr::Default => self.default_of(&plan.table, *column),
+            expr => self.context().value(expr, &[]),
+        };
+        exprs.iter().zip(&plan.columns).map(value).collect()
+    }
+
+    /// Inserts rows, and checks their parents.
+    pub(crate) async fn write_new(&mut self, table: &TablePlan, rows: &[NewRow]) -> SqlResult<()> {
+        let ahead = Lookahead::begin(self.txn);
+        if !table.outgoing.is_empty() {
+            self.prefetch_new(&[(table, rows)]).await?;
+        }
+        table.writer.insert(rows, &mut self.write_env()).await?;
+        table.writer.note_inserted(rows, &mut self.write_env())?;
+        let values: Vec<&[Datum]> = rows.iter().map(|new| new.row.as_slice()).collect();
+        self.check_parents(table, &values, None).await?;
+        ahead.end(self.txn).await;
+        Ok(())
+    }
+
+    /// Locks the keys and the parents of new rows together.
+    #[boxed::future]
+    async fn prefetch_new(&mut self, tables: &[(&TablePlan, &[NewRow])]) -> SqlResult<()> {
+        let mut prefetcher = Prefetcher::default();
+        for (table, rows) in tables {
+            // That may wait, which would end the prefetch.
+            table.writer.share_if_keyless(rows, &mut self.write_env()).await?;
+            prefetcher.add_new(self, table, rows);
+        }
+        prefetcher.lock(self).await
     }
 
     /// Inserts the rows that were [redirected](Inserter::redirect) after all, and gives up the storage that they went to.
@@ -421,7 +475,7 @@ impl Dml<'_> {
     }
 
     /// The table's row from a row of the source.
-    fn new_row(&self, plan: &InsertPlan, values: Vec<Datum>) -> SqlResult<Vec<Datum>> {
+    pub(crate) fn new_row(&self, plan: &InsertPlan, values: Vec<Datum>) -> SqlResult<Vec<Datum>> {
         let columns = plan.table.table().columns.len();
         let mut row = values;
         if row.len() != columns || !plan.columns.iter().copied().eq(0..columns) {

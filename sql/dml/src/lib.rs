@@ -3,10 +3,12 @@
 //! A statement finds its rows ([`target`]), locks them, looks at their newest versions, and writes through the table's
 //! writer. Foreign keys are checked as rows are written or, as PostgreSQL does, when the statement ends.
 
+mod actions;
 mod cascade;
-mod childless;
+mod children;
 mod conflict;
 mod deferral;
+mod deferred_insert;
 mod delete;
 mod insert;
 mod joined;
@@ -15,6 +17,7 @@ mod merge;
 mod moving;
 mod parent;
 mod policies;
+mod prefetch;
 mod references;
 pub mod source_queries;
 mod system;
@@ -30,11 +33,13 @@ use access::{
     CancelHandle, bind, eval,
     rows::{ForeignKey, OwnStorage, TableWriter, WriteEnv, admits, expand_locked, index_plans, outside_partition},
 };
+pub use actions::{Cascade, Followed};
 use bytes::Bytes;
 pub use cascade::needs_role_switch;
 use catalog::{Catalog, ConstraintDescriptor, ConstraintKind, TableDescriptor, row::RowDecoder};
 pub use conflict::{Proposed, would_move};
 pub use deferral::{Deferral, DeferralMark, Interrupted};
+pub use deferred_insert::DeferredInsert;
 pub use delete::DeletePlan;
 use functions::EvalContext;
 pub use insert::{InsertPlan, Inserter};
@@ -45,8 +50,8 @@ pub use parent::ParentChange;
 use plan::{Expr, Guard, Returning, ViewCheck, walk::needs_session};
 pub(crate) use policies::insert_checks;
 pub use policies::{Checked, MergeChecks, RowPolicies, asked_of, precedes_policies, violation};
+pub use prefetch::Prefetcher;
 use query::Frozen;
-pub use references::{Cascade, Followed};
 use sql_error::{SqlError, SqlResult, SqlState};
 pub use system::Stored;
 pub use target::{LockRequest, TargetPlan};

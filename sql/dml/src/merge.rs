@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
+use access::rows::yield_point;
 use ahash::AHashSet;
 use bytes::Bytes;
+use kv::Lookahead;
 use plan::{Merge, MergeAction, Returning};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{
-    BATCH_ROWS, Change, Checked, Dml, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, MergeChecks, Written,
+    BATCH_ROWS, Change, Checked, Dml, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, MergeChecks,
+    Prefetcher, Written,
 };
 
 /// A row that something is done for.
@@ -39,23 +42,29 @@ pub struct MergePlan<'p> {
 impl Dml<'_> {
     /// Does what was chosen for rows that are locked, in their order.
     #[boxed::future]
-    pub async fn merge(&mut self, plan: &MergePlan<'_>, rows: Vec<MergeRow>) -> SqlResult<Written> {
+    pub async fn merge(&mut self, plan: &MergePlan<'_>, mut rows: Vec<MergeRow>) -> SqlResult<Written> {
         let mut written = Written::default();
         let mut touched: AHashSet<Bytes> = AHashSet::new();
         let inserter = |insert: &Option<Arc<InsertPlan>>| insert.clone().map(Inserter::new);
         let mut inserters: Vec<Option<Inserter>> = plan.inserts.iter().map(inserter).collect();
-        let mut rows = rows.into_iter().peekable();
-        while let Some(first) = rows.next() {
-            let number = first.action;
-            let mut group = vec![first];
-            while let Some(next) = rows.next_if(|row| row.action == number) {
-                group.push(next);
+        for row in &mut rows {
+            yield_point().await?;
+            if let Some(insert) = &plan.inserts[row.action] {
+                row.values = self.new_row(insert, std::mem::take(&mut row.values))?;
             }
+        }
+        let (count, mut rows, mut ahead) = (rows.len(), rows.into_iter(), Lookahead::begin(self.txn));
+        while let Some(number) = rows.as_slice().first().map(|row| row.action) {
+            if let Some(window) = ahead.due(self.txn, count - rows.len(), count) {
+                self.prefetch_merged(plan, &rows.as_slice()[..window.len()]).await?;
+            }
+            let same = rows.as_slice().iter().take_while(|row| row.action == number).count();
+            let mut group: Vec<MergeRow> = rows.by_ref().take(same).collect();
             let action = &plan.merge.actions[number];
             let found = group.iter_mut().map(|row| std::mem::take(&mut row.found)).collect();
             if let Some(inserter) = &mut inserters[number] {
                 for row in group {
-                    inserter.push(row.values, self).await?;
+                    inserter.push_row(row.values, 0, self).await?;
                 }
                 inserter.flush(self).await?;
                 self.return_merged((plan.merge, action), found, inserter.take_returned(), &mut written)?;
@@ -67,6 +76,7 @@ impl Dml<'_> {
             let stored = self.change_merged(plan, action, group, &mut written).await?;
             self.return_merged((plan.merge, action), found, stored, &mut written)?;
         }
+        ahead.end(self.txn).await;
         for inserter in inserters.into_iter().flatten() {
             let added = self.finish_insert(inserter).await?;
             written.count += added.count;
@@ -74,6 +84,21 @@ impl Dml<'_> {
         }
         self.run_deferred().await?;
         Ok(written)
+    }
+
+    /// Locks the keys of new rows together, if other actions come between them.
+    async fn prefetch_merged(&mut self, plan: &MergePlan<'_>, rows: &[MergeRow]) -> SqlResult<()> {
+        let groups = rows.chunk_by(|one, next| one.action == next.action);
+        let inserted: Vec<_> =
+            groups.filter_map(|group| Some((plan.inserts[group[0].action].as_ref()?, group))).collect();
+        if inserted.len() < 2 {
+            return Ok(());
+        }
+        let mut prefetcher = Prefetcher::default();
+        for (insert, group) in inserted {
+            prefetcher.add_source(self, insert, &group.iter().map(|row| &row.values[..]).collect::<Vec<_>>());
+        }
+        prefetcher.lock(self).await
     }
 
     /// Keeps the values of RETURNING for rows of the query, each with the target's row that the action has written or deleted.

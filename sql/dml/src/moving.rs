@@ -75,20 +75,17 @@ impl Dml<'_> {
         for (at, rows) in arriving {
             let plan = tree.plan(at, self.catalog, self.eval)?;
             let rows = plan.writer.prepare(rows, &self.write_env()).await?;
-            plan.writer.insert(&rows, &mut self.write_env()).await?;
-            plan.writer.note_inserted(&rows, &mut self.write_env())?;
-            let values: Vec<&[Datum]> = rows.iter().map(|new| new.row.as_slice()).collect();
-            self.check_parents(&plan, &values, None).await?;
+            self.write_new(&plan, &rows).await?;
         }
         for change in changes {
             let plan = tree.plan(change.from, self.catalog, self.eval)?;
             let (of_whole, direct): (Vec<ForeignKey>, Vec<ForeignKey>) =
                 plan.incoming.iter().cloned().partition(|key| key.refers_to_whole.is_some());
-            self.follow_delete(&direct, &change.old).await?;
+            self.follow_keys(&direct, &[(&change.old, None)]).await?;
             if !of_whole.is_empty() {
                 let whole = partitions::from_member(tree.member(change.to), &change.new);
                 let new = partitions::to_member(tree.member(change.from), whole);
-                self.follow_update(&of_whole, &change.old, &new).await?;
+                self.follow_keys(&of_whole, &[(&change.old, Some(&new))]).await?;
             }
         }
         Ok(())

@@ -24,7 +24,7 @@ use catalog::{ColumnId, IndexDescriptor, TableDescriptor, row::RowDecoder};
 use functions::RelationUse;
 use plan::{Expr, TableScan};
 use proto::{
-    Timestamp,
+    ClusterVersion, Timestamp,
     kv::{LockMode, WaitPolicy},
 };
 use sql_error::SqlResult;
@@ -187,6 +187,11 @@ impl Dml<'_> {
             let locked = [((entry, seen), found)];
             return Ok(self.qualifying(plan, wanted, locked, plan.residual.as_ref()).await?.pop());
         }
+        if point.reads_rows()
+            && let Some(row) = self.lock_unchanged(plan, wanted, &entry, lock).await?
+        {
+            return Ok(Some(row));
+        }
         let Some(value) = self.txn.get(std::slice::from_ref(&entry)).await?.swap_remove(0) else { return Ok(None) };
         let row_key = if point.reads_rows() { entry } else { value.clone() };
         let value = match point.reads_rows() {
@@ -205,6 +210,35 @@ impl Dml<'_> {
         let request = self.row_lock(lock);
         let (key, found) = Box::pin(lock_latest(self.txn, &[row_key], request)).await?.swap_remove(0);
         Ok(self.qualifying(plan, wanted, [((key, value), found)], plan.condition.as_ref()).await?.pop())
+    }
+
+    /// Locks a row without reading it at the snapshot first. Answers it if it is free, qualifies and has not changed since; otherwise
+    /// nothing has happened.
+    #[boxed::future]
+    async fn lock_unchanged(
+        &mut self,
+        plan: &TargetPlan,
+        wanted: &[ColumnId],
+        key: &Bytes,
+        lock: LockRequest,
+    ) -> SqlResult<Option<TargetRow>> {
+        // Under KEY SHARE another transaction may be committing the row below the snapshot.
+        if lock.mode == LockMode::KeyShare || self.client.cluster_version() < ClusterVersion::LOCKING_READS {
+            return Ok(None);
+        }
+        self.txn.snapshot().await?;
+        let (prior, at_once) =
+            (self.txn.prior_locks([key], lock.mode), kv::RowLock { wait: WaitPolicy::Skip, ..self.row_lock(lock) });
+        let found = self.txn.lock(std::slice::from_ref(key), at_once).await?.swap_remove(0);
+        if let Some(value) = found.value.filter(|_| !found.newer_than_snapshot) {
+            let row = plan.decoder.decode_unread(&expand_locked(self.txn, key, value, wanted).await?)?;
+            if self.holds(plan.residual.as_ref(), &row)? {
+                self.txn.note_key_read(key);
+                return Ok(Some((key.clone(), row)));
+            }
+        }
+        self.txn.restore_locks(prior).await;
+        Ok(None)
     }
 
     /// The version of a row that the statement sees, with a time at which it was the newest, if it satisfies what the key leaves of the condition.

@@ -41,10 +41,7 @@ impl Dml<'_> {
     pub async fn insert_rows(&mut self, plan: &TablePlan, rows: Vec<Vec<Datum>>) -> SqlResult<Vec<Vec<Datum>>> {
         let rows = plan.writer.prepare(rows, &self.write_env()).await?;
         rows.iter().try_for_each(|new| plan.check_place(&new.row, &self.context()))?;
-        plan.writer.insert(&rows, &mut self.write_env()).await?;
-        plan.writer.note_inserted(&rows, &mut self.write_env())?;
-        let values: Vec<&[Datum]> = rows.iter().map(|new| new.row.as_slice()).collect();
-        self.check_parents(plan, &values, None).await?;
+        self.write_new(plan, &rows).await?;
         Ok(rows.into_iter().map(|new| new.row).collect())
     }
 

@@ -6,6 +6,7 @@ use access::rows::{RowChange, yield_point};
 use bytes::Bytes;
 use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
+use kv::Lookahead;
 use optimizer::expr::is_volatile;
 use plan::{Expr, Returning, TableScan, Update};
 use proto::kv::{LockMode, WaitPolicy};
@@ -13,7 +14,8 @@ use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{
-    BATCH_ROWS, Change, Checked, Dml, RowPolicies, TablePlan, Written,
+    BATCH_ROWS, Change, Checked, Dml, Prefetcher, RowPolicies, TablePlan, Written,
+    actions::ParentRow,
     target::{Candidate, LockRequest, TargetPlan, TargetRow},
     wanted::{assigned_columns, column_ids, returned_columns},
 };
@@ -250,6 +252,15 @@ impl Dml<'_> {
             plan.writer.check(&new, &context)?;
             changes.push(RowChange { key, old, new });
         }
+        let ahead = Lookahead::begin(self.txn);
+        if changes.len() > 1 {
+            let mut prefetcher = Prefetcher::default();
+            for change in &changes {
+                plan.writer.want_for_update(change, &context, &mut prefetcher.locks);
+                prefetcher.add_parents(self, plan, &change.new, Some(&change.old));
+            }
+            prefetcher.lock(self).await?;
+        }
         plan.writer.update(&changes, &mut self.write_env()).await?;
         let context = self.context();
         changes.iter().try_for_each(|change| plan.writer.check_shown(&change.new, &context))?;
@@ -258,10 +269,11 @@ impl Dml<'_> {
             let olds: Vec<&[Datum]> = changes.iter().map(|change| change.old.as_slice()).collect();
             Box::pin(self.check_parents(plan, &news, Some(&olds))).await?;
         }
+        ahead.end(self.txn).await;
         if !plan.incoming.is_empty() {
-            for change in &changes {
-                Box::pin(self.follow_update(&plan.incoming, &change.old, &change.new)).await?;
-            }
+            let changed: Vec<ParentRow<'_>> =
+                changes.iter().map(|change| (&change.old[..], Some(&change.new[..]))).collect();
+            self.follow_keys(&plan.incoming, &changed).await?;
         }
         Ok(())
     }

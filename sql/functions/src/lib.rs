@@ -85,7 +85,7 @@ pub use system::{
 };
 pub use table::{
     aggregate_by_key, all_aggregates, all_functions, all_ordered_sets, all_set_functions, function_by_key,
-    is_aggregate, is_newer, is_ordered_set, is_scalar, is_set_returning, is_window, set_function,
+    has_outside_effects, is_aggregate, is_newer, is_ordered_set, is_scalar, is_set_returning, is_window, set_function,
 };
 pub(crate) use template::{Refusal, read_by_template};
 pub use xml::XmlTable;

@@ -395,6 +395,14 @@ pub fn is_scalar(name: &str) -> bool {
     !functions_named(name).is_empty()
 }
 
+/// Whether others notice the call of a function, or it waits for them, also if its transaction is rolled back. The gap that `nextval`
+/// leaves does not count.
+pub fn has_outside_effects(name: &str) -> bool {
+    const OTHERS: [&str; 5] =
+        ["setval", "pg_cancel_backend", "pg_terminate_backend", "pg_reload_conf", "pg_logical_emit_message"];
+    name.starts_with("pg_sleep") || name.contains("advisory") || name.contains("_slot") || OTHERS.contains(&name)
+}
+
 /// Whether there is an aggregate of this name.
 pub fn is_aggregate(name: &str) -> bool {
     !aggregates_named(name).is_empty()

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use parser::Shape;
 use proto::kv::{ForgetStatements, StatementReport, StatementReports};
 use quick_cache::sync::Cache;
+use telemetry::round_trips;
 use types::Oid;
 
 /// Statements counted apart, as PostgreSQL's `pg_stat_statements.max` is at first. The least used are forgotten.
@@ -64,11 +65,12 @@ pub(crate) struct Cost {
     pub(crate) mean: f64,
     /// Sum of the squares of what runs differ from the mean.
     pub(crate) squares: f64,
+    pub(crate) round_trips: u64,
 }
 
 impl Cost {
     fn of_one(time: f64, rows: u64) -> Self {
-        Self { calls: 1, rows, least: time, most: time, mean: time, squares: 0.0 }
+        Self { calls: 1, rows, least: time, most: time, mean: time, ..Self::default() }
     }
 
     /// The cost of two groups of runs together.
@@ -85,6 +87,7 @@ impl Cost {
             most: self.most.max(other.most),
             mean: self.mean + apart * part,
             squares: self.squares + other.squares + apart * apart * self.calls as f64 * part,
+            round_trips: self.round_trips + other.round_trips,
         }
     }
 }
@@ -95,17 +98,31 @@ impl Default for StatementCounts {
     }
 }
 
+/// The clock and the session's round trips at the start of a run.
+#[derive(Clone, Copy, Debug)]
+pub struct Start {
+    time: Instant,
+    round_trips: u64,
+}
+
+impl Start {
+    pub fn now() -> Self {
+        Self { time: Instant::now(), round_trips: round_trips::count() }
+    }
+}
+
 /// A run that is to be counted when it has ended.
 #[derive(Debug)]
 pub struct Run {
-    began: Instant,
+    began: Start,
     counted: Arc<Counted>,
 }
 
 impl Run {
     /// It has ended with so many rows.
     pub fn end(self, rows: u64) {
-        let cost = Cost::of_one(self.began.elapsed().as_secs_f64() * 1e3, rows);
+        let round_trips = round_trips::count().saturating_sub(self.began.round_trips);
+        let cost = Cost { round_trips, ..Cost::of_one(self.began.time.elapsed().as_secs_f64() * 1e3, rows) };
         let mut known = self.counted.cost.lock();
         *known = known.with(cost);
     }
@@ -113,7 +130,7 @@ impl Run {
 
 impl StatementCounts {
     /// A run that began at this time.
-    pub fn run(&self, key: Key, shape: &Shape, began: Instant) -> Run {
+    pub fn run(&self, key: Key, shape: &Shape, began: Start) -> Run {
         let counted = self.kept.get(&key).unwrap_or_else(|| self.enter(key, shape));
         Run { began, counted }
     }
@@ -158,6 +175,7 @@ fn report(key: Key, text: &str, cost: Cost) -> StatementReport {
         most: cost.most,
         mean: cost.mean,
         squares: cost.squares,
+        round_trips: cost.round_trips,
     }
 }
 
@@ -167,9 +185,9 @@ mod tests {
 
     #[test]
     fn costs_add_up_in_any_order() {
-        let one = |time| Cost::of_one(time, 1);
+        let one = |time| Cost { round_trips: 2, ..Cost::of_one(time, 1) };
         let all = [2.0, 4.0, 9.0].map(one).into_iter().fold(Cost::default(), Cost::with);
-        assert_eq!(all, Cost { calls: 3, rows: 3, least: 2.0, most: 9.0, mean: 5.0, squares: 26.0 });
+        assert_eq!(all, Cost { calls: 3, rows: 3, least: 2.0, most: 9.0, mean: 5.0, squares: 26.0, round_trips: 6 });
         assert_eq!(one(9.0).with(one(2.0).with(one(4.0))).squares, 26.0);
     }
 
@@ -179,7 +197,7 @@ mod tests {
         let shape = parser::shape("select 1").expect("the text has only tokens");
         for (role, rows) in [(1, 5), (2, 7)] {
             let key = Key { role: Oid(role), database: Oid(3), statement: shape.id };
-            counts.run(key, &shape, Instant::now()).end(rows);
+            counts.run(key, &shape, Start::now()).end(rows);
         }
         counts.forget(&ForgetStatements { role: 1, ..ForgetStatements::default() });
         let left = counts.reports();

@@ -18,8 +18,8 @@ fn count(value: u64) -> Datum {
 }
 
 fn cost_of(report: &StatementReport) -> Cost {
-    let StatementReport { calls, rows, least, most, mean, squares, .. } = *report;
-    Cost { calls, rows, least, most, mean, squares }
+    let StatementReport { calls, rows, least, most, mean, squares, round_trips, .. } = *report;
+    Cost { calls, rows, least, most, mean, squares, round_trips }
 }
 
 /// `pg_stat_statements`
@@ -55,6 +55,7 @@ fn add_cost(rows: &mut Rows, key: Key, cost: Cost) {
         ("stddev_exec_time", Datum::Float8((cost.squares / calls).sqrt())),
         ("rows", count(cost.rows)),
         ("wal_bytes", Datum::Numeric(Numeric::from(0_i64))),
+        ("round_trips", count(cost.round_trips)),
     ]);
 }
 

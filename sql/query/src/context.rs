@@ -130,6 +130,7 @@ impl Counting<'_> {
 impl QueryEngine {
     /// Sets up memory, disk and threads.
     pub fn new(client: kv::Client, fragments: Arc<dyn FragmentTransport>, options: &QueryOptions) -> SqlResult<Self> {
+        crate::spawned_tasks::count_round_trips();
         let memory = QueryMemory::new(options.memory_bytes, options.spill_directory.as_ref())?;
         let parallelism = options.parallelism.max(1);
         let config = memory

@@ -29,6 +29,7 @@ mod planner;
 mod queue;
 mod run;
 mod scan;
+mod spawned_tasks;
 
 pub use context::{Frozen, QueryEngine, QueryOptions, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
 pub use explain::{Explained, Figure, Note, Showing, path_note, point_note, xml, yaml};

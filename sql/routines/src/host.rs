@@ -13,6 +13,9 @@ use types::{Datum, SqlType};
 
 use crate::{Callers, DynamicParameters, Inner, Programs};
 
+/// Adds to an error where in a routine it comes from.
+pub type ErrorContext = Box<dyn Fn(SqlError) -> SqlError + Send + Sync>;
+
 /// A session. Statements run in its transaction, and may call routines again.
 pub trait Host: Cursors {
     /// What it keeps for this crate.
@@ -47,6 +50,20 @@ pub trait Host: Cursors {
         params: &'s [Datum],
         taken: Option<usize>,
     ) -> BoxFuture<'s, SqlResult<Executed>>;
+
+    /// Runs an INSERT, but may leave the checks of its keys, and the writing, until anything else is asked of the transaction.
+    fn defer<'s>(
+        &'s mut self,
+        plan: &'s Arc<Plan>,
+        params: &'s [Datum],
+        context: ErrorContext,
+    ) -> BoxFuture<'s, SqlResult<Executed>>;
+
+    /// Does now what was deferred; `None` if that is nothing.
+    fn write_deferred(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>>;
+
+    /// The same when a routine ends. It also answers the error of a deferred statement that has failed earlier, which precedes any other.
+    fn finish_deferred(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>>;
 
     /// Runs statements that a routine has put together. The last one answers.
     fn run_text<'s>(

@@ -21,7 +21,7 @@ use std::{collections::HashMap, sync::Arc};
 pub use callers::Callers;
 use catalog::RoutineDescriptor;
 pub use chain::{Chain, Link};
-pub use host::{Cursors, Host};
+pub use host::{Cursors, ErrorContext, Host};
 use plan::RoutineCall;
 pub use program::Inner;
 use program::{Program, signature};

@@ -36,6 +36,8 @@ pub(crate) struct Program {
     pub(crate) only_computes: AtomicBool,
     /// It may say WHERE CURRENT OF, so that its cursors need the keys of their rows.
     pub(crate) changes_at_cursors: bool,
+    /// Only its statements show how far it has got, so that its INSERTs can be [deferred](Host::defer).
+    pub(crate) may_defer: bool,
     texts: Mutex<Vec<Option<Kept>>>,
 }
 
@@ -100,6 +102,19 @@ impl Inner {
     }
 }
 
+/// Whether a body may raise a notice or call a function whose effect no rollback undoes. It errs towards yes.
+fn shows_progress(body: &str) -> bool {
+    let body = body.to_ascii_lowercase();
+    let mut words = body.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    let is_level = |word| matches!(word, "debug" | "log" | "info" | "notice" | "warning");
+    let mut is_raising = false;
+    words.any(|word| {
+        let is_notice = is_raising && is_level(word);
+        is_raising = word == "raise" || (is_raising && word.is_empty());
+        is_notice || functions::has_outside_effects(word)
+    })
+}
+
 impl Program {
     pub(crate) fn new(shown: String, body: &str) -> SqlResult<Self> {
         let function = plpgsql::parse(body)?;
@@ -108,7 +123,7 @@ impl Program {
         let words = || body.split_whitespace();
         let mut pairs = words().zip(words().skip(1));
         let changes_at_cursors = pairs.any(|(a, b)| a.eq_ignore_ascii_case("current") && b.eq_ignore_ascii_case("of"));
-        Ok(Self { shown, function, only_computes, changes_at_cursors, texts })
+        Ok(Self { shown, function, only_computes, changes_at_cursors, may_defer: !shows_progress(body), texts })
     }
 
     /// Whether it is worth trying.

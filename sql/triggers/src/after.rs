@@ -201,9 +201,17 @@ impl Executor<'_> {
     /// The end of a statement; one that has failed leaves nothing to do.
     pub(crate) async fn end_events(&mut self, ok: bool, at: At<'_>) -> SqlResult<()> {
         let result = if ok { self.settle_events(at).await } else { Ok(()) };
+        let result = self.finish_inserts().await.and(result);
         self.state().after = None;
         self.deferral().end_parts();
         result
+    }
+
+    pub(crate) async fn finish_inserts(&mut self) -> SqlResult<()> {
+        match self.host.finish_inserts() {
+            Some(finishing) => finishing.await,
+            None => Ok(()),
+        }
     }
 
     async fn settle_events(&mut self, at: At<'_>) -> SqlResult<()> {
@@ -211,7 +219,14 @@ impl Executor<'_> {
             yield_point().await?;
             // PostgreSQL runs referential actions as triggers, and `pg_trigger_depth()` is how users tell them apart.
             let _running = self.host.enter_trigger();
-            self.cascade(&cascade, at).await?;
+            let (child, _) = self.surroundings(cascade.child(), at)?;
+            if [TriggerEvent::Update, TriggerEvent::Delete].into_iter().any(|event| child.is_seen_between(event)) {
+                for cascade in cascade.for_each_parent() {
+                    self.cascade(&cascade, at).await?;
+                }
+            } else {
+                self.cascade(&cascade, at).await?;
+            }
         }
         let checks = self.deferral().end_parts();
         self.host.writer(at).check_waiting(checks).await?;
@@ -224,6 +239,7 @@ impl Executor<'_> {
                     self.fire_after_row(&row, changed.get(&(row.table.relation.oid, row.event))).await?;
                 }
                 Waiting::Statement(statement) => {
+                    self.finish_inserts().await?;
                     let rows = changed.get(&(statement.table.relation.oid, statement.event));
                     self.fire_after_statement(&statement, rows, at).await?;
                 }

@@ -91,6 +91,11 @@ impl WaitingTriggers {
 impl Executor<'_> {
     /// Fires the triggers that wait, and those that these bring about: all, or those that may wait no longer.
     pub(crate) async fn fire_waiting(&mut self, all: bool) -> SqlResult<()> {
+        let fired = self.fire_each_waiting(all).await;
+        self.finish_inserts().await.and(fired)
+    }
+
+    async fn fire_each_waiting(&mut self, all: bool) -> SqlResult<()> {
         let next = |(waiting, deferral): (&mut WaitingTriggers, &mut Deferral)| waiting.next(all, deferral);
         while let Some(row) = next(self.host.deferred()) {
             yield_point().await?;

@@ -57,6 +57,9 @@ pub trait Host: RowSources + Roles {
     /// return one that counts.
     fn fire<'s>(&'s mut self, firing: &'s Firing<'s>) -> BoxFuture<'s, SqlResult<Datum>>;
 
+    /// Writes the rows of the INSERTs that triggers after rows have deferred, if there are some. Its error precedes any other.
+    fn finish_inserts(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>>;
+
     /// Raises `pg_trigger_depth()` until the answer is dropped.
     fn enter_trigger(&self) -> InTrigger;
 }

@@ -6,8 +6,10 @@ use access::{eval::Over, rows::yield_point};
 use bytes::Bytes;
 use catalog::TriggerEvent;
 use dml::{
-    BATCH_ROWS, Checked, InsertPlan, Proposal, Proposed, RowPolicies, Written, source_queries::source_query, would_move,
+    BATCH_ROWS, Checked, InsertPlan, Prefetcher, Proposal, Proposed, RowPolicies, Written,
+    source_queries::source_query, would_move,
 };
+use kv::Lookahead;
 use plan::{ConflictAction, ConflictTarget, Expr, Insert, InsertSource};
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
@@ -226,10 +228,7 @@ impl Executor<'_> {
         self.host.check_cancelled()?;
         let plan = Arc::clone(&inserting.plan);
         if let Some((target, action)) = &plan.on_conflict {
-            for row in rows {
-                self.propose_row(inserting, row, (target, action), at).await?;
-            }
-            return Ok(());
+            return self.propose_rows(inserting, rows, (target, action), at).await;
         }
         let mut dml = self.dml_at(at);
         // They are written table by table; for whoever looks at them they come as they came.
@@ -252,7 +251,33 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// A row that ON CONFLICT speaks of.
+    /// Rows that ON CONFLICT speaks of.
+    async fn propose_rows(
+        &mut self,
+        inserting: &mut Inserting,
+        rows: Vec<Placed>,
+        on_conflict: (&ConflictTarget, &ConflictAction),
+        at: At<'_>,
+    ) -> SqlResult<()> {
+        let (count, mut rows) = (rows.len(), rows.into_iter());
+        let mut lookahead = Lookahead::begin(self.dml_at(at).txn);
+        for number in 0..count {
+            let mut dml = self.dml_at(at);
+            if let Some(ahead) = lookahead.due(dml.txn, number, count) {
+                let mut prefetcher = Prefetcher::default();
+                let ahead = rows.as_slice()[..ahead.len()].iter();
+                for (table, row) in ahead.take_while(|(table, _)| !table.is_seen_between(TriggerEvent::Update)) {
+                    prefetcher.add_proposed(&mut dml, &inserting.plan, &table.plan, row);
+                }
+                prefetcher.lock(&mut dml).await?;
+            }
+            let Some(row) = rows.next() else { break };
+            self.propose_row(inserting, row, on_conflict, at).await?;
+        }
+        lookahead.end(self.dml_at(at).txn).await;
+        Ok(())
+    }
+
     async fn propose_row(
         &mut self,
         inserting: &mut Inserting,

@@ -28,6 +28,7 @@ use crate::{
             admission::{check_may_connect, open_database, take_connection_slot},
             audit::Auditor,
             cursors::Cursor,
+            deferred_inserts::InsertQueue,
         },
         prepare::prepared::Source,
         routines::Routines,
@@ -102,6 +103,7 @@ pub struct Session {
     pub(super) stale_since: Timestamp,
     /// Functions, procedures and triggers.
     pub(super) routines: Routines,
+    pub(super) inserts: InsertQueue,
     /// Tables with triggers.
     pub(super) trigger_state: TriggerState,
     pub(super) walsender: Walsender,
@@ -228,6 +230,7 @@ impl Session {
             building: None,
             stale_since: Timestamp::ZERO,
             routines: Routines::default(),
+            inserts: InsertQueue::default(),
             trigger_state: TriggerState::default(),
             walsender: Walsender::new(start.replication, &role)?,
             worker,

@@ -24,6 +24,7 @@ pub use self::{
     environment::notice_queue::NoticeStream,
     execute::{
         copy_streams::{CopyIn, CopyOut},
+        deferred_inserts::DeferredInserts,
         observed::Observation,
         outcome::Outcome,
     },

@@ -173,7 +173,7 @@ impl Service for Probed {
     fn meta(&self, from: NodeId, call: meta::Call) -> BoxFuture<'static, meta::Answer> {
         let Some(meta::call::Body::AllocateShards(count)) = call.body else { panic!("{call:?}") };
         let body = Some(meta::answer::Body::First(1000 * from.0 + count));
-        std::future::ready(meta::Answer { body }).boxed()
+        std::future::ready(meta::Answer { body, round_trips: 0 }).boxed()
     }
 
     fn join(&self, request: JoinRequest, authenticated: bool) -> BoxFuture<'static, JoinAnswer> {

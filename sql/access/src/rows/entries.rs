@@ -207,6 +207,21 @@ impl IndexPlan {
         Ok(all)
     }
 
+    /// The key of the row's entry if that is unique, and so does not depend on the row's own key.
+    pub(super) fn unique_key(
+        &self,
+        table: &TableDescriptor,
+        row: &[Datum],
+        context: &eval::Context<'_>,
+    ) -> SqlResult<Option<Bytes>> {
+        if !self.covers(row, context)? {
+            return Ok(None);
+        }
+        let computed = self.computed(row, context)?;
+        let key = || key::index_key(table, &self.index, row, &computed, &[]).map(Bytes::from);
+        key::is_unique_entry(table, &self.index, row, &computed).then(key).transpose()
+    }
+
     /// The row's entry in an index that is not inverted; `None` when a partial index leaves the row out.
     pub fn entry(
         &self,

@@ -37,6 +37,6 @@ pub use out_of_line::StoredRow;
 pub use own_storage::{Filling, LOADED_MIN, OwnStorage};
 pub use references::ForeignKey;
 pub use scan::{TableScanner, wire_span};
-pub use unique::{Conflict, ConflictSearch};
+pub use unique::{CLAIM, Conflict, ConflictSearch};
 pub use waiting::{WaitingEntries, WaitingEntry};
 pub use writer::{NewRow, RowChange, TableWriter, WriteEnv, new_row_id};

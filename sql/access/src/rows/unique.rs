@@ -5,14 +5,20 @@
 
 use ahash::AHashSet;
 use bytes::Bytes;
-use catalog::{IndexId, key::PRIMARY_INDEX};
+use catalog::{
+    IndexId,
+    key::{self, PRIMARY_INDEX},
+    row::is_unread,
+};
 use proto::kv::{LockMode, WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
+use types::Datum;
 
-use super::{NewRow, TableWriter, WriteEnv, yield_point};
+use super::{NewRow, RowChange, TableWriter, WriteEnv, entries::is_unchanged, yield_point};
+use crate::eval;
 
 /// The lock on a key that a row is to get. It does not hold up foreign key checks: they find the key as it is committed.
-pub(super) const CLAIM: LockMode = LockMode::NoKeyUpdate;
+pub const CLAIM: LockMode = LockMode::NoKeyUpdate;
 
 /// How often a key is looked at anew. Each round waits for the transaction in the way.
 const ROUNDS_MAX: usize = 1000;
@@ -71,9 +77,40 @@ pub(super) async fn is_taken(index: IndexId, key: &Bytes, env: &mut WriteEnv<'_>
     Err(keys_keep_changing())
 }
 
+/// Locks the keys of new rows in their order, many with one round trip.
+pub(super) struct Claims<'k> {
+    keys: &'k [Bytes],
+    /// The next key.
+    at: usize,
+    /// Those before this are locked and free.
+    free: usize,
+    /// That at `free` is taken or held.
+    is_stopped: bool,
+    /// Keys of the next try. After a stop it begins small, so what is locked in vain is bounded by the progress made.
+    count: usize,
+}
+
+impl<'k> Claims<'k> {
+    pub(super) fn new(keys: &'k [Bytes]) -> Self {
+        Self { keys, at: 0, free: 0, is_stopped: false, count: keys.len() }
+    }
+
+    /// Whether the next key is locked and free. Otherwise it is for [`is_taken`].
+    pub(super) async fn next_is_free(&mut self, env: &mut WriteEnv<'_>) -> SqlResult<bool> {
+        if self.at >= self.free && !self.is_stopped {
+            let tried = &self.keys[self.at..self.keys.len().min(self.at + self.count)];
+            let free = claim_free(tried, env).await?;
+            (self.free, self.is_stopped, self.count) = (self.at + free, free < tried.len(), 2 * free + 1);
+        }
+        self.at += 1;
+        self.is_stopped &= self.at <= self.free;
+        Ok(self.at <= self.free)
+    }
+}
+
 /// Locks the leading ones of some keys that are free and that nobody else holds, and answers their number. The next one is for
 /// [`is_taken`], which may wait and so must not hold those behind it.
-pub(super) async fn claim_free(keys: &[Bytes], env: &mut WriteEnv<'_>) -> SqlResult<usize> {
+async fn claim_free(keys: &[Bytes], env: &mut WriteEnv<'_>) -> SqlResult<usize> {
     let prior = env.txn.prior_locks(keys, CLAIM);
     let free = try_claim(keys, env).await?.iter().take_while(|row| is_free(row)).count();
     if free < keys.len() {
@@ -100,6 +137,36 @@ fn is_arbiter(index: IndexId, arbiters: Option<&[IndexId]>) -> bool {
 }
 
 impl TableWriter {
+    /// The keys that a row with these values would have to be alone with. Those over values that were not read are left out.
+    pub fn unique_keys_of(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<Vec<(IndexId, Bytes)>> {
+        let (table, mut keys) = (&*self.table, Vec::new());
+        let mut primary = table.primary().columns.iter().filter_map(|key| table.position(key.column));
+        if !table.has_hidden_row_id() && !primary.any(|at| row[at].is_null() || is_unread(&row[at])) {
+            keys.push((PRIMARY_INDEX, key::primary_key(table, row, None)?.into()));
+        }
+        let has_unread = row.iter().any(is_unread);
+        for plan in self.indexes.iter().filter(|plan| plan.index.unique && plan.exclusion.is_none()) {
+            if has_unread && plan.columns(table).into_iter().any(|at| is_unread(&row[at])) {
+                continue;
+            }
+            keys.extend(plan.unique_key(table, row, context)?.map(|key| (plan.index.id, key)));
+        }
+        Ok(keys)
+    }
+
+    /// Adds the locks that [`Self::update`] is going to ask for.
+    pub fn want_for_update(&self, change: &RowChange, context: &eval::Context<'_>, wanted: &mut kv::WantedLocks) {
+        let is_changed = |at: &usize| !is_unchanged(&change.old[*at], &change.new[*at]);
+        let mut computed = self.indexes.iter().zip(&self.costly_inputs).filter(|(plan, _)| plan.index.unique);
+        if self.changes_key(&change.old, &change.new) {
+            wanted.add(LockMode::Update, change.key.clone());
+        } else if !computed.any(|(_, inputs)| inputs.iter().flatten().any(is_changed)) {
+            return;
+        }
+        let [old, new] = [&change.old, &change.new].map(|row| self.unique_keys_of(row, context).unwrap_or_default());
+        new.into_iter().filter(|key| !old.contains(key)).for_each(|(_, key)| wanted.add(CLAIM, key));
+    }
+
     /// The row that is in a new one's way in some indexes, or in any. If there is none, the new row's keys in them are locked.
     /// While it waits for one key it holds no other, so upserts do not deadlock over them.
     pub async fn find_conflict(

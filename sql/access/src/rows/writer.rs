@@ -28,7 +28,7 @@ use super::{
     entries::{is_unchanged, lacking},
     forward, messages,
     out_of_line::{Pointers, delete_values, replace_values},
-    unique::{claim_free, is_taken},
+    unique::{Claims, is_taken},
     yield_point,
 };
 use crate::{eval, relation_counts::Counted};
@@ -67,7 +67,7 @@ pub struct TableWriter {
     pub schema: Arc<str>,
     pub(super) indexes: Vec<IndexPlan>,
     /// For each index whose entries are costly to compute, the columns that they depend on.
-    costly_inputs: Vec<Option<Vec<usize>>>,
+    pub(super) costly_inputs: Vec<Option<Vec<usize>>>,
     key_columns: Vec<usize>,
     checks: Vec<(ConstraintDescriptor, Expr)>,
     /// Conditions of the views that rows are written through.
@@ -177,7 +177,7 @@ impl TableWriter {
     ) -> SqlResult<Vec<NewRow>> {
         let mut ids = Vec::new();
         if self.table.has_hidden_row_id() {
-            let timestamps = env.client.timestamps(rows.len()).await?;
+            let timestamps = env.client.unique_timestamps(rows.len()).await?;
             ids = timestamps.into_iter().map(|timestamp| row_id(env.client, timestamp)).collect::<SqlResult<_>>()?;
         }
         let ids = ids.into_iter().map(Some).chain(std::iter::repeat(None));
@@ -200,17 +200,16 @@ impl TableWriter {
     /// Inserts rows; the first that is there already is 23505.
     pub async fn insert(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<()> {
         let keys: Vec<Bytes> = rows.iter().flat_map(|new| self.unique_keys(new)).map(|(_, key)| key.clone()).collect();
-        let mut free = match keys.is_empty() {
-            true => self.lock_shared(rows.first(), env).await.map(|()| 0)?,
-            false => claim_free(&keys, env).await?,
-        };
+        if keys.is_empty() {
+            self.lock_shared(rows.first(), env).await?;
+        }
+        let mut claims = Claims::new(&keys);
         let mut seen = AHashSet::with_capacity(if rows.len() == 1 { 0 } else { keys.len() });
         for new in rows {
             yield_point().await?;
             let mut waiting = Vec::new();
             for (index, key) in self.unique_keys(new) {
-                let is_taken = free == 0 && Box::pin(is_taken(index, key, env)).await?;
-                free = free.saturating_sub(1);
+                let is_taken = !claims.next_is_free(env).await? && Box::pin(is_taken(index, key, env)).await?;
                 if !is_taken && (rows.len() == 1 || seen.insert(key)) {
                     continue;
                 }
@@ -242,7 +241,8 @@ impl TableWriter {
     /// Replaces rows that are locked. Those that change a value to which a foreign key could refer are locked against its checks.
     pub async fn update(&self, changes: &[RowChange], env: &mut WriteEnv<'_>) -> SqlResult<()> {
         let changes_key = |change: &&RowChange| self.changes_key(&change.old, &change.new);
-        let keys: Vec<Bytes> = changes.iter().filter(changes_key).map(|change| change.key.clone()).collect();
+        let mut keys: Vec<Bytes> = changes.iter().filter(changes_key).map(|change| change.key.clone()).collect();
+        keys.retain(|key| !env.txn.holds_row(key, proto::kv::LockMode::Update));
         if !keys.is_empty() {
             Box::pin(env.lock(&keys, proto::kv::LockMode::Update)).await?;
         }
@@ -392,10 +392,18 @@ impl TableWriter {
     }
 
     /// The keys a new row must be alone with: its own, unless made up, and those of unique entries.
-    pub(super) fn unique_keys<'n>(&self, new: &'n NewRow) -> impl Iterator<Item = (IndexId, &'n Bytes)> {
+    pub fn unique_keys<'n>(&self, new: &'n NewRow) -> impl Iterator<Item = (IndexId, &'n Bytes)> {
         let own = (!self.table.has_hidden_row_id()).then_some((key::PRIMARY_INDEX, &new.key));
         let entries = new.entries.iter().filter(|entry| entry.unique).map(|entry| (entry.index, &entry.key));
         own.into_iter().chain(entries)
+    }
+
+    /// Takes the lock that [`Self::insert`] takes for rows without a unique key.
+    pub async fn share_if_keyless(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        if rows.iter().all(|new| self.unique_keys(new).next().is_none()) {
+            self.lock_shared(rows.first(), env).await?;
+        }
+        Ok(())
     }
 
     /// Keeps the table's layout as it is, where no row lock does: whoever changes it locks all of its spans, so one shard will
@@ -449,7 +457,7 @@ impl TableWriter {
 
 /// A row id for a table without a primary key.
 pub async fn new_row_id(client: &kv::Client) -> SqlResult<i64> {
-    row_id(client, client.timestamp().await?)
+    row_id(client, client.unique_timestamps(1).await?[0])
 }
 
 /// A timestamp of the cluster, which is unique, behind three bits of the node. So each node appends at a place of its own, and a

@@ -18,6 +18,10 @@ pub trait Process {
         let _ = key;
         None
     }
+    /// Serial round trips that the session has waited for so far (`sharddb_round_trips`).
+    fn round_trips(&self) -> u64 {
+        0
+    }
     /// Counts how a table or an index is used.
     fn count_use(&self, relation: Oid, what: RelationUse, count: u64) {
         let _ = (relation, what, count);

@@ -1,4 +1,4 @@
-//! Finding the shard of a row.
+//! What a session can ask about the cluster: the shard of a row, and its own round trips.
 
 use std::{ops::Bound, sync::Arc};
 
@@ -60,8 +60,15 @@ fn key_values(env: &EvalContext, table: &TableDescriptor, values: &[Datum]) -> S
     values.iter().zip(types).map(convert).collect()
 }
 
-/// Volatile, since shards split and merge at any time.
-pub(crate) static SHARDS: &[Function] = &[Function {
-    variadic: Some(Oid::ANY),
-    ..function("sharddb_shard_of", &[Oid::REGCLASS], Oid::INT8, shard_of).volatile()
-}];
+fn round_trips(env: &EvalContext, _: &[Datum]) -> SqlResult<Datum> {
+    Ok(Datum::Int8(host(env)?.round_trips().cast_signed()))
+}
+
+pub(crate) static SHARDS: &[Function] = &[
+    // Volatile, since shards split and merge at any time.
+    Function {
+        variadic: Some(Oid::ANY),
+        ..function("sharddb_shard_of", &[Oid::REGCLASS], Oid::INT8, shard_of).volatile()
+    },
+    function("sharddb_round_trips", &[], Oid::INT8, round_trips).volatile(),
+];

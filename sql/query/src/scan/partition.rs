@@ -33,6 +33,7 @@ use proto::{
     kv::{self as wire, failure},
 };
 use sql_error::{SqlError, SqlResult, SqlState};
+use telemetry::round_trips::Wait;
 
 use super::{
     ShardScanExec,
@@ -83,6 +84,8 @@ struct Running {
     /// Such rows were handed on: there is no way to go on.
     exposed: bool,
     entry: Entry,
+    /// Until the first answer of another node.
+    wait: Option<Wait>,
 }
 
 impl PartitionReader {
@@ -114,7 +117,9 @@ impl PartitionReader {
                 return Ok(None);
             }
             let Some(running) = &mut self.running else { continue };
-            match running.stream.next().await {
+            let part = running.stream.next().await;
+            running.wait.take().into_iter().for_each(|wait| wait.end(1, "fragment"));
+            match part {
                 Some(Ok(FragmentPart::Rows(rows))) => self.take(rows).await?,
                 Some(Ok(FragmentPart::End(end))) => self.end(end),
                 Some(Err(FragmentError::Failed(error))) if is_unexpanded(&error) => self.take_over()?,
@@ -184,7 +189,8 @@ impl PartitionReader {
         let entry = self.exec.figures().sent(route.as_ref().map_or(proto::ShardId(0), |route| route.shard), node);
         let (held, resume) = Default::default();
         let follower = past_index > 0;
-        let running = Running { stream, route, follower, part, resume, held, reservation, exposed: false, entry };
+        let wait = (!statement.queries.client.is_near(node)).then(Wait::begin);
+        let running = Running { stream, route, follower, part, resume, held, reservation, exposed: false, entry, wait };
         self.running = Some(running);
         Ok(())
     }

@@ -97,6 +97,8 @@ struct Run {
     caller: usize,
     /// The innermost statement that is running.
     running: Option<Place>,
+    /// Its caller writes what it has deferred, together with what later calls defer.
+    leaves_deferred: bool,
 }
 
 /// Runs a function or procedure in PL/pgSQL; answers its rows.
@@ -153,6 +155,7 @@ impl Run {
             busy: 0,
             caller: 0,
             running: None,
+            leaves_deferred: false,
         }
     }
 
@@ -162,10 +165,13 @@ impl Run {
         self.caller = session.push_caller(Caller::PlPgSql { program: Arc::clone(&program), place: None, sql: None });
         let flow = self.block(session, &program.function.block).await;
         session.pop_caller(self.caller);
-        if flow? == Flow::Return {
-            return Ok(());
+        let ended = flow.and_then(|flow| if flow == Flow::Return { Ok(()) } else { self.end_without_return() });
+        if !(self.leaves_deferred && ended.is_ok())
+            && let Some(finishing) = session.finish_deferred()
+        {
+            finishing.await?;
         }
-        self.end_without_return()
+        ended
     }
 
     /// Where an error comes from.
@@ -173,7 +179,7 @@ impl Run {
         if std::mem::replace(&mut self.located, true) {
             return error;
         }
-        error.with_context(format!("PL/pgSQL function {} line {line} at {what}", self.program.shown))
+        at_line(error, &self.program, (line, what))
     }
 
     fn block<'r>(&'r mut self, session: &'r mut dyn Host, block: &'r Block) -> Deep<'r, SqlResult<Flow>> {
@@ -196,6 +202,9 @@ impl Run {
 
     /// A block with EXCEPTION.
     async fn guarded(&mut self, session: &mut dyn Host, block: &Block, handlers: &[Handler]) -> SqlResult<Flow> {
+        if let Some(writing) = session.write_deferred() {
+            writing.await?;
+        }
         let savepoint = session.open_subtransaction();
         self.subtransactions += 1;
         let result = self.statements(session, &block.body).await;
@@ -298,6 +307,10 @@ impl Run {
             S::Null => before_next(ready(Ok(()))),
         }
     }
+}
+
+fn at_line(error: SqlError, program: &Program, (line, what): (u32, &str)) -> SqlError {
+    error.with_context(format!("PL/pgSQL function {} line {line} at {what}", program.shown))
 }
 
 /// A statement after which the next one follows.

@@ -8,7 +8,12 @@ use results::{CommandTag, Executed, RowStream};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use crate::{DynamicParameters, Host, assign::Typed, frame::Columns, run::Run};
+use crate::{
+    DynamicParameters, ErrorContext, Host,
+    assign::Typed,
+    frame::Columns,
+    run::{Run, at_line},
+};
 
 /// Names and types of a query's columns.
 pub(super) fn columns_of(fields: &[Field]) -> Columns {
@@ -24,6 +29,15 @@ pub(super) fn in_statement(error: SqlError, text: &str) -> SqlError {
 }
 
 impl Run {
+    /// The context of a statement's errors, if it may be deferred. A handler would see variables that were assigned after it.
+    fn deferring(&self, statement: &Statement, sql: &Sql) -> Option<ErrorContext> {
+        let may_defer =
+            matches!(statement, Statement::Insert(_)) && self.program.may_defer && self.subtransactions == 0;
+        let place = self.running.filter(|_| may_defer)?;
+        let (program, text) = (Arc::clone(&self.program), sql.text.clone());
+        Some(Box::new(move |error| at_line(in_statement(error, &text), &program, place)))
+    }
+
     pub(super) async fn sql(&mut self, session: &mut dyn Host, text: &Sql, into: Option<&Into>) -> SqlResult<()> {
         let (plan, _) = session.statement_of(&self.program, text, &self.frame).await?;
         let changes = matches!(
@@ -35,7 +49,10 @@ impl Run {
                 | Statement::WithChanges(_)
         );
         let taken = into.map(|into| 1 + usize::from(into.strict));
-        let outcome = session.run(&plan, &self.frame.values, taken).await;
+        let outcome = match self.deferring(&plan.statement, text) {
+            Some(context) => session.defer(&plan, &self.frame.values, context).await,
+            None => session.run(&plan, &self.frame.values, taken).await,
+        };
         let outcome = outcome.map_err(|error| in_statement(error, &text.text))?;
         match (outcome, into) {
             (Executed::Rows { fields, rows }, Some(into)) => {

@@ -24,6 +24,7 @@ pub fn run_trigger<'s>(session: &'s mut dyn Host, firing: &'s Firing<'s>) -> Box
             .plpgsql(ProgramKey::of_trigger(firing.routine.oid, firing.relation.oid), firing.routine)?;
         let mut run = Run::new(program, Answers::of_trigger());
         run.declare_trigger(firing);
+        run.leaves_deferred = firing.trigger.for_each_row && firing.trigger.timing == TriggerTiming::After;
         run.execute(session).await?;
         let answer = run.answers.rows.pop().unwrap_or(Datum::Null);
         if !counts || answer.is_null() {

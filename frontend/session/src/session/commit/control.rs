@@ -7,7 +7,8 @@ use results::CommandTag;
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 
 use crate::session::{
-    Block, Mode, Session, SessionState, Transaction, commit::listening::Speech, prepare::planning::in_failed_block,
+    Block, DeferredInserts, Mode, Session, SessionState, Transaction, commit::listening::Speech,
+    prepare::planning::in_failed_block,
 };
 
 impl Session {
@@ -118,6 +119,7 @@ impl Session {
     /// Undoes what was done since a savepoint, which stays open.
     pub(crate) async fn undo_to(&mut self, name: &str) -> SqlResult<()> {
         let (mark, number, host) = self.state.transaction().rollback_to(name)?;
+        self.inserts.discard();
         self.state.number_savepoints();
         self.state.host.forget_number();
         self.state.host.rollback_to(&host).await;
@@ -154,6 +156,9 @@ impl Session {
 
     /// Does what a transaction has left for its end.
     pub(crate) async fn make_ready(&mut self) -> SqlResult<()> {
+        if !self.inserts.is_empty() {
+            DeferredInserts::of(self).write().await?;
+        }
         self.fire_waiting(true).await?;
         self.check_deferred(true).await?;
         if !self.cursors.is_empty() {
@@ -224,6 +229,7 @@ impl Session {
     /// Undoes everything.
     pub(crate) async fn roll_back(&mut self) -> SqlResult<()> {
         self.cursors_rolled_back(None);
+        self.inserts.discard();
         self.state.host.rolled_back().await;
         self.copy_commits = false;
         if let Some(txn) = self.state.txn.take() {
@@ -245,6 +251,7 @@ impl Session {
     pub(crate) fn fail(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             self.forget_statement();
+            DeferredInserts::of(self).write_before_failure().await;
             self.close_pinned_cursors();
             match self.state.block {
                 Block::None | Block::Implicit => {
@@ -265,6 +272,7 @@ impl Session {
     pub(crate) fn forget_statement(&mut self) {
         (self.frozen, self.shown_catalog) = (None, None);
         self.routines.reset();
+        self.inserts.forget_routines();
         self.trigger_state.after = None;
         self.trigger_state.changing.clear();
     }

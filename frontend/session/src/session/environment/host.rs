@@ -586,6 +586,10 @@ impl Transactions for SessionHost {
 }
 
 impl Process for SessionHost {
+    fn round_trips(&self) -> u64 {
+        telemetry::round_trips::count()
+    }
+
     fn shard_of(&self, key: &[u8]) -> Option<u64> {
         Some(self.engine.client().ranges().route(key).shard.0)
     }

@@ -214,6 +214,10 @@ impl Transactions for WeakHost {
 }
 
 impl Process for WeakHost {
+    fn round_trips(&self) -> u64 {
+        self.0.upgrade().map_or(0, |host| host.round_trips())
+    }
+
     fn shard_of(&self, key: &[u8]) -> Option<u64> {
         self.0.upgrade()?.shard_of(key)
     }

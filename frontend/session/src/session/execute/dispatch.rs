@@ -14,6 +14,7 @@ use dml::{Dml, Written};
 use executable::{Plan, Work};
 use functions::EvalContext;
 use futures::future::BoxFuture;
+use pg_catalog::statement_counts::Start;
 use plan::{Ddl, Query, Statement};
 use query::{
     RunContext,
@@ -26,7 +27,7 @@ use types::Datum;
 
 use crate::{
     session::{
-        Block, Outcome, Prepared, Session, SessionState,
+        Block, DeferredInserts, Outcome, Prepared, Session, SessionState,
         commit::temporary::is_temporary,
         execute::{as_of::WentBack, audit::AuditedStatement, statement_retry::is_stale},
         prepare::{planning::in_failed_block, prepared::Columns},
@@ -36,7 +37,7 @@ use crate::{
 };
 
 /// How often a statement begins anew, because a table changed under it or it lost its locks.
-const REPLANS_MAX: usize = 5;
+pub(super) const REPLANS_MAX: usize = 5;
 
 impl Session {
     /// Runs a statement. Outside of a transaction block and of an implicit block it commits before it answers, except
@@ -61,11 +62,12 @@ impl Session {
         cancel.note_text(&prepared.text);
         self.publish_notices();
         self.activity.begin(&prepared.text, micros_now(), self.state.transaction_began());
-        let (began, deadline) = (Instant::now(), self.statement_deadline());
+        let (began, deadline) = (Start::now(), self.statement_deadline());
         let audited = AuditedStatement::begin(&self.state, &prepared.shared.plan.load(), false);
         let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params, columns))).await;
         self.state.restore_environment();
         self.leads_pipeline = false;
+        self.inserts.withdraw_offer();
         AuditedStatement::end(audited, &result);
         match result.map(|outcome| self.state.counted(outcome, prepared, began)) {
             Ok(Outcome::Rows { fields, rows }) => {
@@ -127,6 +129,9 @@ impl Session {
             }
             if self.lock_relations(&plan).await? {
                 plan = Box::pin(self.current_plan(prepared, columns)).await?;
+            }
+            if self.inserts.precedes(&plan) {
+                DeferredInserts::of(self).write().await?;
             }
             // A COMMIT that fails leaves no block behind, and must not run again as if there had been none.
             let (alone, ended) = (self.owns_transaction(), self.routines.ended);
@@ -253,6 +258,10 @@ impl Session {
                 let row = Box::pin(self.dml(plan, &eval, params).select_locked(locked)).await?;
                 self.state.check_tables(plan).await?;
                 Ok(rows_outcome(plan, row.into_iter().collect()))
+            }
+            Work::Insert(insert) if self.inserts.is_offered() => {
+                let written = DeferredInserts::of(self).defer((plan, insert), eval, params).await?;
+                Ok(changed_outcome(plan, written, CommandTag::Insert))
             }
             Work::Insert(insert) => {
                 let written = Box::pin(self.dml(plan, &eval, params).insert_values(insert)).await?;
@@ -453,7 +462,7 @@ impl Session {
 }
 
 impl SessionState {
-    fn transaction_began(&self) -> Option<i64> {
+    pub(super) fn transaction_began(&self) -> Option<i64> {
         self.txn.as_ref().map(|txn| txn.started)
     }
 
@@ -484,11 +493,7 @@ impl SessionState {
         tag: fn(u64) -> CommandTag,
     ) -> SqlResult<Outcome> {
         self.check_tables(plan).await?;
-        let tag = tag(written.count);
-        Ok(match &plan.fields {
-            Some(fields) => Outcome::Rows { fields: fields.clone(), rows: RowStream::ready(written.returned, tag) },
-            None => Outcome::Command(tag),
-        })
+        Ok(changed_outcome(plan, written, tag))
     }
 
     pub(crate) fn check_read_only(&self, statement: &Statement, catalog: &Catalog) -> SqlResult<()> {
@@ -530,6 +535,14 @@ fn tag_of(change: &Statement) -> fn(u64) -> CommandTag {
         Statement::Update(_) => CommandTag::Update,
         Statement::Merge(_) => CommandTag::Merge,
         _ => CommandTag::Delete,
+    }
+}
+
+fn changed_outcome(plan: &Plan, written: Written, tag: fn(u64) -> CommandTag) -> Outcome {
+    let tag = tag(written.count);
+    match &plan.fields {
+        Some(fields) => Outcome::Rows { fields: fields.clone(), rows: RowStream::ready(written.returned, tag) },
+        None => Outcome::Command(tag),
     }
 }
 

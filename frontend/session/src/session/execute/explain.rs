@@ -15,6 +15,7 @@ use functions::EvalContext;
 use plan::{Ddl, Explain, ExplainFormat, Insert, InsertSource, Query, Statement};
 use query::{Explained, Figure, Note, Showing, interpreter::Sources, path_note, point_note};
 use sql_error::{SqlError, SqlResult};
+use telemetry::round_trips;
 use types::Datum;
 
 use crate::session::{
@@ -32,7 +33,7 @@ impl Session {
     ) -> SqlResult<Vec<String>> {
         let Explain { analyze, verbose, costs, timing, .. } = *explain;
         let showing = Showing { analyze, verbose, costs, without_times: !timing };
-        let begun = Instant::now();
+        let (begun, trips_before) = (Instant::now(), round_trips::count());
         let mut explained = match &explain.statement {
             Statement::Execute { name, texts, .. } => {
                 let (plan, params) = self.named_plan(name, texts, eval).await?;
@@ -50,7 +51,11 @@ impl Session {
         };
         if !explain.summary {
             explained.figures.clear();
-        } else if !analyze {
+        } else if analyze {
+            let trips = ("Round Trips", Figure::Count(round_trips::count() - trips_before));
+            let counts = explained.figures.iter().take_while(|(_, figure)| matches!(figure, Figure::Count(_))).count();
+            explained.figures.insert(counts, trips);
+        } else {
             explained.figures.push(("Planning Time", Figure::Time(begun.elapsed())));
         }
         let spell = |line: String| match &eval.format.names {

@@ -8,6 +8,7 @@
 use access::eval;
 use executable::KeptPlans;
 use functions::EvalContext;
+use kv::Prefetch;
 use plan::{Expr, Query, Relation};
 use proto::kv::WaitPolicy;
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -23,6 +24,14 @@ const LOCK_ROWS: usize = 256;
 
 /// Rows that SKIP LOCKED expects other workers to have.
 const SKIPPED_ROWS: usize = 11;
+
+/// What the statement does with the rows that it has locked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Then {
+    Nothing,
+    /// It changes them with the locks that were prefetched, and then ends the prefetch.
+    Change,
+}
 
 /// LIMIT and OFFSET of a query.
 #[derive(Clone, Copy)]
@@ -59,16 +68,15 @@ impl Session {
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Vec<Vec<Datum>>> {
-        let (mut rows, _) = self.locked_with_keys((query, kept), taken, eval, params).await?;
-        rows.iter_mut().for_each(|row| row.truncate(query.fields.len()));
-        Ok(rows)
+        let (rows, _) = self.locked_with_keys((query, kept), (taken, Then::Nothing), eval, params).await?;
+        Ok(without_keys(rows, query))
     }
 
     /// The same rows with the keys of the locked ones behind them, and the references of their tables.
     pub(crate) async fn locked_with_keys(
         &mut self,
         (query, mut kept): (&Query, Option<&KeptPlans>),
-        taken: usize,
+        (taken, then): (usize, Then),
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<(Vec<Vec<Datum>>, Vec<usize>)> {
@@ -91,15 +99,24 @@ impl Session {
             rows => Reading::First { kept, rows, skipped: if skips { SKIPPED_ROWS } else { 0 } },
         };
         let mut running = self.start_locking((&stripped, reading), (Locker::Select, locks), params).await?;
+        running.is_for_change = then == Then::Change;
         let mut rows = Vec::new();
         while rows.len() < wanted
             && let Some(found) = self.next_found(&mut running, (wanted - rows.len()).min(LOCK_ROWS)).await?
         {
             rows.extend(self.lock_found(&mut running, found).await?.into_iter().flatten());
         }
+        if then == Then::Nothing {
+            Prefetch::of(&mut self.state.transaction().kv).end().await;
+        }
         rows.drain(..window.offset.min(rows.len()));
         Ok((rows, running.references))
     }
+}
+
+pub(crate) fn without_keys(mut rows: Vec<Vec<Datum>>, query: &Query) -> Vec<Vec<Datum>> {
+    rows.iter_mut().for_each(|row| row.truncate(query.fields.len()));
+    rows
 }
 
 /// How many rows of a WITH query, known by its position, a statement reads at most. That is known if it only shows them under

@@ -7,6 +7,7 @@ pub(super) mod copy_files;
 pub(super) mod copy_streams;
 pub(super) mod counting;
 pub(super) mod cursors;
+pub(super) mod deferred_inserts;
 pub(super) mod dispatch;
 pub(super) mod explain;
 pub(super) mod function_calls;

@@ -17,6 +17,7 @@ use catalog::{
 };
 use dml::{LockRequest, concurrent_change};
 use executable::KeptPlans;
+use kv::Prefetch;
 use optimizer::recheck::{Recheck, StaleRow, Versions};
 use plan::{Query, TableScan};
 use proto::kv::WaitPolicy;
@@ -27,7 +28,7 @@ use types::{Datum, Oid};
 
 use crate::session::{Session, SessionState};
 
-/// Rows among which SKIP LOCKED looks for the first free one with one request.
+/// Rows among which SKIP LOCKED looks for the first free ones with one request.
 const LOOKED_AT_ROWS: usize = 32;
 
 /// A result row: the query's columns, then a key (bytea or NULL) for each of [`LockingQuery::references`].
@@ -50,6 +51,8 @@ pub(crate) struct LockingQuery<'q> {
     /// The same in the order of their keys in a row.
     pub(crate) references: Vec<usize>,
     locker: Locker,
+    /// Its rows are changed next, so a prefetch takes the lock for that.
+    pub(crate) is_for_change: bool,
     served: Served,
     /// Of the rows as they are found: the query's columns, row marks, keys.
     types: Vec<Oid>,
@@ -155,7 +158,19 @@ impl Session {
         let columns = marked.fields.iter().map(|field| field.sql_type.oid);
         let types = columns.chain(references.iter().map(|_| Oid::BYTEA)).collect();
         let found = Vec::new().into_iter();
-        Ok(LockingQuery { query, params, locks, recheck, locked, references, locker, served, types, found })
+        Ok(LockingQuery {
+            query,
+            params,
+            locks,
+            recheck,
+            locked,
+            references,
+            locker,
+            is_for_change: false,
+            served,
+            types,
+            found,
+        })
     }
 
     /// At most so many of the next rows, not locked yet, with their keys last; `None` at the end.
@@ -171,13 +186,14 @@ impl Session {
         }
         if let ([(_, LockRequest { mode, wait: WaitPolicy::Skip })], [_]) =
             (&running.locks[..], &running.references[..])
-            && count < running.found.len().min(LOOKED_AT_ROWS)
+            && count < LOOKED_AT_ROWS
         {
-            // The last one stays, so that there is a row to answer.
-            let rows = running.found.as_slice().iter().take(LOOKED_AT_ROWS.min(running.found.len() - 1));
-            let keys = rows.map_while(|row| key_in(row.last()?)).collect();
-            let skipped = Box::pin(self.state.transaction().kv.count_locked(keys, *mode)).await?;
-            running.found.by_ref().take(skipped).for_each(drop);
+            let rows = running.found.as_slice().iter().take(LOOKED_AT_ROWS);
+            let keys: Vec<Bytes> = rows.map_while(|row| key_in(row.last()?)).collect();
+            let mode = if running.is_for_change { mode.strength() } else { *mode };
+            let skipped = Prefetch::of(&mut self.state.transaction().kv).lock_first(&keys, count, mode).await?;
+            let mut skipped = skipped.into_iter();
+            return Ok(Some(running.found.by_ref().filter(|_| !skipped.next().unwrap_or(false)).take(count).collect()));
         }
         Ok(Some(running.found.by_ref().take(count).collect()))
     }

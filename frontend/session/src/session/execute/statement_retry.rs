@@ -41,6 +41,7 @@ impl Session {
         txn.changes = mark.changes;
         txn.deferral.rollback_to(mark.deferral);
         txn.waiting_triggers.rollback_to(mark.waiting_triggers);
+        kv::Prefetch::of(&mut txn.kv).end().await;
         self.state.host.rollback_to(&mark.host).await;
         self.forget_statement();
         true

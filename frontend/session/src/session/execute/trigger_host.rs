@@ -18,7 +18,7 @@ use sql_error::SqlResult;
 use triggers::{At, CursorChange, Firing, Host, Roles, RowSources, TriggerState, WaitingTriggers};
 use types::{Datum, Oid};
 
-use crate::session::Session;
+use crate::session::{DeferredInserts, Session};
 
 impl Host for Session {
     fn trigger_state(&mut self) -> &mut TriggerState {
@@ -61,6 +61,10 @@ impl Host for Session {
 
     fn fire<'s>(&'s mut self, firing: &'s Firing<'s>) -> BoxFuture<'s, SqlResult<Datum>> {
         Box::pin(self.call_trigger(firing))
+    }
+
+    fn finish_inserts(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>> {
+        DeferredInserts::of(self).finish()
     }
 
     fn enter_trigger(&self) -> InTrigger {

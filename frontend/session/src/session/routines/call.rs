@@ -13,7 +13,7 @@ use triggers::{After, Firing};
 use types::{ArrayValue, Datum, Oid};
 
 use crate::session::{
-    Session, SessionState,
+    DeferredInserts, Session, SessionState,
     routines::{DEPTH_MAX, KB_OF_CALL},
 };
 
@@ -46,6 +46,9 @@ impl Session {
         let chain = Arc::clone(&self.routines.chain);
         Link::new(&chain, async move {
             let routine = &call.routine;
+            if !self.inserts.is_empty() {
+                DeferredInserts::of(self).write().await?;
+            }
             if let Some(fold) = &call.fold {
                 return Box::pin(self.fold(fold, args)).await;
             }

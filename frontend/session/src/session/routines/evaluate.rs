@@ -113,6 +113,9 @@ impl Session {
 
     /// The one value of a query's one row; NULL without a row.
     pub(super) async fn single_value(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Datum> {
+        if !self.inserts.is_empty() {
+            crate::DeferredInserts::of(self).write().await?;
+        }
         let mut stream = self.run_query(query, params).await?;
         let mut value = None;
         while let Some(batch) = stream.next().await? {

@@ -8,11 +8,11 @@ use functions::EvalContext;
 use futures::future::BoxFuture;
 use plan::{Expr, FetchDirection, Field, Query, RoutineCall};
 use results::{Executed, RowStream};
-use routines::{Callers, Cursors, DynamicParameters, Host, Inner, Programs};
+use routines::{Callers, Cursors, DynamicParameters, ErrorContext, Host, Inner, Programs};
 use sql_error::{Notice, SqlError, SqlResult};
 use types::{Datum, SqlType};
 
-use crate::session::{Session, execute::statement_retry::is_stale};
+use crate::session::{DeferredInserts, Session, execute::statement_retry::is_stale};
 
 impl Host for Session {
     fn programs(&mut self) -> &mut Programs {
@@ -55,6 +55,23 @@ impl Host for Session {
         taken: Option<usize>,
     ) -> BoxFuture<'s, SqlResult<Executed>> {
         self.run_inside_for(plan, params, taken)
+    }
+
+    fn defer<'s>(
+        &'s mut self,
+        plan: &'s Arc<Plan>,
+        params: &'s [Datum],
+        context: ErrorContext,
+    ) -> BoxFuture<'s, SqlResult<Executed>> {
+        Box::pin(DeferredInserts::of(self).run_inside(plan, params, context))
+    }
+
+    fn write_deferred(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>> {
+        (!self.inserts.is_empty()).then(|| DeferredInserts::of(self).write())
+    }
+
+    fn finish_deferred(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>> {
+        DeferredInserts::of(self).finish()
     }
 
     fn run_text<'s>(

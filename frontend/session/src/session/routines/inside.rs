@@ -13,7 +13,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::session::{
-    Outcome, Session, SessionState,
+    DeferredInserts, Outcome, Session, SessionState,
     execute::{audit::AuditedStatement, dispatch::rows_outcome},
 };
 
@@ -46,7 +46,7 @@ impl Session {
     }
 
     /// Runs a statement inside of the one that is running.
-    pub(super) async fn run_inside(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Executed> {
+    pub(crate) async fn run_inside(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Executed> {
         let audited = AuditedStatement::begin(&self.state, plan, true);
         let outcome = self.run_nested(plan, params).await.and_then(Outcome::inside_routine);
         AuditedStatement::end(audited, &outcome);
@@ -56,6 +56,9 @@ impl Session {
     async fn run_nested(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
         let statement = &plan.statement;
         refuse_transaction(statement)?;
+        if self.inserts.precedes(plan) {
+            DeferredInserts::of(self).write().await?;
+        }
         if self.routines.volatility.is_some_and(|volatility| volatility != Volatility::Volatile)
             && let Some(what) = changes(statement)
         {
@@ -75,6 +78,8 @@ impl Session {
         let sees_now = self.routines.volatility.is_none_or(|volatility| volatility == Volatility::Volatile);
         let txn = self.state.transaction();
         txn.queried = true;
+        // It may take long, and the statement around it has not come to the rows that are locked ahead.
+        kv::Prefetch::of(&mut txn.kv).end().await;
         if sees_now {
             txn.kv.start_statement();
             if let Work::Keyed(keyed) = &plan.work

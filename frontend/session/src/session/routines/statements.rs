@@ -12,7 +12,7 @@ use routines::DynamicParameters;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
-use crate::session::{Outcome, Session};
+use crate::session::{DeferredInserts, Outcome, Session};
 
 impl Session {
     /// CALL by a client.
@@ -116,6 +116,9 @@ impl Session {
     /// COMMIT or ROLLBACK of a procedure. A new transaction begins with its next statement.
     #[boxed::future]
     pub(super) async fn end_transaction_inside(&mut self, commit: bool, chain: bool) -> SqlResult<()> {
+        if !self.inserts.is_empty() {
+            DeferredInserts::of(self).write().await?;
+        }
         let mode = self.state.txn.as_ref().map(|txn| txn.mode);
         self.hold_pinned_cursors().await?;
         self.routines.ended += 1;

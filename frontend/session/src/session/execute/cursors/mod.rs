@@ -17,7 +17,10 @@ use results::{CommandTag, RowStream, Walk};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
-use crate::session::{Outcome, Session, SessionState, environment::listed::ListedCursor, execute::cursors::late::Late};
+use crate::session::{
+    Outcome, Session, SessionState, environment::listed::ListedCursor, execute::cursors::late::Late,
+    execute::locking::Then,
+};
 
 /// An open cursor.
 pub(crate) struct Cursor {
@@ -73,7 +76,8 @@ impl Session {
             (rows, keys)
         } else {
             // All at once: they are locked when the cursor is declared, not when they are fetched.
-            let (rows, references) = self.locked_with_keys((query, None), usize::MAX, eval, params).await?;
+            let (rows, references) =
+                self.locked_with_keys((query, None), (usize::MAX, Then::Nothing), eval, params).await?;
             (RowStream::ready(rows, CommandTag::Named("DECLARE CURSOR")), references)
         };
         let table = |reference| scans.iter().find(|scan| scan.reference == reference).map(|scan| scan.table.oid);

@@ -33,6 +33,15 @@ impl<'p> Dequeue<'p> {
         })
     }
 
+    pub(super) fn changes_locked_table(&self) -> bool {
+        let target = match self.main {
+            Statement::Update(update) => &update.target,
+            Statement::Delete(delete) => &delete.target,
+            _ => return false,
+        };
+        plan::visit::scans_of(self.locking).iter().any(|scan| scan.table.oid == target.table.oid)
+    }
+
     /// The plan that takes the row behind `count` other parameters; `None` if the statement needs more than a plan.
     pub(super) fn plan_for_row(&self, whole: &Plan, count: usize, eval: &EvalContext) -> SqlResult<Option<Arc<Plan>>> {
         if let Some((known, plan)) = whole.change.dequeue.get() {
@@ -60,16 +69,14 @@ impl<'p> Dequeue<'p> {
 
     /// The statement with the row's values in the place of the subqueries that read it, if it has no others.
     fn without_subqueries(&self, mut statement: Statement, row: &[Expr]) -> Option<Statement> {
-        let (ctes, target, condition) = match &mut statement {
+        let (ctes, condition) = match &mut statement {
             Statement::Update(update)
                 if update.from.is_none()
                     && !update.assignments.iter().any(|(_, value)| plan::visit::has_subquery(value)) =>
             {
-                (&mut update.ctes, &update.target, update.condition.as_mut()?)
+                (&mut update.ctes, update.condition.as_mut()?)
             }
-            Statement::Delete(delete) if delete.using.is_none() => {
-                (&mut delete.ctes, &delete.target, delete.condition.as_mut()?)
-            }
+            Statement::Delete(delete) if delete.using.is_none() => (&mut delete.ctes, delete.condition.as_mut()?),
             _ => return None,
         };
         plan::visit::each_subquery(condition, &mut |subquery| {
@@ -79,8 +86,7 @@ impl<'p> Dequeue<'p> {
         });
         ctes.clear();
         // A change by key takes the newest version of its row. In another table the snapshot may not have that row.
-        let is_locked = plan::visit::scans_of(self.locking).iter().any(|scan| scan.table.oid == target.table.oid);
-        (is_locked && !plan::visit::has_subquery(condition)).then_some(statement)
+        (self.changes_locked_table() && !plan::visit::has_subquery(condition)).then_some(statement)
     }
 
     /// What a subquery is if it only shows a column of the row.

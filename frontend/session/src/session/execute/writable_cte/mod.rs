@@ -31,7 +31,7 @@ use crate::session::{
     Outcome, Session,
     execute::{
         dispatch::rows_outcome,
-        locking::rows_taken_of,
+        locking::{Then, rows_taken_of, without_keys},
         rewritten::none_changed,
         writable_cte::{
             dequeue::Dequeue,
@@ -60,6 +60,7 @@ impl Session {
         let is_outermost = triggers::steps::begin_events(self);
         let mut result = self.run_parts(plan, eval, params).await;
         self.frozen = before;
+        kv::Prefetch::of(&mut self.state.transaction().kv).end().await;
         let at = At { snapshot: &plan.snapshot, eval, params };
         if is_outermost && let Err(error) = triggers::steps::end_events(self, result.is_ok(), at).await {
             result = Err(error);
@@ -75,7 +76,10 @@ impl Session {
             let ready = self.run_with(plan, plan.statement.clone(), eval, params).await?;
             return self.run_main(plan, ready, eval, params).await;
         };
-        let rows = self.first_locked_rows((dequeue.locking, Some(&plan.change.rows)), usize::MAX, eval, params).await?;
+        let then = if dequeue.changes_locked_table() { Then::Change } else { Then::Nothing };
+        let locking = (dequeue.locking, Some(&plan.change.rows));
+        let rows =
+            without_keys(self.locked_with_keys(locking, (usize::MAX, then), eval, params).await?.0, dequeue.locking);
         if let [row] = &rows[..]
             && let Some(for_row) = dequeue.plan_for_row(plan, params.len(), eval)?
         {

@@ -1,0 +1,98 @@
+//! Transactions that this node has been told are committed, so that a request that hits one of their intents need not query the record.
+//!
+//! A coordinator says so when it acknowledges a parallel commit, before the record is decided. Such an intent may be read at once. It
+//! may be resolved only once the record is decided too: until then its existence is what proves the commit.
+//!
+//! This is a cache. Without an entry the record is queried.
+
+use std::collections::VecDeque;
+
+use ahash::AHashMap;
+use parking_lot::Mutex;
+use proto::{Timestamp, TxnId};
+use tokio::sync::Notify;
+
+/// Intents are resolved within some round trips. This is several seconds of commits.
+const COMMITS_MAX: usize = 16 << 10;
+
+#[derive(Default)]
+pub(crate) struct RecentCommits {
+    known: Mutex<Known>,
+    decided: Notify,
+}
+
+#[derive(Default)]
+struct Known {
+    commits: AHashMap<TxnId, Commit>,
+    oldest_first: VecDeque<TxnId>,
+}
+
+#[derive(Clone, Copy)]
+struct Commit {
+    ts: Timestamp,
+    is_decided: bool,
+}
+
+impl RecentCommits {
+    /// All intents of a staged transaction exist.
+    pub(crate) fn note_acknowledged(&self, txn: TxnId, ts: Timestamp) {
+        self.note(txn, Commit { ts, is_decided: false });
+    }
+
+    /// Its record says so.
+    pub(crate) fn note_decided(&self, txn: TxnId, ts: Timestamp) {
+        self.note(txn, Commit { ts, is_decided: true });
+        self.decided.notify_waiters();
+    }
+
+    fn note(&self, txn: TxnId, commit: Commit) {
+        let mut known = self.known.lock();
+        if let Some(earlier) = known.commits.get_mut(&txn) {
+            debug_assert_eq!(earlier.ts, commit.ts, "a transaction has one commit timestamp");
+            earlier.is_decided |= commit.is_decided;
+            return;
+        }
+        if known.oldest_first.len() == COMMITS_MAX
+            && let Some(oldest) = known.oldest_first.pop_front()
+        {
+            known.commits.remove(&oldest);
+        }
+        known.commits.insert(txn, commit);
+        known.oldest_first.push_back(txn);
+    }
+
+    pub(crate) fn commit_ts(&self, txn: TxnId) -> Option<Timestamp> {
+        self.known.lock().commits.get(&txn).map(|commit| commit.ts)
+    }
+
+    fn is_decided(&self, txn: TxnId) -> bool {
+        self.known.lock().commits.get(&txn).is_some_and(|commit| commit.is_decided)
+    }
+
+    /// Returns once this node hears that the record is decided, which may be never.
+    pub(crate) async fn decided(&self, txn: TxnId) {
+        loop {
+            let news = self.decided.notified();
+            if self.is_decided(txn) {
+                return;
+            }
+            news.await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_decision_stays_and_the_oldest_commit_makes_room() {
+        let commits = RecentCommits::default();
+        commits.note_decided(TxnId(0), Timestamp(5));
+        commits.note_acknowledged(TxnId(0), Timestamp(5));
+        assert!(commits.is_decided(TxnId(0)));
+        (1..=COMMITS_MAX as u64).for_each(|txn| commits.note_acknowledged(TxnId(txn), Timestamp(7)));
+        assert_eq!((commits.commit_ts(TxnId(0)), commits.commit_ts(TxnId(1))), (None, Some(Timestamp(7))));
+        assert!(!commits.is_decided(TxnId(1)));
+    }
+}
