@@ -45,9 +45,7 @@ impl Txn {
     pub async fn shut_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
         let is_shut = self.shut_tables.covers(spans);
         if wait == WaitPolicy::Block && !is_shut && !self.is_in_one_place(spans) {
-            if self.try_table(spans, TableStep::Shut).await? {
-                return self.note_table_grant(spans).await;
-            }
+            // Not even for a moment is one place shut first: a writer that commits an index entry there would fail.
             for step in [TableStep::Close, TableStep::Empty] {
                 self.lock_spans(spans, TableLock::new(step, wait, timeout_ms)).await?;
             }
@@ -68,7 +66,7 @@ impl Txn {
         }
         if wait != WaitPolicy::Block || self.is_in_one_place(spans) {
             self.lock_spans(spans, TableLock::new(TableStep::Freeze, wait, timeout_ms)).await?;
-        } else if !self.try_table(spans, TableStep::Freeze).await? {
+        } else if !self.try_freeze(spans).await? {
             // To wait for a writer at one place while another is frozen could deadlock, which shutting avoids.
             self.shut_table(spans, wait, timeout_ms).await?;
         }
@@ -88,10 +86,10 @@ impl Txn {
         locked
     }
 
-    /// Locks a table everywhere without waiting, or else nowhere.
-    async fn try_table(&mut self, spans: &[kv::Span], step: TableStep) -> Result<bool> {
-        let prior = self.prior_tables(spans.iter().map(|span| &span.start), step.into());
-        match self.lock_spans(spans, TableLock::new(step, WaitPolicy::Nowait, 0)).await {
+    /// Freezes a table everywhere without waiting, or else nowhere.
+    async fn try_freeze(&mut self, spans: &[kv::Span]) -> Result<bool> {
+        let prior = self.prior_tables(spans.iter().map(|span| &span.start), TableMode::Frozen);
+        match self.lock_spans(spans, TableLock::new(TableStep::Freeze, WaitPolicy::Nowait, 0)).await {
             Err(Error::LockNotAvailable { .. }) => {
                 self.restore_locks(prior).await;
                 Ok(false)

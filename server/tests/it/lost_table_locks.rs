@@ -1,12 +1,15 @@
 //! A commit that rests on a table lock fails if anybody has written the table meanwhile, even if the lock has come back. A writer
 //! that comes later meets its fence.
 
+use std::sync::{Arc, Mutex};
+
 use bytes::Bytes;
 use kv::{Client, Error, NewKey, Txn, TxnOptions};
-use proto::kv::{Span, WaitPolicy};
+use proto::kv::{Span, TableStep, WaitPolicy, request};
 
 use crate::{
     cluster::error,
+    parallel_commit::{Fate, RuledClient},
     reclaim::{connect, run, serve},
     transactions::{Fixture, UPDATE},
 };
@@ -83,6 +86,29 @@ async fn a_gap_in_which_no_row_was_written_does_no_harm() {
         };
         commit_after_gap(client, lock, others).await.expect("the rows are as they were");
     }
+}
+
+/// The writer's commit would take a part that is shut for a sign that its own lock was lost.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_part_of_a_table_is_shut_while_a_writer_is_in_another() {
+    let fixture = Fixture::new().await;
+    fixture.client().split_at(&[ENTRY]).await.expect("a split");
+    let steps = Arc::new(Mutex::new(Vec::new()));
+    let noted = Arc::clone(&steps);
+    let note = move |body: &request::Body| {
+        if let request::Body::LockTable(lock) = body {
+            noted.lock().expect("no test panics here").push(lock.step());
+        }
+        Fate::Pass
+    };
+    let ruled = RuledClient::new(&fixture, note).await;
+    let writer = writing(fixture.client(), ROW, Some("pending")).await;
+    let mut migration = ruled.client.begin(TxnOptions::default());
+    let spans = [Span { start: TABLE, end: proto::after_prefix(&TABLE) }];
+    migration.shut_table(&spans, WaitPolicy::Block, 1).await.expect_err("the writer is still there");
+    let steps = steps.lock().expect("no test panics here").clone();
+    assert!(steps.contains(&TableStep::Empty) && !steps.contains(&TableStep::Shut), "{steps:?}");
+    writer.commit().await.expect("the writer is not harmed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
