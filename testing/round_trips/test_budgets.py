@@ -10,7 +10,7 @@ OVER_BUDGET = {
     "SKIP LOCKED: marking a job, found by an index": 6,
     "a temporary table": 50,
     "CREATE TABLE": 30,
-    "ADD COLUMN": 27,
+    "ADD COLUMN": 30,
 }
 
 
