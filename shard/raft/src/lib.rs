@@ -6,6 +6,7 @@
 //!
 //! Does not: know what commands mean; read the state machines' data.
 
+mod commit_notices;
 mod compaction;
 mod election;
 mod env;

@@ -10,7 +10,11 @@ use std::{
     time::Duration,
 };
 
-use futures::{Stream, StreamExt, future::BoxFuture, stream::BoxStream};
+use futures::{
+    FutureExt, Stream, StreamExt,
+    future::BoxFuture,
+    stream::{self, BoxStream},
+};
 use openraft::{
     EmptyNode, RaftNetworkFactory, RaftNetworkV2,
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
@@ -22,6 +26,7 @@ use prost::Message;
 use proto::raft::{Transfer, message::Body};
 
 use crate::{
+    commit_notices::without_needless,
     compaction::Holds,
     exchange::{Exchange, Lane, Lost},
     host::Host,
@@ -53,7 +58,7 @@ const RETRY: Duration = Duration::from_millis(100);
 const RETRY_MAX: Duration = Duration::from_millis(3200);
 
 /// What a follower answers to entries, or that nothing came.
-type Appended = Result<AppendResult<Types>, RPCError<Types>>;
+pub(crate) type Appended = Result<AppendResult<Types>, RPCError<Types>>;
 
 /// What a group's replica here shares with its links to the others.
 pub(crate) struct Channel {
@@ -77,6 +82,12 @@ impl Channel {
         let (lease, leave, has_past) = (Lease::default(), Mutex::default(), host.log.vote(group).is_some());
         let (troubled, holds) = Default::default();
         Arc::new(Self { group, host, exchange, lease, troubled, has_past, leave, holds })
+    }
+
+    /// Has the ticker tell followers how far the log is committed.
+    fn note_loss(&self) {
+        self.troubled.store(true, Ordering::Release);
+        self.host.stir([self.group]);
     }
 
     /// Whether this replica knows of a later leader or candidate. The log has its vote before anything is committed under it.
@@ -143,8 +154,7 @@ impl Link {
             let answer = answer.await;
             drop(in_bulk);
             if answer.is_err() && channel.host.support.is_supported_by(target) {
-                channel.troubled.store(true, Ordering::Release);
-                channel.host.stir([channel.group]);
+                channel.note_loss();
             }
             let Body::AppendAnswer(answer) = answer.map_err(lost)? else { return Err(nonsense()) };
             let result = wire::read_append_answer(&answer).map_err(|error| failed(&error))?;
@@ -172,7 +182,11 @@ impl RaftNetworkV2<Types> for Link {
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         let (link, in_bulk) = (self.clone(), Arc::default());
-        let answers = input.map(move |request| link.append(&request, &in_bulk)).buffered(APPENDS_IN_FLIGHT_MAX);
+        let channel = Arc::clone(&self.channel);
+        let appends = without_needless(input, move || channel.note_loss()).map(move |(request, replaced)| {
+            link.append(&request, &in_bulk).map(move |answer| stream::iter(replaced.answers(answer)))
+        });
+        let answers = appends.buffered(APPENDS_IN_FLIGHT_MAX).flatten();
         let mut matched = None;
         let answers = answers.map(move |answer| plausible(&mut matched, answer));
         Box::pin(async move { Ok(answers.boxed() as BoxStream<'s, _>) })
