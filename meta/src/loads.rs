@@ -44,7 +44,7 @@ impl Loads {
     pub(crate) fn divide(&mut self, shard: u64, parts: &[u64], now_ms: u64) {
         let Some(whole) = self.of(shard).filter(|_| parts.iter().all(|part| self.of(*part).is_none())) else { return };
         let count = parts.len() as u64 + 1;
-        let rates = whole.rates.map(|rates| RequestRates { reads: rates.reads / count, writes: rates.writes / count });
+        let rates = whole.rates.map(|rates| RequestRates::from_array(rates.to_array().map(|rate| rate / count)));
         for &shard in parts.iter().chain([&shard]) {
             self.note(
                 ShardLoad { shard, bytes: whole.bytes / count, rows: whole.rows / count, rates, ..whole },
@@ -75,7 +75,7 @@ pub(crate) fn is_news(told: &ShardLoad, now: &ShardLoad) -> bool {
     // Rates waver all the time. Sizes do not, so the last report of a shard at rest is exact.
     let differ = |told: u64, now: u64| told.abs_diff(now) * 10 > told.max(now);
     let have_changed = match (told.rates, now.rates) {
-        (Some(told), Some(now)) => differ(told.reads, now.reads) || differ(told.writes, now.writes),
+        (Some(told), Some(now)) => told.to_array().into_iter().zip(now.to_array()).any(|(told, now)| differ(told, now)),
         (told, now) => told.is_some() != now.is_some(),
     };
     have_changed || ShardLoad { rates: now.rates, ..*told } != *now
@@ -89,7 +89,7 @@ mod tests {
         ShardLoad {
             shard: 1,
             epoch,
-            rates: reads.map(|reads| RequestRates { reads, writes: 0 }),
+            rates: reads.map(|reads| RequestRates { reads, ..RequestRates::default() }),
             ..ShardLoad::default()
         }
     }

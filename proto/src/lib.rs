@@ -86,9 +86,22 @@ pub mod meta {
     }
 
     impl RequestRates {
-        /// The work that they cause. A write counts for three reads: it is logged and applied on every replica.
+        /// A write counts for three reads: it is logged and applied on every replica.
+        pub const WRITE_LOAD: u64 = 3;
+
+        /// The work that they cause.
         pub fn load(self) -> u64 {
-            self.reads + 3 * self.writes
+            self.reads + Self::WRITE_LOAD * self.writes
+        }
+
+        /// All of them, in the order of their fields.
+        pub fn to_array(self) -> [u64; 5] {
+            [self.reads, self.writes, self.prepares, self.decisions, self.lock_waits]
+        }
+
+        /// The reverse.
+        pub fn from_array([reads, writes, prepares, decisions, lock_waits]: [u64; 5]) -> Self {
+            Self { reads, writes, prepares, decisions, lock_waits }
         }
     }
 }

@@ -6,6 +6,9 @@ use proto::meta::{Hotspot, ShardLoad};
 
 use crate::{histogram::Size, node::Node, replica::Replica};
 
+/// A shard has hot rows if more than one in so many writes has waited for a lock.
+const CONTENDED_WRITES: u64 = 10;
+
 impl Node {
     /// Measures every served shard. To be called about once a second, by one caller.
     pub fn measure_loads(&self) -> Vec<ShardLoad> {
@@ -27,8 +30,14 @@ impl Replica {
         // Another size may bring a key at which it can be split.
         let failed_at = self.indivisible_at.load(Ordering::Relaxed);
         let is_indivisible = failed_at > 0 && bytes.abs_diff(failed_at) <= failed_at / 8;
+        let spread_percent = verdict.as_ref().map_or(0, |verdict| verdict.spread_percent);
+        let has_hot_rows = rates.is_some_and(|rates| rates.lock_waits * CONTENDED_WRITES > rates.writes);
         let hotspot = match &verdict {
             _ if is_indivisible => Hotspot::Indivisible,
+            // A commit on two shards would hold their locks longer.
+            Some(verdict) if verdict.hotspot == Hotspot::Divisible && has_hot_rows && spread_percent > 0 => {
+                Hotspot::OneKey
+            }
             Some(verdict) => verdict.hotspot,
             None => Hotspot::None,
         };
@@ -41,6 +50,7 @@ impl Replica {
             rows,
             rates,
             hotspot: hotspot.into(),
+            spread_percent,
             table,
             index,
             columnar_bytes: self.shared.columnar.bytes() as u64,

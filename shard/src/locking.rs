@@ -64,6 +64,9 @@ impl Replica {
             if lock.until_missing && rows.iter().any(is_missing) {
                 break;
             }
+            if policy == WaitPolicy::Block {
+                self.traffic.note_lock_wait();
+            }
             still = still.or_else(|| self.shared.locks.stand_beside(TxnId(lock.beside), txn));
             match self.lock_key(txn, key, mode, wait).await {
                 Ok(newest) => {

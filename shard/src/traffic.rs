@@ -37,6 +37,9 @@ const KEY_BYTES_MAX: usize = 1024;
 pub(crate) struct Traffic {
     reads: AtomicU64,
     writes: AtomicU64,
+    prepares: AtomicU64,
+    decisions: AtomicU64,
+    lock_waits: AtomicU64,
     /// The oldest first.
     samples: Mutex<VecDeque<Sample>>,
     meter: Mutex<Option<Meter>>,
@@ -48,6 +51,7 @@ struct Sample {
     first: Bytes,
     last: Bytes,
     sender: u64,
+    is_write: bool,
 }
 
 #[derive(Debug)]
@@ -55,8 +59,8 @@ struct Meter {
     /// Term and epoch. Rates of an earlier leadership or range say nothing.
     of: (u64, u64),
     at: Instant,
-    counts: [u64; 2],
-    rates: Option<[f64; 2]>,
+    counts: [u64; 5],
+    rates: Option<[f64; 5]>,
     busy: u32,
 }
 
@@ -66,6 +70,8 @@ pub(crate) struct Verdict {
     pub(crate) hotspot: Hotspot,
     /// The key that divides the requests best, or the middle one.
     pub(crate) key: Bytes,
+    /// The writes that lie on both sides of it, in tens of percent rounded up, so that it wavers little.
+    pub(crate) spread_percent: u32,
 }
 
 impl Traffic {
@@ -73,7 +79,12 @@ impl Traffic {
     pub(crate) fn note(&self, sender: u64, body: &Body) {
         let counter = match body {
             Body::Get(_) | Body::Scan(_) | Body::ScanSpans(_) | Body::Lock(_) => &self.reads,
-            Body::Commit(_) | Body::Prepare(_) | Body::WriteIntents(_) | Body::Load(_) => &self.writes,
+            Body::Commit(_) | Body::WriteIntents(_) | Body::Load(_) => &self.writes,
+            Body::Prepare(prepare) => {
+                self.prepares.fetch_add(1, Relaxed);
+                self.decisions.fetch_add(prepare.is_primary.into(), Relaxed);
+                &self.writes
+            }
             _ => return,
         };
         // Hashed, so that a client that repeats a pattern of requests has all of them sampled.
@@ -87,8 +98,13 @@ impl Traffic {
             if samples.len() == SAMPLES_MAX {
                 samples.pop_front();
             }
-            samples.push_back(Sample { first, last, sender });
+            samples.push_back(Sample { first, last, sender, is_write: std::ptr::eq(counter, &self.writes) });
         }
+    }
+
+    /// Counts a request for a row's lock that has to wait.
+    pub(crate) fn note_lock_wait(&self) {
+        self.lock_waits.fetch_add(1, Relaxed);
     }
 
     /// Counts a fragment. It reads spans, so it says nothing about where to split.
@@ -98,7 +114,8 @@ impl Traffic {
 
     /// Updates the rates, about once a second. Answers them, once they are known, and whether the shard is busy.
     pub(crate) fn measure(&self, term: u64, epoch: u64) -> (Option<RequestRates>, bool) {
-        let (at, counts) = (Instant::now(), [self.reads.load(Relaxed), self.writes.load(Relaxed)]);
+        let counters = [&self.reads, &self.writes, &self.prepares, &self.decisions, &self.lock_waits];
+        let (at, counts) = (Instant::now(), counters.map(|counter| counter.load(Relaxed)));
         let mut meter = self.meter.lock();
         let Some(meter) = meter.as_mut().filter(|meter| meter.of == (term, epoch)) else {
             *meter = Some(Meter { of: (term, epoch), at, counts, rates: None, busy: 0 });
@@ -106,12 +123,12 @@ impl Traffic {
             return (None, false);
         };
         let seconds = (at - meter.at).as_secs_f64().max(0.001);
-        let rates = [0, 1].map(|kind| {
+        let rates = std::array::from_fn(|kind| {
             let now = (counts[kind] - meter.counts[kind]) as f64 / seconds;
             meter.rates.map_or(now, |rates| rates[kind] + SMOOTHING * (now - rates[kind]))
         });
         (meter.at, meter.counts, meter.rates) = (at, counts, Some(rates));
-        let rates = RequestRates { reads: rates[0].round() as u64, writes: rates[1].round() as u64 };
+        let rates = RequestRates::from_array(rates.map(|rate| rate.round() as u64));
         meter.busy = if rates.load() >= BUSY_LOAD { meter.busy.saturating_add(1) } else { 0 };
         if rates.load() == 0 {
             *self.samples.lock() = VecDeque::new();
@@ -161,7 +178,11 @@ fn judge(samples: &[Sample]) -> Verdict {
         None if straddling(keys[keys.len() * 3 / 4]) * 2 > newer.len() => Hotspot::Straddled,
         None => Hotspot::OneKey,
     };
-    Verdict { hotspot, key: best.map_or(middle, |(_, key)| key).clone() }
+    let key = best.map_or(middle, |(_, key)| key);
+    let writes = || samples.iter().filter(|sample| sample.is_write);
+    let spread = writes().filter(|sample| sample.first < *key && sample.last >= *key).count();
+    let spread_percent = 10 * (10 * spread).div_ceil(writes().count().max(1)) as u32;
+    Verdict { hotspot, key: key.clone(), spread_percent }
 }
 
 #[cfg(test)]
@@ -170,8 +191,12 @@ mod tests {
 
     fn verdict(senders: u64, keys: impl Fn(u16) -> (u16, u16)) -> (Hotspot, u16) {
         let key = |number: u16| Bytes::copy_from_slice(&number.to_be_bytes());
-        let sample =
-            |at: u16| Sample { first: key(keys(at).0), last: key(keys(at).1), sender: u64::from(at) % senders };
+        let sample = |at: u16| Sample {
+            first: key(keys(at).0),
+            last: key(keys(at).1),
+            sender: u64::from(at) % senders,
+            is_write: false,
+        };
         let verdict = judge(&(0..128).map(sample).collect::<Vec<_>>());
         (verdict.hotspot, u16::from_be_bytes([verdict.key[0], verdict.key[1]]))
     }
@@ -185,5 +210,20 @@ mod tests {
         assert_eq!(verdict(3, |at| (at, at)).0, Hotspot::Ascending);
         assert_eq!(verdict(3, |_| (7, 7)), (Hotspot::OneKey, 7));
         assert_eq!(verdict(3, |at| (scattered(at), 1000 + scattered(at))).0, Hotspot::Straddled);
+    }
+
+    #[test]
+    fn commits_that_a_split_would_spread_are_counted_apart_from_reads() {
+        let spread = |last_written: Option<u8>| {
+            let sample = |at: u16| {
+                let (row, is_write) = ((at * 37 % 100) as u8, at.is_multiple_of(5));
+                let last = last_written.filter(|_| is_write).unwrap_or(row);
+                Sample { first: vec![row].into(), last: vec![last].into(), sender: u64::from(at % 3), is_write }
+            };
+            let verdict = judge(&(0..128).map(sample).collect::<Vec<_>>());
+            (verdict.hotspot, verdict.spread_percent)
+        };
+        assert_eq!(spread(None), (Hotspot::Divisible, 0));
+        assert!(matches!(spread(Some(200)), (Hotspot::Divisible, 40..=70)), "{:?}", spread(Some(200)));
     }
 }

@@ -8,6 +8,7 @@ use std::{
 use super::{
     balance::Weight,
     view::{Action, Group, META, Node, View, distance},
+    work::Work,
 };
 
 /// A view and what is decided so far, as though it were done.
@@ -33,6 +34,7 @@ pub(super) struct Board<'a> {
     pub(super) leading_nodes: usize,
     /// The load of all shards.
     pub(super) load: u64,
+    pub(super) work: Work,
     /// The size of the largest one.
     pub(super) largest_bytes: u64,
 }
@@ -62,6 +64,7 @@ impl<'a> Board<'a> {
             has_volumes: view.nodes.values().any(|node| node.volume_of.is_some()),
             leading_nodes,
             load: view.groups.iter().map(|group| group.load).sum(),
+            work: Work::of(view, leading_nodes),
             largest_bytes: view.groups.iter().map(|group| group.bytes).max().unwrap_or(0),
         };
         let growing = view.nodes.iter().filter(|(_, node)| node.may_grow());

@@ -18,6 +18,7 @@ mod repair;
 mod resize;
 mod rule;
 mod view;
+mod work;
 
 pub use lost::EMPTY;
 pub(crate) use lost::abandon;

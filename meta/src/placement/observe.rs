@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use proto::{
     ClusterVersion,
-    meta::{Hotspot, NodeState, RangeDescriptor, RequestRates},
+    meta::{Hotspot, NodeState, RangeDescriptor},
 };
 
 use super::{
@@ -39,6 +39,8 @@ const FREE_BYTES_ENOUGH: u64 = 1 << 30;
 const YOUNG_MS: u64 = 10_000;
 /// Nor is one that has missed a sign of life: it may be on its way down or up.
 const SILENCE_MS: u64 = HEARTBEAT_MS + HEARTBEAT_MS / 2;
+/// A node that is idle for so much of the time is short of nothing.
+const HEADROOM_PERCENT: u32 = 50;
 /// Time after which placement looks although nothing was reported: shards grow cold, and cooldowns end.
 const AGEING_MS: u64 = 5000;
 
@@ -142,7 +144,19 @@ pub(super) fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap
             (node.gateway, node.shared.is_some(), registry.damage(node.id, now_ms).is_some());
         (
             node.id,
-            Node { volume_of, state: node.state(), liveness, locality, full, spare, young, gateway, shared, damaged },
+            Node {
+                volume_of,
+                state: node.state(),
+                liveness,
+                locality,
+                full,
+                spare,
+                young,
+                gateway,
+                shared,
+                damaged,
+                has_headroom: said.idle_percent >= HEADROOM_PERCENT,
+            },
         )
     });
     seen.collect()
@@ -178,6 +192,7 @@ fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
     let (wanted, mut previous) = (wanted_voters(state), None);
     let group = |range: &RangeDescriptor, previous: Option<&RangeDescriptor>| {
         let load = registry.loads.of(range.shard);
+        let rates = load.and_then(|load| load.rates).unwrap_or_default();
         let current = load.filter(|load| load.epoch == range.epoch);
         Group {
             shard: range.shard,
@@ -188,7 +203,9 @@ fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
             wanted: wanted(range),
             rule: range.rule.as_ref().map(|rule| Arc::new(Rule::from(rule))),
             bytes: load.map_or(0, |load| load.bytes),
-            load: load.and_then(|load| load.rates).map_or(0, RequestRates::load),
+            load: rates.load(),
+            rates,
+            spread_percent: current.map_or(0, |load| load.spread_percent.into()),
             is_divisible: current.is_some_and(|load| load.hotspot() != Hotspot::Indivisible),
             is_hot: current.is_some_and(|load| load.hotspot() == Hotspot::Divisible),
             is_cold: current.is_some() && registry.loads.is_cold(range.shard, now_ms),

@@ -18,6 +18,8 @@ use super::{
 
 /// Finds one kind of step for a group.
 type Finder = fn(&Board<'_>, &Group) -> Option<Action>;
+/// The same for two neighbours.
+type MergeFinder = fn(&Board<'_>, &Group, &Group) -> Option<Action>;
 
 pub(super) const UNEVEN_REPLICAS: Reason = "replicas, bytes or load are uneven";
 pub(super) const UNEVEN_LEADERS: Reason = "leaders or their load are uneven";
@@ -31,6 +33,12 @@ const URGENT: [(Finder, Reason); 7] = [
     (repair::tidy, "a move was given up"),
     (resize::split_by_size, "it is larger than shard_max_bytes"),
     (resize::split_by_load, "it has a large share of the load"),
+];
+
+/// Merges, if nothing is urgent.
+const MERGES: [(MergeFinder, Reason); 2] = [
+    (resize::merge, "both are small and idle, or one is empty"),
+    (resize::merge_for_commits, "commits across their border cost more than it saves"),
 ];
 
 /// Steps of which only the first kind is taken that there is, and only if nothing is urgent.
@@ -68,7 +76,7 @@ pub fn plan(view: &View, running: &[Action], held: &BTreeSet<u64>, limits: Limit
     let mut planner = Planner::new(view, running, held, limits);
     URGENT.into_iter().for_each(|(find, reason)| planner.visit(find, reason));
     if planner.planned.is_empty() {
-        planner.merge();
+        MERGES.into_iter().for_each(|(find, reason)| planner.merge(find, reason));
     }
     for (find, reason) in LATER {
         if planner.planned.is_empty() {
@@ -132,14 +140,14 @@ impl<'a> Planner<'a> {
     }
 
     /// Asks for a merge of each pair of neighbours.
-    fn merge(&mut self) {
+    fn merge(&mut self, find: MergeFinder, reason: Reason) {
         let groups = &self.board.view.groups;
         for (left, right) in groups.iter().zip(groups.iter().skip(1)) {
             if !self.busy.contains(&left.shard)
                 && !self.busy.contains(&right.shard)
-                && let Some(action) = resize::merge(&self.board, left, right)
+                && let Some(action) = find(&self.board, left, right)
             {
-                self.take(action, "both are small and idle, or one is empty", &[left, right]);
+                self.take(action, reason, &[left, right]);
             }
         }
     }

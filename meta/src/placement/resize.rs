@@ -10,6 +10,9 @@ use super::{
 /// A busy shard is split until each node could lead so many like it. Fewer cannot be spread evenly.
 const HOT_SHARDS_PER_NODE: u64 = 3;
 
+/// About the load that one Raft group takes however many processors its leader has.
+const GROUP_LOAD_MAX: u64 = 20_000;
+
 fn can_split(board: &Board<'_>, group: &Group) -> bool {
     group.is_divisible && group.learners.is_empty() && group.leader.is_some_and(|leader| board.is_live(leader))
 }
@@ -19,23 +22,31 @@ pub(super) fn split_by_size(board: &Board<'_>, group: &Group) -> Option<Action> 
     Some(Action::Split { shard: group.shard, by: SplitBy::Size(max_bytes) })
 }
 
-/// Only where another node can take a half: otherwise a split brings nothing but commits on two shards.
+/// Only where the leader is short of something, and another node can take a half for less than that saves.
 pub(super) fn split_by_load(board: &Board<'_>, group: &Group) -> Option<Action> {
     board.view.max_bytes.filter(|_| group.is_hot && board.view.levels && board.leading_nodes > 1)?;
     let is_large_share = group.load * HOT_SHARDS_PER_NODE * board.leading_nodes as u64 > board.load;
-    (is_large_share && can_split(board, group)).then_some(Action::Split { shard: group.shard, by: SplitBy::Load })
+    let is_short = !board.node(group.leader?)?.has_headroom || group.load >= GROUP_LOAD_MAX;
+    let pays = is_large_share && is_short && board.work.pays_to_split(group);
+    (pays && can_split(board, group)).then_some(Action::Split { shard: group.shard, by: SplitBy::Load })
+}
+
+/// Busy neighbours merge if the commits across their borders cost more than spreading their work saves.
+pub(super) fn merge_for_commits(board: &Board<'_>, left: &Group, right: &Group) -> Option<Action> {
+    board.work.pays_to_join(right).then(|| possible_merge(board, left, right))?
 }
 
 /// Cold neighbours merge if they make half a shard at most. An empty one goes in any case: only the right side pauses for a merge.
 pub(super) fn merge(board: &Board<'_>, left: &Group, right: &Group) -> Option<Action> {
-    let may_merge = |group: &Group| !group.in_cooldown && !group.replicas_in_cooldown;
-    let max_bytes = board
-        .view
-        .max_bytes
-        .filter(|_| right.joins_previous && right.is_cold && may_merge(left) && may_merge(right))?;
+    let max_bytes = board.view.max_bytes.filter(|_| right.is_cold)?;
     let is_small = left.is_cold && left.bytes + right.bytes <= max_bytes / 2;
     let has_empty = right.bytes == 0 || (left.bytes == 0 && left.is_cold && right.bytes <= max_bytes);
-    if !(is_small || has_empty) || !board.is_settled(left) || !board.is_settled(right) {
+    (is_small || has_empty).then(|| possible_merge(board, left, right))?
+}
+
+fn possible_merge(board: &Board<'_>, left: &Group, right: &Group) -> Option<Action> {
+    let may_merge = |group: &Group| !group.in_cooldown && !group.replicas_in_cooldown && board.is_settled(group);
+    if !right.joins_previous || !may_merge(left) || !may_merge(right) {
         return None;
     }
     let action = merging(left, right);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use kv::SplitBy;
-use proto::meta::NodeState;
+use proto::meta::{NodeState, RequestRates};
 
 use super::Rule;
 
@@ -48,6 +48,8 @@ pub struct Node {
     pub shared: bool,
     /// Whether some of its files are damaged.
     pub damaged: bool,
+    /// Whether its processors could do twice the work.
+    pub has_headroom: bool,
 }
 
 impl Default for Node {
@@ -65,6 +67,7 @@ impl Default for Node {
             gateway: false,
             shared: false,
             damaged: false,
+            has_headroom: false,
         }
     }
 }
@@ -111,6 +114,10 @@ pub struct Group {
     pub bytes: u64,
     /// Its requests per second, weighted by their cost.
     pub load: u64,
+    /// What kinds they are of.
+    pub rates: RequestRates,
+    /// The part of its writes that a split by load would spread over both halves, in percent.
+    pub spread_percent: u64,
     /// Whether it has a key to split at, and its size is that of its present range.
     pub is_divisible: bool,
     /// Whether it has been busy for a while, in a way that a split would divide.

@@ -1,8 +1,9 @@
 //! Goldenscripts of placement, see `scripts/placement`, and a property test of the planner.
 //!
-//! `node ID [at=REGION/ZONE] [state=…] [live=…] [full=true] [spare_mb=9] [of=NODE]` adds or changes a node or a further volume.
+//! `node ID [at=REGION/ZONE] [state=…] [live=…] [full=true] [headroom=true] [spare_mb=9] [of=NODE]` adds or changes a node or a further volume.
 //! `meta` and `groups FROM-TO` set groups (`voters=1/2/3 leader=1 learners=4 user=2 mb=5 load=100 hot=true cold=true pinned=true
-//! in_cooldown=true replicas_in_cooldown=true leader_in_cooldown=true replicas_in=eu/us leader_in=eu`),
+//! in_cooldown=true replicas_in_cooldown=true leader_in_cooldown=true replicas_in=eu/us leader_in=eu`,
+//! or in place of the load `reads=9 writes=9 prepares=9 decisions=9 lock_waits=9 spread=50`),
 //! `factor N` the replication factor, `max_mb N` the size of shards.
 //! `plan` shows the next steps; `run` carries steps out until there are none and shows each round, `settle` only the end.
 
@@ -132,6 +133,7 @@ impl Cluster {
             };
         }
         node.full = args.lookup_parse("full")?.unwrap_or(node.full);
+        node.has_headroom = args.lookup_parse("headroom")?.unwrap_or(node.has_headroom);
         node.young = args.lookup_parse("young")?.unwrap_or(node.young);
         Ok(())
     }
@@ -151,10 +153,17 @@ impl Cluster {
         let user = args.lookup_parse("user")?;
         let mut rule = |key: &str| args.lookup(key).map(|at| at.value.replace('/', "|")).unwrap_or_default();
         let rule = PlacementRule { replicas_in: rule("replicas_in"), leader_in: rule("leader_in") };
+        let mut rates = [0; 5];
+        for (rate, name) in rates.iter_mut().zip(["reads", "writes", "prepares", "decisions", "lock_waits"]) {
+            *rate = args.lookup_parse(name)?.unwrap_or(0);
+        }
+        let rates = proto::meta::RequestRates::from_array(rates);
         let like = Group {
+            rates,
+            spread_percent: args.lookup_parse("spread")?.unwrap_or(0),
             rule: (rule != PlacementRule::default()).then(|| Arc::new(Rule::from(&rule))),
             bytes: args.lookup_parse::<u64>("mb")?.unwrap_or(0) << 20,
-            load: args.lookup_parse("load")?.unwrap_or(0),
+            load: args.lookup_parse("load")?.unwrap_or(rates.load()),
             is_divisible: true,
             is_hot: args.lookup_parse("hot")?.unwrap_or(false),
             is_cold: args.lookup_parse("cold")?.unwrap_or(false),

@@ -16,6 +16,9 @@ pub trait Peers: Send + Sync + 'static {
     /// Bytes that are free and bytes there are on the node's disk; zeros where that is not known.
     fn disk(&self) -> (u64, u64);
 
+    /// The part of the last second in which the process had nothing to do; zero where that is not known.
+    fn idle_percent(&self) -> u32;
+
     /// The secret by which nodes without certificates know each other; empty where they need none.
     fn join_token(&self) -> String;
 

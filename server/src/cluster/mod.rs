@@ -2,6 +2,7 @@
 
 mod doubles;
 pub(crate) mod founding;
+mod idleness;
 mod join;
 mod membership;
 mod peers;

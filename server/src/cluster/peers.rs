@@ -25,6 +25,7 @@ pub(crate) struct Peers {
     /// By node; locked after the identity.
     said: Mutex<BTreeMap<u64, Said>>,
     token: Mutex<JoinToken>,
+    idleness: super::idleness::Idleness,
 }
 
 /// What a node has said of its place since this process began.
@@ -38,7 +39,8 @@ struct Said {
 impl Peers {
     pub(crate) fn new(nodes: Nodes, directory: PathBuf, identity: NodeIdentity, token: JoinToken) -> Self {
         suit(&identity);
-        Self { nodes, directory, identity: Mutex::new(identity), said: Mutex::default(), token: Mutex::new(token) }
+        let (said, idleness) = Default::default();
+        Self { nodes, directory, identity: Mutex::new(identity), said, token: Mutex::new(token), idleness }
     }
 
     pub(crate) fn token(&self) -> JoinToken {
@@ -188,6 +190,10 @@ impl node::Peers for Peers {
         if let Err(error) = identity.save(&self.directory) {
             tracing::warn!(%error, "could not note where the other nodes are");
         }
+    }
+
+    fn idle_percent(&self) -> u32 {
+        self.idleness.percent()
     }
 
     fn disk(&self) -> (u64, u64) {

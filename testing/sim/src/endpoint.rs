@@ -157,6 +157,10 @@ impl Peers for Endpoint {
         identity.meta_members = meta_members;
     }
 
+    fn idle_percent(&self) -> u32 {
+        0
+    }
+
     fn disk(&self) -> (u64, u64) {
         (0, 0)
     }

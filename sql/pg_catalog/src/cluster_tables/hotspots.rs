@@ -29,7 +29,8 @@ pub(super) fn hotspots(ranges: &[RangeDescriptor], nodes: usize, places: &Places
             load.index == proto::ROWS_INDEX || (load.index == 0 && matches!(table.sharding, Sharding::Hash { .. }))
         };
         let mending = |otherwise: &str| table.filter(is_of_rows).map_or_else(|| otherwise.to_owned(), reshard);
-        let (cause, advice) = match load.hotspot() {
+        let is_spanned = load.hotspot() == Hotspot::Divisible && load.spread_percent >= 50;
+        let (cause, advice) = match if is_spanned { Hotspot::Straddled } else { load.hotspot() } {
             Hotspot::Ascending => {
                 ("ascending keys", mending("Put a column first in the key whose values do not ascend."))
             }
