@@ -5,7 +5,7 @@
 
 use std::cmp::Ordering;
 
-use types::{Datum, compare};
+use types::{Datum, Oid, compare};
 
 use crate::{Expr, conjuncts, same::same};
 
@@ -17,6 +17,30 @@ pub fn implies(given: &Expr, wanted: &Expr) -> bool {
 /// Whether `wanted` is true for every row for which all of `given` are.
 pub fn implied_by_all(given: &[&Expr], wanted: &Expr) -> bool {
     conjuncts(wanted).into_iter().all(|needed| follows(given, needed))
+}
+
+/// The columns to which a condition leaves only one value, with that value. Values that are equal must be the same for that.
+pub fn fixed_columns(condition: &Expr) -> Vec<(usize, Datum)> {
+    let fixed = |conjunct: &Expr| {
+        let (input, value) = match (truth(conjunct), comparison(conjunct), conjunct) {
+            (Some((input, wanted)), ..) => (input, Datum::Bool(wanted)),
+            (_, Some(Comparison { input, symbol: "=", values }), _) if values.len() == 1 => (input, values[0].clone()),
+            (.., Expr::IsNull { input, negated: false }) => (&**input, Datum::Null),
+            _ => return None,
+        };
+        let Expr::Column { index, sql_type } = input else { return None };
+        let is_exact = match &value {
+            // A row of nulls is null too.
+            Datum::Null => types::ordered::is_readable(sql_type.oid),
+            Datum::Bool(_) => sql_type.oid == Oid::BOOL,
+            Datum::Int4(_) => sql_type.oid == Oid::INT4,
+            Datum::Int8(_) => sql_type.oid == Oid::INT8,
+            Datum::Text(_) => sql_type.oid == Oid::TEXT,
+            _ => false,
+        };
+        is_exact.then_some((*index, value))
+    };
+    conjuncts(condition).into_iter().filter_map(fixed).collect()
 }
 
 fn follows(given: &[&Expr], needed: &Expr) -> bool {

@@ -65,6 +65,8 @@ pub(super) struct Candidate {
     pub(super) order: Option<Order>,
     /// The predicate of a partial index, and conditions that may imply it once their parameters have values.
     pub(super) unproven: Option<(Expr, Vec<Expr>)>,
+    /// The columns that such a predicate fixes.
+    pub(super) fixed: Option<Arc<[(usize, types::Datum)]>>,
 }
 
 impl Paths {
@@ -205,7 +207,15 @@ impl Finder<'_> {
             let has_spans = !ranges.iter().all(|range| range.names_keys(index));
             let order = self.wanted.in_index(index, &keys, known).filter(|_| has_spans);
             let narrowed_by = Answered(narrowed_by.0 | whole.narrowed_by.0);
-            Arc::new(Candidate { index: at, ranges, answered, narrowed_by, order, unproven: whole.unproven.clone() })
+            Arc::new(Candidate {
+                index: at,
+                ranges,
+                answered,
+                narrowed_by,
+                order,
+                unproven: whole.unproven.clone(),
+                fixed: whole.fixed.clone(),
+            })
         };
         std::iter::once(plain).chain(of_arms).map(candidate).collect()
     }
@@ -213,11 +223,20 @@ impl Finder<'_> {
     /// All of an index; `None` if it lacks rows that are wanted.
     fn whole(&self, at: usize, index: &IndexDescriptor) -> Option<Candidate> {
         let (answered, narrowed_by) = Default::default();
-        let whole = Candidate { index: at, ranges: Vec::new(), answered, narrowed_by, order: None, unproven: None };
+        let whole = Candidate {
+            index: at,
+            ranges: Vec::new(),
+            answered,
+            narrowed_by,
+            order: None,
+            unproven: None,
+            fixed: None,
+        };
         if index.predicate.is_none() {
             return Some(whole);
         }
         let predicate = self.indexed.predicate(index)?;
+        let whole = Candidate { fixed: Some(plan::implied::fixed_columns(predicate).into()), ..whole };
         let conjuncts = || self.conjuncts.iter().copied().enumerate();
         if plan::implied::implied_by_all(self.conjuncts, predicate) {
             let given = plan::conjuncts(predicate);

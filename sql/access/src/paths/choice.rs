@@ -49,6 +49,8 @@ pub struct Path {
     pub narrowed: usize,
     /// The conditions that hold for every row that it leads to.
     pub answered: Answered,
+    /// The columns that the predicate of a partial index fixes.
+    fixed: Option<Arc<[(usize, types::Datum)]>>,
     /// How the spans are read for an order.
     pub(super) merge: Option<Merge>,
     /// A search that comes first. The spans are read only if it finds too many rows.
@@ -75,7 +77,7 @@ impl Path {
     pub fn full(table: &TableDescriptor) -> Self {
         let (index, answered) = (key::PRIMARY_INDEX, Answered::default());
         let spans = key::index_spans(table, index).into_iter().map(wire_span).collect();
-        Self { index, spans, names_keys: false, narrowed: 0, answered, merge: None, search: None }
+        Self { index, spans, names_keys: false, narrowed: 0, answered, fixed: None, merge: None, search: None }
     }
 
     /// Whether the spans are those of the rows themselves.
@@ -91,7 +93,7 @@ impl Path {
     /// How its entries stand in for rows of which only the columns at these positions are read, if they can.
     pub fn covering(&self, table: &Arc<TableDescriptor>, wanted: &[usize]) -> Option<Covering> {
         let index = table.index(self.index).filter(|_| !self.reads_rows() && self.search.is_none())?;
-        Covering::new(table, index, wanted)
+        Covering::new(table, index, wanted, self.fixed.as_deref().unwrap_or_default())
     }
 
     /// Whether it is read from its end.
@@ -206,6 +208,7 @@ impl<'p> Bound<'p> {
             names_keys: candidate.names_keys(table),
             narrowed: candidate.ranges.iter().map(Range::keys).max().unwrap_or(0),
             answered: candidate.answered,
+            fixed: candidate.fixed.clone(),
             merge,
             search: None,
         })

@@ -17,6 +17,8 @@ pub struct Covering {
     /// The first keys of the index and of the primary key that have to be read.
     of_entry: Vec<Key>,
     of_row: Vec<Key>,
+    /// Columns that have the same value in every row of a partial index.
+    fixed: Vec<(usize, Datum)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -27,15 +29,24 @@ struct Key {
 
 impl Covering {
     /// `None` if the entries lack one of the columns at these positions.
-    pub fn new(table: &Arc<TableDescriptor>, index: &IndexDescriptor, wanted: &[usize]) -> Option<Self> {
+    pub fn new(
+        table: &Arc<TableDescriptor>,
+        index: &IndexDescriptor,
+        wanted: &[usize],
+        fixed: &[(usize, Datum)],
+    ) -> Option<Self> {
         let (of_entry, of_row) = (readable(table, index, wanted), readable(table, table.primary(), wanted));
-        let is_covered = |at: &usize| of_entry.iter().chain(&of_row).any(|key| key.position == *at);
-        (!index.inverted && wanted.iter().all(is_covered)).then(|| Self { table: Arc::clone(table), of_entry, of_row })
+        let is_covered = |at: &usize| {
+            of_entry.iter().chain(&of_row).any(|key| key.position == *at) || fixed.iter().any(|(own, _)| own == at)
+        };
+        let covers = !index.inverted && wanted.iter().all(is_covered);
+        covers.then(|| Self { table: Arc::clone(table), of_entry, of_row, fixed: fixed.to_vec() })
     }
 
     /// The stored form of a row that has the wanted columns. Others may be NULL there.
     pub fn row(&self, entry_key: &[u8], row_key: &[u8]) -> SqlResult<Vec<u8>> {
         let mut row = vec![Datum::Null; self.table.columns.len()];
+        self.fixed.iter().for_each(|(at, value)| row[*at].clone_from(value));
         self.read(&self.of_entry, entry_key, &mut row)
             .and_then(|()| self.read(&self.of_row, row_key, &mut row))
             .ok_or_else(|| SqlError::new(SqlState::DataCorrupted, "an index entry has no valid key"))?;
