@@ -121,6 +121,11 @@ impl Client {
         self.inner.coordinator.node
     }
 
+    /// Whether the cluster has other nodes.
+    pub fn has_peers(&self) -> bool {
+        !self.inner.transport.others().is_empty()
+    }
+
     /// Whether a node is this process.
     pub fn is_near(&self, node: NodeId) -> bool {
         Coordinator::new(node, 0).node == self.inner.coordinator.node

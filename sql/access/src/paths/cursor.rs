@@ -93,13 +93,16 @@ struct Run {
     skipped: usize,
     /// Entries that were asked for last. It doubles, as the first rows may all lie in one span.
     asked: usize,
+    /// Its rest is in the present round.
+    is_asking: bool,
 }
 
 impl Cursor {
     /// If only the `first` entries are wanted, spans come one after the other, so that pages of a result follow each other.
     pub fn new(path: Path, covering: Option<Covering>, first: Option<usize>) -> Self {
         let of_rows = path.reads_rows();
-        let run = |(span, skipped)| Run { read: VecDeque::new(), rest: Some(span), skipped, asked: 0 };
+        let run =
+            |(span, skipped)| Run { read: VecDeque::new(), rest: Some(span), skipped, asked: 0, is_asking: false };
         let spans = path.spans.into_iter();
         let rest = match (path.merge, first) {
             (Some(merge), _) => {
@@ -158,9 +161,12 @@ impl Cursor {
             Rest::Merge { runs, reverse } => {
                 // More than an even share, because each run that is used up takes another round.
                 let share = (2 * count).div_ceil(runs.len().max(1)) + SPAN_ENTRIES_MIN;
-                for run in runs.iter_mut().filter(|run| run.read.is_empty()) {
-                    run.asked = share.max(2 * run.asked).min(count);
-                    round.scans.extend(run.rest.take().map(|span| (span, options(run.asked, *reverse))));
+                // Those that are running low come along with one that is used up.
+                let is_due = runs.iter().any(|run| run.read.is_empty());
+                for run in runs.iter_mut().filter(|run| is_due && run.read.len() < share.min(count)) {
+                    let Some(span) = run.rest.take() else { continue };
+                    (run.asked, run.is_asking) = (share.max(2 * run.asked).min(count), true);
+                    round.scans.push((span, options(run.asked, *reverse)));
                 }
             }
         }
@@ -190,9 +196,9 @@ impl Cursor {
                 found.into_iter().flatten().collect()
             }
             Rest::Merge { runs, reverse } => {
-                // Every run without entries has asked: `merge` drops those that have ended.
-                for (run, (entries, rest)) in runs.iter_mut().filter(|run| run.read.is_empty()).zip(scans) {
-                    (run.read, run.rest) = (entries.into(), rest);
+                for (run, (entries, rest)) in runs.iter_mut().filter(|run| run.is_asking).zip(scans) {
+                    run.read.extend(entries);
+                    (run.rest, run.is_asking) = (rest, false);
                 }
                 merge(runs, self.count, *reverse)
             }

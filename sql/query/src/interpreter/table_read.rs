@@ -34,7 +34,7 @@ use super::{
 use crate::scan::paths_of;
 
 /// Frames that share their requests.
-const CONCURRENT_FRAMES: usize = 64;
+const CONCURRENT_FRAMES: usize = 1024;
 
 /// Entries of the first request where all are needed. Each further one asks for four times as many.
 const FIRST_ENTRIES: usize = 128;

@@ -4,6 +4,7 @@
 //! it finds keys and indexes as a query of its own would. Answers are remembered, which also makes an uncorrelated
 //! subquery run once, and only if there is a row to ask for it.
 
+use std::collections::BTreeMap;
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
@@ -31,6 +32,7 @@ use types::{ArrayValue, Datum, Oid, SqlType, payload::encode_payload};
 use super::{
     Comparison, Inputs, Operator,
     materialize::{Kept, RUNS_BEFORE},
+    run_ahead::{self, RunAhead},
 };
 use crate::{
     context::{Statement, failed},
@@ -55,6 +57,7 @@ pub(crate) struct Subplan {
     /// The same over rows that are kept, and how often it has run.
     kept: Option<Kept>,
     runs: AtomicUsize,
+    ahead: RunAhead,
 }
 
 impl Subplan {
@@ -66,7 +69,18 @@ impl Subplan {
         let columns = columns.into_iter().map(|at| (at, outer[at])).collect();
         let (kept, runs) =
             (Kept::of(&rel, &access::eval::Context { session: &statement.eval, params: &[] }), AtomicUsize::new(0));
-        Self { statement, rel, scope, outer: columns, arity: outer.len(), answers_each, kept, runs }
+        let ahead = RunAhead::of(&mut rel, &statement.queries.client);
+        Self { statement, rel, scope, outer: columns, arity: outer.len(), answers_each, kept, runs, ahead }
+    }
+
+    /// Whether several runs share their round trips.
+    pub(super) fn runs_ahead(&self) -> bool {
+        self.kept.is_none() && !self.outer.is_empty() && self.ahead.is_on()
+    }
+
+    /// See [`RunAhead::results`].
+    pub(super) async fn ahead(&self, rows: Vec<&OuterRow>, enough: usize) -> Vec<Option<SendableRecordBatchStream>> {
+        self.ahead.results(self, rows, enough).await
     }
 
     pub(crate) fn types(&self) -> Vec<Oid> {
@@ -154,6 +168,9 @@ enum Answer {
     Rows(Comparison),
 }
 
+/// Rows of the runs that are ahead, by the identities of their outer rows.
+type Results = AHashMap<Vec<u8>, SendableRecordBatchStream>;
+
 struct Run {
     input: SendableRecordBatchStream,
     columns: Arc<Vec<SubqueryColumn>>,
@@ -212,13 +229,18 @@ impl Run {
         let inputs = column.ask.inputs(batch)?;
         let outer = column.plan.outer_rows(batch)?;
         let mut builder = ColumnBuilder::new(column.sql_type.oid, rows);
-        for (row, outer) in outer.iter().enumerate() {
+        let mut results = Results::new();
+        for row in 0..rows {
+            if row % run_ahead::ROWS_MAX == 0 && rows > 1 && column.plan.runs_ahead() {
+                let next = (row..rows.min(row + run_ahead::ROWS_MAX)).filter(|row| asked(*row));
+                results = column.ahead(next.map(|row| &outer[row]).collect(), &self.answers[at]).await;
+            }
             if !asked(row) {
                 builder.append_null();
                 continue;
             }
             let statement = Arc::clone(&self.statement);
-            let value = match self.answer(at, column, outer).await? {
+            let value = match self.answer(at, column, &outer[row], &mut results).await? {
                 Answer::Value(value) => value.clone(),
                 Answer::Rows(comparison) => comparison.answer(&statement.eval, &inputs[row])?,
             };
@@ -228,10 +250,20 @@ impl Run {
     }
 
     /// The remembered answer for an outer row, or a new one.
-    async fn answer(&mut self, at: usize, column: &SubqueryColumn, outer: &OuterRow) -> SqlResult<&Answer> {
+    async fn answer(
+        &mut self,
+        at: usize,
+        column: &SubqueryColumn,
+        outer: &OuterRow,
+        results: &mut Results,
+    ) -> SqlResult<&Answer> {
         let identity = outer.identity();
         if column.plan.answers_each || !self.answers[at].contains_key(&identity) {
-            let answer = column.run(outer).await?;
+            let rows = match results.remove(&identity) {
+                Some(rows) => rows,
+                None => column.plan.start(outer).await?,
+            };
+            let answer = column.answer(rows).await?;
             let bytes = identity.len() + answer.bytes();
             if self.answers[at].len() >= ANSWERS_MAX || self.memory.try_grow(bytes).is_err() {
                 self.answers.iter_mut().for_each(|answers| answers.clear());
@@ -266,10 +298,18 @@ impl Ask {
 }
 
 impl SubqueryColumn {
-    /// Runs the subquery for an outer row.
-    async fn run(&self, outer: &OuterRow) -> SqlResult<Answer> {
+    /// Runs the subquery for those of some outer rows that have no answer yet.
+    async fn ahead(&self, rows: Vec<&OuterRow>, known: &AHashMap<Vec<u8>, Answer>) -> Results {
+        let mut rows: BTreeMap<Vec<u8>, &OuterRow> = rows.into_iter().map(|row| (row.identity(), row)).collect();
+        rows.retain(|identity, _| !known.contains_key(identity));
+        let enough = if matches!(self.ask, Ask::Exists) { 1 } else { usize::MAX };
+        let results = self.plan.ahead(rows.values().copied().collect(), enough).await;
+        rows.into_keys().zip(results).filter_map(|(identity, result)| Some((identity, result?))).collect()
+    }
+
+    /// What the subquery's rows for one outer row say.
+    async fn answer(&self, mut rows: SendableRecordBatchStream) -> SqlResult<Answer> {
         let types = self.plan.types();
-        let mut rows = self.plan.start(outer).await?;
         let statement = &self.plan.statement;
         Ok(match &self.ask {
             Ask::Exists => Answer::Value(Datum::Bool(has_row(&mut rows).await?)),

@@ -19,6 +19,7 @@ mod project_set;
 mod recursive;
 mod row_set;
 mod rows;
+mod run_ahead;
 mod set_operation;
 mod shared;
 mod window;

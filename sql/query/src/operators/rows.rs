@@ -18,6 +18,7 @@ use types::{Datum, Oid};
 use super::{
     Inputs, Operator, Subplan,
     dedup::{evaluate, relabel},
+    run_ahead,
 };
 use crate::context::{Statement, failed};
 
@@ -169,6 +170,8 @@ struct LateralRun {
     batch: Option<(RecordBatch, Vec<super::apply::OuterRow>, usize)>,
     right: Option<SendableRecordBatchStream>,
     matched: bool,
+    /// The results for the next left rows, as far as they have run ahead.
+    ahead: std::vec::IntoIter<Option<SendableRecordBatchStream>>,
 }
 
 impl Operator for Lateral {
@@ -187,6 +190,7 @@ impl Operator for Lateral {
             batch: None,
             right: None,
             matched: false,
+            ahead: Vec::new().into_iter(),
         };
         let batches = stream::try_unfold(run, |mut run| async move {
             let batch = run.next().await?;
@@ -229,7 +233,14 @@ impl LateralRun {
                 }
                 continue;
             };
-            self.right = Some(self.plan.start(&outer[*row]).await?);
+            if self.ahead.as_slice().is_empty() && *row + 1 < outer.len() && self.plan.runs_ahead() {
+                let next = outer[*row..].iter().take(run_ahead::ROWS_MAX).collect();
+                self.ahead = self.plan.ahead(next, usize::MAX).await.into_iter();
+            }
+            self.right = Some(match self.ahead.next().flatten() {
+                Some(rows) => rows,
+                None => self.plan.start(&outer[*row]).await?,
+            });
             self.matched = false;
         }
     }
