@@ -313,6 +313,12 @@ impl View {
         Ok(Self { read_ts, past, txn: id, own, reads: Mutex::default(), _pin: txn.pin_snapshot() })
     }
 
+    /// For a statement that reads no table.
+    pub(crate) fn of_nothing() -> Self {
+        let (txn, own, reads) = Default::default();
+        Self { read_ts: 0, past: false, txn, own, reads, _pin: None }
+    }
+
     pub(crate) fn reader(&self, client: &kv::Client) -> kv::SnapshotReader {
         kv::SnapshotReader::new(client.clone(), self.txn, self.read_ts).of_past(self.past).with_own(self.own.clone())
     }

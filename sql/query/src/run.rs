@@ -70,7 +70,12 @@ pub async fn run_with_keys(
     }
     let Converted { mut rel, keys, calls_routines } = convert(query, params, keys, &*context.virtuals)?;
     let place = if context.queues && reads_tables(&rel) { Some(context.queries.queue.enter().await) } else { None };
-    let statement = begin(&mut rel, txn, context, true).await?;
+    // Such a query may feed an INSERT, which then asks for its timestamp beside its locks.
+    let needs_no_snapshot = !calls_routines && context.frozen.is_none() && txn.sees_newest() && only_computes(&rel);
+    let statement = match needs_no_snapshot {
+        true => Statement::new(context, View::of_nothing(), batch_rows(&mut rel)),
+        false => begin(&mut rel, txn, context, true).await?,
+    };
     let (rel, plan) = planned(&statement, rel, context).await?;
     note_reads(&statement, &rel, txn);
     Ok(Rows { keys, batches: execute(plan, &statement, context)?, calls_routines, place })
@@ -207,6 +212,12 @@ async fn begin(rel: &mut Rel, txn: &mut kv::Txn, context: &RunContext, reads: bo
     }
     let view = View::take(txn, &tables, context.frozen.as_deref()).await?;
     Ok(Statement::new(context, view, batch_rows(rel)))
+}
+
+/// Whether a relation is made of constants and set-returning functions alone.
+fn only_computes(rel: &Rel) -> bool {
+    !matches!(rel.node, Node::Scan(_) | Node::Virtual(_) | Node::Apply { .. })
+        && rel.inputs().into_iter().all(only_computes)
 }
 
 fn reads_tables(rel: &Rel) -> bool {
