@@ -201,7 +201,7 @@ impl Txn {
         let is_plain = flushed.is_none() && self.fences.is_empty() && self.shut_tables.is_empty();
         Ok(TwoPhase {
             staged: is_plain.then(|| Staged::of(&self.client, &changes, &reads)).flatten(),
-            floor: (is_plain && known.is_some()).then(|| Floor::of(self)).flatten(),
+            floor: (flushed.is_none() && known.is_some()).then(|| Floor::of(self)).flatten(),
             client: self.client.clone(),
             id: self.id,
             primary,

@@ -101,6 +101,8 @@ impl Txn {
     async fn note_table_grant(&mut self, spans: &[kv::Span]) -> Result<()> {
         if !self.shut_tables.covers(spans) {
             let at = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
+            // The commit lands above every write that the lock has waited for.
+            self.begin_at(at.timestamp());
             self.shut_tables.grant(spans, at);
         }
         Ok(())

@@ -1,9 +1,10 @@
 //! Commit of a transaction that wrote several shards.
 //!
 //! # Order
-//! 1. Prepare on every written shard, in parallel: intents in the log, and a lower bound for the commit timestamp.
-//! 2. The commit timestamp: the highest answer. With earlier intents or table locks, or once readers have passed by, also above every
-//!    timestamp handed out so far.
+//! 1. Prepare on every written shard, in parallel: intents in the log, and a lower bound for the commit timestamp. Beside that,
+//!    fences at every shard of a locked table.
+//! 2. The commit timestamp: the highest answer. With earlier intents, or once readers have passed by, also above every timestamp
+//!    handed out so far.
 //! 3. Validate what was locked and not written, and for SERIALIZABLE every read span. Only now, when all writes are in place,
 //!    does a clean answer prove that no writer slipped in between.
 //! 4. The commit record at the primary's shard: the transaction is committed.
@@ -156,9 +157,9 @@ impl TwoPhase {
 
     /// `sent` tells whether an attempt may have been carried out that had no answer.
     async fn decide(&self, sent: &mut bool) -> Result<Timestamp> {
-        let prepared = self.prepare().await?;
+        let (prepared, fenced) = tokio::join!(self.prepare(), self.fence_shut_tables());
+        let prepared = fenced.and(prepared)?;
         pause::task("two-phase commit: after the intents").await;
-        self.fence_shut_tables().await?;
         for attempt in 0..DECIDE_ATTEMPTS_MAX {
             let commit_ts = match self.client.meta().try_timestamp() {
                 None if attempt == 0 && self.floor.is_some() => prepared,
