@@ -39,6 +39,6 @@ pub use notifications::Notification;
 pub use results::{CommandTag, RowBatch, RowStream};
 pub use session::{
     Columns, CopyIn, CopyOut, DeferredInserts, Elevated, JobTarget, NoticeStream, Observation, Outcome, Parsed,
-    Prepared, Replicated, Session, SessionStart, TransactionStatus,
+    PipelinedWrites, Prepared, Replicated, Session, SessionStart, TransactionStatus,
 };
 pub use task_pool::{Ended, TaskPool};

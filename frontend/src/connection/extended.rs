@@ -10,7 +10,7 @@ use pgwire::messages::{
     },
     response::EmptyQueryResponse,
 };
-use session::{CommandTag, Outcome, Prepared, Session, TransactionStatus};
+use session::{CommandTag, Outcome, PipelinedWrites, Prepared, Session, TransactionStatus};
 use smallvec::SmallVec;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Datum, Oid, SqlType, UserType, datetime::Now};
@@ -153,6 +153,9 @@ impl Connection {
         if !self.after_statement() {
             self.portals.insert(name, portal);
         }
+        if self.prefetched_runs > 0 {
+            self.end_prefetched_run().await?;
+        }
         Ok(())
     }
 
@@ -179,6 +182,9 @@ impl Connection {
         let has_next = matches!(wire::next_whole(&self.socket.input), Some(b'P' | b'B'));
         if has_next || !self.checkpoints.is_empty() {
             self.defer_or_write(&portal.prepared, has_next).await?;
+        }
+        if has_next && self.prefetched_runs == 0 && PipelinedWrites::of(&mut self.session).accepts(&portal.prepared) {
+            self.look_ahead(&portal.prepared, &parameters).await?;
         }
         match self.run_prepared(&portal.prepared, parameters, session::Columns::Described).await? {
             // Rows of a query that a rule has put beside a change: nobody was told of them.
@@ -267,7 +273,11 @@ impl Connection {
 
 /// The prepared statement of this name.
 #[inline]
-fn statement<'a>(unnamed: &'a Option<Arc<Prepared>>, session: &'a Session, name: &str) -> SqlResult<&'a Arc<Prepared>> {
+pub(super) fn statement<'a>(
+    unnamed: &'a Option<Arc<Prepared>>,
+    session: &'a Session,
+    name: &str,
+) -> SqlResult<&'a Arc<Prepared>> {
     if !name.is_empty() {
         return session.statement(name);
     }

@@ -19,6 +19,7 @@ mod copy;
 mod cursor;
 mod extended;
 mod function_call;
+mod lookahead;
 mod portal;
 mod replication;
 mod simple;
@@ -126,6 +127,8 @@ pub(crate) struct Connection {
     implicit: bool,
     /// One for each statement whose answer is withheld.
     checkpoints: Vec<Checkpoint>,
+    /// Statements that are still to run of those whose locks were prefetched.
+    prefetched_runs: usize,
     /// Bytes of a CopyData message that are to be passed over.
     passing_over: usize,
     /// Parameters as the client was told last.
@@ -155,6 +158,7 @@ impl Connection {
             skipping: false,
             implicit: false,
             checkpoints: Vec::new(),
+            prefetched_runs: 0,
             passing_over: 0,
             told,
             tcp,
@@ -276,6 +280,7 @@ impl Connection {
     /// A statement has failed: tells the session and the client.
     async fn fail(&mut self, error: &SqlError) {
         self.write_notices();
+        self.prefetched_runs = 0;
         let earlier = match self.checkpoints.is_empty() {
             true => None,
             false => {

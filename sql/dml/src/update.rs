@@ -29,7 +29,7 @@ pub struct UpdatePlan {
     returning: Option<Returning>,
     policies: RowPolicies,
     /// How rows are locked at first. The writer strengthens the locks of those whose keys change.
-    pub(crate) lock: LockMode,
+    pub lock: LockMode,
     /// The assignments to columns that a foreign key could refer to, if they may leave the values as they are.
     key_assignments: Vec<(usize, Expr)>,
     /// Rows may move to where the walk has yet to come, so all are found before the first is written.

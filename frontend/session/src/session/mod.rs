@@ -27,6 +27,7 @@ pub use self::{
         deferred_inserts::DeferredInserts,
         observed::Observation,
         outcome::Outcome,
+        pipelined_writes::PipelinedWrites,
     },
     prepare::prepared::{Columns, Parsed, Prepared},
     utility::walsender::Replicated,

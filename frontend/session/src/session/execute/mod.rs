@@ -17,6 +17,7 @@ pub(super) mod merge;
 pub(super) mod observed;
 pub(super) mod outcome;
 pub(super) mod pipeline;
+pub(super) mod pipelined_writes;
 pub(super) mod recheck;
 pub(super) mod relation_locks;
 pub(super) mod rewritten;

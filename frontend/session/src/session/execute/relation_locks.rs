@@ -21,6 +21,12 @@ impl SessionState {
         LockedObject::relation(self.database.0, oid.0)
     }
 
+    /// Whether the open transaction has taken a plan's locks.
+    pub(crate) fn holds_locks_of(&self, plan: &Plan) -> bool {
+        let Some(txn) = self.txn.as_ref().filter(|_| self.block != Block::Failed) else { return false };
+        plan.locks.iter().all(|(oid, mode)| txn.kv.holds_object(self.relation(*oid), (*mode).into()))
+    }
+
     /// Whether a query may run outside any transaction, and so without locks.
     pub(crate) fn needs_no_locks(&self, plan: &Plan) -> bool {
         plan.locks.iter().all(|(oid, mode)| self.engine.client().is_open(self.relation(*oid), (*mode).into()))
