@@ -90,6 +90,9 @@ impl ClusterVersion {
     /// Lock requests that stop after some grants, or count as a read at a snapshot.
     pub const LOCKING_READS: Self = Self(3);
 
+    /// Records of the ids that are reserved for temporary tables, whose descriptors are not stored.
+    pub const PRIVATE_CATALOGS: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

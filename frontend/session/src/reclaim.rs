@@ -31,15 +31,17 @@ impl Engine {
     /// Removes what no snapshot at or above `safe` sees any more. Answers how many storage ids were emptied.
     #[boxed::future]
     pub async fn reclaim(&self, safe: Timestamp) -> SqlResult<usize> {
+        // For a later round. Its failure must not keep the rows of other tables.
+        let mut failure = self.store().reserved_ids().give_up(self.client()).await.err();
         // Not every node has reported yet. To a reader, zero would mean the latest state.
         if safe == Timestamp::ZERO {
-            return Ok(0);
+            return failure.map_or(Ok(0), Err);
         }
         let client = self.client();
         let reader = SnapshotReader::new(client.clone(), TxnId::default(), safe.0);
         let (start, end) = dropped_span();
         let mut rest = Some(proto::kv::Span { start, end });
-        let (mut reclaimed, mut failure) = (0, None);
+        let mut reclaimed = 0;
         while let Some(span) = rest {
             let (notes, next) = reader.scan(&span, kv::ScanOptions { reverse: false, batch_rows: BATCH }).await?;
             for (key, note) in notes {

@@ -39,6 +39,7 @@ mod staged_locks;
 mod startup;
 mod stretch;
 mod table_statistics;
+mod temporary;
 mod terminal;
 mod through;
 mod time_zones;

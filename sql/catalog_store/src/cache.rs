@@ -195,9 +195,12 @@ impl Cache {
     ) {
         let Ok(_one) = self.loading.try_lock() else { return };
         let known = self.loaded.load_full();
-        if known.row == base.0
-            && let Ok(objects) = decode_all(written)
-        {
+        if known.row == base.0 {
+            let objects = match decode_all(written) {
+                Ok(objects) => objects,
+                // The next statement reads them back, and fails with this.
+                Err(error) => return tracing::error!(%error, "a descriptor that was just committed cannot be read"),
+            };
             let (row, databases) = (version.0, known.databases.changed(objects, version.0, true));
             self.loaded.store(Arc::new(Loaded {
                 version: row,

@@ -25,10 +25,10 @@ fn note_key(version: u64) -> Bytes {
     keys::changed_key((version % NOTES) as u32)
 }
 
-/// The note on what a transaction has written, to be committed with it.
-pub(crate) fn note(txn: &kv::Txn, version: u64) -> (Bytes, Bytes) {
-    let ids = written(txn).filter(|written| written.len() <= NAMED_MAX);
-    (note_key(version), encode(version, ids.map(|written| written.into_iter().map(|(id, _)| id).collect())))
+/// The note on what a transaction has [`written`], to be committed with it.
+pub(crate) fn note(written: Option<&[(Id, Option<Bytes>)]>, version: u64) -> (Bytes, Bytes) {
+    let ids = written.filter(|written| written.len() <= NAMED_MAX);
+    (note_key(version), encode(version, ids.map(|written| written.iter().map(|(id, _)| *id).collect())))
 }
 
 /// The descriptors that a transaction has written, as they are stored; `None` if its buffer no longer has them all.

@@ -61,6 +61,7 @@ impl Databases {
                 stable,
                 merged: None,
                 uncommitted: None,
+                private_schema: None,
             };
             Some((database.oid, Arc::new(snapshot)))
         };

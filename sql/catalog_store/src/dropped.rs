@@ -29,9 +29,18 @@ pub fn given_up(note: &[u8]) -> Option<Bytes> {
 
 /// Key and value of the note for a table's present storage.
 pub fn dropped(table: &TableDescriptor) -> SqlResult<(Bytes, Bytes)> {
-    let sharding = serde_json::to_vec(&table.sharding)
+    note_on(table.storage_id, &table.sharding)
+}
+
+/// The same for storage that is not sharded by hash.
+pub(crate) fn dropped_plain(storage: u32) -> SqlResult<(Bytes, Bytes)> {
+    note_on(storage, &Sharding::Range { shards: 1 })
+}
+
+fn note_on(storage: u32, sharding: &Sharding) -> SqlResult<(Bytes, Bytes)> {
+    let sharding = serde_json::to_vec(sharding)
         .map_err(|error| SqlError::internal(format!("a table's sharding cannot be encoded: {error}")))?;
-    Ok((keys::dropped_key(table.storage_id), sharding.into()))
+    Ok((keys::dropped_key(storage), sharding.into()))
 }
 
 /// The same for the entries of one index.

@@ -26,6 +26,7 @@ pub(crate) const SLOTS: u32 = 28;
 pub(crate) const ORIGINS: u32 = 29;
 const CLAIMS: u32 = 30;
 pub(crate) const UNDELETED: u32 = 31;
+const RESERVED: u32 = 32;
 
 /// In a note on dropped storage, in place of an index: there is none with this id.
 const WHOLE_TABLE: u32 = 0;
@@ -169,6 +170,23 @@ pub fn builder_key(index: Oid) -> Bytes {
 /// What the node that runs a round of auto-analyze locks. There is never a value.
 pub fn analyzer_key() -> Bytes {
     key(ANALYZER, &[])
+}
+
+/// The record of an id that a node has [reserved](crate::reserved_ids).
+pub(crate) fn reserved_key(node: u64, id: u32) -> Bytes {
+    key(RESERVED, &[(node >> 32) as u32, node as u32, id])
+}
+
+/// Every such record of a node.
+pub(crate) fn reserved_span(node: u64) -> (Bytes, Bytes) {
+    let start = key(RESERVED, &[(node >> 32) as u32, node as u32]);
+    let end = proto::after_prefix(&start);
+    (start, end)
+}
+
+/// The id of such a record.
+pub(crate) fn parse_reserved_key(key: &[u8]) -> Option<u32> {
+    number_at(key, 16)
 }
 
 /// The number of the next user-defined type.

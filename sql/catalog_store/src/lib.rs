@@ -24,9 +24,11 @@ pub mod journal;
 mod keys;
 pub mod prepared_catalog;
 pub mod prepared_transactions;
+pub mod private;
 mod rebase;
 pub mod records;
 pub mod replication;
+pub mod reserved_ids;
 pub mod sequence;
 mod shared;
 mod snapshot;
@@ -49,6 +51,7 @@ pub use keys::{
     parse_descriptor_key, seat_key, sequence_key, sequence_span, type_numbers_key, version_key,
 };
 pub(crate) use keys::{parse_prepared_key, prepared_key, prepared_span};
+pub use private::PrivateCatalog;
 pub use rebase::changed_concurrently;
 pub use shared::{home_of, is_shared_class, is_system_schema};
 pub use snapshot::Snapshot;

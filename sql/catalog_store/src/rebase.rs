@@ -39,7 +39,9 @@ impl Cache {
         }
         let mut theirs = base.catalog.differences(&newest.catalog);
         let that_count = theirs.iter().filter(|difference| !changes_only_statistics(difference));
-        if footprint.conflicts(&Footprint::of(that_count, &newest.catalog)?) {
+        if let Some(footprint) = footprint
+            && footprint.conflicts(&Footprint::of(that_count, &newest.catalog)?)
+        {
             return Ok(None);
         }
         // Both have written such a table, and the other one only its statistics.
@@ -50,7 +52,8 @@ impl Cache {
         let mut catalog = Catalog::clone(&own.catalog);
         catalog.apply(&theirs);
         let uncommitted = Some(Uncommitted { base: Arc::clone(&newest), footprint: footprint.clone() });
-        Ok(Some(Arc::new(Snapshot { uncommitted, ..newest.with_changes(Arc::new(catalog)) })))
+        let private_schema = own.private_schema;
+        Ok(Some(Arc::new(Snapshot { uncommitted, private_schema, ..newest.with_changes(Arc::new(catalog)) })))
     }
 }
 
@@ -67,6 +70,13 @@ impl Store {
     /// Makes sure that a transaction's changes can commit, and [keeps it so](Self::lock_version). Answers them over the newest catalog.
     #[boxed::future]
     pub async fn validate(&self, txn: &mut kv::Txn, own: &Arc<Snapshot>) -> SqlResult<Arc<Snapshot>> {
+        let own = self.rebase_for_good(txn, own).await?;
+        self.check_prepared(&own).await?;
+        Ok(own)
+    }
+
+    /// The first part of that: against committed transactions.
+    pub(crate) async fn rebase_for_good(&self, txn: &mut kv::Txn, own: &Arc<Snapshot>) -> SqlResult<Arc<Snapshot>> {
         self.lock_version(txn, WaitPolicy::Block, 0).await?;
         let own = self.catalog().rebase(own).await?.ok_or_else(changed_concurrently)?;
         // One transaction has made a publication, and the other a table that falls under it.
@@ -75,7 +85,11 @@ impl Store {
         if has_journals && !catalog::publication::newly_published(&own.committed().catalog, &own.catalog).is_empty() {
             return Err(changed_concurrently());
         }
-        // Whoever prepares such a transaction has the lock until it can be found.
+        Ok(own)
+    }
+
+    /// The second one: against prepared ones. Whoever prepares such a transaction has the version's lock until it can be found.
+    pub(crate) async fn check_prepared(&self, own: &Arc<Snapshot>) -> SqlResult<()> {
         for (gid, change) in prepared_transactions::catalog_changes(self.client()).await? {
             for Difference { oid, old, new } in own.committed().catalog.differences(&own.catalog) {
                 if change.clashes(oid, new)? {
@@ -83,6 +97,6 @@ impl Store {
                 }
             }
         }
-        Ok(own)
+        Ok(())
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{Catalog, DatabaseDescriptor};
+use types::Oid;
 
 use crate::Footprint;
 
@@ -18,8 +19,10 @@ pub struct Snapshot {
     pub(crate) stable: bool,
     /// What a snapshot of the past was merged from.
     pub(crate) merged: Option<Merged>,
-    /// Set on a transaction's own catalog.
+    /// Set on a transaction's own catalog, and on one with private objects.
     pub(crate) uncommitted: Option<Uncommitted>,
+    /// The schema of its [private objects](crate::private), which are not among the committed ones.
+    pub private_schema: Option<Oid>,
 }
 
 /// How a transaction's own catalog came about.
@@ -27,7 +30,14 @@ pub struct Snapshot {
 pub(crate) struct Uncommitted {
     /// The committed one that it has changed.
     pub base: Arc<Snapshot>,
-    pub footprint: Footprint,
+    /// That of its changes to shared objects; `None` if all its statements were about private ones.
+    pub footprint: Option<Footprint>,
+}
+
+impl Uncommitted {
+    pub(crate) fn none_on(base: Arc<Snapshot>) -> Self {
+        Self { base, footprint: None }
+    }
 }
 
 /// The two catalogs behind a snapshot of the past.
@@ -40,21 +50,34 @@ pub(crate) struct Merged {
 }
 
 impl Snapshot {
-    /// A private one with another catalog, for planning only.
+    /// One with another catalog, for planning only.
     pub fn with_changes(&self, catalog: Arc<Catalog>) -> Self {
-        let (database, version) = (Arc::clone(&self.database), self.version);
-        Self { catalog, database, version, stable: false, merged: None, uncommitted: None }
+        let (database, version, private_schema) = (Arc::clone(&self.database), self.version, self.private_schema);
+        Self { catalog, database, version, stable: false, merged: None, uncommitted: None, private_schema }
     }
 
-    /// A transaction's own catalog after a statement with this footprint.
-    pub fn after_statement(self: &Arc<Self>, catalog: Catalog, statement: &Footprint) -> Arc<Self> {
-        let mut footprint = self.uncommitted.as_ref().map(|own| own.footprint.clone()).unwrap_or_default();
-        statement.locks().for_each(|(object, modes)| footprint.add(object, modes));
+    /// A transaction's own catalog after a statement, with its footprint unless it was only about private objects.
+    pub fn after_statement(
+        self: &Arc<Self>,
+        catalog: Catalog,
+        statement: Option<&Footprint>,
+        private_schema: Option<Oid>,
+    ) -> Arc<Self> {
+        let mut footprint = self.uncommitted.as_ref().and_then(|own| own.footprint.clone());
+        if let Some(statement) = statement {
+            let footprint = footprint.get_or_insert_default();
+            statement.locks().for_each(|(object, modes)| footprint.add(object, modes));
+        }
         let uncommitted = Some(Uncommitted { base: Arc::clone(self.committed()), footprint });
-        Arc::new(Self { uncommitted, ..self.with_changes(Arc::new(catalog)) })
+        Arc::new(Self { uncommitted, private_schema, ..self.with_changes(Arc::new(catalog)) })
     }
 
-    /// Without a transaction's own changes.
+    /// Whether other sessions have to learn of a transaction's own catalog when it commits.
+    pub fn has_shared_changes(&self) -> bool {
+        self.uncommitted.as_ref().is_some_and(|own| own.footprint.is_some())
+    }
+
+    /// Without a transaction's own changes and private objects.
     pub fn committed(self: &Arc<Self>) -> &Arc<Self> {
         self.uncommitted.as_ref().map_or(self, |own| &own.base)
     }

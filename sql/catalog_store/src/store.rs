@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use proto::CatalogVersion;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::OBJECT_OIDS_END;
 
 use crate::{
-    Cache, Snapshot, bootstrap, changed, credentials::Credentials, encode_version, note, sequence::Sequences,
-    version_key,
+    Cache, Snapshot, bootstrap, changed, credentials::Credentials, encode_version, note, reserved_ids::ReservedIds,
+    sequence::Sequences, version_key,
 };
 
 /// Object ids taken from meta at once: a table needs a few, and taking them is a consensus round.
@@ -20,6 +21,7 @@ pub struct Store {
     sequences: Sequences,
     /// The next unused object id, and the end of its block.
     object_ids: tokio::sync::Mutex<(u64, u64)>,
+    reserved_ids: ReservedIds,
     /// Notified when this process has stored a job that is to start.
     pub job_added: tokio::sync::Notify,
     pub credentials: Credentials,
@@ -32,7 +34,8 @@ impl Store {
         bootstrap(&client, owner).await?;
         let catalog = Cache::open(client.clone()).await?;
         let (sequences, object_ids, job_added, credentials) = Default::default();
-        Ok(Self { client, catalog, sequences, object_ids, job_added, credentials })
+        let reserved_ids = ReservedIds::open(&client).await?;
+        Ok(Self { client, catalog, sequences, object_ids, reserved_ids, job_added, credentials })
     }
 
     /// The transactional client.
@@ -48,6 +51,11 @@ impl Store {
     /// Values of sequences that this process has set aside.
     pub fn sequences(&self) -> &Sequences {
         &self.sequences
+    }
+
+    /// Ids for private objects.
+    pub fn reserved_ids(&self) -> &ReservedIds {
+        &self.reserved_ids
     }
 
     /// An OID or storage id that was never used before.
@@ -79,22 +87,39 @@ impl Store {
     /// Commits a transaction that has changed the catalog, under a new catalog version, and tells the other nodes.
     #[boxed::future]
     pub async fn commit_changes(&self, mut txn: kv::Txn, own: &Arc<Snapshot>) -> SqlResult<Option<proto::Timestamp>> {
-        if let Err(error) = self.validate(&mut txn, own).await {
-            txn.rollback().await;
-            return Err(error);
-        }
-        let (base, written) = (self.catalog.committed_version().await?, changed::written(&txn));
-        let version = self.client.meta().bump_catalog().await?;
-        let (key, note) = note(&txn, version.0);
+        let (base, version) = match self.next_version(&mut txn, own).await {
+            Ok(versions) => versions,
+            Err(error) => {
+                txn.rollback().await;
+                return Err(error);
+            }
+        };
+        let written = changed::written(&txn);
+        let (key, note) = note(written.as_deref(), version.0);
         // An older note has the same place. The version row's lock protects both.
         txn.put_guarded(key, note);
         txn.put(version_key(), encode_version(version.0));
         txn.fence_shut_tables(version);
-        let committed = txn.commit().await?;
+        // Who hears of the version early looks at the version row for each statement until that has it.
+        let (committed, ()) = tokio::join!(txn.commit(), self.client.announce_catalog());
+        let committed = committed?;
         if let Some((written, at)) = written.zip(committed) {
             self.catalog.apply_own((base, version), written, at);
         }
-        self.client.announce_catalog().await;
         Ok(committed)
+    }
+
+    /// [Validates](Self::validate) a transaction's changes. Answers the committed version, and the one that is to follow it.
+    async fn next_version(
+        &self,
+        txn: &mut kv::Txn,
+        own: &Arc<Snapshot>,
+    ) -> SqlResult<(CatalogVersion, CatalogVersion)> {
+        let own = self.rebase_for_good(txn, own).await?;
+        let base = self.catalog.committed_version().await?;
+        // Each statement has made this check too, so it hardly ever fails and leaves a version unused.
+        let (checked, version) = tokio::join!(self.check_prepared(&own), self.client.meta().bump_catalog());
+        checked?;
+        Ok((base, version?))
     }
 }

@@ -8,13 +8,17 @@ use std::{collections::BTreeSet, sync::Arc};
 use access::eval;
 use bytes::Bytes;
 use catalog::{Catalog, ColumnId, Descriptor, IndexId, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
-use catalog_store::{LockClass, home_of, is_system_schema, prepared_catalog::CatalogChange, prepared_transactions};
+use catalog_store::{home_of, is_system_schema, prepared_catalog::CatalogChange, prepared_transactions};
 use functions::EvalContext;
-use proto::{ClusterVersion, ObjectMode, kv::WaitPolicy};
+use proto::{ClusterVersion, kv::WaitPolicy};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::{Oid, quote::quote_identifier};
 
-use crate::{Env, SessionSequences, Txn, verification};
+use crate::{
+    Env, SessionSequences, Txn,
+    privacy::{Privacy, Scope},
+    verification,
+};
 
 /// Who runs a DDL statement and where.
 #[derive(Clone, Debug)]
@@ -57,6 +61,7 @@ pub struct Changes<'a> {
     pub(crate) touched: BTreeSet<Oid>,
     /// What prepared transactions have changed, with their identifiers.
     pub(crate) prepared: Vec<(String, CatalogChange)>,
+    pub(crate) privacy: Privacy,
     /// The statement changes nothing that writers of its tables go by.
     pub(crate) allows_writers: bool,
     /// It leaves their rows where they are, so others may lock them meanwhile.
@@ -85,19 +90,37 @@ impl<'a> Changes<'a> {
         eval: EvalContext,
         notices: &'a mut Vec<Notice>,
     ) -> SqlResult<Self> {
+        Self::begin_unlocked(env, txn, actor, eval, notices).await?.locked().await
+    }
+
+    /// Takes the catalog's lock for one that was [begun without](Self::begin_unlocked).
+    pub async fn locked(mut self) -> SqlResult<Self> {
+        self.lock_unless_private(false, Vec::new(), WaitPolicy::Block).await?;
+        self.read_newest().await?;
+        Ok(self)
+    }
+
+    /// The same for a caller that goes on with [`Self::lock_named`], [`Self::lock_for_maintenance`] or a change of temporary
+    /// relations. These take the catalog's lock together with their own, and none for private relations.
+    #[boxed::future]
+    pub async fn begin_unlocked(
+        env: &'a dyn Env,
+        txn: Txn<'a>,
+        actor: Actor,
+        eval: EvalContext,
+        notices: &'a mut Vec<Notice>,
+    ) -> SqlResult<Self> {
         let store = env.store();
         // Nodes of the first release change the catalog one transaction at a time.
         if store.client().cluster_version() < ClusterVersion::OBJECT_LOCKS {
             store.lock_version(txn.kv, WaitPolicy::Block, actor.lock_timeout_ms).await?;
         }
-        let shared = (LockClass::Catalog.of(Oid::INVALID, 0), ObjectMode::AccessShare.into());
-        txn.kv.lock_objects([shared], WaitPolicy::Block, actor.lock_timeout_ms).await?;
         let base = match &*txn.changes {
             Some(own) => store.catalog().rebase(own).await?.ok_or_else(catalog_store::changed_concurrently)?,
-            None => store.catalog().get(actor.database).await?,
+            None => txn.private.over(store.catalog().get(actor.database).await?),
         };
         let catalog = Catalog::clone(&base.catalog);
-        let prepared = prepared_transactions::catalog_changes(store.client()).await?;
+        let privacy = Privacy { schema: base.private_schema, scope: Scope::Private };
         Ok(Self {
             env,
             store,
@@ -109,7 +132,8 @@ impl<'a> Changes<'a> {
             left: Vec::new(),
             unfilled: None,
             touched: BTreeSet::new(),
-            prepared,
+            prepared: Vec::new(),
+            privacy,
             allows_writers: false,
             allows_lockers: false,
             lost: Default::default(),
@@ -137,9 +161,10 @@ impl<'a> Changes<'a> {
     pub(crate) fn put_as_given(&mut self, object: Descriptor) -> SqlResult<()> {
         self.check_collations_known(&object)?;
         crate::reserved_names::check(&self.draft, &object)?;
-        let key = self.draft.key(&object);
-        // The commit makes sure that nobody else has written it.
-        self.txn.kv.put_guarded(key, catalog_store::encode(&object)?);
+        if !self.privacy.covers(&object) {
+            // The commit makes sure that nobody else has written it.
+            self.txn.kv.put_guarded(self.draft.key(&object), catalog_store::encode(&object)?);
+        }
         self.touched.insert(object.oid());
         self.draft.catalog.put(object);
         Ok(())
@@ -165,8 +190,9 @@ impl<'a> Changes<'a> {
                 let checks = found.domain().into_iter().flat_map(|domain| &domain.checks).map(|check| check.oid);
                 checks.chain([found.type_oid()]).for_each(|part| self.remove_comments(part));
             }
-            let key = self.draft.key(&object);
-            self.txn.kv.delete_guarded(key);
+            if !self.privacy.covers(&object) {
+                self.txn.kv.delete_guarded(self.draft.key(&object));
+            }
             self.touched.insert(oid);
             self.draft.catalog.remove(oid);
         }
@@ -186,9 +212,17 @@ impl<'a> Changes<'a> {
 
     /// Notes that a table's storage id is no longer used once this commits; its rows go when no snapshot sees them any more.
     pub(crate) fn drop_storage(&mut self, table: &TableDescriptor) -> SqlResult<()> {
+        if self.is_reserved(table) {
+            return Ok(());
+        }
         let (key, note) = catalog_store::dropped(table)?;
         self.txn.kv.put_guarded(key, note);
         Ok(())
+    }
+
+    /// Whether no other session can use a table's storage, which goes when this one releases its id.
+    fn is_reserved(&self, table: &TableDescriptor) -> bool {
+        self.privacy.schema == Some(table.schema) && self.txn.private.has_id(table.storage_id)
     }
 
     /// Notes that an index's entries are no longer used.
@@ -208,10 +242,18 @@ impl<'a> Changes<'a> {
         self.store.new_object_id().await
     }
 
+    /// A fresh id under which a table or a sequence keeps something at the shards.
+    pub(crate) async fn new_stored_id(&self) -> SqlResult<u32> {
+        match self.privacy.scope {
+            Scope::Private => self.txn.private.new_id(self.store).await,
+            Scope::Shared | Scope::Publishing => self.new_storage().await,
+        }
+    }
+
     /// A fresh storage id for a table whose rows this transaction makes.
     #[boxed::future]
     pub async fn own_storage(&mut self) -> SqlResult<u32> {
-        let storage = self.new_storage().await?;
+        let storage = self.new_stored_id().await?;
         self.txn.own_storage.add(storage);
         Ok(storage)
     }
@@ -227,7 +269,7 @@ impl<'a> Changes<'a> {
 
     /// Waits for every transaction that has written the table and keeps new writers out.
     pub(crate) async fn lock_table(&mut self, table: &TableDescriptor) -> SqlResult<()> {
-        if self.allows_writers {
+        if self.allows_writers || self.is_reserved(table) {
             return Ok(());
         }
         let wait = WaitPolicy::Block;
@@ -357,7 +399,7 @@ impl Draft {
         })
     }
 
-    fn key(&self, object: &Descriptor) -> Bytes {
+    pub(crate) fn key(&self, object: &Descriptor) -> Bytes {
         catalog_store::descriptor_key(home_of(object, self.actor.database), object.oid())
     }
 }

@@ -61,6 +61,7 @@ impl Changes<'_> {
             unfilled: None,
             touched: BTreeSet::new(),
             prepared: Vec::new(),
+            privacy: crate::privacy::Privacy { schema: None, ..self.privacy },
         };
         let mut groups: HashMap<u32, u32> = HashMap::new();
         for object in source.catalog.objects().filter(|object| is_own(object)) {

@@ -35,7 +35,7 @@ impl Changes<'_> {
     pub(crate) async fn drop_all(&mut self, all: &[Target]) -> SqlResult<()> {
         let tables: Vec<Oid> =
             all.iter().filter_map(|target| if let Target::Table(oid) = target { Some(*oid) } else { None }).collect();
-        if !tables.is_empty() {
+        if !tables.is_empty() && self.privacy.scope != crate::privacy::Scope::Private {
             self.lost = LostShards::for_drop(self.store.client()).await?;
         }
         for oid in tables {
@@ -90,7 +90,9 @@ impl Changes<'_> {
     }
 
     fn drop_sequence(&mut self, oid: Oid) {
-        self.txn.kv.delete_guarded(catalog_store::sequence_key(oid));
+        if !self.privacy.has(oid, &self.draft.catalog) || !self.txn.private.has_id(oid.0) {
+            self.txn.kv.delete_guarded(catalog_store::sequence_key(oid));
+        }
         self.store.sequences().forget(oid);
         self.remove(oid);
     }

@@ -4,7 +4,7 @@ use std::{collections::HashMap, path::Path, sync::Arc};
 
 use access::rows::OwnStorage;
 use arc_swap::ArcSwap;
-use catalog_store::{Snapshot, Store, sequence::OwnSequence};
+use catalog_store::{PrivateCatalog, Snapshot, Store, sequence::OwnSequence};
 use encryption::SpillDirectory;
 use kv::BoxFuture;
 use parking_lot::Mutex;
@@ -32,6 +32,8 @@ pub struct Txn<'a> {
     pub kv: &'a mut kv::Txn,
     /// The catalog with its own changes, once it has made any.
     pub changes: &'a mut Option<Arc<Snapshot>>,
+    /// Its session's temporary relations.
+    pub private: &'a PrivateCatalog,
     /// Tables whose rows are all its own.
     pub own_storage: &'a mut OwnStorage,
     /// Whether deferred checks or triggers wait for rows of a table.
@@ -41,7 +43,7 @@ pub struct Txn<'a> {
 impl Txn<'_> {
     pub(crate) fn reborrow(&mut self) -> Txn<'_> {
         let has_waiting = Arc::clone(&self.has_waiting);
-        Txn { kv: self.kv, changes: self.changes, own_storage: self.own_storage, has_waiting }
+        Txn { kv: self.kv, changes: self.changes, private: self.private, own_storage: self.own_storage, has_waiting }
     }
 }
 

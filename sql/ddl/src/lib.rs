@@ -55,6 +55,7 @@ mod owned;
 mod owned_parts;
 mod owners;
 mod policies;
+mod privacy;
 mod publications;
 mod published_parts;
 mod rename;

@@ -5,14 +5,17 @@
 
 use std::sync::Arc;
 
-use catalog::{Catalog, Descriptor, Difference};
-use catalog_store::{Footprint, changed_concurrently, descriptor_lock};
-use plan::Ddl;
-use proto::{LockedObject, ObjectMode, ObjectModes, kv::WaitPolicy};
+use catalog::{Catalog, Descriptor, Difference, TableDescriptor};
+use catalog_store::{
+    Footprint, LockClass, changed_concurrently, descriptor_lock, prepared_transactions, private::stored_under,
+    reserved_ids,
+};
+use plan::{AlterTable, Ddl};
+use proto::{ClusterVersion, LockedObject, ObjectMode, ObjectModes, kv::WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
-use crate::{Changes, lock_modes::locked_relations};
+use crate::{Changes, lock_modes::locked_relations, privacy::Scope};
 
 /// How often a name may lead to another relation after a wait.
 const LOOKUPS_MAX: usize = 100;
@@ -29,6 +32,20 @@ pub(crate) fn outdated() -> SqlError {
         .with_cause(OutdatedCatalog)
 }
 
+/// The part of a statement's footprint that is known before it runs, and so can be locked with its relations.
+fn foreseen(ddl: &Ddl, catalog: &Catalog) -> SqlResult<Footprint> {
+    let Ddl::AlterTable { table, actions, .. } = ddl else { return Ok(Footprint::default()) };
+    let adds = |action: &AlterTable| matches!(action, AlterTable::AddColumn { if_not_exists: false, .. });
+    let Some(old @ Descriptor::Table(table)) =
+        catalog.relation(&table.schema, &table.name).filter(|_| actions.iter().any(adds))
+    else {
+        return Ok(Footprint::default());
+    };
+    // Any change of the columns has these locks.
+    let new = Descriptor::Table(Arc::new(TableDescriptor { columns: Vec::new(), ..TableDescriptor::clone(table) }));
+    Footprint::of(&[Difference { oid: table.oid, old: Some(old), new: Some(&new) }], catalog)
+}
+
 impl Changes<'_> {
     /// Locks the relations that a statement names, if it may run. Answers them, for `pg_locks`.
     #[boxed::future]
@@ -36,14 +53,25 @@ impl Changes<'_> {
         // These read and write the catalogs of other databases, which have no place in a footprint.
         if matches!(ddl, Ddl::CreateDatabase { .. } | Ddl::DropDatabase { .. }) {
             self.draft.authorize(ddl)?;
+            self.lock_unless_private(false, Vec::new(), WaitPolicy::Block).await?;
             self.store.lock_version(self.txn.kv, WaitPolicy::Block, self.draft.actor.lock_timeout_ms).await?;
             self.read_newest().await?;
         }
         for _ in 0..LOOKUPS_MAX {
             self.draft.authorize(ddl)?;
             let named = locked_relations(ddl, &self.draft.catalog);
-            let locks: Vec<_> = named.iter().flat_map(|(oid, mode)| self.locks_on(*oid, *mode)).flatten().collect();
-            if !self.lock(locks, WaitPolicy::Block).await? || !self.read_newest().await? {
+            let mut locks: Vec<_> = named.iter().flat_map(|(oid, mode)| self.locks_on(*oid, *mode)).flatten().collect();
+            if !locks.is_empty() {
+                locks.extend(foreseen(ddl, &self.draft.catalog)?.locks());
+            }
+            let oids: Vec<Oid> = named.iter().map(|(oid, _)| *oid).collect();
+            let is_private = self.store.client().cluster_version() >= ClusterVersion::PRIVATE_CATALOGS
+                && self.privacy.admits(ddl, &oids, &self.draft);
+            let has_new_locks = self.lock_unless_private(is_private, locks, WaitPolicy::Block).await?;
+            if !is_private && oids.iter().any(|oid| self.privacy.has(*oid, &self.draft.catalog)) {
+                self.privacy.scope = Scope::Publishing;
+            }
+            if !has_new_locks || !self.read_newest().await? {
                 return Ok(named);
             }
         }
@@ -54,10 +82,30 @@ impl Changes<'_> {
     #[boxed::future]
     pub async fn lock_for_maintenance(&mut self, tables: &[Oid], wait: WaitPolicy) -> SqlResult<()> {
         let locks = tables.iter().filter_map(|table| self.locks_on(*table, ObjectMode::ShareUpdateExclusive));
-        if self.lock(locks.flatten().collect(), wait).await? {
+        let is_private = !tables.is_empty() && tables.iter().all(|table| self.privacy.has(*table, &self.draft.catalog));
+        if self.lock_unless_private(is_private, locks.flatten().collect(), wait).await? {
             self.read_newest().await?;
         }
         Ok(())
+    }
+
+    /// A statement's first locks, with the catalog's own unless it is about private relations. Answers whether any is new.
+    #[boxed::future]
+    pub(crate) async fn lock_unless_private(
+        &mut self,
+        is_private: bool,
+        mut locks: Vec<(LockedObject, ObjectModes)>,
+        wait: WaitPolicy,
+    ) -> SqlResult<bool> {
+        if is_private || self.privacy.scope != Scope::Private {
+            return self.lock(locks, wait).await;
+        }
+        self.privacy.scope = Scope::Shared;
+        locks.push((LockClass::Catalog.of(Oid::INVALID, 0), ObjectMode::AccessShare.into()));
+        let client = self.store.client();
+        let (has_new, prepared) = tokio::join!(self.lock(locks, wait), prepared_transactions::catalog_changes(client));
+        self.prepared = prepared?;
+        has_new
     }
 
     /// The locks on a relation and on its descriptor; `None` if no other session can use it.
@@ -95,18 +143,40 @@ impl Changes<'_> {
     /// One that [`is_outdated`], if the statement has to be undone and run again.
     pub async fn finish(mut self) -> SqlResult<()> {
         self.check_retention()?;
-        Box::pin(crate::journaling::finish(&mut self)).await?;
+        if self.privacy.scope != Scope::Private {
+            Box::pin(crate::journaling::finish(&mut self)).await?;
+        }
         let mut differences = self.base.catalog.differences(&self.draft.catalog);
         // What is stored again unchanged would undo another transaction's change just as well.
         differences.extend(self.touched.iter().filter_map(|&oid| {
             let (old, new) = (self.base.catalog.get(oid)?, self.draft.catalog.get(oid)?);
             old.is_same(new).then_some(Difference { oid, old: Some(old), new: Some(new) })
         }));
-        let footprint = Footprint::of(&differences, &self.draft.catalog)?;
+        let is_private = |one: &Difference<'_>| one.new.or(one.old).is_some_and(|object| self.privacy.covers(object));
+        let (private, mut shared): (Vec<_>, Vec<_>) = differences.into_iter().partition(is_private);
+        let mut footprint = Footprint::of(&shared, &self.draft.catalog)?;
+        let known = shared.len();
+        if self.privacy.schema.is_some()
+            && self.privacy.must_publish((&private, &footprint), &self.draft.catalog, self.txn.private)?
+        {
+            shared
+                .extend(self.base.committed().catalog.differences(&self.draft.catalog).into_iter().filter(is_private));
+            footprint = Footprint::of(&shared, &self.draft.catalog)?;
+            self.privacy.schema = None;
+        }
+        for object in shared[known..].iter().filter_map(|difference| difference.new) {
+            self.txn.kv.put_guarded(self.draft.key(object), catalog_store::encode(object)?);
+        }
+        let is_new = |one: &&Difference<'_>| one.old.and_then(stored_under) != one.new.and_then(stored_under);
+        let ids = shared.iter().filter(is_new).filter_map(|one| stored_under(one.new?));
+        let ids: Vec<u32> = ids.filter(|id| self.txn.private.has_id(*id)).collect();
         let drops_role = |one: &Difference<'_>| matches!((one.old, one.new), (Some(Descriptor::Role(_)), None));
-        let drops_role = differences.iter().any(drops_role);
-        let has_new_locks = self.lock(footprint.locks().collect(), WaitPolicy::Block).await?;
-        let own = self.base.after_statement(self.draft.catalog, &footprint);
+        let (drops_role, is_private) = (shared.iter().any(drops_role), shared.is_empty());
+        reserved_ids::publish(self.txn.kv, &ids).await?;
+        let has_new_locks =
+            self.lock_unless_private(is_private, footprint.locks().collect(), WaitPolicy::Block).await?;
+        let footprint = Some(&footprint).filter(|_| self.privacy.scope != Scope::Private);
+        let own = self.base.after_statement(self.draft.catalog, footprint, self.privacy.schema);
         let newest = self.store.catalog().rebase(&own).await?.ok_or_else(outdated)?;
         // What another database has given the role meanwhile is not in this one's catalog.
         if drops_role && has_new_locks && !Arc::ptr_eq(&newest, &own) {

@@ -143,7 +143,7 @@ impl Changes<'_> {
         name: String,
         options: &SequenceOptions,
     ) -> SqlResult<SequenceDescriptor> {
-        let names = Names { oid: self.new_oid().await?, schema, name, owner: self.draft.actor.role };
+        let names = Names { oid: Oid(self.new_stored_id().await?), schema, name, owner: self.draft.actor.role };
         let acl = self.draft.new_acl(DefaultScope::Sequences, self.draft.actor.role, Some(schema))?;
         Ok(SequenceDescriptor { acl, ..apply(options, None, names)? })
     }

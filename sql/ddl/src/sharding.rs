@@ -34,7 +34,9 @@ impl Changes<'_> {
             return Ok(());
         }
         let by_range = options.by_hash == Some(false);
-        let shards = options.shards.unwrap_or(if by_range { 1 } else { self.draft.actor.default_shards });
+        let is_temporary = self.draft.catalog.schema_name(table.schema) == Some(&self.draft.actor.temp_schema);
+        let shards =
+            options.shards.unwrap_or(if by_range || is_temporary { 1 } else { self.draft.actor.default_shards });
         if shards == 0 || shards > SHARDS_MAX {
             let message = format!("value {shards} out of bounds for option \"shards\"");
             return Err(SqlError::new(SqlState::InvalidParameterValue, message)

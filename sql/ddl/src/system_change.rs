@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::rows::OwnStorage;
-use catalog_store::LockClass;
+use catalog_store::{LockClass, PrivateCatalog};
 use functions::EvalContext;
 use proto::{ClusterVersion, ObjectMode, kv::WaitPolicy};
 use sql_error::{Notice, SqlResult};
@@ -17,6 +17,8 @@ pub(crate) struct SystemChange<'a> {
     database: Oid,
     pub(crate) kv: kv::Txn,
     changes: Option<Arc<catalog_store::Snapshot>>,
+    /// It stays empty.
+    private: PrivateCatalog,
     own_storage: OwnStorage,
     /// Nobody hears them.
     notices: Vec<Notice>,
@@ -26,12 +28,13 @@ impl<'a> SystemChange<'a> {
     pub(crate) fn new(env: &'a dyn Env, database: Oid) -> Self {
         let kv =
             env.store().client().begin(kv::TxnOptions { isolation: kv::Isolation::ReadCommitted, read_only: false });
-        Self { env, database, kv, changes: None, own_storage: OwnStorage::default(), notices: Vec::new() }
+        let (changes, private, own_storage, notices) = Default::default();
+        Self { env, database, kv, changes, private, own_storage, notices }
     }
 
     pub(crate) async fn begin(&mut self) -> SqlResult<Changes<'_>> {
-        let Self { env, database, kv, changes, own_storage, notices } = self;
-        let txn = Txn { kv, changes, own_storage, has_waiting: Arc::new(|_| false) };
+        let Self { env, database, kv, changes, private, own_storage, notices } = self;
+        let txn = Txn { kv, changes, private, own_storage, has_waiting: Arc::new(|_| false) };
         Changes::begin(*env, txn, actor(*database), context(), notices).await
     }
 

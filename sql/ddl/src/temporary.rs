@@ -1,7 +1,7 @@
 //! The schema of a session's temporary relations.
 //!
-//! A session's temporary relations are ordinary ones in a schema of its own, `pg_temp_N`, which is made with the first of
-//! them. It goes when the session ends; what a crash leaves behind goes at the next start.
+//! A session's temporary relations lie in a schema of its own, `pg_temp_N`, which is made with the first of them. It is
+//! [private](crate::privacy) for as long as it can be. It goes when the session ends; what a crash leaves behind goes at the next start.
 
 use std::sync::Arc;
 
@@ -9,11 +9,12 @@ use catalog::{
     Catalog, Descriptor, SchemaDescriptor, TableDescriptor,
     temporary::{SESSION_BITS, TEMP_SCHEMA_PREFIX, process_ids_of},
 };
+use proto::kv::WaitPolicy;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;
-use crate::{Changes, Env, SystemChange, depend::Target};
+use crate::{Changes, Env, SystemChange, depend::Target, privacy::Scope};
 
 /// Drops the temporary relations of this node's sessions that a crash ended: none has any when the process starts.
 #[boxed::future]
@@ -68,13 +69,26 @@ impl Changes<'_> {
             return Ok(schema.clone());
         }
         let schema = Arc::new(SchemaDescriptor::new(self.new_oid().await?, name, self.draft.actor.role));
+        if self.privacy.scope == Scope::Private {
+            self.privacy.schema = Some(schema.oid);
+        }
         self.put(Descriptor::Schema(schema.clone()))?;
         Ok(schema)
+    }
+
+    /// Begins a change of the session's temporary relations.
+    #[boxed::future]
+    pub async fn lock_for_temporary(&mut self) -> SqlResult<()> {
+        if self.lock_unless_private(self.privacy.schema.is_some(), Vec::new(), WaitPolicy::Block).await? {
+            self.read_newest().await?;
+        }
+        Ok(())
     }
 
     /// Drops the session's temporary relations, and the schema too if `schema` says so.
     #[boxed::future]
     pub async fn drop_temporary(&mut self, schema: bool) -> SqlResult<()> {
+        self.lock_for_temporary().await?;
         let name = self.draft.actor.temp_schema.clone();
         self.drop_temporary_schema(&name, schema).await
     }

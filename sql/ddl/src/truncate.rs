@@ -21,7 +21,9 @@ impl Changes<'_> {
             self.draft.add_with_children(*table, *only, &mut all)?;
         }
         let tables = self.with_referencing(all, cascade)?;
-        self.lost = LostShards::for_truncate(self.store.client()).await?;
+        if self.privacy.scope != crate::privacy::Scope::Private {
+            self.lost = LostShards::for_truncate(self.store.client()).await?;
+        }
         for oid in &tables {
             let table = self.draft.table(*oid)?;
             self.check_not_waiting(&table, "TRUNCATE")?;

@@ -7,7 +7,7 @@ use catalog::{
     Catalog, DatabaseDescriptor, Descriptor, RoleDescriptor, SchemaDescriptor,
     rights::{Privileges, Rights},
 };
-use catalog_store::Snapshot;
+use catalog_store::{PrivateCatalog, Snapshot};
 use ddl::Actor;
 use functions::{EvalContext, ObjectNames};
 use futures::future::BoxFuture;
@@ -119,6 +119,7 @@ pub(crate) struct SessionState {
     pub(super) host: Arc<SessionHost>,
     pub(super) block: Block,
     pub(super) txn: Option<Transaction>,
+    pub(super) private: PrivateCatalog,
     /// Where names were looked up before a transaction of the past.
     pub(super) present: Arc<Snapshot>,
     environment: Environment,
@@ -213,6 +214,7 @@ impl Session {
                 host,
                 block,
                 txn: None,
+                private: PrivateCatalog::default(),
                 present,
                 environment,
                 format,
@@ -307,6 +309,7 @@ impl Session {
             self.state.hear_nothing();
             self.drop_temporary_slots().await;
             self.state.host.advisory.end().await;
+            self.state.private.end_session(self.state.engine.store());
             if let Err(error) = self.drop_temporary(true).await {
                 tracing::warn!(%error, "could not drop the temporary relations of a session that ended");
             }
@@ -383,22 +386,33 @@ impl SessionState {
         self.environment.eval.backend_pid
     }
 
+    /// Whether a snapshot is what [`Self::committed_catalog`] would answer, and will do for later statements.
+    pub(super) fn is_current(&self, snapshot: &Arc<Snapshot>) -> bool {
+        self.private.is_current(self.engine.catalog(), snapshot)
+    }
+
+    /// The newest catalog with the session's private objects, without the open transaction's changes.
+    #[boxed::future]
+    pub(super) async fn committed_catalog(&self) -> SqlResult<Arc<Snapshot>> {
+        Ok(self.private.over(self.engine.catalog().get(self.database).await?))
+    }
+
     /// The catalog as the next statement sees it.
     pub(super) async fn snapshot(&mut self) -> SqlResult<Arc<Snapshot>> {
         let snapshot = match self.txn.as_ref().and_then(|txn| txn.own_catalog().cloned()) {
             Some(_) if self.has_own_catalog() => self.planning_catalog().await?,
             Some(past) if self.engine.catalog().has_old_privileges(&past) => {
-                let past = Box::pin(self.engine.catalog().merge(&past)).await?;
+                let past = self.private.over_past(Box::pin(self.engine.catalog().merge(&past)).await?);
                 self.transaction().past = Some(Arc::clone(&past));
                 past
             }
             Some(past) => past,
-            None if self.engine.catalog().is_current(&self.environment.snapshot) => {
+            None if self.is_current(&self.environment.snapshot) => {
                 return Ok(self.environment.snapshot.clone());
             }
             None => match Box::pin(self.kept_catalog()).await? {
                 Some(kept) => kept,
-                None => Box::pin(self.engine.catalog().get(self.database)).await?,
+                None => self.committed_catalog().await?,
             },
         };
         self.host.snapshot.store(snapshot.clone());
@@ -469,7 +483,7 @@ impl SessionState {
     /// The fingerprint of the last environment; good while settings and catalog are the same.
     pub(super) fn fingerprint(&self) -> Option<u64> {
         let current = self.environment.generation == self.host.settings.lock().generation()
-            && self.engine.catalog().is_current(&self.environment.snapshot);
+            && self.is_current(&self.environment.snapshot);
         current.then_some(self.environment.fingerprint)
     }
 

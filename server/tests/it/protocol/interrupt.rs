@@ -263,7 +263,8 @@ fn a_session_that_ends_itself_gets_no_answer() {
 fn temporary_tables_end_with_their_session() {
     let server = Server::start();
     let mut raw = server.session();
-    done(&raw.query("create temp table mine (a int4); insert into mine values (1)"));
+    // Its type makes it known to other sessions.
+    done(&raw.query("create domain shared as int4; create temp table mine (a shared); insert into mine values (1)"));
     let left = "select count(*) from pg_class where relname = 'mine'";
     let mut other = server.session();
     assert_eq!(value(&other.query(left)).as_deref(), Some("1"));
@@ -283,7 +284,7 @@ fn temporary_tables_end_with_their_session() {
 fn temporary_tables_of_killed_sessions_are_gone_after_the_restart() {
     let process = Process::start();
     let mut raw = Raw::session(process.sql);
-    done(&raw.query("create temp table mine (a int4); insert into mine values (1)"));
+    done(&raw.query("create domain shared as int4; create temp table mine (a shared); insert into mine values (1)"));
     process.signal("KILL");
     let (_, directory) = process.wait();
     let process = Process::start_with(directory, &[]);

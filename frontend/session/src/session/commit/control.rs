@@ -198,8 +198,9 @@ impl Session {
                 }
             };
             self.state.forget_past(&txn);
-            let held = self.cancel.hold();
+            let (held, changes) = (self.cancel.hold(), txn.changes.clone());
             let result = txn.commit(&self.state.engine).await;
+            self.state.private.end_transaction(self.state.engine.store(), changes.as_ref().filter(|_| result.is_ok()));
             self.state.host.end_number(result.is_ok());
             self.state.host.end_changes(result.is_ok()).await;
             self.state.host.advisory.end_transaction(0).await;
@@ -243,7 +244,12 @@ impl Session {
     /// Who has cancelled a statement does not wait until all that it has written is removed.
     async fn undo(&mut self, txn: Transaction) {
         self.state.forget_past(&txn);
-        if self.cancel.has_struck() { txn.rollback_soon().await } else { txn.rollback().await }
+        if self.cancel.has_struck() {
+            txn.rollback_soon().await
+        } else {
+            txn.rollback().await
+        }
+        self.state.private.end_transaction(self.state.engine.store(), None);
     }
 
     /// A statement failed.

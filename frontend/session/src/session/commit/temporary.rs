@@ -91,8 +91,11 @@ impl Session {
         }
         let (eval, _) = self.state.environment(&snapshot);
         let actor = self.state.actor(&eval);
-        let Self { state: SessionState { engine, txn: Some(txn), .. }, notices, .. } = self else { return Ok(()) };
-        let mut changes = Changes::begin(engine, txn.for_ddl(), actor, eval, notices).await?;
+        let Self { state: SessionState { engine, txn: Some(txn), private, .. }, notices, .. } = self else {
+            return Ok(());
+        };
+        let mut changes = Changes::begin_unlocked(engine, txn.for_ddl(private), actor, eval, notices).await?;
+        changes.lock_for_temporary().await?;
         changes.drop_tables(&dropped).await?;
         // Some have gone with their parents.
         let left = emptied.into_iter().filter(|(table, _)| changes.draft.catalog.table(*table).is_some());
@@ -112,8 +115,10 @@ impl Session {
         }
         let actor = self.state.actor(&eval);
         self.state.transaction();
-        let Self { state: SessionState { engine, txn: Some(txn), .. }, notices, .. } = self else { return Ok(()) };
-        let mut changes = Changes::begin(engine, txn.for_ddl(), actor, eval, notices).await?;
+        let Self { state: SessionState { engine, txn: Some(txn), private, .. }, notices, .. } = self else {
+            return Ok(());
+        };
+        let mut changes = Changes::begin_unlocked(engine, txn.for_ddl(private), actor, eval, notices).await?;
         changes.drop_temporary(with_schema).await?;
         changes.finish().await?;
         if self.state.block == Block::None { self.commit_transaction().await } else { Ok(()) }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::rows::OwnStorage;
 use bytes::Bytes;
-use catalog_store::sequence::OwnSequence;
+use catalog_store::{PrivateCatalog, sequence::OwnSequence};
 use dml::{Deferral, DeferralMark};
 use notifications::SaidMark;
 use plan::{IsolationLevel, TransactionMode};
@@ -151,10 +151,10 @@ impl Transaction {
     }
 
     /// The parts that DDL works on.
-    pub(crate) fn for_ddl(&mut self) -> ddl::Txn<'_> {
+    pub(crate) fn for_ddl<'t>(&'t mut self, private: &'t PrivateCatalog) -> ddl::Txn<'t> {
         let Self { kv, changes, own_storage, deferral, waiting_triggers, .. } = self;
         let has_waiting = Arc::new(|table| deferral.concerns(table) || waiting_triggers.concerns(table));
-        ddl::Txn { kv, changes, own_storage, has_waiting }
+        ddl::Txn { kv, changes, private, own_storage, has_waiting }
     }
 
     /// The catalog that only this transaction sees.
@@ -292,7 +292,7 @@ impl Transaction {
 
     /// Commits, after announcing catalog changes if there are any. Answers when, if anything was written.
     pub(crate) async fn commit(self, engine: &Engine) -> SqlResult<Option<Timestamp>> {
-        let committed = match self.changes {
+        let committed = match self.changes.filter(|own| own.has_shared_changes()) {
             Some(own) => Box::pin(engine.store().commit_changes(self.kv, &own)).await?,
             None => self.kv.commit().await?,
         };

@@ -1,5 +1,7 @@
 //! PREPARE TRANSACTION, COMMIT PREPARED and ROLLBACK PREPARED in a session.
 
+use std::sync::Arc;
+
 use access::clock::micros_now;
 use bytes::Bytes;
 use catalog::Descriptor;
@@ -84,7 +86,11 @@ impl SessionState {
     async fn changed_catalog(&mut self) -> SqlResult<Option<CatalogChange>> {
         let Some(Transaction { changes: Some(own), kv, .. }) = &mut self.txn else { return Ok(None) };
         let after = self.engine.store().validate(kv, own).await?;
-        CatalogChange::between(&after.committed().catalog, &after.catalog, self.database).map(Some)
+        let before = self.private.over(Arc::clone(after.committed()));
+        if before.private_schema != after.private_schema {
+            return Err(refused("operated on temporary objects"));
+        }
+        CatalogChange::between(&before.catalog, &after.catalog, self.database).map(Some)
     }
 
     /// Prepares the transaction once its row is written.

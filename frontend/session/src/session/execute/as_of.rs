@@ -148,7 +148,7 @@ impl SessionState {
         let now = self.engine.client().timestamp().await?;
         let kept = self.catalog_at(then, now).await?;
         if kept.is_some() {
-            self.present = self.engine.catalog().get(self.database).await?;
+            self.present = self.committed_catalog().await?;
         }
         if let Some(txn) = &mut self.txn {
             txn.past.clone_from(&kept);
@@ -162,7 +162,7 @@ impl SessionState {
         reader.go_back(then, now).await?;
         let past = self.engine.catalog().of_past(self.database, then, &mut reader).await?;
         reader.rollback().await;
-        Ok(past)
+        Ok(past.map(|past| self.private.over_past(past)))
     }
 
     /// Lets the open transaction read at a timestamp.
@@ -171,7 +171,8 @@ impl SessionState {
         self.present = self.host.snapshot.load_full();
         let Some(txn) = &mut self.txn else { return Ok(()) };
         txn.kv.go_back(then, now).await?;
-        txn.past = self.engine.catalog().of_past(database, then, &mut txn.kv).await?;
+        let past = self.engine.catalog().of_past(database, then, &mut txn.kv).await?;
+        txn.past = past.map(|past| self.private.over_past(past));
         Ok(())
     }
 

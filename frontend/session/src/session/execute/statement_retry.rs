@@ -57,7 +57,7 @@ impl SessionState {
 
     /// The same for one part of a statement.
     pub(crate) async fn check_target(&mut self, plan: &Plan, statement: &Statement) -> SqlResult<()> {
-        if self.engine.catalog().is_current(&plan.snapshot) {
+        if self.is_current(&plan.snapshot) {
             return Ok(());
         }
         let committed = Box::pin(self.engine.catalog().committed_version()).await?;

@@ -61,7 +61,10 @@ impl SessionState {
         let Some(txn) = &self.txn else { return false };
         let derived = txn.for_snapshot.as_ref().filter(|derived| Arc::ptr_eq(&derived.usable, snapshot));
         let source = derived.map_or(snapshot, |derived| &derived.source);
-        txn.changes.as_ref().is_none_or(|own| Arc::ptr_eq(own, source)) && self.engine.catalog().is_base_current(source)
+        match &txn.changes {
+            Some(own) => Arc::ptr_eq(own, source) && self.engine.catalog().is_base_current(source),
+            None => self.is_current(source),
+        }
     }
 
     /// The catalog that its next statement is planned against.
@@ -85,7 +88,7 @@ impl SessionState {
     /// The newest catalog with the open transaction's changes; `None` if they conflict with it.
     pub(crate) async fn newest_catalog(&mut self) -> SqlResult<Option<Arc<Snapshot>>> {
         let Some(own) = self.txn.as_mut().and_then(|txn| txn.changes.as_mut()) else {
-            return self.engine.catalog().get(self.database).await.map(Some);
+            return self.committed_catalog().await.map(Some);
         };
         let newest = self.engine.catalog().rebase(own).await?;
         if let Some(newest) = &newest {

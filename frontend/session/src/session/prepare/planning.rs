@@ -108,7 +108,12 @@ impl Session {
         let snapshot = self.state.snapshot_for(&tree).await?;
         let plan = Arc::new(self.state.plan(&tree, declared, snapshot)?);
         let text: Arc<str> = Arc::from(tree.text());
-        let shared = Shared { tree: Some(tree), plan: ArcSwap::new(plan.clone()), shape: OnceLock::new() };
+        let shared = Shared {
+            tree: Some(tree),
+            plan: ArcSwap::new(plan.clone()),
+            private_plan: None.into(),
+            shape: OnceLock::new(),
+        };
         let prepared = Arc::new(Prepared {
             parameters: plan.parameters.iter().map(|parameter| parameter.declared()).collect(),
             fields: self.announced_fields(&plan),
@@ -138,11 +143,16 @@ impl Session {
     ) -> SqlResult<Arc<Plan>> {
         let plan = prepared.shared.plan.load_full();
         let own_changes = self.state.txn.as_ref().is_some_and(|txn| txn.own_catalog().is_some());
-        if !own_changes
-            && self.state.engine.catalog().is_current(&plan.snapshot)
-            && (self.state.fingerprint() == Some(plan.fingerprint) || matches!(plan.work, Work::Empty))
-        {
+        let fits = |plan: &Arc<Plan>| {
+            !own_changes
+                && self.state.is_current(&plan.snapshot)
+                && (self.state.fingerprint() == Some(plan.fingerprint) || matches!(plan.work, Work::Empty))
+        };
+        if fits(&plan) {
             return Ok(plan);
+        }
+        if let Some(private) = prepared.shared.private_plan.load_full().filter(fits) {
+            return Ok(private);
         }
         let Some(tree) = &prepared.shared.tree else { return Ok(plan) };
         let snapshot = self.state.snapshot().await?;
@@ -164,7 +174,10 @@ impl Session {
         };
         // Others take over the columns with the plan.
         if !own_changes && plan.snapshot.is_stable() && names(&plan.fields) == names(&prepared.fields) {
-            prepared.shared.plan.store(plan.clone());
+            match plan.snapshot.private_schema {
+                None => prepared.shared.plan.store(plan.clone()),
+                Some(_) => prepared.shared.private_plan.store(Some(plan.clone())),
+            }
         }
         Ok(plan)
     }
@@ -186,7 +199,7 @@ impl SessionState {
         }
         let key = PlanKey::new(sql, declared, self.fingerprint()?);
         let known = self.engine.plans().get(&key)?;
-        self.engine.catalog().is_current(&known.shared.plan.load().snapshot).then_some(known)
+        self.is_current(&known.shared.plan.load().snapshot).then_some(known)
     }
 
     /// The cached preparation of a text, or of one that differs only in some literals.
@@ -209,7 +222,8 @@ impl SessionState {
     async fn empty_statement(&mut self) -> SqlResult<Arc<Prepared>> {
         let snapshot = self.snapshot().await?;
         let plan = Plan::of_part(Statement::Nothing { tag: "" }, Work::Empty, snapshot);
-        let shared = Shared { tree: None, plan: ArcSwap::from_pointee(plan), shape: OnceLock::new() };
+        let shared =
+            Shared { tree: None, plan: ArcSwap::from_pointee(plan), private_plan: None.into(), shape: OnceLock::new() };
         Ok(Arc::new(Prepared {
             parameters: Vec::new(),
             fields: None,

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use access::handover::before_freeing;
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use executable::Plan;
 use parser::Shape;
 use plan::{Field, Statement};
@@ -91,6 +91,8 @@ pub(crate) struct Shared {
     /// `None` for an empty statement.
     pub(crate) tree: Option<parser::Parsed>,
     pub(crate) plan: ArcSwap<Plan>,
+    /// That of the last session with a private catalog, which must not displace everybody else's.
+    pub(crate) private_plan: ArcSwapOption<Plan>,
     /// What it says apart from constants, once it has run.
     pub(crate) shape: OnceLock<Option<Shape>>,
 }

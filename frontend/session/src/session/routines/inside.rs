@@ -40,7 +40,7 @@ impl Session {
         let same = match self.state.txn.as_ref().and_then(|txn| txn.own_catalog()) {
             Some(_) if self.state.has_own_catalog() => self.state.is_own_catalog(&inner.snapshot),
             Some(own) => Arc::ptr_eq(own, &inner.snapshot) && !self.state.engine.catalog().has_old_privileges(own),
-            None => self.state.engine.catalog().is_current(&inner.snapshot),
+            None => self.state.is_current(&inner.snapshot),
         };
         same.then(|| Arc::clone(inner))
     }

@@ -88,6 +88,7 @@ impl Check {
         let (caller, _) = session.state.environment(&own);
         let store = session.state.engine.store();
         let (reader, committed) = CheckReader::open(store, own.database.oid, keys_per_second).await?;
+        let committed = session.state.private.over_past(committed);
         if committed.catalog.owner_of(relation).is_none() && own.catalog.owner_of(relation).is_some() {
             let message = "cannot check a relation whose creation is not committed";
             let is_new = own.committed().catalog.owner_of(relation).is_none();

@@ -29,11 +29,16 @@ pub(crate) struct RemainingWork {
 impl Session {
     /// Begins to change the catalog in the session's transaction.
     pub(crate) async fn changes(&mut self, eval: &EvalContext) -> SqlResult<Changes<'_>> {
+        self.unlocked_changes(eval).await?.locked().await
+    }
+
+    /// As [`Changes::begin_unlocked`].
+    pub(crate) async fn unlocked_changes(&mut self, eval: &EvalContext) -> SqlResult<Changes<'_>> {
         let actor = self.state.actor(eval);
         self.state.transaction();
-        let Self { state: SessionState { engine, txn, .. }, notices, .. } = self;
+        let Self { state: SessionState { engine, txn, private, .. }, notices, .. } = self;
         let txn = txn.as_mut().expect("the transaction was begun");
-        Changes::begin(engine, txn.for_ddl(), actor, eval.clone(), notices).await
+        Changes::begin_unlocked(engine, txn.for_ddl(private), actor, eval.clone(), notices).await
     }
 
     /// TRUNCATE with the triggers of its tables.
@@ -131,9 +136,10 @@ impl Session {
         let At { snapshot: bound, eval, .. } = at;
         let actor = self.state.actor(eval);
         self.state.transaction();
-        let Self { state: SessionState { engine, txn, host, .. }, notices, trigger_state, routines, .. } = self;
+        let Self { state: SessionState { engine, txn, host, private, .. }, notices, trigger_state, routines, .. } =
+            self;
         let txn = txn.as_mut().expect("the transaction was begun");
-        let mut changes = Changes::begin(engine, txn.for_ddl(), actor, eval.clone(), notices).await?;
+        let mut changes = Changes::begin_unlocked(engine, txn.for_ddl(private), actor, eval.clone(), notices).await?;
         changes.own_sequences = Some(ddl::SessionSequences { own: &host.own_sequences, snapshot: &host.snapshot });
         ddl::check_not_in_use(ddl, &trigger_state.changing, &changes.draft.catalog)?;
         let locked = changes.lock_named(ddl).await?;

@@ -85,7 +85,7 @@ impl Session {
         if found.is_empty() {
             return Ok(());
         }
-        let mut changes = self.changes(eval).await?;
+        let mut changes = self.unlocked_changes(eval).await?;
         changes.draft.actor.lock_timeout_ms = VACUUM_WAIT_MS;
         let oids: Vec<_> = found.iter().map(|(table, _)| table.oid).collect();
         match changes.lock_for_maintenance(&oids, WaitPolicy::Block).await {
@@ -121,7 +121,7 @@ impl Session {
             let collected = statistics::collect(txn, &table, bind, &owner.eval, &self.cancel).await?;
             found.push((table, collected));
         }
-        let mut changes = self.changes(eval).await?;
+        let mut changes = self.unlocked_changes(eval).await?;
         let oids: Vec<_> = found.iter().map(|(table, _)| table.oid).collect();
         changes.lock_for_maintenance(&oids, WaitPolicy::Block).await?;
         for (table, statistics) in found {
