@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use catalog::{Catalog, Descriptor, Difference, TableDescriptor};
+use catalog::{Catalog, ColumnDescriptor, ColumnId, Descriptor, Difference, TableDescriptor};
 use catalog_store::{
     Footprint, LockClass, changed_concurrently, descriptor_lock, prepared_transactions, private::stored_under,
     reserved_ids,
@@ -13,7 +13,7 @@ use catalog_store::{
 use plan::{AlterTable, Ddl};
 use proto::{ClusterVersion, LockedObject, ObjectMode, ObjectModes, kv::WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{Oid, SqlType};
 
 use crate::{Changes, lock_modes::locked_relations, privacy::Scope};
 
@@ -41,8 +41,10 @@ fn foreseen(ddl: &Ddl, catalog: &Catalog) -> SqlResult<Footprint> {
     else {
         return Ok(Footprint::default());
     };
-    // Any change of the columns has these locks.
-    let new = Descriptor::Table(Arc::new(TableDescriptor { columns: Vec::new(), ..TableDescriptor::clone(table) }));
+    // Whatever the new column is, it has the locks of one that refers to nothing.
+    let mut new = TableDescriptor { next_column: table.next_column + 1, ..TableDescriptor::clone(table) };
+    new.columns.push(ColumnDescriptor::new(ColumnId(table.next_column), "", SqlType::new(Oid::INT4)));
+    let new = Descriptor::Table(Arc::new(new));
     Footprint::of(&[Difference { oid: table.oid, old: Some(old), new: Some(&new) }], catalog)
 }
 

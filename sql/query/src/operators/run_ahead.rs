@@ -13,6 +13,7 @@ use optimizer::{
     expr::{calls_routine, is_volatile, rewrite_rel},
     ir::{Node, Rel},
 };
+use telemetry::round_trips;
 
 use super::apply::{OuterRow, Subplan};
 
@@ -45,7 +46,7 @@ impl RunAhead {
         enough: usize,
     ) -> Vec<Option<SendableRecordBatchStream>> {
         debug_assert!(rows.len() <= ROWS_MAX);
-        let runs: Vec<_> = rows.into_iter().map(|row| small_result(plan, row, enough)).collect();
+        let runs: Vec<_> = rows.into_iter().map(|row| round_trips::fork(small_result(plan, row, enough))).collect();
         let results = join_all(runs).await;
         if results.iter().flatten().count() * 2 < results.len() {
             self.0.store(false, Ordering::Relaxed);
