@@ -109,6 +109,7 @@ SHAPES = [
     shape("UPDATE of a unique column", 7, "UPDATE accounts SET email = {first} || '.' || id WHERE id <= {rows}"),
     shape("UPDATE with an audit trigger", 8, "UPDATE audited SET n = n + 1 WHERE id <= {rows}"),
     shape("a pipeline of INSERTs", 6, "INSERT INTO orders VALUES (%s, 7, 0)", is_pipeline=True),
+    shape("a pipeline of UPDATEs", 6, f"{ADD} = $1::int % {ROWS} + 1", is_pipeline=True),
     shape(
         "a PL/pgSQL loop of INSERTs",
         6,
@@ -136,7 +137,7 @@ SHAPES = [
         "DROP TABLE scratch",
     ),
     shape("CREATE TABLE", 8, "CREATE TABLE t{first} (id serial PRIMARY KEY, name text UNIQUE)"),
-    shape("ADD COLUMN", 14, "ALTER TABLE t{first} ADD COLUMN more int", setup="CREATE TABLE t{first} (id int PRIMARY KEY)"),
+    shape("ADD COLUMN", 14, "ALTER TABLE counters ADD COLUMN more{first} int"),
 ]
 
 _firsts = itertools.count(10 * ROWS, ROWS)
@@ -166,11 +167,26 @@ def counted(connection: psycopg.Connection, work: Callable[[], object]) -> tuple
     return count() - before, seconds
 
 
+def send_at_once(connection: psycopg.Connection, sql: str, keys: range) -> None:
+    """A pipeline in one write, as a JDBC batch is. `executemany` sends each run by itself, and the server keeps up with that."""
+    raw = connection.pgconn
+    raw.enter_pipeline_mode()
+    for key in keys:
+        raw.send_query_params(sql.encode(), [str(key).encode()])
+    raw.pipeline_sync()
+    while (result := raw.get_result()) is None or result.status != psycopg.pq.ExecStatus.PIPELINE_SYNC:
+        assert result is None or result.command_tuples == 1, result.error_message
+    raw.exit_pipeline_mode()
+
+
 def run(connection: psycopg.Connection, shape: Shape, rows: int) -> tuple[int, float]:
     first = next(_firsts)
     keys = {"first": first, "last": first + rows - 1, "rows": rows}
 
     def work() -> None:
+        if shape.is_pipeline and "$1" in shape.statements[0]:
+            send_at_once(connection, shape.statements[0], range(first, first + rows))
+            return
         if shape.is_pipeline:
             connection.cursor().executemany(shape.statements[0].encode(), [[first + at] for at in range(rows)])
             return

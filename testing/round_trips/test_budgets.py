@@ -2,16 +2,11 @@
 
 import pytest
 import shapes
-from servers import Node, cluster
+from servers import Node, cluster, eventually
 
 RUNS = 5
-# Shapes that miss their budget, with the most that they may take until they meet it. The test fails once one does.
-OVER_BUDGET = {
-    "SKIP LOCKED: marking a job, found by an index": 6,
-    "a temporary table": 50,
-    "CREATE TABLE": 30,
-    "ADD COLUMN": 30,
-}
+# Shapes that miss their budget on sharded tables, with the most that they may take until they meet it. The test fails once one does.
+OVER_BUDGET = {"CREATE TABLE": 25}
 
 
 @pytest.fixture(scope="module")
@@ -38,12 +33,37 @@ def fewest(connection, shape, rows, enough=0):
 @pytest.mark.parametrize("shape", shapes.SHAPES, ids=lambda shape: shape.name)
 def test_a_shape_is_within_its_budget(connection, shape):
     count = fewest(connection, shape, 50)
-    if shape.name in OVER_BUDGET:
+    if shape.name in OVER_BUDGET and connection.execute("SHOW sharddb.default_shards").fetchone()[0] != "1":
         assert shape.budget < count <= OVER_BUDGET[shape.name]
         pytest.xfail(f"{count} round trips, with a budget of {shape.budget}")
     assert 0 < count <= shape.budget
     if shape.has_rows:
         assert fewest(connection, shape, 500, enough=count + 3) <= count + 3
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT g, (SELECT n FROM counters WHERE id <= g ORDER BY id DESC LIMIT 1) FROM series",
+        "SELECT g, n FROM series LEFT JOIN LATERAL (SELECT n FROM counters WHERE id <= g ORDER BY id DESC LIMIT 1) c ON true",
+    ],
+)
+def test_the_runs_of_a_correlated_subquery_share_their_round_trips(connection, query):
+    # The window keeps the query from the row interpreter.
+    series = "WITH series AS (SELECT row_number() OVER ()::int - 1 AS g FROM generate_series(1, 200))"
+    stored, rows = dict(connection.execute("SELECT id, n FROM counters")), []
+    count = shapes.counted(connection, lambda: rows.extend(connection.execute(f"{series} {query} ORDER BY g")))[0]
+    assert rows == [(g, stored[max(below)] if (below := [id for id in stored if id <= g]) else None) for g in range(200)]
+    assert count <= 8
+
+
+def test_a_pipeline_keeps_no_lock_on_a_row_that_it_does_not_change(gateway, connection):
+    update = "UPDATE counters SET n = n WHERE id = %s::int AND id %% 2 = 0"
+    free = "SELECT array_agg(id) FROM (SELECT id FROM counters WHERE id <= 20 ORDER BY id FOR UPDATE SKIP LOCKED) free"
+    with connection.transaction(), connection.cursor() as cursor:
+        cursor.executemany(update, [[key] for key in range(1, 21)])
+        assert cursor.rowcount == 10
+        eventually("the odd rows are free", lambda: gateway.value(free, connection.info.dbname) == list(range(1, 21, 2)))
 
 
 def test_explain_and_pg_stat_statements_show_the_count(connection):
