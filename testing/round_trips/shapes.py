@@ -4,6 +4,7 @@ test_budgets.py asserts the budgets, and bench/round_trips confirms the counts b
 """
 
 import itertools
+import select
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -174,7 +175,14 @@ def send_at_once(connection: psycopg.Connection, sql: str, keys: range) -> None:
     for key in keys:
         raw.send_query_params(sql.encode(), [str(key).encode()])
     raw.pipeline_sync()
-    while (result := raw.get_result()) is None or result.status != psycopg.pq.ExecStatus.PIPELINE_SYNC:
+    while True:
+        # A wait inside of libpq would stop the other threads, which may be carrying the links.
+        while (is_sending := raw.flush()) or raw.is_busy():
+            select.select([raw.socket], [raw.socket] * is_sending, [])
+            raw.consume_input()
+        result = raw.get_result()
+        if result is not None and result.status == psycopg.pq.ExecStatus.PIPELINE_SYNC:
+            break
         assert result is None or result.command_tuples == 1, result.error_message
     raw.exit_pipeline_mode()
 
