@@ -38,7 +38,6 @@ struct Said {
 
 impl Peers {
     pub(crate) fn new(nodes: Nodes, directory: PathBuf, identity: NodeIdentity, token: JoinToken) -> Self {
-        suit(&identity);
         let (said, idleness) = Default::default();
         Self { nodes, directory, identity: Mutex::new(identity), said, token: Mutex::new(token), idleness }
     }
@@ -153,13 +152,6 @@ impl Said {
     }
 }
 
-/// A node among others has many groups (see [`system::use_small_pages`]).
-fn suit(identity: &NodeIdentity) {
-    if !identity.nodes.is_empty() {
-        system::use_small_pages();
-    }
-}
-
 impl node::Peers for Peers {
     fn known(&self) -> Vec<u64> {
         self.identity.lock().nodes.iter().map(|node| node.id).collect()
@@ -186,7 +178,6 @@ impl node::Peers for Peers {
         let others = records.into_iter().filter(|record| record.id != own);
         identity.nodes = others.map(|record| KnownNode { id: record.id, rpc_addr: record.rpc_addr }).collect();
         identity.meta_members = meta_members;
-        suit(&identity);
         if let Err(error) = identity.save(&self.directory) {
             tracing::warn!(%error, "could not note where the other nodes are");
         }
