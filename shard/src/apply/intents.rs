@@ -1,9 +1,6 @@
 //! Writing and resolving intents.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, atomic::Ordering},
-};
+use std::sync::{Arc, atomic::Ordering};
 
 use bytes::Bytes;
 use prost::Message;
@@ -17,15 +14,12 @@ use storage::{Cf, Span};
 use super::machine::{Effect, Run, failed, fatal};
 use crate::{local, mvcc};
 
-/// The most that an intent takes beside its key, primary and value: three numbers and two lengths, each with a tag.
-const INTENT_BYTES: usize = 48;
 /// Adjacent intents from which one range deletion removes them. Many small ones would slow the engine's reads.
 const RANGE_DELETION_MIN: usize = 1024;
 
 impl Run<'_> {
     /// Writes intents, and the pending record when this shard holds the primary. Refused once the transaction is aborted.
     pub(super) fn intent(&mut self, command: kv::IntentCommand) -> Result<response::Body, Fatal> {
-        self.settle()?;
         let mark = (TxnId(command.txn), Timestamp(command.prepare_ts));
         self.shared.marks.note_applied(command.prepare_ts);
         self.shared.large.note_writes(&command.writes);
@@ -62,33 +56,18 @@ impl Run<'_> {
     /// all: its commit timestamp follows from those that stand, whoever looks and whenever.
     fn put_intents(&mut self, command: &kv::IntentCommand, own: Vec<(usize, kv::Intent)>) -> u64 {
         let mut min_commit_ts = if command.staged { 0 } else { command.prepare_ts };
-        // Written twice in one command, a key still has one intent.
-        let is_ascending = command.writes.is_sorted_by(|a, b| a.key < b.key);
-        let mut new = BTreeSet::new();
         let mut standing = own.into_iter().peekable();
-        // A batch that grows as it is filled copies large values again and again.
-        let size = |write: &kv::Write| {
-            write.key.len() + command.primary.len() + write.value.as_ref().map_or(0, Bytes::len) + INTENT_BYTES
-        };
-        self.batch().reserve(command.writes.len(), command.writes.iter().map(size).sum());
-        let mut encoded = Vec::new();
         for (at, write) in command.writes.iter().enumerate() {
             let own = standing.next_if(|(place, _)| *place == at).map(|(_, intent)| intent);
             assert!(own.as_ref().is_none_or(|own| own.txn == command.txn), "a key has at most one intent");
-            if own.is_none() && (is_ascending || new.insert(write.key.clone())) {
-                self.intents_added.push(write.key.clone());
-            }
             let prepare_ts = own.as_ref().map_or(command.prepare_ts, |intent| intent.prepare_ts);
             min_commit_ts = min_commit_ts.max(prepare_ts);
-            if own.is_some_and(|own| command.staged || own.batch > command.batch) {
+            if own.as_ref().is_some_and(|own| command.staged || own.batch > command.batch) {
                 continue;
             }
             let (primary, value) = (command.primary.clone(), write.value.clone());
             let intent = kv::Intent { txn: command.txn, primary, prepare_ts, value, batch: command.batch };
-            encoded.clear();
-            encoded.reserve(intent.encoded_len());
-            intent.encode(&mut encoded).expect("a vector has room");
-            self.batch().put(Cf::Intents, &write.key[..], &encoded);
+            self.intents.put(write.key.clone(), own.is_some(), intent);
         }
         min_commit_ts
     }
@@ -137,33 +116,32 @@ impl Run<'_> {
 
     /// Whether the primary was written since the transaction set out to commit. If by itself, this is a late copy of its
     /// prepare, its record is forgotten already, and it must not be committed once more.
-    fn is_written_since(&self, command: &kv::IntentCommand) -> Result<bool, Fatal> {
+    fn is_written_since(&mut self, command: &kv::IntentCommand) -> Result<bool, Fatal> {
+        self.settle_versions(&command.primary)?;
         let newest = mvcc::newest(self.shared.engine.as_ref(), &command.primary).map_err(fatal)?;
         Ok(newest.is_some_and(|newest| newest.commit_ts.0 > command.min_commit_ts))
     }
 
     /// Turns a transaction's intents into versions, or removes them. Answers what is left of the last span.
     pub(super) fn resolve(&mut self, command: kv::ResolveCommand) -> Result<response::Body, Fatal> {
-        self.settle()?;
         let commit = command.commit.then_some(Timestamp(command.commit_ts));
         self.shared.marks.note_applied(command.commit_ts);
-        for key in command.keys.iter().collect::<BTreeSet<_>>() {
+        for key in &command.keys {
             if let Some(intent) = self.read_intent(key)?.filter(|intent| intent.txn == command.txn) {
                 self.commit_intent(key, &intent, commit);
-                self.batch().delete(Cf::Intents, key);
-                self.intents_removed.push(key.clone());
+                self.intents.remove(key.clone());
             }
         }
         let mut rest = Bytes::new();
         for span in &command.spans {
-            // So that no intent is resolved twice.
+            // A span is read and changed in the engine, past the write set.
             self.settle()?;
             rest = self.resolve_span(span, &command, commit)?;
+            self.settle()?;
         }
         self.forget_kept(&command);
         if command.forget_record {
-            let key = local::record(&command.primary, TxnId(command.txn));
-            self.batch().delete(Cf::Local, key);
+            self.records.remove(local::record(&command.primary, TxnId(command.txn)));
         }
         self.after(Effect::Resolved(TxnId(command.txn)));
         Ok(response::Body::Resolve(kv::ResolveResult { rest }))
@@ -206,6 +184,9 @@ impl Run<'_> {
     }
 
     pub(super) fn read_intent(&self, key: &[u8]) -> Result<Option<kv::Intent>, Fatal> {
+        if let Some(unwritten) = self.intents.get(key) {
+            return Ok(unwritten.cloned());
+        }
         if !self.shared.intents.may_have(key) {
             return Ok(None);
         }

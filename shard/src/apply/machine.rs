@@ -17,9 +17,13 @@ use proto::{
     kv::{self, command, failure, response},
 };
 use raft::{Capture, Committed, Fatal, StateMachine};
-use storage::{Batch, Cf, Engine, Span};
+use storage::{Batch, Cf, Engine, Operation, Span};
 use tokio::sync::Notify;
 
+use super::{
+    range, snapshot,
+    write_set::{Difference, WriteSet},
+};
 use crate::{
     columnar::ColumnarCache,
     histogram::{Buckets, Histogram},
@@ -38,6 +42,9 @@ use crate::{
 
 /// About what a version takes beside key and value.
 const VERSION_BYTES: usize = 16;
+
+/// From this size on a run's writes go out before its next command. Their latches and locks wait for that.
+const UNWRITTEN_BYTES_MAX: usize = 256 << 10;
 
 /// What the applying side and the serving side of a replica share.
 pub(crate) struct Shared {
@@ -100,9 +107,12 @@ pub(super) struct Run<'a> {
     batch: Batch,
     /// Once written: whose marks and locks go.
     effects: Vec<Effect>,
-    /// Keys that get their first intent by the batch, and keys whose intent it removes.
-    pub(super) intents_added: Vec<Bytes>,
+    pub(super) intents: WriteSet<Bytes, kv::Intent>,
+    pub(super) records: WriteSet<Vec<u8>, kv::TxnStatus>,
+    /// Keys whose intents the batch removes already.
     pub(super) intents_removed: Vec<Bytes>,
+    /// Bytes of the commands since the last write.
+    command_bytes: usize,
 }
 
 /// What follows once a command's writes can be read.
@@ -211,8 +221,8 @@ impl Machine {
 
 impl<'a> Run<'a> {
     fn new(shared: &'a Shared, position: Bytes) -> Self {
-        let (batch, effects, intents_added, intents_removed) = Default::default();
-        Self { shared, position, batch, effects, intents_added, intents_removed }
+        let (batch, effects, intents, records, intents_removed, command_bytes) = Default::default();
+        Self { shared, position, batch, effects, intents, records, intents_removed, command_bytes }
     }
 
     /// The batch to add to.
@@ -222,9 +232,13 @@ impl<'a> Run<'a> {
 
     /// Writes what there is, so that it can be read.
     pub(super) fn settle(&mut self) -> Result<(), Fatal> {
-        let adds_intents = !self.intents_added.is_empty();
+        self.command_bytes = 0;
+        self.records.drain_into(&mut self.batch, Cf::Local);
+        let Difference { added, removed } = self.intents.drain_into(&mut self.batch, Cf::Intents);
+        self.intents_removed.extend(removed);
+        let adds_intents = !added.is_empty();
         if adds_intents {
-            self.shared.intents.add(std::mem::take(&mut self.intents_added));
+            self.shared.intents.add(added);
         }
         if !self.batch.is_empty() {
             let batch = Arc::new(std::mem::take(&mut self.batch));
@@ -264,6 +278,13 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
+    /// The same if that includes a version of a key.
+    pub(super) fn settle_versions(&mut self, key: &[u8]) -> Result<(), Fatal> {
+        let is_version =
+            |operation| matches!(operation, Operation::Put(Cf::Data, version, _) if version.starts_with(key));
+        if self.batch.operations().any(is_version) { self.settle() } else { Ok(()) }
+    }
+
     pub(super) fn after(&mut self, effect: Effect) {
         self.effects.push(effect);
     }
@@ -296,6 +317,10 @@ impl<'a> Run<'a> {
             return Ok(failed(stale(&range)));
         }
         drop(range);
+        if self.command_bytes.max(self.batch.bytes()) >= UNWRITTEN_BYTES_MAX {
+            self.settle()?;
+        }
+        self.command_bytes += bytes.len();
         for resolve in command.resolutions {
             self.resolve_any(resolve)?;
         }
@@ -364,7 +389,6 @@ impl<'a> Run<'a> {
         if !self.shared.has_aborts.load(Ordering::SeqCst) {
             return Ok(false);
         }
-        self.settle()?;
         Ok(self.read_record(&local::record(&first.key, txn))?.is_some())
     }
 }
@@ -423,8 +447,6 @@ impl StateMachine for Machine {
         restored
     }
 }
-
-use super::{range, snapshot};
 
 /// A failure of the volume: the replica cannot go on.
 pub(super) fn fatal(error: storage::Error) -> Fatal {

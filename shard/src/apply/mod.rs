@@ -1,8 +1,8 @@
 //! Applying the log: a pure function of the shard's state and the command.
 //!
-//! Commands change the engine through one batch for each run of commands; a command that has to read what an earlier one of
-//! the run wrote makes the run's batch go out first. Every command can be applied again: after a crash the log is replayed
-//! from the stored position, which is written with the last batch of a run.
+//! Commands change the engine through one batch for each run of commands. They read single intents and records through the run's
+//! [write sets](write_set); a command that has to read anything else that the run wrote makes the batch go out first. Every command can
+//! be applied again: after a crash the log is replayed from the stored position, which is written with the last batch of a run.
 //!
 //! # Invariants
 //! * A key has at most one intent.
@@ -17,6 +17,7 @@ mod range;
 mod records;
 mod replicated_locks;
 mod snapshot;
+mod write_set;
 
 pub(crate) use machine::{Machine, Shared};
 pub(crate) use records::is_swept;

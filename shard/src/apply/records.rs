@@ -20,7 +20,6 @@ impl Run<'_> {
     /// Writes the outcome unless one is written; answers the one that holds. A missing record can only be aborted: the
     /// coordinator's own commit finds the record it made, unless somebody aborted the transaction and cleaned up.
     pub(super) fn decide(&mut self, command: kv::DecideCommand) -> Result<response::Body, Fatal> {
-        self.settle()?;
         let key = local::record(&command.primary, TxnId(command.txn));
         let present = self.read_record(&key)?;
         let stands = |status: &kv::TxnStatus| {
@@ -55,7 +54,6 @@ impl Run<'_> {
     /// Looks for a staged transaction's intents and sees to it that those missing never come. A record that says aborted,
     /// where the missing intent would be, tells a late prepare; it lies in the key's range and goes the way of all records.
     pub(super) fn bar(&mut self, command: kv::BarCommand) -> Result<response::Body, Fatal> {
-        self.settle()?;
         let mut found = kv::FoundIntents { all: true, highest_ts: 0 };
         for key in &command.keys {
             let intent = self.read_intent(key)?.filter(|intent| intent.txn == command.txn);
@@ -77,7 +75,8 @@ impl Run<'_> {
         Ok(response::Body::FoundIntents(found))
     }
 
-    fn committed_in_one_phase(&self, command: &kv::DecideCommand) -> Result<Option<kv::TxnStatus>, Fatal> {
+    fn committed_in_one_phase(&mut self, command: &kv::DecideCommand) -> Result<Option<kv::TxnStatus>, Fatal> {
+        self.settle_versions(&command.primary)?;
         let txn = TxnId(command.txn);
         let found = mvcc::signed_by(self.shared.engine.as_ref(), &command.primary, txn).map_err(fatal)?;
         let state = txn_status::State::Committed.into();
@@ -86,7 +85,6 @@ impl Run<'_> {
 
     /// Extends the lease of a pending transaction; nothing happens to a decided or unknown one.
     pub(super) fn heartbeat(&mut self, command: kv::HeartbeatCommand) -> Result<response::Body, Fatal> {
-        self.settle()?;
         let key = local::record(&command.primary, TxnId(command.txn));
         if let Some(present) = self.read_record(&key)?
             && present.state() == txn_status::State::Pending
@@ -108,7 +106,7 @@ impl Run<'_> {
             let key = local::record(&name.primary, TxnId(name.txn));
             let status = self.read_record(&key)?;
             if status.is_some_and(|status| is_swept(&status, before)) {
-                self.batch().delete(Cf::Local, key);
+                self.records.remove(key);
             }
         }
         self.settle()?;
@@ -121,10 +119,13 @@ impl Run<'_> {
         let is_open = present.is_none_or(|present| present.state() == txn_status::State::Pending);
         assert!(is_open, "a record that says committed or aborted never changes");
         assert!(present.is_some() || status.state() != txn_status::State::Committed, "only a pending record commits");
-        self.batch().put(Cf::Local, key, status.encode_to_vec());
+        self.records.put(key, present.is_some(), status.clone());
     }
 
     pub(super) fn read_record(&self, key: &[u8]) -> Result<Option<kv::TxnStatus>, Fatal> {
+        if let Some(unwritten) = self.records.get(key) {
+            return Ok(unwritten.cloned());
+        }
         let stored = self.shared.engine.get(Cf::Local, key).map_err(fatal)?;
         let decode = |bytes: Vec<u8>| kv::TxnStatus::decode(&bytes[..]);
         stored
