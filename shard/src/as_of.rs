@@ -16,8 +16,7 @@ use crate::{
     replica::{Failure, Replica, read_failure},
 };
 
-/// How long a reader waits for a replica to apply the log up to where the timestamp was closed: a quiet follower hears of the
-/// last commits some fifty milliseconds later. After that the leader is asked.
+/// How long a reader waits for a replica to apply the log up to where the timestamp was closed. After that the leader is asked.
 const LAG_MAX: Duration = Duration::from_millis(300);
 
 impl Replica {

@@ -31,7 +31,9 @@ impl Replica {
         let span = self.range().span.unwrap_or_default();
         self.settle(&span, Timestamp(close.ts)).await?;
         self.check_still(at)?;
-        Ok(kv::Closed { index: self.group.applied() })
+        let index = self.group.applied();
+        self.group.flush_appends();
+        Ok(kv::Closed { index })
     }
 
     /// Waits until the log is applied up to a position; answers whether it is.

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// How long a resolution waits. Meanwhile scans merge its intents into what they read.
-const WAIT: Duration = Duration::from_millis(40);
+const WAIT: Duration = Duration::from_millis(150);
 /// Resolutions that wait at once, and so in one entry. A further one is proposed at once, and carries them.
 const QUEUED_MAX: usize = 64;
 

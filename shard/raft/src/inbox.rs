@@ -99,6 +99,7 @@ impl Inbox {
         if view.leads(replica.node()) && lease.forfeited() > term {
             lease.reclaim(term);
         }
+        replica.channel.flush.notify_waiters();
         replica.raft.trigger().heartbeat().await.map_err(io::Error::other)
     }
 

@@ -6,7 +6,7 @@
 //!
 //! Does not: know what commands mean; read the state machines' data.
 
-mod commit_notices;
+mod append_batching;
 mod compaction;
 mod election;
 mod env;

@@ -10,11 +10,7 @@ use std::{
     time::Duration,
 };
 
-use futures::{
-    FutureExt, Stream, StreamExt,
-    future::BoxFuture,
-    stream::{self, BoxStream},
-};
+use futures::{FutureExt, Stream, StreamExt, future::BoxFuture, stream::BoxStream};
 use openraft::{
     EmptyNode, RaftNetworkFactory, RaftNetworkV2,
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
@@ -24,9 +20,10 @@ use openraft::{
 use parking_lot::Mutex;
 use prost::Message;
 use proto::raft::{Transfer, message::Body};
+use tokio::{sync::Notify, time::Instant};
 
 use crate::{
-    commit_notices::without_needless,
+    append_batching::{Batcher, Follower},
     compaction::Holds,
     exchange::{Exchange, Lane, Lost},
     host::Host,
@@ -74,14 +71,16 @@ pub(crate) struct Channel {
     /// The leave to be elected that a leader gave, and the term of that election.
     pub(crate) leave: Mutex<Option<(Transfer, u64)>>,
     pub(crate) holds: Holds,
+    /// Has the appends sent that wait for others to be merged with.
+    pub(crate) flush: Arc<Notify>,
 }
 
 impl Channel {
     pub(crate) fn new(group: GroupId, host: Arc<Host>) -> Arc<Self> {
         let exchange = Exchange::new(group, Arc::clone(&host), host.random() >> 1);
         let (lease, leave, has_past) = (Lease::default(), Mutex::default(), host.log.vote(group).is_some());
-        let (troubled, holds) = Default::default();
-        Arc::new(Self { group, host, exchange, lease, troubled, has_past, leave, holds })
+        let (troubled, holds, flush) = Default::default();
+        Arc::new(Self { group, host, exchange, lease, troubled, has_past, leave, holds, flush })
     }
 
     /// Has the ticker tell followers how far the log is committed.
@@ -182,11 +181,19 @@ impl RaftNetworkV2<Types> for Link {
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         let (link, in_bulk) = (self.clone(), Arc::default());
-        let channel = Arc::clone(&self.channel);
-        let appends = without_needless(input, move || channel.note_loss()).map(move |(request, replaced)| {
-            link.append(&request, &in_bulk).map(move |answer| stream::iter(replaced.answers(answer)))
-        });
-        let answers = appends.buffered(APPENDS_IN_FLIGHT_MAX).flatten();
+        let (channel, follower) = (Arc::clone(&self.channel), Arc::<Mutex<Follower>>::default());
+        let flush = Arc::clone(&channel.flush);
+        let appends =
+            Batcher::stream(input, Arc::clone(&follower), flush, move || channel.note_loss()).map(move |request| {
+                let (follower, last, sent) =
+                    (Arc::clone(&follower), request.entries.last().map(|entry| entry.log_id), Instant::now());
+                link.append(&request, &in_bulk).inspect(move |answer| {
+                    if let (Ok(Ok(_)), Some(last)) = (answer, last) {
+                        follower.lock().note_answer(last, sent.elapsed());
+                    }
+                })
+            });
+        let answers = appends.buffered(APPENDS_IN_FLIGHT_MAX);
         let mut matched = None;
         let answers = answers.map(move |answer| plausible(&mut matched, answer));
         Box::pin(async move { Ok(answers.boxed() as BoxStream<'s, _>) })

@@ -104,6 +104,11 @@ impl Group {
         let _enqueued = self.replica().enqueue(Job::Assert);
     }
 
+    /// Sends followers the entries and the commit index that are held for batching, because somebody waits for them.
+    pub fn flush_appends(&self) {
+        self.replica().channel.flush.notify_waiters();
+    }
+
     async fn change(&self, change: ChangeMembers<u64, EmptyNode>) -> Result<(), Error> {
         match self.raft().change_membership(change, false).await {
             Ok(_) => Ok(()),

@@ -151,12 +151,17 @@ impl Replica {
         let mut changes = self.raft.server_metrics();
         let metrics = self.raft.metrics();
         let mut applied_terms = self.machine.applied_terms();
-        let mut shared = BTreeSet::new();
+        let (mut shared, mut known) = (BTreeSet::new(), None);
         loop {
             let now = changes.borrow_and_update().clone();
             let term = applied_terms.borrow_and_update().newest;
-            self.note(&now, term);
-            self.share(&mut shared, &now.membership_config);
+            // The metrics also change with each append that a follower gets.
+            let news = (now.vote, now.state, now.current_leader, Arc::clone(&now.membership_config), term);
+            if known.as_ref() != Some(&news) {
+                self.note(&now, term);
+                self.share(&mut shared, &now.membership_config);
+                known = Some(news);
+            }
             tokio::select! {
                 biased;
                 changed = changes.changed() => if changed.is_err() { break },

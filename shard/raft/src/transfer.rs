@@ -124,6 +124,7 @@ impl Group {
     }
 
     async fn wait_for(&self, to: u64, deadline: Instant) -> Result<(), Error> {
+        self.flush_appends();
         if Instant::now() >= deadline {
             return Err(Error::Transfer { to, reason: "it is too far behind" });
         }
