@@ -62,6 +62,11 @@ impl Txn {
 }
 
 impl SnapshotReader {
+    /// Whether its reads may go to other nodes.
+    pub fn has_peers(&self) -> bool {
+        self.client.has_peers()
+    }
+
     /// A reader at a timestamp.
     pub fn new(client: Client, txn: TxnId, read_ts: u64) -> Self {
         Self { client, at: ReadAt { txn, ts: read_ts, past: false }, own: OwnWrites::default(), reads: None }

@@ -277,14 +277,17 @@ impl Dml<'_> {
     /// Keys of the rows that a search leaves; `None` if it leaves too many.
     #[boxed::future]
     async fn read_postings(&mut self, mut postings: Postings) -> SqlResult<Option<Vec<Bytes>>> {
+        let own = self.txn.own_writes();
+        let reader = self.txn.reader(own).await?;
         loop {
-            let reads = postings.next_reads();
-            if reads.is_empty() {
+            let scan = |(span, batch_rows)| (span, kv::ScanOptions { reverse: false, batch_rows });
+            let scans: Vec<_> = postings.next_reads(reader.has_peers()).into_iter().map(scan).collect();
+            if scans.is_empty() {
+                self.txn.note_reads(reader);
                 return Ok(postings.finish());
             }
-            for (span, count) in reads {
-                self.cancel.check()?;
-                let (entries, rest) = self.txn.scan_part(span, count).await?;
+            self.cancel.check()?;
+            for (entries, rest) in reader.scan_each(&scans).await? {
                 postings.take(entries, rest);
             }
         }

@@ -29,8 +29,8 @@ pub struct Batch {
 }
 
 /// The reads of one step of some cursors.
-#[derive(Default)]
-pub struct Round {
+pub struct Round<'r> {
+    reader: &'r SnapshotReader,
     keys: Vec<Bytes>,
     scans: Vec<(Span, ScanOptions)>,
 }
@@ -41,7 +41,11 @@ pub struct Answers {
     scans: std::vec::IntoIter<kv::Batch>,
 }
 
-impl Round {
+impl<'r> Round<'r> {
+    pub fn new(reader: &'r SnapshotReader) -> Self {
+        Self { reader, keys: Vec::new(), scans: Vec::new() }
+    }
+
     /// Keys and spans that are asked for.
     pub fn lookups(&self) -> usize {
         self.keys.len() + self.scans.len()
@@ -52,9 +56,9 @@ impl Round {
         self.scans.len()
     }
 
-    pub async fn send(self, reader: &SnapshotReader) -> SqlResult<Answers> {
-        let values = if self.keys.is_empty() { Vec::new() } else { reader.get(&self.keys).await? };
-        let scans = if self.scans.is_empty() { Vec::new() } else { reader.scan_each(&self.scans).await? };
+    pub async fn send(self) -> SqlResult<Answers> {
+        let values = if self.keys.is_empty() { Vec::new() } else { self.reader.get(&self.keys).await? };
+        let scans = if self.scans.is_empty() { Vec::new() } else { self.reader.scan_each(&self.scans).await? };
         let values: Vec<_> = self.keys.into_iter().zip(values).collect();
         Ok(Answers { values: values.into_iter(), scans: scans.into_iter() })
     }
@@ -129,15 +133,15 @@ impl Cursor {
 
     /// About `count` more entries, with a round of its own.
     pub async fn next(&mut self, reader: &SnapshotReader, count: usize) -> SqlResult<Vec<Entry>> {
-        let mut round = Round::default();
+        let mut round = Round::new(reader);
         self.ask(count, &mut round);
-        Ok(self.take(&mut round.send(reader).await?)?.entries)
+        Ok(self.take(&mut round.send().await?)?.entries)
     }
 
     /// Begins a step for about `count` more entries. [`Self::take`] ends it.
-    pub fn ask(&mut self, count: usize, round: &mut Round) {
+    pub fn ask(&mut self, count: usize, round: &mut Round<'_>) {
         if let Some(postings) = &mut self.search {
-            let reads = postings.next_reads();
+            let reads = postings.next_reads(round.reader.has_peers());
             if !reads.is_empty() {
                 self.asked = reads.len();
                 return round

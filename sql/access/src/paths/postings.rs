@@ -17,6 +17,9 @@ const TURN_ENTRIES_MAX: u32 = 16_384;
 /// Parts into which a turn's entries are divided at most, among the spans of one range or list of values.
 const SHARES_MAX: usize = 32;
 
+/// Lists that share a round trip, although the first might have spared reading the others.
+const REMOTE_LISTS: usize = 8;
+
 /// Entries of all lists together, some tens of megabytes. Beyond it the table is read instead.
 const ENTRIES_MAX: usize = if cfg!(test) { 4096 } else { 1 << 19 };
 
@@ -111,8 +114,9 @@ impl Postings {
         Self { formula, waiting: (0..lists.len()).rev().collect(), lists, turn_entries: FIRST_ENTRIES, entries: 0 }
     }
 
-    /// The spans to read next, and how many entries of each; none when the search has ended.
-    pub fn next_reads(&mut self) -> Vec<(Span, u32)> {
+    /// The spans to read next, and how many entries of each; none when the search has ended. `is_remote` says that each
+    /// call may cost a round trip.
+    pub fn next_reads(&mut self, is_remote: bool) -> Vec<(Span, u32)> {
         let has_few = self.entries <= FEW && self.lists.len() <= FEW && self.needed(&self.formula).is_empty();
         if has_few || self.entries > ENTRIES_MAX {
             return Vec::new();
@@ -125,6 +129,7 @@ impl Postings {
         let waiting = self.waiting.iter().rev().map(|list| &self.lists[*list]);
         let together = match self.formula.needs_every_list() {
             true => SPANS_AT_ONCE_MAX.min(ENTRIES_MAX / self.turn_entries as usize),
+            false if is_remote => REMOTE_LISTS,
             false => 0,
         };
         let together =
@@ -209,7 +214,7 @@ mod tests {
     fn search(formula: Formula<List>) -> (Option<Vec<Bytes>>, usize) {
         let number = |key: &Bytes| u32::from_be_bytes(key[..].try_into().expect("four bytes"));
         let mut postings = Postings::new(formula);
-        while let Some((rest, entries)) = postings.next_reads().into_iter().next() {
+        while let Some((rest, entries)) = postings.next_reads(false).into_iter().next() {
             let (from, step) = (number(&rest.start), number(&rest.end));
             let to = ROWS.min(from + step * entries);
             let entries = (from..to).step_by(step as usize).map(|row| (Bytes::new(), key(row))).collect();
@@ -244,6 +249,13 @@ mod tests {
         let slots = Formula::Any(vec![Formula::One(List::new(span(1, 0), false).among(32)); 32]);
         let (found, entries) = search(Formula::All(vec![slots, multiples(10_000)]));
         assert_eq!((found, entries), (rows(|row| row % 10_000 == 0), FIRST_ENTRIES as usize + 10));
+    }
+
+    #[test]
+    fn remote_lists_share_their_round_trip() {
+        let reads =
+            |is_remote| Postings::new(Formula::All(vec![multiples(2), multiples(3)])).next_reads(is_remote).len();
+        assert_eq!((reads(false), reads(true)), (1, 2));
     }
 
     #[test]

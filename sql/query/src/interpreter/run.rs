@@ -28,11 +28,19 @@ use super::{
 const GROWTH_MIN: f64 = 1.5;
 const GROWTH_MAX: f64 = 4.0;
 
-/// What each of several plans may spend for a frame in the first rounds. In the last one they share the rest.
-const TRIALS: [usize; 2] = [600, 4000];
+/// What each of several plans may spend before the next one is tried.
+struct Trials {
+    /// For a frame, in the first rounds. In the last one the plans share the rest.
+    rounds: &'static [usize],
+    /// More for each row that is wanted.
+    row: usize,
+}
 
-/// What it may spend more for each row that is wanted: about one lookup.
-const TRIAL_ROW: usize = 40;
+/// A row may take about one lookup.
+const LOCAL_TRIALS: Trials = Trials { rounds: &[600, 4000], row: 40 };
+
+/// In a cluster a trial that fails has also wasted its round trips, each of which is worth a thousand units or more.
+const CLUSTER_TRIALS: Trials = Trials { rounds: &[6000], row: 120 };
 
 /// A query on its way.
 #[derive(Clone, Copy)]
@@ -173,11 +181,13 @@ impl<'r> Run<'r> {
 
     /// Tries plans in turns, each time with more of the budget, until one of them gets by.
     async fn either(self, plans: &[Operator], frames: &[Frame], wanted: Option<usize>) -> Attempt<Vec<Rows>> {
-        for round in 0..=TRIALS.len() {
+        let trials = if self.reader.is_some_and(kv::SnapshotReader::has_peers) { CLUSTER_TRIALS } else { LOCAL_TRIALS };
+        for round in 0..=trials.rounds.len() {
             for (at, plan) in plans.iter().enumerate() {
                 let share = self.budget.left() / (plans.len() - at);
-                let for_rows = wanted.unwrap_or(0).saturating_mul(TRIAL_ROW);
-                let trial = TRIALS.get(round).map(|trial| trial.saturating_add(for_rows).saturating_mul(frames.len()));
+                let for_rows = wanted.unwrap_or(0).saturating_mul(trials.row);
+                let trial =
+                    trials.rounds.get(round).map(|trial| trial.saturating_add(for_rows).saturating_mul(frames.len()));
                 let run = Self { budget: self.budget.part(trial.unwrap_or(share).min(share)), ..self };
                 match run.rows(plan, frames, wanted).await {
                     Err(Stop::TooMany) => {}

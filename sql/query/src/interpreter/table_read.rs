@@ -299,13 +299,13 @@ impl Run<'_> {
                 return Ok(());
             }
             // One more than can be paid for tells that there are too many.
-            let (affordable, mut round) = (self.budget.left() / KEY_COST / open.len() + 1, Round::default());
+            let (affordable, mut round) = (self.budget.left() / KEY_COST / open.len() + 1, Round::new(self.reader()?));
             for reading in &mut open {
                 let more = reading.count.map_or(step, |count| count - reading.entries.len());
                 reading.cursor.ask(more.min(affordable), &mut round);
             }
             self.budget.spend(open.len().min(round.lookups()) * REQUEST_COST + round.spans() * SEEK_COST)?;
-            let mut answers = round.send(self.reader()?).await.map_err(Stop::Read)?;
+            let mut answers = round.send().await.map_err(Stop::Read)?;
             let mut cost = 0;
             for reading in &mut open {
                 let batch = reading.cursor.take(&mut answers).map_err(Stop::Read)?;
