@@ -23,6 +23,7 @@ use crate::{
     router::Router,
     sessions::SessionsHost,
     snapshots::Snapshots,
+    split::ShardIds,
     unique_ids::UniqueIds,
 };
 
@@ -46,6 +47,7 @@ pub(crate) struct Inner {
     pub(crate) fast_path: FastPath,
     pub(crate) past: Past,
     unique_ids: UniqueIds,
+    pub(crate) shard_ids: ShardIds,
     /// Commits being resolved in the background: a bound on how far resolving may fall behind.
     pub(crate) resolving: Arc<tokio::sync::Semaphore>,
     /// Number of the newest notification that this process has heard of.
@@ -89,6 +91,7 @@ impl Client {
                 fast_path: FastPath::default(),
                 past: Past::default(),
                 unique_ids: UniqueIds::default(),
+                shard_ids: ShardIds::default(),
                 resolving,
                 notified: Default::default(),
                 sessions: OnceLock::new(),

@@ -10,7 +10,7 @@ use telemetry::{metrics::CommitKind, round_trips, trace};
 use tokio::sync::{oneshot, watch};
 
 use crate::{
-    Client, Error, Isolation, Result, Route, Txn,
+    Client, Error, Isolation, PendingSplit, Result, Route, Txn,
     buffer::Buffered,
     intents::Flushed,
     lock_spans::LockSpans,
@@ -25,6 +25,9 @@ use crate::{
 /// Two-phase commits whose intents are not all resolved. At this bound a commit waits for an earlier one.
 pub(crate) const RESOLVING_MAX: usize = 4096;
 
+/// Written keys among which one with a local leader is sought for the primary. A larger commit gains little by that.
+const PRIMARY_CANDIDATES_MAX: usize = 32;
+
 /// Locks that are freed within a few milliseconds.
 const UNDONE_AT_ONCE_MAX: usize = 10_000;
 
@@ -32,10 +35,19 @@ impl Txn {
     /// Commits. Answers the commit timestamp, or `None` if nothing was written.
     #[boxed::future]
     pub async fn commit(mut self) -> Result<Option<Timestamp>> {
+        if self.split.is_some()
+            && let Err(error) = PendingSplit::await_applied(&mut self).await
+        {
+            self.rollback().await;
+            return Err(error);
+        }
         self.finished = true;
         let committed = self.commit_writes().await;
         if let Some(release) = self.end_fast_path() {
             release.await;
+        }
+        if let Some(split) = self.split.take() {
+            split.finish().await;
         }
         committed
     }
@@ -67,6 +79,9 @@ impl Txn {
     /// Undoes everything and frees the locks.
     #[boxed::future]
     pub async fn rollback(mut self) {
+        if let Some(split) = self.split.take() {
+            split.finish().await;
+        }
         self.finished = true;
         self.undo().await;
         if let Some(release) = self.end_fast_path() {
@@ -188,8 +203,11 @@ impl Txn {
     /// Hands everything that the transaction has done to a task of its own.
     pub(crate) fn hand_over(&mut self, changes: Changes) -> Result<TwoPhase> {
         let flushed = self.flushed.take();
-        // One whose version the transaction knows, if there is one.
-        let known = changes.writes.iter().find(|write| write.locked_version != LOCKED_ELSEWHERE || !changes.may_guard);
+        // One whose version the transaction knows, if there is one. At this node its record is decided a round trip sooner.
+        let known =
+            || changes.writes.iter().filter(|write| write.locked_version != LOCKED_ELSEWHERE || !changes.may_guard);
+        let is_near = |write: &&kv::Write| self.client.is_near(self.client.ranges().route(&write.key).node);
+        let known = known().take(PRIMARY_CANDIDATES_MAX).find(is_near).or_else(|| known().next());
         let first = known.or(changes.writes.first()).map(|write| write.key.clone());
         let Some(primary) = flushed.as_ref().map(|flushed| flushed.primary.clone()).or(first) else {
             return Err(Error::Internal("a two-phase commit without writes".to_owned()));

@@ -1,15 +1,18 @@
 //! Splitting shards: at given keys, or where their leaders find it best.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use proto::{
     ClusterVersion, ShardId, TxnId,
     kv::{self, request, response},
     meta::PinBorders,
 };
 use sql_error::SqlState;
+use telemetry::round_trips;
+use tokio::sync::oneshot;
 
 use crate::{
     Attempts, Client, Error, Result, Route,
@@ -30,13 +33,51 @@ pub enum SplitBy {
     Order,
 }
 
+/// Shard ids that a node takes beyond those that it needs, where the meta group's leader is a round trip away.
+const SPARE_IDS: u64 = 64;
+
+/// Shard ids that this process has taken and not used.
+#[derive(Default)]
+pub(crate) struct ShardIds(Mutex<Range<u64>>);
+
+impl ShardIds {
+    async fn take(&self, client: &Client, count: u64) -> Result<Range<u64>> {
+        if let Some(kept) = self.take_kept(count) {
+            return Ok(kept);
+        }
+        let spare = if client.meta().try_timestamp().is_some() { 0 } else { SPARE_IDS };
+        let first = client.meta().allocate_shards(count + spare).await?;
+        *self.0.lock() = first + count..first + count + spare;
+        Ok(first..first + count)
+    }
+
+    fn take_kept(&self, count: u64) -> Option<Range<u64>> {
+        let mut left = self.0.lock();
+        let taken = Some(left.start..left.start + count).filter(|taken| taken.end <= left.end)?;
+        left.start = taken.end;
+        Some(taken)
+    }
+}
+
 impl Client {
     /// Splits shards so that each of these keys starts one, and pins those borders.
     #[boxed::future]
     pub async fn split_at(&self, keys: &[Bytes]) -> Result<()> {
+        self.split_and_notify(keys, None).await
+    }
+
+    /// The same. If one command makes all boundaries, `applied` gets the round trips so far before the range map is told.
+    pub(crate) async fn split_and_notify(
+        &self,
+        keys: &[Bytes],
+        mut applied: Option<oneshot::Sender<u64>>,
+    ) -> Result<()> {
+        // A shard refuses a split by an old map. Nobody would refuse a boundary that only an old map has.
+        if keys.iter().any(|key| self.ranges().route(key).start == *key) {
+            self.refresh_ranges().await?;
+        }
         let mut attempts = Attempts::default();
         loop {
-            self.refresh_ranges().await?;
             let mut splits: BTreeMap<ShardId, (Route, Vec<Bytes>)> = BTreeMap::new();
             let mut unpinned = Vec::new();
             for key in keys {
@@ -53,11 +94,18 @@ impl Client {
             if splits.is_empty() {
                 return Ok(());
             }
+            let is_single = splits.len() == 1;
             for (route, mut at) in splits.into_values() {
                 at.sort_unstable();
                 at.dedup();
-                if let Routed::Stale(reason) = self.split_route(&route, at, false).await? {
-                    self.reroute(&mut attempts, reason).await?;
+                match self.send_split(&route, at, false).await? {
+                    Routed::Done(new_shards) => {
+                        if let Some(applied) = applied.take_if(|_| is_single) {
+                            let _gone = applied.send(round_trips::count());
+                        }
+                        self.publish_split(&route, &new_shards).await?;
+                    }
+                    Routed::Stale(reason) => self.reroute(&mut attempts, reason).await?,
                 }
             }
         }
@@ -80,31 +128,32 @@ impl Client {
         let route = self.route_of(shard).await?;
         // A new shard serves only after a flush, which is short if one has just ended. A node that fails this holds nobody up.
         let _flushed = self.flush_replicas(&route.replicas, shard, None).await;
-        let split = match route.epoch.0 == epoch {
-            true => Some(self.split_route(&route, chosen.keys, by != SplitBy::Order).await?),
-            false => None,
-        };
-        self.refresh_ranges().await?;
-        match split {
-            Some(Routed::Done(shards)) => Ok(shards),
-            Some(Routed::Stale(_)) | None => Err(changed_meanwhile(shard)),
+        if route.epoch.0 == epoch
+            && let Routed::Done(new_shards) = self.send_split(&route, chosen.keys, by != SplitBy::Order).await?
+        {
+            self.publish_split(&route, &new_shards).await?;
+            return Ok(new_shards);
         }
+        self.refresh_ranges().await?;
+        Err(changed_meanwhile(shard))
     }
 
-    /// Splits one shard and tells meta.
-    async fn split_route(&self, route: &Route, at: Vec<Bytes>, automatic: bool) -> Result<Routed<Vec<ShardId>>> {
-        let count = at.len() as u64;
-        let first = self.meta().allocate_shards(count).await?;
-        let new_shards = first..first + count;
+    /// Splits one shard. Answers the new ones.
+    async fn send_split(&self, route: &Route, at: Vec<Bytes>, automatic: bool) -> Result<Routed<Vec<ShardId>>> {
+        let new_shards = self.inner.shard_ids.take(self, at.len() as u64).await?;
         let split = kv::Split { at, new_shards: new_shards.clone().collect(), automatic, first_leader: 0 };
-        if let Routed::Stale(reason) = self.send(route, TxnId::default(), request::Body::Split(split)).await? {
-            return Ok(Routed::Stale(reason));
-        }
-        let parts = std::iter::once(route.shard.0).chain(new_shards.clone());
-        let described = parts.map(|shard| self.describe(route.node, ShardId(shard)));
-        let ranges = stream::iter(described).buffered(DESCRIBED_MAX).try_collect().await?;
-        self.put_ranges(ranges).await?;
-        Ok(Routed::Done(new_shards.map(ShardId).collect()))
+        Ok(match self.send(route, TxnId::default(), request::Body::Split(split)).await? {
+            Routed::Done(_) => Routed::Done(new_shards.map(ShardId).collect()),
+            Routed::Stale(reason) => Routed::Stale(reason),
+        })
+    }
+
+    /// Enters the parts of a split shard in the range map, and reads that.
+    async fn publish_split(&self, route: &Route, new_shards: &[ShardId]) -> Result<()> {
+        let parts = std::iter::once(&route.shard).chain(new_shards);
+        let described: Vec<_> = parts.map(|shard| self.describe(route.node, *shard)).collect();
+        self.put_ranges(stream::iter(described).buffered(DESCRIBED_MAX).try_collect().await?).await?;
+        self.refresh_ranges().await
     }
 }
 

@@ -89,6 +89,7 @@ pub struct Txn {
     pub(crate) largest_write: usize,
     /// New keys on their way to their shards.
     pub(crate) claim: Option<Claim>,
+    pub(crate) split: Option<Box<crate::PendingSplit>>,
     pub(crate) fences: Vec<kv::Fence>,
     /// Catalog versions known when tables were first locked.
     pub(crate) guards: Vec<kv::Guard>,
@@ -125,6 +126,7 @@ impl Txn {
             flush_bytes: FLUSH_BYTES,
             largest_write: 0,
             claim: None,
+            split: None,
             fences: Vec::new(),
             guards: Vec::new(),
             tables: TableLocks::default(),

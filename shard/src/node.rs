@@ -52,6 +52,9 @@ const BIRTHS_CHECK: Duration = Duration::from_secs(5);
 /// Shards that are started at once. A start waits for the log, whose syncs they share.
 const STARTS_MAX: usize = 256;
 
+/// Up to so many new shards elect their leaders at once. More wait for the ticker, which bounds the elections under way.
+const EARLY_ELECTIONS_MAX: usize = 65;
+
 /// Where timestamps come from.
 pub trait Oracle: Send + Sync {
     /// A recent timestamp, without waiting: the newest this process knows. Where timestamps are made it is a new one.
@@ -325,9 +328,18 @@ impl Node {
             }
             let (raft, written) = (&self.inner.environment.raft, self.inner.environment.raft.written());
             let logged: &HashSet<GroupId> = &raft.known_groups().into_iter().collect();
+            let are_few = missing.len() <= EARLY_ELECTIONS_MAX;
             let starts = missing.into_iter().map(|range| async move {
                 let start = self.how_to_start(&range, logged, written)?;
-                self.start(range, start).await
+                let is_open = are_few && matches!(start, Start::Birth(_)) && range.first_leader == 0;
+                let shard = range.shard;
+                self.start(range, start).await?;
+                if let Some(replica) = self.replica(shard).filter(|replica| is_open && !replica.group.is_leader())
+                    && replica.group.first_candidate() == Some(raft.node())
+                {
+                    replica.group.prefer_first_leader(raft.node());
+                }
+                Ok(())
             });
             // Each is brought to its end, also where one has failed.
             let started: Vec<Result<(), OpenError>> = stream::iter(starts).buffer_unordered(STARTS_MAX).collect().await;

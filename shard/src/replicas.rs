@@ -221,7 +221,8 @@ impl Replica {
             row_locks: self.shared.locks.counts().0 as u64,
             approximate_bytes: self.engine().approximate_size(Cf::Data, &span),
             term: self.group.term(),
-            leader_node: self.group.leader_node().unwrap_or_default(),
+            // The range map gets a new shard from this, mostly before its election has ended.
+            leader_node: self.group.leader_node().or_else(|| self.group.first_candidate()).unwrap_or_default(),
             serves,
             snapshot_fetched_bytes,
             snapshot_bytes,

@@ -167,6 +167,6 @@ pub(crate) fn done() -> response::Body {
 fn to_end(
     work: impl Future<Output = Result<response::Body, Failure>> + Send + 'static,
 ) -> impl Future<Output = Result<response::Body, Failure>> {
-    let task = tokio::spawn(work);
+    let task = tokio::spawn(telemetry::round_trips::fork(work));
     async { task.await.unwrap_or_else(|error| Err(Failure::Internal(error.to_string()))) }
 }

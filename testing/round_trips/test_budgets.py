@@ -5,8 +5,6 @@ import shapes
 from servers import Node, cluster, eventually
 
 RUNS = 5
-# Shapes that miss their budget on sharded tables, with the most that they may take until they meet it. The test fails once one does.
-OVER_BUDGET = {"CREATE TABLE": 25}
 
 
 @pytest.fixture(scope="module")
@@ -33,9 +31,6 @@ def fewest(connection, shape, rows, enough=0):
 @pytest.mark.parametrize("shape", shapes.SHAPES, ids=lambda shape: shape.name)
 def test_a_shape_is_within_its_budget(connection, shape):
     count = fewest(connection, shape, 50)
-    if shape.name in OVER_BUDGET and connection.execute("SHOW sharddb.default_shards").fetchone()[0] != "1":
-        assert shape.budget < count <= OVER_BUDGET[shape.name]
-        pytest.xfail(f"{count} round trips, with a budget of {shape.budget}")
     assert 0 < count <= shape.budget
     if shape.has_rows:
         assert fewest(connection, shape, 500, enough=count + 3) <= count + 3
@@ -55,6 +50,28 @@ def test_the_runs_of_a_correlated_subquery_share_their_round_trips(connection, q
     count = shapes.counted(connection, lambda: rows.extend(connection.execute(f"{series} {query} ORDER BY g")))[0]
     assert rows == [(g, stored[max(below)] if (below := [id for id in stored if id <= g]) else None) for g in range(200)]
     assert count <= 8
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        """SELECT id, n FROM accounts a LEFT JOIN LATERAL (SELECT count(*) AS n FROM orders WHERE id BETWEEN a.id AND a.id + 3) o ON true
+        WHERE id > 100 ORDER BY id LIMIT {rows}""",
+        """WITH next AS MATERIALIZED (SELECT id FROM counters ORDER BY id LIMIT {rows} FOR UPDATE SKIP LOCKED)
+        UPDATE counters c SET n = c.n FROM next WHERE c.id = next.id""",
+    ],
+)
+def test_a_longer_page_starts_no_plan_again(connection, statement):
+    shape = shapes.shape("page", 0, statement)
+    most = fewest(connection, shape, 15) + 1
+    assert fewest(connection, shape, 150, enough=most) <= most
+
+
+def test_a_new_table_has_its_shards_when_the_statement_returns(connection):
+    for number in range(3):
+        connection.execute(f"CREATE TABLE fresh{number} (id int PRIMARY KEY) WITH (shards = 4)")
+        shards = f"SELECT count(DISTINCT sharddb_shard_of('fresh{number}', g)) FROM generate_series(1, 200) g"
+        assert connection.execute(shards).fetchone() == (4,)
 
 
 def test_a_pipeline_keeps_no_lock_on_a_row_that_it_does_not_change(gateway, connection):

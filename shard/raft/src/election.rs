@@ -287,6 +287,11 @@ impl Replica {
         before * ns(TURN) + self.host().random() % ns(JITTER)
     }
 
+    /// The voter whose turn to campaign comes first.
+    pub(crate) fn first_in_rank(&self) -> Option<u64> {
+        self.members().membership().voter_ids().min_by_key(|node| (mixed(self.id(), *node), *node))
+    }
+
     /// Leaves time for an election under way.
     pub(crate) fn postpone_campaign(&self) {
         let now = self.host().support.now_ns();

@@ -27,8 +27,13 @@ const HEAD_START: Duration = Duration::from_secs(2);
 const CAMPAIGN_PAUSE: Duration = Duration::from_millis(5);
 
 impl Group {
-    /// Has one node win the first election of a group that was just born, without waiting for its turn. Every replica calls
-    /// this. If that node fails to, elections go on as usual.
+    /// The node that wins the group's first election unless it fails or another is preferred. `None` after that term.
+    pub fn first_candidate(&self) -> Option<u64> {
+        self.replica().first_in_rank().filter(|_| self.term() <= 1)
+    }
+
+    /// Has one node win the first election of a group that was just born, without waiting for its turn. The other replicas that
+    /// call this hold back. If that node fails to, elections go on as usual.
     pub fn prefer_first_leader(&self, node: u64) {
         let replica = Arc::clone(self.replica());
         let task = tokio::spawn(async move {

@@ -116,6 +116,8 @@ impl Store {
         own: &Arc<Snapshot>,
     ) -> SqlResult<(CatalogVersion, CatalogVersion)> {
         let own = self.rebase_for_good(txn, own).await?;
+        // Before a version is drawn, which a failure would leave unused.
+        kv::PendingSplit::await_applied(txn).await?;
         let base = self.catalog.committed_version().await?;
         // Each statement has made this check too, so it hardly ever fails and leaves a version unused.
         let (checked, version) = tokio::join!(self.check_prepared(&own), self.client.meta().bump_catalog());

@@ -34,7 +34,11 @@ impl Changes<'_> {
         let borders: Vec<Bytes> = borders(table).into_iter().map(Bytes::from).collect();
         if !borders.is_empty() {
             self.check_shard_quota(table, &borders).await?;
-            self.store.client().split_at(&borders).await?;
+            // The quota counts the shards in the range map, so its lock must not be released before they are there.
+            match self.commits_next && !table.is_placed() && self.draft.actor.superuser {
+                true => kv::PendingSplit::begin(self.txn.kv, borders).await?,
+                false => self.store.client().split_at(&borders).await?,
+            }
         }
         if table.is_placed() { self.put_placement(table).await } else { Ok(()) }
     }

@@ -57,6 +57,8 @@ pub struct Changes<'a> {
     /// Likewise new columns whose defaults it must compute for the rows that there are. `None` if the statement cannot leave that
     /// for afterwards.
     pub unfilled: Option<Vec<(Oid, ColumnId)>>,
+    /// Nothing uses what the statement makes before its transaction commits.
+    pub commits_next: bool,
     /// Objects that the statement has put or removed.
     pub(crate) touched: BTreeSet<Oid>,
     /// What prepared transactions have changed, with their identifiers.
@@ -131,6 +133,7 @@ impl<'a> Changes<'a> {
             own_sequences: None,
             left: Vec::new(),
             unfilled: None,
+            commits_next: false,
             touched: BTreeSet::new(),
             prepared: Vec::new(),
             privacy,

@@ -59,6 +59,7 @@ impl Changes<'_> {
             own_sequences: None,
             left: Vec::new(),
             unfilled: None,
+            commits_next: false,
             touched: BTreeSet::new(),
             prepared: Vec::new(),
             privacy: crate::privacy::Privacy { schema: None, ..self.privacy },

@@ -24,13 +24,18 @@ const TRIED_MAX: usize = 16;
 impl Changes<'_> {
     /// A group without tables that has so many slots in so many shards.
     pub(crate) async fn spare_group(&mut self, slots: u16, shards: u16) -> SqlResult<Option<ColocationGroup>> {
-        self.store.client().refresh_ranges().await?;
-        let fitting: Vec<_> = {
-            let (map, first) = (self.store.client().ranges(), proto::group_prefix(0));
+        let client = self.store.client();
+        let fitting = || -> Vec<_> {
+            let (map, first) = (client.ranges(), proto::group_prefix(0));
             let ranges: Vec<&Route> = map.within(&first, &[]).collect();
             ranges.windows(shards.into()).filter_map(|ranges| group_of(ranges, slots)).collect()
         };
-        for group in self.unused(fitting).await?.into_iter().take(TRIED_MAX) {
+        // An old map may lack a group. The split for a new one reads the map again, so the next table finds it.
+        if self.unused(fitting()).await?.is_empty() {
+            return Ok(None);
+        }
+        client.refresh_ranges().await?;
+        for group in self.unused(fitting()).await?.into_iter().take(TRIED_MAX) {
             let lock = (LockClass::Group.of(Oid::INVALID, group.id.into()), ObjectMode::AccessExclusive.into());
             match self.lock(vec![lock], WaitPolicy::Nowait).await {
                 Err(error) if error.state() == SqlState::LockNotAvailable => continue,

@@ -135,12 +135,14 @@ impl Session {
     ) -> SqlResult<RemainingWork> {
         let At { snapshot: bound, eval, .. } = at;
         let actor = self.state.actor(eval);
+        let is_alone = self.state.block == Block::None && !self.routines.is_inside();
         self.state.transaction();
         let Self { state: SessionState { engine, txn, host, private, .. }, notices, trigger_state, routines, .. } =
             self;
         let txn = txn.as_mut().expect("the transaction was begun");
         let mut changes = Changes::begin_unlocked(engine, txn.for_ddl(private), actor, eval.clone(), notices).await?;
         changes.own_sequences = Some(ddl::SessionSequences { own: &host.own_sequences, snapshot: &host.snapshot });
+        changes.commits_next = is_alone && matches!(ddl, Ddl::CreateTable(table) if table.indexes.is_empty());
         ddl::check_not_in_use(ddl, &trigger_state.changing, &changes.draft.catalog)?;
         let locked = changes.lock_named(ddl).await?;
         changes.draft.actor.lock_timeout_ms = patience_ms.unwrap_or(changes.draft.actor.lock_timeout_ms);
