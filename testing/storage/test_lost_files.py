@@ -2,6 +2,7 @@
 
 import shutil
 import signal
+import time
 
 import pytest
 from servers import Node, cluster, eventually
@@ -75,6 +76,8 @@ def test_members_that_have_lost_files_come_back_as_others(tmp_path):
         third.start()
         third.sql("INSERT INTO t VALUES (2)")
         await_three_equal_replicas(first)
+        # Heartbeats carry the length, five times a second, and nothing shows that one has arrived.
+        time.sleep(1)
         third.kill()
         shutil.copy(third.folder / "NODE", tmp_path / "older")
         shutil.rmtree(third.folder)
