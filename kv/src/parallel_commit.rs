@@ -7,6 +7,8 @@
 //! # How coordinator and others agree
 //! * An intent of a staged transaction never changes and goes only once the record says how it ended. So whoever finds all
 //!   of them finds the same commit timestamp as the coordinator does.
+//! * That does not hold for a prepare that is applied twice. In between, others may have decided the transaction and resolved the
+//!   intent, and the second answer is then that of a new one. So a coordinator that has repeated a prepare goes by the record.
 //! * Whoever wants to abort bars a missing key first ([`FindIntents.bar`](kv::FindIntents)), so that the coordinator never
 //!   hears of a success there. The coordinator itself may abort without that: it has acknowledged nothing, and what others
 //!   conclude counts only once the record says so.
@@ -36,7 +38,7 @@ use crate::{
     intents::keep_alive,
     one_phase::unknown_outcome,
     reads::{ReadSet, group_by_route, point_span},
-    two_phase::{Outcome, TwoPhase, outcome_of},
+    two_phase::{Outcome, PrepareAnswers, TwoPhase, outcome_of},
     validation::are_safe,
 };
 
@@ -103,11 +105,14 @@ impl TwoPhase {
             never = keep_alive(self.client.clone(), self.id, self.primary.clone()) => match never {},
         };
         let result = match prepared {
-            Ok(commit_ts) if self.client.cluster_version() >= ClusterVersion::STAGED_LOCKS => {
-                answer.send(Ok(commit_ts));
-                return self.release_and_resolve(commit_ts, holding).await;
+            Ok(PrepareAnswers { highest, is_repeated: true }) => self.record_staged(highest).await.ok_or_else(|| {
+                Error::CommitUnknown { reason: "the transaction's record has not confirmed its commit".to_owned() }
+            }),
+            Ok(PrepareAnswers { highest, .. }) if self.client.cluster_version() >= ClusterVersion::STAGED_LOCKS => {
+                answer.send(Ok(highest));
+                return self.release_and_resolve(highest, holding).await;
             }
-            Ok(commit_ts) => Ok(commit_ts),
+            Ok(PrepareAnswers { highest, .. }) => Ok(highest),
             Err(error) => self.give_up(error, || since.elapsed() < RECORD_KEPT).await,
         };
         let outcome = outcome_of(&result);

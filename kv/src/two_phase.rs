@@ -90,6 +90,14 @@ struct Round {
     batch: u64,
 }
 
+/// What the prepares of a transaction have answered.
+pub(crate) struct PrepareAnswers {
+    /// The highest lower bound of the commit timestamp.
+    pub(crate) highest: Timestamp,
+    /// One was sent again after an attempt that may have been applied.
+    pub(crate) is_repeated: bool,
+}
+
 /// Everything a two-phase commit needs, detached from the session.
 pub(crate) struct TwoPhase {
     pub(crate) client: Client,
@@ -158,7 +166,7 @@ impl TwoPhase {
     /// `sent` tells whether an attempt may have been carried out that had no answer.
     async fn decide(&self, sent: &mut bool) -> Result<Timestamp> {
         let (prepared, fenced) = tokio::join!(self.prepare(), self.fence_shut_tables());
-        let prepared = fenced.and(prepared)?;
+        let prepared = fenced.and(prepared)?.highest;
         pause::task("two-phase commit: after the intents").await;
         for attempt in 0..DECIDE_ATTEMPTS_MAX {
             let commit_ts = match self.client.meta().try_timestamp() {
@@ -207,8 +215,8 @@ impl TwoPhase {
         }
     }
 
-    /// Prepares every shard and answers the highest lower bound of the commit timestamp.
-    pub(crate) async fn prepare(&self) -> Result<Timestamp> {
+    /// Prepares every shard.
+    pub(crate) async fn prepare(&self) -> Result<PrepareAnswers> {
         let floor = match (self.client.meta().try_timestamp(), self.floor) {
             (Some(now), _) => Floor::at(now),
             (None, Some(floor)) => floor,
@@ -218,7 +226,7 @@ impl TwoPhase {
         let (begun_ms, batch) = flushed.unwrap_or((floor.handed_out.millis(), 0));
         let mut round =
             Round { begun_ms, expires_ms: 0, min_commit_ts: floor.handed_out.0, observed_ts: floor.observed.0, batch };
-        let mut highest = Timestamp::ZERO;
+        let (mut highest, mut is_repeated) = (Timestamp::ZERO, false);
         let keys: Vec<&Bytes> = self.prepared_keys().collect();
         let mut left: Vec<usize> = (0..keys.len()).collect();
         let mut attempts = Attempts::default();
@@ -237,6 +245,7 @@ impl TwoPhase {
                     Routed::Done(_) => return Err(unexpected("Prepare")),
                     Routed::Stale(reason) => {
                         left.extend(positions);
+                        is_repeated |= reason.is_open;
                         stale = Some(reason);
                     }
                 }
@@ -245,7 +254,7 @@ impl TwoPhase {
                 self.client.reroute(&mut attempts, reason).await?;
             }
         }
-        Ok(highest)
+        Ok(PrepareAnswers { highest, is_repeated })
     }
 
     /// The written keys, followed by the others that prepares name.

@@ -1,6 +1,9 @@
 //! Commits over several shards in one round: what is waited for, and what becomes of them without their coordinator.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{
+    Arc, Mutex,
+    atomic::{AtomicBool, Ordering},
+};
 
 use ::kv::{BoxFuture, Client, Error, Isolation, RowLock, Transport, Txn, TxnOptions};
 use bytes::Bytes;
@@ -33,6 +36,8 @@ pub(crate) enum Fate {
     Break,
     /// The same, after the other prepares were carried out and somebody else has read everything.
     ReadAndBreak,
+    /// Is carried out, and its answer lost, so that it is sent again.
+    Lose,
 }
 
 /// Carries requests as a rule says, and notes them.
@@ -55,8 +60,8 @@ fn kind(body: &request::Body) -> &'static str {
     }
 }
 
-fn broken() -> kv::Response {
-    let kind = Some(failure::Kind::Internal("the answer is gone".to_owned()));
+fn unanswered(kind: fn(String) -> failure::Kind) -> kv::Response {
+    let kind = Some(kind("the answer is gone".to_owned()));
     kv::Response { body: Some(response::Body::Failure(kv::Failure { kind })), ..kv::Response::default() }
 }
 
@@ -77,7 +82,11 @@ impl Transport for Ruled {
                 }
                 all(&self.reader).await;
             }
-            if matches!(fate, Fate::Break | Fate::ReadAndBreak) { broken() } else { answer }
+            match fate {
+                Fate::Pass | Fate::Wait => answer,
+                Fate::Break | Fate::ReadAndBreak => unanswered(failure::Kind::Internal),
+                Fate::Lose => unanswered(failure::Kind::Ambiguous),
+            }
         })
     }
 }
@@ -216,6 +225,40 @@ async fn who_has_seen_a_commit_keeps_its_coordinator_from_aborting_it() {
     assert_eq!(all(fixture.client()).await, everywhere("seen"));
     until_resolved(&fixture).await;
     assert_eq!(fixture.versions(&key("h")), [timestamp]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_prepare_that_is_repeated_after_its_resolution_changes_neither_timestamp_nor_value() {
+    for name in NAMES {
+        let (fixture, was_sent) = (Fixture::sharded().await, AtomicBool::new(false));
+        let rule = move |body: &request::Body| match is_prepare_of(body, name) {
+            true if was_sent.swap(true, Ordering::SeqCst) => Fate::Wait,
+            true => Fate::Lose,
+            false => Fate::Pass,
+        };
+        let ruled = RuledClient::new(&fixture, rule).await;
+        let overwrite = async {
+            while fixture.volume.node().statistics().intents < NAMES.len() as u64 {
+                tokio::task::yield_now().await;
+            }
+            let mut next = fixture.client().begin(TxnOptions::default());
+            next.lock(&[key(name)], UPDATE).await.expect("it decides the first and resolves the intent");
+            let decided = fixture.versions(&key(name));
+            next.put_guarded(key(name), value("second"));
+            next.commit().await.expect("it holds the lock");
+            ruled.open.send(true).expect("the commit goes on");
+            decided
+        };
+        let (first, decided) =
+            tokio::join!(writer(&ruled.client, Isolation::ReadCommitted, "first").commit(), overwrite);
+        let acknowledged = first.expect("it is committed").expect("something was written");
+        let expected = pairs(&NAMES.map(|each| (each, if each == name { "second" } else { "first" })));
+        assert_eq!(all(fixture.client()).await, expected);
+        assert_eq!(decided, [acknowledged], "{name}");
+        until_resolved(&fixture).await;
+        assert_eq!(all(fixture.client()).await, expected);
+        assert!(NAMES.iter().all(|each| fixture.versions(&key(each)).contains(&acknowledged)));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
