@@ -12,7 +12,7 @@ use std::{
 
 use futures::{FutureExt, future::BoxFuture, stream::BoxStream};
 use hyper::{body::Incoming, server::conn::http2::Builder};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use proto::{
     ClusterVersion, NodeId, kv,
@@ -37,6 +37,7 @@ use crate::{
     link::within,
     link_server,
     link_server::LinkServer,
+    repoll::{RepollingExecutor, repolling},
     server::{Shared, Stranger, Volumes},
     token::{Challenge, Claim, nonce},
 };
@@ -77,7 +78,7 @@ async fn talk(session: &Arc<Session>, mut tcp: TcpStream) -> Result<(), String> 
     let lane = Lane::detect(&mut tcp).await.map_err(|error| error.to_string())?;
     let lane = *session.lane.get_or_init(|| lane);
     let socket = process.security.accept(tcp).await.map_err(|error| error.to_string())?;
-    let mut builder = Builder::new(TokioExecutor::new());
+    let mut builder = Builder::new(RepollingExecutor);
     builder
         .timer(TokioTimer::new())
         .auto_date_header(false)
@@ -92,7 +93,7 @@ async fn talk(session: &Arc<Session>, mut tcp: TcpStream) -> Result<(), String> 
         .keep_alive_interval(process.timing.ping_after + process.timing.ping_timeout)
         .keep_alive_timeout(lane.ping_timeout(&process.timing));
     let door = Door::new(Arc::clone(session));
-    builder.serve_connection(TokioIo::new(socket), door).await.map_err(|error| error.to_string())
+    repolling(builder.serve_connection(TokioIo::new(socket), door)).await.map_err(|error| error.to_string())
 }
 
 /// One connection.

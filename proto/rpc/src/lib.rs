@@ -30,6 +30,7 @@ mod local;
 mod nodes;
 mod outbox;
 mod peer;
+mod repoll;
 mod security;
 mod server;
 mod service;

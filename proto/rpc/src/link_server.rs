@@ -171,12 +171,10 @@ impl Answers {
         (envelope, length)
     }
 
+    /// Queues an answer from the link's own task, which looks at the outbox next and so needs no wake-up.
     fn push(&self, id: u64, body: Body) {
         let (envelope, length) = self.envelope(id, body);
-        let waker = self.state.lock().outbox.push(&envelope, length);
-        if let Some(waker) = waker {
-            waker.wake();
-        }
+        let _own_waker = self.state.lock().outbox.push(&envelope, length);
     }
 
     /// Queues the answer of a task, once there is room for it.

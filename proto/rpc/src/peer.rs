@@ -19,6 +19,7 @@ use crate::{
     lane::Lane,
     link::{Link, Outgoing},
     nodes::Process,
+    repoll::repolling,
 };
 
 /// Pauses grow for so many failures while no connection comes about. Such attempts are cheap, and a node that has lost its disk
@@ -160,7 +161,7 @@ impl Peer {
                     self.state.lock().down = None;
                     let reason = tokio::select! {
                         biased;
-                        reason = serve(&channel, driver, &link) => reason,
+                        reason = repolling(serve(&channel, driver, &link)) => reason,
                         reason = process.terms.outdates(version) => reason,
                     };
                     self.give_up(&link, &format!("the connection to {} was lost: {reason}", self.node));
