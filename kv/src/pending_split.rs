@@ -3,6 +3,7 @@
 //! # Invariants
 //! * The transaction commits only after the split is applied, so no table exists without the shards that it asked for.
 //! * Its client is answered only after the split has ended, so the next statement finds the new shards in the range map.
+//!   If the meta group could not be reached, that is logged, and heartbeats bring them later.
 
 use bytes::Bytes;
 use telemetry::round_trips::{self, Wait};
@@ -53,7 +54,7 @@ impl PendingSplit {
     #[boxed::future]
     pub(crate) async fn finish(self: Box<Self>) {
         if let Err(error) = self.end().await {
-            tracing::debug!(%error, "a split has not reached the range map");
+            tracing::warn!(%error, "a split has not reached the range map");
         }
     }
 
