@@ -104,10 +104,9 @@ impl TwoPhase {
             prepared = self.prepare() => prepared,
             never = keep_alive(self.client.clone(), self.id, self.primary.clone()) => match never {},
         };
+        let is_recorded = !matches!(prepared, Ok(PrepareAnswers { is_repeated: false, .. }));
         let result = match prepared {
-            Ok(PrepareAnswers { highest, is_repeated: true }) => self.record_staged(highest).await.ok_or_else(|| {
-                Error::CommitUnknown { reason: "the transaction's record has not confirmed its commit".to_owned() }
-            }),
+            Ok(PrepareAnswers { highest, is_repeated: true }) => self.record_staged(highest).await,
             Ok(PrepareAnswers { highest, .. }) if self.client.cluster_version() >= ClusterVersion::STAGED_LOCKS => {
                 answer.send(Ok(highest));
                 return self.release_and_resolve(highest, holding).await;
@@ -118,8 +117,8 @@ impl TwoPhase {
         let outcome = outcome_of(&result);
         answer.send(result);
         match outcome {
-            Some(Some(commit_ts)) => self.record_and_resolve(commit_ts, false).await,
-            Some(None) => self.resolve(None, false).await,
+            Some(Some(commit_ts)) if !is_recorded => self.record_and_resolve(commit_ts, false).await,
+            Some(recorded) => self.resolve(recorded, false).await,
             // A late prepare may still commit it, so stored locks must stay. The shards free the others once they hear that it has ended.
             None if self.staged.as_ref().is_some_and(|staged| !staged.locked.is_empty()) => return,
             // Left to whoever meets it.
@@ -142,23 +141,28 @@ impl TwoPhase {
     }
 
     async fn record_and_resolve(&self, commit_ts: Timestamp, may_wait: bool) {
-        if let Some(recorded) = self.record_staged(commit_ts).await {
-            assert_eq!(recorded, commit_ts, "everybody finds the same commit timestamp");
-            self.resolve(Some(recorded), may_wait).await;
+        match self.record_staged(commit_ts).await {
+            Ok(recorded) => {
+                assert_eq!(recorded, commit_ts, "everybody finds the same commit timestamp");
+                self.resolve(Some(recorded), may_wait).await;
+            }
+            Err(error) => tracing::debug!(txn = %self.id, %error, "a commit is left for whoever meets it to record"),
         }
     }
 
     /// Has the record say that the transaction is committed. Whoever met it may have done so before.
-    async fn record_staged(&self, commit_ts: Timestamp) -> Option<Timestamp> {
+    async fn record_staged(&self, commit_ts: Timestamp) -> Result<Timestamp> {
         pause::task("parallel commit: before the record").await;
-        let decided = decide(&self.client, self.id, &self.primary, Some(commit_ts), self.intent_spans()).await;
-        match decided {
-            Ok(status) if status.state() == txn_status::State::Committed => return Some(Timestamp(status.commit_ts)),
+        let reason = match decide(&self.client, self.id, &self.primary, Some(commit_ts), self.intent_spans()).await {
+            Ok(status) if status.state() == txn_status::State::Committed => return Ok(Timestamp(status.commit_ts)),
             // Only after its record was forgotten, and it forgets late.
-            Ok(status) => tracing::warn!(txn = %self.id, ?status, "a committed transaction's record is gone"),
-            Err(error) => tracing::debug!(txn = %self.id, %error, "a commit is left for whoever meets it to record"),
-        }
-        None
+            Ok(status) => {
+                tracing::warn!(txn = %self.id, ?status, "a committed transaction's record is gone");
+                "the transaction's record is gone".to_owned()
+            }
+            Err(error) => format!("the transaction's record has not confirmed its commit: {error}"),
+        };
+        Err(Error::CommitUnknown { reason })
     }
 
     /// Something failed, and the transaction may be committed all the same: the record is asked to say that it is aborted, and

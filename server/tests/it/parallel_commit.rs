@@ -262,6 +262,20 @@ async fn a_prepare_that_is_repeated_after_its_resolution_changes_neither_timesta
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_prepare_is_not_acknowledged_without_the_record() {
+    let (fixture, was_sent) = (Fixture::sharded().await, AtomicBool::new(false));
+    let rule = move |body: &request::Body| match body {
+        request::Body::Decide(_) => Fate::Break,
+        body if is_prepare_of(body, "h") && !was_sent.swap(true, Ordering::SeqCst) => Fate::Lose,
+        _ => Fate::Pass,
+    };
+    let ruled = RuledClient::new(&fixture, rule).await;
+    let error = writer(&ruled.client, Isolation::ReadCommitted, "new").commit().await.expect_err("no answer");
+    assert!(matches!(&error, Error::CommitUnknown { reason } if reason.contains("the answer is gone")), "{error:?}");
+    assert_eq!(all(fixture.client()).await, everywhere("new"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_commit_whose_coordinator_knows_nothing_has_one_outcome() {
     let fixture = Fixture::sharded().await;
     let rule = |body: &request::Body| match body {
