@@ -8,6 +8,7 @@
 //! * A reader latches its markers and then looks for writers; a writer latches its keys and then looks for markers. One sees the other.
 //! * A marker is stored before its latch goes, and its transaction's commit timestamp counts as applied before the marker goes.
 //! * Of two transactions that both have markers, only the one with the lower id waits, so waits form no cycle.
+//! * A waiting writer latches nothing. Releasing a latch wakes every waiter, so two such writers would keep each other running.
 
 use std::sync::Arc;
 
@@ -56,19 +57,29 @@ impl Writer<'_> {
         let mut ended = Vec::new();
         loop {
             let (ts, latched) = Latched::with_markers(replica, self.txn, self.writes, self.markers.clone(), floor);
-            let marker = self.first_marker(replica, &ended);
             // Otherwise a marker may have come and gone since the timestamp was picked.
-            if marker.is_none() && replica.shared.marks.applied() < ts.0 {
+            if self.first_marker(replica, &ended).is_none() && replica.shared.marks.applied() < ts.0 {
                 return Ok((ts, latched));
             }
             drop(latched);
-            if let Some(marker) = marker
-                && let Some(commit_ts) = Box::pin(self.outcome(replica, &marker)).await?
-            {
-                floor = floor.max(commit_ts);
-                ended.push(marker.txn);
-            }
+            floor = floor.max(Box::pin(self.await_markers(replica, at, &mut ended)).await?);
+        }
+    }
+
+    /// Waits until only `ended` transactions have markers on the keys. Answers the highest commit timestamp of those that it adds.
+    async fn await_markers(&self, replica: &Replica, at: At, ended: &mut Vec<TxnId>) -> Result<Timestamp, Failure> {
+        let mut highest = Timestamp::ZERO;
+        loop {
+            let changed = replica.shared.marks.changed();
             replica.check_still(at)?;
+            let Some(marker) = self.first_marker(replica, ended) else { return Ok(highest) };
+            match self.outcome(replica, &marker).await? {
+                Some(commit_ts) => {
+                    highest = highest.max(commit_ts);
+                    ended.push(marker.txn);
+                }
+                None => drop(timeout(PENDING_RECHECK, changed).await),
+            }
         }
     }
 
@@ -83,9 +94,8 @@ impl Writer<'_> {
         })
     }
 
-    /// When a marker's transaction has committed, or zero if it is aborted. `None`, after a short wait, while it is undecided.
+    /// When a marker's transaction has committed, or zero if it is aborted. `None` while it is undecided.
     async fn outcome(&self, replica: &Replica, marker: &Marker) -> Result<Option<Timestamp>, Failure> {
-        let changed = replica.shared.marks.changed();
         if let Some(commit_ts) = replica.environment.commits.commit_ts(marker.txn) {
             return Ok(Some(commit_ts));
         }
@@ -102,7 +112,6 @@ impl Writer<'_> {
                 return Err(conflict(&marker.key, kv::READ_CONFLICT));
             }
         }
-        let _woken = timeout(PENDING_RECHECK, changed).await;
         Ok(None)
     }
 }

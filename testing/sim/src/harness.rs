@@ -13,9 +13,13 @@ use std::{
 };
 
 use libtest_mimic::{Arguments, Failed, Trial};
+use rustix::process::{Resource, Rlimit, setrlimit};
 use tokio::runtime::Runtime;
 
 use crate::run::{Report, Workloads, simulate};
+
+/// Processor seconds after which a simulation is killed. A busy loop keeps the simulated clock still, so no timer would end it.
+const CPU_SECONDS_MAX: u64 = 300;
 
 /// The seeds of the usual run.
 pub struct Seeds {
@@ -23,6 +27,8 @@ pub struct Seeds {
     pub small: Range<u64>,
     /// With up to five.
     pub large: Range<u64>,
+    /// Other seeds, which have found a fault.
+    pub regressions: &'static [u64],
     /// Seeds that are simulated twice, and how many nodes they have.
     pub twice: &'static [(u64, u64)],
 }
@@ -44,6 +50,7 @@ pub fn main<W: Workloads>(usual: &Seeds, runtime: fn() -> Runtime) -> ExitCode {
 
 /// Simulates a seed in this process and prints what came of it.
 fn show<W: Workloads>(seed: u64, runtime: fn() -> Runtime, trace: bool) -> io::Result<ExitCode> {
+    setrlimit(Resource::Cpu, Rlimit { current: Some(CPU_SECONDS_MAX), maximum: Some(CPU_SECONDS_MAX) })?;
     let filter = tracing_subscriber::EnvFilter::from_default_env();
     tracing_subscriber::fmt().with_env_filter(filter).without_time().with_writer(io::stderr).init();
     let Report { trace: lines, violations, operations: (done, all) } = simulate::<W>(seed, runtime);
@@ -68,7 +75,7 @@ fn simulated(seed: u64, arguments: &[&str]) -> Output {
 
 fn seeds(usual: &Seeds) -> Vec<u64> {
     let Ok(wanted) = env::var("SHARDDB_SIM_SEEDS") else {
-        return usual.large.clone().chain(usual.small.clone()).collect();
+        return usual.large.clone().chain(usual.small.clone()).chain(usual.regressions.iter().copied()).collect();
     };
     let number = |text: &str| text.parse::<u64>().expect("SHARDDB_SIM_SEEDS is a range of numbers such as 1..500");
     match wanted.split_once("..") {
@@ -82,7 +89,7 @@ fn promises_hold(seed: u64) -> Result<(), Failed> {
     if output.status.success() {
         return Ok(());
     }
-    Err(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned().into())
+    Err(format!("{}{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()), output.status).into())
 }
 
 fn does_the_same(seed: u64, nodes: u64) -> Result<(), Failed> {
