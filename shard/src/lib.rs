@@ -19,6 +19,7 @@ mod changes;
 mod checks;
 mod checksum;
 mod closed_timestamp;
+mod cold_reads;
 mod columnar;
 mod deletions;
 mod export;

@@ -132,6 +132,7 @@ pub struct Environment {
     /// Turns at computing a part of a checksum.
     pub(crate) checksums: Arc<Semaphore>,
     pub(crate) large: Arc<crate::large::LargeTables>,
+    pub(crate) cold_reads: crate::cold_reads::ColdReads,
 }
 
 /// Why shards could not be opened.
@@ -221,6 +222,7 @@ impl Environment {
             orphaned: Arc::default(),
             commits: RecentCommits::default(),
             large: Arc::default(),
+            cold_reads: Default::default(),
             checksums: Arc::new(Semaphore::new(crate::checksum::PARTS_AT_ONCE)),
         }
     }
@@ -307,6 +309,7 @@ impl Node {
         node.bury_dead().await?;
         node.start_known().await?;
         tokio::spawn(start_births(Arc::downgrade(&node.inner)));
+        tokio::spawn(crate::cold_reads::age(Arc::downgrade(&node.inner.environment)));
         tokio::spawn(housekeeping::count(Arc::downgrade(&node.inner)));
         Ok(node)
     }

@@ -52,6 +52,10 @@ impl Node {
             _ if header.past_index == kv::STANDBY_INDEX => return pin(self.read_past(&header, body)).await,
             _ => {}
         }
+        let environment = &self.inner.environment;
+        if environment.cold_reads.may_wait(&body) {
+            pin(environment.cold_reads.prepare(&environment.engine, &header, &body)).await;
+        }
         let replica = self.replica(header.shard).ok_or(Failure::UnknownShard(kv::Done {}))?;
         replica.usage.note(header.sender);
         replica.traffic.note(header.sender, &body);

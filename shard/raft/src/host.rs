@@ -62,6 +62,7 @@ pub(crate) struct Host {
     restless: Mutex<BTreeSet<GroupId>>,
     /// Messages that groups have sent.
     messages: AtomicU64,
+    pub(crate) elections: AtomicU64,
     /// Tells whether another process has taken a shared volume over.
     fence: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
 }
@@ -143,7 +144,7 @@ impl RaftHost {
         let support = Support::new(Arc::clone(&surroundings.clock), random.next_u64().max(1));
         let offers = Offers::default();
         let (random, woken) = (Mutex::new(random), Notify::new());
-        let (room, log_lengths, restless, messages, fence) = Default::default();
+        let (room, log_lengths, restless, messages, elections, fence) = Default::default();
         let host = Arc::new(Host {
             node,
             log,
@@ -156,6 +157,7 @@ impl RaftHost {
             woken,
             restless,
             messages,
+            elections,
             fence,
         });
         let (groups, started, pulse) = Default::default();
@@ -418,6 +420,11 @@ impl RaftHost {
     /// Messages that groups have sent to other nodes. Heartbeats between nodes are not among them.
     pub fn messages(&self) -> u64 {
         self.host.messages.load(Ordering::Relaxed)
+    }
+
+    /// Elections that replicas here have begun because their leader was silent.
+    pub fn elections(&self) -> u64 {
+        self.host.elections.load(Ordering::Relaxed)
     }
 
     /// What the log has done since it was opened.

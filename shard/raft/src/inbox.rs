@@ -201,6 +201,9 @@ impl Inbox {
         if view.leads(replica.node()) || !view.votes || !gate(replica, &view, &candidate) {
             return Ok(false);
         }
+        if transfer.is_none() && view.vote.committed {
+            replica.host().elections.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        }
         replica.channel.lease.forfeit(term);
         *replica.channel.leave.lock() = transfer.map(|transfer| (transfer, term));
         replica.raft.trigger().elect(false).await.map_err(io::Error::other)?;

@@ -1,11 +1,20 @@
-// What RocksDB's C interface lacks: an encrypted Env, and the verification of one table. The cipher itself is in env.rs.
+// What RocksDB's C interface lacks: an Env of our own, and the verification of one table. The cipher itself is in env.rs.
 
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include <cerrno>
 #include <cstring>
 #include <memory>
+#include <system_error>
 
 #include "rocksdb/env_encryption.h"
+#include "rocksdb/file_system.h"
 #include "rocksdb/sst_file_reader.h"
 
+using rocksdb::IOStatus;
 using rocksdb::Status;
 
 // As db/c.cc defines them, of the RocksDB version that Cargo.toml pins.
@@ -28,7 +37,93 @@ struct Cipher {
   void (*release_keystream)(void* keystream);
 };
 
+// As pread, but answers a failure as the negative errno.
+using WaitingRead = ssize_t (*)(int file, char* bytes, size_t length, uint64_t offset);
+
 namespace {
+
+IOStatus Failure(const std::string& file, int error) {
+  std::string reason = std::generic_category().message(error);
+  return error == ENOENT ? IOStatus::PathNotFound(file, reason) : IOStatus::IOError(file, reason);
+}
+
+// Takes what the page cache has without waiting, and leaves the rest to a `WaitingRead`.
+class TableFile final : public rocksdb::FSRandomAccessFile {
+ public:
+  TableFile(std::string name, int file, WaitingRead read) : name_(std::move(name)), file_(file), read_(read) {}
+  ~TableFile() override { close(file_); }
+
+  IOStatus Read(uint64_t offset, size_t length, const rocksdb::IOOptions&, rocksdb::Slice* result, char* bytes,
+                rocksdb::IODebugContext*) const override {
+    *result = rocksdb::Slice(bytes, 0);
+    size_t done = ReadCached(bytes, length, offset);
+    // RocksDB reads ahead beyond the end of a file, which is no reason to wait.
+    while (done < length && !(done > 0 && EndsAt(offset + done))) {
+      ssize_t count = read_(file_, bytes + done, length - done, offset + done);
+      if (count == 0) break;
+      if (count == -EINTR) continue;
+      if (count < 0) return Failure(name_, -count);
+      done += count;
+    }
+    *result = rocksdb::Slice(bytes, done);
+    return IOStatus::OK();
+  }
+
+  IOStatus GetFileSize(uint64_t* size) override {
+    struct stat status;
+    if (fstat(file_, &status) != 0) return Failure(name_, errno);
+    *size = status.st_size;
+    return IOStatus::OK();
+  }
+
+#ifdef POSIX_FADV_RANDOM
+  void Hint(AccessPattern pattern) override {
+    posix_fadvise(file_, 0, 0, pattern == kRandom ? POSIX_FADV_RANDOM : POSIX_FADV_NORMAL);
+  }
+#endif
+
+ private:
+  bool EndsAt(uint64_t offset) const {
+    struct stat status;
+    return fstat(file_, &status) == 0 && static_cast<uint64_t>(status.st_size) == offset;
+  }
+
+  // Any failure counts as a miss: not every file system knows the flag, and a real failure shows in the next read.
+  size_t ReadCached(char* bytes, size_t length, [[maybe_unused]] uint64_t offset) const {
+    [[maybe_unused]] iovec part{bytes, length};
+#ifdef RWF_NOWAIT
+    if (ssize_t count = preadv2(file_, &part, 1, offset, RWF_NOWAIT); count > 0) return count;
+#endif
+    return 0;
+  }
+
+  std::string name_;
+  int file_;
+  WaitingRead read_;
+};
+
+class Files final : public rocksdb::FileSystemWrapper {
+ public:
+  explicit Files(WaitingRead read) : FileSystemWrapper(rocksdb::FileSystem::Default()), read_(read) {}
+
+  const char* Name() const override { return "ShardDB"; }
+
+  // The kernel's readahead call may block too, so RocksDB is to read ahead into its own buffers.
+  void SupportedOps(int64_t& operations) override { operations = 0; }
+
+  IOStatus NewRandomAccessFile(const std::string& name, const rocksdb::FileOptions&,
+                               std::unique_ptr<rocksdb::FSRandomAccessFile>* result, rocksdb::IODebugContext*) override {
+    int file;
+    do file = open(name.c_str(), O_RDONLY | O_CLOEXEC);
+    while (file < 0 && errno == EINTR);
+    if (file < 0) return Failure(name, errno);
+    *result = std::make_unique<TableFile>(name, file, read_);
+    return IOStatus::OK();
+  }
+
+ private:
+  WaitingRead read_;
+};
 
 class Stream final : public rocksdb::BlockAccessCipherStream {
  public:
@@ -82,8 +177,11 @@ class Provider final : public rocksdb::EncryptionProvider {
 
 }  // namespace
 
-extern "C" rocksdb_env_t* sharddb_encrypted_env(Cipher cipher) noexcept {
-  return new rocksdb_env_t{rocksdb::NewEncryptedEnv(rocksdb::Env::Default(), std::make_shared<Provider>(cipher)), false};
+// Without a cipher, files are stored as they are.
+extern "C" rocksdb_env_t* sharddb_env(WaitingRead read, const Cipher* cipher) noexcept {
+  std::shared_ptr<rocksdb::FileSystem> files = std::make_shared<Files>(read);
+  if (cipher != nullptr) files = rocksdb::NewEncryptedFS(files, std::make_shared<Provider>(*cipher));
+  return new rocksdb_env_t{rocksdb::NewCompositeEnv(files).release(), false};
 }
 
 // Null if the table is sound; otherwise the reason, which the caller frees.

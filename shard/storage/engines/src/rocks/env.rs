@@ -1,7 +1,8 @@
-//! How RocksDB reaches its files: directly, or through the volume's encryption. The other half is `env.cc`.
+//! How RocksDB reaches its files: through the volume's encryption if it has one, and without waiting for the disk on a worker
+//! of the runtime. The other half is `env.cc`.
 
 use std::{
-    ffi::{CStr, CString, c_char, c_void},
+    ffi::{CStr, CString, c_char, c_int, c_void},
     io,
     os::unix::ffi::OsStrExt,
     path::Path,
@@ -28,8 +29,10 @@ struct Cipher {
     release_keystream: unsafe extern "C" fn(*mut c_void),
 }
 
+type WaitingRead = unsafe extern "C" fn(c_int, *mut c_void, usize, u64) -> isize;
+
 unsafe extern "C" {
-    fn sharddb_encrypted_env(cipher: Cipher) -> *mut ffi::rocksdb_env_t;
+    fn sharddb_env(read: WaitingRead, cipher: Option<&Cipher>) -> *mut ffi::rocksdb_env_t;
     fn sharddb_verify_table(
         options: *const ffi::rocksdb_options_t,
         file: *const c_char,
@@ -37,24 +40,22 @@ unsafe extern "C" {
     ) -> *mut c_char;
 }
 
-/// RocksDB's default environment, or an encrypted one.
-pub(super) struct FileEnv(Option<Env>);
+pub(super) struct FileEnv(Env);
 
 impl FileEnv {
     pub(super) fn new(encryption: &Encryption) -> Self {
-        Self(encryption.keyring().map(|keyring| {
+        let cipher = encryption.keyring().map(|keyring| {
             let (keyring, header_bytes) = (Arc::into_raw(Arc::clone(keyring)).cast(), HEADER_BYTES);
-            let cipher =
-                Cipher { keyring, header_bytes, release_keyring, new_header, open_keystream, apply, release_keystream };
-            // SAFETY: the environment is new and owned by `Env` alone. It holds the keyring until it calls `release_keyring`.
-            unsafe { Env::from_raw(sharddb_encrypted_env(cipher)) }
-        }))
+            Cipher { keyring, header_bytes, release_keyring, new_header, open_keystream, apply, release_keystream }
+        });
+        // SAFETY: the environment is new and owned by `Env` alone. It holds the keyring until it calls `release_keyring`.
+        Self(unsafe { Env::from_raw(sharddb_env(waiting_read, cipher.as_ref())) })
     }
 
     /// Default options with this environment, which they keep alive.
     pub(super) fn options(&self) -> Options {
         let mut options = Options::default();
-        self.0.iter().for_each(|env| options.set_env(env));
+        options.set_env(&self.0);
         options
     }
 
@@ -75,6 +76,14 @@ impl FileEnv {
         };
         Err(if is_io_error { failed(io::Error::other(reason)) } else { corrupt(reason) })
     }
+}
+
+unsafe extern "C" fn waiting_read(file: c_int, bytes: *mut c_void, length: usize, offset: u64) -> isize {
+    // SAFETY: the file is open, and the bytes are a buffer that RocksDB lends for the call.
+    storage::waiting_for_disk(|| match unsafe { libc::pread(file, bytes, length, offset as libc::off_t) } {
+        ..0 => -io::Error::last_os_error().raw_os_error().unwrap_or(libc::EIO) as isize,
+        count => count,
+    })
 }
 
 unsafe extern "C" fn release_keyring(keyring: *const c_void) {

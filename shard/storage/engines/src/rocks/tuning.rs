@@ -1,6 +1,9 @@
 //! RocksDB's options.
 
-use rocksdb::{BlockBasedOptions, Cache, DBCompactionStyle, DBCompressionType, LogLevel, Options, SliceTransform};
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompactionStyle, DBCompressionType, LogLevel, Options,
+    SliceTransform,
+};
 use storage::Cf;
 
 use super::env::FileEnv;
@@ -42,6 +45,10 @@ pub(super) fn family_options(cf: Cf, options: &EngineOptions, cache: &Cache, env
     table.set_bloom_filter(BLOOM_BITS, false);
     table.set_cache_index_and_filter_blocks(true);
     table.set_pin_l0_filter_and_index_blocks_in_cache(true);
+    // In one piece, a file's filter or index would be megabytes to read whenever the cache has lost it.
+    table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    table.set_partition_filters(true);
+    table.set_metadata_block_size(16 << 10);
     table.set_block_size(16 << 10);
     table.set_format_version(5);
     let mut family = env.options();

@@ -82,3 +82,26 @@ fn every_engine_ingests_the_tables_of_every_other() {
         }
     }
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_read_that_waits_for_the_disk_leaves_the_runtime_to_other_tasks() {
+    // Not in the system's temporary directory, which may be in memory.
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let options = sharddb_engines::EngineOptions { block_cache_bytes: 1, ..Default::default() };
+    let engine = sharddb_engines::EngineKind::Rocksdb.open(folder.path(), &options).unwrap();
+    write(engine.as_ref(), 0..ROWS, 7);
+    engine.flush().unwrap();
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
+    let reading = runtime.spawn(async move {
+        let other = tokio::spawn(async {});
+        (0..100_000).any(|read| {
+            for file in engine.files().unwrap() {
+                rustix::fs::fadvise(fs::File::open(file).unwrap(), 0, None, rustix::fs::Advice::DontNeed).unwrap();
+            }
+            assert_eq!(engine.get(Cf::Data, key(read * 997 % ROWS).as_bytes()).unwrap(), Some(vec![7; 30]));
+            other.is_finished()
+        })
+    });
+    assert!(runtime.block_on(reading).unwrap() && storage::disk_waits() > 0);
+}

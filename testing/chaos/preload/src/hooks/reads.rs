@@ -53,3 +53,15 @@ unsafe extern "C" fn preadv64(file: c_int, vector: *const iovec, count: c_int, o
     // SAFETY: as the caller was told.
     unsafe { preadv(file, vector, count, offset) }
 }
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn preadv2(
+    file: c_int,
+    vector: *const iovec,
+    count: c_int,
+    offset: off64_t,
+    flags: c_int,
+) -> ssize_t {
+    // SAFETY: as the caller was told.
+    read_by(file, || unsafe { libc::syscall(libc::SYS_preadv2, file, vector, count, offset, 0i64, flags) as ssize_t })
+}
