@@ -43,6 +43,9 @@ pub(crate) const PARTS: [&str; 3] = ["data", "raft", SNAPSHOTS];
 /// Smallest memtable and log segment.
 const FILE_BYTES_MIN: u64 = 1 << 20;
 
+/// Threads for the flushes and compactions of a volume. More would only wait for its disk.
+const BACKGROUND_JOBS_MAX: i32 = 8;
+
 /// How a volume is opened.
 pub(crate) struct VolumeOptions {
     kind: EngineKind,
@@ -74,13 +77,16 @@ fn share(config: &Config, bytes: usize) -> usize {
 }
 
 pub(crate) fn engine_options(config: &Config, setup: &Setup) -> EngineOptions {
-    let cache_bytes = share(config, config.cache_bytes);
+    let (cache_bytes, usual) = (share(config, config.cache_bytes), EngineOptions::default());
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
     EngineOptions {
         block_cache_bytes: cache_bytes - cache_bytes / 4,
         newest_bytes: cache_bytes / 4,
+        memtable_bytes: share(config, config.memtable_bytes).clamp(FILE_BYTES_MIN as usize, usual.memtable_bytes),
+        background_jobs: (share(config, processors / 2) as i32).clamp(usual.background_jobs, BACKGROUND_JOBS_MAX),
         tuning: config.storage.tuning,
         encryption: setup.encryption.clone(),
-        ..EngineOptions::default()
+        ..usual
     }
 }
 

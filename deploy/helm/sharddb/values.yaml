@@ -14,7 +14,7 @@ storage:
 resources:
   requests: {cpu: "2", memory: 4Gi}
   limits: {memory: 4Gi}
-# Further arguments of `sharddb start`, such as [--cache-mb, "1024"].
+# Further arguments of `sharddb start`, such as [--memory, 4GB].
 arguments: []
 nodeSelector: {}
 tolerations: []

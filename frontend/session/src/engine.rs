@@ -48,6 +48,7 @@ pub struct Engine {
 struct Inner {
     store: catalog_store::Store,
     queries: Arc<QueryEngine>,
+    query_bytes: usize,
     spill_directory: Option<SpillDirectory>,
     plans: PlanCache,
     transactions: TransactionNumbers,
@@ -108,6 +109,7 @@ impl Engine {
         let inner = Inner {
             store,
             queries,
+            query_bytes: options.queries.memory_bytes,
             spill_directory: options.queries.spill_directory.clone(),
             plans,
             transactions,
@@ -352,6 +354,10 @@ impl ddl::Env for Engine {
 
     fn search_files(&self) -> Option<&Path> {
         self.inner.search_files.as_deref()
+    }
+
+    fn query_bytes(&self) -> usize {
+        self.inner.query_bytes
     }
 
     fn spill_directory(&self) -> Option<&SpillDirectory> {

@@ -2,6 +2,7 @@
 //!
 //! Every setting has one name, written `--sql-addr`, `SHARDDB_SQL_ADDR` and `sql-addr = "…"`.
 
+mod memory;
 mod storage;
 
 use std::{
@@ -15,6 +16,7 @@ use engines::{Compaction, Compression, EngineKind};
 use frontend::AuthMode;
 use serde::{Deserialize, Deserializer};
 
+use self::memory::Memory;
 pub use self::storage::StorageConfig;
 use crate::monitoring::{LogFormat, LogOptions, TraceOptions};
 
@@ -102,14 +104,17 @@ struct Settings {
     /// Queries that scan, join or sort at once; further ones wait their turn [default: 8 for each processor]
     #[arg(long, env = "SHARDDB_MAX_ACTIVE_QUERIES", value_name = "N")]
     max_active_queries: Option<NonZeroUsize>,
-    /// Megabytes of memory for cached data [default: 512]
+    /// Memory of the node, as in 4GB, from which all its budgets follow [default: half of a large machine's, within the cgroup's limit]
+    #[arg(long, env = "SHARDDB_MEMORY", value_name = "SIZE")]
+    memory: Option<Memory>,
+    /// Megabytes of memory for cached data [default: about a fifth of --memory]
     #[arg(long, env = "SHARDDB_CACHE_MB", value_name = "MB")]
     cache_mb: Option<usize>,
     /// Megabytes of memory for sorts, joins and aggregates of all statements together; the shards get half as much
-    /// again [default: 1024]
+    /// again [default: about a quarter of --memory]
     #[arg(long, env = "SHARDDB_QUERY_MB", value_name = "MB")]
     query_mb: Option<usize>,
-    /// Megabytes of memory for the columns of large tables that queries scan [default: 1024]
+    /// Megabytes of memory for the columns of large tables that queries scan [default: about a fifth of --memory]
     #[arg(long, env = "SHARDDB_COLUMNAR_MB", value_name = "MB")]
     columnar_mb: Option<usize>,
     /// Storage engine of all volumes, or one for each --data; a volume keeps the one that it was made with [default: rocksdb]
@@ -250,6 +255,8 @@ pub struct Config {
     pub max_active_queries: Option<NonZeroUsize>,
     /// Bytes of cached data: blocks, and rows read lately.
     pub cache_bytes: usize,
+    /// Bytes of one memtable of each volume together, at most.
+    pub memtable_bytes: usize,
     /// Bytes for sorts, joins and aggregates.
     pub query_bytes: usize,
     /// Bytes of the columnar cache.
@@ -326,6 +333,7 @@ impl Settings {
             tls_client_ca: self.tls_client_ca.or(lower.tls_client_ca),
             max_connections: self.max_connections.or(lower.max_connections),
             max_active_queries: self.max_active_queries.or(lower.max_active_queries),
+            memory: self.memory.or(lower.memory),
             cache_mb: self.cache_mb.or(lower.cache_mb),
             query_mb: self.query_mb.or(lower.query_mb),
             columnar_mb: self.columnar_mb.or(lower.columnar_mb),
@@ -369,6 +377,7 @@ impl Settings {
         if self.role == Some(Role::Shards) && self.kv_addr.is_some() {
             return Err(ConfigError::Invalid("a node with the role shards serves no clients, so it takes no kv-addr"));
         }
+        let memory = self.memory.unwrap_or_else(Memory::detect);
         Ok(Config {
             data: data.remove(0),
             further_data: data,
@@ -389,9 +398,10 @@ impl Settings {
             tls_client_ca: self.tls_client_ca,
             max_connections,
             max_active_queries: self.max_active_queries,
-            columnar_bytes: self.columnar_mb.unwrap_or(1024).saturating_mul(1 << 20),
-            query_bytes: self.query_mb.unwrap_or(1024).saturating_mul(1 << 20),
-            cache_bytes: self.cache_mb.unwrap_or(512).saturating_mul(1 << 20),
+            columnar_bytes: self.columnar_mb.map_or(memory.columnar_bytes(), from_megabytes),
+            query_bytes: self.query_mb.map_or(memory.query_bytes(), from_megabytes),
+            cache_bytes: self.cache_mb.map_or(memory.cache_bytes(), from_megabytes),
+            memtable_bytes: memory.memtable_bytes(),
             stop_grace: Duration::from_secs(self.stop_grace.unwrap_or(10)),
             log: LogOptions {
                 rules: self.log.unwrap_or_else(|| "info".to_owned()),
@@ -406,6 +416,10 @@ impl Settings {
             http_hosts: self.http_host.unwrap_or_default(),
         })
     }
+}
+
+fn from_megabytes(megabytes: usize) -> usize {
+    megabytes.saturating_mul(1 << 20)
 }
 
 impl Config {
@@ -430,6 +444,7 @@ impl Config {
             sql_addr: free(),
             rpc_addr: free(),
             http_addr: free(),
+            memory: Some(Memory::SMALL_MACHINE),
             cache_mb: Some(64),
             ..Settings::default()
         };
@@ -452,6 +467,13 @@ mod tests {
         let config = higher.over(lower).decide().expect("good settings");
         assert_eq!((config.sql_addr.as_str(), config.http_addr.as_str()), ("c:3", "b:2"));
         assert_eq!((config.auth, config.max_connections), (AuthMode::Trust, 10_000));
+    }
+
+    #[test]
+    fn memory_sets_the_budgets_that_are_not_given() {
+        let config = file("memory = '1GB'\nquery-mb = 7").expect("good settings").decide().expect("good settings");
+        let budgets = [config.cache_bytes, config.columnar_bytes, config.query_bytes, config.memtable_bytes];
+        assert_eq!(budgets.map(|bytes| bytes >> 20), [128, 128, 7, 20]);
     }
 
     #[test]

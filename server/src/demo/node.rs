@@ -13,6 +13,8 @@ use super::DemoError;
 
 /// Megabytes of cached blocks for each node.
 const CACHE_MB: &str = "64";
+/// By default each node would count on half of the machine.
+const MEMORY: &str = "4.5GB";
 
 /// For SQL, RPC and HTTP.
 type Ports = [u16; 3];
@@ -61,7 +63,7 @@ impl DemoNode {
             command.args([setting, &format!("127.0.0.1:{port}")]);
         }
         command.args(["--locality", &format!("region=demo,zone={}", char::from(b'a' + (number - 1) % 3))]);
-        command.args(["--cache-mb", CACHE_MB, "--ends-with", &std::process::id().to_string()]);
+        command.args(["--memory", MEMORY, "--cache-mb", CACHE_MB, "--ends-with", &std::process::id().to_string()]);
         if let Some(join) = join {
             command.args(["--join", join]);
         }

@@ -16,6 +16,8 @@ pub trait Env: Send + Sync {
     fn store(&self) -> &Store;
     /// The directory of the files of text search dictionaries.
     fn search_files(&self) -> Option<&Path>;
+    /// The memory that the node's queries share.
+    fn query_bytes(&self) -> usize;
     /// The directory for temporary files.
     fn spill_directory(&self) -> Option<&SpillDirectory>;
     /// Whether clients are trusted only for as long as no role has a password.

@@ -114,7 +114,8 @@ impl Changes<'_> {
         let plan = IndexPlan::of(table, index, &bind)?;
         let mut decoder = PartDecoder::new(table, plan.columns(table))?;
         let (mut seen, mut count) = (Seen::default(), RowCount::default());
-        let mut filling = Filling::new(catalog_store::dropped_index(table, id)?, self.env.spill_directory());
+        let mut filling =
+            Filling::new(catalog_store::dropped_index(table, id)?, self.env.query_bytes(), self.env.spill_directory());
         let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?.reading_ahead();
         while let Some(batch) = scanner.next(self.txn.kv).await? {
             count.add_batch(&batch);

@@ -73,7 +73,7 @@ impl Changes<'_> {
     ) -> SqlResult<(RowCount, TableScanner)> {
         table.storage_id = self.own_storage().await?;
         self.split(table).await?;
-        let mut filling = Filling::new(catalog_store::dropped(table)?, None);
+        let mut filling = Filling::new(catalog_store::dropped(table)?, self.env.query_bytes(), None);
         let plans = self.draft.rewrite_plans(table)?;
         let primary = IndexPlan::new(table.primary(), &|_| Err(SqlError::internal("a primary key is no expression")))?;
         let read: Vec<usize> = match change {

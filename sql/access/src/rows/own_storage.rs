@@ -27,7 +27,7 @@ pub const LOADED_MIN: usize = 2048;
 /// Bytes of new entries that are sorted at once, which about fit a processor's cache.
 const RUN_BYTES: usize = 4 << 20;
 /// Memory of the sorted runs that are merged: some ten million entries of an index. Beyond that they are spilled.
-const SORTED_BYTES: usize = 192 << 20;
+const SORTED_BYTES_MAX: usize = 192 << 20;
 /// Spilled runs that are merged at once. Beyond that, the storage engine has to merge.
 const FILES_MAX: usize = 64;
 /// Bytes of the loads that are under way while the next are merged.
@@ -101,13 +101,16 @@ pub struct Filling<'a> {
     note: (Bytes, Bytes),
     gathered: PackedKeys,
     sorted: SortedRuns,
+    sorted_bytes_max: usize,
     spill_directory: Option<&'a SpillDirectory>,
 }
 
 impl<'a> Filling<'a> {
-    /// Without a directory, entries are written whenever the memory is full. That suits those that come in order.
-    pub fn new(note: (Bytes, Bytes), spill_directory: Option<&'a SpillDirectory>) -> Self {
-        Self { note, spill_directory, gathered: PackedKeys::default(), sorted: SortedRuns::default() }
+    /// Without a directory, entries are written whenever the memory is full. That suits those that come in order. On a node
+    /// with little memory, it takes half of what all queries have.
+    pub fn new(note: (Bytes, Bytes), query_bytes: usize, spill_directory: Option<&'a SpillDirectory>) -> Self {
+        let sorted_bytes_max = (query_bytes / 2).clamp(LOADED_BYTES, SORTED_BYTES_MAX);
+        Self { note, spill_directory, sorted_bytes_max, gathered: PackedKeys::default(), sorted: SortedRuns::default() }
     }
 
     /// Takes an entry.
@@ -122,8 +125,10 @@ impl<'a> Filling<'a> {
         }
         blocking(|| self.sorted.add(std::mem::replace(&mut self.gathered, PackedKeys::with_capacity(RUN_BYTES))))
             .map_err(failed)?;
-        match self.spill_directory.filter(|_| self.sorted.files() < FILES_MAX) {
-            _ if self.sorted.bytes() < SORTED_BYTES => Ok(()),
+        // Each file keeps a block in memory, so less memory merges fewer.
+        let files_max = FILES_MAX * self.sorted_bytes_max / SORTED_BYTES_MAX;
+        match self.spill_directory.filter(|_| self.sorted.files() < files_max) {
+            _ if self.sorted.bytes() < self.sorted_bytes_max => Ok(()),
             Some(directory) => blocking(|| self.sorted.spill(directory.create()?)).map_err(failed),
             None => self.write_sorted(own, txn).await,
         }
