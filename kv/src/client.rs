@@ -46,6 +46,7 @@ pub(crate) struct Inner {
     pub(crate) releasing: Releasing,
     pub(crate) fast_path: FastPath,
     pub(crate) past: Past,
+    pub(crate) backpressure: crate::pacer::Backpressure,
     unique_ids: UniqueIds,
     pub(crate) shard_ids: ShardIds,
     /// Commits being resolved in the background: a bound on how far resolving may fall behind.
@@ -90,6 +91,7 @@ impl Client {
                 releasing: Releasing::default(),
                 fast_path: FastPath::default(),
                 past: Past::default(),
+                backpressure: Default::default(),
                 unique_ids: UniqueIds::default(),
                 shard_ids: ShardIds::default(),
                 resolving,
@@ -275,6 +277,9 @@ impl Client {
         let answer = self.inner.transport.call(node, kv::Request { header: Some(header), body: Some(body) }).await;
         if let Some((wait, name)) = wait {
             wait.end(1 + answer.round_trips, name);
+        }
+        if answer.pause_percent != 0 {
+            self.inner.backpressure.note(answer.pause_percent, tokio::time::Instant::now());
         }
         if answer.catalog_version != 0 {
             self.inner.meta.note_catalog_version(CatalogVersion(answer.catalog_version));

@@ -45,6 +45,7 @@ mod notified;
 mod object_locks;
 mod one_phase;
 mod order;
+mod pacer;
 mod packed;
 mod parallel_commit;
 mod pending_split;
@@ -89,6 +90,7 @@ pub use journal::{Journal, JournalKey, Reserved, SHORT_JOURNAL_STEPS, database_j
 pub use locks::{LockedRow, RowLock};
 pub use lost_shards::{is_partly_in, reachable_parts};
 pub use meta_client::MetaClient;
+pub use pacer::Pacer;
 pub use packed::PackedKeys;
 pub use pending_split::PendingSplit;
 pub use pipelined_inserts::NewKey;

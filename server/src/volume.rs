@@ -72,18 +72,22 @@ impl VolumeOptions {
     }
 }
 
+/// Those that the cgroup and the affinity mask leave.
+fn processors() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}
+
 fn share(config: &Config, bytes: usize) -> usize {
     bytes / (1 + config.further_data.len() + config.storage.shared_volumes.len())
 }
 
 pub(crate) fn engine_options(config: &Config, setup: &Setup) -> EngineOptions {
     let (cache_bytes, usual) = (share(config, config.cache_bytes), EngineOptions::default());
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
     EngineOptions {
         block_cache_bytes: cache_bytes - cache_bytes / 4,
         newest_bytes: cache_bytes / 4,
         memtable_bytes: share(config, config.memtable_bytes).clamp(FILE_BYTES_MIN as usize, usual.memtable_bytes),
-        background_jobs: (share(config, processors / 2) as i32).clamp(usual.background_jobs, BACKGROUND_JOBS_MAX),
+        background_jobs: (share(config, processors() / 2) as i32).clamp(usual.background_jobs, BACKGROUND_JOBS_MAX),
         tuning: config.storage.tuning,
         encryption: setup.encryption.clone(),
         ..usual
@@ -219,6 +223,7 @@ impl Opened {
         let search = Search::start(Arc::clone(&served.peers), join);
         let volume = Volume::start(&served.hub, place, |node| {
             node.set_columnar_memory(options.columnar_bytes);
+            node.set_processors(processors());
             node.set_fragment_memory(options.fragment_memory);
             ways(node, Some(&served.peers))
         });

@@ -133,6 +133,7 @@ pub struct Environment {
     pub(crate) checksums: Arc<Semaphore>,
     pub(crate) large: Arc<crate::large::LargeTables>,
     pub(crate) cold_reads: crate::cold_reads::ColdReads,
+    pub(crate) admission: Arc<crate::admission::Admission>,
 }
 
 /// Why shards could not be opened.
@@ -222,6 +223,7 @@ impl Environment {
             orphaned: Arc::default(),
             commits: RecentCommits::default(),
             large: Arc::default(),
+            admission: Arc::default(),
             cold_reads: Default::default(),
             checksums: Arc::new(Semaphore::new(crate::checksum::PARTS_AT_ONCE)),
         }
@@ -394,6 +396,11 @@ impl Node {
             replica.served().await;
         }
         Ok(())
+    }
+
+    /// Sets how many processors bulk work shares with transactions.
+    pub fn set_processors(&self, count: usize) {
+        self.inner.environment.admission.set_processors(count);
     }
 
     /// The ranges of this node's shards.

@@ -9,7 +9,7 @@ use proto::{
 };
 
 use crate::{
-    checksum,
+    admission, checksum,
     histogram::Purpose,
     housekeeping, large,
     locks::Mode,
@@ -22,6 +22,7 @@ impl Node {
     /// Carries out a request and answers it. Never fails: what goes wrong is told in the response.
     pub async fn execute(&self, request: kv::Request) -> kv::Response {
         let (tables, table) = (&self.inner.environment.large, large::table_of(&request));
+        let is_load = matches!(request.body, Some(Body::Load(_)));
         let outcome = if tables.contains(table) {
             Box::pin(large::run_blocking(self.dispatch(request))).await
         } else {
@@ -29,7 +30,9 @@ impl Node {
         };
         let body = outcome.unwrap_or_else(|kind| response::Body::Failure(kv::Failure { kind: Some(kind) }));
         tables.note_answer(table, &body);
-        kv::Response { body: Some(body), ..kv::Response::default() }
+        let is_bulk = is_load || admission::is_bulk_read(&body);
+        let pause_percent = if is_bulk { self.inner.environment.admission.pause_percent() } else { 0 };
+        kv::Response { body: Some(body), pause_percent, ..kv::Response::default() }
     }
 
     async fn dispatch(&self, request: kv::Request) -> Result<response::Body, Failure> {
@@ -57,6 +60,11 @@ impl Node {
             pin(environment.cold_reads.prepare(&environment.engine, &header, &body)).await;
         }
         let replica = self.replica(header.shard).ok_or(Failure::UnknownShard(kv::Done {}))?;
+        environment.admission.note_request(&body);
+        // Before its checks and latches. A transaction's first intents go at once: it may be a short one.
+        if matches!(&body, Body::Load(_) | Body::WriteIntents(kv::WriteIntents { batch: 2.., .. })) {
+            pin(environment.admission.admit_bulk_write(replica.engine(), &replica.group)).await;
+        }
         replica.usage.note(header.sender);
         replica.traffic.note(header.sender, &body);
         replica.check_collected(&header, &body)?;

@@ -65,6 +65,14 @@ impl RaftHost {
 }
 
 impl Group {
+    /// At the leader, the last entry that every other voter has that is alive.
+    pub fn slowest_voter(&self) -> Option<u64> {
+        let (host, members) = (self.replica().host(), self.replica().members());
+        let votes = |node| members.membership().voter_ids().any(|voter| voter == node);
+        let counts = |node| node != host.node && votes(node) && host.support.is_supported_by(node);
+        self.progress().iter().filter(|follower| counts(follower.node)).map(|follower| follower.matched).min()
+    }
+
     /// Takes room for a write of so many bytes, or names a node that has none. An `essential` write, which may be the one that
     /// frees room, draws on the reserves.
     pub fn admit(&self, bytes: usize, essential: bool) -> Result<(), Error> {

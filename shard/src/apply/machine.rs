@@ -92,6 +92,8 @@ pub(crate) struct Shared {
     ranges_version: Arc<AtomicU64>,
     /// Of the node.
     pub(super) large: Arc<crate::large::LargeTables>,
+    /// Of the node.
+    admission: Arc<crate::admission::Admission>,
 }
 
 /// Applies a shard's commands.
@@ -160,6 +162,7 @@ impl Shared {
             births: Arc::clone(&environment.births),
             ranges_version: Arc::clone(&environment.ranges_version),
             large: Arc::clone(&environment.large),
+            admission: Arc::clone(&environment.admission),
         };
         range::reload(&shared, &shared.span())?;
         shared.histogram.reset(shared.neighbours.take_histogram(shard).unwrap_or_else(|| shared.guess_histogram()));
@@ -408,6 +411,7 @@ impl StateMachine for Machine {
             };
             return Ok(vec![gone.encode_to_vec().into(); commands.len()]);
         }
+        self.shared.admission.note_applied(commands);
         let mut run = Run::new(&self.shared, position.clone());
         let mut outcomes = Vec::with_capacity(commands.len());
         for committed in commands {

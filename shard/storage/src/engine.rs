@@ -143,6 +143,11 @@ pub trait Engine: Send + Sync + 'static {
     /// Roughly how many bytes a span takes on disk and in memory.
     fn approximate_size(&self, cf: Cf, span: &Span) -> u64;
 
+    /// Whether flushes or compactions are so far behind that more writes would soon stall all.
+    fn has_backlog(&self) -> bool {
+        false
+    }
+
     /// Names and values of the engine's own statistics, for metrics.
     fn statistics(&self) -> Vec<(&'static str, u64)>;
 }

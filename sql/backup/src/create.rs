@@ -152,6 +152,10 @@ async fn export(
         let mut pages = client.export(spans, of).in_parallel(SHARDS_AT_ONCE);
         while let Some(page) = pages.try_next().await? {
             writer.add(part, page).await?;
+            // An incremental backup has to keep up with the writes that it would yield to.
+            if since.is_none() {
+                writer.pacer.pace(client).await;
+            }
         }
     }
     Ok(())

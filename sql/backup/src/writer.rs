@@ -41,6 +41,7 @@ pub(crate) struct Writer<'a> {
     /// Bytes a second, and when the bytes so far are due at that rate.
     rate: u64,
     due: Instant,
+    pub(crate) pacer: kv::Pacer,
     part: Part,
     gathered: Vec<Revision>,
     gathered_bytes: u64,
@@ -49,9 +50,9 @@ pub(crate) struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     pub(crate) fn new(repository: &'a Repository, manifest: Manifest, rate: u64, progress: &'a Progress) -> Self {
-        let (gathered, uploads) = Default::default();
+        let (gathered, uploads, pacer) = Default::default();
         let (due, part) = (Instant::now(), Part::Catalog);
-        Self { repository, progress, manifest, rate, due, part, gathered, gathered_bytes: 0, uploads }
+        Self { repository, progress, manifest, rate, due, pacer, part, gathered, gathered_bytes: 0, uploads }
     }
 
     pub(crate) async fn add(&mut self, part: Part, mut page: Vec<Revision>) -> SqlResult<()> {
@@ -70,7 +71,7 @@ impl<'a> Writer<'a> {
         self.progress.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
         // Time that was lost waiting for the store is not made up for with a burst.
         self.due = Instant::now().max(self.due + Duration::from_secs_f64(bytes as f64 / self.rate as f64));
-        tokio::time::sleep_until(self.due).await;
+        self.pacer.sleep_until(self.due).await;
         Ok(())
     }
 

@@ -16,7 +16,7 @@ use std::{
 use bytes::Bytes;
 use catalog::TableDescriptor;
 use encryption::SpillDirectory;
-use kv::{Isolation, NewKey, PackedKeys, RowLock, SortedRuns, TxnOptions};
+use kv::{Isolation, NewKey, Pacer, PackedKeys, RowLock, SortedRuns, TxnOptions};
 use proto::kv::{LockMode, WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
 
@@ -101,6 +101,7 @@ pub struct Filling<'a> {
     note: (Bytes, Bytes),
     gathered: PackedKeys,
     sorted: SortedRuns,
+    pacer: Pacer,
     sorted_bytes_max: usize,
     spill_directory: Option<&'a SpillDirectory>,
 }
@@ -110,7 +111,8 @@ impl<'a> Filling<'a> {
     /// with little memory, it takes half of what all queries have.
     pub fn new(note: (Bytes, Bytes), query_bytes: usize, spill_directory: Option<&'a SpillDirectory>) -> Self {
         let sorted_bytes_max = (query_bytes / 2).clamp(LOADED_BYTES, SORTED_BYTES_MAX);
-        Self { note, spill_directory, sorted_bytes_max, gathered: PackedKeys::default(), sorted: SortedRuns::default() }
+        let (gathered, sorted, pacer) = Default::default();
+        Self { note, gathered, sorted, pacer, sorted_bytes_max, spill_directory }
     }
 
     /// Takes an entry.
@@ -123,6 +125,7 @@ impl<'a> Filling<'a> {
         if self.gathered.bytes() < RUN_BYTES {
             return Ok(());
         }
+        self.pacer.pace(txn.client()).await;
         blocking(|| self.sorted.add(std::mem::replace(&mut self.gathered, PackedKeys::with_capacity(RUN_BYTES))))
             .map_err(failed)?;
         // Each file keeps a block in memory, so less memory merges fewer.
@@ -154,9 +157,17 @@ impl<'a> Filling<'a> {
             own.note(txn, self.note.clone()).await?;
         }
         while self.sorted.bytes() > 0 {
-            let mut new = blocking(|| self.sorted.take(LOADED_BYTES)).map_err(failed)?;
+            let yields = Pacer::is_wanted(txn.client());
+            let mut new =
+                blocking(|| self.sorted.take(if yields { RUN_BYTES } else { LOADED_BYTES })).map_err(failed)?;
             if !txn.load_sorted(&mut new).await? {
                 put(&new, txn).await?;
+            }
+            if yields && self.sorted.bytes() > 0 {
+                if !txn.settle_claim().await? {
+                    return Err(SqlError::internal("new entries found their keys taken"));
+                }
+                self.pacer.pace(txn.client()).await;
             }
         }
         Ok(())

@@ -54,16 +54,20 @@ impl Build {
         let (table, _) = self.find(&snapshot.catalog).ok_or_else(dropped)?;
         let owner = RunAs::Maintenance(table.owner).enter(&snapshot.catalog, eval)?;
         let mut filler = Filler::new(self, env, &owner.eval).await?;
-        let mut count = RowCount::default();
+        let (mut count, mut pacer) = (RowCount::default(), kv::Pacer::default());
         let spans = key::index_spans(&filler.table, key::PRIMARY_INDEX);
+        // One snapshot: later rows have their entries, and a build that pauses might never catch up with them.
+        let mut reader = env.store().client().begin(kv::TxnOptions::default());
         for span in spans {
             let mut rest = Some(wire_span(span));
             while let Some(span) = rest.filter(|_| !filler.rewritten) {
-                let (keys, next) = first_keys(env, span, &mut count).await?;
+                let (keys, next) = first_keys(&mut reader, span, &mut count).await?;
                 filler.enter_all(keys).await?;
+                pacer.pace(env.store().client()).await;
                 rest = next;
             }
         }
+        drop(reader);
         if filler.plan.index.unique {
             filler.check_counts().await?;
         }
@@ -71,15 +75,15 @@ impl Build {
     }
 }
 
-/// The first keys of a span as they are now, and what is left of it.
+/// The first keys of a span, and what is left of it.
 async fn first_keys(
-    env: &dyn Env,
+    reader: &mut kv::Txn,
     span: proto::kv::Span,
     count: &mut RowCount,
 ) -> SqlResult<(Vec<Bytes>, Option<proto::kv::Span>)> {
     // Shards of this process answer at once: without a pause nobody could cancel.
     tokio::task::yield_now().await;
-    let (rows, rest) = env.store().client().begin(kv::TxnOptions::default()).scan_part(span, BATCH_ROWS).await?;
+    let (rows, rest) = reader.scan_part(span, BATCH_ROWS).await?;
     count.add_batch(&rows);
     Ok((rows.into_iter().map(|(key, _)| key).collect(), rest))
 }

@@ -61,12 +61,16 @@ pub(super) async fn load(changes: &mut Changes<'_>, plan: &mut Plan, source: &dy
         targets.insert(old.storage_id, Target { table: Arc::clone(new), indexes, is_noted: false });
     }
     let mut loader = Loader { changes, targets, large_objects, first: Vec::new(), newer: BTreeMap::new(), bytes: 0 };
-    let mut versions = source.versions(spans);
+    let (mut versions, mut pacer) = (source.versions(spans), kv::Pacer::default());
     while let Some(batch) = versions.try_next().await? {
         match batch {
             Versions::First(revisions) => loader.add(revisions, true).await?,
             Versions::Newer(revisions) => loader.add(revisions, false).await?,
         }
+        if kv::Pacer::is_wanted(loader.changes.store.client()) {
+            loader.settle().await?;
+        }
+        pacer.pace(loader.changes.store.client()).await;
     }
     loader.write().await?;
     loader.settle().await?;

@@ -55,6 +55,9 @@ pub(crate) const NO_SPACE: &str = "No space left";
 /// Attempts to take tables in while flushes are under way. Each waits for one of them to end.
 const INGEST_ATTEMPTS_MAX: u32 = 64;
 
+/// What counts as a backlog. RocksDB slows all writes at 20 files in level 0, and at three full memtables.
+const BACKLOG: [(&str, u64); 2] = [("rocksdb.num-files-at-level0", 12), ("rocksdb.num-immutable-mem-table", 2)];
+
 /// What RocksDB's batches take beside keys and values: at their beginning, and for each change two lengths, a tag and a family.
 const WRITE_BATCH_BYTES: usize = 16;
 const WRITE_BYTES: usize = 12;
@@ -382,6 +385,11 @@ impl Engine for RocksEngine {
         let end = if span.end.is_empty() { &LAST[..] } else { &span.end[..] };
         let range = rocksdb::Range::new(&span.start[..], end);
         self.db.get_approximate_sizes_cf(self.family(cf), &[range]).into_iter().sum()
+    }
+
+    fn has_backlog(&self) -> bool {
+        let value = |cf, property| self.db.property_int_value_cf(self.family(cf), property).ok().flatten();
+        Cf::ALL.into_iter().any(|cf| BACKLOG.into_iter().any(|(property, bound)| value(cf, property) >= Some(bound)))
     }
 
     fn statistics(&self) -> Vec<(&'static str, u64)> {
