@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 import threading
 import time
+import urllib.request
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -117,11 +118,14 @@ class Server:
 
 
 class Node(Server):
-    def __init__(self, folder: Path, join: "Node | None" = None, more: Sequence[str] = (), auth: str = "trust") -> None:
+    def __init__(
+        self, folder: Path, join: "Node | None" = None, more: Sequence[str] = (), auth: str = "trust", cache_mb: int | None = 64
+    ) -> None:
         self.port, self.rpc, self.log = free_port(), f"127.0.0.1:{free_port()}", folder.with_suffix(".log")
         self.folder = folder
         self.arguments = [BINARY, "start", "--data", str(folder), "--sql-addr", f"127.0.0.1:{self.port}", "--rpc-addr", self.rpc]
-        self.arguments += ["--http-addr", "127.0.0.1:0", "--cache-mb", "64", "--auth", auth, *(["--join", join.rpc] if join else []), *more]
+        self.arguments += ["--cache-mb", str(cache_mb)] if cache_mb else []
+        self.arguments += ["--http-addr", "127.0.0.1:0", "--auth", auth, *(["--join", join.rpc] if join else []), *more]
         self.start()
 
     def start(self) -> None:
@@ -132,6 +136,10 @@ class Node(Server):
 
     def http_port(self) -> int:
         return int(re.findall(r"http  http://.*:(\d+)", self.log.read_text())[0])
+
+    def metric(self, name: str) -> int:
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port()}/metrics") as page:
+            return int(re.findall(rf"\nsharddb_{name} (\d+)", page.read().decode())[0])
 
     def kill(self) -> None:
         self.process.kill()
@@ -162,12 +170,12 @@ class Node(Server):
 
 
 @contextmanager
-def cluster(size: int, arguments: Callable[[], Sequence[str]] = tuple) -> Iterator[list[Node]]:
+def cluster(size: int, arguments: Callable[[], Sequence[str]] = tuple, cache_mb: int | None = 64) -> Iterator[list[Node]]:
     nodes: list[Node] = []
     with tempfile.TemporaryDirectory() as folder:
         try:
             for number in range(size):
-                nodes.append(Node(Path(folder, str(number)), nodes[0] if nodes else None, arguments()))
+                nodes.append(Node(Path(folder, str(number)), nodes[0] if nodes else None, arguments(), cache_mb=cache_mb))
             eventually("all replicas", lambda: size == 1 or "healthy" in nodes[0].run("cluster", "status").stdout)
             yield nodes
         finally:
@@ -178,7 +186,7 @@ def cluster(size: int, arguments: Callable[[], Sequence[str]] = tuple) -> Iterat
 
 
 @contextmanager
-def postgresql() -> Iterator[Server]:
+def postgresql(settings: str = "") -> Iterator[Server]:
     server = Server()
     server.port = free_port()
     with tempfile.TemporaryDirectory() as folder:
@@ -192,7 +200,7 @@ def postgresql() -> Iterator[Server]:
 
         run("initdb", "-U", "postgres", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C")
         options = f"-p {server.port} -c listen_addresses=127.0.0.1 -k {folder} -c wal_level=logical -c wal_retrieve_retry_interval=200"
-        run("pg_ctl", "-w", "-l", f"{folder}/log", "-o", options, "start")
+        run("pg_ctl", "-w", "-l", f"{folder}/log", "-o", f"{options} {settings}", "start")
         try:
             yield server
         finally:

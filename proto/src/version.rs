@@ -93,6 +93,9 @@ impl ClusterVersion {
     /// Records of the ids that are reserved for temporary tables, whose descriptors are not stored.
     pub const PRIVATE_CATALOGS: Self = Self(3);
 
+    /// Records of columnar segments, which an older binary would not invalidate, and the command that has followers build them.
+    pub const STORED_COLUMNS: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

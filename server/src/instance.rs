@@ -293,14 +293,19 @@ impl Instance {
     }
 }
 
+/// Columns on disk that plans count on for each byte of the columnar cache, which holds the headers of their segments.
+const STORED_PER_CACHED_BYTE: usize = 32;
+
 /// Opens the SQL engine, however long that takes: after a failure of all nodes the first one to start waits for the others.
 async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, InstanceError> {
     let (volume, directory) = (volumes.first(), volumes.first_directory());
     let usual = QueryOptions::default();
+    let on_disk = crate::volume::columnar_disk_bytes(config.columnar_disk_bytes, directory.space()) as usize;
     let queries = QueryOptions {
         active_queries: config.max_active_queries.map_or(usual.active_queries, usize::from),
         memory_bytes: config.query_bytes,
-        columnar_bytes: config.columnar_bytes,
+        columnar_bytes: on_disk
+            .clamp(config.columnar_bytes, config.columnar_bytes.saturating_mul(STORED_PER_CACHED_BYTE)),
         spill_directory: Some(volumes.spill.clone()),
         ..usual
     };

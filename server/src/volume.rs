@@ -18,7 +18,7 @@ use raft::{
     log::{Execution, Files, LogError, LogOptions, LogStatistics, RealFiles, SharedLog},
 };
 use rpc::NearAndFar;
-use shard::{Node, OpenError};
+use shard::{ColumnarDisk, Node, OpenError};
 use shared_volume::EpochLink;
 use storage::{DiskSpace, Engine};
 use tokio_util::task::AbortOnDropHandle;
@@ -37,6 +37,8 @@ use crate::{
 
 /// Directory of snapshots on their way between nodes.
 const SNAPSHOTS: &str = "snapshots";
+/// Directory of the columnar cache's files.
+const COLUMNS: &str = "columns";
 /// The directories that hold the replicas: of engine, log and snapshots.
 pub(crate) const PARTS: [&str; 3] = ["data", "raft", SNAPSHOTS];
 
@@ -54,6 +56,7 @@ pub(crate) struct VolumeOptions {
     /// Apart from that of statements, so that these cannot starve the fragments that they wait for, here or at other nodes.
     fragment_memory: QueryMemory,
     columnar_bytes: usize,
+    columnar_disk_bytes: Option<usize>,
     /// With a shared volume.
     pub(crate) link: Option<EpochLink>,
 }
@@ -67,6 +70,7 @@ impl VolumeOptions {
             log: LogOptions::default(),
             fragment_memory: QueryMemory::new(share(config, config.query_bytes / 2), Some(spill))?,
             columnar_bytes: share(config, config.columnar_bytes),
+            columnar_disk_bytes: config.columnar_disk_bytes,
             link: None,
         })
     }
@@ -75,6 +79,11 @@ impl VolumeOptions {
 /// Those that the cgroup and the affinity mask leave.
 fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
+}
+
+/// The bound on a volume's columns: as configured, or a tenth of its disk up to a terabyte.
+pub(crate) fn columnar_disk_bytes(configured: Option<usize>, space: &DiskSpace) -> u64 {
+    configured.map_or_else(|| space.share(10, 0..=1 << 40), |bytes| bytes as u64)
 }
 
 fn share(config: &Config, bytes: usize) -> usize {
@@ -223,6 +232,12 @@ impl Opened {
         let search = Search::start(Arc::clone(&served.peers), join);
         let volume = Volume::start(&served.hub, place, |node| {
             node.set_columnar_memory(options.columnar_bytes);
+            // A shared volume's directory changes with each primary, and its size is paid for.
+            if options.link.is_none() {
+                let (directory, bytes_max) =
+                    (disk.directory.join(COLUMNS), columnar_disk_bytes(options.columnar_disk_bytes, space));
+                node.set_columnar_disk(ColumnarDisk { directory, bytes_max, space: Some(Arc::clone(space)) });
+            }
             node.set_processors(processors());
             node.set_fragment_memory(options.fragment_memory);
             ways(node, Some(&served.peers))

@@ -69,6 +69,7 @@ mod uncancellable;
 mod usage;
 mod write;
 
+pub use columnar::ColumnarDisk;
 pub use liveness::CoordinatorLiveness;
 pub use locks::LongWait;
 pub use mvcc::{Direction, VersionCursor};

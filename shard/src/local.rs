@@ -1,6 +1,7 @@
 //! Keys of `Cf::Local`: what shards keep about themselves and about transactions.
 //!
 //! ```text
+//! 's' shard u64 BE 'c' start      record of a columnar segment; of this replica alone
 //! 's' shard u64 BE 'd'            the shard's range (`kv::Range`)
 //! 's' shard u64 BE 'p'            the position its state machine is at
 //! 's' shard u64 BE 'x'            tombstone of a removed replica, until its log is gone
@@ -22,6 +23,14 @@ fn shard_key(letter: u8, shard: ShardId, rest: &[u8]) -> Vec<u8> {
     key.extend_from_slice(&shard.0.to_be_bytes());
     key.extend_from_slice(rest);
     key
+}
+
+pub(crate) fn segment(shard: ShardId, start: &[u8]) -> Vec<u8> {
+    shard_key(b's', shard, &[b"c", start].concat())
+}
+
+pub(crate) fn segments(shard: ShardId) -> Span {
+    Span::new(segment(shard, &[]), descriptor(shard))
 }
 
 pub(crate) fn descriptor(shard: ShardId) -> Vec<u8> {

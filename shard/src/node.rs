@@ -109,6 +109,7 @@ pub struct Environment {
     /// Set by the server, or else with the first fragment.
     pub(crate) fragment_memory: parking_lot::Mutex<Option<Arc<crate::fragment::FragmentMemory>>>,
     pub(crate) columnar_memory: Arc<crate::columnar::ColumnarMemory>,
+    pub(crate) column_files: Arc<crate::columnar::ColumnFiles>,
     pub(crate) range_cache_bytes: Arc<std::sync::atomic::AtomicUsize>,
     /// Whose blocking threads run fragments, if not the caller's.
     pub(crate) fragment_threads: OnceLock<tokio::runtime::Handle>,
@@ -202,6 +203,7 @@ impl Environment {
     /// Collects the surroundings; the way to other shards comes later.
     pub fn new(engine: Arc<dyn Engine>, raft: Arc<RaftHost>, oracle: Arc<dyn Oracle>) -> Self {
         Self {
+            column_files: crate::columnar::ColumnFiles::new(engine.encryption()),
             engine,
             raft,
             oracle,

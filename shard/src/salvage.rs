@@ -141,6 +141,7 @@ impl Salvage {
 
     fn put_new(&self, batch: &mut Batch, range: &kv::Range, source: &kv::Range) -> Result<(), OpenError> {
         let (shard, source) = (ShardId(range.shard), Shared::load(source.clone(), &self.environment, Arc::default())?);
+        batch.delete_range(Cf::Local, local::segments(shard));
         batch.put(Cf::Local, local::descriptor(shard), range.encode_to_vec());
         batch.put(Cf::Local, local::position(shard), raft::sole_voter_birth(self.environment.raft.node()));
         batch.put(Cf::Local, local::swept(shard), source.swept_ms.load(Ordering::SeqCst).to_be_bytes());

@@ -2,10 +2,12 @@
 
 import random
 import re
+import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from servers import Node, eventually
+import pytest
+from servers import cluster, eventually
 
 ROWS = 20_000
 TABLE = f"""CREATE TABLE t (id int PRIMARY KEY, n int, price numeric(12,2), kind text, note text);
@@ -28,6 +30,16 @@ def both_ways(connection, query):
         connection.execute(f"SET sharddb.columnar = {mode}")
         answers.append(repr(connection.execute(query).fetchall()))
     assert answers[0] == answers[1], query
+
+
+def check(node):
+    with node.connect() as connection:
+        for query in QUERIES:
+            both_ways(connection, query)
+
+
+def files(node):
+    return list(node.folder.glob("columns/*"))
 
 
 def test_it_is_built_by_scans_and_survives_writes(node):
@@ -94,13 +106,71 @@ def test_sums_hold_while_segments_are_built_under_transfers_and_splits(node):
     assert all(writer.result() for writer in writers) and cached_rows(node) > 0
 
 
-def test_a_table_that_does_not_fit_is_cached_in_part(tmp_path):
-    node = Node(tmp_path / "node", more=["--columnar-mb", "1"])
-    try:
-        node.sql("CREATE TABLE t AS SELECT g n, repeat(md5(g::text), 4) note FROM generate_series(1, 30000) g; ANALYZE t")
+@pytest.mark.parametrize("disk_mb", [0, 2, 100])
+def test_a_table_that_does_not_fit_the_memory_is_cached_as_far_as_the_disk_allows(disk_mb):
+    with cluster(1, lambda: ["--columnar-mb=1", f"--columnar-disk-mb={disk_mb}"]) as [node]:
+        node.sql("CREATE TABLE t AS SELECT g n, repeat(md5(g::text), 4) note FROM generate_series(1, 50000) g; ANALYZE t")
         query = "SELECT sum(n), max(note) FROM t"
         with node.connect() as connection:
             both_ways(connection, query)
-        assert 0 < cached_rows(node, query) < 30000
-    finally:
-        node.kill()
+        assert cached_rows(node, query) in ([50000] if disk_mb == 100 else range(1, 50000))
+        assert sum(file.stat().st_size for file in files(node)) <= disk_mb << 20
+
+
+def test_it_survives_a_restart_with_its_changes_and_is_exact_after_a_kill(node):
+    node.sql(f"{TABLE}; ANALYZE t")
+    check(node)
+    node.sql("DELETE FROM t WHERE id <= 20; UPDATE t SET n = 7, note = repeat('x', 3000) WHERE id = 30000")
+    node.stop()
+    node.start()
+    assert [cached_rows(node, query) for query in QUERIES[:2]] == [ROWS - 10] * 2
+    check(node)
+    node.sql("UPDATE t SET n = 7 WHERE id = 100")
+    node.kill()
+    node.start()
+    # That change was replayed. The next is not: the engine is flushed for the record of another table's segment.
+    node.sql("CREATE TABLE other AS SELECT 1 n; UPDATE t SET n = 7 WHERE id = 20000")
+    check(node)
+    (manifest,) = node.folder.glob("data/MANIFEST-*")
+    size = manifest.stat().st_size
+    node.sql("SET sharddb.columnar = on; SELECT n FROM other GROUP BY 1")
+    eventually("a flush", lambda: manifest.stat().st_size > size)
+    node.kill()
+    node.start()
+    assert cached_rows(node) > 0
+    check(node)
+
+
+def test_files_may_be_damaged_or_deleted_and_go_with_their_rows(node):
+    def flip():
+        for file in files(node):
+            content = bytearray(file.read_bytes())
+            content[-1000] ^= 1
+            file.write_bytes(content)
+
+    node.sql(f"{TABLE}; ANALYZE t")
+    total = node.value("SELECT sum(n) FROM t")
+    for harm in [flip, lambda: shutil.rmtree(node.folder / "columns")]:
+        node.stop()
+        (node.folder / "columns" / "1000").write_text("left by a crash")
+        node.start()
+        assert "1000" not in [file.name for file in files(node)]
+        harm()
+        assert node.value("SELECT sum(n) FROM t") == total
+        assert [cached_rows(node), cached_rows(node)] == [0, ROWS]
+    node.sql("DELETE FROM t")
+    eventually("no files", lambda: not files(node) and not node.metric("columnar_disk_bytes"))
+
+
+def test_a_new_leader_has_the_columns():
+    with cluster(3) as nodes:
+        nodes[-1].sql(f"{TABLE}; ANALYZE t")
+        cached_rows(nodes[-1])
+        eventually("the followers' segments", lambda: min(len(files(node)) for node in nodes) >= 3)
+        nodes[-1].sql("DELETE FROM t WHERE id <= 20")
+        leader = nodes[-1].value("SELECT leader FROM sharddb.ranges WHERE table_name = 't'")
+        *others, lost = sorted(nodes, key=lambda node: node.number() == leader)
+        lost.kill()
+        assert cached_rows(others[0]) == ROWS - 10
+        check(others[0])
+        assert sum(node.metric("raft_elections_total") for node in others) > 0

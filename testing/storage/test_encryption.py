@@ -41,12 +41,15 @@ def test_a_marker_is_in_the_files_only_without_encryption(tmp_path, keys, is_enc
             rows.read()
             look(node)
             assert b"".join(rows).decode() == "".join(f"{n}\t{MARKER * 15}{n}\n" for n in range(199_999, 0, -1))
+        scan = "SET sharddb.columnar = on; EXPLAIN (ANALYZE, VERBOSE) SELECT count(*) FROM t WHERE k LIKE '%1%'"
+        node.sql(scan)
         node.stop()
         node.start()
+        assert str(node.sql(scan)).count("columnar=") == 2
         node.sql("ALTER SYSTEM SET shard_move_rate = '256kB'")
         nodes.extend(Node(tmp_path / name, node, flags) for name in "ab")
         eventually("a snapshot on its way", lambda: all("snapshots" in parts for parts in (look(node), look(nodes[1]))))
-        parts = {"data", "raft", "snapshots", "tmp"}
+        parts = {"columns", "data", "raft", "snapshots", "tmp"}
         assert parts <= look(node)
         assert marked == (set() if is_encrypted else parts)
 

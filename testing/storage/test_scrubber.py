@@ -5,7 +5,7 @@ from contextlib import contextmanager, suppress
 import psycopg
 import pytest
 from servers import cluster, eventually
-from volume_files import await_three_equal_replicas, metric, refusal, until
+from volume_files import await_three_equal_replicas, refusal, until
 
 FILL = "CREATE TABLE t (k int PRIMARY KEY, v text); INSERT INTO t SELECT n, 'row ' || md5(n::text) FROM generate_series(1, 4000) n"
 RIGHT_ROWS = "SELECT count(*) FROM t WHERE v = 'row ' || md5(k::text)"
@@ -128,7 +128,7 @@ def test_the_only_replica_is_reported_and_kept():
         assert node.error(RIGHT_ROWS).startswith("XX001")
         assert ".sst" in until(node, "SELECT error FROM sharddb.volumes") and ".sst" in node.value(FINDING)
         assert node.sql("SELECT volume_id, state FROM sharddb.volumes") == [(1, "active")]
-        assert metric(node, "storage_damaged") == node.json("cluster", "status")["damaged_volumes"] == 1
+        assert node.metric("storage_damaged") == node.json("cluster", "status")["damaged_volumes"] == 1
         assert node.value(f"{RIGHT_ROWS} AND k < 10") == 9
 
 
@@ -145,6 +145,6 @@ def test_a_pass_with_an_unreadable_file_is_reported_and_does_not_count():
         stamp.unlink(missing_ok=True)
         events = len(node.sql(FINDING))
         eventually("two more passes", lambda: len(node.sql(FINDING)) >= events + 2)
-        assert not stamp.exists() and metric(node, "storage_damaged") == 0
+        assert not stamp.exists() and node.metric("storage_damaged") == 0
         aside.replace(table)
         eventually("a whole pass", stamp.exists)

@@ -13,7 +13,7 @@ from pathlib import Path
 import psycopg
 import pytest
 from servers import cluster, eventually
-from volume_files import FAULTS, contents, metric, refusal, sharddb, until
+from volume_files import FAULTS, contents, refusal, sharddb, until
 
 VOLUME = "FROM sharddb.volumes WHERE shared_name = 'pool'"
 
@@ -122,9 +122,9 @@ def test_standbys_answer_stale_reads(nodes):
         standby = roles(nodes)[1]
         with standby.connect() as session:
             session.execute(f"BEGIN AS OF SYSTEM TIME '{then}'; {query}")
-            before = metric(standby, "follower_reads_total")
+            before = standby.metric("follower_reads_total")
             assert session.execute(query).fetchall() == [(answer,)]
-            return metric(standby, "follower_reads_total") > before
+            return standby.metric("follower_reads_total") > before
 
     eventually("a point read", lambda: is_read_at_standby("SELECT k FROM s WHERE k = 7", 7))
     eventually("a fragment", lambda: is_read_at_standby("SELECT count(DISTINCT k) FROM s", 5000))

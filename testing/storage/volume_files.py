@@ -1,9 +1,7 @@
 """What the tests of volumes share."""
 
 import os
-import re
 import subprocess
-import urllib.request
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -37,11 +35,6 @@ def refusal(folder: Path, *flags: object, unchanged: Path | None = None) -> str:
     reason = sharddb("start", "--data", folder, *addresses, *flags, status=1)
     assert dict(contents(unchanged or folder)) == before
     return reason.splitlines()[-1]
-
-
-def metric(node: Node, name: str) -> int:
-    with urllib.request.urlopen(f"http://127.0.0.1:{node.http_port()}/metrics") as page:
-        return int(re.findall(rf"\nsharddb_{name} (\d+)", page.read().decode())[0])
 
 
 def until(node: Node, query: str) -> Any:

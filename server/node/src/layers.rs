@@ -82,7 +82,7 @@ pub struct Layers {
     node: Node,
     client: Client,
     tasks: Vec<AbortHandle>,
-    /// Tasks that make, publish and remove replicas.
+    /// Tasks that make, publish, maintain and remove replicas.
     replica_tasks: Vec<AbortHandle>,
 }
 
@@ -142,6 +142,8 @@ impl Layers {
             meta.keep_reporting_waits(Arc::new(NodeWaits(node.clone()))).abort_handle(),
         ];
         let mut replica_tasks = vec![tokio::spawn(recover_merges(node.clone(), client.clone())).abort_handle()];
+        let shards = node.clone();
+        replica_tasks.push(tokio::spawn(async move { shards.maintain_columns().await }).abort_handle());
         replica_tasks.extend(missing.map(|missing| tokio::spawn(missing.make()).abort_handle()));
         replica_tasks.extend(unpublished.map(|unpublished| tokio::spawn(unpublished.publish()).abort_handle()));
         replica_tasks.extend(strays.map(|strays| tokio::spawn(strays.remove()).abort_handle()));
@@ -210,7 +212,12 @@ impl Layers {
     pub async fn shutdown(&self) {
         self.end_tasks();
         compact(&self.raft).await;
+        // A closed log counts as failed.
+        let is_sound = self.failure().is_none();
         self.raft.shutdown().await;
+        if is_sound {
+            self.node.close_columns();
+        }
     }
 
     /// Stops without flushing anything, as a crash would.

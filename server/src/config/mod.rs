@@ -117,6 +117,9 @@ struct Settings {
     /// Megabytes of memory for the columns of large tables that queries scan [default: about a fifth of --memory]
     #[arg(long, env = "SHARDDB_COLUMNAR_MB", value_name = "MB")]
     columnar_mb: Option<usize>,
+    /// Megabytes of each volume's disk for those columns; 0 keeps them in memory only [default: a tenth of the disk]
+    #[arg(long, env = "SHARDDB_COLUMNAR_DISK_MB", value_name = "MB")]
+    columnar_disk_mb: Option<usize>,
     /// Storage engine of all volumes, or one for each --data; a volume keeps the one that it was made with [default: rocksdb]
     #[arg(long, env = "SHARDDB_ENGINE", value_name = "ENGINE,…", value_delimiter = ',')]
     #[serde(deserialize_with = "one_or_several")]
@@ -261,6 +264,8 @@ pub struct Config {
     pub query_bytes: usize,
     /// Bytes of the columnar cache.
     pub columnar_bytes: usize,
+    /// Bytes of its files on each volume, if not as many as suit the disk.
+    pub columnar_disk_bytes: Option<usize>,
     /// Time that running statements have to finish when the server stops.
     pub stop_grace: Duration,
     /// What is logged.
@@ -337,6 +342,7 @@ impl Settings {
             cache_mb: self.cache_mb.or(lower.cache_mb),
             query_mb: self.query_mb.or(lower.query_mb),
             columnar_mb: self.columnar_mb.or(lower.columnar_mb),
+            columnar_disk_mb: self.columnar_disk_mb.or(lower.columnar_disk_mb),
             stop_grace: self.stop_grace.or(lower.stop_grace),
             log: self.log.or(lower.log),
             log_format: self.log_format.or(lower.log_format),
@@ -401,6 +407,7 @@ impl Settings {
             columnar_bytes: self.columnar_mb.map_or(memory.columnar_bytes(), from_megabytes),
             query_bytes: self.query_mb.map_or(memory.query_bytes(), from_megabytes),
             cache_bytes: self.cache_mb.map_or(memory.cache_bytes(), from_megabytes),
+            columnar_disk_bytes: self.columnar_disk_mb.map(from_megabytes),
             memtable_bytes: memory.memtable_bytes(),
             stop_grace: Duration::from_secs(self.stop_grace.unwrap_or(10)),
             log: LogOptions {
@@ -473,7 +480,7 @@ mod tests {
     fn memory_sets_the_budgets_that_are_not_given() {
         let config = file("memory = '1GB'\nquery-mb = 7").expect("good settings").decide().expect("good settings");
         let budgets = [config.cache_bytes, config.columnar_bytes, config.query_bytes, config.memtable_bytes];
-        assert_eq!(budgets.map(|bytes| bytes >> 20), [128, 128, 7, 20]);
+        assert_eq!(budgets.map(|bytes| bytes >> 20), [102, 102, 7, 16]);
     }
 
     #[test]

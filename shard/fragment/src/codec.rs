@@ -196,14 +196,32 @@ fn malformed() -> SqlError {
     SqlError::internal("fragment is malformed")
 }
 
-fn encode_scan(spec: &ScanSpec) -> wire::Scan {
-    let column = |(name, column): &(String, ScanColumn)| {
+impl ScanColumn {
+    fn to_wire(&self, name: String) -> wire::ScanColumn {
         let mut missing = Vec::new();
-        if !column.missing.is_null() {
-            encode_payload(&column.missing, &mut missing);
+        if !self.missing.is_null() {
+            encode_payload(&self.missing, &mut missing);
         }
-        wire::ScanColumn { name: name.clone(), id: column.id.0.into(), oid: column.oid.0, missing }
-    };
+        wire::ScanColumn { name, id: self.id.0.into(), oid: self.oid.0, missing }
+    }
+
+    fn from_wire(column: &wire::ScanColumn) -> SqlResult<Self> {
+        let id = ColumnId(u16::try_from(column.id).map_err(|_| malformed())?);
+        let missing = if column.missing.is_empty() { Datum::Null } else { decode_payload(&column.missing)? };
+        Ok(Self { id, oid: Oid(column.oid), missing })
+    }
+
+    pub fn to_bytes(&self) -> Bytes {
+        self.to_wire(String::new()).encode_to_vec().into()
+    }
+
+    pub fn from_bytes(bytes: &[u8]) -> SqlResult<Self> {
+        Self::from_wire(&wire::ScanColumn::decode(bytes).map_err(|_| malformed())?)
+    }
+}
+
+fn encode_scan(spec: &ScanSpec) -> wire::Scan {
+    let column = |(name, column): &(String, ScanColumn)| column.to_wire(name.clone());
     let span = |(start, end): &(Vec<u8>, Vec<u8>)| proto::kv::Span {
         start: Bytes::copy_from_slice(start),
         end: Bytes::copy_from_slice(end),
@@ -221,11 +239,7 @@ fn encode_scan(spec: &ScanSpec) -> wire::Scan {
 
 fn decode_scan(buf: &[u8]) -> SqlResult<ScanSpec> {
     let message = wire::Scan::decode(buf).map_err(|_| malformed())?;
-    let column = |column: wire::ScanColumn| {
-        let id = ColumnId(u16::try_from(column.id).map_err(|_| malformed())?);
-        let missing = if column.missing.is_empty() { Datum::Null } else { decode_payload(&column.missing)? };
-        Ok((column.name, ScanColumn { id, oid: Oid(column.oid), missing }))
-    };
+    let column = |column: wire::ScanColumn| ScanColumn::from_wire(&column).map(|decoded| (column.name, decoded));
     Ok(ScanSpec {
         table: message.table,
         columns: message.columns.into_iter().map(column).collect::<SqlResult<_>>()?,

@@ -123,6 +123,9 @@ impl Run<'_> {
         let newest = mvcc::newest(self.shared.engine.as_ref(), &key).map_err(fatal)?;
         if newest.is_none_or(|newest| newest.commit_ts.0 <= command.begun_ts) {
             self.shared.write_loaded((txn, ts), &command.entries).map_err(fatal)?;
+        } else {
+            // Its table may have survived a crash without the deletion of the columnar segments that it outdates.
+            self.shared.write_within::<Fatal>(&tally(&command.entries, ts).0, || Ok(()))?;
         }
         // The mark of a load is that of its first key.
         self.after(Effect::Prepared((txn, ts), vec![kv::Write { key, ..kv::Write::default() }]));

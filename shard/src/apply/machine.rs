@@ -136,13 +136,14 @@ impl Shared {
     pub(crate) fn load(range: kv::Range, environment: &Environment, locks: Arc<LockTable>) -> Result<Self, Fatal> {
         let shard = ShardId(range.shard);
         let engine = Arc::clone(&environment.engine);
+        let (memory, files) = (Arc::clone(&environment.columnar_memory), Arc::clone(&environment.column_files));
         let shared = Self {
             shard,
             node: environment.raft.node(),
             histogram: Histogram::default(),
             range_cache: RangeCache::new(Arc::clone(&environment.range_cache_bytes)),
             prepared_loads: Default::default(),
-            columnar: ColumnarCache::new(Arc::clone(&environment.columnar_memory)),
+            columnar: ColumnarCache::open(shard, span_of(&range), engine.as_ref(), memory, files)?,
             neighbours: Arc::clone(&environment.neighbours),
             fences: RwLock::new(range::read_fences(engine.as_ref(), shard)?),
             swept_ms: AtomicU64::new(range::read_swept(engine.as_ref(), shard)?),
@@ -181,6 +182,12 @@ impl Shared {
         (!was_retired).then(|| self.span())
     }
 
+    /// Runs something that writes the shard's own keys, which must not outlast its removal.
+    pub(crate) fn unless_retired<T>(&self, write: impl FnOnce() -> T) -> Option<T> {
+        let retired = self.retired.read();
+        (!*retired).then(write)
+    }
+
     /// Names the state that is built upon command by command; `None` while it is being replaced or removed.
     pub(crate) fn generation(&self) -> Option<u64> {
         let restores = self.restores.load(Ordering::SeqCst);
@@ -194,14 +201,18 @@ impl Shared {
     }
 
     /// Runs something other than a batch that changes versions within a span.
-    pub(super) fn write_within<T>(&self, span: &Span, write: impl FnOnce() -> T) -> T {
-        self.range_cache
-            .write_anything(|| self.columnar.write_within(span, || self.empty_spans.write_within(span, write)))
+    pub(super) fn write_within<E: From<storage::Error>>(
+        &self,
+        span: &Span,
+        write: impl FnOnce() -> Result<(), E>,
+    ) -> Result<(), E> {
+        let write = || self.empty_spans.write_within(span, write);
+        self.range_cache.write_anything(|| self.columnar.write_within(self.engine.as_ref(), span, write))
     }
 
     /// Takes over another range.
     pub(super) fn set_range(&self, range: kv::Range) {
-        self.columnar.keep_within(&self.span(), &span_of(&range));
+        self.columnar.set_range(span_of(&range));
         self.empty_spans.set_range(span_of(&range));
         self.range_cache.write_anything(|| *self.range.write() = range);
         self.ranges_version.fetch_add(1, Ordering::SeqCst);
@@ -252,7 +263,7 @@ impl<'a> Run<'a> {
                 pause::thread("apply: after the engine");
                 stored
             };
-            let write = || self.shared.columnar.write(&batch, store);
+            let write = || self.shared.columnar.write(self.shared.engine.as_ref(), &batch, store);
             self.shared.histogram.write(&batch, || self.shared.range_cache.write(&batch, write)).map_err(fatal)?;
             drop(timer);
         }
@@ -340,6 +351,10 @@ impl<'a> Run<'a> {
             Some(command::Body::Bar(bar)) => self.bar(bar),
             Some(command::Body::Keep(keep)) => Ok(self.keep(&keep)),
             Some(command::Body::Load(load)) => self.load(&load),
+            Some(command::Body::BuildColumns(announcement)) => {
+                self.shared.columnar.want(announcement);
+                Ok(done())
+            }
             None => Err(Fatal::damaged("a command of an unknown kind")),
         }
     }

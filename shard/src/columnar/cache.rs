@@ -8,21 +8,27 @@
 //!   so the reader can build segments from it.
 //! * Whatever changes versions in another way drops the regions that it touches. Garbage collection need not: it changes
 //!   nothing that a reader may see.
+//! * A region has a record only while that holds all of its changes. Both change under one lock.
 
 use std::{
     collections::BTreeMap,
     ops::Bound::{Excluded, Included, Unbounded},
-    sync::{Arc, Once},
+    sync::{Arc, Once, OnceLock},
     time::Duration,
 };
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
-use proto::Timestamp;
-use storage::{Batch, Cf, Operation, Span};
+use proto::{ShardId, Timestamp, kv};
+use storage::{Batch, Cf, Engine, Operation, Span};
 use tokio::time::Instant;
 
-use super::{ColumnarMemory, SEGMENT_ROWS, Segment, memory::Charge};
+use super::{
+    ColumnFiles, ColumnarMemory, SEGMENT_ROWS, Segment,
+    manifest::{Manifest, Recorded},
+    memory::Charge,
+    warming::Warming,
+};
 use crate::mvcc::{decode_version, split_version};
 
 /// Changes from which a segment is dropped: merging them would cost about as much as reading its rows.
@@ -35,9 +41,17 @@ const MERGED_ROWS_MAX: usize = 4 * SEGMENT_ROWS;
 const VALUE_BYTES_MAX: usize = 2048;
 /// About what a change and a region take beside their keys and values.
 const OVERHEAD_BYTES: usize = 160;
+/// Checkpoints without a write after which a changed region is recorded again.
+const QUIET_CHECKPOINTS: u32 = 15;
+/// Bytes of records that one checkpoint writes. Apply waits for it.
+const CHECKPOINT_BYTES: usize = 1 << 20;
 
 pub(crate) struct ColumnarCache {
-    memory: Arc<ColumnarMemory>,
+    pub(super) shard: ShardId,
+    pub(crate) memory: Arc<ColumnarMemory>,
+    pub(super) warming: Warming,
+    files: Arc<ColumnFiles>,
+    manifest: Manifest,
     registered: Once,
     state: Mutex<State>,
 }
@@ -48,6 +62,8 @@ pub(crate) struct Ticket(u64);
 
 #[derive(Default)]
 struct State {
+    /// Of the shard. Every region lies within it.
+    range: Span,
     /// Disjoint, by their first key.
     regions: BTreeMap<Vec<u8>, Region>,
     /// Of the latest reader.
@@ -71,6 +87,20 @@ struct Region {
     complete_since: Ticket,
     used: Instant,
     merged_rows: usize,
+    record: Option<Recorded>,
+    /// Checkpoints since the last write.
+    quiet: u32,
+    /// The newest version that a recovered region began with. Replay may write an older one again and skip its successor.
+    recovered_ts: Timestamp,
+}
+
+/// What gives way, if it is idle.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Eviction {
+    /// The memory of stored columns, and regions that are not stored.
+    Columns,
+    ChangedRegions,
+    Regions,
 }
 
 pub(crate) type Changes = BTreeMap<Bytes, Change>;
@@ -81,8 +111,8 @@ pub(crate) struct Change {
     /// `Timestamp::MAX` if the version is not known.
     pub(crate) ts: Timestamp,
     pub(crate) value: Option<Bytes>,
-    /// The key's [position](Segment::position) in its region's segment, if there is one, which every scan needs.
-    pub(crate) position: (usize, bool),
+    /// The key's position in its region's segment, which every scan needs and the first one finds.
+    pub(crate) position: OnceLock<(usize, bool)>,
     noted: Ticket,
 }
 
@@ -99,50 +129,95 @@ pub(crate) struct Found {
 }
 
 impl ColumnarCache {
-    pub(crate) fn new(memory: Arc<ColumnarMemory>) -> Arc<Self> {
-        Arc::new(Self { memory, registered: Once::new(), state: Mutex::default() })
+    /// With the segments that the replica's manifest names.
+    pub(crate) fn open(
+        shard: ShardId,
+        range: Span,
+        engine: &dyn Engine,
+        memory: Arc<ColumnarMemory>,
+        files: Arc<ColumnFiles>,
+    ) -> storage::Result<Arc<Self>> {
+        let (manifest, state) = (Manifest::new(shard), Mutex::new(State { range, ..State::default() }));
+        let (warming, registered) = (Warming::default(), Once::new());
+        let cache = Arc::new(Self { shard, memory, warming, files, manifest, registered, state });
+        for ((span, segment, changes), record) in cache.manifest.read(engine, &cache.files)? {
+            cache.register();
+            let mut state = cache.state.lock();
+            if holds(&state.range, &span.start, &span.end) {
+                let known = changes.values().map(|change| change.ts).filter(|ts| *ts != Timestamp::MAX);
+                let (recovered_ts, charge) =
+                    (known.fold(segment.ts, Ord::max), cache.memory.charge(segment.header_bytes()));
+                let (segment, region) =
+                    (Some((Arc::new(segment), charge)), cache.region(span.end, changes, Default::default()));
+                state.regions.insert(span.start, Region { segment, record: Some(record), recovered_ts, ..region });
+            }
+        }
+        debug_assert!(cache.state.lock().is_disjoint(), "a record is deleted before another covers its keys");
+        cache.manifest.write(engine)?;
+        Ok(cache)
+    }
+
+    /// Makes it known to eviction and maintenance.
+    fn register(self: &Arc<Self>) {
+        self.registered.call_once(|| self.memory.register(self));
+    }
+
+    /// Takes note of the leader's announcement.
+    pub(crate) fn want(self: &Arc<Self>, announcement: kv::BuildColumns) {
+        self.register();
+        self.warming.want(announcement);
     }
 
     /// Runs the write of a batch to the engine.
-    pub(crate) fn write<T>(&self, batch: &Arc<Batch>, write: impl FnOnce() -> T) -> T {
+    pub(crate) fn write(
+        &self,
+        engine: &dyn Engine,
+        batch: &Arc<Batch>,
+        write: impl FnOnce() -> storage::Result<()>,
+    ) -> storage::Result<()> {
         let mut state = self.state.lock();
         state.note_batch(batch, &self.memory);
         let earlier = state.writing.replace(Arc::clone(batch));
         assert!(earlier.is_none(), "one batch at a time is noted and written");
-        let outcome = MutexGuard::unlocked(&mut state, write);
+        let outcome = MutexGuard::unlocked(&mut state, || self.manifest.write(engine).and_then(|()| write()));
         state.writing = None;
         outcome
     }
 
     /// Runs something that changes versions within a span in another way.
-    pub(crate) fn write_within<T>(&self, span: &Span, write: impl FnOnce() -> T) -> T {
+    pub(crate) fn write_within<E: From<storage::Error>>(
+        &self,
+        engine: &dyn Engine,
+        span: &Span,
+        write: impl FnOnce() -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.warming.cancel(span);
         let mut state = self.state.lock();
         state.remove(span);
         state.bulk_writes += 1;
-        let outcome = MutexGuard::unlocked(&mut state, write);
+        let outcome =
+            MutexGuard::unlocked(&mut state, || self.manifest.write(engine).map_err(E::from).and_then(|()| write()));
         state.bulk_writes -= 1;
         outcome
     }
 
-    /// Drops what lies outside the shard's new range, and what other replicas may have written: all that was outside the old one.
-    pub(crate) fn keep_within(&self, old: &Span, new: &Span) {
-        let holds = |range: &Span, start: &[u8], end: &[u8]| {
-            range.contains(start) && (range.end.is_empty() || *end <= *range.end)
-        };
-        self.state
-            .lock()
-            .regions
-            .retain(|start, region| holds(old, start, &region.end) && holds(new, start, &region.end));
+    /// Drops what lies outside the shard's new range.
+    pub(crate) fn set_range(&self, range: Span) {
+        let mut state = self.state.lock();
+        state.regions.retain(|start, region| holds(&range, start, &region.end));
+        state.range = range;
     }
 
     /// Begins to note the writes in spans of a table's rows, for a reader that takes its snapshot afterwards.
     pub(crate) fn track(self: &Arc<Self>, spans: &[(Vec<u8>, Vec<u8>)]) -> Ticket {
-        self.registered.call_once(|| self.memory.register(self));
-        let has_room = self.memory.make_room();
+        self.register();
+        self.warming.note_scan();
+        let has_room = self.has_room();
         let mut state = self.state.lock();
         state.now.0 += 1;
         if has_room && state.bulk_writes == 0 {
-            for gap in spans.iter().flat_map(|(start, end)| state.gaps(start, end)).collect::<Vec<_>>() {
+            let own = spans.iter().filter(|(start, end)| holds(&state.range, start, end));
+            for gap in own.flat_map(|(start, end)| state.gaps(start, end)).collect::<Vec<_>>() {
                 let region = self.region(gap.end, Changes::new(), (state.now, state.now));
                 state.regions.insert(gap.start, region);
             }
@@ -154,8 +229,9 @@ impl ColumnarCache {
         state.now
     }
 
+    /// Whether another segment could be kept.
     pub(crate) fn has_room(&self) -> bool {
-        self.memory.make_room()
+        if self.files.has_room() { self.memory.has_room_for_region() } else { self.memory.has_room_for_column(0) }
     }
 
     /// What a reader at a timestamp can use at a key.
@@ -181,10 +257,12 @@ impl ColumnarCache {
 
     /// Keeps a segment that a reader has built from its snapshot, in which the keys `newer` have versions above the segment.
     pub(crate) fn insert(&self, span: Span, segment: Arc<Segment>, newer: Vec<Bytes>, ticket: Ticket) {
+        segment.keep(&self.files, &self.memory);
         let mut state = self.state.lock();
         let fits = |region: &Region| span.end <= region.end && region.complete_since <= ticket;
         let start = state.at(&span.start).filter(|(_, region)| fits(region)).map(|(start, _)| start.clone());
         let Some((start, old)) = start.and_then(|start| state.regions.remove_entry(&start)) else { return };
+        drop(old.record);
         let mut before = Arc::unwrap_or_clone(old.changes);
         let (after, mut inside) = (before.split_off(&span.end[..]), before.split_off(&span.start[..]));
         for (start, end, changes) in [(start, span.start.clone(), before), (span.end.clone(), old.end, after)] {
@@ -194,31 +272,70 @@ impl ColumnarCache {
         }
         inside.retain(|_, change| change.noted >= ticket);
         for key in newer {
-            inside.entry(key).or_insert(Change {
-                ts: Timestamp::MAX,
-                value: None,
-                position: (0, false),
-                noted: Ticket::default(),
-            });
+            inside.entry(key).or_insert_with(Change::unknown);
         }
         if inside.len() <= SEGMENT_CHANGES_MAX {
-            inside.iter_mut().for_each(|(key, change)| change.position = segment.position(key));
-            let (charge, region) =
-                (self.memory.charge(segment.bytes()), self.region(span.end, inside, (old.tracked_since, ticket)));
+            inside.values_mut().for_each(|change| change.position = OnceLock::new());
+            self.warming.note_build();
+            let (charge, region) = (
+                self.memory.charge(segment.header_bytes()),
+                self.region(span.end, inside, (old.tracked_since, ticket)),
+            );
             state.regions.insert(span.start, Region { segment: Some((segment, charge)), ..region });
         }
         debug_assert!(state.is_disjoint(), "a segment replaces what its region had");
     }
 
-    /// Drops the regions that nobody has read for some time.
-    pub(super) fn evict(&self, idle: Duration) {
+    /// Drops the region at a key, whose files cannot be read.
+    pub(crate) fn discard(&self, key: &[u8]) {
+        let mut state = self.state.lock();
+        if let Some(start) = state.at(key).map(|(start, _)| start.clone()) {
+            state.regions.remove(&start);
+        }
+    }
+
+    /// Drops what nobody has read for some time.
+    pub(super) fn evict(&self, eviction: Eviction, idle: Duration) {
         let now = Instant::now();
-        self.state.lock().regions.retain(|_, region| now.duration_since(region.used) < idle);
+        self.state.lock().regions.retain(|_, region| {
+            region.segment.iter().for_each(|(segment, _)| segment.unload(now, idle));
+            let is_spared = match eviction {
+                Eviction::Columns => region.stored().is_some(),
+                Eviction::ChangedRegions => region.changes.is_empty(),
+                Eviction::Regions => false,
+            };
+            is_spared || now - region.used < idle
+        });
+    }
+
+    /// Records some stored regions that are unchanged or quiet; `at_shutdown`, also others. Answers whether there were any.
+    pub(super) fn checkpoint(&self, engine: &dyn Engine, at_shutdown: bool) -> storage::Result<bool> {
+        let mut bytes = 0;
+        for (start, region) in self.state.lock().regions.iter_mut().filter(|(_, region)| region.record.is_none()) {
+            region.quiet = region.quiet.saturating_add(1);
+            let is_due = at_shutdown || region.changes.is_empty() || region.quiet > QUIET_CHECKPOINTS;
+            if let Some(segment) = region.stored().filter(|_| is_due && bytes < CHECKPOINT_BYTES) {
+                bytes += region.charge.bytes();
+                region.record =
+                    Some(self.manifest.put(Span::new(&start[..], &region.end[..]), segment, &region.changes));
+            }
+        }
+        self.manifest.write(engine).map(|()| bytes > 0)
+    }
+
+    /// The segments that were read within some time, in key order.
+    pub(super) fn recent_segments(&self, time: Duration) -> Vec<(Span, Arc<Segment>)> {
+        let (state, now) = (self.state.lock(), Instant::now());
+        let recent = state.regions.iter().filter(|(_, region)| now - region.used < time);
+        recent
+            .filter_map(|(start, region)| Some((Span::new(&start[..], &region.end[..]), Arc::clone(region.stored()?))))
+            .collect()
     }
 
     /// The memory of its segments.
     pub(crate) fn bytes(&self) -> usize {
-        self.state.lock().regions.values().filter_map(|region| Some(region.segment.as_ref()?.1.bytes())).sum()
+        let bytes = |(segment, header): &(Arc<Segment>, Charge)| segment.resident_bytes() + header.bytes();
+        self.state.lock().regions.values().filter_map(|region| region.segment.as_ref()).map(bytes).sum()
     }
 
     fn region(&self, end: Vec<u8>, changes: Changes, (tracked_since, complete_since): (Ticket, Ticket)) -> Region {
@@ -233,11 +350,33 @@ impl ColumnarCache {
             complete_since,
             used: Instant::now(),
             merged_rows: 0,
+            record: None,
+            quiet: 0,
+            recovered_ts: Timestamp::ZERO,
         }
     }
 }
 
+fn holds(range: &Span, start: &[u8], end: &[u8]) -> bool {
+    range.contains(start) && (range.end.is_empty() || *end <= *range.end)
+}
+
+impl Region {
+    fn stored(&self) -> Option<&Arc<Segment>> {
+        self.segment.as_ref().map(|(segment, _)| segment).filter(|segment| segment.is_stored())
+    }
+}
+
 impl Change {
+    pub(super) fn new(ts: Timestamp, value: Option<Bytes>) -> Self {
+        Self { ts, value, position: OnceLock::new(), noted: Ticket::default() }
+    }
+
+    /// One that readers look up.
+    fn unknown() -> Self {
+        Self::new(Timestamp::MAX, None)
+    }
+
     fn bytes(&self, key: &[u8]) -> usize {
         OVERHEAD_BYTES + key.len() + self.value.as_ref().map_or(0, Bytes::len)
     }
@@ -295,12 +434,11 @@ impl State {
             self.regions.remove(&start);
             return;
         }
-        let position = region.segment.as_ref().map(|(segment, _)| segment.position(key)).unwrap_or_default();
+        (region.record, region.quiet) = (None, 0);
         // The row lock orders the writers of a key, so this version is its newest.
-        let change = match stored.filter(|stored| stored.len() <= VALUE_BYTES_MAX).and_then(decode_version) {
-            Some(value) => Change { ts, value: value.map(Bytes::copy_from_slice), position, noted },
-            None => Change { ts: Timestamp::MAX, value: None, position, noted },
-        };
+        let stored = stored.filter(|stored| stored.len() <= VALUE_BYTES_MAX && ts > region.recovered_ts);
+        let change = stored.and_then(decode_version).map(|value| Change::new(ts, value.map(Bytes::copy_from_slice)));
+        let change = Change { noted, ..change.unwrap_or_else(Change::unknown) };
         let bytes = region.charge.bytes() + change.bytes(key);
         let replaced = Arc::make_mut(&mut region.changes).insert(Bytes::copy_from_slice(key), change);
         region.charge.resize(bytes - replaced.map_or(0, |old| old.bytes(key)));

@@ -1,6 +1,6 @@
 //! The memory that the columnar caches of a node's replicas share.
 //!
-//! When it is full, only segments that have been idle give way. Evicting the least recently used instead would leave nothing
+//! When it is full, only columns that have been idle give way. Evicting the least recently used instead would leave nothing
 //! useful of a table that is larger than the cache.
 
 use std::{
@@ -14,7 +14,7 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::ColumnarCache;
+use super::{ColumnarCache, cache::Eviction};
 
 /// For a node that was told no other number.
 const DEFAULT_BYTES: usize = 256 << 20;
@@ -22,8 +22,9 @@ const DEFAULT_BYTES: usize = 256 << 20;
 const IDLE: Duration = Duration::from_secs(30);
 /// Least time between two searches for idle segments.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(1);
-/// One part in so many is left for changes.
-const CHANGES_PART: usize = 8;
+/// Eighths of the memory that columns may fill, and new regions with them. The last is left for changes.
+const COLUMN_EIGHTHS: usize = 6;
+const REGION_EIGHTHS: usize = 7;
 
 pub(crate) struct ColumnarMemory {
     limit: AtomicUsize,
@@ -65,19 +66,42 @@ impl ColumnarMemory {
         self.used.load(Relaxed) >= self.limit.load(Relaxed)
     }
 
-    /// Whether another segment may be built. The caller holds the lock of no cache.
-    pub(super) fn make_room(&self) -> bool {
-        let has_room = || self.used.load(Relaxed) < self.limit.load(Relaxed) / CHANGES_PART * (CHANGES_PART - 1);
-        if has_room() {
+    /// Whether a column may stay in memory. The caller holds the lock of no cache.
+    pub(super) fn has_room_for_column(&self, bytes: usize) -> bool {
+        self.make_room(COLUMN_EIGHTHS, bytes)
+    }
+
+    /// Whether another span may be tracked. Likewise.
+    pub(super) fn has_room_for_region(&self) -> bool {
+        self.make_room(REGION_EIGHTHS, 0)
+    }
+
+    fn fits(&self, eighths: usize, bytes: usize) -> bool {
+        self.used.load(Relaxed) + bytes < self.limit.load(Relaxed) / 8 * eighths
+    }
+
+    fn make_room(&self, eighths: usize, bytes: usize) -> bool {
+        if self.fits(eighths, bytes) {
             return true;
         }
         let mut evicted = self.evicted.lock();
         if evicted.is_none_or(|at| at.elapsed() > EVICTION_INTERVAL) {
             *evicted = Some(Instant::now());
-            let caches = self.caches.lock().clone();
-            caches.iter().filter_map(Weak::upgrade).for_each(|cache| cache.evict(IDLE));
+            // The cheapest to get back go first.
+            for eviction in [Eviction::Columns, Eviction::ChangedRegions, Eviction::Regions] {
+                self.caches().for_each(|cache| cache.evict(eviction, IDLE));
+                if self.fits(REGION_EIGHTHS, 0) {
+                    break;
+                }
+            }
         }
-        has_room()
+        self.fits(eighths, bytes)
+    }
+
+    /// Those that have held something.
+    pub(super) fn caches(&self) -> impl Iterator<Item = Arc<ColumnarCache>> {
+        let caches = self.caches.lock().clone();
+        caches.into_iter().filter_map(|cache| cache.upgrade())
     }
 }
 

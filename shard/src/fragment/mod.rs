@@ -9,6 +9,7 @@
 //! Does not: retry (the executor does); change anything.
 
 mod above;
+mod background_build;
 mod exchange;
 mod leaf;
 mod memory;
@@ -36,7 +37,7 @@ use sql_error::{SqlError, SqlResult};
 use storage::Span;
 use tokio::{runtime::Handle, sync::mpsc, time::Instant};
 
-pub(crate) use self::memory::FragmentMemory;
+pub(crate) use self::{background_build::build_segments, memory::FragmentMemory};
 use self::{leaf::ShardSource, run::Run, spans::SpanReader};
 use crate::{
     columnar::SEGMENT_ROWS,

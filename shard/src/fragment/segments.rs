@@ -1,6 +1,7 @@
 //! Reads a span through the columnar cache, one segment at a time, and builds the segments that it lacks.
 
 use std::{
+    io,
     ops::Bound::{Excluded, Included},
     sync::Arc,
 };
@@ -9,7 +10,7 @@ use arrow::array::{ArrayRef, RecordBatch, UInt32Array};
 use bytes::Bytes;
 use fragment::{Encoded, FindValue, RowsBuilder, ScanColumn, Selection, from_arrow, from_datafusion, merge_rows};
 use proto::after_prefix;
-use sql_error::{SqlError, SqlResult};
+use sql_error::SqlResult;
 use storage::Span;
 
 use super::{above::Values, leaf::BATCH_BYTES, spans::failed};
@@ -25,7 +26,6 @@ pub(super) struct Segments<'a> {
     pub(super) view: &'a ReadView,
     pub(super) find: FindValue<'a>,
     pub(super) columns: &'a [ScanColumn],
-    pub(super) selection: &'a Selection,
 }
 
 /// The selected rows of a segment.
@@ -38,24 +38,40 @@ pub(super) struct Scanned {
 
 impl Segments<'_> {
     /// Reads a beginning of a span, under `overlay`. Answers where it ends, and its rows unless they must be read one by one.
-    pub(super) fn read(&self, span: &Span, overlay: &Values) -> SqlResult<(Vec<u8>, Option<Scanned>)> {
+    pub(super) fn read(
+        &self,
+        span: &Span,
+        overlay: &Values,
+        selection: &Selection,
+    ) -> SqlResult<(Vec<u8>, Option<Scanned>)> {
         let found = self.cache.find(&span.start, self.ticket, self.view.ts());
         let clipped = |end: &Vec<u8>| {
             Span::new(span.start.clone(), if end.is_empty() { &span.end } else { end.min(&span.end) }.clone())
         };
-        let cached = found
-            .segment
-            .as_ref()
-            .filter(|(segment, _)| self.columns.iter().all(|column| segment.column(column).is_some()));
+        let cached = found.segment.as_ref().filter(|(segment, _)| self.has_columns(segment));
         let builds = found.may_build && if cached.is_some() { found.is_stale } else { self.cache.has_room() };
         if builds && let Some((segment, end)) = self.build(&found, span).filter(|(_, end)| span.start < *end) {
             let part = clipped(&end);
-            let scanned = self.merge(&segment, &Changes::new(), overlay, &part)?;
+            let scanned = self.merge(&segment, &Changes::new(), overlay, &part, selection)?;
             return Ok((part.end, scanned.map(|scanned| Scanned { was_cached: false, ..scanned })));
         }
         let part = clipped(&found.span.end);
-        let scanned = cached.map(|(segment, changes)| self.merge(segment, changes, overlay, &part)).transpose()?;
+        let scanned =
+            cached.map(|(segment, changes)| self.merge(segment, changes, overlay, &part, selection)).transpose()?;
         Ok((part.end, scanned.flatten()))
+    }
+
+    /// Builds the segment at the start of a span unless it is there, and reads nothing of it. Answers its end, if it can go on.
+    pub(super) fn warm(&self, span: &Span) -> Option<Vec<u8>> {
+        let found = self.cache.find(&span.start, self.ticket, self.view.ts());
+        if !found.may_build || found.segment.as_ref().is_some_and(|(segment, _)| self.has_columns(segment)) {
+            return Some(found.span.end).filter(|end| !end.is_empty());
+        }
+        self.cache.has_room().then(|| self.build(&found, span))?.map(|(_, end)| end)
+    }
+
+    fn has_columns(&self, segment: &Segment) -> bool {
+        self.columns.iter().all(|column| segment.column(column).is_some())
     }
 
     /// Builds and keeps the segment at the start of a span, with the columns that were there too. Answers it and its end.
@@ -113,35 +129,69 @@ impl Segments<'_> {
     }
 
     /// Those of some changed rows that pass. Their numerics get the fixed width of a segment's, or kernels would have to parse all.
-    fn select(&self, changed: RecordBatch) -> SqlResult<(UInt32Array, RecordBatch)> {
+    fn select(&self, changed: RecordBatch, selection: &Selection) -> SqlResult<(UInt32Array, RecordBatch)> {
         let (_, arrays, rows) = changed.into_parts();
         let encoded = |(column, array): (&ScanColumn, ArrayRef)| {
             if array.data_type().is_binary() { Encoded::new(column.oid, array) } else { Encoded::transient(array) }
         };
         let columns: Vec<Encoded> = self.columns.iter().zip(arrays).map(encoded).collect();
-        self.selection
+        selection
             .apply(&columns.iter().collect::<Vec<_>>(), (0..rows as u32).collect())
             .map_err(|error| from_datafusion(&error))
     }
 
-    /// A segment's rows within a span, as the changes and then the overlay leave them. `None` if these are too large for a batch.
-    fn merge(&self, segment: &Segment, changes: &Changes, overlay: &Values, span: &Span) -> SqlResult<Option<Scanned>> {
+    /// Gets all that a merge needs of a segment's files.
+    fn fetch<'d>(
+        &self,
+        segment: &Segment,
+        changes: &'d Changes,
+        overlay: &'d Values,
+        span: &Span,
+    ) -> io::Result<Fetched<'d>> {
         let bounds = (Included(&span.start[..]), Excluded(&span.end[..]));
-        let changed = changes
-            .range::<[u8], _>(bounds)
-            .map(|(key, change)| (key, change.position, (change.ts <= self.view.ts()).then_some(&change.value)));
-        let mut delta: Vec<_> =
-            overlay.range::<[u8], _>(bounds).map(|(key, value)| (key, segment.position(key), Some(value))).collect();
+        let (mut index, mut delta) = (segment.key_index(&self.cache.memory), Vec::new());
+        for (key, value) in overlay.range::<[u8], _>(bounds) {
+            delta.push((key, index.position(key)?, Some(value)));
+        }
         let is_overlaid = !delta.is_empty();
-        delta.extend(changed);
+        for (key, change) in changes.range::<[u8], _>(bounds) {
+            let position = change.position.get().map_or_else(|| index.position(key), |known| Ok(*known))?;
+            delta.push((
+                key,
+                *change.position.get_or_init(|| position),
+                (change.ts <= self.view.ts()).then_some(&change.value),
+            ));
+        }
         if is_overlaid {
             delta.sort_by_key(|(key, ..)| *key);
             delta.dedup_by_key(|(key, ..)| *key);
         }
+        let values = |column| segment.column(column).ok_or(io::ErrorKind::NotFound)?.values(&self.cache.memory);
+        let columns = self.columns.iter().map(values).collect::<io::Result<_>>()?;
+        Ok(Fetched { columns, delta, first: index.position(&span.start)?.0, end: index.position(&span.end)?.0 })
+    }
 
+    /// A segment's rows within a span, as the changes and then the overlay leave them. `None` if these are too large for a batch, or
+    /// the segment is lost.
+    fn merge(
+        &self,
+        segment: &Segment,
+        changes: &Changes,
+        overlay: &Values,
+        span: &Span,
+        selection: &Selection,
+    ) -> SqlResult<Option<Scanned>> {
+        let Fetched { columns, delta, first, end } = match self.fetch(segment, changes, overlay, span) {
+            Ok(fetched) => fetched,
+            Err(error) => {
+                tracing::debug!(%error, "could not read a segment, which the next scan builds again");
+                self.cache.discard(&span.start);
+                return Ok(None);
+            }
+        };
         let (mut added, mut bytes) = (RowsBuilder::unnamed(self.columns, false, delta.len()), 0);
         let (mut rows, mut positions) = (Vec::with_capacity(segment.rows()), Vec::new());
-        let mut next = segment.position(&span.start).0 as u32;
+        let mut next = first as u32;
         for (key, (position, replaces), known) in delta {
             rows.extend(next..position as u32);
             next = position as u32 + u32::from(replaces);
@@ -154,20 +204,30 @@ impl Segments<'_> {
                 return Ok(None);
             }
         }
-        rows.extend(next..segment.position(&span.end).0 as u32);
+        rows.extend(next..end as u32);
 
         let scanned = rows.len() + positions.len();
-        let columns: Option<Vec<_>> = self.columns.iter().map(|column| segment.column(column)).collect();
-        let columns = columns.ok_or_else(|| SqlError::internal("a segment lacks a column"))?;
-        let (rows, mut batch) = self.selection.apply(&columns, rows).map_err(|error| from_datafusion(&error))?;
+        let columns: Vec<&Encoded> = columns.iter().map(Arc::as_ref).collect();
+        let (rows, mut batch) = selection.apply(&columns, rows).map_err(|error| from_datafusion(&error))?;
         if !positions.is_empty() {
-            let (passed, added) = self.select(added.finish()?)?;
+            let (passed, added) = self.select(added.finish()?, selection)?;
             let before = |row: &u32| rows.values().partition_point(|kept| *kept < positions[*row as usize]);
             let positions: Vec<usize> = passed.values().iter().map(before).collect();
             batch = merge_rows(batch, &added, &positions).map_err(|error| from_arrow(&error))?;
         }
         Ok(Some(Scanned { batch, rows: scanned, was_cached: true }))
     }
+}
+
+/// A key that differs from its segment, its position there, and its value unless that has to be looked up.
+type Delta<'d> = (&'d Bytes, (usize, bool), Option<&'d Option<Bytes>>);
+
+struct Fetched<'d> {
+    columns: Vec<Arc<Encoded>>,
+    delta: Vec<Delta<'d>>,
+    /// The segment's rows within the span.
+    first: usize,
+    end: usize,
 }
 
 struct Built {

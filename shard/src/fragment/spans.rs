@@ -115,8 +115,8 @@ impl SpanReader {
         let Some(mut next) = self.spans.pop_front() else { return Ok(None) };
         if next.writers.is_empty() && next.span.start < next.span.end {
             let find = |key: &[u8]| out_of_line::find(view, &self.own, key).map_err(failed);
-            let segments = Segments { cache, ticket: *ticket, view, find: &find, columns, selection };
-            let (end, scanned) = segments.read(&next.span, &next.overlay)?;
+            let segments = Segments { cache, ticket: *ticket, view, find: &find, columns };
+            let (end, scanned) = segments.read(&next.span, &next.overlay, selection)?;
             if end < next.span.end {
                 let overlay = next.overlay.split_off(&end[..]);
                 let span = Span::new(end.clone(), std::mem::replace(&mut next.span.end, end));

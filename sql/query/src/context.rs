@@ -37,7 +37,7 @@ pub struct QueryOptions {
     /// Memory of all statements together for sorts, hash tables and kept rows. Beyond its share of it a statement's sorts,
     /// aggregates and hash joins go to disk, and everything else fails with 53200.
     pub memory_bytes: usize,
-    /// Memory of a node's columnar cache. Plans count on it only for tables that fit.
+    /// What a node's columnar cache holds, in memory or on disk. Plans count on it only for tables that fit.
     pub columnar_bytes: usize,
     /// Where statements spill; the system's place for temporary files if not given.
     pub spill_directory: Option<SpillDirectory>,

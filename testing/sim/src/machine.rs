@@ -270,6 +270,9 @@ fn copy_snapshots(from: &Path, to: &Path) -> io::Result<()> {
 impl Start {
     /// Runs the process; answers why it ended by itself.
     async fn run(self) -> Option<Ended> {
+        // Beside the directories of its incarnations, so that the next one finds the files.
+        let directory = self.surroundings.snapshots.with_file_name("columns");
+        fs::create_dir_all(&directory).expect("a directory can be made");
         let execution = Execution::Task { round: self.round };
         let log = match SharedLog::open_with(self.files.files(), LOG, execution) {
             Ok(log) => Arc::new(log),
@@ -288,6 +291,11 @@ impl Start {
         let fragments: Arc<dyn FragmentTransport> = Arc::new(Ways { near: layers.node().clone(), far });
         layers.node().set_exchange(&fragments);
         layers.node().set_columnar_memory(COLUMNAR_BYTES);
+        layers.node().set_columnar_disk(shard::ColumnarDisk {
+            directory,
+            bytes_max: COLUMNAR_BYTES as u64,
+            space: None,
+        });
         // Somebody who waits for it is gone only with the process.
         let _gone = self.started.send(Some(Started { layers: Arc::clone(&layers), fragments }));
         tokio::select! {

@@ -34,7 +34,7 @@ pub(super) enum Form {
 /// Integers, dates or times, or the digits of numerics.
 #[derive(Debug)]
 pub(super) struct Numbers {
-    values: ArrayRef,
+    pub(super) values: ArrayRef,
     /// Of numerics.
     pub(super) scale: Option<u16>,
     /// The zone map: the least and the greatest value.
@@ -64,6 +64,11 @@ impl Encoded {
         }
         array.shrink_to_fit();
         Self::transient(array)
+    }
+
+    /// The array, if it is kept as it came.
+    pub fn as_plain(&self) -> Option<&ArrayRef> {
+        if let Form::Plain(values) = &self.0 { Some(values) } else { None }
     }
 
     /// The memory that it takes.

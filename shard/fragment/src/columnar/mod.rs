@@ -4,6 +4,7 @@
 
 mod condition;
 mod encoded;
+mod ipc;
 mod selection;
 
 use arrow::{
