@@ -28,6 +28,14 @@ impl GroupsAdapter {
             EmitTo::First(groups) => 0..groups,
         }
     }
+
+    /// An aggregate emits all groups when it spills, and fails unless that frees their memory.
+    fn forget(&mut self, emitted: EmitTo) {
+        match emitted {
+            EmitTo::All => self.0 = self.0.fresh(),
+            EmitTo::First(groups) => self.0.drop_first(groups),
+        }
+    }
 }
 
 impl GroupsAccumulator for GroupsAdapter {
@@ -43,16 +51,14 @@ impl GroupsAccumulator for GroupsAdapter {
     }
 
     fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
-        let range = self.range(emit_to);
-        let result = self.0.result(range.clone())?;
-        self.0.drop_first(range.end);
+        let result = self.0.result(self.range(emit_to))?;
+        self.forget(emit_to);
         Ok(result)
     }
 
     fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
-        let range = self.range(emit_to);
-        let state = self.0.state(range.clone())?;
-        self.0.drop_first(range.end);
+        let state = self.0.state(self.range(emit_to))?;
+        self.forget(emit_to);
         Ok(state)
     }
 

@@ -364,3 +364,21 @@ impl Groups for NumericExtremes {
         Box::new(Self { values: Vec::new(), max: self.max })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
+
+    use super::*;
+    use crate::aggregate::adapter::GroupsAdapter;
+
+    #[test]
+    fn spilled_groups_keep_no_memory() {
+        let mut sums = NumericSums { totals: Vec::new(), average: false };
+        sums.resize(1000);
+        let mut groups = GroupsAdapter::new(Box::new(sums));
+        assert!(groups.size() > 0);
+        assert_eq!(groups.state(EmitTo::All).expect("a state")[0].len(), 1000);
+        assert_eq!(groups.size(), 0);
+    }
+}
