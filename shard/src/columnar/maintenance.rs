@@ -18,6 +18,8 @@ const INTERVAL: Duration = Duration::from_secs(2);
 const FLUSH_INTERVAL: Duration = Duration::from_secs(20);
 /// How long a segment must not have been read to give way on disk. Longer than followers wait for an announcement, which counts as a read.
 const IDLE: Duration = Duration::from_secs(900);
+/// The longest pause between two steps of a follower's build. A step that was starved of the processor may take minutes.
+const PAUSE_MAX: Duration = Duration::from_secs(3);
 
 impl Node {
     /// Has the columnar caches keep files. Without this they keep only what fits their memory.
@@ -130,6 +132,6 @@ async fn build_wanted(replica: &Arc<Replica>) {
         }
         let began = Instant::now();
         warming.advance(&wanted, build_segments(replica, wanted.clone()).await);
-        sleep(began.elapsed() * environment.admission.pause_percent() / 100).await;
+        sleep(PAUSE_MAX.min(began.elapsed() * environment.admission.pause_percent() / 100)).await;
     }
 }

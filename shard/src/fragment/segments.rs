@@ -184,7 +184,11 @@ impl Segments<'_> {
         let Fetched { columns, delta, first, end } = match self.fetch(segment, changes, overlay, span) {
             Ok(fetched) => fetched,
             Err(error) => {
-                tracing::debug!(%error, "could not read a segment, which the next scan builds again");
+                // Files may be deleted at any time; any other failure points at the disk.
+                match error.kind() {
+                    io::ErrorKind::NotFound => tracing::debug!("a columnar segment's file is gone"),
+                    _ => tracing::warn!(%error, "could not read a columnar segment, which the next scan builds again"),
+                }
                 self.cache.discard(&span.start);
                 return Ok(None);
             }
