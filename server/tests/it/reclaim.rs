@@ -10,6 +10,7 @@ use tokio_postgres::{Client, NoTls};
 
 use crate::{
     cluster::value,
+    parallel_commit::until_resolved,
     transactions::{Fixture, UPDATE},
 };
 
@@ -128,6 +129,8 @@ async fn drop_and_reclaim() {
         )
         .await
         .expect("tables with rows");
+    // The rows become versions after the answer.
+    until_resolved(&fixture).await;
     let before = volume.client().timestamp().await.expect("a timestamp");
     client.batch_execute("DROP TABLE gone; TRUNCATE emptied; INSERT INTO emptied VALUES (7)").await.expect("they go");
     let versions = || fixture.engine.contents(Cf::Data).len();
