@@ -242,3 +242,20 @@ fn ddl_fires_the_event_triggers_of_now_whatever_its_snapshot() {
     done(&between.query("create sequence unheard_of; commit"));
     assert_eq!(value(&admin.query("select string_agg(tag, ', ') from heard")).as_deref(), Some("CREATE SCHEMA"));
 }
+
+#[test]
+fn a_split_does_not_fail_a_locking_reader_whose_table_was_indexed_meanwhile() {
+    let process = Process::start();
+    let [mut reader, mut other] = [(); 2].map(|()| Raw::session(process.sql));
+    for (number, strength) in ["update", "no key update", "share", "key share"].into_iter().enumerate() {
+        let table = format!("t{number}");
+        done(&other.query(&format!("create table {table} (id int primary key, n int)")));
+        done(&other.query(&format!("insert into {table} values (1, 0), (2, 0)")));
+        done(&reader.query(&format!("begin; select * from {table} where id = 2 for {strength}")));
+        done(&other.query(&format!("create index on {table} (n)")));
+        done(&reader.query(&format!("update {table} set n = 7 where id = 2")));
+        done(&other.query(&format!("alter table {table} split at values (2)")));
+        done(&reader.query("commit"));
+        assert_eq!(ask(&mut other, &format!("select id from {table} where n = 7")), "2", "for {strength}");
+    }
+}

@@ -1,13 +1,14 @@
 //! The tenures through which a transaction has kept all its locks.
 //!
-//! A lock from an earlier tenure is normally vouched for by the row's version being unchanged. That fails for KEY SHARE, under
-//! which others may update the row, and every split and merge begins a new tenure. So for holders of such locks the table
-//! remembers the tenures in which they asked, and forgets them as soon as it takes any lock from them.
+//! A lock from an earlier tenure is normally vouched for by the row's version and the table's fence being unchanged. That fails for the
+//! modes that announce no write: others may index the table under them, and update the row under KEY SHARE. Every split and merge
+//! begins a new tenure. So for holders of such locks the table remembers the tenures in which they asked, and forgets them as soon as
+//! it takes any lock from them.
 //!
 //! # Invariants
 //! * Taking locks away ends the tenure under the same mutex, so a tenure that was forgotten is never noted again.
 
-use proto::{TxnId, kv::LockMode};
+use proto::{TableMode, TxnId, kv::LockMode};
 
 use super::LockTable;
 
@@ -19,7 +20,7 @@ impl LockTable {
     pub(crate) fn enter_tenure(&self, txn: TxnId, mode: LockMode, name: impl FnOnce(u64) -> u64) -> u64 {
         let mut state = self.state.lock();
         let tenure = name(self.seizures());
-        if mode == LockMode::KeyShare || state.tenures.contains_key(&txn) {
+        if mode.table_mode() == TableMode::Locking || state.tenures.contains_key(&txn) {
             // Listed as an owner, so that the entry goes even if no lock is granted and the coordinator dies.
             state.held.entry(txn).or_default();
             let known = state.tenures.entry(txn).or_default();
