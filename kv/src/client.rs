@@ -16,6 +16,7 @@ use telemetry::round_trips;
 use crate::{
     Error, MetaClient, RangeMap, Result, Route, Transport, Txn, TxnOptions,
     as_of::Past,
+    decision_deferral::DecisionDeferral,
     fast_path::FastPath,
     lock_spans::Running,
     releasing::Releasing,
@@ -44,6 +45,7 @@ pub(crate) struct Inner {
     pub(crate) coordinator: Coordinator,
     pub(crate) running: Running,
     pub(crate) releasing: Releasing,
+    pub(crate) deferral: DecisionDeferral,
     pub(crate) fast_path: FastPath,
     pub(crate) past: Past,
     pub(crate) backpressure: crate::pacer::Backpressure,
@@ -89,6 +91,7 @@ impl Client {
                 coordinator,
                 running: Running::default(),
                 releasing: Releasing::default(),
+                deferral: DecisionDeferral::default(),
                 fast_path: FastPath::default(),
                 past: Past::default(),
                 backpressure: Default::default(),

@@ -23,6 +23,7 @@ mod checksums;
 mod client;
 mod cluster_client;
 mod commit;
+mod decision_deferral;
 mod deletions;
 mod error;
 mod exclusive_locks;

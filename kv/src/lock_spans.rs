@@ -34,6 +34,11 @@ impl Running {
     fn part(&self, txn: TxnId) -> &Mutex<Part> {
         &self.parts[txn.0 as usize % PARTS]
     }
+
+    /// Whether another transaction runs.
+    pub(crate) fn has_sibling(&self, txn: TxnId) -> bool {
+        self.parts.iter().any(|part| part.lock().keys().any(|other| *other != txn))
+    }
 }
 
 /// Nodes whose lock tables may hold something of a transaction. Dropped without being released, it leaves the locks for
@@ -90,8 +95,9 @@ impl LockSpans {
     }
 
     /// Releases everything, and tells the nodes that the transaction is committed.
-    pub(crate) async fn release_committed(self, commit_ts: Timestamp) {
-        self.end(None, &kv::ReleaseLocks { commit_ts: commit_ts.0, ..kv::ReleaseLocks::default() }).await;
+    pub(crate) async fn release_committed(self, commit_ts: Timestamp, is_decision_deferred: bool) {
+        let release = kv::ReleaseLocks { commit_ts: commit_ts.0, is_decision_deferred, ..kv::ReleaseLocks::default() };
+        self.end(None, &release).await;
     }
 
     async fn end(mut self, done: Option<NodeId>, release: &kv::ReleaseLocks) {

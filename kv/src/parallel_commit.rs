@@ -38,6 +38,7 @@ use crate::{
     intents::keep_alive,
     one_phase::unknown_outcome,
     reads::{ReadSet, group_by_route, point_span},
+    resolver::Urgency,
     two_phase::{Outcome, PrepareAnswers, TwoPhase, outcome_of},
     validation::are_safe,
 };
@@ -106,7 +107,7 @@ impl TwoPhase {
         };
         let is_recorded = !matches!(prepared, Ok(PrepareAnswers { is_repeated: false, .. }));
         let result = match prepared {
-            Ok(PrepareAnswers { highest, is_repeated: true }) => self.record_staged(highest).await,
+            Ok(PrepareAnswers { highest, is_repeated: true }) => self.record_staged(highest, Urgency::Locked).await,
             Ok(PrepareAnswers { highest, .. }) if self.client.cluster_version() >= ClusterVersion::STAGED_LOCKS => {
                 answer.send(Ok(highest));
                 return self.release_and_resolve(highest, holding).await;
@@ -117,8 +118,8 @@ impl TwoPhase {
         let outcome = outcome_of(&result);
         answer.send(result);
         match outcome {
-            Some(Some(commit_ts)) if !is_recorded => self.record_and_resolve(commit_ts, false).await,
-            Some(recorded) => self.resolve(recorded, false).await,
+            Some(Some(commit_ts)) if !is_recorded => self.record_and_resolve(commit_ts, Urgency::Locked).await,
+            Some(recorded) => self.resolve(recorded, Urgency::Locked).await,
             // A late prepare may still commit it, so stored locks must stay. The shards free the others once they hear that it has ended.
             None if self.staged.as_ref().is_some_and(|staged| !staged.locked.is_empty()) => return,
             // Left to whoever meets it.
@@ -133,28 +134,38 @@ impl TwoPhase {
         for write in &self.writes {
             holdings.note(&self.client, self.id, self.client.ranges().route(&write.key).node);
         }
+        let (running, deferral) = (&self.client.inner.running, &self.client.inner.deferral);
+        let is_deferred = deferral.defers(running.has_sibling(self.id));
         let release = async {
-            holdings.release_committed(commit_ts).await;
+            holdings.release_committed(commit_ts, is_deferred).await;
             drop(holding);
         };
-        tokio::join!(release, self.record_and_resolve(commit_ts, true));
+        let urgency = if is_deferred { Urgency::Deferred } else { Urgency::Released };
+        tokio::join!(release, self.record_and_resolve(commit_ts, urgency));
     }
 
-    async fn record_and_resolve(&self, commit_ts: Timestamp, may_wait: bool) {
-        match self.record_staged(commit_ts).await {
+    async fn record_and_resolve(&self, commit_ts: Timestamp, urgency: Urgency) {
+        match self.record_staged(commit_ts, urgency).await {
             Ok(recorded) => {
                 assert_eq!(recorded, commit_ts, "everybody finds the same commit timestamp");
-                self.resolve(Some(recorded), may_wait).await;
+                self.resolve(Some(recorded), urgency).await;
             }
             Err(error) => tracing::debug!(txn = %self.id, %error, "a commit is left for whoever meets it to record"),
         }
     }
 
     /// Has the record say that the transaction is committed. Whoever met it may have done so before.
-    async fn record_staged(&self, commit_ts: Timestamp) -> Result<Timestamp> {
+    async fn record_staged(&self, commit_ts: Timestamp, urgency: Urgency) -> Result<Timestamp> {
         pause::task("parallel commit: before the record").await;
-        let reason = match decide(&self.client, self.id, &self.primary, Some(commit_ts), self.intent_spans()).await {
-            Ok(status) if status.state() == txn_status::State::Committed => return Ok(Timestamp(status.commit_ts)),
+        let commit = decision(&self.primary, Some(commit_ts), self.intent_spans());
+        let commit = kv::Decide { may_wait: urgency == Urgency::Deferred, ..commit };
+        let reason = match decide(&self.client, self.id, commit).await {
+            Ok(status) if status.state() == txn_status::State::Committed => {
+                if status.was_demanded {
+                    self.client.inner.deferral.note_demand();
+                }
+                return Ok(Timestamp(status.commit_ts));
+            }
             // Only after its record was forgotten, and it forgets late.
             Ok(status) => {
                 tracing::warn!(txn = %self.id, ?status, "a committed transaction's record is gone");
@@ -168,7 +179,7 @@ impl TwoPhase {
     /// Something failed, and the transaction may be committed all the same: the record is asked to say that it is aborted, and
     /// what it says counts. `is_kept` tells whether the record would still be there if the transaction was committed.
     pub(crate) async fn give_up(&self, error: Error, is_kept: impl FnOnce() -> bool) -> Result<Timestamp> {
-        let status = match decide(&self.client, self.id, &self.primary, None, self.intent_spans()).await {
+        let status = match decide(&self.client, self.id, decision(&self.primary, None, self.intent_spans())).await {
             Ok(status) => status,
             Err(unknown) => return Err(Error::CommitUnknown { reason: format!("{error}; {unknown}") }),
         };
@@ -183,22 +194,21 @@ impl TwoPhase {
     }
 }
 
-/// Decides a transaction, staged or not, unless it is decided. Answers the outcome that holds.
-async fn decide(
-    client: &Client,
-    id: TxnId,
-    primary: &Bytes,
-    outcome: Option<Timestamp>,
-    intent_spans: Vec<kv::Span>,
-) -> Result<kv::TxnStatus> {
-    let decide = kv::Decide {
+/// The decision of a transaction, staged or not.
+fn decision(primary: &Bytes, outcome: Option<Timestamp>, intent_spans: Vec<kv::Span>) -> kv::Decide {
+    kv::Decide {
         primary: primary.clone(),
         commit: outcome.is_some(),
         commit_ts: outcome.unwrap_or_default().0,
         intent_spans,
+        may_wait: false,
         staged: true,
-    };
-    match client.send_to_key(primary, id, request::Body::Decide(decide)).await? {
+    }
+}
+
+/// Decides a transaction unless it is decided. Answers the outcome that holds.
+async fn decide(client: &Client, id: TxnId, decision: kv::Decide) -> Result<kv::TxnStatus> {
+    match client.send_to_key(&decision.primary.clone(), id, request::Body::Decide(decision)).await? {
         response::Body::TxnStatus(status) => Ok(status),
         _ => Err(unexpected("Decide")),
     }
@@ -214,7 +224,7 @@ impl Client {
         let look = kv::FindIntents { above_ts: query.above_ts, ..kv::FindIntents::default() };
         let found = self.find_intents(id, &staged.staged_keys, &look).await?;
         if found.all {
-            return decide(self, id, primary, Some(Timestamp(found.highest_ts)), spans()).await;
+            return decide(self, id, decision(primary, Some(Timestamp(found.highest_ts)), spans())).await;
         }
         // Decided meanwhile, it may have had every intent, and some be resolved.
         let again = self.ask_primary(query).await?;
@@ -228,7 +238,7 @@ impl Client {
         let bar = kv::FindIntents { bar: true, now_ms, ..kv::FindIntents::default() };
         let found = self.find_intents(id, &staged.staged_keys, &bar).await?;
         let outcome = found.all.then_some(Timestamp(found.highest_ts));
-        decide(self, id, primary, outcome, spans()).await
+        decide(self, id, decision(primary, outcome, spans())).await
     }
 
     async fn find_intents(&self, id: TxnId, keys: &[Bytes], find: &kv::FindIntents) -> Result<kv::FoundIntents> {

@@ -205,7 +205,7 @@ impl Client {
                 commit: true,
                 commit_ts: self.timestamp().await?.0,
                 intent_spans: prepared.spans.clone(),
-                staged: false,
+                ..kv::Decide::default()
             };
             let deciding =
                 self.send_to_key(&prepared.primary, TxnId(prepared.txn), request::Body::Decide(decide)).await;

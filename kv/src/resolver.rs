@@ -12,14 +12,24 @@ use crate::{Client, Route, client::Routed};
 /// Splits that resolving follows.
 const SPLITS_MAX: usize = 256;
 
+/// How soon what follows the outcome of a transaction has to be done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Urgency {
+    /// Its locks last until it is resolved.
+    Locked,
+    /// Its locks are released, so resolutions may wait for other log entries. The next writers of its rows wait for the decision.
+    Released,
+    /// The decision [may wait](crate::decision_deferral) too, and so may the messages of the resolutions.
+    Deferred,
+}
+
 pub(crate) struct Resolver<'r> {
     pub(crate) client: &'r Client,
     pub(crate) id: TxnId,
     /// When it was committed, if it was.
     pub(crate) outcome: Option<Timestamp>,
     pub(crate) primary: &'r Bytes,
-    /// See [`kv::Resolve::may_wait`].
-    pub(crate) may_wait: bool,
+    pub(crate) urgency: Urgency,
 }
 
 impl Client {
@@ -40,7 +50,7 @@ pub(crate) async fn resolve_spans(
     spans: Vec<kv::Span>,
     primary: &Bytes,
 ) {
-    Resolver { client, id, outcome, primary, may_wait: false }.resolve(&spans).await;
+    Resolver { client, id, outcome, primary, urgency: Urgency::Locked }.resolve(&spans).await;
 }
 
 impl Resolver<'_> {
@@ -89,7 +99,8 @@ impl Resolver<'_> {
             spans,
             forget_record,
             primary: if forget_record { self.primary.clone() } else { Bytes::new() },
-            may_wait: self.may_wait,
+            may_wait: self.urgency != Urgency::Locked,
+            is_deferred: self.urgency == Urgency::Deferred,
         };
         match self.client.send(&route, self.id, request::Body::Resolve(resolve)).await {
             Ok(Routed::Done(_)) => true,

@@ -32,7 +32,7 @@ use crate::{
     one_phase::unknown_outcome,
     parallel_commit::Staged,
     reads::{group_by_route, point_span},
-    resolver::Resolver,
+    resolver::{Resolver, Urgency},
 };
 
 /// Timestamps tried for a commit that readers keep passing by.
@@ -159,7 +159,7 @@ impl TwoPhase {
             outcome = self.record_abort().await;
         }
         if let Some(outcome) = outcome {
-            self.resolve(outcome, false).await;
+            self.resolve(outcome, Urgency::Locked).await;
         }
     }
 
@@ -195,7 +195,7 @@ impl TwoPhase {
             commit: true,
             commit_ts: commit_ts.0,
             intent_spans: self.intent_spans(),
-            staged: false,
+            ..kv::Decide::default()
         };
         let unknown = |reason: &str| Err(Error::CommitUnknown { reason: reason.to_owned() });
         let mut attempts = Attempts::default();
@@ -333,15 +333,15 @@ impl TwoPhase {
         record_abort(&self.client, self.id, &self.primary, self.intent_spans()).await
     }
 
-    /// Resolves every intent, the primary's shard last, and forgets the record. That `may_wait` once the locks are released.
-    pub(crate) async fn resolve(&self, outcome: Option<Timestamp>, may_wait: bool) {
+    /// Resolves every intent, the primary's shard last, and forgets the record.
+    pub(crate) async fn resolve(&self, outcome: Option<Timestamp>, urgency: Urgency) {
         pause::task("commit: before intents are resolved").await;
         let spans = if self.flushed.is_none() && self.writes.len() <= RESOLVE_KEYS_MAX {
             self.distinct_keys().iter().map(point_span).collect()
         } else {
             self.intent_spans()
         };
-        Resolver { client: &self.client, id: self.id, outcome, primary: &self.primary, may_wait }.resolve(&spans).await;
+        Resolver { client: &self.client, id: self.id, outcome, primary: &self.primary, urgency }.resolve(&spans).await;
     }
 }
 

@@ -266,8 +266,7 @@ impl Environment {
     /// Returns once the record of an intent's transaction, which is known to be committed, says so: then the intent may be resolved.
     pub(crate) async fn await_decision(&self, intent: &kv::Intent) -> Result<(), Failure> {
         let query = async {
-            if self.commits.commit_ts(TxnId(intent.txn)).is_some() {
-                // Its coordinator is about to tell.
+            if self.commits.is_deciding(TxnId(intent.txn)) {
                 tokio::time::sleep(PENDING_RECHECK).await;
             }
             // Whatever the answer: a record that is gone was decided.

@@ -30,18 +30,27 @@ struct Known {
 #[derive(Clone, Copy)]
 struct Commit {
     ts: Timestamp,
-    is_decided: bool,
+    decision: Decision,
+}
+
+/// How far the record of a committed transaction is.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Decision {
+    /// It waits for a log entry, or for somebody to query the record.
+    Deferred,
+    UnderWay,
+    Recorded,
 }
 
 impl RecentCommits {
     /// All intents of a staged transaction exist.
-    pub(crate) fn note_acknowledged(&self, txn: TxnId, ts: Timestamp) {
-        self.note(txn, Commit { ts, is_decided: false });
+    pub(crate) fn note_acknowledged(&self, txn: TxnId, ts: Timestamp, is_deferred: bool) {
+        self.note(txn, Commit { ts, decision: if is_deferred { Decision::Deferred } else { Decision::UnderWay } });
     }
 
     /// Its record says so.
     pub(crate) fn note_decided(&self, txn: TxnId, ts: Timestamp) {
-        self.note(txn, Commit { ts, is_decided: true });
+        self.note(txn, Commit { ts, decision: Decision::Recorded });
         self.decided.notify_waiters();
     }
 
@@ -49,7 +58,7 @@ impl RecentCommits {
         let mut known = self.known.lock();
         if let Some(earlier) = known.commits.get_mut(&txn) {
             debug_assert_eq!(earlier.ts, commit.ts, "a transaction has one commit timestamp");
-            earlier.is_decided |= commit.is_decided;
+            earlier.decision = earlier.decision.max(commit.decision);
             return;
         }
         if known.oldest_first.len() == COMMITS_MAX
@@ -65,8 +74,17 @@ impl RecentCommits {
         self.known.lock().commits.get(&txn).map(|commit| commit.ts)
     }
 
+    fn decision(&self, txn: TxnId) -> Option<Decision> {
+        self.known.lock().commits.get(&txn).map(|commit| commit.decision)
+    }
+
+    /// Whether the coordinator is about to tell that the record is decided.
+    pub(crate) fn is_deciding(&self, txn: TxnId) -> bool {
+        self.decision(txn) == Some(Decision::UnderWay)
+    }
+
     fn is_decided(&self, txn: TxnId) -> bool {
-        self.known.lock().commits.get(&txn).is_some_and(|commit| commit.is_decided)
+        self.decision(txn) == Some(Decision::Recorded)
     }
 
     /// Returns once this node hears that the record is decided, which may be never.
@@ -89,9 +107,9 @@ mod tests {
     fn a_decision_stays_and_the_oldest_commit_makes_room() {
         let commits = RecentCommits::default();
         commits.note_decided(TxnId(0), Timestamp(5));
-        commits.note_acknowledged(TxnId(0), Timestamp(5));
+        commits.note_acknowledged(TxnId(0), Timestamp(5), true);
         assert!(commits.is_decided(TxnId(0)));
-        (1..=COMMITS_MAX as u64).for_each(|txn| commits.note_acknowledged(TxnId(txn), Timestamp(7)));
+        (1..=COMMITS_MAX as u64).for_each(|txn| commits.note_acknowledged(TxnId(txn), Timestamp(7), false));
         assert_eq!((commits.commit_ts(TxnId(0)), commits.commit_ts(TxnId(1))), (None, Some(Timestamp(7))));
         assert!(!commits.is_decided(TxnId(1)));
     }

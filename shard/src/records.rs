@@ -12,8 +12,8 @@ use tokio::time::{Instant, timeout_at};
 use crate::{
     local,
     node::PENDING_RECHECK,
+    piggyback::{Applied, Piggyback},
     replica::{Failure, Replica, is_open, read_failure},
-    resolution_queue::resolve_soon,
     serving::At,
 };
 
@@ -50,8 +50,21 @@ impl Replica {
         if !(decide.commit && decide.staged) {
             return self.propose_decision(at, command).await;
         }
+        if decide.may_wait
+            && let Some(applied) = self.piggybacks.wait(at, Piggyback::Decide(command.clone())).await
+            && let Some(status) = self.record(&command.primary, txn)?
+            && status.state() == txn_status::State::Committed
+        {
+            self.environment.commits.note_decided(txn, Timestamp(status.commit_ts));
+            return Ok(kv::TxnStatus { was_demanded: applied == Applied::Demanded, ..status });
+        }
+        self.commit_staged(at, command).await
+    }
+
+    async fn commit_staged(&self, at: At, command: kv::DecideCommand) -> Result<kv::TxnStatus, Failure> {
+        let txn = TxnId(command.txn);
         // Not all of its prepares may have come so far.
-        let reached = self.environment.reach(Timestamp(decide.commit_ts));
+        let reached = self.environment.reach(Timestamp(command.commit_ts));
         let (decided, reached) = tokio::join!(self.propose_decision(at, command), reached);
         let status = decided.and_then(|status| reached.map(|()| status))?;
         if status.state() == txn_status::State::Committed {
@@ -79,6 +92,9 @@ impl Replica {
         let at = self.check(header, std::iter::once(&query.primary))?;
         if query.one_phase {
             return self.settle_one_phase(at, query).await;
+        }
+        if let Some((decision, waiters)) = self.piggybacks.take_decision(TxnId(query.txn)) {
+            return self.commit_staged(at, decision).await.inspect(|_| waiters.tell(Applied::Demanded));
         }
         let record = self.decided_record(&query).await?;
         let mut status = record.clone().unwrap_or_default();
@@ -125,7 +141,7 @@ impl Replica {
     fn promise(&self, query: &kv::QueryTxn) -> Result<kv::TxnStatus, Failure> {
         let txn = TxnId(query.txn);
         let promised = self.promises.raise(txn, Timestamp(query.above_ts));
-        let status = self.record(query)?.unwrap_or_default();
+        let status = self.record(&query.primary, txn)?.unwrap_or_default();
         if !promised {
             return Ok(status);
         }
@@ -136,8 +152,8 @@ impl Replica {
         Ok(kv::TxnStatus { floor_ts: query.above_ts, ..status })
     }
 
-    fn record(&self, query: &kv::QueryTxn) -> Result<Option<kv::TxnStatus>, Failure> {
-        let key = local::record(&query.primary, TxnId(query.txn));
+    fn record(&self, primary: &[u8], txn: TxnId) -> Result<Option<kv::TxnStatus>, Failure> {
+        let key = local::record(primary, txn);
         let stored = self.engine().get(Cf::Local, &key).map_err(|error| read_failure(&error))?;
         let status = stored.map(|bytes| kv::TxnStatus::decode(&bytes[..])).transpose();
         status.map_err(|error| Failure::Internal(error.to_string()))
@@ -149,7 +165,7 @@ impl Replica {
         let until = Instant::now() + PENDING_RECHECK;
         loop {
             let changed = self.shared.marks.changed();
-            let record = self.record(query)?;
+            let record = self.record(&query.primary, TxnId(query.txn))?;
             let waits = !query.find_out && record.as_ref().is_some_and(|status| status.staged) && self.has_begun();
             if !waits || timeout_at(until, changed).await.is_err() {
                 return Ok(record);
@@ -191,8 +207,8 @@ impl Replica {
             primary: resolve.primary,
             ..command
         };
-        if resolve.may_wait {
-            return resolve_soon(self, at, last).await;
+        if resolve.may_wait && self.piggybacks.wait(at, Piggyback::Resolve(last.clone())).await.is_some() {
+            return Ok(());
         }
         self.propose(at, command::Body::Resolve(last)).await.map(drop)
     }

@@ -20,7 +20,7 @@ use crate::{
     locks::LockTable,
     min_commit::MinCommitTimestamps,
     node::{Environment, OpenError},
-    resolution_queue::ResolutionQueue,
+    piggyback::{Applied, PiggybackQueue, Waiters},
     serving,
     serving::At,
     traffic::Traffic,
@@ -39,7 +39,7 @@ pub(crate) struct Replica {
     pub(crate) group: Group,
     pub(crate) environment: Arc<Environment>,
     pub(crate) promises: MinCommitTimestamps,
-    pub(crate) resolutions: ResolutionQueue,
+    pub(crate) piggybacks: PiggybackQueue,
     /// The term it has taken over in; 0 while it has not.
     pub(crate) serving: AtomicU64,
     /// The last term it has taken over in.
@@ -102,7 +102,7 @@ impl Replica {
             group,
             environment,
             promises: MinCommitTimestamps::default(),
-            resolutions: ResolutionQueue::default(),
+            piggybacks: PiggybackQueue::default(),
             serving: AtomicU64::new(0),
             begun: AtomicU64::new(0),
             began: Notify::new(),
@@ -203,24 +203,19 @@ impl Replica {
     }
 
     /// Replicates a command and answers its outcome, however long it stays open. `resolutions` are applied before it, and so are
-    /// those that wait for an entry.
+    /// the commands that wait for an entry.
     pub(crate) async fn propose_to_end(
         &self,
         at: At,
         body: command::Body,
-        mut resolutions: Vec<kv::ResolveCommand>,
+        resolutions: Vec<kv::ResolveCommand>,
     ) -> Result<response::Body, Failure> {
         use command::Body::{Commit, Decide, Intent, Resolve};
         let carries = matches!(body, Commit(_) | Intent(_) | Decide(_) | Resolve(_));
-        let mut waiting = Vec::new();
-        for queued in if carries { self.resolutions.take(at) } else { Vec::new() } {
-            resolutions.push(queued.command);
-            waiting.push(queued.applied);
-        }
-        let outcome = self.replicate(at, kv::Command { epoch: at.epoch.0, body: Some(body), resolutions }).await?;
-        for applied in waiting {
-            let _gone = applied.send(());
-        }
+        let mut entry = kv::Command { epoch: at.epoch.0, body: Some(body), resolutions, decisions: Vec::new() };
+        let waiters = if carries { self.piggybacks.drain_into(at, &mut entry) } else { Waiters::default() };
+        let outcome = self.replicate(at, entry).await?;
+        waiters.tell(Applied::Carried);
         Ok(outcome)
     }
 

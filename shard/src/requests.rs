@@ -139,7 +139,7 @@ impl Node {
             let (environment, commit_ts) = (&self.inner.environment, Timestamp(release.commit_ts));
             // A commit is acknowledged only once no snapshot can begin below it.
             environment.oracle.note(commit_ts.prev());
-            environment.commits.note_acknowledged(txn, commit_ts);
+            environment.commits.note_acknowledged(txn, commit_ts, release.is_decision_deferred);
         }
         if release.heir != 0 {
             return self.inner.locks.bequeath(txn, TxnId(release.heir), &release.keys);

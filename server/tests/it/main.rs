@@ -9,6 +9,7 @@ mod cluster;
 mod concurrent_ddl;
 mod databases;
 mod ddl;
+mod deferred_decisions;
 mod dump;
 mod foreign_key_waits;
 mod fragments;

@@ -335,6 +335,10 @@ impl<'a> Run<'a> {
             self.settle()?;
         }
         self.command_bytes += bytes.len();
+        for decide in command.decisions {
+            assert!(decide.commit && decide.staged, "only the decision of an acknowledged commit is carried");
+            self.decide(decide)?;
+        }
         for resolve in command.resolutions {
             self.resolve_any(resolve)?;
         }
