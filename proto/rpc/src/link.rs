@@ -25,8 +25,8 @@ use crate::{
     CallError,
     codec::Batch,
     dial::Channel,
-    limits::{OUTBOX_BYTES_MAX, OUTBOX_RAFT_BYTES_MAX, REQUESTS_MAX},
-    outbox::Outbox,
+    limits::{LINGER, OUTBOX_BYTES_MAX, OUTBOX_RAFT_BYTES_MAX, REQUESTS_MAX},
+    outbox::{Departure, Outbox},
 };
 
 /// Stands for the id of a request until it has one. Not zero, so that the envelope's encoded length stays the same.
@@ -79,9 +79,13 @@ impl Link {
         length: usize,
         deadline: Duration,
     ) -> Result<Body, CallError> {
+        let departure = match &envelope.body {
+            Some(Body::Request(request)) => Departure::of_request(request),
+            _ => Departure::Prompt,
+        };
         let (id, answer) = loop {
             let room = self.room.notified();
-            match self.submit(envelope, length)? {
+            match self.submit(envelope, length, departure)? {
                 Submitted::Waits(id, answer) => break (id, answer),
                 Submitted::Full => {
                     within(deadline, room).await.ok_or_else(|| late(deadline, CallError::Unreachable))?
@@ -90,6 +94,9 @@ impl Link {
         };
 
         let _interest = Interest { link: self, id };
+        if departure == Departure::Deferred {
+            Box::pin(self.linger(id)).await;
+        }
         match within(deadline, answer).await {
             Some(Ok(answer)) => answer,
             Some(Err(_)) => Err(CallError::Ambiguous("the link ended".to_owned())),
@@ -97,7 +104,19 @@ impl Link {
         }
     }
 
-    fn submit(&self, envelope: &mut Envelope, length: usize) -> Result<Submitted, CallError> {
+    /// Sees to it that a deferred request leaves in the end.
+    async fn linger(&self, id: u64) {
+        let left = self.room.notified();
+        if !self.state.lock().outbox.has_sent(id) {
+            within(LINGER, left).await;
+        }
+        let mut state = self.state.lock();
+        let waker = if state.outbox.has_sent(id) { None } else { state.outbox.flush() };
+        drop(state);
+        wake(waker);
+    }
+
+    fn submit(&self, envelope: &mut Envelope, length: usize, departure: Departure) -> Result<Submitted, CallError> {
         let (sender, receiver) = oneshot::channel();
         let mut state = self.state.lock();
         if let Some(reason) = &state.lost {
@@ -113,7 +132,7 @@ impl Link {
         let id = state.last_id;
         envelope.id = id;
         state.waiting.insert(id, sender);
-        let waker = state.outbox.push(envelope, length);
+        let waker = state.outbox.push_as(envelope, length, departure);
         drop(state);
         wake(waker);
         Ok(Submitted::Waits(id, receiver))
@@ -264,7 +283,7 @@ impl Drop for Interest<'_> {
     }
 }
 
-fn wake(waker: Option<Waker>) {
+pub(crate) fn wake(waker: Option<Waker>) {
     if let Some(waker) = waker {
         waker.wake();
     }
@@ -315,6 +334,30 @@ mod tests {
         let late = call(&link, 1).now_or_never();
         assert_eq!(late, Some(Err(CallError::Unreachable("why".to_owned()))));
         assert!(matches!(Outgoing(link).next().now_or_never(), Some(None)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_deferred_request_leaves_with_the_next_one_or_after_lingering() {
+        let link = Link::new();
+        let mut outgoing = Outgoing(Arc::clone(&link));
+        let deferred = || {
+            let resolve = kv::request::Body::Resolve(kv::Resolve { is_deferred: true, ..kv::Resolve::default() });
+            let body = Some(Body::Request(kv::Request { header: None, body: Some(resolve) }));
+            let (link, mut envelope) = (Arc::clone(&link), Envelope { id: UNNUMBERED, deadline_ms: 0, body });
+            let length = envelope.encoded_len();
+            tokio::spawn(async move { link.call(&mut envelope, length, Duration::ZERO).await })
+        };
+        let first = deferred();
+        assert!(within(LINGER / 2, outgoing.next()).await.is_none());
+        let mut prompt = call(&link, 1);
+        assert!((&mut prompt).now_or_never().is_none());
+        assert!(outgoing.next().now_or_never().is_some() && link.state.lock().outbox.has_sent(2));
+
+        let lone = deferred();
+        assert!(within(LINGER / 2, outgoing.next()).await.is_none());
+        assert!(within(LINGER, outgoing.next()).await.is_some() && link.state.lock().outbox.has_sent(3));
+        link.receive(vec![answer(1), answer(3)]);
+        assert!([first.await, lone.await].iter().all(|answer| matches!(answer, Ok(Ok(Body::Answer(_))))));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::{
     panic::AssertUnwindSafe,
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll},
+    task::{Context, Poll, Waker},
     time::Duration,
 };
 
@@ -28,9 +28,9 @@ use tonic::{Status, Streaming};
 use crate::{
     Service,
     codec::Batch,
-    limits::{LINK_ANSWER_BYTES_MAX, OUTBOX_BYTES_MAX, REQUESTS_MAX, envelope_bytes_max},
-    link::within,
-    outbox::Outbox,
+    limits::{LINGER, LINK_ANSWER_BYTES_MAX, OUTBOX_BYTES_MAX, REQUESTS_MAX, envelope_bytes_max},
+    link::{wake, within},
+    outbox::{Departure, Outbox},
 };
 
 /// The answering end of a link.
@@ -56,6 +56,17 @@ struct State {
     running: AHashMap<u64, AbortHandle>,
 }
 
+/// How a request is carried out.
+#[derive(Clone, Copy)]
+struct Handling {
+    id: u64,
+    deadline_ms: u32,
+    /// Its first poll is in the link's task.
+    at_once: bool,
+    /// Of an answer that is not ready then.
+    departure: Departure,
+}
+
 impl LinkServer {
     pub(crate) fn new(
         incoming: Streaming<Batch>,
@@ -68,18 +79,19 @@ impl LinkServer {
     }
 
     fn receive(&self, envelope: Envelope, context: &mut Context<'_>) -> Result<(), Status> {
+        let Envelope { id, deadline_ms, .. } = envelope;
+        let handling = Handling { id, deadline_ms, at_once: true, departure: Departure::Prompt };
         match envelope.body {
             Some(Body::Raft(message)) => self.service.raft(self.from, message),
             Some(Body::Request(request)) => {
-                let at_once = is_brief(&request);
-                let begin = || self.service.request(self.from, request);
-                self.start(begin, done, at_once, (envelope.id, envelope.deadline_ms), context);
+                let (at_once, departure) = (is_brief(&request), Departure::of_answer_to(&request));
+                let handling = Handling { at_once, departure, ..handling };
+                self.start(|| self.service.request(self.from, request), done, handling, context);
             }
             Some(Body::MetaCall(call)) => {
-                let begin = || self.service.meta(self.from, call);
-                self.start(begin, answered_by_meta, true, (envelope.id, envelope.deadline_ms), context);
+                self.start(|| self.service.meta(self.from, call), answered_by_meta, handling, context);
             }
-            Some(Body::Cancel(_)) => self.answers.cancel(envelope.id),
+            Some(Body::Cancel(_)) => self.answers.cancel(id),
             Some(
                 Body::Answer(_) | Body::MetaAnswer(_) | Body::MetaFailed(_) | Body::TurnedAway(_) | Body::UseBulk(_),
             )
@@ -95,8 +107,7 @@ impl LinkServer {
         &self,
         begin: impl FnOnce() -> BoxFuture<'static, T>,
         body: fn(Option<T>) -> Body,
-        at_once: bool,
-        (id, deadline_ms): (u64, u32),
+        Handling { id, deadline_ms, at_once, departure }: Handling,
         context: &mut Context<'_>,
     ) {
         if self.answers.state.lock().running.len() >= REQUESTS_MAX {
@@ -117,7 +128,7 @@ impl LinkServer {
         let task = async move {
             let work = AssertUnwindSafe(work).catch_unwind();
             let answer = within(Duration::from_millis(deadline_ms.into()), work).await;
-            answers.finish(id, answer.map(|answer| body(answer.ok()))).await;
+            answers.finish(id, answer.map(|answer| body(answer.ok())), departure).await;
         };
         // Under the lock, so that a task that ends at once finds itself here.
         let mut state = self.answers.state.lock();
@@ -178,7 +189,7 @@ impl Answers {
     }
 
     /// Queues the answer of a task, once there is room for it.
-    async fn finish(&self, id: u64, body: Option<Body>) {
+    async fn finish(&self, id: u64, body: Option<Body>, departure: Departure) {
         // The requester has given up, too.
         let Some(body) = body else {
             self.state.lock().running.remove(&id);
@@ -187,20 +198,31 @@ impl Answers {
         let (envelope, length) = self.envelope(id, body);
         loop {
             let room = self.room.notified();
-            if let Some(waker) = self.push_task(&envelope, length) {
-                return waker.into_iter().for_each(std::task::Waker::wake);
+            if let Some(waker) = self.push_task(&envelope, length, departure) {
+                wake(waker);
+                break;
             }
             room.await;
         }
+        if departure == Departure::Deferred {
+            self.linger().await;
+        }
     }
 
-    fn push_task(&self, envelope: &Envelope, length: usize) -> Option<Option<std::task::Waker>> {
+    fn push_task(&self, envelope: &Envelope, length: usize, departure: Departure) -> Option<Option<Waker>> {
         let mut state = self.state.lock();
         if state.outbox.bytes() >= OUTBOX_BYTES_MAX {
             return None;
         }
         state.running.remove(&envelope.id);
-        Some(state.outbox.push(envelope, length))
+        Some(state.outbox.push_as(envelope, length, departure))
+    }
+
+    /// Sees to it that a deferred answer leaves in the end.
+    async fn linger(&self) {
+        within(LINGER, self.room.notified()).await;
+        let waker = self.state.lock().outbox.flush();
+        wake(waker);
     }
 
     fn cancel(&self, id: u64) {

@@ -1,5 +1,8 @@
 //! Envelopes that wait to leave, already encoded.
 //!
+//! A message costs both nodes a system call and a wake-up, however little it holds. So an envelope that nobody waits for is *deferred*:
+//! it leaves with the next other one, or when its sender flushes it.
+//!
 //! Not synchronized: each side of a link keeps it under its own lock, together with what belongs to it.
 
 use std::{
@@ -8,9 +11,36 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
-use proto::rpc::{Envelope, envelope::Body};
+use proto::{
+    kv::{self, request},
+    rpc::{Envelope, envelope::Body},
+};
 
 use crate::{codec, limits::BATCH_BYTES};
+
+/// When an envelope leaves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Departure {
+    Prompt,
+    Deferred,
+}
+
+impl Departure {
+    pub(crate) fn of_request(request: &kv::Request) -> Self {
+        match &request.body {
+            Some(request::Body::Resolve(resolve)) if resolve.is_deferred => Self::Deferred,
+            _ => Self::Prompt,
+        }
+    }
+
+    /// Once a transaction's locks are released, only the deletion of its record waits for the answer to a resolution.
+    pub(crate) fn of_answer_to(request: &kv::Request) -> Self {
+        match &request.body {
+            Some(request::Body::Resolve(resolve)) if resolve.may_wait => Self::Deferred,
+            _ => Self::Prompt,
+        }
+    }
+}
 
 /// Envelopes that wait to leave.
 #[derive(Debug, Default)]
@@ -19,6 +49,8 @@ pub(crate) struct Outbox {
     full: VecDeque<(Bytes, u64)>,
     /// The batch that is being filled.
     filling: BytesMut,
+    /// Whether `filling` may leave.
+    is_due: bool,
     /// Id of the last request in `filling`.
     last: u64,
     /// Id of the last request that has left.
@@ -43,6 +75,12 @@ impl Outbox {
     /// Appends an envelope of this encoded length. Answers whoever is to be woken once the lock is released.
     #[must_use]
     pub(crate) fn push(&mut self, envelope: &Envelope, length: usize) -> Option<Waker> {
+        self.push_as(envelope, length, Departure::Prompt)
+    }
+
+    /// The same for one that may be deferred.
+    #[must_use]
+    pub(crate) fn push_as(&mut self, envelope: &Envelope, length: usize, departure: Departure) -> Option<Waker> {
         let before = self.filling.len();
         codec::append(&mut self.filling, envelope, length);
         self.bytes += self.filling.len() - before;
@@ -52,16 +90,25 @@ impl Outbox {
         }
         if self.filling.len() >= BATCH_BYTES {
             self.full.push_back((self.filling.split().freeze(), self.last));
+            self.is_due = false;
+            return self.waker.take();
         }
-        self.waker.take()
+        if departure == Departure::Prompt { self.flush() } else { None }
+    }
+
+    /// Lets deferred envelopes leave.
+    #[must_use]
+    pub(crate) fn flush(&mut self) -> Option<Waker> {
+        self.is_due = !self.filling.is_empty();
+        self.waker.take_if(|_| self.is_due)
     }
 
     /// Takes the next batch, if there is one.
     pub(crate) fn take(&mut self) -> Option<Bytes> {
         let (batch, last) = match self.full.pop_front() {
             Some(full) => full,
-            None if self.filling.is_empty() => return None,
-            None => (self.filling.split().freeze(), self.last),
+            None if std::mem::take(&mut self.is_due) => (self.filling.split().freeze(), self.last),
+            None => return None,
         };
         self.bytes -= batch.len();
         self.sent = last;
@@ -86,7 +133,7 @@ impl Outbox {
     pub(crate) fn close(&mut self) -> Option<Waker> {
         self.closed = true;
         self.full = VecDeque::new();
-        self.filling = BytesMut::new();
+        (self.filling, self.is_due) = (BytesMut::new(), false);
         self.bytes = 0;
         self.waker.take()
     }

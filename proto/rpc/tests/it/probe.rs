@@ -99,7 +99,7 @@ pub(crate) fn echo(from: NodeId, key: &[u8]) -> Bytes {
 impl Service for Probed {
     fn request(&self, from: NodeId, request: kv::Request) -> BoxFuture<'static, kv::Response> {
         let probe = Arc::clone(&self.0);
-        if matches!(request.body, Some(request::Body::Hear(_))) {
+        if matches!(request.body, Some(request::Body::Hear(_) | request::Body::Resolve(_))) {
             return std::future::ready(found(Bytes::new())).boxed();
         }
         let Some(request::Body::Get(get)) = request.body else { panic!("{request:?}") };

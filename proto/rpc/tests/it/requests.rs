@@ -7,7 +7,7 @@ use futures::future::join_all;
 use kv::{BoxFuture, Transport};
 use proto::{
     NodeId,
-    kv::failure,
+    kv::{Request, Resolve, failure, request},
     meta,
     raft::{FetchSnapshot, Heartbeat, Message, message},
 };
@@ -49,6 +49,14 @@ async fn three_nodes_call_each_other() {
             assert_eq!(value(answer), Ok(echo(from.nodes.own(), b"key")));
         }
     }
+}
+
+#[tokio::test]
+async fn a_deferred_request_is_answered_on_a_link_that_carries_nothing_else() {
+    let (one, _two) = pair().await;
+    let resolve = request::Body::Resolve(Resolve { may_wait: true, is_deferred: true, ..Resolve::default() });
+    let answer = one.nodes.call(NodeId(2), Request { header: None, body: Some(resolve) }).await;
+    assert_eq!(value(answer), Ok("".into()));
 }
 
 #[tokio::test]
