@@ -65,7 +65,7 @@ check_sums() {
     agree=$(sql "$1" -c "
         SELECT (SELECT sum(abalance) FROM pgbench_accounts) = (SELECT sum(tbalance) FROM pgbench_tellers)
            AND (SELECT sum(tbalance) FROM pgbench_tellers) = (SELECT sum(bbalance) FROM pgbench_branches)
-           AND (SELECT sum(bbalance) FROM pgbench_branches) = (SELECT sum(delta) FROM pgbench_history)")
+           AND (SELECT sum(bbalance) FROM pgbench_branches) = (SELECT coalesce(sum(delta), 0) FROM pgbench_history)")
     [ "$agree" = t ] || { echo "ShardDB's sums differ" >&2; exit 1; }
     echo "ShardDB's sums agree"
 }
