@@ -46,13 +46,10 @@ def test_a_shape_is_within_its_budget(connection, shape):
 def test_the_runs_of_a_correlated_subquery_share_their_round_trips(connection, query):
     # The window keeps the query from the row interpreter.
     series = "WITH series AS (SELECT row_number() OVER ()::int - 1 AS g FROM generate_series(1, 200))"
-    stored = dict(connection.execute("SELECT id, n FROM counters"))
-    expected = [(g, stored[max(below)] if (below := [id for id in stored if id <= g]) else None) for g in range(200)]
-
-    def check():
-        assert connection.execute(f"{series} {query} ORDER BY g").fetchall() == expected
-
-    assert any(shapes.counted(connection, check)[0] <= 8 for _ in range(RUNS))
+    stored, rows = dict(connection.execute("SELECT id, n FROM counters")), []
+    count = shapes.counted(connection, lambda: rows.extend(connection.execute(f"{series} {query} ORDER BY g")))[0]
+    assert rows == [(g, stored[max(below)] if (below := [id for id in stored if id <= g]) else None) for g in range(200)]
+    assert count <= 8
 
 
 @pytest.mark.parametrize(
