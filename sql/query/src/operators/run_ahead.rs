@@ -19,6 +19,8 @@ use super::apply::{OuterRow, Subplan};
 
 /// Runs that are under way together.
 pub(super) const ROWS_MAX: usize = 256;
+/// Runs that are planned without yielding. All of them at once would keep the thread from its sockets and timers.
+const STARTS_PER_POLL: usize = 16;
 /// Bytes of a result that is kept.
 const RESULT_BYTES_MAX: usize = 64 << 10;
 
@@ -46,7 +48,15 @@ impl RunAhead {
         enough: usize,
     ) -> Vec<Option<SendableRecordBatchStream>> {
         debug_assert!(rows.len() <= ROWS_MAX);
-        let runs: Vec<_> = rows.into_iter().map(|row| round_trips::fork(small_result(plan, row, enough))).collect();
+        let run = |(at, row)| {
+            round_trips::fork(async move {
+                for _ in 0..at / STARTS_PER_POLL {
+                    tokio::task::yield_now().await;
+                }
+                small_result(plan, row, enough).await
+            })
+        };
+        let runs: Vec<_> = rows.into_iter().enumerate().map(run).collect();
         let results = join_all(runs).await;
         if results.iter().flatten().count() * 2 < results.len() {
             self.0.store(false, Ordering::Relaxed);
