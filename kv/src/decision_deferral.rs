@@ -16,9 +16,9 @@ pub(crate) struct DecisionDeferral {
 
 impl DecisionDeferral {
     /// Answers for one commit. A sibling is another transaction of this process that holds locks.
-    pub(crate) fn defers(&self, has_sibling: bool) -> bool {
+    pub(crate) fn defers(&self, has_sibling: impl FnOnce() -> bool) -> bool {
         let is_eager = self.eager_left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
-        !is_eager && has_sibling
+        !is_eager && has_sibling()
     }
 
     pub(crate) fn note_demand(&self) {
@@ -33,9 +33,9 @@ mod tests {
     #[test]
     fn neither_a_lone_transaction_defers_nor_those_after_a_demand() {
         let deferral = DecisionDeferral::default();
-        assert!(!deferral.defers(false) && deferral.defers(true));
+        assert!(!deferral.defers(|| false) && deferral.defers(|| true));
         deferral.note_demand();
-        assert!((0..EAGER_COMMITS).all(|_| !deferral.defers(true)));
-        assert!(deferral.defers(true));
+        assert!((0..EAGER_COMMITS).all(|_| !deferral.defers(|| true)));
+        assert!(deferral.defers(|| true));
     }
 }

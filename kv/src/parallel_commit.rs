@@ -135,7 +135,7 @@ impl TwoPhase {
             holdings.note(&self.client, self.id, self.client.ranges().route(&write.key).node);
         }
         let (running, deferral) = (&self.client.inner.running, &self.client.inner.deferral);
-        let is_deferred = deferral.defers(running.has_sibling(self.id));
+        let is_deferred = deferral.defers(|| running.has_sibling(self.id));
         let release = async {
             holdings.release_committed(commit_ts, is_deferred).await;
             drop(holding);
