@@ -15,6 +15,8 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// A request that surely was not carried out is answered by `Failure::unreachable`, one that may have been although no
 /// answer came by `Failure::ambiguous`.
 /// Dropping the future gives up waiting; lock waits end at the shard, commits that were proposed go on.
+///
+/// The release of a committed transaction's locks may count as done once it is queued, if later requests to the node queue behind it.
 pub trait Transport: Send + Sync {
     /// Every other node that is known.
     fn others(&self) -> Vec<NodeId> {

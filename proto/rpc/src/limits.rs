@@ -35,7 +35,7 @@ pub const OUTBOX_RAFT_BYTES_MAX: usize = 2 * OUTBOX_BYTES_MAX;
 /// Bytes that leave in one message of a link, unless one envelope alone is larger. Keeps buffers small.
 pub const BATCH_BYTES: usize = 256 << 10;
 /// How long a deferred envelope waits for another one to leave with. Far below the age at which intents are swept.
-pub const LINGER: Duration = Duration::from_millis(100);
+pub const LINGER: Duration = Duration::from_millis(250);
 /// Largest message that is read from a node that has been greeted.
 pub const MESSAGE_BYTES_MAX: usize = ENVELOPE_BYTES_MAX + BATCH_BYTES + (1 << 10);
 /// Largest message that is read from a stranger: greetings are short.

@@ -72,16 +72,19 @@ impl Link {
         Arc::new(Self { state: Mutex::default(), room: Notify::new(), progress })
     }
 
-    /// Sends a request, still unnumbered, of this encoded length and waits for its answer. A deadline of zero is none.
+    /// Sends a request, still unnumbered, of this encoded length and waits for its answer. A deadline of zero is none. A one-way
+    /// request is done once it is queued.
     pub(crate) async fn call(
         &self,
         envelope: &mut Envelope,
         length: usize,
         deadline: Duration,
     ) -> Result<Body, CallError> {
-        let departure = match &envelope.body {
-            Some(Body::Request(request)) => Departure::of_request(request),
-            _ => Departure::Prompt,
+        let (departure, is_one_way) = match &envelope.body {
+            Some(Body::Request(request)) => {
+                (Departure::of_request(request), Departure::of_answer_to(request).is_none())
+            }
+            _ => (Departure::Prompt, false),
         };
         let (id, answer) = loop {
             let room = self.room.notified();
@@ -92,6 +95,11 @@ impl Link {
                 }
             }
         };
+        if is_one_way {
+            self.state.lock().waiting.remove(&id);
+            let done = Some(kv::response::Body::Done(kv::Done {}));
+            return Ok(Body::Answer(kv::Response { body: done, ..kv::Response::default() }));
+        }
 
         let _interest = Interest { link: self, id };
         if departure == Departure::Deferred {
@@ -358,6 +366,22 @@ mod tests {
         assert!(within(LINGER, outgoing.next()).await.is_some() && link.state.lock().outbox.has_sent(3));
         link.receive(vec![answer(1), answer(3)]);
         assert!([first.await, lone.await].iter().all(|answer| matches!(answer, Ok(Ok(Body::Answer(_))))));
+    }
+
+    #[test]
+    fn the_release_of_a_committed_transaction_is_done_once_it_is_queued() {
+        let link = Link::new();
+        let is_done = |commit_ts: u64| {
+            let release =
+                kv::request::Body::ReleaseLocks(kv::ReleaseLocks { commit_ts, ..kv::ReleaseLocks::default() });
+            let body = Some(Body::Request(kv::Request { header: None, body: Some(release) }));
+            let mut envelope = Envelope { id: UNNUMBERED, deadline_ms: 0, body };
+            let length = envelope.encoded_len();
+            link.call(&mut envelope, length, Duration::ZERO).now_or_never().is_some_and(|answer| answer.is_ok())
+        };
+        assert!(is_done(7) && link.state.lock().waiting.is_empty());
+        assert!(Outgoing(Arc::clone(&link)).next().now_or_never().is_some() && link.state.lock().outbox.has_sent(1));
+        assert!(!is_done(0), "a rollback returns only once its locks are free");
     }
 
     #[test]

@@ -63,8 +63,8 @@ struct Handling {
     deadline_ms: u32,
     /// Its first poll is in the link's task.
     at_once: bool,
-    /// Of an answer that is not ready then.
-    departure: Departure,
+    /// Of an answer that is not ready then. `None` if no answer is wanted.
+    departure: Option<Departure>,
 }
 
 impl LinkServer {
@@ -80,7 +80,7 @@ impl LinkServer {
 
     fn receive(&self, envelope: Envelope, context: &mut Context<'_>) -> Result<(), Status> {
         let Envelope { id, deadline_ms, .. } = envelope;
-        let handling = Handling { id, deadline_ms, at_once: true, departure: Departure::Prompt };
+        let handling = Handling { id, deadline_ms, at_once: true, departure: Some(Departure::Prompt) };
         match envelope.body {
             Some(Body::Raft(message)) => self.service.raft(self.from, message),
             Some(Body::Request(request)) => {
@@ -121,6 +121,7 @@ impl LinkServer {
         }));
         let work = match begun {
             Ok((work, Poll::Pending)) => work,
+            Ok((_, Poll::Ready(_))) if departure.is_none() => return,
             Ok((_, Poll::Ready(answer))) => return self.answers.push(id, body(Some(answer))),
             Err(_) => return self.answers.push(id, body(None)),
         };
@@ -128,7 +129,7 @@ impl LinkServer {
         let task = async move {
             let work = AssertUnwindSafe(work).catch_unwind();
             let answer = within(Duration::from_millis(deadline_ms.into()), work).await;
-            answers.finish(id, answer.map(|answer| body(answer.ok())), departure).await;
+            answers.finish(id, answer.map(|answer| body(answer.ok())).zip(departure)).await;
         };
         // Under the lock, so that a task that ends at once finds itself here.
         let mut state = self.answers.state.lock();
@@ -189,9 +190,9 @@ impl Answers {
     }
 
     /// Queues the answer of a task, once there is room for it.
-    async fn finish(&self, id: u64, body: Option<Body>, departure: Departure) {
-        // The requester has given up, too.
-        let Some(body) = body else {
+    async fn finish(&self, id: u64, answer: Option<(Body, Departure)>) {
+        // The requester has given up too, or never waited.
+        let Some((body, departure)) = answer else {
             self.state.lock().running.remove(&id);
             return;
         };

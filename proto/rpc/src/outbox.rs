@@ -33,11 +33,13 @@ impl Departure {
         }
     }
 
-    /// Once a transaction's locks are released, only the deletion of its record waits for the answer to a resolution.
-    pub(crate) fn of_answer_to(request: &kv::Request) -> Self {
+    /// `None` for a one-way request. Once a transaction is acknowledged, only the rest of its cleanup waits for an answer.
+    pub(crate) fn of_answer_to(request: &kv::Request) -> Option<Self> {
         match &request.body {
-            Some(request::Body::Resolve(resolve)) if resolve.may_wait => Self::Deferred,
-            _ => Self::Prompt,
+            Some(request::Body::ReleaseLocks(release)) if release.commit_ts != 0 => None,
+            Some(request::Body::Decide(decide)) if decide.may_wait => Some(Self::Deferred),
+            Some(request::Body::Resolve(resolve)) if resolve.may_wait => Some(Self::Deferred),
+            _ => Some(Self::Prompt),
         }
     }
 }
