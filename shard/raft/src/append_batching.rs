@@ -25,6 +25,12 @@ use crate::types::{Command, Entry, EntryId, Types};
 
 /// How long a request is held, and a commit index withheld. A group is busy if its entries follow each other within this time.
 const HOLD: Duration = Duration::from_millis(100);
+/// The same under a steady load. A hold that ends costs two messages and a sync, for each of a node's groups.
+const STEADY_HOLD: Duration = Duration::from_millis(300);
+/// A load is steady once so many appends have followed each other within that time. After a burst, followers are soon up to date.
+const STEADY_APPENDS: u32 = 32;
+/// Committed entries that a follower is not told of. It has to apply them before it can take over.
+const WITHHELD_ENTRIES_MAX: u64 = 512;
 /// An entry goes to a spare follower once the others have taken so many times as long as it would. Less would fire on jitter.
 const HEDGE_LATENCIES: u32 = 3;
 /// Bytes of entries that are held. A larger append costs by its bytes, so merging saves nothing.
@@ -59,7 +65,30 @@ impl Follower {
 
     /// How long the others have to commit an entry, if it is spare.
     fn hedge_delay(&self) -> Option<Duration> {
-        (self.score >= SPARE_SCORE).then(|| self.latency * HEDGE_LATENCIES)
+        (self.score >= SPARE_SCORE).then(|| HOLD.min(self.latency * HEDGE_LATENCIES))
+    }
+}
+
+/// How often a group has new entries.
+#[derive(Default)]
+struct Pace {
+    /// When the last ones came.
+    last: Option<Instant>,
+    /// Appends in a row that came within [`STEADY_HOLD`].
+    streak: u32,
+    is_busy: bool,
+}
+
+impl Pace {
+    fn note_entries(&mut self) {
+        let now = Instant::now();
+        let pause = self.last.replace(now).map_or(Duration::MAX, |before| now - before);
+        self.streak = if pause < STEADY_HOLD { self.streak.saturating_add(1) } else { 0 };
+        self.is_busy = pause < self.hold();
+    }
+
+    fn hold(&self) -> Duration {
+        if self.streak >= STEADY_APPENDS { STEADY_HOLD } else { HOLD }
     }
 }
 
@@ -72,9 +101,7 @@ pub(crate) struct Batcher<S, F: Fn()> {
     sent: Option<EntryId>,
     /// The commit index that was sent last, and since when.
     told: Option<(Option<EntryId>, Instant)>,
-    /// When the last entries came.
-    entries_at: Option<Instant>,
-    is_busy: bool,
+    pace: Pace,
     /// One that could not be merged with the one before it.
     next: Option<Request>,
     on_loss: F,
@@ -88,8 +115,8 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn()> Batcher<S, F> {
         flush: Arc<Notify>,
         on_loss: F,
     ) -> impl Stream<Item = Request> {
-        let (input, (sent, told, entries_at, is_busy, next)) = (input.fuse(), Default::default());
-        let batcher = Self { input, follower, flush, sent, told, entries_at, is_busy, next, on_loss };
+        let (input, (sent, told, pace, next)) = (input.fuse(), Default::default());
+        let batcher = Self { input, follower, flush, sent, told, pace, next, on_loss };
         stream::unfold(batcher, |mut batcher| async move { Some((batcher.next().await?, batcher)) })
     }
 
@@ -101,8 +128,12 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn()> Batcher<S, F> {
         let follows = self.sent.is_some() && request.prev_log_id == self.sent;
         let is_due = !follows || self.hold(&mut request).await;
         self.sent = last_of(&request);
+        let index = |id: Option<EntryId>| id.map_or(0, |id| id.index);
+        let is_recent = |told, since: Instant| {
+            since.elapsed() < self.pace.hold() && index(request.leader_commit) < index(told) + WITHHELD_ENTRIES_MAX
+        };
         match self.told {
-            Some((told, since)) if !is_due && self.sent > request.leader_commit && since.elapsed() < HOLD => {
+            Some((told, since)) if !is_due && self.sent > request.leader_commit && is_recent(told, since) => {
                 debug_assert!(told <= request.leader_commit, "a leader's commit index never goes back");
                 request.leader_commit = told;
             }
@@ -115,20 +146,20 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn()> Batcher<S, F> {
         let request = self.input.next().await?;
         self.follower.lock().committed = request.leader_commit;
         if !request.entries.is_empty() {
-            let now = Instant::now();
-            self.is_busy = self.entries_at.replace(now).is_some_and(|before| now - before < HOLD);
+            self.pace.note_entries();
         }
         Some(request)
     }
 
     /// Merges later requests into one for as long as it may wait. Answers whether its commit index must be sent with it.
     async fn hold(&mut self, request: &mut Request) -> bool {
-        let (flush, deadline, mut bytes) = (Arc::clone(&self.flush), Instant::now() + HOLD, weight(request));
+        let (flush, deadline, mut bytes) =
+            (Arc::clone(&self.flush), Instant::now() + self.pace.hold(), weight(request));
         // A held entry that is not committed, and when it is sent for that.
         let mut hedge: Option<(Option<EntryId>, Instant)> = None;
         loop {
             if !request.entries.is_empty() {
-                let delay = self.follower.lock().hedge_delay().filter(|_| self.is_busy && bytes < HELD_BYTES_MAX);
+                let delay = self.follower.lock().hedge_delay().filter(|_| self.pace.is_busy && bytes < HELD_BYTES_MAX);
                 let Some(delay) = delay else { return bytes >= HELD_BYTES_MAX };
                 let mut hedges = hedge.into_iter().chain([(last_of(request), Instant::now() + delay)]);
                 hedge = hedges.find(|(entry, _)| *entry > request.leader_commit);

@@ -70,6 +70,28 @@ async fn a_quiet_group_holds_no_entry() {
     assert_eq!(sent(spare(), HOLD * 3 / 4, &STEADY).await, [(4, 5, 4), (5, 6, 5), (6, 7, 6), (7, 8, 7), (8, 8, 8)]);
 }
 
+/// So many entries, each followed by the notice of its commit.
+fn one_by_one(entries: u64) -> Vec<Shape> {
+    (0..entries).flat_map(|at| [(at, at + 1, at), (at + 1, at + 1, at + 1)]).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn entries_of_a_slow_group_are_held_once_it_is_steady() {
+    let steady = u64::from(STEADY_APPENDS);
+    let slow = Follower { latency: HOLD, ..spare() };
+    let sent = sent(slow, HOLD * 7 / 10, &one_by_one(steady + 6)).await;
+    let entries: Vec<u64> = sent.iter().map(|(previous, last, _)| last - previous).collect();
+    assert_eq!(entries, [vec![1; steady as usize + 1], vec![2, 3, 0]].concat());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_commit_index_is_withheld_for_a_bounded_number_of_entries() {
+    let requests = one_by_one(3 * WITHHELD_ENTRIES_MAX);
+    let sent = Batcher::stream(at_once(&requests), Arc::default(), Arc::default(), || ());
+    let behind = sent.map(shape).map(|(_, last, committed)| last - committed).take_until(sleep(HOLD));
+    assert_eq!(behind.collect::<Vec<_>>().await.into_iter().max(), Some(WITHHELD_ENTRIES_MAX));
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_entry_that_the_others_do_not_commit_is_sent() {
     let requests = [(4, 5, 4), (5, 6, 4), (6, 7, 4)];
