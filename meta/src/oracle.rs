@@ -2,6 +2,7 @@
 //!
 //! # Invariants
 //! * Timestamps ascend, and each is handed out once.
+//! * Each request's first one is a multiple of [`STRIDE`].
 //! * None is at or above `window`, and whoever begins to lead begins at the window replicated last: time never goes back.
 //! * Timestamps follow the clock where the window lets them; a clock that stands still or goes back only makes them
 //!   count up, one that leaps ahead is followed once the window was extended.
@@ -19,7 +20,17 @@ pub const WINDOW_MS: u64 = 4000;
 /// Most timestamps taken at once; a fraction of a millisecond's, so that any new window has room for them.
 pub const COUNT_MAX: u64 = 1 << 16;
 
-const _: () = assert!(COUNT_MAX < 1 << Timestamp::COUNTER_BITS);
+/// Whoever knows a timestamp also knows that none will be handed out before the next multiple of this. So a shard can commit several
+/// times in that gap without asking. A millisecond has room for 16,384 requests.
+pub const STRIDE: u64 = 16;
+
+const _: () =
+    assert!(COUNT_MAX < 1 << Timestamp::COUNTER_BITS && (1u64 << Timestamp::COUNTER_BITS).is_multiple_of(STRIDE));
+
+/// The least timestamp that can be handed out after one.
+pub(crate) fn least_after(timestamp: u64) -> u64 {
+    (timestamp | (STRIDE - 1)).saturating_add(1)
+}
 
 /// Hands out timestamps without a lock.
 #[derive(Debug)]
@@ -47,11 +58,12 @@ impl Oracle {
         let fits = |first: &u64| *first < window && window - *first >= count;
         // What lies beyond the window is not followed: one step would use the window up.
         let clock = Some(Timestamp::from_millis(now_ms).0).filter(fits).unwrap_or(0);
-        let floor = above.0.checked_add(1).filter(fits).unwrap_or(0).max(clock);
-        let step = |last: u64| Some((last + 1).max(floor)).filter(fits).map(|first| first + count - 1);
+        let floor = Some(least_after(above.0)).filter(fits).unwrap_or(0).max(clock);
+        let step = |last: u64| Some(least_after(last).max(floor)).filter(fits).map(|first| first + count - 1);
         let before = self.last.fetch_update(Ordering::SeqCst, Ordering::SeqCst, step).ok()?;
-        let first = (before + 1).max(floor);
+        let first = least_after(before).max(floor);
         assert!(first > before && first + count <= window, "timestamps ascend, and lie below the window's end");
+        debug_assert!(first.is_multiple_of(STRIDE), "nothing is handed out in a gap");
         Some(Timestamp(first))
     }
 
@@ -107,9 +119,11 @@ mod tests {
         let first = oracle.take(1500, 10, Timestamp::ZERO).expect("room");
         assert_eq!(first, Timestamp::from_millis(1500));
         assert_eq!(oracle.last(), Timestamp(first.0 + 9));
-        assert_eq!(oracle.take(1500, 1, Timestamp::from_millis(1700)), Some(Timestamp::from_millis(1700).next()));
-        assert_eq!(oracle.take(1500, 1, Timestamp::MAX), Some(Timestamp::from_millis(1700).next().next()));
-        let near = Timestamp(Timestamp::from_millis(2000).0 - 3);
+        assert_eq!(oracle.take(1500, 1, Timestamp::ZERO), Some(Timestamp(first.0 + STRIDE)));
+        let above = Timestamp::from_millis(1700);
+        assert_eq!(oracle.take(1500, 1, above), Some(Timestamp(above.0 + STRIDE)));
+        assert_eq!(oracle.take(1500, 1, Timestamp::MAX), Some(Timestamp(above.0 + 2 * STRIDE)));
+        let near = Timestamp(Timestamp::from_millis(2000).0 - STRIDE);
         assert_eq!(oracle.take(0, 3, near.prev()), Some(near));
         assert_eq!(oracle.take(0, 1, Timestamp::ZERO), None, "the window is used up");
     }

@@ -142,7 +142,10 @@ impl RemoteMeta {
 
     /// Whether all timestamps handed out from now on are known to be at or above `timestamp`.
     pub fn has_reached(&self, timestamp: Timestamp) -> bool {
-        self.latest_seen() >= timestamp.prev()
+        let latest = self.latest_seen();
+        // The oracle of an older binary leaves no gaps.
+        let has_gaps = self.cluster_version() >= ClusterVersion::STAGED_LOCKS;
+        timestamp.0 <= if has_gaps { crate::oracle::least_after(latest.0) } else { latest.next().0 }
     }
 
     /// A recent timestamp without waiting: a new one if the leader is in this process, else the newest heard of.

@@ -13,10 +13,10 @@ use futures::future::join_all;
 use kv::{BoxFuture, Error, MetaClient};
 use parking_lot::Mutex;
 use proto::{
-    Timestamp,
+    ClusterVersion, Timestamp,
     meta::{Answer, Call, Node, RangeDescriptor, ReadRanges, answer, call},
 };
-use sharddb_meta::{Meta, MetaTransport, RemoteMeta};
+use sharddb_meta::{Meta, MetaTransport, RemoteMeta, oracle::STRIDE};
 use sql_error::SqlState;
 use tokio::time::{sleep, timeout};
 
@@ -178,6 +178,21 @@ async fn a_timestamp_reached_is_not_asked_for_again() {
     let follower = network.node(2);
     cluster.log.catch_up(2);
     assert!(follower.latest_seen() <= far.latest_seen());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_gap_after_a_timestamp_counts_as_reached_from_version_3_on() {
+    let (cluster, network) = cluster().await;
+    let far = network.node(9);
+    let seen = far.timestamp().await.expect("a timestamp");
+    let reached = || (1..=2 * STRIDE).filter(|ahead| far.has_reached(Timestamp(seen.0 + ahead))).count() as u64;
+    assert_eq!(reached(), 1);
+    far.adopt_version(ClusterVersion::STAGED_LOCKS);
+    assert_eq!(reached(), STRIDE);
+    // A shard tells others of a commit in the gap, which must not move the gap's end.
+    far.note_timestamp(Timestamp(seen.0 + STRIDE - 1));
+    assert_eq!(reached(), STRIDE);
+    assert!(cluster.member(1).timestamp().await.expect("a timestamp").0 >= seen.0 + STRIDE);
 }
 
 #[tokio::test(start_paused = true)]
