@@ -460,12 +460,12 @@ pub async fn new_row_id(client: &kv::Client) -> SqlResult<i64> {
     row_id(client, client.unique_timestamps(1).await?[0])
 }
 
-/// A timestamp of the cluster, which is unique, behind three bits of the node. So each node appends at a place of its own, and a
-/// split can divide the inserts of a busy table.
+/// A timestamp of the cluster, which is unique, behind four bits of the node. So each of 16 nodes appends at a place of its own, and a
+/// split can divide the inserts of a busy table. The ids of the upper eight are negative.
 fn row_id(client: &kv::Client, timestamp: Timestamp) -> SqlResult<i64> {
     const TIMESTAMP_BITS: u32 = 60;
     if timestamp.0 >> TIMESTAMP_BITS != 0 {
         return Err(SqlError::internal("timestamps no longer fit a row id"));
     }
-    Ok(((client.node().wrapping_sub(1) % 8) << TIMESTAMP_BITS | timestamp.0).cast_signed())
+    Ok(((client.node().wrapping_sub(1) % 16) << TIMESTAMP_BITS | timestamp.0).cast_signed())
 }
