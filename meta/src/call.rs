@@ -97,6 +97,7 @@ impl Meta {
     }
 
     async fn take_timestamps(&self, take: TakeTimestamps) -> Result<Body, Error> {
+        self.inner.oracle_load.note_request();
         let count = take.count.clamp(1, COUNT_MAX);
         let first = self.timestamps(count, Timestamp(take.above)).await?.0;
         // Read after the timestamp was taken, so that it is not older.

@@ -13,6 +13,7 @@ use sql_error::SqlState;
 use storage::Engine;
 
 use crate::{
+    loads::OracleLoad,
     machine::{Machine, Shared, decode_outcome},
     oracle::Oracle,
     pace::Pace,
@@ -93,6 +94,7 @@ pub(crate) struct Inner {
     pub(crate) shared: Arc<Shared>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) oracle: Oracle,
+    pub(crate) oracle_load: OracleLoad,
     pub(crate) pace: Pace,
     pub(crate) serving: Serving,
     pub(crate) signals: Arc<WindowSignals>,
@@ -173,8 +175,20 @@ impl Meta {
     fn over(group: Arc<dyn Replicated>, shared: Arc<Shared>, clock: Arc<dyn Clock>) -> Self {
         let oracle = Oracle::new(Timestamp(shared.read(|state| state[Counter::Window])));
         let pace = Pace::new(Arc::clone(&clock), oracle.last());
-        let (serving, signals, registry, jobs, orders) = Default::default();
-        let inner = Arc::new(Inner { group, shared, clock, oracle, pace, serving, signals, registry, jobs, orders });
+        let (oracle_load, serving, signals, registry, jobs, orders) = Default::default();
+        let inner = Arc::new(Inner {
+            group,
+            shared,
+            clock,
+            oracle,
+            oracle_load,
+            pace,
+            serving,
+            signals,
+            registry,
+            jobs,
+            orders,
+        });
         tokio::spawn(keep_window(Arc::downgrade(&inner)));
         Self { inner }
     }

@@ -1,7 +1,11 @@
-//! The sizes and loads of shards, as their leaders have last reported them. Pure: time comes with each call.
+//! The sizes, loads and users of shards, as their leaders have last reported them, and the oracle's load. Pure: time comes with each call.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicU64, Ordering},
+};
 
+use parking_lot::Mutex;
 use proto::meta::{RequestRates, ShardLoad};
 
 /// The load below which a shard is cold: a fifth of that from which shards are split, so that a merge causes no split.
@@ -9,6 +13,15 @@ const COLD_LOAD: u64 = 50;
 
 /// How long it must have been so.
 const COLD_MS: u64 = 60_000;
+
+/// How long a shard's user counts without being reported again. A new leader takes four heartbeats to report it.
+const USER_KEPT_MS: u64 = 8000;
+
+/// The least time over which the oracle's requests are averaged.
+const ORACLE_WINDOW_MS: u64 = 5000;
+
+/// Requests for timestamps that cost as much as a read.
+const ORACLE_REQUESTS_PER_READ: u64 = 2;
 
 /// The reports of all shards.
 #[derive(Debug, Default)]
@@ -23,6 +36,8 @@ struct Reported {
     load: ShardLoad,
     /// When it was first heard of, or last known not to be cold.
     warm_ms: u64,
+    /// The node that sends it most requests, and when that was last said.
+    user: Option<(u64, u64)>,
 }
 
 fn is_warm(load: &ShardLoad) -> bool {
@@ -32,12 +47,22 @@ fn is_warm(load: &ShardLoad) -> bool {
 impl Loads {
     /// Takes a report. A new leader does not know the rates yet, so the last ones stay.
     pub(crate) fn note(&mut self, load: ShardLoad, now_ms: u64) {
-        let known = self.shards.entry(load.shard).or_insert(Reported { load, warm_ms: now_ms });
+        let known = self.shards.entry(load.shard).or_insert(Reported { load, warm_ms: now_ms, user: None });
         if load.epoch >= known.load.epoch {
             known.warm_ms = if is_warm(&known.load) { now_ms } else { known.warm_ms };
             known.load = ShardLoad { rates: load.rates.or(known.load.rates), ..load };
             self.version += 1;
         }
+    }
+
+    pub(crate) fn note_user(&mut self, shard: u64, node: u64, now_ms: u64) {
+        self.version += u64::from(self.user_of(shard, now_ms) != Some(node));
+        self.shards.entry(shard).and_modify(|known| known.user = Some((node, now_ms)));
+    }
+
+    pub(crate) fn user_of(&self, shard: u64, now_ms: u64) -> Option<u64> {
+        let (node, said_ms) = self.shards.get(&shard)?.user?;
+        (now_ms < said_ms + USER_KEPT_MS).then_some(node)
     }
 
     /// Shares a shard's load out among it and its new parts, under the old epoch, which marks that as an estimate.
@@ -67,6 +92,29 @@ impl Loads {
 
     pub(crate) fn version(&self) -> u64 {
         self.version
+    }
+}
+
+/// What other nodes' requests for timestamps cost the oracle's node, in the unit of a shard's load.
+#[derive(Debug, Default)]
+pub(crate) struct OracleLoad {
+    requests: AtomicU64,
+    /// When counting began, and the load before that.
+    window: Mutex<(u64, u64)>,
+}
+
+impl OracleLoad {
+    pub(crate) fn note_request(&self) {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn measure(&self, now_ms: u64) -> u64 {
+        let (since_ms, load) = &mut *self.window.lock();
+        if now_ms >= *since_ms + ORACLE_WINDOW_MS {
+            *load = self.requests.swap(0, Ordering::Relaxed) * 1000 / (now_ms - *since_ms) / ORACLE_REQUESTS_PER_READ;
+            *since_ms = now_ms;
+        }
+        *load
     }
 }
 
@@ -103,6 +151,22 @@ mod tests {
         assert!(!loads.is_cold(1, 10 * COLD_MS), "neither a new leader nor an old epoch says that it is idle");
         loads.note(load(2, Some(0)), 10 * COLD_MS);
         assert!(!loads.is_cold(1, 11 * COLD_MS - 1) && loads.is_cold(1, 11 * COLD_MS));
+    }
+
+    #[test]
+    fn a_user_outlasts_a_change_of_leader_but_not_its_load() {
+        let mut loads = Loads::default();
+        loads.note(load(2, Some(500)), 0);
+        loads.note_user(1, 7, 0);
+        loads.note(load(2, None), 1000);
+        assert_eq!([USER_KEPT_MS - 1, USER_KEPT_MS].map(|now_ms| loads.user_of(1, now_ms)), [Some(7), None]);
+    }
+
+    #[test]
+    fn the_oracles_load_is_that_of_the_last_window() {
+        let oracle = OracleLoad::default();
+        (0..1000).for_each(|_| oracle.note_request());
+        assert_eq!([4999, 5000, 9999, 10_000].map(|now_ms| oracle.measure(now_ms)), [0, 100, 100, 0]);
     }
 
     #[test]

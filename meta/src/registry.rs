@@ -25,8 +25,6 @@ struct Heard {
     /// Why its storage has failed; empty while it works.
     failure: String,
     leads: Option<BTreeSet<u64>>,
-    /// Shards it leads that another node uses, with that node.
-    uses: BTreeMap<u64, u64>,
     /// Oldest snapshot that it uses.
     snapshot: Option<u64>,
 }
@@ -40,7 +38,7 @@ pub(crate) struct Registry {
     claims: BTreeMap<u64, u64>,
     pub(crate) damage: Reports,
     leaders: BTreeMap<u64, u64>,
-    /// Changes whenever a shard is said to have another leader, or to be used elsewhere.
+    /// Changes whenever a shard is said to have another leader.
     leaders_version: u64,
     pub(crate) detector: Detector,
     pub(crate) binaries: Binaries,
@@ -68,7 +66,7 @@ impl Registry {
     pub(crate) fn heartbeat(&mut self, node: u64, heartbeat: NodeHeartbeat, now_ms: u64) -> bool {
         self.binaries.note(node, &heartbeat, now_ms);
         heartbeat.loads.iter().for_each(|load| self.loads.note(*load, now_ms));
-        self.note_uses(node, heartbeat.uses.iter().map(|used| (used.shard, used.node)).collect());
+        heartbeat.uses.iter().for_each(|used| self.loads.note_user(used.shard, used.node, now_ms));
         let heard = self.heard(node, now_ms);
         (heard.statistics, heard.failure) = (heartbeat.statistics, heartbeat.failure);
         let Some(leads) = heartbeat.leads else { return heard.leads.is_none() };
@@ -86,23 +84,9 @@ impl Registry {
         false
     }
 
-    fn note_uses(&mut self, node: u64, uses: BTreeMap<u64, u64>) {
-        let known = &mut self.nodes.entry(node).or_default().uses;
-        if *known != uses {
-            *known = uses;
-            self.leaders_version += 1;
-        }
-    }
-
     /// The node that said last that it leads a shard.
     pub(crate) fn leader_of(&self, shard: u64) -> Option<u64> {
         self.leaders.get(&shard).copied()
-    }
-
-    /// The node that uses a shard most, if that is not its leader's.
-    pub(crate) fn user_of(&self, shard: u64) -> Option<u64> {
-        let leader = self.leaders.get(&shard)?;
-        self.nodes.get(leader)?.uses.get(&shard).copied()
     }
 
     /// Notes that a shard has another leader.

@@ -13,6 +13,7 @@
 //! Does not: know tables beyond the first four bytes of a key; coordinate transactions (the client does).
 
 mod admission;
+mod affinity;
 mod apply;
 mod as_of;
 mod bloom_filter;

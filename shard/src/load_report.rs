@@ -31,6 +31,7 @@ impl Replica {
         let failed_at = self.indivisible_at.load(Ordering::Relaxed);
         let is_indivisible = failed_at > 0 && bytes.abs_diff(failed_at) <= failed_at / 8;
         let spread_percent = verdict.as_ref().map_or(0, |verdict| verdict.spread_percent);
+        let has_affinity = verdict.as_ref().is_some_and(|verdict| !verdict.affinity_borders.is_empty());
         let has_hot_rows = rates.is_some_and(|rates| rates.lock_waits * CONTENDED_WRITES > rates.writes);
         let hotspot = match &verdict {
             _ if is_indivisible => Hotspot::Indivisible,
@@ -51,6 +52,7 @@ impl Replica {
             rates,
             hotspot: hotspot.into(),
             spread_percent,
+            has_affinity,
             table,
             index,
             columnar_bytes: self.shared.columnar.bytes() as u64,

@@ -417,11 +417,14 @@ impl Node {
         self.inner.replicas.read().values().filter_map(serves).collect()
     }
 
-    /// Shards that this node serves and another one has used more than everybody else together since the last call, with that
-    /// node.
-    pub fn used_elsewhere(&self) -> BTreeMap<u64, u64> {
+    /// Shards that this node serves and that got most of their requests from one node since the last call, with that node.
+    pub fn users(&self) -> BTreeMap<u64, u64> {
         let user = |replica: &Arc<Replica>| {
-            let user = replica.usage.take()?;
+            // Requests within a process name no sender.
+            let user = match replica.usage.take()? {
+                0 => self.inner.environment.raft.node(),
+                other => other,
+            };
             replica.serving_term().is_ok().then_some((replica.shared.shard.0, user))
         };
         self.inner.replicas.read().values().filter_map(user).collect()

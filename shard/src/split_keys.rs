@@ -5,10 +5,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use bytes::Bytes;
-use proto::{
-    FORWARDING_INDEX, SYSTEM_STORAGE, Timestamp, after_prefix, index_id, kv, meta::Hotspot, slot_part, table_id,
-    table_part,
-};
+use proto::{FORWARDING_INDEX, SYSTEM_STORAGE, Timestamp, after_prefix, index_id, kv, slot_part, table_id, table_part};
 use storage::{Cf, Engine, Span};
 
 use crate::{
@@ -16,6 +13,7 @@ use crate::{
     housekeeping::scan_buckets,
     mvcc,
     replica::{Failure, Replica, read_failure},
+    traffic::Verdict,
 };
 
 /// Parts of one split. A shard that needs more is split again.
@@ -29,8 +27,7 @@ impl Replica {
     pub(crate) async fn choose_split(self: &Arc<Self>, choose: kv::ChooseSplit) -> Result<kv::SplitKeys, Failure> {
         let at = self.here()?;
         let wanted = if choose.by_load {
-            let verdict = self.traffic.judge().filter(|verdict| verdict.hotspot == Hotspot::Divisible);
-            verdict.map(|verdict| verdict.key).into_iter().collect()
+            self.traffic.judge().map(Verdict::split_keys).unwrap_or_default()
         } else {
             self.quantiles(choose.max_bytes).await?
         };

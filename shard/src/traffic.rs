@@ -13,6 +13,8 @@ use proto::{
 };
 use tokio::time::Instant;
 
+use crate::affinity;
+
 /// The load from which a shard counts as busy.
 const BUSY_LOAD: u64 = 250;
 
@@ -47,11 +49,11 @@ pub(crate) struct Traffic {
 
 /// The least and the greatest key of a request, and the node that sent it.
 #[derive(Clone, Debug)]
-struct Sample {
-    first: Bytes,
-    last: Bytes,
-    sender: u64,
-    is_write: bool,
+pub(crate) struct Sample {
+    pub(crate) first: Bytes,
+    pub(crate) last: Bytes,
+    pub(crate) sender: u64,
+    pub(crate) is_write: bool,
 }
 
 #[derive(Debug)]
@@ -70,8 +72,20 @@ pub(crate) struct Verdict {
     pub(crate) hotspot: Hotspot,
     /// The key that divides the requests best, or the middle one.
     pub(crate) key: Bytes,
-    /// The writes that lie on both sides of it, in tens of percent rounded up, so that it wavers little.
+    /// If there are any, the shard is split at these instead: they separate ranges that are each used by one node.
+    pub(crate) affinity_borders: Vec<Bytes>,
+    /// The writes that a split would spread, in tens of percent rounded up, so that it wavers little.
     pub(crate) spread_percent: u32,
+}
+
+impl Verdict {
+    /// The keys at which to split, if that helps.
+    pub(crate) fn split_keys(self) -> Vec<Bytes> {
+        match self.hotspot {
+            Hotspot::Divisible if self.affinity_borders.is_empty() => vec![self.key],
+            _ => self.affinity_borders,
+        }
+    }
 }
 
 impl Traffic {
@@ -179,10 +193,12 @@ fn judge(samples: &[Sample]) -> Verdict {
         None => Hotspot::OneKey,
     };
     let key = best.map_or(middle, |(_, key)| key);
+    let affinity_borders = if hotspot == Hotspot::Divisible { affinity::borders(samples) } else { Vec::new() };
+    let borders = if affinity_borders.is_empty() { std::slice::from_ref(key) } else { &affinity_borders[..] };
     let writes = || samples.iter().filter(|sample| sample.is_write);
-    let spread = writes().filter(|sample| sample.first < *key && sample.last >= *key).count();
+    let spread = writes().filter(|sample| borders.iter().any(|key| sample.first < *key && sample.last >= *key)).count();
     let spread_percent = 10 * (10 * spread).div_ceil(writes().count().max(1)) as u32;
-    Verdict { hotspot, key: key.clone(), spread_percent }
+    Verdict { hotspot, key: key.clone(), affinity_borders, spread_percent }
 }
 
 #[cfg(test)]

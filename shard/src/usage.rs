@@ -1,44 +1,49 @@
-//! Who uses a shard: whether there is one node that sends it more requests than everybody else together.
+//! Who uses a shard: whether there is one node that sends it most of its requests.
 //!
-//! Such a node is better off leading the shard itself. It is found by a majority vote (Boyer and Moore) that costs a request
-//! of another node one store, and one of the leader's own next to nothing. Counts may be lost to races: they need not be exact.
+//! Such a node is best off leading the shard itself. It is found by a majority vote (Boyer and Moore) that costs a request one
+//! store. Counts may be lost to races: they need not be exact.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Requests of one node by which it must be ahead of all others. A shard that is used less is well off where it is.
-const LEAD_MIN: u64 = 200;
-/// Bits of the count; the node is above them.
-const COUNT_BITS: u32 = 32;
+const LEAD_MIN: u16 = 64;
+/// It must also be ahead by one in so many requests: between equal users the lead wanders with the root of their number.
+const LEAD_PART: u16 = 4;
 
-/// The node that is ahead, and by how many requests.
+/// An encoded [`Vote`].
 #[derive(Debug, Default)]
 pub(crate) struct Usage(AtomicU64);
 
+/// The node that is ahead, by how many requests, and of how many.
+struct Vote {
+    node: u64,
+    lead: u16,
+    requests: u16,
+}
+
+impl Vote {
+    fn decode(bits: u64) -> Self {
+        Self { node: bits >> 32, lead: (bits >> 16) as u16, requests: bits as u16 }
+    }
+
+    fn encode(self) -> u64 {
+        self.node << 32 | u64::from(self.lead) << 16 | u64::from(self.requests)
+    }
+}
+
 impl Usage {
-    /// Counts a request. This node is number 0.
+    /// Counts a request, unless enough have been counted.
     pub(crate) fn note(&self, sender: u64) {
-        let (node, count) = self.read();
-        let (node, count) = match count {
-            0 if sender == 0 => return,
-            0 => (sender, 1),
-            _ if sender == node => (node, count + 1),
-            _ => (node, count - 1),
-        };
-        self.0.store((node << COUNT_BITS) | count, Ordering::Relaxed);
+        let Vote { node, lead, requests } = Vote::decode(self.0.load(Ordering::Relaxed));
+        let Some(requests) = requests.checked_add(1) else { return };
+        let (node, lead) = if lead == 0 || sender == node { (sender, lead + 1) } else { (node, lead - 1) };
+        self.0.store(Vote { node, lead, requests }.encode(), Ordering::Relaxed);
     }
 
-    /// The other node that used the shard most since the last call, if one did by far.
+    /// The sender that used the shard most since the last call, if one did by far.
     pub(crate) fn take(&self) -> Option<u64> {
-        let (node, count) = self.read();
-        if count > 0 {
-            self.0.store(0, Ordering::Relaxed);
-        }
-        (count >= LEAD_MIN).then_some(node)
-    }
-
-    fn read(&self) -> (u64, u64) {
-        let state = self.0.load(Ordering::Relaxed);
-        (state >> COUNT_BITS, state & ((1 << COUNT_BITS) - 1))
+        let Vote { node, lead, requests } = Vote::decode(self.0.swap(0, Ordering::Relaxed));
+        (lead >= LEAD_MIN.max(requests / LEAD_PART)).then_some(node)
     }
 }
 
@@ -58,12 +63,11 @@ mod tests {
     }
 
     #[test]
-    fn one_node_must_be_ahead_of_all_others_together() {
-        assert_eq!(used(&[(2, 1000)]), Some(2));
+    fn one_node_must_be_far_ahead_of_all_others_together() {
+        assert_eq!([used(&[(2, 100)]), used(&[(2, 100_000)]), used(&[(0, 1000)])], [Some(2), Some(2), Some(0)]);
         assert_eq!(used(&[(2, 1000), (0, 300)]), Some(2));
         assert_eq!(used(&[(2, 1000), (0, 900)]), None);
         assert_eq!(used(&[(2, 1000), (3, 1000), (0, 1000)]), None);
-        assert_eq!(used(&[(0, 1000)]), None);
         assert_eq!(used(&[(2, 50)]), None);
     }
 }

@@ -12,7 +12,7 @@ use std::{
 use super::{
     choose::Board,
     repair::{change, others},
-    view::{Action, Group, META},
+    view::{Action, Group, META, View},
 };
 
 /// By which part of the mean two nodes must differ in number, bytes and load, beyond what moves between them. Loads waver, and to
@@ -44,6 +44,14 @@ impl Weight {
 
     pub(super) fn of_leader(group: &Group) -> Self {
         Self([1.0, 0.0, group.load as f64])
+    }
+
+    /// It counts from half the load of an average shard on, as one leader at most. Where nodes lead one shard at most, it does not count:
+    /// that shard is better off beside the oracle.
+    pub(super) fn of_oracle(view: &View, all_load: u64, nodes: usize) -> Self {
+        let (shards, load) = (view.groups.iter().filter(|group| group.shard != META).count(), view.oracle_load as f64);
+        let leaders = load / (all_load as f64 / shards.max(1) as f64).max(MEAN_MIN.0[2]);
+        if shards > nodes && leaders >= 0.5 { Self([leaders.min(1.0), 0.0, load]) } else { Self::default() }
     }
 
     fn without_load(self) -> Self {
@@ -88,13 +96,20 @@ impl Neg for Weight {
 }
 
 /// The voters with one of them exchanged.
-fn exchanged(voters: &BTreeSet<u64>, from: u64, to: u64) -> BTreeSet<u64> {
+pub(super) fn exchanged(voters: &BTreeSet<u64>, from: u64, to: u64) -> BTreeSet<u64> {
     others(voters, from).chain([to]).collect()
 }
 
 /// Whether an exchange leaves a group a voter where its leader is preferred, if it has one.
 fn keeps_preferred(board: &Board<'_>, group: &Group, from: u64, to: u64) -> bool {
     !board.is_preferred(group, from) || others(&group.voters, from).chain([to]).any(|id| board.is_preferred(group, id))
+}
+
+/// Whether it also leaves the voters as far apart as they are.
+pub(super) fn may_exchange(board: &Board<'_>, group: &Group, from: u64, to: u64) -> bool {
+    let goal = exchanged(&group.voters, from, to);
+    let keeps_spread = !board.has_localities || board.spread(&goal) >= board.spread(&group.voters);
+    board.are_apart(&goal) && keeps_spread && keeps_preferred(board, group, from, to)
 }
 
 /// A replica moves where it is farther from the others.
@@ -139,6 +154,14 @@ fn replica_gain(board: &Board<'_>, group: &Group, from: Weight, to: Weight) -> (
     ((lowered * 1e2).floor() as i64, Weight::of_replica(group).gain(from, to, board.mean_replicas, REPLICA_MARGINS))
 }
 
+/// What it gains to leave the lone replica of a group at `to`, while both nodes have a voter. Its move began by the same measure, so the
+/// new voter is not the one to go.
+pub(super) fn completion_gain(board: &Board<'_>, group: &Group, from: u64, to: u64) -> (i64, i64) {
+    let mut target = board.replicas(to);
+    target += -Weight::of_replica(group);
+    replica_gain(board, group, board.replicas(from), target)
+}
+
 /// By how much a move between two nodes lowers the sum of their squared distances from the tolerance around the mean.
 fn excess_lowered((from, to): (f64, f64), moved: f64, mean: f64, tolerance: f64) -> f64 {
     let excess = |value: f64| ((value - mean).abs() - tolerance).max(0.0).powi(2);
@@ -147,28 +170,25 @@ fn excess_lowered((from, to): (f64, f64), moved: f64, mean: f64, tolerance: f64)
 
 /// The best exchange of a voter for one of these nodes, if any is worth it.
 fn best_exchange(board: &Board<'_>, group: &Group, targets: impl Iterator<Item = u64>) -> Option<BTreeSet<u64>> {
-    let weight = Weight::of_replica(group);
+    let (weight, home) = (Weight::of_replica(group), board.homes.get(group));
+    // A lead that has just made way for a move does not make way for another one.
+    let may_go = |from: &&u64| home != Some(**from) && (!group.leader_in_cooldown || group.leader != Some(**from));
     let mut best = None;
     for to in targets {
         let mut target = board.replicas(to);
         if group.learners.contains(&to) {
             target += -weight;
         }
-        // A lead that has just made way for a move does not make way for another one.
-        for &from in group.voters.iter().filter(|from| !group.leader_in_cooldown || group.leader != Some(**from)) {
+        for &from in group.voters.iter().filter(may_go) {
             let gain = replica_gain(board, group, board.replicas(from), target);
             let rank = Some((gain, Reverse(to), group.leader != Some(from), from));
-            let stays_apart = || {
-                let goal = exchanged(&group.voters, from, to);
-                board.are_apart(&goal) && (!board.has_localities || board.spread(&goal) >= board.spread(&group.voters))
-            };
             // Numbers and bytes do not waver, so a move that evens them out need not wait for loads to settle.
             let is_due = || {
                 !group.replicas_in_cooldown
                     || weight.without_load().gain(board.replicas(from), target, board.mean_replicas, REPLICA_MARGINS)
                         > 0
             };
-            if gain > (0, 0) && rank > best && is_due() && stays_apart() && keeps_preferred(board, group, from, to) {
+            if gain > (0, 0) && rank > best && is_due() && may_exchange(board, group, from, to) {
                 best = rank;
             }
         }
@@ -219,7 +239,7 @@ fn leader_gain(board: &Board<'_>, group: &Group, from: Weight, to: Weight) -> (i
     ((lowered * 1e3) as i64, Weight::of_leader(group).gain(from, to, board.mean_leaders, LEADER_MARGINS))
 }
 
-/// The lead moves to the node that uses the shard, if leaders stay even.
+/// The lead moves to the node that uses the shard beyond that node's [share](super::affinity), if leaders stay even.
 pub(super) fn follow_use(board: &Board<'_>, group: &Group) -> Option<Action> {
     let (from, to) = (group.leader?, group.user?);
     let fits = from != to && group.voters.contains(&to) && is_grown(board, to) && board.is_preferred(group, to);
@@ -232,7 +252,9 @@ pub(super) fn follow_use(board: &Board<'_>, group: &Group) -> Option<Action> {
 
 /// The lead moves from a node that leads much to one that leads little.
 pub(super) fn level_leaders(board: &Board<'_>, group: &Group) -> Option<Action> {
-    let from = group.leader.filter(|_| group.shard != META && !group.leader_in_cooldown)?;
+    let is_free =
+        |from: &u64| group.shard != META && !group.leader_in_cooldown && board.homes.get(group) != Some(*from);
+    let from = group.leader.filter(is_free)?;
     let fit = others(&group.voters, from).filter(|id| is_grown(board, *id) && board.is_preferred(group, *id));
     let gain = |to: u64| leader_gain(board, group, board.leaders(from), board.leaders(to));
     let (gain, Reverse(to)) = fit.map(|to| (gain(to), Reverse(to))).max()?;

@@ -6,7 +6,8 @@ use std::{
 };
 
 use super::{
-    balance::Weight,
+    affinity::Homes,
+    balance::{Weight, completion_gain},
     view::{Action, Group, META, Node, View, distance},
     work::Work,
 };
@@ -16,7 +17,7 @@ pub(super) struct Board<'a> {
     pub(super) view: &'a View,
     /// Replicas on each node.
     replicas: BTreeMap<u64, Weight>,
-    /// Leaders of shards on each node. To lead the meta group is little work.
+    /// Leaders of shards on each node, and the oracle.
     leaders: BTreeMap<u64, Weight>,
     /// Of both, what a node that may lead has on average.
     pub(super) mean_replicas: Weight,
@@ -37,6 +38,7 @@ pub(super) struct Board<'a> {
     pub(super) work: Work,
     /// The size of the largest one.
     pub(super) largest_bytes: u64,
+    pub(super) homes: Homes,
 }
 
 impl<'a> Board<'a> {
@@ -51,9 +53,16 @@ impl<'a> Board<'a> {
             }
         }
         let leading_nodes = view.nodes.values().filter(|node| node.may_lead() && !node.shared).count();
+        let load = view.groups.iter().map(|group| group.load).sum();
+        if let Some(leader) = view.groups.iter().find(|group| group.shard == META).and_then(|meta| meta.leader) {
+            *leaders.entry(leader).or_default() += Weight::of_oracle(view, load, leading_nodes);
+        }
+        // A lone replica that moves counts once for the mean, as it did when the move began.
+        let twice = view.groups.iter().filter(|group| is_moving_alone(group, &group.voters));
+        let twice: Vec<Weight> = twice.map(|group| -Weight::of_replica(group)).collect();
         let mut board = Self {
             view,
-            mean_replicas: Weight::mean(replicas.values(), leading_nodes),
+            mean_replicas: Weight::mean(replicas.values().chain(&twice), leading_nodes),
             mean_leaders: Weight::mean(leaders.values(), leading_nodes),
             replicas,
             leaders,
@@ -63,10 +72,12 @@ impl<'a> Board<'a> {
             has_localities: view.nodes.values().any(|node| !node.locality.is_empty()),
             has_volumes: view.nodes.values().any(|node| node.volume_of.is_some()),
             leading_nodes,
-            load: view.groups.iter().map(|group| group.load).sum(),
+            load,
             work: Work::of(view, leading_nodes),
             largest_bytes: view.groups.iter().map(|group| group.bytes).max().unwrap_or(0),
+            homes: Homes::default(),
         };
+        board.homes = Homes::of(&board);
         let growing = view.nodes.iter().filter(|(_, node)| node.may_grow());
         board.targets = growing.map(|(id, _)| (board.burden(*id), *id)).collect();
         board
@@ -201,11 +212,13 @@ impl<'a> Board<'a> {
         let is_full = |id: u64| self.node(id).is_some_and(|node| node.full);
         voters.iter().copied().max_by_key(|id| {
             let spread = self.spread(&without(*id));
+            let other = voters.iter().find(|other| *other != id).filter(|_| is_moving_alone(group, voters));
             (
                 !self.is_live(*id),
                 self.has_sibling(*id, voters),
                 spread,
                 is_full(*id),
+                other.map(|other| completion_gain(self, group, *id, *other)),
                 self.burden(*id),
                 group.leader != Some(*id),
                 *id,
@@ -218,6 +231,11 @@ impl<'a> Board<'a> {
         let fit = voters.filter(|id| self.node(*id).is_some_and(Node::may_lead));
         fit.min_by_key(|id| (!self.is_preferred(group, *id), self.leaders(*id).share_of(self.mean_leaders), *id))
     }
+}
+
+/// A group of one replica moves by having two for a while.
+fn is_moving_alone(group: &Group, voters: &BTreeSet<u64>) -> bool {
+    group.wanted == 1 && voters.len() == 2
 }
 
 pub(super) fn allows(group: &Group, node: &Node) -> bool {

@@ -23,7 +23,7 @@ use super::{
     mover::{Cooldown, Outcome, planned},
     observe::Signature,
     orders::{self, ORDERED},
-    plan::{UNEVEN_LEADERS, UNEVEN_REPLICAS, plan},
+    plan::{UNEVEN_LEADERS, UNEVEN_REPLICAS, USED_ELSEWHERE, plan},
 };
 use crate::{Error, Meta, damage::check_step, group::Inner, state::State};
 
@@ -71,7 +71,8 @@ impl Meta {
     pub(crate) fn forecast(&self) -> Vec<Job> {
         let (mut view, mut held, mut jobs) = (self.view(), BTreeSet::new(), Vec::new());
         for group in &mut view.groups {
-            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown] = [false; 3];
+            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown, group.home_in_cooldown] =
+                [false; 4];
         }
         let positions: BTreeMap<u64, usize> =
             view.groups.iter().enumerate().map(|(at, group)| (group.shard, at)).collect();
@@ -348,6 +349,9 @@ fn note_done(meta: &Meta, (action, reason): (&Action, Reason), made: &[u64], now
         }
         Action::Change { shard, .. } if reason == UNEVEN_REPLICAS => {
             meta.inner.jobs.lock().start_cooldown(*shard, Cooldown::Replicas, now_ms + MOVE_COOLDOWN_MS);
+        }
+        Action::Change { shard, .. } if reason == USED_ELSEWHERE => {
+            meta.inner.jobs.lock().start_cooldown(*shard, Cooldown::Home, now_ms + MOVE_COOLDOWN_MS);
         }
         Action::Change { .. } => {}
     }

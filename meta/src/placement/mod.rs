@@ -5,6 +5,7 @@
 //! replica is added, the leader moves, the old replica goes) is a matter of seeing the same need again. The leader of the
 //! meta group has its steps carried out by a [`Mover`] (`Meta::keep_placement`).
 
+mod affinity;
 mod balance;
 mod choose;
 mod drive;

@@ -91,6 +91,7 @@ pub(super) enum Cooldown {
     Shard,
     Replicas,
     Leader,
+    Home,
 }
 
 /// Steps under way and ended ones, by number.

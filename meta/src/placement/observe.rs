@@ -74,8 +74,8 @@ impl Meta {
         };
         let jobs = inner.jobs.lock();
         for group in &mut groups {
-            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown] =
-                [Cooldown::Shard, Cooldown::Replicas, Cooldown::Leader]
+            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown, group.home_in_cooldown] =
+                [Cooldown::Shard, Cooldown::Replicas, Cooldown::Leader, Cooldown::Home]
                     .map(|kind| jobs.in_cooldown(group.shard, kind, now_ms));
         }
         let (setting, members) = (state.settings.get(REPLICATION_FACTOR).map(String::as_str), state.members());
@@ -87,7 +87,8 @@ impl Meta {
             wanted: meta_voters(cluster_factor(setting, members), members),
             ..Group::default()
         });
-        View { nodes, groups, levels: levels(setting, members), max_bytes: max_bytes(&state) }
+        let oracle_load = inner.oracle_load.measure(now_ms);
+        View { nodes, groups, levels: levels(setting, members), max_bytes: max_bytes(&state), oracle_load }
     }
 
     pub(super) fn signature(&self) -> Signature {
@@ -199,7 +200,7 @@ fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
             voters: range.replicas.iter().copied().collect(),
             learners: range.learners.iter().copied().collect(),
             leader: registry.leader_of(range.shard),
-            user: registry.user_of(range.shard),
+            user: registry.loads.user_of(range.shard, now_ms),
             wanted: wanted(range),
             rule: range.rule.as_ref().map(|rule| Arc::new(Rule::from(rule))),
             bytes: load.map_or(0, |load| load.bytes),
@@ -208,6 +209,7 @@ fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
             spread_percent: current.map_or(0, |load| load.spread_percent.into()),
             is_divisible: current.is_some_and(|load| load.hotspot() != Hotspot::Indivisible),
             is_hot: current.is_some_and(|load| load.hotspot() == Hotspot::Divisible),
+            has_affinity: current.is_some_and(|load| load.has_affinity),
             is_cold: current.is_some() && registry.loads.is_cold(range.shard, now_ms),
             joins_previous: range.automatic && previous.is_some_and(|previous| are_alike(previous, range)),
             ..Group::default()

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proto::meta::NodeState;
 
 use super::{
-    balance,
+    affinity, balance,
     choose::Board,
     repair, resize,
     view::{Action, Group, META, Node, Reason, Step, View},
@@ -23,6 +23,7 @@ type MergeFinder = fn(&Board<'_>, &Group, &Group) -> Option<Action>;
 
 pub(super) const UNEVEN_REPLICAS: Reason = "replicas, bytes or load are uneven";
 pub(super) const UNEVEN_LEADERS: Reason = "leaders or their load are uneven";
+pub(super) const USED_ELSEWHERE: Reason = "another node uses it most";
 
 /// Steps that are all taken at once, the most urgent first.
 const URGENT: [(Finder, Reason); 7] = [
@@ -42,13 +43,14 @@ const MERGES: [(MergeFinder, Reason); 2] = [
 ];
 
 /// Steps of which only the first kind is taken that there is, and only if nothing is urgent.
-const LATER: [(Finder, Reason); 6] = [
+const LATER: [(Finder, Reason); 7] = [
     (balance::relieve, "a node's disk is nearly full"),
     (balance::spread_out, "its replicas can be farther apart"),
     (balance::prefer_leader, "its rule prefers another leader"),
+    (affinity::move_home, USED_ELSEWHERE),
     (balance::level_replicas, UNEVEN_REPLICAS),
     (balance::level_leaders, UNEVEN_LEADERS),
-    (balance::follow_use, "another node uses it most"),
+    (balance::follow_use, USED_ELSEWHERE),
 ];
 
 /// How much may be under way at once.

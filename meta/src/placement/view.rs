@@ -104,7 +104,7 @@ pub struct Group {
     pub learners: BTreeSet<u64>,
     /// The node that leads, if known.
     pub leader: Option<u64>,
-    /// The node that uses it more than all others together, if known and another one.
+    /// The node that sends it most of its requests, if there is one.
     pub user: Option<u64>,
     /// How many voters there are to be: an odd number, no more than there are nodes.
     pub wanted: usize,
@@ -122,6 +122,8 @@ pub struct Group {
     pub is_divisible: bool,
     /// Whether it has been busy for a while, in a way that a split would divide.
     pub is_hot: bool,
+    /// Whether that split would separate ranges that are each used by one node.
+    pub has_affinity: bool,
     /// Whether it has been nearly idle for a while, and its size is that of its present range.
     pub is_cold: bool,
     /// Whether it may be merged into the group before it.
@@ -132,6 +134,8 @@ pub struct Group {
     pub replicas_in_cooldown: bool,
     /// Whether its lead has just moved for the sake of balance, and is not moved for that again.
     pub leader_in_cooldown: bool,
+    /// Whether a replica has just moved to its user, and none is copied to the next.
+    pub home_in_cooldown: bool,
 }
 
 /// A cluster at one moment.
@@ -145,6 +149,8 @@ pub struct View {
     pub levels: bool,
     /// The size above which a shard is split; `None` while shards are neither split nor merged.
     pub max_bytes: Option<u64>,
+    /// What timestamps cost the meta group's leader, in the unit of a group's load.
+    pub oracle_load: u64,
 }
 
 impl View {
@@ -247,10 +253,7 @@ impl Action {
                 }
                 group.learners.retain(|node| !add.contains(node));
             }
-            Self::MoveLeader { to, .. } => {
-                group.leader = Some(*to);
-                group.user = group.user.filter(|user| user != to);
-            }
+            Self::MoveLeader { to, .. } => group.leader = Some(*to),
             Self::Split { .. } | Self::Merge { .. } => group.in_cooldown = true,
         }
     }

@@ -16,6 +16,9 @@ const FOLLOWER_ENTRY: u64 = 2;
 /// Entries that a commit takes more on two shards than on one: the second prepare, and the decision.
 const SPREAD_ENTRIES: u64 = 2;
 
+/// A split by affinity saves most requests their messages. That pays for so many percent of the commits on two shards.
+const AFFINITY_SPREAD_PERCENT_MAX: u64 = 20;
+
 /// Distributed commits a second below which no busy shards are merged.
 const COMMITS_MIN: u64 = 50;
 
@@ -87,7 +90,7 @@ impl Work {
             && (has_hot_rows || merged * self.nodes < sum(whole_work))
     }
 
-    /// Whether splitting a shard by load would relieve its leader's node.
+    /// Whether splitting a shard by load would relieve its leader's node, or let the parts be led where they are used.
     pub(super) fn pays_to_split(&self, group: &Group) -> bool {
         let own = group.leader.and_then(|leader| self.by_node.get(&leader)).copied().unwrap_or(0);
         let entries = SPREAD_ENTRIES * group.rates.writes * group.spread_percent / 100;
@@ -96,7 +99,8 @@ impl Work {
             0 => own * self.nodes > self.all,
             _ => own * self.nodes * 4 > (self.all + more) * 5,
         };
-        is_relieved && !self.merging.contains(&group.shard)
+        let saves_messages = group.has_affinity && group.spread_percent <= AFFINITY_SPREAD_PERCENT_MAX;
+        (is_relieved || saves_messages) && !self.merging.contains(&group.shard)
     }
 
     /// Whether a shard is to become one with the one before it, for the sake of the commits that span them.

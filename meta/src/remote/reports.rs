@@ -25,8 +25,8 @@ use crate::{
 
 /// Signs of life in a row for which a node must have used a shard most before that is told: leaders follow who stays.
 const USE_BEATS: u32 = 3;
-/// Uses told at a time. The others come once the leaders of these have moved.
-const USES_MAX: usize = 64;
+/// Uses told at a time. Each stands for dozens of requests a second, so no node has as many.
+const USES_MAX: usize = 4096;
 
 /// Loads told at a time.
 const LOADS_MAX: usize = 4096;
@@ -42,8 +42,8 @@ pub trait HeartbeatSource: Send + Sync + 'static {
     /// The shards that it leads and holds the lease of.
     fn leads(&self) -> BTreeSet<u64>;
 
-    /// Shards that it leads and another node has used more than everybody else together since the last call, with that node.
-    fn used_elsewhere(&self) -> BTreeMap<u64, u64>;
+    /// Shards that it leads and that got most of their requests from one node since the last call, with that node.
+    fn users(&self) -> BTreeMap<u64, u64>;
 
     /// The size and load of each shard that it leads.
     fn loads(&self) -> Vec<ShardLoad> {
@@ -143,7 +143,7 @@ impl RemoteMeta {
         let news = Some(&leads).filter(|leads| said.leads.as_ref() != Some(*leads));
         let shards = news.map(|leads| Shards { shards: leads.iter().copied().collect() });
         let (node, statistics) = (Some(vitals.node()), Some(vitals.statistics()));
-        let uses = said.lasting_uses(vitals.used_elsewhere());
+        let uses = said.lasting_uses(vitals.users());
         let binary_version = ClusterVersion::NEWEST.0;
         let agreed = self.cluster_version() >= ClusterVersion::JOIN_TOKENS;
         let join_token = if agreed { String::new() } else { vitals.join_token() };

@@ -29,7 +29,7 @@ fn cluster(nodes: u64) -> View {
         Group { shard, voters: voters.into(), leader: Some(voters[0]), wanted: 3, bytes, load, ..Group::default() }
     };
     let groups = (1..=nodes * SHARDS_PER_NODE).map(group).collect();
-    View { nodes: (1..=nodes).map(node).collect(), groups, levels: true, max_bytes: None }
+    View { nodes: (1..=nodes).map(node).collect(), groups, levels: true, ..View::default() }
 }
 
 /// How far the node that is farthest from the mean is from it, in percent.

@@ -2,9 +2,9 @@
 //!
 //! `node ID [at=REGION/ZONE] [state=…] [live=…] [full=true] [headroom=true] [spare_mb=9] [of=NODE]` adds or changes a node or a further volume.
 //! `meta` and `groups FROM-TO` set groups (`voters=1/2/3 leader=1 learners=4 user=2 mb=5 load=100 hot=true cold=true pinned=true
-//! in_cooldown=true replicas_in_cooldown=true leader_in_cooldown=true replicas_in=eu/us leader_in=eu`,
+//! in_cooldown=true replicas_in_cooldown=true leader_in_cooldown=true home_in_cooldown=true affinity=true replicas_in=eu/us leader_in=eu`,
 //! or in place of the load `reads=9 writes=9 prepares=9 decisions=9 lock_waits=9 spread=50`),
-//! `factor N` the replication factor, `max_mb N` the size of shards.
+//! `factor N` the replication factor, `max_mb N` the size of shards, `oracle N` the oracle's load.
 //! `plan` shows the next steps; `run` carries steps out until there are none and shows each round, `settle` only the end.
 
 use std::{collections::BTreeSet, error::Error, fmt::Write as _, sync::Arc};
@@ -166,11 +166,13 @@ impl Cluster {
             load: args.lookup_parse("load")?.unwrap_or(rates.load()),
             is_divisible: true,
             is_hot: args.lookup_parse("hot")?.unwrap_or(false),
+            has_affinity: args.lookup_parse("affinity")?.unwrap_or(false),
             is_cold: args.lookup_parse("cold")?.unwrap_or(false),
             joins_previous: !args.lookup_parse("pinned")?.unwrap_or(false),
             replicas_in_cooldown: args.lookup_parse("replicas_in_cooldown")?.unwrap_or(false),
             in_cooldown: args.lookup_parse("in_cooldown")?.unwrap_or(false),
             leader_in_cooldown: args.lookup_parse("leader_in_cooldown")?.unwrap_or(false),
+            home_in_cooldown: args.lookup_parse("home_in_cooldown")?.unwrap_or(false),
             ..Group::default()
         };
         self.view.groups.retain(|group| !(from..=to).contains(&group.shard));
@@ -202,6 +204,7 @@ impl goldenscript::Runner for Cluster {
             }
             "factor" => self.factor = args.next_pos().map(|factor| factor.value.clone()),
             "max_mb" => self.view.max_bytes = Some(args.next_pos().ok_or("a size is missing")?.parse::<u64>()? << 20),
+            "oracle" => self.view.oracle_load = args.next_pos().ok_or("a load is missing")?.parse()?,
             "plan" => self.plan().iter().try_for_each(|action| writeln!(out, "{action}"))?,
             "run" => {
                 Cluster::run(self, |round, action| writeln!(out, "{round}  {action}").expect("a string"))?;
@@ -236,6 +239,11 @@ enum Event {
         shard: u64,
     },
     Factor(Option<u32>),
+    Use {
+        shard: usize,
+        user: u64,
+        load: u64,
+    },
     /// So many steps, then the world changes again.
     Rounds(usize),
 }
@@ -251,6 +259,7 @@ fn event() -> impl Strategy<Value = Event> {
         3 => (1..8u64, state, liveness).prop_map(|(id, state, liveness)| Event::Node { id, state, liveness }),
         2 => (0..20u64).prop_map(|shard| Event::Split { shard }),
         1 => prop_oneof![Just(None), Just(Some(1)), Just(Some(3)), Just(Some(5))].prop_map(Event::Factor),
+        2 => (0..20usize, 1..8u64, 0..2000u64).prop_map(|(shard, user, load)| Event::Use { shard, user, load }),
         3 => (1..6usize).prop_map(Event::Rounds),
     ]
 }
@@ -290,6 +299,11 @@ proptest! {
                     cluster.view.groups.push(Group { shard: shards as u64, ..of });
                 }
                 Event::Factor(factor) => cluster.factor = factor.map(|factor| factor.to_string()),
+                Event::Use { shard, user, load } => {
+                    let shards = &mut cluster.view.groups[1..];
+                    let group = &mut shards[shard % shards.len()];
+                    (group.user, group.load, cluster.view.oracle_load) = (Some(user), load, load);
+                }
                 Event::Rounds(rounds) => {
                     for _ in 0..rounds {
                         elect(&mut cluster.view);
@@ -303,7 +317,9 @@ proptest! {
             *known = node(*id, NodeState::Active, Liveness::Live);
         }
         elect(&mut cluster.view);
-        cluster.run(|_, _| {}).expect("an end");
+        let mut steps = Vec::new();
+        let end = cluster.run(|_, action| steps.push(action.to_string()));
+        prop_assert!(end.is_ok(), "no end: {:?}\n{}", &steps[steps.len() - 6..], cluster.table());
         for group in &cluster.view.groups {
             prop_assert_eq!(group.voters.len(), group.wanted);
         }

@@ -54,7 +54,7 @@ impl HeartbeatSource for Body {
         self.leads.lock().clone()
     }
 
-    fn used_elsewhere(&self) -> BTreeMap<u64, u64> {
+    fn users(&self) -> BTreeMap<u64, u64> {
         self.used.lock().clone()
     }
 

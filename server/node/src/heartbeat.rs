@@ -72,8 +72,8 @@ impl HeartbeatSource for NodeVitals {
         self.node.served()
     }
 
-    fn used_elsewhere(&self) -> BTreeMap<u64, u64> {
-        self.node.used_elsewhere()
+    fn users(&self) -> BTreeMap<u64, u64> {
+        self.node.users()
     }
 
     fn loads(&self) -> Vec<ShardLoad> {

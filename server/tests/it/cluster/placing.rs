@@ -87,3 +87,25 @@ async fn rules_place_replicas_and_leaders_or_are_refused() {
     value(&client(&cluster.nodes[1]).await, "CREATE TABLE t (id int PRIMARY KEY)").await;
     until(&sql, &placed(2)).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_node_that_uses_a_shard_gets_a_replica_and_the_lead() {
+    let cluster = Cluster::start(4);
+    let sql = client(&cluster.nodes[0]).await;
+    value(&sql, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)").await;
+    let of_shard = |what: &str| format!("SELECT {what} FROM sharddb.shards WHERE shard_id = sharddb_shard_of('t', 1)");
+    let user: usize = value(&sql, &of_shard("10 - replicas[1] - replicas[2] - replicas[3]")).await.parse().unwrap();
+    // Several prepared readers, so that a busy machine still gets the load that makes a user.
+    let read = async || {
+        let reader = client(&cluster.nodes[user - 1]).await;
+        let select = reader.prepare("SELECT id FROM t WHERE id = 1").await.expect("it is prepared");
+        loop {
+            assert_eq!(reader.query_one(&select, &[]).await.expect("the row is read").get::<_, i32>(0), 1);
+        }
+    };
+    let is_home = of_shard(&format!("leader = {user} AND cardinality(replicas) = 3"));
+    tokio::select! {
+        () = until(&sql, &is_home) => {}
+        _ = futures::future::join_all((0..16).map(|_| read())) => unreachable!("the readers go on"),
+    }
+}
