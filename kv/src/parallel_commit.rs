@@ -19,7 +19,7 @@
 //! transaction whatever the check says.
 //!
 //! Not so committed, because more has to happen between prepare and commit: transactions with ranges to validate,
-//! fences or tables to shut; and those with intents from before their commit, about which readers may have been promised something.
+//! fences or tables to shut; and those with intents from before their commit, whose timestamp readers may have pushed.
 
 use std::time::Duration;
 

@@ -195,7 +195,7 @@ impl Replica {
     /// Looks for writes under way. An intent that is still to be resolved is no change if its transaction was in the snapshot or is
     /// aborted.
     async fn check_writers(&self, txn: TxnId, span: &kv::Span, snapshot: Timestamp) -> Result<(), Failure> {
-        if let Some(key) = self.shared.marks.foreign_in_span(txn, span) {
+        if let Some(key) = self.shared.latches.foreign_in_span(txn, span) {
             return Err(conflict(&key, kv::READ_CONFLICT));
         }
         let mut rest = (!self.shared.intents.is_empty()).then(|| span.clone());
@@ -244,7 +244,7 @@ impl Replica {
         // Those that are taken again go with the transaction's others.
         self.check_locks(at, header, validate.locked.iter().map(Checked::from), &mut Repairs::default()).await?;
         if !validate.spans.is_empty() {
-            self.shared.marks.raise_read_ts(Timestamp(validate.commit_ts));
+            self.shared.latches.raise_timestamp_cache(Timestamp(validate.commit_ts));
             let since = Timestamp(validate.snapshot_ts);
             if validate.shut_tables.is_empty() {
                 self.check_spans(txn, &validate.spans, since).await?;

@@ -122,7 +122,7 @@ impl Replica {
         let met = Instant::now();
         let above = if ts == Timestamp::MAX { Timestamp::ZERO } else { ts };
         loop {
-            let changed = self.shared.marks.changed();
+            let changed = self.shared.latches.changed();
             let status = match self.environment.commits.commit_ts(TxnId(intent.txn)) {
                 Some(commit_ts) => committed(commit_ts),
                 None => self.environment.query(intent, met, above).await?,
@@ -166,7 +166,7 @@ impl Replica {
 
     /// Makes sure that everything a reader at `ts` must see of a span is applied.
     pub(crate) async fn await_writers(&self, span: &kv::Span, ts: Timestamp) -> Result<(), Failure> {
-        self.shared.marks.raise_read_ts(ts);
+        self.shared.latches.raise_timestamp_cache(ts);
         self.wait_for_span(span, ts).await
     }
 

@@ -4,10 +4,10 @@
 //! they share its engine, whose keys are those of the one key space, and its lock table.
 //!
 //! # Life of a one-phase commit
-//! 1. `Replica::commit` enters the written keys in the marks, which fixes a commit timestamp above every read.
+//! 1. `Replica::commit` latches the written keys, which fixes a commit timestamp above every read.
 //! 2. It checks that each key's lock is still held and, for SERIALIZABLE, that no span read has changed.
 //! 3. The command goes through the Raft log: written and synced with those of other groups.
-//! 4. `Machine::apply` writes the versions and the log position in one batch, then removes the marks and the locks.
+//! 4. `Machine::apply` writes the versions and the log position in one batch, then releases the latches and the locks.
 //! 5. The proposal's outcome answers the request.
 //!
 //! Does not: know tables beyond the first four bytes of a key; coordinate transactions (the client does).

@@ -1,7 +1,7 @@
 //! Serving loads: entries that only the transaction that brings them knows how to find before it commits.
 //!
 //! They need neither locks nor intents. Whoever closes a timestamp of the whole shard must know of them all the same, so the
-//! first key of a load is marked while it is under way.
+//! first key of a load is latched while it is under way.
 //!
 //! # Why a late copy does no harm
 //! The state machine tells a copy by the version that an earlier one has left. That may be gone once it is garbage, some time
@@ -47,7 +47,7 @@ impl Replica {
         self.check_free(&load.entries, (&first, &last), begun)?;
         let txn = TxnId(header.txn);
         let first = [kv::Write { key: first, ..kv::Write::default() }];
-        let (commit_ts, latched) = Latched::enter(self, txn, &first, self.fresh().max(begun));
+        let (commit_ts, latched) = Latched::acquire(self, txn, &first, self.fresh().max(begun));
         let (shared, entries) = (Arc::clone(&self.shared), load.entries.clone());
         let _table =
             self.environment.raft.blocking().run(move || shared.prepare_load((txn, commit_ts), &entries)).await;

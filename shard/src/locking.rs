@@ -49,7 +49,7 @@ impl Replica {
         if mode.strength().writes() {
             self.check_writable(lock.keys.iter())?;
         }
-        self.shared.marks.raise_read_ts(Timestamp(lock.read_ts));
+        self.shared.latches.raise_timestamp_cache(Timestamp(lock.read_ts));
         let tenure = self.shared.locks.enter_tenure(txn, mode, |seizures| at.tenure(self.shared.shard, seizures));
         let mut rows = Vec::with_capacity(lock.keys.len());
         let mut left = &lock.keys[..];
@@ -154,7 +154,7 @@ impl Replica {
         let deadline = wait.timeout.map(|limit| met + limit);
         let mut behind: Option<(TxnId, BehindIntent<'_>)> = None;
         loop {
-            let changed = self.shared.marks.changed();
+            let changed = self.shared.latches.changed();
             let Some(intent) = self.intent(key)?.filter(|intent| intent.txn != txn.0) else { return Ok(()) };
             let owner = TxnId(intent.txn);
             // It is read like a version, and resolved with this transaction's write at the latest.

@@ -78,8 +78,8 @@ impl Node {
         }
         // Handed out after the freeze: above every snapshot that has read the right shard.
         let floor = left.environment.oracle.timestamp().await.map_err(Failure::Unreachable)?;
-        left.shared.marks.raise_read_ts(floor);
-        left.promises.raise_all(floor);
+        left.shared.latches.raise_timestamp_cache(floor);
+        left.min_commits.raise_all(floor);
         Ok(())
     }
 

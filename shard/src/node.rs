@@ -232,7 +232,7 @@ impl Environment {
     }
 
     /// Status of the transaction whose intent somebody has met here. One that looks dead is pushed; once patience is at its
-    /// end, one that is pending promises to commit above `above`, if it can, and one that is staged is found out about.
+    /// end, one that is pending is pushed above `above`, if it can be, and one that is staged is found out about.
     pub(crate) async fn query(
         &self,
         intent: &kv::Intent,

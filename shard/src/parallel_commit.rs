@@ -27,10 +27,10 @@ impl Replica {
             return self.bar(at, header.txn, find).await;
         }
         let above = Timestamp(find.above_ts);
-        self.shared.marks.raise_read_ts(above);
+        self.shared.latches.raise_timestamp_cache(above);
         let mut found = kv::FoundIntents { all: true, highest_ts: 0 };
         let txn = TxnId(header.txn);
-        self.wait_while(|| self.shared.marks.is_marking(txn, above)).await?;
+        self.wait_while(|| self.shared.latches.is_marking(txn, above)).await?;
         for key in &find.keys {
             self.wait_for_key(key, above).await?;
             let intent = self.intent(key)?.filter(|intent| intent.txn == txn.0);

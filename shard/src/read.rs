@@ -35,7 +35,7 @@ impl Replica {
     }
 
     async fn read_keys(&self, keys: &[Bytes], ts: Timestamp, txn: TxnId) -> Result<Vec<kv::Version>, Failure> {
-        self.shared.marks.raise_read_ts(ts);
+        self.shared.latches.raise_timestamp_cache(ts);
         let mut versions = Vec::with_capacity(keys.len());
         for key in keys {
             self.wait_for_key(key, ts).await?;
@@ -68,18 +68,18 @@ impl Replica {
 
     /// Waits until nothing can still be committed at the key at or below `ts`.
     pub(crate) async fn wait_for_key(&self, key: &[u8], ts: Timestamp) -> Result<(), Failure> {
-        self.wait_while(|| self.shared.marks.blocks_key(key, ts)).await
+        self.wait_while(|| self.shared.latches.blocks_key(key, ts)).await
     }
 
     /// Waits until nothing in the span can still be committed at or below `ts`.
     pub(crate) async fn wait_for_span(&self, span: &kv::Span, ts: Timestamp) -> Result<(), Failure> {
-        self.wait_while(|| self.shared.marks.blocks_span(span, ts)).await
+        self.wait_while(|| self.shared.latches.blocks_span(span, ts)).await
     }
 
     /// Waits for writes under way. Who serves no more does not know what becomes of them.
     pub(crate) async fn wait_while(&self, is_blocked: impl Fn() -> bool) -> Result<(), Failure> {
         while is_blocked() {
-            let changed = self.shared.marks.changed();
+            let changed = self.shared.latches.changed();
             if !self.has_begun() {
                 return Err(self.not_leader());
             }

@@ -58,7 +58,7 @@ impl Writer<'_> {
         loop {
             let (ts, latched) = Latched::with_markers(replica, self.txn, self.writes, self.markers.clone(), floor);
             // Otherwise a marker may have come and gone since the timestamp was picked.
-            if self.first_marker(replica, &ended).is_none() && replica.shared.marks.applied() < ts.0 {
+            if self.first_marker(replica, &ended).is_none() && replica.shared.latches.applied() < ts.0 {
                 return Ok((ts, latched));
             }
             drop(latched);
@@ -70,7 +70,7 @@ impl Writer<'_> {
     async fn await_markers(&self, replica: &Replica, at: At, ended: &mut Vec<TxnId>) -> Result<Timestamp, Failure> {
         let mut highest = Timestamp::ZERO;
         loop {
-            let changed = replica.shared.marks.changed();
+            let changed = replica.shared.latches.changed();
             replica.check_still(at)?;
             let Some(marker) = self.first_marker(replica, ended) else { return Ok(highest) };
             match self.outcome(replica, &marker).await? {
@@ -87,7 +87,7 @@ impl Writer<'_> {
         let matters = |txn: TxnId, key: &Bytes| {
             txn != self.txn && !ended.contains(&txn) && self.writes.binary_search_by(|write| write.key.cmp(key)).is_ok()
         };
-        let latched = replica.shared.marks.find_marker(matters).map(|(txn, key)| Marker { key, txn, stored: None });
+        let latched = replica.shared.latches.find_marker(matters).map(|(txn, key)| Marker { key, txn, stored: None });
         latched.or_else(|| {
             let (txn, key, stored) = replica.shared.kept.find_marker(matters)?;
             Some(Marker { key, txn, stored: Some(stored) })

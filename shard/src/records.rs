@@ -25,15 +25,15 @@ const BUSY_MS: u64 = 9_000;
 const RESOLVE_INTENTS_MAX: u32 = 4096;
 
 impl Replica {
-    /// Decides a transaction whose primary lies here. Answers the outcome that holds; still pending, with the floor, if
-    /// readers were promised a later commit.
+    /// Decides a transaction whose primary lies here. Answers the outcome that holds; still pending, with its minimum commit
+    /// timestamp, if readers have pushed that.
     pub(crate) async fn decide(&self, header: &kv::Header, decide: kv::Decide) -> Result<kv::TxnStatus, Failure> {
         let at = self.check(header, std::iter::once(&decide.primary))?;
         let txn = TxnId(header.txn);
-        // Nothing was promised about a staged transaction.
+        // A staged transaction is never pushed.
         if decide.commit
             && !decide.staged
-            && let Err(floor) = self.promises.begin_decision(txn, Timestamp(decide.commit_ts))
+            && let Err(floor) = self.min_commits.begin_decision(txn, Timestamp(decide.commit_ts))
         {
             return Ok(kv::TxnStatus { floor_ts: floor.0, ..kv::TxnStatus::default() });
         }
@@ -78,7 +78,7 @@ impl Replica {
         let outcome = self.propose(at, command::Body::Decide(command)).await;
         // Whoever does not know whether it was decided must not let readers pass by.
         if !matches!(&outcome, Err(failure) if is_open(failure)) {
-            self.promises.forget(txn);
+            self.min_commits.forget(txn);
         }
         match outcome? {
             response::Body::TxnStatus(status) => Ok(status),
@@ -105,7 +105,7 @@ impl Replica {
         // A prepared one waits for whoever ends it.
         let is_prepared = status.expires_ms == u64::MAX;
         let is_gone = !is_prepared && self.environment.living.is_gone(TxnId(query.txn));
-        // It may be committed already: nobody can abort it here, or promise anything.
+        // It may be committed already: nobody can abort it here, or push its timestamp.
         if status.staged {
             if is_gone {
                 status.expires_ms = 0;
@@ -120,7 +120,7 @@ impl Replica {
                 kv::DecideCommand { txn: query.txn, primary: query.primary, now_ms, ..kv::DecideCommand::default() };
             return self.propose_decision(at, abort).await;
         }
-        let answer = if query.above_ts == 0 || record.is_none() { status } else { self.promise(&query)? };
+        let answer = if query.above_ts == 0 || record.is_none() { status } else { self.push_timestamp(&query)? };
         self.check_still(at)?;
         Ok(answer)
     }
@@ -137,16 +137,16 @@ impl Replica {
         self.propose_decision(at, command).await
     }
 
-    /// Raises the floor of a transaction that has a record.
-    fn promise(&self, query: &kv::QueryTxn) -> Result<kv::TxnStatus, Failure> {
+    /// Raises the minimum commit timestamp of a transaction that has a record.
+    fn push_timestamp(&self, query: &kv::QueryTxn) -> Result<kv::TxnStatus, Failure> {
         let txn = TxnId(query.txn);
-        let promised = self.promises.raise(txn, Timestamp(query.above_ts));
+        let is_pushed = self.min_commits.raise(txn, Timestamp(query.above_ts));
         let status = self.record(&query.primary, txn)?.unwrap_or_default();
-        if !promised {
+        if !is_pushed {
             return Ok(status);
         }
         if status.state() != txn_status::State::Pending || status.staged {
-            self.promises.forget(txn);
+            self.min_commits.forget(txn);
             return Ok(status);
         }
         Ok(kv::TxnStatus { floor_ts: query.above_ts, ..status })
@@ -164,7 +164,7 @@ impl Replica {
     async fn decided_record(&self, query: &kv::QueryTxn) -> Result<Option<kv::TxnStatus>, Failure> {
         let until = Instant::now() + PENDING_RECHECK;
         loop {
-            let changed = self.shared.marks.changed();
+            let changed = self.shared.latches.changed();
             let record = self.record(&query.primary, TxnId(query.txn))?;
             let waits = !query.find_out && record.as_ref().is_some_and(|status| status.staged) && self.has_begun();
             if !waits || timeout_at(until, changed).await.is_err() {

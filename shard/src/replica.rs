@@ -38,7 +38,7 @@ pub(crate) struct Replica {
     pub(crate) shared: Arc<Shared>,
     pub(crate) group: Group,
     pub(crate) environment: Arc<Environment>,
-    pub(crate) promises: MinCommitTimestamps,
+    pub(crate) min_commits: MinCommitTimestamps,
     pub(crate) piggybacks: PiggybackQueue,
     /// The term it has taken over in; 0 while it has not.
     pub(crate) serving: AtomicU64,
@@ -101,7 +101,7 @@ impl Replica {
             shared,
             group,
             environment,
-            promises: MinCommitTimestamps::default(),
+            min_commits: MinCommitTimestamps::default(),
             piggybacks: PiggybackQueue::default(),
             serving: AtomicU64::new(0),
             begun: AtomicU64::new(0),

@@ -26,8 +26,8 @@ impl Replica {
         let direction = if request.reverse { Direction::Reverse } else { Direction::Forward };
 
         // The cursor must be younger than every look at the intents, or it would miss those resolved in between.
-        self.shared.marks.raise_read_ts(ts);
-        let is_quiet = !self.shared.marks.blocks_span(&hull, ts) && self.shared.intents.is_empty();
+        self.shared.latches.raise_timestamp_cache(ts);
+        let is_quiet = !self.shared.latches.blocks_span(&hull, ts) && self.shared.intents.is_empty();
         let mut prepared = match is_quiet {
             true => None,
             false => Some(self.first_parts(&request.spans, ts, TxnId(header.txn), direction).await?.into_iter()),

@@ -1,7 +1,7 @@
 //! Taking over the leadership of a shard, and giving it up.
 //!
 //! # What a new leader must not forget
-//! Locks, marks, promises and the highest timestamp read live in the memory of the leader before. A new one makes up for
+//! Locks, latches, minimum commit timestamps and the timestamp cache live in the memory of the leader before. A new one makes up for
 //! them: it serves once everything committed before its term is applied and it holds the lease, beginning with a timestamp
 //! handed out after that. No reader before had a later one, so all commits from now on are above what was read. Locks are
 //! gone, but for those that a leader has left which handed over the lead; commits check versions where they miss one, and for
@@ -9,7 +9,7 @@
 //!
 //! # Invariants
 //! * A request is served in one term from its first check to its last, and proposes in that term only.
-//! * Marks, locks and promises of a term are gone before another one begins to serve here, and stand as long as the term may
+//! * Latches, locks and minimum commit timestamps of a term are gone before another one begins to serve here, and stand as long as the term may
 //!   go on.
 
 use std::{
@@ -72,7 +72,7 @@ impl Replica {
     fn begin(&self, term: u64, floor: Timestamp) {
         // Somebody else may have led before a later term: what is locked here was locked for the shard it was cut off, long ago.
         let inherits = self.inherits.swap(false, Ordering::AcqRel) && term == FIRST_TERM;
-        // What was proposed in this term is still on its way, and its locks and marks stand.
+        // What was proposed in this term is still on its way, and its locks and latches stand.
         let begun = self.begun.swap(term, Ordering::AcqRel);
         assert!(begun <= term, "a replica does not serve in term {term} after term {begun}");
         assert!(!self.has_begun(), "a term has ended here before another begins to serve");
@@ -85,8 +85,8 @@ impl Replica {
             self.take_over_locks(begun, term);
         }
         self.take_kept_locks();
-        self.shared.marks.reset(floor);
-        self.promises.reset(floor);
+        self.shared.latches.reset(floor);
+        self.min_commits.reset(floor);
         self.serving.store(term, Ordering::Release);
         self.began.notify_waiters();
     }
@@ -110,10 +110,10 @@ impl Replica {
             return;
         }
         self.shared.locks.dismiss(&self.shared.span());
-        self.shared.marks.wake();
+        self.shared.latches.wake();
     }
 
-    /// Whether it has taken over and has not been told of another leader since. What waits here for marks waits no longer
+    /// Whether it has taken over and has not been told of another leader since. What waits here for latches waits no longer
     /// otherwise.
     pub(crate) fn has_begun(&self) -> bool {
         self.serving.load(Ordering::Acquire) != 0
@@ -121,7 +121,7 @@ impl Replica {
 
     /// Whether a commit of a transaction is under way in a term that may go on.
     pub(crate) fn is_committing(&self, txn: TxnId) -> bool {
-        self.begun.load(Ordering::Acquire) == self.group.term() && self.shared.marks.has(txn)
+        self.begun.load(Ordering::Acquire) == self.group.term() && self.shared.latches.has(txn)
     }
 
     /// Returns once this replica serves.

@@ -10,7 +10,7 @@ use proto::{
 
 use crate::{
     checks::{Checked, Repairs, conflict},
-    latches::Mark,
+    latches::Latch,
     locks::Lent,
     mvcc,
     read_markers::Writer,
@@ -96,8 +96,8 @@ impl Replica {
     async fn earlier_attempt(&self, txn: TxnId, writes: &[kv::Write]) -> Result<Option<kv::CommitResult>, Failure> {
         let Some(first) = writes.first() else { return Ok(None) };
         loop {
-            let changed = self.shared.marks.changed();
-            if !self.has_begun() || !self.shared.marks.holds(txn, &first.key) {
+            let changed = self.shared.latches.changed();
+            if !self.has_begun() || !self.shared.latches.holds(txn, &first.key) {
                 break;
             }
             changed.await;
@@ -214,7 +214,7 @@ fn without_locks(writes: Vec<kv::Write>) -> Vec<kv::Write> {
 /// Latched keys. Dropped before the proposal, it releases them.
 pub(crate) struct Latched<'a> {
     replica: &'a Arc<Replica>,
-    mark: Mark,
+    latch: Latch,
     /// `None` once the proposal has taken them over.
     keys: Option<Arc<[Bytes]>>,
     repairs: Repairs,
@@ -224,7 +224,7 @@ pub(crate) struct Latched<'a> {
 
 impl<'a> Latched<'a> {
     /// Latches keys that nobody else can have read; answers their timestamp.
-    pub(crate) fn enter(
+    pub(crate) fn acquire(
         replica: &'a Arc<Replica>,
         txn: TxnId,
         writes: &[kv::Write],
@@ -242,15 +242,15 @@ impl<'a> Latched<'a> {
         floor: Timestamp,
     ) -> (Timestamp, Self) {
         let keys: Arc<[Bytes]> = writes.iter().map(|write| write.key.clone()).collect();
-        let ts = replica.shared.marks.enter(txn, &keys, markers, floor);
-        (ts, Self { replica, mark: (txn, ts), keys: Some(keys), repairs: Repairs::default(), lent: None })
+        let ts = replica.shared.latches.acquire(txn, &keys, markers, floor);
+        (ts, Self { replica, latch: (txn, ts), keys: Some(keys), repairs: Repairs::default(), lent: None })
     }
 
     /// Proposes. The latches are released whether or not the caller waits for the outcome:
     /// by applying the command, or here if it is refused. While the outcome is open, here or after a failure of the node,
     /// they keep readers from what may be committed.
     pub(crate) async fn propose(mut self, at: At, body: command::Body) -> Result<response::Body, Failure> {
-        let (replica, mark) = (Arc::clone(self.replica), self.mark);
+        let (replica, latch) = (Arc::clone(self.replica), self.latch);
         let (keys, lent) = (self.keys.take().unwrap_or_default(), self.lent.take());
         let Repairs { relocked, resolutions } = std::mem::take(&mut self.repairs);
         let proposal = Uncancellable::new(async move {
@@ -258,8 +258,8 @@ impl<'a> Latched<'a> {
             match &outcome {
                 Err(failure) if is_open(failure) => lent.into_iter().for_each(Lent::keep),
                 Err(_) => {
-                    replica.shared.marks.leave(mark, keys.iter());
-                    replica.shared.locks.release(mark.0, &relocked);
+                    replica.shared.latches.release(latch, keys.iter());
+                    replica.shared.locks.release(latch.0, &relocked);
                 }
                 Ok(_) => {}
             }
@@ -276,8 +276,8 @@ impl<'a> Latched<'a> {
 impl Drop for Latched<'_> {
     fn drop(&mut self) {
         if let Some(keys) = &self.keys {
-            self.replica.shared.marks.leave(self.mark, keys.iter());
-            self.replica.shared.locks.release(self.mark.0, &self.repairs.relocked);
+            self.replica.shared.latches.release(self.latch, keys.iter());
+            self.replica.shared.locks.release(self.latch.0, &self.repairs.relocked);
         }
     }
 }

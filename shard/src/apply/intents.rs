@@ -20,8 +20,8 @@ const RANGE_DELETION_MIN: usize = 1024;
 impl Run<'_> {
     /// Writes intents, and the pending record when this shard holds the primary. Refused once the transaction is aborted.
     pub(super) fn intent(&mut self, command: kv::IntentCommand) -> Result<response::Body, Fatal> {
-        let mark = (TxnId(command.txn), Timestamp(command.prepare_ts));
-        self.shared.marks.note_applied(command.prepare_ts);
+        let latch = (TxnId(command.txn), Timestamp(command.prepare_ts));
+        self.shared.latches.note_applied(command.prepare_ts);
         self.shared.large.note_writes(&command.writes);
         let is_late = command.staged && self.is_barred_from_staging(&command)?;
         let standing = if is_late { Vec::new() } else { self.standing(&command.writes)? };
@@ -29,16 +29,16 @@ impl Run<'_> {
         // lost there.
         if let Some((at, _)) = standing.iter().find(|(_, intent)| intent.txn != command.txn) {
             let (key, reason) = (command.writes[*at].key.clone(), "intent".to_owned());
-            self.after(Effect::Prepared(mark, command.writes));
+            self.after(Effect::Prepared(latch, command.writes));
             return Ok(failed(failure::Kind::Conflict(kv::Conflict { key, reason })));
         }
         if is_late || (command.write_record && !self.open_record(&command)?) {
-            self.after(Effect::Prepared(mark, command.writes));
+            self.after(Effect::Prepared(latch, command.writes));
             return Ok(failed(failure::Kind::Aborted(kv::Done {})));
         }
         let min_commit_ts = self.put_intents(&command, standing).max(self.keep_staged(&command));
         self.put_fences(&command.fences);
-        self.after(Effect::Prepared(mark, command.writes));
+        self.after(Effect::Prepared(latch, command.writes));
         Ok(response::Body::Prepare(kv::PrepareResult { min_commit_ts }))
     }
 
@@ -125,7 +125,7 @@ impl Run<'_> {
     /// Turns a transaction's intents into versions, or removes them. Answers what is left of the last span.
     pub(super) fn resolve(&mut self, command: kv::ResolveCommand) -> Result<response::Body, Fatal> {
         let commit = command.commit.then_some(Timestamp(command.commit_ts));
-        self.shared.marks.note_applied(command.commit_ts);
+        self.shared.latches.note_applied(command.commit_ts);
         for key in &command.keys {
             if let Some(intent) = self.read_intent(key)?.filter(|intent| intent.txn == command.txn) {
                 self.commit_intent(key, &intent, commit);

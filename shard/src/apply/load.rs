@@ -17,7 +17,7 @@ use storage::{Cf, PreparedLoad, Source, Span};
 use super::machine::{Effect, Run, Shared, fatal};
 use crate::{
     histogram::BUCKET_BYTES,
-    latches::Mark,
+    latches::Latch,
     mvcc::{self, Tally},
 };
 
@@ -26,29 +26,29 @@ type Prepared = Mutex<Option<PreparedLoad>>;
 /// Tables that the leader has written for loads before proposing them. Several are written at once, and other commands of the
 /// shard do not wait behind them.
 #[derive(Default)]
-pub(crate) struct PreparedLoads(Mutex<Vec<(Mark, Weak<Prepared>)>>);
+pub(crate) struct PreparedLoads(Mutex<Vec<(Latch, Weak<Prepared>)>>);
 
 impl Shared {
     /// Writes the table of a load, which is kept for it while the answer lives. Without one, applying the load writes it.
-    pub(crate) fn prepare_load(&self, mark: Mark, entries: &[u8]) -> Arc<Prepared> {
-        let table = self.engine.prepare_load(Cf::Data, &mut Versions::new(entries, mark.1)).unwrap_or_else(|error| {
+    pub(crate) fn prepare_load(&self, latch: Latch, entries: &[u8]) -> Arc<Prepared> {
+        let table = self.engine.prepare_load(Cf::Data, &mut Versions::new(entries, latch.1)).unwrap_or_else(|error| {
             tracing::debug!(%error, "could not write a table ahead of its load");
             None
         });
         let (table, mut known) = (Arc::new(Mutex::new(table)), self.prepared_loads.0.lock());
         known.retain(|(_, table)| table.strong_count() > 0);
-        known.push((mark, Arc::downgrade(&table)));
+        known.push((latch, Arc::downgrade(&table)));
         table
     }
 
-    fn take_prepared(&self, mark: Mark) -> Option<PreparedLoad> {
-        self.prepared_loads.0.lock().iter().find(|(known, _)| *known == mark)?.1.upgrade()?.lock().take()
+    fn take_prepared(&self, latch: Latch) -> Option<PreparedLoad> {
+        self.prepared_loads.0.lock().iter().find(|(known, _)| *known == latch)?.1.upgrade()?.lock().take()
     }
 
-    fn write_loaded(&self, mark @ (_, ts): Mark, entries: &[u8]) -> storage::Result<()> {
+    fn write_loaded(&self, latch @ (_, ts): Latch, entries: &[u8]) -> storage::Result<()> {
         let (span, tallies) = tally(entries, ts);
         let was_empty = !self.engine.cursor(Cf::Data, &span)?.first()?;
-        self.write_within(&span, || match self.take_prepared(mark) {
+        self.write_within(&span, || match self.take_prepared(latch) {
             Some(prepared) => self.engine.load_prepared(prepared),
             None => self.engine.load(Cf::Data, &mut Versions::new(entries, ts)),
         })?;
@@ -114,7 +114,7 @@ impl Run<'_> {
     pub(super) fn load(&mut self, command: &kv::LoadCommand) -> Result<response::Body, Fatal> {
         self.settle()?;
         let (txn, ts) = (TxnId(command.txn), Timestamp(command.commit_ts));
-        self.shared.marks.note_applied(ts.0);
+        self.shared.latches.note_applied(ts.0);
         let first = NewEntries::new(&command.entries)
             .next()
             .flatten()
@@ -127,7 +127,7 @@ impl Run<'_> {
             // Its table may have survived a crash without the deletion of the columnar segments that it outdates.
             self.shared.write_within::<Fatal>(&tally(&command.entries, ts).0, || Ok(()))?;
         }
-        // The mark of a load is that of its first key.
+        // The latch of a load is that of its first key.
         self.after(Effect::Prepared((txn, ts), vec![kv::Write { key, ..kv::Write::default() }]));
         Ok(response::Body::Commit(kv::CommitResult { commit_ts: ts.0 }))
     }

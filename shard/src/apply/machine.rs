@@ -28,7 +28,7 @@ use crate::{
     columnar::ColumnarCache,
     histogram::{Buckets, Histogram},
     intent_keys::IntentKeys,
-    latches::{Latches, Mark},
+    latches::{Latch, Latches},
     local,
     locks::LockTable,
     mvcc::{EmptySpans, encode_signed, stored_value, version_key, version_suffix},
@@ -54,7 +54,7 @@ pub(crate) struct Shared {
     pub(crate) engine: Arc<dyn Engine>,
     /// Present range and epoch.
     pub(crate) range: RwLock<kv::Range>,
-    pub(crate) marks: Latches,
+    pub(crate) latches: Latches,
     pub(crate) locks: Arc<LockTable>,
     /// Keys with intents in the range.
     pub(crate) intents: IntentKeys,
@@ -107,7 +107,7 @@ pub(super) struct Run<'a> {
     /// Where the machine is once the run is written.
     pub(super) position: Bytes,
     batch: Batch,
-    /// Once written: whose marks and locks go.
+    /// Once written: whose latches and locks go.
     effects: Vec<Effect>,
     pub(super) intents: WriteSet<Bytes, kv::Intent>,
     pub(super) records: WriteSet<Vec<u8>, kv::TxnStatus>,
@@ -119,10 +119,10 @@ pub(super) struct Run<'a> {
 
 /// What follows once a command's writes can be read.
 pub(super) enum Effect {
-    /// A one-phase commit: marks and locks go.
-    Committed(Mark, Vec<kv::Write>),
-    /// Intents stand: marks go, locks stay.
-    Prepared(Mark, Vec<kv::Write>),
+    /// A one-phase commit: latches and locks go.
+    Committed(Latch, Vec<kv::Write>),
+    /// Intents stand: latches go, locks stay.
+    Prepared(Latch, Vec<kv::Write>),
     /// Shards were cut off: the node starts them.
     Cut,
     /// A record says how its transaction ended: those who wait for that look again.
@@ -151,7 +151,7 @@ impl Shared {
             empty_spans: Arc::new(EmptySpans::new(Arc::clone(&engine), span_of(&range))),
             engine,
             range: RwLock::new(range),
-            marks: Latches::default(),
+            latches: Latches::default(),
             locks,
             intents: IntentKeys::default(),
             kept: Kept::default(),
@@ -276,16 +276,18 @@ impl<'a> Run<'a> {
         pause::thread("apply: before latches and locks go");
         for effect in self.effects.drain(..) {
             match effect {
-                Effect::Committed(mark, writes) => {
-                    self.shared.marks.leave(mark, writes.iter().map(|write| &write.key));
-                    self.shared.locks.release_all(mark.0);
+                Effect::Committed(latch, writes) => {
+                    self.shared.latches.release(latch, writes.iter().map(|write| &write.key));
+                    self.shared.locks.release_all(latch.0);
                 }
-                Effect::Prepared(mark, writes) => self.shared.marks.leave(mark, writes.iter().map(|write| &write.key)),
-                Effect::Decided => self.shared.marks.wake(),
+                Effect::Prepared(latch, writes) => {
+                    self.shared.latches.release(latch, writes.iter().map(|write| &write.key))
+                }
+                Effect::Decided => self.shared.latches.wake(),
                 Effect::Cut => self.shared.births.notify_one(),
                 Effect::Resolved(txn) => {
                     self.shared.locks.release_all(txn);
-                    self.shared.marks.wake();
+                    self.shared.latches.wake();
                 }
             }
         }
@@ -382,7 +384,7 @@ impl<'a> Run<'a> {
 
     fn commit(&mut self, commit: kv::CommitCommand) -> Result<response::Body, Fatal> {
         let (txn, ts) = (TxnId(commit.txn), Timestamp(commit.commit_ts));
-        self.shared.marks.note_applied(commit.commit_ts);
+        self.shared.latches.note_applied(commit.commit_ts);
         self.shared.large.note_writes(&commit.writes);
         if self.is_barred(txn, ts, &commit.writes)? {
             self.after(Effect::Committed((txn, ts), commit.writes));

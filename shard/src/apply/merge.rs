@@ -94,7 +94,7 @@ pub(super) fn absorb(left: &Shared, right: &Shared, mut range: kv::Range) -> Res
     *left.fences.write() = fences;
     left.swept_ms.store(swept, Ordering::SeqCst);
     left.collected.fetch_max(right.collected.load(Ordering::SeqCst), Ordering::SeqCst);
-    left.marks.note_applied(right.marks.applied());
+    left.latches.note_applied(right.latches.applied());
     left.histogram.append(&right.histogram);
     // A lock on a key that was split off, led elsewhere and merged back would pass for one that was never lost.
     left.locks.end_tenure();

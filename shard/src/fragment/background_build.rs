@@ -19,7 +19,7 @@ const STEP_SEGMENTS: usize = 4;
 /// Builds the first segments of a span on the threads of queries. Answers where to go on, unless it has given up.
 pub(crate) async fn build_segments(replica: &Replica, wanted: ScannedSpan) -> Option<Vec<u8>> {
     let (shared, (sender, reached)) = (Arc::clone(&replica.shared), oneshot::channel());
-    let ts = replica.fresh().max(Timestamp(shared.marks.applied()));
+    let ts = replica.fresh().max(Timestamp(shared.latches.applied()));
     let threads = replica.environment.fragment_threads.get().cloned().unwrap_or_else(Handle::current);
     pooled::spawn(threads, async move { drop(sender.send(step(&shared, &wanted, ts))) });
     reached.await.ok()?
