@@ -118,7 +118,7 @@ impl Client {
         let mut replicas = Vec::with_capacity(nodes.len());
         for (node, sum) in nodes.into_iter().zip(sums) {
             if let Err(kind @ Kind::StaleEpoch(_)) = &sum {
-                return Err(Stale::old_map(&format!("{} was cut meanwhile: {kind:?}", closed.route.shard)));
+                return Err(Stale::old_map(&format!("{} was split meanwhile: {kind:?}", closed.route.shard)));
             }
             replicas.push(closed.replica(node, sum));
         }

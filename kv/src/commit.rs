@@ -164,7 +164,7 @@ impl Txn {
                 std::mem::take(&mut self.holdings).release_but(Some(node)).await;
                 Ok(timestamp)
             }
-            // The range was cut: the writes may belong to several shards now.
+            // The range was split: the writes may belong to several shards now.
             Ok(None) => {
                 let kv::Commit { writes, locked, .. } = attempts.into_commit();
                 self.two_phase(Changes { writes, locked, may_guard }).await

@@ -185,7 +185,7 @@ impl IntentSender {
             }
         }
         if !stale.is_empty() {
-            self.client.reroute(attempts, Stale::old_map("intents found their shard cut or moved")).await?;
+            self.client.reroute(attempts, Stale::old_map("intents found their shard split or moved")).await?;
         }
         Ok(stale.into_iter().flat_map(|request| request.writes).collect())
     }

@@ -130,7 +130,7 @@ struct Sent {
     loaded: Vec<Bytes>,
 }
 
-/// Sends a part until it has arrived, in pieces where its shard was cut meanwhile.
+/// Sends a part until it has arrived, in pieces where its shard was split meanwhile.
 async fn send(client: &Client, txn: TxnId, part: Part) -> Result<Sent> {
     let begun = client.timestamp().await?;
     let mut sent = Sent { whole: true, ..Sent::default() };

@@ -2,7 +2,7 @@
 //!
 //! A shard's leader may be lost while the request is on its way. The commit is then sent again to the next one, which
 //! knows by the version that names the transaction whether it was carried out already. Only when no leader is found in
-//! time, or the range was cut meanwhile, the outcome is asked for, and fixed by the question.
+//! time, or the range was split meanwhile, the outcome is asked for, and fixed by the question.
 
 use bytes::Bytes;
 use proto::{
@@ -38,7 +38,7 @@ impl<'a> OnePhase<'a> {
         Self { client, txn, guards, commit }
     }
 
-    /// Commits; answers when and at which node. `None` if the range was cut and nothing happened.
+    /// Commits; answers when and at which node. `None` if the range was split and nothing happened.
     pub(crate) async fn run(&mut self, mut route: Route) -> Result<Option<(Timestamp, NodeId)>> {
         let mut attempts = Attempts::default();
         loop {

@@ -51,7 +51,7 @@ impl Txn {
             self.holdings.note(&self.client, self.id, route.node);
             let header = kv::Header { txn: from.0, ..kv::Header::default() };
             let keys = positions.into_iter().map(|at| keys[at].clone()).collect();
-            let release = kv::ReleaseLocks { keys, heir: self.id.0, ..kv::ReleaseLocks::default() };
+            let release = kv::ReleaseLocks { keys, new_owner: self.id.0, ..kv::ReleaseLocks::default() };
             self.client.exchange(route.node, header, request::Body::ReleaseLocks(release)).await;
         }
         if !self.client.holds(self.id, keys, mode).await? {

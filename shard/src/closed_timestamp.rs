@@ -7,7 +7,7 @@
 //! above a timestamp that was handed out later.
 //!
 //! # Invariants
-//! * A closed timestamp holds for the range as it was, which its epoch names: of one that was cut since nothing is read.
+//! * A closed timestamp holds for the range as it was, which its epoch names: of one that was split since nothing is read.
 //! * A view is taken of a state that is not being replaced or removed, and does not change afterwards.
 //!
 //! Does not: keep closed timestamps. Who wants to read asks for them, so idle shards cost nothing.
@@ -61,7 +61,7 @@ impl Replica {
         }
         self.check_inside(Epoch(header.epoch), spans)?;
         let view = self.engine().snapshot();
-        // A cut, a removal or a new state that has begun meanwhile may be in the view.
+        // A split, a removal or a new state that has begun meanwhile may be in the view.
         self.check_inside(Epoch(header.epoch), spans)?;
         if self.shared.generation() == generation { Ok(view) } else { Err(self.not_leader()) }
     }

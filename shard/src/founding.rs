@@ -29,7 +29,7 @@ impl Node {
             }
             let mut batch = Batch::default();
             batch.put(Cf::Local, local::descriptor(shard), range.encode_to_vec());
-            batch.put(Cf::Local, local::position(shard), raft::sole_voter_birth(environment.raft.node()));
+            batch.put(Cf::Local, local::position(shard), raft::sole_voter_bootstrap(environment.raft.node()));
             self.write(&batch)?;
         }
         self.start_known().await.map(|()| true)

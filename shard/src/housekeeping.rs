@@ -73,7 +73,7 @@ pub(crate) async fn sweep_orphaned_locks(node: Weak<Inner>) {
         let is_due = tokio::time::timeout(SWEEP_INTERVAL, orphaned.notified()).await.is_ok();
         let Some(replicas) = node.upgrade().map(|inner| inner.replicas()) else { return };
         for replica in replicas.iter().filter(|replica| is_due && replica.serving_term().is_ok()) {
-            if let Err(failure) = replica.sweep_kept_locks(|txn| replica.environment.living.is_gone(txn)).await {
+            if let Err(failure) = replica.sweep_kept_locks(|txn| replica.environment.liveness.is_gone(txn)).await {
                 tracing::debug!(shard = %replica.shared.shard, ?failure, "could not free orphaned locks");
             }
         }

@@ -47,7 +47,7 @@ pub(crate) enum Met {
     /// Nothing, as every other one of its transaction: not committed, or above the snapshot.
     Ignore,
     /// Nothing: resolved meanwhile and found among the versions, or left by a late copy of a prepare.
-    Stray,
+    Stale,
     /// Its value is the newest the snapshot sees.
     Visible(Timestamp),
 }
@@ -77,19 +77,19 @@ impl Acquaintances {
     fn visible(self) -> impl Iterator<Item = (u64, Timestamp)> {
         self.met.into_iter().filter_map(|(txn, met)| match met {
             Met::Visible(commit_ts) => Some((txn, commit_ts)),
-            Met::Ignore | Met::Stray => None,
+            Met::Ignore | Met::Stale => None,
         })
     }
 
     /// What an intent means, and when it was committed if it is visible.
     pub(crate) async fn meet(&mut self, replica: &Replica, key: &[u8], intent: &kv::Intent) -> Result<Met, Failure> {
         match self.met.get(&intent.txn) {
-            Some(Met::Visible(commit_ts)) if commit_ts.0 < intent.prepare_ts => return Ok(Met::Stray),
+            Some(Met::Visible(commit_ts)) if commit_ts.0 < intent.prepare_ts => return Ok(Met::Stale),
             Some(met) => return Ok(*met),
             None => {}
         }
         let met = replica.meet(key, intent, self.ts).await?;
-        if !matches!(met, Met::Stray) {
+        if !matches!(met, Met::Stale) {
             self.met.insert(intent.txn, met);
         }
         Ok(met)
@@ -117,7 +117,7 @@ impl Replica {
     /// while the intent still stands.
     pub(crate) async fn meet(&self, key: &[u8], intent: &kv::Intent, ts: Timestamp) -> Result<Met, Failure> {
         if intent.prepare_ts > ts.0 {
-            return Ok(Met::Stray);
+            return Ok(Met::Stale);
         }
         let met = Instant::now();
         let above = if ts == Timestamp::MAX { Timestamp::ZERO } else { ts };
@@ -129,7 +129,7 @@ impl Replica {
             };
             match status.state() {
                 // A late copy of a prepare has left it after the transaction's own was resolved.
-                txn_status::State::Committed if status.commit_ts < intent.prepare_ts => return Ok(Met::Stray),
+                txn_status::State::Committed if status.commit_ts < intent.prepare_ts => return Ok(Met::Stale),
                 txn_status::State::Committed if status.commit_ts <= ts.0 => {
                     return Ok(Met::Visible(Timestamp(status.commit_ts)));
                 }
@@ -139,7 +139,7 @@ impl Replica {
                 }
                 txn_status::State::Pending => {
                     if !self.still_stands(key, intent)? {
-                        return Ok(Met::Stray);
+                        return Ok(Met::Stale);
                     }
                     // Woken or not, the primary knows best.
                     let _woken = timeout(PENDING_RECHECK, changed).await;

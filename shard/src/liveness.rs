@@ -43,18 +43,18 @@ impl CoordinatorLiveness {
 pub(crate) struct Known(RwLock<Option<Arc<CoordinatorLiveness>>>);
 
 impl Known {
-    pub(crate) fn set(&self, living: CoordinatorLiveness) {
-        *self.0.write() = Some(Arc::new(living));
+    pub(crate) fn set(&self, liveness: CoordinatorLiveness) {
+        *self.0.write() = Some(Arc::new(liveness));
     }
 
     /// Whether the coordinator of a transaction is known to live.
     pub(crate) fn lives(&self, txn: TxnId) -> bool {
-        self.0.read().as_ref().is_some_and(|living| living.has(txn.coordinator()))
+        self.0.read().as_ref().is_some_and(|liveness| liveness.has(txn.coordinator()))
     }
 
     /// Whether the coordinator of a transaction is gone.
     pub(crate) fn is_gone(&self, txn: TxnId) -> bool {
-        self.0.read().as_ref().is_some_and(|living| !living.has(txn.coordinator()))
+        self.0.read().as_ref().is_some_and(|liveness| !liveness.has(txn.coordinator()))
     }
 }
 
@@ -67,12 +67,12 @@ mod tests {
         let known = Known::default();
         let txn = |node: u64, life: u64| Coordinator::new(NodeId(node), life).txn(1);
         assert!(!known.is_gone(txn(1, 1)), "nobody has said anything");
-        let mut living = CoordinatorLiveness::default();
-        living.add(NodeId(1), Some(2), true);
-        living.add(NodeId(2), Some(2), false);
-        living.add(NodeId(3), None, true);
-        living.add(NodeId(4), None, false);
-        known.set(living);
+        let mut liveness = CoordinatorLiveness::default();
+        liveness.add(NodeId(1), Some(2), true);
+        liveness.add(NodeId(2), Some(2), false);
+        liveness.add(NodeId(3), None, true);
+        liveness.add(NodeId(4), None, false);
+        known.set(liveness);
         let gone = |node: u64| [1, 2, 3].map(|life| known.is_gone(txn(node, life)));
         assert_eq!(gone(1), [true, false, false]);
         assert_eq!(gone(2), [true, true, false], "what it begins in its next life is not gone");

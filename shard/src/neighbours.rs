@@ -15,7 +15,7 @@ use crate::{apply::Shared, histogram::Buckets};
 pub(crate) struct Neighbours {
     states: Mutex<BTreeMap<ShardId, Weak<Shared>>>,
     /// The histograms of shards that were split off and have not started yet.
-    born: Mutex<BTreeMap<ShardId, Buckets>>,
+    split_off: Mutex<BTreeMap<ShardId, Buckets>>,
 }
 
 impl Neighbours {
@@ -32,10 +32,10 @@ impl Neighbours {
     }
 
     pub(crate) fn hand_histogram(&self, shard: ShardId, buckets: Buckets) {
-        self.born.lock().insert(shard, buckets);
+        self.split_off.lock().insert(shard, buckets);
     }
 
     pub(crate) fn take_histogram(&self, shard: ShardId) -> Option<Buckets> {
-        self.born.lock().remove(&shard)
+        self.split_off.lock().remove(&shard)
     }
 }

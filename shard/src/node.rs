@@ -47,7 +47,7 @@ const PATIENCE: Duration = Duration::from_millis(20);
 pub(crate) const PENDING_RECHECK: Duration = Duration::from_millis(10);
 
 /// Time after which the task that starts shards sees whether its node is gone.
-const BIRTHS_CHECK: Duration = Duration::from_secs(5);
+const RANGE_CHANGE_CHECK: Duration = Duration::from_secs(5);
 
 /// Shards that are started at once. A start waits for the log, whose syncs they share.
 const STARTS_MAX: usize = 256;
@@ -116,12 +116,12 @@ pub struct Environment {
     /// How a fragment reaches those that it reads. Weak, because the transport holds the node.
     pub(crate) exchange: OnceLock<Weak<dyn fragment::FragmentTransport>>,
     /// Told when a split has left replicas to start, or a merge one to end.
-    pub(crate) births: Arc<Notify>,
+    pub(crate) range_changed: Arc<Notify>,
     pub(crate) neighbours: Arc<Neighbours>,
     /// The size above which shards are split; 0 while they are not.
     pub(crate) max_bytes: AtomicU64,
     /// Whose transactions may still go on.
-    pub(crate) living: Known,
+    pub(crate) liveness: Known,
     /// Grows whenever the node has another replica, one less, or one with another range.
     pub(crate) ranges_version: Arc<AtomicU64>,
     pub(crate) late_takeovers: LateTakeovers,
@@ -215,10 +215,10 @@ impl Environment {
             range_cache_bytes: Arc::default(),
             fragment_threads: OnceLock::new(),
             exchange: OnceLock::new(),
-            births: Arc::default(),
+            range_changed: Arc::default(),
             neighbours: Arc::default(),
             max_bytes: AtomicU64::default(),
-            living: Known::default(),
+            liveness: Known::default(),
             ranges_version: Arc::default(),
             late_takeovers: LateTakeovers::default(),
             inherited: Notify::new(),
@@ -242,7 +242,7 @@ impl Environment {
         let Some(other_shards) = self.other_shards() else {
             return Err(Failure::Unreachable("the node is starting".to_owned()));
         };
-        let push = self.living.is_gone(TxnId(intent.txn)) || self.age_ms(intent) > RECORDLESS_GRACE_MS;
+        let push = self.liveness.is_gone(TxnId(intent.txn)) || self.age_ms(intent) > RECORDLESS_GRACE_MS;
         let (txn, primary) = (intent.txn, intent.primary.clone());
         let find_out = met.elapsed() >= PATIENCE || u128::from(self.age_ms(intent)) >= PATIENCE.as_millis();
         let above_ts = if find_out { above.0 } else { 0 };
@@ -311,14 +311,14 @@ impl Node {
         let node = Self { inner: Arc::new(inner) };
         node.bury_dead().await?;
         node.start_known().await?;
-        tokio::spawn(start_births(Arc::downgrade(&node.inner)));
+        tokio::spawn(follow_range_changes(Arc::downgrade(&node.inner)));
         tokio::spawn(crate::cold_reads::age(Arc::downgrade(&node.inner.environment)));
         tokio::spawn(housekeeping::count(Arc::downgrade(&node.inner)));
         Ok(node)
     }
 
     /// Starts every shard that has a descriptor and does not run. Replaying one shard's log may bring the descriptors of
-    /// shards that were cut off it.
+    /// shards that were split off it.
     pub(crate) async fn start_known(&self) -> Result<(), OpenError> {
         let _one_at_a_time = self.inner.starting.lock().await;
         loop {
@@ -337,7 +337,7 @@ impl Node {
             let are_few = missing.len() <= EARLY_ELECTIONS_MAX;
             let starts = missing.into_iter().map(|range| async move {
                 let start = self.how_to_start(&range, logged, written)?;
-                let is_open = are_few && matches!(start, Start::Birth(_)) && range.first_leader == 0;
+                let is_open = are_few && matches!(start, Start::Split(_)) && range.first_leader == 0;
                 let shard = range.shard;
                 self.start(range, start).await?;
                 if let Some(replica) = self.replica(shard).filter(|replica| is_open && !replica.group.is_leader())
@@ -362,8 +362,8 @@ impl Node {
         if logged.contains(&GroupId(shard.0)) {
             return Ok(Start::Again);
         }
-        let born = environment.engine.get(Cf::Local, &local::position(shard))?.is_some();
-        Ok(if born { Start::Birth(written) } else { Start::Join })
+        let is_bootstrapped = environment.engine.get(Cf::Local, &local::position(shard))?.is_some();
+        Ok(if is_bootstrapped { Start::Split(written) } else { Start::Join })
     }
 
     /// Sets whom to ask about transactions, and starts looking after old intents.
@@ -375,7 +375,7 @@ impl Node {
     }
 
     /// Makes a shard of one replica on this volume, for a new cluster. Its log may be there already, and with it shards
-    /// that were cut off it.
+    /// that were split off it.
     #[boxed::future]
     pub async fn create_shard(&self, range: kv::Range) -> Result<(), OpenError> {
         {
@@ -463,9 +463,9 @@ impl Node {
 
     /// Takes note of which coordinators live, and frees what transactions of others have locked. What they prepared is
     /// decided by their records. Answers how many transactions there were.
-    pub fn note_living(&self, living: CoordinatorLiveness) -> usize {
-        let known = &self.inner.environment.living;
-        known.set(living);
+    pub fn note_liveness(&self, liveness: CoordinatorLiveness) -> usize {
+        let known = &self.inner.environment.liveness;
+        known.set(liveness);
         if !self.inner.locks.owners().into_iter().any(|txn| known.is_gone(txn)) {
             return 0;
         }
@@ -527,13 +527,13 @@ fn is_busy(replicas: &[Arc<Replica>], txn: TxnId) -> bool {
 }
 
 /// Starts shards as they are split off others, and ends those that were merged away.
-async fn start_births(node: Weak<Inner>) {
+async fn follow_range_changes(node: Weak<Inner>) {
     let Some(inner) = node.upgrade() else { return };
-    let births = Arc::clone(&inner.environment.births);
+    let range_changed = Arc::clone(&inner.environment.range_changed);
     drop(inner);
     loop {
         // Looked at now and then, so that this ends with its node.
-        let told = timeout(BIRTHS_CHECK, births.notified()).await.is_ok();
+        let told = timeout(RANGE_CHANGE_CHECK, range_changed.notified()).await.is_ok();
         let Some(inner) = node.upgrade() else { return };
         if !told {
             continue;

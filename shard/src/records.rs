@@ -104,7 +104,7 @@ impl Replica {
         }
         // A prepared one waits for whoever ends it.
         let is_prepared = status.expires_ms == u64::MAX;
-        let is_gone = !is_prepared && self.environment.living.is_gone(TxnId(query.txn));
+        let is_gone = !is_prepared && self.environment.liveness.is_gone(TxnId(query.txn));
         // It may be committed already: nobody can abort it here, or push its timestamp.
         if status.staged {
             if is_gone {
@@ -114,7 +114,7 @@ impl Replica {
         }
         let now_ms = self.fresh().millis();
         // That a coordinator which lives is late with its sign says that it has much to do.
-        let patience_ms = if self.environment.living.lives(TxnId(query.txn)) { BUSY_MS } else { 0 };
+        let patience_ms = if self.environment.liveness.lives(TxnId(query.txn)) { BUSY_MS } else { 0 };
         if query.push && (is_gone || status.expires_ms.saturating_add(patience_ms) < now_ms) {
             let abort =
                 kv::DecideCommand { txn: query.txn, primary: query.primary, now_ms, ..kv::DecideCommand::default() };

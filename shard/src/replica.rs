@@ -48,7 +48,7 @@ pub(crate) struct Replica {
     pub(crate) began: Notify,
     /// How often somebody has asked for a replica here since.
     pub(crate) wanted: AtomicU64,
-    /// Its range was cut off a shard that serves here: what is locked there stays locked. Until its first takeover.
+    /// Its range was split off a shard that serves here: what is locked there stays locked. Until its first takeover.
     pub(crate) inherits: AtomicBool,
     pub(crate) usage: Usage,
     pub(crate) traffic: Traffic,
@@ -69,8 +69,8 @@ pub(crate) enum Start {
     Create,
     /// With what the log and the state hold.
     Again,
-    /// Cut off another shard of this node; what machines had written by then.
-    Birth(Written),
+    /// Split off another shard of this node; what machines had written by then.
+    Split(Written),
     /// Without anything, for the leader to bring up.
     Join,
 }
@@ -91,10 +91,10 @@ impl Replica {
         let group = match start {
             Start::Create => raft.create_group(group, machine).await?,
             Start::Again => raft.start_group(group, machine).await?,
-            Start::Birth(written) => raft.spawn_group(group, machine, written).await?,
+            Start::Split(written) => raft.spawn_group(group, machine, written).await?,
             Start::Join => raft.join_group(group, machine).await?,
         };
-        if matches!(start, Start::Birth(_)) && first_leader != 0 && !group.is_leader() {
+        if matches!(start, Start::Split(_)) && first_leader != 0 && !group.is_leader() {
             group.prefer_first_leader(first_leader);
         }
         let replica = Arc::new(Self {
@@ -107,7 +107,7 @@ impl Replica {
             begun: AtomicU64::new(0),
             began: Notify::new(),
             wanted: AtomicU64::new(0),
-            inherits: AtomicBool::new(matches!(start, Start::Birth(_))),
+            inherits: AtomicBool::new(matches!(start, Start::Split(_))),
             usage: Usage::default(),
             traffic: Traffic::default(),
             changing_members: Arc::default(),

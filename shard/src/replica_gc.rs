@@ -61,7 +61,7 @@ impl Node {
     /// Removes a replica with everything it has, unless something has happened to it since it was noted. Whoever calls this
     /// has learned from the leader, after it was noted, that this node is no member of the group. Answers whether it is gone.
     #[boxed::future]
-    pub async fn remove_stray(&self, suspect: &Suspect) -> Result<bool, OpenError> {
+    pub async fn remove_stale(&self, suspect: &Suspect) -> Result<bool, OpenError> {
         let shard = suspect.shard;
         {
             let _one_at_a_time = self.inner.starting.lock().await;

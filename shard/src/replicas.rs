@@ -74,7 +74,7 @@ impl Node {
         let other_shards = self.inner.environment.other_shards();
         let other_shards = other_shards.ok_or_else(|| Failure::Unreachable("the node is starting".to_owned()))?;
         let is_member = other_shards.may_be_member(id).await.map_err(Failure::Unreachable)?;
-        if is_member || !self.remove_stray(&suspect).await.map_err(internal)? {
+        if is_member || !self.remove_stale(&suspect).await.map_err(internal)? {
             return Err(in_use(id, "may still count on the replica that is to be removed"));
         }
         Ok(done())
@@ -201,8 +201,8 @@ impl Replica {
     /// Hands the leadership to another voter.
     pub(crate) async fn transfer(&self, transfer: &kv::TransferLeader) -> Result<response::Body, Failure> {
         self.serving_term()?;
-        let bequest = || self.shared.locks.bequest(&self.shared.span());
-        self.group.bequeath(transfer.to, bequest).await.map_err(|error| self.refused(&error))?;
+        let transferred = || self.shared.locks.export(&self.shared.span());
+        self.group.transfer_with_payload(transfer.to, transferred).await.map_err(|error| self.refused(&error))?;
         Ok(done())
     }
 

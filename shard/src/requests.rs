@@ -141,8 +141,8 @@ impl Node {
             environment.oracle.note(commit_ts.prev());
             environment.commits.note_acknowledged(txn, commit_ts, release.is_decision_deferred);
         }
-        if release.heir != 0 {
-            return self.inner.locks.bequeath(txn, TxnId(release.heir), &release.keys);
+        if release.new_owner != 0 {
+            return self.inner.locks.reassign(txn, TxnId(release.new_owner), &release.keys);
         }
         match (&release.keys[..], release.keep_share) {
             ([], _) => self.inner.locks.release_all(txn),

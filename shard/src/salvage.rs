@@ -143,7 +143,7 @@ impl Salvage {
         let (shard, source) = (ShardId(range.shard), Shared::load(source.clone(), &self.environment, Arc::default())?);
         batch.delete_range(Cf::Local, local::segments(shard));
         batch.put(Cf::Local, local::descriptor(shard), range.encode_to_vec());
-        batch.put(Cf::Local, local::position(shard), raft::sole_voter_birth(self.environment.raft.node()));
+        batch.put(Cf::Local, local::position(shard), raft::sole_voter_bootstrap(self.environment.raft.node()));
         batch.put(Cf::Local, local::swept(shard), source.swept_ms.load(Ordering::SeqCst).to_be_bytes());
         for (table, version) in source.fences.read().iter() {
             batch.put(Cf::Local, local::fence(shard, *table), version.to_be_bytes());
@@ -187,7 +187,9 @@ impl Salvage {
             let log = self.environment.raft.replay(GroupId(before.shard), &Machine::new(Arc::clone(&shared)), keeps)?;
             let range = shared.range.read().clone();
             if range.epoch != before.epoch {
-                queue.extend(self.load_new(&mut known)?.into_iter().map(|born| (born, Some((origin, applied_epoch)))));
+                queue.extend(
+                    self.load_new(&mut known)?.into_iter().map(|split_off| (split_off, Some((origin, applied_epoch)))),
+                );
             }
             survey.catalog_version = shared.fences.read().values().copied().fold(survey.catalog_version, u64::max);
             let has_steady_range = parent.is_none() && range == before && !range.frozen && range.merge.is_none();

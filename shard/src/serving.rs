@@ -34,7 +34,7 @@ const TAKEOVER_PATIENCE: Duration = Duration::from_secs(3);
 /// Time in which late takeovers are told of once.
 const LATE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The term of the first leader that a group born by a split can have.
+/// The term of the first leader that the new group of a split can have.
 const FIRST_TERM: u64 = 1;
 
 /// Under which range and in which term a request is served.
@@ -70,7 +70,7 @@ impl Replica {
     }
 
     fn begin(&self, term: u64, floor: Timestamp) {
-        // Somebody else may have led before a later term: what is locked here was locked for the shard it was cut off, long ago.
+        // Somebody else may have led before a later term: what is locked here was locked for the shard it was split off, long ago.
         let inherits = self.inherits.swap(false, Ordering::AcqRel) && term == FIRST_TERM;
         // What was proposed in this term is still on its way, and its locks and latches stand.
         let begun = self.begun.swap(term, Ordering::AcqRel);
@@ -93,12 +93,12 @@ impl Replica {
 
     /// Begins with the locks of the last leader: this replica's own if it was that, or those that were left to it.
     fn take_over_locks(&self, begun: u64, term: u64) {
-        let (bequest, before) = (self.group.take_bequest(term), self.group.led_before(term));
-        tracing::debug!(shard = %self.shared.shard, term, before, begun, left = bequest.is_some(), "a new leader begins");
+        let (transferred, before) = (self.group.take_transfer_payload(term), self.group.led_before(term));
+        tracing::debug!(shard = %self.shared.shard, term, before, begun, left = transferred.is_some(), "a new leader begins");
         if before != Some(begun) {
             self.shared.locks.forget_rows(&self.shared.span());
-            let Some(bequest) = bequest else { return };
-            self.shared.locks.inherit(&bequest);
+            let Some(transferred) = transferred else { return };
+            self.shared.locks.inherit(&transferred);
         }
         // Some may have ended meanwhile.
         self.environment.inherited.notify_one();

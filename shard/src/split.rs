@@ -44,8 +44,8 @@ impl Node {
         replica.propose(at, command::Body::Split(split)).await?;
         replica.group.heartbeat();
         self.start_known().await.map_err(|error| Failure::Internal(error.to_string()))?;
-        let born: Vec<_> = led_here.into_iter().filter_map(|shard| self.replica(shard)).collect();
-        let _elected = timeout(ELECTION_WAIT, join_all(born.iter().map(|replica| replica.served()))).await;
+        let split_off: Vec<_> = led_here.into_iter().filter_map(|shard| self.replica(shard)).collect();
+        let _elected = timeout(ELECTION_WAIT, join_all(split_off.iter().map(|replica| replica.served()))).await;
         Ok(done())
     }
 }

@@ -120,13 +120,13 @@ impl Said {
 impl RemoteMeta {
     /// Gives signs of life until the task is aborted. Puts ranges that the map does not know: whoever split a shard may have
     /// ended before it said so.
-    pub fn keep_heartbeat(&self, vitals: Arc<dyn HeartbeatSource>) -> JoinHandle<()> {
+    pub fn keep_heartbeat(&self, source: Arc<dyn HeartbeatSource>) -> JoinHandle<()> {
         let remote = self.clone();
         tokio::spawn(async move {
             let mut said = Said::default();
             loop {
-                match remote.beat(vitals.as_ref(), &mut said).await {
-                    Ok(answer) => vitals.heard(&answer),
+                match remote.beat(source.as_ref(), &mut said).await {
+                    Ok(answer) => source.heard(&answer),
                     Err(error) => {
                         said = Said::default();
                         tracing::warn!(%error, "the meta group took no sign of life");
@@ -138,17 +138,17 @@ impl RemoteMeta {
     }
 
     /// Gives a sign of life, with what is new since the last one.
-    async fn beat(&self, vitals: &dyn HeartbeatSource, said: &mut Said) -> kv::Result<HeartbeatAnswer> {
-        let leads = vitals.leads();
+    async fn beat(&self, source: &dyn HeartbeatSource, said: &mut Said) -> kv::Result<HeartbeatAnswer> {
+        let leads = source.leads();
         let news = Some(&leads).filter(|leads| said.leads.as_ref() != Some(*leads));
         let shards = news.map(|leads| Shards { shards: leads.iter().copied().collect() });
-        let (node, statistics) = (Some(vitals.node()), Some(vitals.statistics()));
-        let uses = said.lasting_uses(vitals.users());
+        let (node, statistics) = (Some(source.node()), Some(source.statistics()));
+        let uses = said.lasting_uses(source.users());
         let binary_version = ClusterVersion::NEWEST.0;
         let agreed = self.cluster_version() >= ClusterVersion::JOIN_TOKENS;
-        let join_token = if agreed { String::new() } else { vitals.join_token() };
-        let loads = said.changed_loads(vitals.loads());
-        let failure = vitals.failure().unwrap_or_default();
+        let join_token = if agreed { String::new() } else { source.join_token() };
+        let loads = said.changed_loads(source.loads());
+        let failure = source.failure().unwrap_or_default();
         let heartbeat =
             NodeHeartbeat { node, statistics, leads: shards, uses, binary_version, join_token, loads, failure };
         let answer = self.heartbeat(heartbeat).await?;
@@ -156,8 +156,8 @@ impl RemoteMeta {
         if answer.want_leads {
             said.loads.clear();
         }
-        let version = Some(vitals.ranges_version());
-        if said.ranges != version && self.put_news(vitals.ranges()).await? {
+        let version = Some(source.ranges_version());
+        if said.ranges != version && self.put_news(source.ranges()).await? {
             said.ranges = version;
         }
         Ok(answer)

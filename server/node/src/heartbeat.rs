@@ -21,7 +21,7 @@ use crate::Peers;
 
 /// A node as the meta group hears of it.
 #[derive(Clone)]
-pub(crate) struct NodeVitals {
+pub(crate) struct NodeHeartbeat {
     pub(crate) record: NodeRecord,
     pub(crate) meta: RemoteMeta,
     pub(crate) node: Node,
@@ -48,7 +48,7 @@ pub(crate) struct Heard {
     misses_nodes: bool,
 }
 
-impl HeartbeatSource for NodeVitals {
+impl HeartbeatSource for NodeHeartbeat {
     fn node(&self) -> NodeRecord {
         self.record.clone()
     }
@@ -118,7 +118,7 @@ impl HeartbeatSource for NodeVitals {
     }
 }
 
-impl NodeVitals {
+impl NodeHeartbeat {
     /// Adopts the cluster's join token and version. The data directory names a version before any layer uses it.
     fn follow_upgrade(&self, answer: &HeartbeatAnswer) -> std::io::Result<()> {
         let version = ClusterVersion::from_wire(answer.cluster_version);
@@ -136,14 +136,14 @@ impl NodeVitals {
 }
 
 /// Learns where the other nodes are. As long as that fails it is tried at every heartbeat, and said once.
-async fn find_nodes(vitals: NodeVitals, peers: Arc<dyn Peers>) {
-    let found = vitals.meta.nodes().await;
-    let mut heard = vitals.heard.lock();
+async fn find_nodes(source: NodeHeartbeat, peers: Arc<dyn Peers>) {
+    let found = source.meta.nodes().await;
+    let mut heard = source.heard.lock();
     let failed_before = std::mem::replace(&mut heard.misses_nodes, found.is_err());
     match found {
         Ok(nodes) => {
             drop(heard);
-            learn(nodes, &vitals.record.locality, &vitals.client, &*peers);
+            learn(nodes, &source.record.locality, &source.client, &*peers);
         }
         Err(error) => {
             heard.nodes = UNHEARD;

@@ -16,7 +16,7 @@ use tokio::{task::AbortHandle, time::Instant};
 use crate::{
     Hub, Peers,
     empty_shards::EmptyShards,
-    heartbeat::NodeVitals,
+    heartbeat::NodeHeartbeat,
     local::{MetaOracle, ShardsByClient},
     merge_recovery::recover_merges,
     meta_member::MetaMember,
@@ -121,10 +121,11 @@ impl Layers {
             own: NodeId(id),
         });
         let unpublished = peers.as_ref().map(|_| Unpublished { node: node.clone(), client: client.clone() });
-        let strays = peers.as_ref().map(|_| ReplicaGc { node: node.clone(), client: client.clone(), own: NodeId(id) });
+        let replica_gc =
+            peers.as_ref().map(|_| ReplicaGc { node: node.clone(), client: client.clone(), own: NodeId(id) });
         let empty =
             peers.as_ref().map(|_| EmptyShards { node: node.clone(), client: client.clone(), meta: meta.clone(), own });
-        let vitals = NodeVitals {
+        let heartbeat = NodeHeartbeat {
             record,
             meta: meta.clone(),
             node: node.clone(),
@@ -138,7 +139,7 @@ impl Layers {
         let tasks = vec![
             tokio::spawn(keep_house(Arc::clone(&raft), node.clone(), client.clone())).abort_handle(),
             tokio::spawn(bereaved.release()).abort_handle(),
-            meta.keep_heartbeat(Arc::new(vitals)).abort_handle(),
+            meta.keep_heartbeat(Arc::new(heartbeat)).abort_handle(),
             meta.keep_reporting_waits(Arc::new(NodeWaits(node.clone()))).abort_handle(),
         ];
         let mut replica_tasks = vec![tokio::spawn(recover_merges(node.clone(), client.clone())).abort_handle()];
@@ -146,7 +147,7 @@ impl Layers {
         replica_tasks.push(tokio::spawn(async move { shards.maintain_columns().await }).abort_handle());
         replica_tasks.extend(missing.map(|missing| tokio::spawn(missing.make()).abort_handle()));
         replica_tasks.extend(unpublished.map(|unpublished| tokio::spawn(unpublished.publish()).abort_handle()));
-        replica_tasks.extend(strays.map(|strays| tokio::spawn(strays.remove()).abort_handle()));
+        replica_tasks.extend(replica_gc.map(|gc| tokio::spawn(gc.remove()).abort_handle()));
         replica_tasks.extend(empty.map(|empty| tokio::spawn(empty.found()).abort_handle()));
         Ok(Self { raft, meta, node, client, tasks, replica_tasks })
     }

@@ -46,7 +46,7 @@ impl OrphanedLocks {
                 () = tokio::time::sleep(INTERVAL) => false,
                 () = self.node.inherits_locks() => true,
             };
-            let released = self.node.note_living(self.living(&mut silent_since));
+            let released = self.node.note_liveness(self.liveness(&mut silent_since));
             if released > 0 {
                 tracing::info!(transactions = released, "locks were freed whose coordinators are gone");
             }
@@ -59,10 +59,10 @@ impl OrphanedLocks {
     }
 
     /// This process, and those of other nodes; who is connected or was a moment ago is heard.
-    fn living(&self, silent_since: &mut HashMap<u64, Instant>) -> CoordinatorLiveness {
-        let mut living = CoordinatorLiveness::default();
-        living.add(self.own, Some(self.incarnation), true);
-        let Some(peers) = &self.peers else { return living };
+    fn liveness(&self, silent_since: &mut HashMap<u64, Instant>) -> CoordinatorLiveness {
+        let mut liveness = CoordinatorLiveness::default();
+        liveness.add(self.own, Some(self.incarnation), true);
+        let Some(peers) = &self.peers else { return liveness };
         let others = peers.known();
         silent_since.retain(|other, _| others.contains(other));
         for other in others.into_iter().filter(|other| *other != self.own.0) {
@@ -72,9 +72,9 @@ impl OrphanedLocks {
                 silent_since.remove(&other);
             }
             let is_heard = is_connected || silent_since.entry(other).or_insert_with(Instant::now).elapsed() < PATIENCE;
-            living.add(NodeId(other), heard.map(|(incarnation, _)| incarnation), is_heard);
+            liveness.add(NodeId(other), heard.map(|(incarnation, _)| incarnation), is_heard);
         }
-        living
+        liveness
     }
 
     /// Frees the locks of those transactions that have ended, as their coordinators say.

@@ -26,11 +26,11 @@ impl ReplicaGc {
         let mut looks = Debounce::default();
         loop {
             tokio::time::sleep(INTERVAL).await;
-            let (merged, strays) = self.left_behind();
-            for shard in looks.ripe(&merged.union(&strays).copied().collect()) {
+            let (merged, stale) = self.left_behind();
+            for shard in looks.ripe(&merged.union(&stale).copied().collect()) {
                 let removed = match merged.contains(&shard) {
                     true => self.node.remove_merged(shard).await.map_err(|error| error.to_string()),
-                    false => self.remove_if_stray(shard).await,
+                    false => self.remove_if_stale(shard).await,
                 };
                 match removed {
                     Ok(true) => tracing::info!(%shard, "removed a replica that was left behind"),
@@ -45,26 +45,26 @@ impl ReplicaGc {
     /// its first key for life, so it is gone once another one has that key in a later epoch. One that the map does not know yet is
     /// left alone.
     fn left_behind(&self) -> (BTreeSet<ShardId>, BTreeSet<ShardId>) {
-        let (map, mut merged, mut strays) = (self.client.ranges(), BTreeSet::new(), BTreeSet::new());
+        let (map, mut merged, mut stale) = (self.client.ranges(), BTreeSet::new(), BTreeSet::new());
         for range in self.node.ranges() {
             let (shard, route) = (ShardId(range.shard), map.route(&range.span.unwrap_or_default().start));
             if route.shard != shard && route.epoch.0 > range.epoch {
                 merged.insert(shard);
             } else if route.shard == shard && !route.replicas.contains(&self.own) {
-                strays.insert(shard);
+                stale.insert(shard);
             }
         }
-        (merged, strays)
+        (merged, stale)
     }
 
-    async fn remove_if_stray(&self, shard: ShardId) -> Result<bool, String> {
+    async fn remove_if_stale(&self, shard: ShardId) -> Result<bool, String> {
         let suspect = self.node.suspect(shard).await.map_err(|error| error.to_string())?;
         let Some(suspect) = suspect else { return Ok(false) };
         let leader = self.client.shard_at_leader(shard).await.map_err(|error| error.to_string())?;
         if may_be_member(&leader, self.own) {
             return Ok(false);
         }
-        self.node.remove_stray(&suspect).await.map_err(|error| error.to_string())
+        self.node.remove_stale(&suspect).await.map_err(|error| error.to_string())
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// A node that no request for a lock has gone to.
-const HEIR: NodeId = NodeId(9);
+const NEW_LEADER: NodeId = NodeId(9);
 
 /// Notes where all locks of a transaction are released.
 struct Listening {
@@ -43,11 +43,11 @@ async fn a_transaction_releases_its_locks_where_they_are_by_then() {
     let mut txn = client.begin(TxnOptions::default());
     txn.lock(&[key("a")], UPDATE).await.expect("the lock is free");
     let id = txn.id();
-    let asked = || client.ended(HEIR, [id]);
+    let asked = || client.ended(NEW_LEADER, [id]);
     assert_eq!((asked(), asked()), (Vec::<TxnId>::new(), Vec::new()), "it runs");
     txn.rollback().await;
 
-    let at_heir = releases.lock().iter().filter(|(node, txn)| (*node, *txn) == (HEIR, id.0)).count();
-    assert_eq!(at_heir, 1, "{:?}", releases.lock());
+    let at_new_leader = releases.lock().iter().filter(|(node, txn)| (*node, *txn) == (NEW_LEADER, id.0)).count();
+    assert_eq!(at_new_leader, 1, "{:?}", releases.lock());
     assert_eq!(asked(), [id]);
 }

@@ -246,9 +246,9 @@ async fn a_lock_granted_again_after_it_was_taken_away_does_not_cover_what_was_re
     };
     let (cut_off, other) = (life(1).txn(1), life(2).txn(1));
     let first = lock(cut_off).await;
-    let mut living = CoordinatorLiveness::default();
-    living.add(NodeId(3), Some(2), true);
-    fixture.volume.node().note_living(living);
+    let mut liveness = CoordinatorLiveness::default();
+    liveness.add(NodeId(3), Some(2), true);
+    fixture.volume.node().note_liveness(liveness);
     let tenure = lock(other).await;
     assert_ne!(tenure, first);
     let commit = kv::Commit { writes: vec![write(0, tenure, b"between")], ..kv::Commit::default() };
@@ -276,7 +276,7 @@ impl Transport for Dawdling {
                 *self.kept.lock() = Some(request);
                 return ambiguous();
             }
-            self.node.note_living(CoordinatorLiveness::default());
+            self.node.note_liveness(CoordinatorLiveness::default());
             let lock = kv::Lock { keys: vec![key("a")], mode: kv::LockMode::Update.into(), ..kv::Lock::default() };
             let header = kv::Header { txn: TXN, ..request.header.clone().expect("a header") };
             self.node.execute(kv::Request { header: Some(header), body: Some(request::Body::Lock(lock)) }).await;
@@ -298,7 +298,7 @@ async fn an_attempt_that_arrives_after_the_next_was_refused_changes_nothing() {
     let error = txn.commit().await.expect_err("somebody else has locked the row");
     assert!(matches!(error, Error::Conflict { .. }), "{error:?}");
     // The other one writes nothing.
-    fixture.volume.node().note_living(CoordinatorLiveness::default());
+    fixture.volume.node().note_liveness(CoordinatorLiveness::default());
     let request = kept.lock().take().expect("the first attempt");
     let answer = fixture.volume.node().execute(request).await.body.expect("an answer");
     assert!(is_aborted(&answer), "{answer:?}");

@@ -510,9 +510,9 @@ async fn nobody_waits_for_the_prepares_of_a_coordinator_that_is_gone() {
         prepared(&stage_of(&fixture, whole, at, &of_whole, begun, LONG_MS).await);
     }
     // Its node started again.
-    let mut living = CoordinatorLiveness::default();
-    living.add(NodeId(3), Some(2), true);
-    fixture.volume.node().note_living(living);
+    let mut liveness = CoordinatorLiveness::default();
+    liveness.add(NodeId(3), Some(2), true);
+    fixture.volume.node().note_liveness(liveness);
     let mut next = fixture.client().begin(TxnOptions::default());
     next.lock(&[key("a"), key("d"), key("d5")], UPDATE).await.expect("nobody stands in its way");
     next.rollback().await;

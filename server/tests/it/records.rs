@@ -182,9 +182,9 @@ async fn nobody_waits_for_a_coordinator_that_is_gone() {
         assert!(matches!(answer, response::Body::Prepare(_)), "{answer:?}");
     }
     // Its node started again.
-    let mut living = CoordinatorLiveness::default();
-    living.add(NodeId(3), Some(2), true);
-    fixture.volume.node().note_living(living);
+    let mut liveness = CoordinatorLiveness::default();
+    liveness.add(NodeId(3), Some(2), true);
+    fixture.volume.node().note_liveness(liveness);
     assert_eq!(all(fixture.client()).await, pairs(&[]));
     let mut later = fixture.client().begin(TxnOptions::default());
     later.put_guarded(key("d"), Bytes::from_static(b"of another"));

@@ -40,7 +40,7 @@ impl Holds {
         self.0.lock().remove(&node);
     }
 
-    /// The newest entry that no held follower needs, given how far the living followers are. The hold of one that has come up
+    /// The newest entry that no held follower needs, given how far the live followers are. The hold of one that has come up
     /// to `usual` ends, as does that of one that is gone.
     fn limit(&self, matched: &BTreeMap<u64, u64>, usual: u64) -> Option<u64> {
         let mut holds = self.0.lock();

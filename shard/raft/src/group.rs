@@ -49,7 +49,7 @@ pub struct Group {
 impl Group {
     pub(crate) fn new(raft: Raft<Types, Driver>, machine: Driver, channel: Arc<Channel>) -> Self {
         let (jobs, received) = mpsc::channel(JOBS_MAX);
-        let (standing, stall, leadership, incoming, bequest, tasks, asked_ns, due_ns) = Default::default();
+        let (standing, stall, leadership, incoming, transfer_payload, tasks, asked_ns, due_ns) = Default::default();
         let replica = Replica {
             raft,
             machine,
@@ -59,7 +59,7 @@ impl Group {
             leadership,
             jobs,
             incoming,
-            bequest,
+            transfer_payload,
             tasks,
             asked_ns,
             due_ns,

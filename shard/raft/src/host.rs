@@ -58,7 +58,7 @@ pub(crate) struct Host {
     log_lengths: LogLengths,
     random: Mutex<StdRng>,
     woken: Notify,
-    /// Groups that the pulse is to look at.
+    /// Groups that the ticker is to look at.
     restless: Mutex<BTreeSet<GroupId>>,
     /// Messages that groups have sent.
     messages: AtomicU64,
@@ -81,7 +81,7 @@ impl Host {
         self.random.lock().next_u64()
     }
 
-    /// Tells the pulse that there may be more to do.
+    /// Tells the ticker that there may be more to do.
     pub(crate) fn wake(&self) {
         self.woken.notify_one();
     }
@@ -90,7 +90,7 @@ impl Host {
         self.woken.notified().await;
     }
 
-    /// Has the pulse look at groups.
+    /// Has the ticker look at groups.
     pub(crate) fn stir(&self, groups: impl IntoIterator<Item = GroupId>) {
         self.restless.lock().extend(groups);
     }
@@ -125,7 +125,7 @@ pub struct RaftHost {
     /// Set when all machines keep their state in one engine.
     pub(crate) flushes: Option<Arc<FlushGate>>,
     /// The task that looks after all groups.
-    pulse: Mutex<Option<AbortHandle>>,
+    ticker: Mutex<Option<AbortHandle>>,
     table_format: TableFormat,
 }
 
@@ -160,8 +160,8 @@ impl RaftHost {
             elections,
             fence,
         });
-        let (groups, started, pulse) = Default::default();
-        Self { host, groups, started, flushes: None, pulse, table_format: TableFormat::Native }
+        let (groups, started, ticker) = Default::default();
+        Self { host, groups, started, flushes: None, ticker, table_format: TableFormat::Native }
     }
 
     /// Promises that the machines of all groups keep their state in one engine, so that flushing one flushes all.
@@ -329,14 +329,14 @@ impl RaftHost {
         let links = Links(Arc::clone(&channel));
         let raft = Raft::new(host.node, Arc::new(config(id)), links, store, driver.clone()).await.map_err(stopped)?;
         let group = Group::new(raft, driver, channel);
-        self.beat();
+        self.start_ticker();
         Ok(group)
     }
 
-    /// Starts the pulse with the first group.
-    fn beat(&self) {
+    /// Starts the ticker with the first group.
+    fn start_ticker(&self) {
         let start = || tokio::spawn(Ticker::new(Arc::clone(&self.host), Arc::clone(&self.groups)).run()).abort_handle();
-        self.pulse.lock().get_or_insert_with(start);
+        self.ticker.lock().get_or_insert_with(start);
     }
 
     async fn enter(&self, id: GroupId, group: Group) -> Result<Group, Error> {
@@ -405,7 +405,7 @@ impl RaftHost {
     /// Stops every group and closes the log: nothing is written to it once this returns. Proposals in progress are answered
     /// or fail.
     pub async fn shutdown(&self) {
-        self.pulse.lock().iter().for_each(AbortHandle::abort);
+        self.ticker.lock().iter().for_each(AbortHandle::abort);
         let groups: Vec<Group> = std::mem::take(&mut *self.groups.write()).into_values().collect();
         join_all(groups.iter().map(Group::stop)).await;
         let log = Arc::clone(&self.host.log);
@@ -441,8 +441,8 @@ impl RaftHost {
 
 impl Drop for RaftHost {
     fn drop(&mut self) {
-        if let Some(pulse) = self.pulse.lock().take() {
-            pulse.abort();
+        if let Some(ticker) = self.ticker.lock().take() {
+            ticker.abort();
         }
         self.groups.read().values().for_each(Group::abandon);
     }

@@ -217,7 +217,7 @@ impl Inbox {
         let caught_up = view.last >= request.last.as_ref().map(decode_id);
         let fits = view.vote == followed && caught_up;
         if fits {
-            *self.replica.bequest.lock() = Some((transfer.term, request.bequest.clone()));
+            *self.replica.transfer_payload.lock() = Some((transfer.term, request.payload.clone()));
         }
         let accepted = fits && self.elect(Some(transfer)).await?;
         Ok(TransferAnswer { accepted })

@@ -100,7 +100,7 @@ impl Group {
 
     /// Sends every member a heartbeat now. It tells how far the log is committed, and collects acceptance for the lease.
     pub fn heartbeat(&self) {
-        // With a full inbox the pulse asks again soon.
+        // With a full inbox the ticker asks again soon.
         let _enqueued = self.replica().enqueue(Job::Assert);
     }
 

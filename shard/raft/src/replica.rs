@@ -1,4 +1,4 @@
-//! What a running group shares between its users, its inbox and the host's pulse.
+//! What a running group shares between its users, its inbox and the host's ticker.
 
 use std::{
     collections::BTreeSet,
@@ -71,11 +71,11 @@ pub(crate) struct Replica {
     /// The snapshot that is being fetched.
     pub(crate) incoming: Mutex<Option<Incoming>>,
     /// What a leader left to this replica, and in which term.
-    pub(crate) bequest: Mutex<Option<(u64, Bytes)>>,
+    pub(crate) transfer_payload: Mutex<Option<(u64, Bytes)>>,
     pub(crate) tasks: Mutex<Vec<AbortHandle>>,
     /// When it last asked whether the leader still leads.
     pub(crate) asked_ns: AtomicU64,
-    /// When the pulse acts next; 0 when nothing is due.
+    /// When the ticker acts next; 0 when nothing is due.
     pub(crate) due_ns: AtomicU64,
 }
 
@@ -132,7 +132,7 @@ impl Replica {
         self.jobs.try_send(job).is_ok()
     }
 
-    /// Has the pulse look at this replica: something has happened that it may have to do something about.
+    /// Has the ticker look at this replica: something has happened that it may have to do something about.
     pub(crate) fn stir(&self) {
         self.host().stir([self.id()]);
     }

@@ -17,8 +17,8 @@ use crate::{
     state_machine::{Driver, StateMachine},
     store::READ_BYTES_MAX,
     types::{
-        Command, Committed, Entry, EntryId, Members, birth, decode_applied, decode_entry, encode_applied, encode_id,
-        runs_of_one_membership,
+        Command, Committed, Entry, EntryId, Members, bootstrap_id, decode_applied, decode_entry, encode_applied,
+        encode_id, runs_of_one_membership,
     },
 };
 
@@ -54,7 +54,7 @@ impl Replayed {
 }
 
 fn first_entry(index: u64) -> EntryId {
-    LogId { index, ..birth() }
+    LogId { index, ..bootstrap_id() }
 }
 
 /// The position of a state from which a group begins with one voter, as if the entry at `index` had brought it.
@@ -64,8 +64,8 @@ pub fn sole_voter_position(node: u64, index: u64) -> Bytes {
 }
 
 /// The same for a group without a log, which [`RaftHost::spawn_group`] starts.
-pub fn sole_voter_birth(node: u64) -> Bytes {
-    sole_voter_position(node, birth().index)
+pub fn sole_voter_bootstrap(node: u64) -> Bytes {
+    sole_voter_position(node, bootstrap_id().index)
 }
 
 impl RaftHost {

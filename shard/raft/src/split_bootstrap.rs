@@ -1,7 +1,7 @@
-//! Groups that are born by the state of another group, on every replica of that one.
+//! Groups that are bootstrapped from the state of another group, on every replica of that one.
 //!
 //! # Invariants
-//! * The birth is durable before the log says anything of the group. What a replica promises and acknowledges survives a
+//! * The bootstrap is durable before the log says anything of the group. What a replica promises and acknowledges survives a
 //!   crash with the state that it was built on: the other group might not bring that again, for its replica here may be
 //!   replaced by a snapshot or removed first.
 
@@ -17,7 +17,7 @@ use crate::{
     group::Group,
     log::GroupId,
     state_machine::{StateMachine, flush},
-    types::{birth, decode_applied, encode_id},
+    types::{bootstrap_id, decode_applied, encode_id},
 };
 
 /// How long the chosen first leader has the election to itself. The other replicas need a flush before they can vote.
@@ -32,7 +32,7 @@ impl Group {
         self.replica().first_in_rank().filter(|_| self.term() <= 1)
     }
 
-    /// Has one node win the first election of a group that was just born, without waiting for its turn. The other replicas that
+    /// Has one node win the first election of a group that was just bootstrapped, without waiting for its turn. The other replicas that
     /// call this hold back. If that node fails to, elections go on as usual.
     pub fn prefer_first_leader(&self, node: u64) {
         let replica = Arc::clone(self.replica());
@@ -64,8 +64,8 @@ impl RaftHost {
         Written(self.flushes.as_ref().map_or(0, |flushes| flushes.started()))
     }
 
-    /// Starts a replica of a group that was born here by the state of another one, as every replica of that one does.
-    /// The machine's position is that of [`birth_position`](crate::birth_position), and it was `written`. Groups that were
+    /// Starts a replica of a group that was bootstrapped here from the state of another one, as every replica of that one does.
+    /// The machine's position is that of [`bootstrap_position`](crate::bootstrap_position), and it was `written`. Groups that were
     /// written together share a flush.
     pub async fn spawn_group(
         &self,
@@ -74,15 +74,15 @@ impl RaftHost {
         written: Written,
     ) -> Result<Group, Error> {
         let log = &self.host.log;
-        let born = decode_applied(machine.position().map_err(stopped)?).map_err(stopped)?.0;
+        let position = decode_applied(machine.position().map_err(stopped)?).map_err(stopped)?.0;
         let begun = log.purged(id).is_some() || log.vote(id).is_some();
-        if let Some(born) = born.filter(|born| *born == birth() && !begun) {
+        if let Some(position) = position.filter(|position| *position == bootstrap_id() && !begun) {
             let flushes = self.flushes.clone().unwrap_or_default();
             let flushed = flush(&self.host, &flushes, &machine, written.0).await;
             flushed.map_err(|error| self.failure().map_or_else(|| stopped(error), Error::Log))?;
-            assert!(flushes.has_covered(written.0), "a birth is durable before the log says anything of the group");
-            let id_bytes = encode_id(&born).encode_to_vec().into();
-            self.durable(|log, done| log.purge(id, born.index, id_bytes, done)).await?;
+            assert!(flushes.has_covered(written.0), "a bootstrap is durable before the log says anything of the group");
+            let id_bytes = encode_id(&position).encode_to_vec().into();
+            self.durable(|log, done| log.purge(id, position.index, id_bytes, done)).await?;
         }
         self.start_group(id, machine).await
     }

@@ -4,8 +4,8 @@
 //! supports the leader's node. Its leave goes with the votes it asks for. If nothing comes of it, the leader takes the leave
 //! back and collects acceptance anew; a voter that has accepted the newer appends refuses the old leave.
 //!
-//! The leader may leave something to its successor (a bequest) that is not in the log. It counts only if nobody has led in
-//! between. The leader may have gone on after a first attempt, though, and the bequest be old: it is a hint.
+//! The leader may leave something to its successor (a payload) that is not in the log. It counts only if nobody has led in
+//! between. The leader may have gone on after a first attempt, though, and the payload be old: it is a hint.
 
 use std::time::Duration;
 
@@ -33,8 +33,8 @@ const CATCH_UP_CHECK: Duration = Duration::from_millis(5);
 const CATCH_UP_ENTRIES: u64 = 64;
 /// How long the other one may take to begin its election.
 const ACCEPT_WAIT: Duration = Duration::from_millis(500);
-/// Longest bequest: it goes in one message, while nobody serves.
-const BEQUEST_BYTES_MAX: usize = 1 << 20;
+/// Longest payload: it goes in one message, while nobody serves.
+const PAYLOAD_BYTES_MAX: usize = 1 << 20;
 /// How long the election may take.
 const ELECTION_WAIT: Duration = Duration::from_millis(1500);
 
@@ -42,12 +42,12 @@ impl Group {
     /// Hands the lead to another voter, and returns once this replica knows it as leader. This replica stops serving for as
     /// long as that takes; after an error it leads on, if it still can.
     pub async fn transfer_leader(&self, to: u64) -> Result<(), Error> {
-        self.bequeath(to, Bytes::new).await
+        self.transfer_with_payload(to, Bytes::new).await
     }
 
-    /// The same, with a bequest that is made once this replica does not serve any more. One of more than
-    /// `BEQUEST_BYTES_MAX` bytes is left out.
-    pub async fn bequeath(&self, to: u64, bequest: impl FnOnce() -> Bytes) -> Result<(), Error> {
+    /// The same, with a payload that is made once this replica does not serve any more. One of more than
+    /// `PAYLOAD_BYTES_MAX` bytes is left out.
+    pub async fn transfer_with_payload(&self, to: u64, payload: impl FnOnce() -> Bytes) -> Result<(), Error> {
         self.check_lease()?;
         if to == self.replica().node() {
             return Ok(());
@@ -62,15 +62,15 @@ impl Group {
         // Also when whoever waits gives up.
         let _taken_back = TakeBack { group: self, leave };
         let last = self.await_last_entry(to).await?;
-        let bequest = Some(bequest()).filter(|bequest| bequest.len() <= BEQUEST_BYTES_MAX).unwrap_or_default();
-        let transfer = TransferLeader { transfer: Some(leave), last: last.as_ref().map(encode_id), bequest };
+        let payload = Some(payload()).filter(|payload| payload.len() <= PAYLOAD_BYTES_MAX).unwrap_or_default();
+        let transfer = TransferLeader { transfer: Some(leave), last: last.as_ref().map(encode_id), payload };
         self.ask_to_take_over(to, leave.term, transfer).await
     }
 
     /// What the last leader left to this replica, which leads in `term`. Once.
-    pub fn take_bequest(&self, term: u64) -> Option<Bytes> {
-        let (from, bequest) = self.replica().bequest.lock().take()?;
-        (self.led_before(term) == Some(from)).then_some(bequest)
+    pub fn take_transfer_payload(&self, term: u64) -> Option<Bytes> {
+        let (from, payload) = self.replica().transfer_payload.lock().take()?;
+        (self.led_before(term) == Some(from)).then_some(payload)
     }
 
     /// The term of the last leader that could do anything before `term`, in which this replica leads. Whoever could has an
@@ -145,7 +145,7 @@ impl Drop for TakeBack<'_> {
         replica.channel.lease.take_back(self.leave);
         replica.stir();
         if replica.leads() {
-            // With a full inbox the pulse asks again soon.
+            // With a full inbox the ticker asks again soon.
             let _enqueued = replica.enqueue(Job::Assert);
         }
     }

@@ -125,17 +125,17 @@ pub(crate) fn decode_stored_membership(members: Option<&stored::StoredMembership
     Ok(Members::new(members.log_id.as_ref().map(decode_id), membership))
 }
 
-/// Where a group begins that is born by the state of another one: as if an entry had brought that state.
-pub(crate) fn birth() -> EntryId {
+/// Where a group begins that is bootstrapped from the state of another one: as if an entry had brought that state.
+pub(crate) fn bootstrap_id() -> EntryId {
     LogId { leader_id: LeaderId { term: 0, node_id: 0 }, index: 1 }
 }
 
-/// The position that a state machine stores for a group born by the state of its own group. `parent` is the position that
+/// The position that a state machine stores for a group bootstrapped from the state of its own group. `parent` is the position that
 /// `StateMachine::apply` got with the command: the new group has the members that the parent has at that command.
-pub fn birth_position(parent: Bytes) -> io::Result<Bytes> {
+pub fn bootstrap_position(parent: Bytes) -> io::Result<Bytes> {
     let (_, members) = decode_applied(Some(parent))?;
-    let members = Members::new(Some(birth()), members.membership().clone());
-    Ok(encode_applied(Some(&birth()), &members))
+    let members = Members::new(Some(bootstrap_id()), members.membership().clone());
+    Ok(encode_applied(Some(&bootstrap_id()), &members))
 }
 
 pub(crate) fn decode_applied(bytes: Option<Bytes>) -> io::Result<(Option<EntryId>, Members)> {

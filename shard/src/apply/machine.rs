@@ -87,7 +87,7 @@ pub(crate) struct Shared {
     pub(crate) clean_at: AtomicU64,
     pub(super) neighbours: Arc<Neighbours>,
     /// Told when a shard was split off this one, or merged into it.
-    pub(crate) births: Arc<Notify>,
+    pub(crate) range_changed: Arc<Notify>,
     /// Of the node: grows with every change of the range.
     ranges_version: Arc<AtomicU64>,
     /// Of the node.
@@ -123,8 +123,8 @@ pub(super) enum Effect {
     Committed(Latch, Vec<kv::Write>),
     /// Intents stand: latches go, locks stay.
     Prepared(Latch, Vec<kv::Write>),
-    /// Shards were cut off: the node starts them.
-    Cut,
+    /// Shards were split off: the node starts them.
+    Split,
     /// A record says how its transaction ended: those who wait for that look again.
     Decided,
     /// Intents are resolved: locks go, and those who waited look again.
@@ -160,7 +160,7 @@ impl Shared {
             collected: AtomicU64::new(0),
             changes: AtomicU64::new(1),
             clean_at: AtomicU64::new(0),
-            births: Arc::clone(&environment.births),
+            range_changed: Arc::clone(&environment.range_changed),
             ranges_version: Arc::clone(&environment.ranges_version),
             large: Arc::clone(&environment.large),
             admission: Arc::clone(&environment.admission),
@@ -284,7 +284,7 @@ impl<'a> Run<'a> {
                     self.shared.latches.release(latch, writes.iter().map(|write| &write.key))
                 }
                 Effect::Decided => self.shared.latches.wake(),
-                Effect::Cut => self.shared.births.notify_one(),
+                Effect::Split => self.shared.range_changed.notify_one(),
                 Effect::Resolved(txn) => {
                     self.shared.locks.release_all(txn);
                     self.shared.latches.wake();

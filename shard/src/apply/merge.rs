@@ -100,6 +100,6 @@ pub(super) fn absorb(left: &Shared, right: &Shared, mut range: kv::Range) -> Res
     left.locks.end_tenure();
     reload(left, &range.span.as_ref().map(inner_span).unwrap_or_default())?;
     left.set_range(range);
-    left.births.notify_one();
+    left.range_changed.notify_one();
     Ok(())
 }

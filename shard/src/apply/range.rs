@@ -29,7 +29,8 @@ impl Run<'_> {
             let refused = kv::Refused { sqlstate: "XX000".to_owned(), message: reason.to_owned() };
             return Ok(failed(failure::Kind::Refused(refused)));
         }
-        let birth = raft::birth_position(self.position.clone()).map_err(|error| Fatal::damaged(error.to_string()))?;
+        let bootstrap =
+            raft::bootstrap_position(self.position.clone()).map_err(|error| Fatal::damaged(error.to_string()))?;
         let ends = split.at.iter().skip(1).cloned().chain([span.end.clone()]);
         let epoch = range.epoch + 1;
         for ((start, end), shard) in split.at.iter().cloned().zip(ends).zip(&split.new_shards) {
@@ -38,7 +39,7 @@ impl Run<'_> {
             let part =
                 kv::Range { shard: *shard, span, epoch, automatic, first_leader, merged_epoch: 0, ..range.clone() };
             self.batch().put(Cf::Local, local::descriptor(ShardId(*shard)), part.encode_to_vec());
-            self.batch().put(Cf::Local, local::position(ShardId(*shard)), birth.clone());
+            self.batch().put(Cf::Local, local::position(ShardId(*shard)), bootstrap.clone());
             self.copy_fences(ShardId(*shard));
             let swept = self.shared.swept_ms.load(Ordering::SeqCst);
             self.batch().put(Cf::Local, local::swept(ShardId(*shard)), swept.to_be_bytes());
@@ -52,7 +53,7 @@ impl Run<'_> {
         for (start, shard) in split.at.iter().zip(&split.new_shards).rev() {
             self.shared.neighbours.hand_histogram(ShardId(*shard), self.shared.histogram.split_off(start));
         }
-        self.after(Effect::Cut);
+        self.after(Effect::Split);
         self.settle()?;
         reload(self.shared, &self.shared.span())?;
         Ok(done())

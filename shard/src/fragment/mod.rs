@@ -204,7 +204,7 @@ async fn prepare(
         }
         readers.push(reader);
     }
-    // Were the shard cut before this, writers elsewhere might not know of the read. A later cut hands the snapshot on.
+    // Were the shard split before this, writers elsewhere might not know of the read. A later split hands the snapshot on.
     readers.iter_mut().for_each(|reader| reader.read_from(replica.shared.empty_spans.view(&Span::default(), ts)));
     // From here on the rows can be read here, whoever leads.
     replica.check_still(at).map_err(FragmentError::Refused)?;

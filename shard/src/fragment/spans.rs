@@ -25,7 +25,7 @@ use crate::{
 
 /// Reads spans one after the other. A cursor is opened when its span's turn comes: there may be many spans of a row each.
 pub(super) struct SpanReader {
-    /// Once every span is ready: the replica may be cut, moved or removed while the fragment runs.
+    /// Once every span is ready: the replica may be split, moved or removed while the fragment runs.
     view: Option<ReadView>,
     /// The transaction's buffered writes in all spans, and the values that these store out of line.
     own: Values,

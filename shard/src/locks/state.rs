@@ -229,17 +229,17 @@ impl State {
     }
 
     /// Makes a transaction's lock on a row another one's, with a share of the table.
-    pub(super) fn bequeath(&mut self, from: TxnId, heir: TxnId, key: &Bytes) {
-        if !self.enter_table(heir, key, LockMode::Update) {
+    pub(super) fn reassign(&mut self, from: TxnId, new_owner: TxnId, key: &Bytes) {
+        if !self.enter_table(new_owner, key, LockMode::Update) {
             return;
         }
         let Some(entry) = self.keys.get_mut(key) else { return };
         let Some((holder, _)) = entry.holders.iter_mut().find(|(holder, _)| *holder == from) else { return };
-        *holder = heir;
+        *holder = new_owner;
         if let Some(held) = self.held.get_mut(&from) {
             held.retain(|held| held != key);
         }
-        self.held.entry(heir).or_default().push(key.clone());
+        self.held.entry(new_owner).or_default().push(key.clone());
     }
 
     pub(super) fn release_all(&mut self, txn: TxnId) {

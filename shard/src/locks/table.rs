@@ -229,10 +229,10 @@ impl LockTable {
     }
 
     /// Leaves row locks of a transaction to another one, which has none on these keys.
-    pub(crate) fn bequeath(&self, from: TxnId, heir: TxnId, keys: &[Bytes]) {
+    pub(crate) fn reassign(&self, from: TxnId, new_owner: TxnId, keys: &[Bytes]) {
         let mut state = self.state.lock();
         for key in keys {
-            state.bequeath(from, heir, key);
+            state.reassign(from, new_owner, key);
         }
     }
 

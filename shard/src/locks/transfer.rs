@@ -18,19 +18,19 @@ const LOCKS_MAX: usize = 16 << 10;
 
 impl LockTable {
     /// Everything that is locked in a span, and its tables. Nothing if that is too much.
-    pub(crate) fn bequest(&self, span: &Span) -> Bytes {
+    pub(crate) fn export(&self, span: &Span) -> Bytes {
         let held = self.held_where(|key| concerns(span, key));
         if held.len() > LOCKS_MAX {
             return Bytes::new();
         }
         let lock = |(key, txn, mode): (Bytes, TxnId, Mode)| kv::HeldLock { key, txn: txn.0, mode: mode.code() };
-        kv::Bequest { locks: held.into_iter().map(lock).collect() }.encode_to_vec().into()
+        kv::TransferredLocks { locks: held.into_iter().map(lock).collect() }.encode_to_vec().into()
     }
 
     /// Takes over what the last leader has left. What somebody else holds here by now is left out.
-    pub(crate) fn inherit(&self, bequest: &Bytes) {
-        let Ok(bequest) = kv::Bequest::decode(&bequest[..]) else { return };
-        let (rows, tables): (Vec<_>, Vec<_>) = bequest.locks.into_iter().partition(|lock| is_in_table(&lock.key));
+    pub(crate) fn inherit(&self, transferred: &Bytes) {
+        let Ok(transferred) = kv::TransferredLocks::decode(&transferred[..]) else { return };
+        let (rows, tables): (Vec<_>, Vec<_>) = transferred.locks.into_iter().partition(|lock| is_in_table(&lock.key));
         for lock in tables.into_iter().chain(rows) {
             if let Some(mode) = Mode::from_code(lock.mode) {
                 self.inherit_one(TxnId(lock.txn), &lock.key, mode);
@@ -102,7 +102,7 @@ mod tests {
             assert!(matches!(leader.request(txn, &key(name), mode, false), Answer::Granted));
         }
         let successor = LockTable::default();
-        successor.inherit(&leader.bequest(&Span::new("tab1row1", "tab1row9")));
+        successor.inherit(&leader.export(&Span::new("tab1row1", "tab1row9")));
         assert!(successor.holds(TxnId(1), b"tab1row1", LockMode::Update));
         assert!(successor.holds(TxnId(2), b"tab1row1x", LockMode::KeyShare));
         assert!(successor.holds(TxnId(2), b"tab1", TableMode::Locking), "a row's lock comes with one on its table");
@@ -110,7 +110,7 @@ mod tests {
         assert!(!successor.holds(TxnId(3), b"tab2", TableMode::Exclusive), "another table's");
         let all = LockTable::default();
         assert!(matches!(all.request(TxnId(9), &key("tab1row9"), LockMode::Update.into(), false), Answer::Granted));
-        all.inherit(&leader.bequest(&Span::default()));
+        all.inherit(&leader.export(&Span::default()));
         assert!(all.holds(TxnId(3), b"tab2", TableMode::Exclusive));
         assert!(!all.holds(TxnId(1), b"tab1row9", LockMode::Update), "somebody was quicker");
         all.inherit(&Bytes::from_static(b"\xff garbage"));

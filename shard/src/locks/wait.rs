@@ -181,10 +181,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_heir_has_the_lock_and_the_last_owner_has_not() {
+    async fn a_new_owner_has_the_lock_and_the_last_owner_has_not() {
         let table = LockTable::default();
         table.lock_row(TxnId(1), &key("tab1row1"), LockMode::Update, BLOCK).await.expect("free");
-        table.bequeath(TxnId(1), TxnId(2), &[key("tab1row1"), key("tab1row2")]);
+        table.reassign(TxnId(1), TxnId(2), &[key("tab1row1"), key("tab1row2")]);
         table.release_all(TxnId(1));
         assert!(
             table.holds(TxnId(2), b"tab1row1", LockMode::Update)

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use bytes::Bytes;
-use sharddb_raft::{Error, Group, birth_position, log::GroupId};
+use sharddb_raft::{Error, Group, bootstrap_position, log::GroupId};
 use tokio::time::sleep;
 
 use super::{Cluster, GROUP, numbered, simulate};
@@ -47,12 +47,12 @@ fn what_a_leader_leaves_is_for_the_next_one() {
         let from = cluster.propose(GROUP, "command 1").await;
         let (leader, next) = (cluster.group(from, GROUP), cluster.group(from % 3 + 1, GROUP));
         let led = leader.term();
-        leader.bequeath(from % 3 + 1, || Bytes::from("locks")).await.expect("the lead is handed over");
+        leader.transfer_with_payload(from % 3 + 1, || Bytes::from("locks")).await.expect("the lead is handed over");
         assert_eq!(cluster.propose(GROUP, "command 2").await, from % 3 + 1);
         let term = next.term();
         assert_eq!(next.led_before(term), Some(led));
-        assert_eq!(next.take_bequest(term).as_deref(), Some(&b"locks"[..]));
-        assert_eq!(next.take_bequest(term), None, "it is taken once");
+        assert_eq!(next.take_transfer_payload(term).as_deref(), Some(&b"locks"[..]));
+        assert_eq!(next.take_transfer_payload(term), None, "it is taken once");
         assert_eq!(next.led_before(term + 1), None, "nobody has led after that");
     });
 }
@@ -176,19 +176,19 @@ fn a_wiped_node_is_replaced_by_another_one() {
     });
 }
 
-/// The group that is born.
+/// The group that is bootstrapped.
 const CHILD: GroupId = GroupId(8);
 
-/// Lets a group be born on a replica of another one.
+/// Lets a group be bootstrapped on a replica of another one.
 async fn bear(cluster: &mut Cluster, node: u64) -> Result<Group, Error> {
     let parent = cluster.machine(node, GROUP).stored_position();
     let machine = cluster.machine(node, CHILD);
-    machine.bear(birth_position(parent).expect("the parent has a position"), &["command 1"]);
+    machine.bear(bootstrap_position(parent).expect("the parent has a position"), &["command 1"]);
     let host = cluster.host(node);
     host.spawn_group(CHILD, machine, host.written()).await
 }
 
-/// A group of one command, and one that was born by its state.
+/// A group of one command, and one that was bootstrapped from its state.
 async fn with_child(seed: u64) -> Cluster {
     let mut cluster = Cluster::with_group(3, seed).await;
     cluster.propose(GROUP, "command 1").await;
@@ -200,7 +200,7 @@ async fn with_child(seed: u64) -> Cluster {
 }
 
 #[test]
-fn a_group_is_born_on_every_replica_of_another_one() {
+fn a_group_is_bootstrapped_on_every_replica_of_another_one() {
     simulate(|| async {
         let mut cluster = with_child(7).await;
         cluster.propose(CHILD, "command 2").await;
@@ -219,9 +219,9 @@ fn a_group_is_born_on_every_replica_of_another_one() {
     });
 }
 
-/// The other group's replica may be gone by the time that it would be born again.
+/// The other group's replica may be gone by the time that it would be bootstrapped again.
 #[test]
-fn what_a_born_replica_promised_is_not_left_without_its_state_by_a_crash() {
+fn what_a_bootstrapped_replica_promised_is_not_left_without_its_state_by_a_crash() {
     simulate(|| async {
         let mut cluster = with_child(8).await;
         cluster.propose(CHILD, "command 2").await;
@@ -229,13 +229,13 @@ fn what_a_born_replica_promised_is_not_left_without_its_state_by_a_crash() {
         for node in 1..=3 {
             cluster.crash(node).await;
             cluster.restart(node).await;
-            assert_eq!(cluster.agreed(CHILD, &[1, 2, 3]).await, numbered(2), "node {node} has been born once");
+            assert_eq!(cluster.agreed(CHILD, &[1, 2, 3]).await, numbered(2), "node {node} has been bootstrapped once");
         }
     });
 }
 
 #[test]
-fn a_replica_whose_birth_cannot_be_made_durable_promises_nothing() {
+fn a_replica_whose_bootstrap_cannot_be_made_durable_promises_nothing() {
     simulate(|| async {
         let mut cluster = Cluster::with_group(3, 9).await;
         cluster.propose(GROUP, "command 1").await;
