@@ -53,14 +53,14 @@ impl Txn {
     }
 
     async fn commit_writes(&mut self) -> Result<Option<Timestamp>> {
-        let settled = self.settle_claim().await;
+        let settled = self.settle_pipelined().await;
         if !matches!(settled, Ok(true)) {
             self.undo().await;
-            let forgotten = Error::Internal("a claim was not settled by who made it".to_owned());
+            let forgotten = Error::Internal("a pipelined insert was not settled by its statement".to_owned());
             return Err(settled.err().unwrap_or(forgotten));
         }
         if !self.has_writes() {
-            std::mem::take(&mut self.holdings).release().await;
+            std::mem::take(&mut self.lock_spans).release().await;
             return Ok(None);
         }
         if let Err(error) = self.relieve_for_commit().await {
@@ -103,7 +103,7 @@ impl Txn {
 
     /// Rolls back in the background; for a transaction that is dropped.
     pub(crate) fn abandon(&mut self) {
-        if self.holdings.is_empty() && self.flushed.is_none() {
+        if self.lock_spans.is_empty() && self.flushed.is_none() {
             return;
         }
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
@@ -115,19 +115,20 @@ impl Txn {
     }
 
     fn undoing(&mut self) -> impl Future<Output = ()> + use<> {
-        let (claim, flushed, holdings) = (self.claim.take(), self.flushed.take(), std::mem::take(&mut self.holdings));
+        let (pipelined, flushed, lock_spans) =
+            (self.pipelined.take(), self.flushed.take(), std::mem::take(&mut self.lock_spans));
         let (client, id) = (self.client.clone(), self.id);
         async move {
-            if let Some(claim) = claim {
-                claim.end().await;
+            if let Some(pipelined) = pipelined {
+                pipelined.end().await;
             }
-            undo(client, id, flushed, holdings).await;
+            undo(client, id, flushed, lock_spans).await;
         }
     }
 
     /// The one route that holds every write and every span to validate, if there is one.
     fn single_route(&self) -> Option<Route> {
-        if self.flushed.is_some() || !self.shut_tables.is_empty() {
+        if self.flushed.is_some() || !self.exclusive_locks.is_empty() {
             return None;
         }
         let map = self.client.ranges();
@@ -161,7 +162,7 @@ impl Txn {
         let outcome = attempts.run(route).await;
         match outcome {
             Ok(Some((timestamp, node))) => {
-                std::mem::take(&mut self.holdings).release_but(Some(node)).await;
+                std::mem::take(&mut self.lock_spans).release_but(Some(node)).await;
                 Ok(timestamp)
             }
             // The range was split: the writes may belong to several shards now.
@@ -185,7 +186,7 @@ impl Txn {
         let permit = self.client.inner.resolving.clone().acquire_owned().await.map_err(|_| Error::Expired)?;
         let task = self.hand_over(changes)?;
         let keys = task.writes.iter().map(|write| &write.key).chain(task.locked.iter().map(|locked| &locked.key));
-        let (keys, has_tables) = (keys.cloned().collect(), !task.shut_tables.is_empty());
+        let (keys, has_tables) = (keys.cloned().collect(), !task.exclusive_locks.is_empty());
         let ((answer, answered), (holding, released)) = (oneshot::channel(), watch::channel(()));
         let wait = round_trips::Wait::begin();
         tokio::spawn(trace::scope(round_trips::scope(async move {
@@ -216,7 +217,7 @@ impl Txn {
         if self.options.isolation != Isolation::Serializable {
             reads = ReadSet::default();
         }
-        let is_plain = flushed.is_none() && self.fences.is_empty() && self.shut_tables.is_empty();
+        let is_plain = flushed.is_none() && self.fences.is_empty() && self.exclusive_locks.is_empty();
         Ok(TwoPhase {
             staged: is_plain.then(|| Staged::of(&self.client, &changes, &reads)).flatten(),
             floor: (flushed.is_none() && known.is_some()).then(|| Floor::of(self)).flatten(),
@@ -229,15 +230,15 @@ impl Txn {
             snapshot: self.registered_snapshot().unwrap_or(Timestamp::ZERO),
             fences: std::mem::take(&mut self.fences),
             guards: std::mem::take(&mut self.guards),
-            shut_tables: std::mem::take(&mut self.shut_tables),
+            exclusive_locks: std::mem::take(&mut self.exclusive_locks),
             flushed,
-            holdings: std::mem::take(&mut self.holdings),
+            lock_spans: std::mem::take(&mut self.lock_spans),
         })
     }
 
     /// Takes out what a commit is about.
     pub(crate) fn take_changes(&mut self) -> Changes {
-        assert!(self.claim.is_none(), "a claim or load is settled before the transaction commits");
+        assert!(self.pipelined.is_none(), "a pipelined insert or load is settled before the transaction commits");
         let may_guard = self.locks.values().any(|grant| grant.mode != kv::LockMode::KeyShare);
         let writes = self.buffer.take_all().into_iter().map(|write| with_grant(&mut self.locks, write)).collect();
         let locked = |(key, Grant { version, tenure, .. })| kv::LockedKey { key, locked_version: version, tenure };
@@ -264,11 +265,11 @@ pub(crate) fn with_grant(locks: &mut AHashMap<Bytes, Grant>, (key, buffered): (B
 }
 
 /// Aborts what was flushed and frees the locks.
-async fn undo(client: Client, id: TxnId, flushed: Option<Flushed>, holdings: LockSpans) {
+async fn undo(client: Client, id: TxnId, flushed: Option<Flushed>, lock_spans: LockSpans) {
     if let Some(flushed) = flushed
         && let Some(decided) = record_abort(&client, id, &flushed.primary, flushed.spans.clone()).await
     {
         resolve_spans(&client, id, decided, flushed.spans.clone(), &flushed.primary).await;
     }
-    holdings.release().await;
+    lock_spans.release().await;
 }

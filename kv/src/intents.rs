@@ -41,7 +41,7 @@ pub(crate) struct Flushed {
     pub(crate) spans: Vec<kv::Span>,
     /// When the first flush set out.
     pub(crate) begun_ms: u64,
-    /// How many flushes and claims there were.
+    /// How many flushes and pipelined inserts there were.
     pub(crate) batches: u64,
     /// A written key of each table at each shard, by these.
     pub(crate) samples: BTreeMap<(ShardId, Bytes), Bytes>,
@@ -117,7 +117,7 @@ impl Txn {
             left = sender.send_parts(requests, &mut attempts).await?;
         }
         // The intents keep others out from now on.
-        self.holdings.release_keys(&keys).await;
+        self.lock_spans.release_keys(&keys).await;
         Ok(())
     }
 
@@ -198,14 +198,14 @@ impl IntentSender {
         }
     }
 
-    /// Sends one request, whose keys are locked or [claimed](kv::WriteIntents::claim) by it.
-    pub(crate) async fn send(&self, request: &IntentRequest, claim: bool) -> Result<Routed<response::Body>> {
+    /// Sends one request, whose keys are locked already or [must be free](kv::WriteIntents::must_be_free).
+    pub(crate) async fn send(&self, request: &IntentRequest, must_be_free: bool) -> Result<Routed<response::Body>> {
         let intents = kv::WriteIntents {
             writes: request.writes.clone(),
             primary: self.primary.clone(),
             expires_ms: self.client.timestamp().await?.millis() + EXPIRY_MS,
             begun_ms: self.begun_ms,
-            claim,
+            must_be_free,
             batch: self.batch,
         };
         self.client

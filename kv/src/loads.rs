@@ -21,7 +21,7 @@ use crate::{
     client::{Routed, unexpected},
     intents::REQUESTS_MAX,
     order::sort_by_key,
-    pipelined_inserts::{Claim, Settled},
+    pipelined_inserts::{PipelinedInsert, Settled},
 };
 
 /// Bytes of one load. Each becomes a file of the storage engine, so it is as large as the log may carry without making
@@ -41,7 +41,7 @@ impl Txn {
     /// Puts the keys in order. Answers false, and does nothing else, if they have to be written another way: where it
     /// [may not load](Self::may_load), if a key comes twice, if the transaction has written among them, and if one is
     /// larger than a load: shards refuse a load that has been long on its way. Otherwise this goes on
-    /// beside the caller until it is [settled](Self::settle_claim).
+    /// beside the caller until it is [settled](Self::settle_pipelined).
     #[boxed::future]
     pub async fn load(&mut self, new: &mut [NewKey]) -> Result<bool> {
         sort_by_key(new, |new| &new.key[..]);
@@ -58,8 +58,8 @@ impl Txn {
     /// The same for keys in order, which it takes if it answers true.
     #[boxed::future]
     pub async fn load_sorted(&mut self, new: &mut PackedKeys) -> Result<bool> {
-        if !self.settle_claim().await? {
-            return Err(Error::Internal("a claim was not settled by who made it".to_owned()));
+        if !self.settle_pipelined().await? {
+            return Err(Error::Internal("a pipelined insert was not settled by its statement".to_owned()));
         }
         // The first and the last key of each table.
         let mut ends: Vec<(&[u8], &[u8])> = Vec::new();
@@ -79,10 +79,10 @@ impl Txn {
         {
             return Ok(false);
         }
-        ends.iter().for_each(|(first, last)| self.shut_tables.note_load(first, last));
+        ends.iter().for_each(|(first, last)| self.exclusive_locks.note_load(first, last));
         let tables = ends.iter().map(|(first, _)| Bytes::copy_from_slice(table_part(first))).collect();
         let answer = tokio::spawn(carry_out(self.client.clone(), self.id, std::mem::take(new).into_bytes()));
-        self.claim = Some(Claim { tables, unknown: Vec::new(), answer });
+        self.pipelined = Some(PipelinedInsert { tables, unknown: Vec::new(), answer });
         Ok(true)
     }
 

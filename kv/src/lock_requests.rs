@@ -97,7 +97,7 @@ fn parts_of(txn: &mut Txn, batches: &[LockBatch<'_>]) -> Vec<Part> {
     for (batch, LockBatch { keys, answers, .. }) in batches.iter().enumerate() {
         let missing = keys.iter().enumerate().filter(|(at, _)| answers[*at].is_none());
         for (route, positions) in group_by_route(&txn.client, missing) {
-            txn.holdings.note(&txn.client, txn.id, route.node);
+            txn.lock_spans.note(&txn.client, txn.id, route.node);
             if positions.len() <= LOCK_KEYS_MAX {
                 parts.push(Part { batch, route, positions });
                 continue;

@@ -42,19 +42,24 @@ impl TableLock {
 impl Txn {
     /// Waits for every writer of a table and keeps new ones out, on each shard of its spans.
     #[boxed::future]
-    pub async fn shut_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
-        let is_shut = self.shut_tables.covers(spans);
-        if wait == WaitPolicy::Block && !is_shut && !self.is_in_one_place(spans) {
-            // Not even for a moment is one place shut first: a writer that commits an index entry there would fail.
+    pub async fn lock_table_exclusively(
+        &mut self,
+        spans: &[kv::Span],
+        wait: WaitPolicy,
+        timeout_ms: u32,
+    ) -> Result<()> {
+        let is_exclusive = self.exclusive_locks.covers(spans);
+        if wait == WaitPolicy::Block && !is_exclusive && !self.is_in_one_place(spans) {
+            // Not even for a moment is one place locked exclusively first: a writer that commits an index entry there would fail.
             for step in [TableStep::Close, TableStep::Empty] {
-                self.lock_spans(spans, TableLock::new(step, wait, timeout_ms)).await?;
+                self.lock_table_spans(spans, TableLock::new(step, wait, timeout_ms)).await?;
             }
         }
-        if !is_shut {
+        if !is_exclusive {
             spans.iter().for_each(|span| self.log_table(&span.start, TableMode::Exclusive));
-            self.shut_tables.request(spans);
+            self.exclusive_locks.request(spans);
         }
-        self.lock_spans(spans, TableLock::new(TableStep::Shut, wait, timeout_ms)).await?;
+        self.lock_table_spans(spans, TableLock::new(TableStep::Exclusive, wait, timeout_ms)).await?;
         self.note_table_grant(spans).await
     }
 
@@ -62,18 +67,18 @@ impl Txn {
     #[boxed::future]
     pub async fn freeze_table(&mut self, spans: &[kv::Span], wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
         if self.client.cluster_version() < ClusterVersion::OBJECT_LOCKS {
-            return self.shut_table(spans, wait, timeout_ms).await;
+            return self.lock_table_exclusively(spans, wait, timeout_ms).await;
         }
         if wait != WaitPolicy::Block || self.is_in_one_place(spans) {
-            self.lock_spans(spans, TableLock::new(TableStep::Freeze, wait, timeout_ms)).await?;
+            self.lock_table_spans(spans, TableLock::new(TableStep::Freeze, wait, timeout_ms)).await?;
         } else if !self.try_freeze(spans).await? {
-            // To wait for a writer at one place while another is frozen could deadlock, which shutting avoids.
-            self.shut_table(spans, wait, timeout_ms).await?;
+            // To wait for a writer at one place while another is frozen could deadlock, which the exclusive lock's steps avoid.
+            self.lock_table_exclusively(spans, wait, timeout_ms).await?;
         }
         self.note_table_grant(spans).await
     }
 
-    /// Keeps a table from being shut. Whoever shuts it locks all of its spans, so any one will do.
+    /// Takes the shared lock on a table. An exclusive lock covers all of its spans, so any one will do.
     #[boxed::future]
     pub async fn share_table(&mut self, span: kv::Span, wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
         if proto::table_id(&span.start).is_some_and(|table| self.tables.is_writing(table)) {
@@ -81,7 +86,7 @@ impl Txn {
         }
         let (spans, beginning) = ([span], self.beginning());
         let (locked, beginning) =
-            tokio::join!(self.lock_spans(&spans, TableLock { step: None, wait, timeout_ms }), beginning);
+            tokio::join!(self.lock_table_spans(&spans, TableLock { step: None, wait, timeout_ms }), beginning);
         self.begin_at(beginning?);
         locked
     }
@@ -89,7 +94,7 @@ impl Txn {
     /// Freezes a table everywhere without waiting, or else nowhere.
     async fn try_freeze(&mut self, spans: &[kv::Span]) -> Result<bool> {
         let prior = self.prior_tables(spans.iter().map(|span| &span.start), TableMode::Frozen);
-        match self.lock_spans(spans, TableLock::new(TableStep::Freeze, WaitPolicy::Nowait, 0)).await {
+        match self.lock_table_spans(spans, TableLock::new(TableStep::Freeze, WaitPolicy::Nowait, 0)).await {
             Err(Error::LockNotAvailable { .. }) => {
                 self.restore_locks(prior).await;
                 Ok(false)
@@ -99,11 +104,11 @@ impl Txn {
     }
 
     async fn note_table_grant(&mut self, spans: &[kv::Span]) -> Result<()> {
-        if !self.shut_tables.covers(spans) {
+        if !self.exclusive_locks.covers(spans) {
             let at = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
             // The commit lands above every write that the lock has waited for.
             self.begin_at(at.timestamp());
-            self.shut_tables.grant(spans, at);
+            self.exclusive_locks.grant(spans, at);
         }
         Ok(())
     }
@@ -114,7 +119,7 @@ impl Txn {
 
     /// Asks all shards at once without waiting, and then waits at those that have refused, one after the other.
     #[boxed::future]
-    async fn lock_spans(&mut self, spans: &[kv::Span], lock: TableLock) -> Result<()> {
+    async fn lock_table_spans(&mut self, spans: &[kv::Span], lock: TableLock) -> Result<()> {
         Prefetch::of(self).end().await;
         spans.iter().for_each(|span| self.log_table(&span.start, lock.mode()));
         if lock.wait != WaitPolicy::Block {
@@ -124,7 +129,7 @@ impl Txn {
         while !left.is_empty() {
             let parts: Vec<(Route, kv::Span)> =
                 left.drain(..).flat_map(|span| self.client.ranges().routes(&span)).collect();
-            parts.iter().for_each(|(route, _)| self.holdings.note(&self.client, self.id, route.node));
+            parts.iter().for_each(|(route, _)| self.lock_spans.note(&self.client, self.id, route.node));
             let waits_later = parts.len() > 1 && lock.wait == WaitPolicy::Block;
             let first = if waits_later { TableLock { wait: WaitPolicy::Nowait, ..lock } } else { lock };
             let requests =

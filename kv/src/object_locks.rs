@@ -117,7 +117,7 @@ impl Txn {
         let strong: Vec<kv::HeldLock> = missing.iter().filter(is_strong).map(wire).collect();
         if let Some(first) = strong.first() {
             // From here on, nodes that ask are told that it runs.
-            self.holdings.note(&client, id, client.ranges().route(&first.key).node);
+            self.lock_spans.note(&client, id, client.ranges().route(&first.key).node);
             self.objects.has_closed = true;
             client.close_fast_paths(strong).await?;
         }
@@ -126,7 +126,7 @@ impl Txn {
         }
         let (locks, beside) = (missing.iter().map(wire).collect(), self.beside.load(Ordering::Relaxed));
         let request = kv::LockObjects { locks, wait: wait.into(), timeout_ms, beside };
-        client.lock_objects(id, request, |node| self.holdings.note(&client, id, node)).await?;
+        client.lock_objects(id, request, |node| self.lock_spans.note(&client, id, node)).await?;
         missing.into_iter().for_each(|(object, modes)| self.objects.add(object, modes));
         Ok(true)
     }

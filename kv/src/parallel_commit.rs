@@ -19,7 +19,7 @@
 //! transaction whatever the check says.
 //!
 //! Not so committed, because more has to happen between prepare and commit: transactions with ranges to validate,
-//! fences or tables to shut; and those with intents from before their commit, whose timestamp readers may have pushed.
+//! fences or exclusive table locks; and those with intents from before their commit, whose timestamp readers may have pushed.
 
 use std::time::Duration;
 
@@ -125,19 +125,19 @@ impl TwoPhase {
             // Left to whoever meets it.
             None => {}
         }
-        self.take_holdings().release().await;
+        self.take_lock_spans().release().await;
     }
 
     /// The outcome is final, so the locks need not wait for the record.
     async fn release_and_resolve(&mut self, commit_ts: Timestamp, holding: watch::Sender<()>) {
-        let mut holdings = self.take_holdings();
+        let mut lock_spans = self.take_lock_spans();
         for write in &self.writes {
-            holdings.note(&self.client, self.id, self.client.ranges().route(&write.key).node);
+            lock_spans.note(&self.client, self.id, self.client.ranges().route(&write.key).node);
         }
         let (running, deferral) = (&self.client.inner.running, &self.client.inner.deferral);
         let is_deferred = deferral.defers(|| running.has_sibling(self.id));
         let release = async {
-            holdings.release_committed(commit_ts, is_deferred).await;
+            lock_spans.release_committed(commit_ts, is_deferred).await;
             drop(holding);
         };
         let urgency = if is_deferred { Urgency::Deferred } else { Urgency::Released };

@@ -5,8 +5,8 @@
 //! goes the usual way, which waits for others and finds out which row is in the way.
 //!
 //! # Invariants
-//! * The transaction has a record before the first claim sets out.
-//! * One claim at a time is under way, and it is settled before the transaction commits or rolls back.
+//! * The transaction has a record before the first pipelined insert sets out.
+//! * One pipelined insert at a time is under way, and it is settled before the transaction commits or rolls back.
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
@@ -35,16 +35,16 @@ pub struct NewKey {
     pub guarded: bool,
 }
 
-/// A claim under way.
-pub(crate) struct Claim {
+/// A pipelined insert under way.
+pub(crate) struct PipelinedInsert {
     pub(crate) tables: Vec<Bytes>,
-    /// Keys that are written another way if the claim cannot be.
+    /// Keys that are written another way if the pipelined insert cannot be.
     pub(crate) unknown: Vec<NewKey>,
     /// Once every shard has answered.
     pub(crate) answer: JoinHandle<Result<Settled>>,
 }
 
-/// What a claim, or a [load](Txn::load), came to.
+/// What a pipelined insert, or a [load](Txn::load), came to.
 #[derive(Default)]
 pub(crate) struct Settled {
     /// The keys that may stand although others were taken; `None` if everything was free.
@@ -58,10 +58,10 @@ pub(crate) struct Settled {
 impl Txn {
     /// Begins to write new keys. Answers false, and does nothing, if they have to be locked first: under a savepoint, to which
     /// intents cannot go back, in a transaction that is not [large](Self::is_large) yet, and if a key comes twice. Otherwise the
-    /// claim goes on beside the caller until it is [settled](Self::settle_claim).
-    pub async fn claim(&mut self, new: Vec<NewKey>) -> Result<bool> {
-        if !self.settle_claim().await? {
-            return Err(Error::Internal("a claim was not settled by who made it".to_owned()));
+    /// insert goes on beside the caller until it is [settled](Self::settle_pipelined).
+    pub async fn pipeline_insert(&mut self, new: Vec<NewKey>) -> Result<bool> {
+        if !self.settle_pipelined().await? {
+            return Err(Error::Internal("a pipelined insert was not settled by its statement".to_owned()));
         }
         new.iter().try_for_each(|new| crate::row_size::check(new.key.len() + new.value.len()))?;
         let mut writes: Vec<kv::Write> = new.into_iter().map(write).collect();
@@ -77,18 +77,18 @@ impl Txn {
         let mut tables: Vec<Bytes> = writes.iter().map(|write| proto::table_prefix(&write.key)).collect();
         tables.dedup();
         let requests = self.requests(writes);
-        requests.iter().for_each(|request| self.holdings.note(&self.client, self.id, request.route.node));
+        requests.iter().for_each(|request| self.lock_spans.note(&self.client, self.id, request.route.node));
         let answer = tokio::spawn(carry_out(self.intent_sender(primary), requests));
-        let earlier = self.claim.replace(Claim { tables, unknown: Vec::new(), answer });
-        assert!(earlier.is_none(), "one claim at a time is under way");
+        let earlier = self.pipelined.replace(PipelinedInsert { tables, unknown: Vec::new(), answer });
+        assert!(earlier.is_none(), "one pipelined insert at a time is under way");
         Ok(true)
     }
 
     /// Writes keys that nobody else can know yet, as those of an index that is being made. In a large transaction that goes on
-    /// beside the caller, who [settles](Self::settle_claim) the last of it before the keys are read.
+    /// beside the caller, who [settles](Self::settle_pipelined) the last of it before the keys are read.
     pub async fn put_unknown(&mut self, new: Vec<NewKey>) -> Result<()> {
-        if self.is_large() && self.claim(new.clone()).await? {
-            self.claim.iter_mut().for_each(|claim| claim.unknown.clone_from(&new));
+        if self.is_large() && self.pipeline_insert(new.clone()).await? {
+            self.pipelined.iter_mut().for_each(|pipelined| pipelined.unknown.clone_from(&new));
             return Ok(());
         }
         self.put_all(new).await
@@ -99,10 +99,10 @@ impl Txn {
         self.relieve().await
     }
 
-    /// Waits for the claim that is under way, if there is one. Answers false if a key was not free: nothing of the claim is
+    /// Waits for the pipelined insert that is under way, if there is one. Answers false if a key was not free: nothing of it is
     /// left then.
-    pub async fn settle_claim(&mut self) -> Result<bool> {
-        let Some(Claim { tables, unknown, answer }) = self.claim.take() else { return Ok(true) };
+    pub async fn settle_pipelined(&mut self) -> Result<bool> {
+        let Some(PipelinedInsert { tables, unknown, answer }) = self.pipelined.take() else { return Ok(true) };
         let settled = answer.await.map_err(|error| Error::Internal(error.to_string()))??;
         tables.iter().for_each(|table| self.guard(table, proto::TableMode::Writing));
         let Settled { standing, is_load, loaded_at } = settled;
@@ -126,11 +126,11 @@ impl Txn {
     }
 }
 
-impl Claim {
+impl PipelinedInsert {
     /// Waits until nothing of it is on its way any more, for a transaction that is given up.
     pub(crate) async fn end(self) {
         if let Ok(Err(error)) = self.answer.await {
-            tracing::debug!(%error, "a claim of a transaction that is rolled back has failed");
+            tracing::debug!(%error, "a pipelined insert of a transaction that is rolled back has failed");
         }
     }
 }
@@ -141,14 +141,14 @@ fn write(new: NewKey) -> kv::Write {
 }
 
 impl IntentSender {
-    async fn claim(&self, request: IntentRequest) -> (IntentRequest, Result<Routed<response::Body>>) {
+    async fn send_new(&self, request: IntentRequest) -> (IntentRequest, Result<Routed<response::Body>>) {
         let answer = self.send(&request, true).await;
         (request, answer)
     }
 }
 
 async fn carry_out(sender: IntentSender, requests: Vec<IntentRequest>) -> Result<Settled> {
-    let sending = requests.into_iter().map(|request| sender.claim(request));
+    let sending = requests.into_iter().map(|request| sender.send_new(request));
     let answers: Vec<_> = stream::iter(sending).buffer_unordered(REQUESTS_MAX).collect().await;
     let (mut standing, mut whole) = (Vec::new(), true);
     for (request, answer) in answers {

@@ -79,8 +79,8 @@ impl Txn {
     }
 
     async fn write_everything(&mut self, place: Bytes) -> Result<()> {
-        if !self.settle_claim().await? {
-            return Err(Error::Internal("a claim was not settled by who made it".to_owned()));
+        if !self.settle_pipelined().await? {
+            return Err(Error::Internal("a pipelined insert was not settled by its statement".to_owned()));
         }
         self.buffer.release_all();
         crate::journal::reserve_if_long(self).await?;
@@ -156,11 +156,11 @@ impl Preparation {
     /// Rolls the transaction back. Answers whether that is sure.
     #[boxed::future]
     pub async fn give_up(self) -> bool {
-        let Self { task: TwoPhase { client, id, primary, holdings, .. }, prepared } = self;
+        let Self { task: TwoPhase { client, id, primary, lock_spans, .. }, prepared } = self;
         let decided = record_abort(&client, id, &primary, prepared.spans.clone()).await;
         if let Some(outcome) = decided {
             resolve_spans(&client, id, outcome, prepared.spans, &primary).await;
-            holdings.release().await;
+            lock_spans.release().await;
         }
         decided == Some(None)
     }

@@ -115,7 +115,7 @@ impl Txn {
                 continue;
             }
             let nodes =
-                if is_in_table(&key) { vec![self.client.ranges().route(&key).node] } else { self.holdings.known() };
+                if is_in_table(&key) { vec![self.client.ranges().route(&key).node] } else { self.lock_spans.known() };
             for node in nodes {
                 requests.entry((node, prior.map(HeldMode::code))).or_default().push(key.clone());
             }
@@ -138,7 +138,7 @@ impl Txn {
             self.tables.restore(key, if let Some(HeldMode::Table(mode)) = prior { Some(mode) } else { None });
             let kept = self.tables.strongest(table);
             if kept < Some(TableMode::Frozen) {
-                self.shut_tables.release(table);
+                self.exclusive_locks.release(table);
             }
             let least = |guard: &kv::Guard| if guard.only_locks { TableMode::Locking } else { TableMode::Writing };
             self.guards.retain(|guard| guard.table != table || kept >= Some(least(guard)));

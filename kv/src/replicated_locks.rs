@@ -28,7 +28,7 @@ impl Txn {
                 self.locks.remove(key);
             }
         }
-        let mut nodes = self.holdings.known();
+        let mut nodes = self.lock_spans.known();
         // A lock that was granted may have an answer that was lost.
         let routes = group_by_route(&self.client, keys.iter().enumerate());
         nodes.extend(routes.iter().map(|(route, _)| route.node));
@@ -48,7 +48,7 @@ impl Txn {
     #[boxed::future]
     pub async fn inherit(&mut self, from: TxnId, keys: &[Bytes], mode: LockMode) -> Result<()> {
         for (route, positions) in group_by_route(&self.client, keys.iter().enumerate()) {
-            self.holdings.note(&self.client, self.id, route.node);
+            self.lock_spans.note(&self.client, self.id, route.node);
             let header = kv::Header { txn: from.0, ..kv::Header::default() };
             let keys = positions.into_iter().map(|at| keys[at].clone()).collect();
             let release = kv::ReleaseLocks { keys, new_owner: self.id.0, ..kv::ReleaseLocks::default() };

@@ -112,9 +112,9 @@ pub(crate) struct TwoPhase {
     pub(crate) snapshot: Timestamp,
     pub(crate) fences: Vec<kv::Fence>,
     pub(crate) guards: Vec<kv::Guard>,
-    pub(crate) shut_tables: ExclusiveLocks,
+    pub(crate) exclusive_locks: ExclusiveLocks,
     pub(crate) flushed: Option<Flushed>,
-    pub(crate) holdings: LockSpans,
+    pub(crate) lock_spans: LockSpans,
     /// Set if it commits in one round.
     pub(crate) staged: Option<Staged>,
     pub(crate) floor: Option<Floor>,
@@ -127,14 +127,14 @@ impl TwoPhase {
             return self.run_staged(answer, holding).await;
         }
         self.run_recorded(answer).await;
-        self.take_holdings().release().await;
+        self.take_lock_spans().release().await;
     }
 
     /// Locks that were lost with their leaders have been taken again at the next ones.
-    pub(crate) fn take_holdings(&mut self) -> LockSpans {
-        let (mut holdings, map) = (std::mem::take(&mut self.holdings), self.client.ranges());
-        self.locked.iter().for_each(|locked| holdings.note(&self.client, self.id, map.route(&locked.key).node));
-        holdings
+    pub(crate) fn take_lock_spans(&mut self) -> LockSpans {
+        let (mut lock_spans, map) = (std::mem::take(&mut self.lock_spans), self.client.ranges());
+        self.locked.iter().for_each(|locked| lock_spans.note(&self.client, self.id, map.route(&locked.key).node));
+        lock_spans
     }
 
     async fn run_recorded(&self, answer: Outcome) {
@@ -165,7 +165,7 @@ impl TwoPhase {
 
     /// `sent` tells whether an attempt may have been carried out that had no answer.
     async fn decide(&self, sent: &mut bool) -> Result<Timestamp> {
-        let (prepared, fenced) = tokio::join!(self.prepare(), self.fence_shut_tables());
+        let (prepared, fenced) = tokio::join!(self.prepare(), self.fence_locked_tables());
         let prepared = fenced.and(prepared)?.highest;
         pause::task("two-phase commit: after the intents").await;
         for attempt in 0..DECIDE_ATTEMPTS_MAX {
@@ -271,8 +271,8 @@ impl TwoPhase {
     }
 
     /// Brings the fences to shards of the tables where nothing is written.
-    async fn fence_shut_tables(&self) -> Result<()> {
-        let mut left: Vec<kv::Span> = self.shut_tables.spans().cloned().collect();
+    async fn fence_locked_tables(&self) -> Result<()> {
+        let mut left: Vec<kv::Span> = self.exclusive_locks.spans().cloned().collect();
         let mut attempts = Attempts::default();
         while !left.is_empty() {
             let parts: Vec<(Route, kv::Span)> =

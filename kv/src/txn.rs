@@ -20,7 +20,7 @@ use crate::{
     lock_spans::LockSpans,
     locks::Grant,
     object_locks::ObjectLocks,
-    pipelined_inserts::Claim,
+    pipelined_inserts::PipelinedInsert,
     prefetch::Prefetched,
     reads::{ReadSet, point_span},
     table_locks::TableLocks,
@@ -80,7 +80,7 @@ pub struct Txn {
     /// What was locked how before each request since the oldest open savepoint.
     pub(crate) lock_log: PriorLocks,
     pub(crate) objects: ObjectLocks,
-    pub(crate) holdings: LockSpans,
+    pub(crate) lock_spans: LockSpans,
     pub(crate) reads: ReadSet,
     pub(crate) flushed: Option<Flushed>,
     /// Buffer size from which writes are flushed.
@@ -88,14 +88,14 @@ pub struct Txn {
     /// Bytes of the largest write since the last [`relieve`](Self::relieve), which refuses one that is too large.
     pub(crate) largest_write: usize,
     /// New keys on their way to their shards.
-    pub(crate) claim: Option<Claim>,
+    pub(crate) pipelined: Option<PipelinedInsert>,
     pub(crate) split: Option<Box<crate::PendingSplit>>,
     pub(crate) fences: Vec<kv::Fence>,
     /// Catalog versions known when tables were first locked.
     pub(crate) guards: Vec<kv::Guard>,
     pub(crate) tables: TableLocks,
     /// Spans of tables that others are kept from.
-    pub(crate) shut_tables: ExclusiveLocks,
+    pub(crate) exclusive_locks: ExclusiveLocks,
     /// The id of another transaction of the session, which stands still while this one waits.
     pub(crate) beside: Arc<AtomicU64>,
     /// Set by commit and rollback.
@@ -120,17 +120,17 @@ impl Txn {
             prefetched: Prefetched::default(),
             lock_log: PriorLocks::default(),
             objects: ObjectLocks::default(),
-            holdings: LockSpans::default(),
+            lock_spans: LockSpans::default(),
             reads: ReadSet::default(),
             flushed: None,
             flush_bytes: FLUSH_BYTES,
             largest_write: 0,
-            claim: None,
+            pipelined: None,
             split: None,
             fences: Vec::new(),
             guards: Vec::new(),
             tables: TableLocks::default(),
-            shut_tables: ExclusiveLocks::default(),
+            exclusive_locks: ExclusiveLocks::default(),
             beside: Arc::default(),
             finished: false,
         }
@@ -192,7 +192,7 @@ impl Txn {
     /// Whether a statement that reads one key may see its [newest version](Self::get_latest): every statement has a snapshot of
     /// its own, and the running one has none yet. What is read under a table lock must raise the timestamp cache, which takes one.
     pub fn sees_newest(&self) -> bool {
-        self.options.isolation == Isolation::ReadCommitted && self.snapshot.is_none() && self.shut_tables.is_empty()
+        self.options.isolation == Isolation::ReadCommitted && self.snapshot.is_none() && self.exclusive_locks.is_empty()
     }
 
     /// Sets the running statement's snapshot aside for statements that run in the middle of it.
@@ -336,8 +336,8 @@ impl Txn {
 
     /// Asks that writers that heard of no catalog as new as this be refused at the tables that this transaction keeps
     /// others from: their lock may have been lost with its leader, and the table looks otherwise now.
-    pub fn fence_shut_tables(&mut self, version: CatalogVersion) {
-        let tables: BTreeSet<u32> = self.shut_tables.spans().filter_map(|span| table_id(&span.start)).collect();
+    pub fn fence_locked_tables(&mut self, version: CatalogVersion) {
+        let tables: BTreeSet<u32> = self.exclusive_locks.spans().filter_map(|span| table_id(&span.start)).collect();
         self.fences = tables.into_iter().map(|table| kv::Fence { table, version: version.0 }).collect();
         // Its own fences are no news to it.
         let fences = &self.fences;

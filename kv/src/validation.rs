@@ -23,7 +23,7 @@ enum Check {
     /// Nothing in the span has changed since the snapshot.
     Read(kv::Span),
     /// Everybody else is kept from the table, and nobody has written a row of it after this grant.
-    Shut(kv::Span, Option<Timestamp>),
+    TableLock(kv::Span, Option<Timestamp>),
     /// The key has not changed since it was locked.
     Locked(kv::LockedKey),
 }
@@ -34,8 +34,8 @@ impl Check {
         let map = client.ranges();
         match self {
             Self::Read(span) => map.routes(&span).into_iter().map(|(route, part)| (route, Self::Read(part))).collect(),
-            Self::Shut(span, at) => {
-                map.routes(&span).into_iter().map(|(route, part)| (route, Self::Shut(part, at))).collect()
+            Self::TableLock(span, at) => {
+                map.routes(&span).into_iter().map(|(route, part)| (route, Self::TableLock(part, at))).collect()
             }
             Self::Locked(locked) => vec![(map.route(&locked.key).clone(), Self::Locked(locked))],
         }
@@ -44,7 +44,7 @@ impl Check {
     /// What its spans are compared with in place of the snapshot. All checks of a request have the same.
     fn granted_at(&self) -> Option<Timestamp> {
         match self {
-            Self::Shut(_, at) => *at,
+            Self::TableLock(_, at) => *at,
             Self::Read(_) | Self::Locked(_) => None,
         }
     }
@@ -63,7 +63,7 @@ impl TwoPhase {
     /// Checks what was read and locked, and that tables that others are kept from still are.
     pub(crate) async fn validate(&self, commit_ts: Timestamp) -> Result<()> {
         let reads = self.read_spans.iter().cloned().map(Check::Read);
-        let tables = self.shut_tables.to_validate().map(|(span, at)| Check::Shut(span, at));
+        let tables = self.exclusive_locks.to_validate().map(|(span, at)| Check::TableLock(span, at));
         let mut left: Vec<Check> = reads.chain(tables).collect();
         if !are_safe(&self.client, &self.locked) {
             left.extend(self.locked.iter().cloned().map(Check::Locked));
@@ -103,8 +103,8 @@ impl TwoPhase {
         for check in checks {
             match check {
                 Check::Read(span) => validate.spans.push(span.clone()),
-                Check::Shut(span, at) => {
-                    validate.shut_tables.push(proto::table_prefix(&span.start));
+                Check::TableLock(span, at) => {
+                    validate.locked_tables.push(proto::table_prefix(&span.start));
                     validate.spans.extend(rows_within(span).filter(|_| at.is_some()));
                 }
                 Check::Locked(locked) => validate.locked.push(locked.clone()),

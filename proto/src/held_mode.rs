@@ -106,7 +106,7 @@ impl From<TableStep> for TableMode {
         match step {
             TableStep::Close => Self::Closing,
             TableStep::Freeze => Self::Frozen,
-            TableStep::Empty | TableStep::Shut => Self::Exclusive,
+            TableStep::Empty | TableStep::Exclusive => Self::Exclusive,
         }
     }
 }

@@ -108,9 +108,9 @@ impl Replica {
             if checked.version == LOCKED_ELSEWHERE && has_frozen() {
                 continue;
             }
-            // Who shuts a table out waits for every writer whose lock is known: this one's is not.
+            // An exclusive table lock waits for every writer whose lock is known: this one's is not.
             let table = Some((table_part(checked.key), checked.mode));
-            if open != table && self.shared.locks.is_shut(txn, checked.key, checked.least()) {
+            if open != table && self.shared.locks.is_table_locked_against(txn, checked.key, checked.least()) {
                 return Err(conflict(checked.key, "write"));
             }
             open = table;
@@ -237,7 +237,7 @@ impl Replica {
         }
         let txn = TxnId(header.txn);
         if let Some(table) =
-            validate.shut_tables.iter().find(|table| !self.shared.locks.holds(txn, table, TableMode::Frozen))
+            validate.locked_tables.iter().find(|table| !self.shared.locks.holds(txn, table, TableMode::Frozen))
         {
             return Err(conflict(table, "write"));
         }
@@ -246,7 +246,7 @@ impl Replica {
         if !validate.spans.is_empty() {
             self.shared.latches.raise_timestamp_cache(Timestamp(validate.commit_ts));
             let since = Timestamp(validate.snapshot_ts);
-            if validate.shut_tables.is_empty() {
+            if validate.locked_tables.is_empty() {
                 self.check_spans(txn, &validate.spans, since).await?;
             } else {
                 self.check_table(txn, &validate.spans, since).await?;

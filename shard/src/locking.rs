@@ -101,7 +101,7 @@ impl Replica {
 
     /// Locks the keys of new rows for which nobody has asked before, but for those that another key's lock protects. They must be
     /// free: nobody else has locked or written them, and they have no value.
-    pub(crate) async fn claim(&self, txn: TxnId, writes: &[kv::Write]) -> Result<Lent, Failure> {
+    pub(crate) async fn lock_free_keys(&self, txn: TxnId, writes: &[kv::Write]) -> Result<Lent, Failure> {
         let own = writes.iter().filter(|write| write.locked_version != LOCKED_ELSEWHERE);
         let keys = own.map(|write| write.key.clone()).collect();
         let lent = Lent::take(&self.shared.locks, txn, keys);

@@ -192,7 +192,7 @@ impl Replica {
         let at = self.check(header, intents.writes.iter().map(|write| &write.key))?;
         let is_primary = self.check(header, std::iter::once(&intents.primary)).is_ok();
         let txn = TxnId(header.txn);
-        let lent = if intents.claim { Some(self.claim(txn, &intents.writes).await?) } else { None };
+        let lent = if intents.must_be_free { Some(self.lock_free_keys(txn, &intents.writes).await?) } else { None };
         let prepare = kv::Prepare {
             writes: intents.writes,
             primary: intents.primary,

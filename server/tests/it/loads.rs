@@ -19,7 +19,7 @@ fn begin(client: &Client) -> Txn {
 async fn load(txn: &mut Txn, names: &[&str], guarded: bool) -> bool {
     let new = |name: &&str| NewKey { key: key(name), value: Bytes::from_static(b"loaded"), guarded };
     let mut new: Vec<NewKey> = names.iter().map(new).collect();
-    txn.load(&mut new).await.expect("it sets out") && txn.settle_claim().await.expect("every shard answers")
+    txn.load(&mut new).await.expect("it sets out") && txn.settle_pipelined().await.expect("every shard answers")
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,7 +29,7 @@ impl Lock {
     async fn take(self, txn: &mut Txn) {
         let spans = [Span { start: TABLE, end: proto::after_prefix(&TABLE) }];
         match self {
-            Self::Exclusive => txn.shut_table(&spans, WaitPolicy::Block, 0).await,
+            Self::Exclusive => txn.lock_table_exclusively(&spans, WaitPolicy::Block, 0).await,
             Self::Share => txn.freeze_table(&spans, WaitPolicy::Block, 0).await,
         }
         .expect("the table is locked");
@@ -88,9 +88,9 @@ async fn a_gap_in_which_no_row_was_written_does_no_harm() {
     }
 }
 
-/// The writer's commit would take a part that is shut for a sign that its own lock was lost.
+/// The writer's commit would take a part that is locked exclusively for a sign that its own lock was lost.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_part_of_a_table_is_shut_while_a_writer_is_in_another() {
+async fn no_part_of_a_table_is_locked_exclusively_while_a_writer_is_in_another() {
     let fixture = Fixture::new().await;
     fixture.client().split_at(&[ENTRY]).await.expect("a split");
     let steps = Arc::new(Mutex::new(Vec::new()));
@@ -105,9 +105,9 @@ async fn no_part_of_a_table_is_shut_while_a_writer_is_in_another() {
     let writer = writing(fixture.client(), ROW, Some("pending")).await;
     let mut migration = ruled.client.begin(TxnOptions::default());
     let spans = [Span { start: TABLE, end: proto::after_prefix(&TABLE) }];
-    migration.shut_table(&spans, WaitPolicy::Block, 1).await.expect_err("the writer is still there");
+    migration.lock_table_exclusively(&spans, WaitPolicy::Block, 1).await.expect_err("the writer is still there");
     let steps = steps.lock().expect("no test panics here").clone();
-    assert!(steps.contains(&TableStep::Empty) && !steps.contains(&TableStep::Shut), "{steps:?}");
+    assert!(steps.contains(&TableStep::Empty) && !steps.contains(&TableStep::Exclusive), "{steps:?}");
     writer.commit().await.expect("the writer is not harmed");
 }
 
@@ -132,7 +132,7 @@ async fn rows_that_the_transaction_has_loaded_do_not_count() {
     let mut migration = writing(fixture.client(), ELSEWHERE, Some("its descriptor")).await;
     Lock::Exclusive.take(&mut migration).await;
     let mut rows = [NewKey { key: ROW, value: "loaded".into(), guarded: false }];
-    assert!(migration.load(&mut rows).await.expect("a load") && migration.settle_claim().await.expect("its end"));
+    assert!(migration.load(&mut rows).await.expect("a load") && migration.settle_pipelined().await.expect("its end"));
     migration.commit().await.expect("nobody else has written");
 }
 
@@ -140,8 +140,8 @@ async fn rows_that_the_transaction_has_loaded_do_not_count() {
 async fn fence(client: &Client, table: Bytes) {
     let mut migration = writing(client, ELSEWHERE, Some("its descriptor")).await;
     let spans = [Span { end: proto::after_prefix(&table), start: table }];
-    migration.shut_table(&spans, WaitPolicy::Block, 0).await.expect("the table is locked");
-    migration.fence_shut_tables(client.meta().bump_catalog().await.expect("a version"));
+    migration.lock_table_exclusively(&spans, WaitPolicy::Block, 0).await.expect("the table is locked");
+    migration.fence_locked_tables(client.meta().bump_catalog().await.expect("a version"));
     migration.commit().await.expect("the fence stands");
 }
 

@@ -32,8 +32,9 @@ fn new(names: &[&str]) -> Vec<NewKey> {
     names.iter().map(new).collect()
 }
 
-async fn claim(txn: &mut Txn, names: &[&str]) -> bool {
-    txn.claim(new(names)).await.expect("it sets out") && txn.settle_claim().await.expect("every shard answers")
+async fn insert(txn: &mut Txn, names: &[&str]) -> bool {
+    txn.pipeline_insert(new(names)).await.expect("it sets out")
+        && txn.settle_pipelined().await.expect("every shard answers")
 }
 
 async fn value(txn: &mut Txn, name: &str) -> Option<Bytes> {
@@ -44,7 +45,7 @@ async fn value(txn: &mut Txn, name: &str) -> Option<Bytes> {
 async fn free_keys_are_written_at_once() {
     let fixture = Fixture::sharded().await;
     let mut txn = large(fixture.client()).await;
-    assert!(claim(&mut txn, &NAMES).await);
+    assert!(insert(&mut txn, &NAMES).await);
     assert_eq!(value(&mut txn, "d").await.as_deref(), Some(&b"new"[..]));
     assert_eq!(fixture.client().read_latest(key("d")).await.expect("it reads"), None);
     txn.commit().await.expect("it commits");
@@ -54,20 +55,20 @@ async fn free_keys_are_written_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_left_of_a_claim_with_a_key_that_is_taken() {
+async fn nothing_is_left_of_an_insert_with_a_key_that_is_taken() {
     let fixture = Fixture::sharded().await;
     let client = fixture.client();
     let mut other = client.begin(TxnOptions::default());
     other.lock(&[key("d")], UPDATE).await.expect("free");
     let mut txn = large(client).await;
-    assert!(!claim(&mut txn, &NAMES).await, "somebody has locked one");
+    assert!(!insert(&mut txn, &NAMES).await, "somebody has locked one");
     assert_eq!(value(&mut txn, "h").await, None);
     other.put(key("d"), Bytes::from_static(b"other"));
     other.commit().await.expect("it commits");
-    assert!(!claim(&mut txn, &NAMES).await, "one has a value");
-    assert!(!claim(&mut txn, &["b", "b"]).await, "one comes twice");
-    assert!(claim(&mut txn, &["b"]).await);
-    assert!(!claim(&mut txn, &NAMES).await, "one was written before");
+    assert!(!insert(&mut txn, &NAMES).await, "one has a value");
+    assert!(!insert(&mut txn, &["b", "b"]).await, "one comes twice");
+    assert!(insert(&mut txn, &["b"]).await);
+    assert!(!insert(&mut txn, &NAMES).await, "one was written before");
     assert_eq!((value(&mut txn, "b").await, value(&mut txn, "h").await), (Some(Bytes::from_static(b"new")), None));
     txn.commit().await.expect("it commits");
     assert_eq!(all(client).await, pairs(&[("a", "large"), ("b", "new"), ("d", "other")]));
@@ -75,10 +76,10 @@ async fn nothing_is_left_of_a_claim_with_a_key_that_is_taken() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn others_wait_for_a_claimed_key() {
+async fn others_wait_for_an_inserted_key() {
     let fixture = Fixture::sharded().await;
     let mut txn = large(fixture.client()).await;
-    assert!(claim(&mut txn, &NAMES).await);
+    assert!(insert(&mut txn, &NAMES).await);
     let client = fixture.client().clone();
     let waiting = tokio::spawn(async move {
         let mut other = client.begin(TxnOptions::default());
@@ -94,11 +95,11 @@ async fn others_wait_for_a_claimed_key() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_claim_under_way_goes_with_its_transaction() {
+async fn an_insert_under_way_goes_with_its_transaction() {
     let fixture = Fixture::sharded().await;
     for is_dropped in [true, false] {
         let mut txn = large(fixture.client()).await;
-        assert!(txn.claim(new(&NAMES)).await.expect("it sets out"));
+        assert!(txn.pipeline_insert(new(&NAMES)).await.expect("it sets out"));
         if is_dropped {
             drop(txn);
         } else {
@@ -114,15 +115,15 @@ async fn under_a_savepoint_keys_are_locked_first() {
     let fixture = Fixture::sharded().await;
     let mut txn = large(fixture.client()).await;
     txn.savepoint();
-    assert!(!txn.claim(new(&NAMES)).await.expect("nothing is sent"));
+    assert!(!txn.pipeline_insert(new(&NAMES)).await.expect("nothing is sent"));
     txn.rollback().await;
     let mut small = fixture.client().begin(TxnOptions::default());
-    assert!(!small.claim(new(&NAMES)).await.expect("nothing is sent"), "it has no record yet");
+    assert!(!small.pipeline_insert(new(&NAMES)).await.expect("nothing is sent"), "it has no record yet");
     small.rollback().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_copy_of_a_claim_does_not_bring_back_what_was_taken_back() {
+async fn a_late_copy_of_an_insert_does_not_bring_back_what_was_taken_back() {
     let fixture = Fixture::sharded().await;
     let (txn, primary) = (7, key("d"));
     let begun = now(&fixture).await;
@@ -132,7 +133,7 @@ async fn a_late_copy_of_a_claim_does_not_bring_back_what_was_taken_back() {
             primary: primary.clone(),
             expires_ms: begun.millis() + 60_000,
             begun_ms: begun.millis(),
-            claim: batch == 1,
+            must_be_free: batch == 1,
             batch,
         };
         let answer = send(&fixture, txn, &primary, request::Body::WriteIntents(intents)).await;

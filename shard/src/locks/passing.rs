@@ -1,6 +1,6 @@
-//! Waits that end instead of a deadlock: those behind another request, and those for a table that somebody is shutting.
+//! Waits that end instead of a deadlock: those behind another request, and those for a table that somebody is locking exclusively.
 //!
-//! A table can be in many places, each with a lock of its own. Who shuts it (see `kv::TableStep`) waits for everybody who has
+//! A table can be in many places, each with a lock of its own. An exclusive locker (see `kv::TableStep`) waits for everybody who has
 //! locked rows anywhere. If one of these comes to a place that is closing and would wait there, a cycle of waits tells so: it may
 //! pass.
 
@@ -77,7 +77,7 @@ mod tests {
             let table = table.clone();
             async move { table.lock_row(TxnId(3), &key("tab2row3"), LockMode::Update, BLOCK).await }
         });
-        let shut = tokio::spawn({
+        let exclusive = tokio::spawn({
             let table = table.clone();
             async move { table.lock(TxnId(2), &key("tab1"), TableMode::Exclusive.into(), BLOCK).await }
         });
@@ -85,9 +85,9 @@ mod tests {
             tokio::task::yield_now().await;
         }
         table.lock_row(TxnId(1), &key("tab2row1"), LockMode::Update, BLOCK).await.expect("it is in the table already");
-        assert!(!stranger.is_finished() && !shut.is_finished());
+        assert!(!stranger.is_finished() && !exclusive.is_finished());
         table.release_all(TxnId(1));
-        shut.await.expect("no panic").expect("the table is empty");
+        exclusive.await.expect("no panic").expect("the table is empty");
         table.release_all(TxnId(2));
         stranger.await.expect("no panic").expect("the table is open again");
     }

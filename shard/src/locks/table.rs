@@ -223,7 +223,7 @@ impl LockTable {
         }
     }
 
-    /// Lets those pass again who are in a table that this transaction shuts.
+    /// Lets those pass again who are in a table that this transaction locks exclusively.
     pub(crate) fn reopen(&self, txn: TxnId, table: &Bytes) {
         self.state.lock().weaken(txn, table, TableMode::Closing.into());
     }
@@ -289,7 +289,7 @@ impl LockTable {
     }
 
     /// Whether another transaction keeps everybody from locking the rows of a key's table in this mode.
-    pub(crate) fn is_shut(&self, txn: TxnId, key: &[u8], wanted: LockMode) -> bool {
+    pub(crate) fn is_table_locked_against(&self, txn: TxnId, key: &[u8], wanted: LockMode) -> bool {
         let state = self.state.lock();
         let entry = state.keys.get(table_part(key));
         entry.is_some_and(|entry| {

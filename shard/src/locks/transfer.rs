@@ -53,7 +53,7 @@ impl LockTable {
 
 impl LockTable {
     /// Sees to it that a transaction has a share of a row's table. Answers the code of its lock on the row, or that of the share
-    /// where it has none: its intent keeps others out there. `None` if somebody shuts the table.
+    /// where it has none: its intent keeps others out there. `None` if somebody locks the table exclusively.
     pub(crate) fn secure(&self, txn: TxnId, key: &Bytes) -> Option<u32> {
         let held = self.mode_of(txn, key).unwrap_or(TableMode::Writing.into());
         let mode = if let Mode::Row(mode) = held { mode } else { LockMode::Update };

@@ -99,7 +99,7 @@ impl Store {
         // An older note has the same place. The version row's lock protects both.
         txn.put_guarded(key, note);
         txn.put(version_key(), encode_version(version.0));
-        txn.fence_shut_tables(version);
+        txn.fence_locked_tables(version);
         // Who hears of the version early looks at the version row for each statement until that has it.
         let (committed, ()) = tokio::join!(txn.commit(), self.client.announce_catalog());
         let committed = committed?;

@@ -279,7 +279,7 @@ impl<'a> Changes<'a> {
         let spans = self.lost.spans_to_lock(table);
         match self.allows_lockers {
             true => self.txn.kv.freeze_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?,
-            false => self.txn.kv.shut_table(&spans, wait, self.draft.actor.lock_timeout_ms).await?,
+            false => self.txn.kv.lock_table_exclusively(&spans, wait, self.draft.actor.lock_timeout_ms).await?,
         }
         Ok(())
     }

@@ -45,7 +45,7 @@ impl Changes<'_> {
         Ok(build)
     }
 
-    /// The table, which is shut now, with the index as its last one; `None` if there is nothing to do.
+    /// The table, which is locked now, with the index as its last one; `None` if there is nothing to do.
     async fn with_new_index(&mut self, definition: &CreateIndex) -> SqlResult<Option<(TableDescriptor, IndexId)>> {
         if let Some(found) = self.draft.find_relation(&definition.table)
             && !matches!(found, Found::Table(_))

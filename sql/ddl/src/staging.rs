@@ -60,7 +60,7 @@ impl Changes<'_> {
             return Ok(false);
         }
         let spans: Vec<_> = key::table_spans(old.storage_id, &old.sharding).into_iter().map(wire_span).collect();
-        self.txn.kv.shut_table(&spans, WaitPolicy::Nowait, 0).await?;
+        self.txn.kv.lock_table_exclusively(&spans, WaitPolicy::Nowait, 0).await?;
         if !is_empty(self.txn.kv, old).await? {
             return Ok(false);
         }

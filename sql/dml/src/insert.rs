@@ -26,10 +26,10 @@ use crate::{
 const BATCH_ROWS: usize = 4096;
 /// Bytes of their values after which fewer will do.
 const BATCH_BYTES: usize = 1 << 20;
-/// The same in a large transaction, where keys are [claimed](kv::Txn::claim). Two such batches are in memory, one under way and
+/// The same in a large transaction, where keys are [pipelined](kv::Txn::pipeline_insert). Two such batches are in memory, one under way and
 /// one that is being filled.
-const CLAIMED_ROWS: usize = 32 << 10;
-const CLAIMED_BYTES: usize = 4 << 20;
+const PIPELINED_ROWS: usize = 32 << 10;
+const PIPELINED_BYTES: usize = 4 << 20;
 /// Rows of one statement that wait for their parents, some MiB. Nearly all parents come before their children.
 const DEFERRED_MAX: usize = 16 << 10;
 
@@ -134,8 +134,8 @@ pub struct Inserter {
     /// Of their values.
     bytes: usize,
     seen: crate::conflict::Proposed,
-    /// Rows whose keys are being claimed.
-    claimed: Vec<(Arc<TablePlan>, Vec<NewRow>)>,
+    /// Rows whose keys are in flight.
+    pipelined: Vec<(Arc<TablePlan>, Vec<NewRow>)>,
     /// Rows were written without locks, and the next may come in larger batches.
     loads: bool,
     /// It writes nothing until it is [flushed](Self::flush).
@@ -155,7 +155,7 @@ impl Inserter {
     }
 
     pub fn new(plan: Arc<InsertPlan>) -> Self {
-        let (rows, lines, seen, claimed, loads, deferred, written) = Default::default();
+        let (rows, lines, seen, pipelined, loads, deferred, written) = Default::default();
         Self {
             plan,
             rows,
@@ -164,7 +164,7 @@ impl Inserter {
             holds: false,
             is_counted: false,
             seen,
-            claimed,
+            pipelined,
             loads,
             deferred,
             deferred_max: DEFERRED_MAX,
@@ -182,7 +182,7 @@ impl Inserter {
     }
 
     fn is_full(&self, is_large: bool) -> bool {
-        let (rows, bytes) = if is_large { (CLAIMED_ROWS, CLAIMED_BYTES) } else { (BATCH_ROWS, BATCH_BYTES) };
+        let (rows, bytes) = if is_large { (PIPELINED_ROWS, PIPELINED_BYTES) } else { (BATCH_ROWS, BATCH_BYTES) };
         self.rows.len() >= rows || self.bytes >= bytes
     }
 
@@ -295,14 +295,14 @@ impl Inserter {
         }
         // Rows that are compared with others are written one after the other.
         let compares = ready.iter().any(|(table, _)| table.writer.compares_rows());
-        let is_claimed = !compares && self.write_ahead(&ready, dml).await?;
+        let is_pipelined = !compares && self.write_ahead(&ready, dml).await?;
         let (ahead, mut answers) = (Lookahead::begin(dml.txn), Vec::new());
-        if !is_claimed && (ready.len() > 1 || ready.iter().any(|(table, _)| !table.outgoing.is_empty())) {
+        if !is_pipelined && (ready.len() > 1 || ready.iter().any(|(table, _)| !table.outgoing.is_empty())) {
             let tables: Vec<_> = ready.iter().map(|(table, rows)| (&**table, rows.as_slice())).collect();
             dml.prefetch_new(&tables).await?;
         }
         for (share, (table, rows)) in shares.iter().zip(&ready) {
-            if is_claimed {
+            if is_pipelined {
                 rows.iter().try_for_each(|new| table.writer.check_shown(&new.row, &dml.context()))?;
             } else {
                 table.writer.insert(rows, &mut dml.write_env()).await?;
@@ -324,22 +324,22 @@ impl Inserter {
         // They come as the rows came, whatever tables these went to.
         answers.sort_by_key(|(number, _)| *number);
         self.written.returned.extend(answers.into_iter().map(|(_, answer)| answer));
-        if is_claimed {
-            self.claimed = ready;
+        if is_pipelined {
+            self.pipelined = ready;
         }
         Ok(())
     }
 
     /// Begins to write many rows without locking them first: loads them where all of their tables are this transaction's own, and
-    /// claims their keys otherwise. Answers false where they have to be written the usual way.
+    /// pipelines their keys otherwise. Answers false where they have to be written the usual way.
     async fn write_ahead(&mut self, ready: &[(Arc<TablePlan>, Vec<NewRow>)], dml: &mut Dml<'_>) -> SqlResult<bool> {
         let count = ready.iter().map(|(_, rows)| rows.len()).sum::<usize>();
         let may_load = (self.loads || count >= LOADED_MIN)
             && dml.txn.may_load()
             && ready.iter().all(|(table, _)| dml.own_storage.has(table.table()));
         // An intent is written once more when it is resolved: what fits into one commit is better off in the buffer.
-        let may_claim = dml.txn.is_large();
-        if !may_load && !may_claim {
+        let may_pipeline = dml.txn.is_large();
+        if !may_load && !may_pipeline {
             return Ok(false);
         }
         let mut keys = Vec::new();
@@ -356,14 +356,14 @@ impl Inserter {
                 return Ok(true);
             }
         }
-        Ok(may_claim && Box::pin(dml.txn.claim(keys)).await?)
+        Ok(may_pipeline && Box::pin(dml.txn.pipeline_insert(keys)).await?)
     }
 
-    /// Waits for the keys that are being claimed. Where one was not free, the rows are inserted the usual way.
+    /// Waits for the keys that are in flight. Where one was not free, the rows are inserted the usual way.
     async fn settle(&mut self, dml: &mut Dml<'_>) -> SqlResult<()> {
-        let claimed = std::mem::take(&mut self.claimed);
-        if !dml.txn.settle_claim().await? {
-            for (table, rows) in claimed {
+        let pipelined = std::mem::take(&mut self.pipelined);
+        if !dml.txn.settle_pipelined().await? {
+            for (table, rows) in pipelined {
                 Box::pin(table.writer.insert(&rows, &mut dml.write_env())).await?;
             }
         }

@@ -146,7 +146,7 @@ impl<'a> Filling<'a> {
             blocking(|| self.sorted.add(last)).map_err(failed)?;
             self.write_sorted(own, txn).await?;
         }
-        txn.settle_claim().await?;
+        txn.settle_pipelined().await?;
         // The rest of the statement sees them.
         txn.start_statement();
         Ok(())
@@ -164,7 +164,7 @@ impl<'a> Filling<'a> {
                 put(&new, txn).await?;
             }
             if yields && self.sorted.bytes() > 0 {
-                if !txn.settle_claim().await? {
+                if !txn.settle_pipelined().await? {
                     return Err(SqlError::internal("new entries found their keys taken"));
                 }
                 self.pacer.pace(txn.client()).await;

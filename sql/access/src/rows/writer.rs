@@ -441,7 +441,7 @@ impl TableWriter {
         StoredRow::new(client, &new.key, row::encode_row(&self.table, &new.row, new.writer)?.into(), &[])
     }
 
-    /// Everything that new rows are stored as, for [`kv::Txn::claim`].
+    /// Everything that new rows are stored as, for [`kv::Txn::pipeline_insert`].
     pub fn new_keys(&self, rows: &[NewRow], client: &kv::Client) -> SqlResult<Vec<kv::NewKey>> {
         let mut keys = Vec::with_capacity(rows.len() * (1 + self.indexes.len()));
         for new in rows {

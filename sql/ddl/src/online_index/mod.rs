@@ -1,6 +1,6 @@
 //! CREATE INDEX CONCURRENTLY: an index that is built while others write its table.
 //!
-//! 1. One transaction enters the index as [building](catalog::IndexState::Building). It shuts the table for that moment: whoever
+//! 1. One transaction enters the index as [building](catalog::IndexState::Building). It locks the table for that moment: whoever
 //!    writes from then on keeps the entries of its rows.
 //! 2. Rows from before get theirs, some at a time and under their own locks ([`fill`]).
 //! 3. Another transaction says that the index is ready.
@@ -113,7 +113,7 @@ impl Build {
     }
 }
 
-/// Shutting a table without holding up its writers for long: they wait behind whoever waits for an open transaction. So the wait
+/// Locking a table exclusively without holding up its writers for long: they wait behind whoever waits for an open transaction. So the wait
 /// is given up and begun again, a little longer each time.
 #[derive(Debug)]
 pub struct Patience {

@@ -142,7 +142,7 @@ impl Loader<'_, '_> {
     }
 
     async fn settle(&mut self) -> SqlResult<()> {
-        let is_whole = self.changes.txn.kv.settle_claim().await?;
+        let is_whole = self.changes.txn.kv.settle_pipelined().await?;
         if is_whole { Ok(()) } else { Err(catalog_store::changed_concurrently()) }
     }
 }

@@ -144,7 +144,7 @@ impl Migration {
     async fn lock(self, txn: &mut Txn, table: Storage) -> kv::Result<()> {
         let spans = table.table_spans();
         if self.rewrites {
-            txn.shut_table(&spans, WaitPolicy::Block, LOCK.timeout_ms).await?;
+            txn.lock_table_exclusively(&spans, WaitPolicy::Block, LOCK.timeout_ms).await?;
         } else {
             txn.freeze_table(&spans, WaitPolicy::Block, LOCK.timeout_ms).await?;
         }
@@ -267,7 +267,7 @@ impl Migrations {
         let new = Descriptor { version: version.0, ..new };
         txn.put(Descriptor::key(), new.encode());
         replaced.into_iter().for_each(|storage| storage.give_up(txn));
-        txn.fence_shut_tables(version);
+        txn.fence_locked_tables(version);
         Ok(new)
     }
 

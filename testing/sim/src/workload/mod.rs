@@ -243,11 +243,11 @@ async fn write(txn: &mut Txn, row: Bytes, value: Bytes) -> kv::Result<()> {
     txn.relieve().await
 }
 
-/// Writes new rows as an INSERT does. `taken` is a row that exists: whoever claims it together with the others gets none.
+/// Writes new rows as an INSERT does. `taken` is a row that exists: whoever inserts it together with the others gets none.
 async fn insert(txn: &mut Txn, rows: &[(Bytes, Bytes)], taken: Option<Bytes>) -> kv::Result<()> {
     let new = |(key, value): &(Bytes, Bytes)| NewKey { key: key.clone(), value: value.clone(), guarded: false };
-    let claimed = rows.iter().map(new).chain(taken.map(|key| new(&(key, Bytes::new())))).collect();
-    if txn.is_large() && txn.claim(claimed).await? && txn.settle_claim().await? {
+    let keys = rows.iter().map(new).chain(taken.map(|key| new(&(key, Bytes::new())))).collect();
+    if txn.is_large() && txn.pipeline_insert(keys).await? && txn.settle_pipelined().await? {
         return Ok(());
     }
     for (row, value) in rows {
@@ -259,7 +259,7 @@ async fn insert(txn: &mut Txn, rows: &[(Bytes, Bytes)], taken: Option<Bytes>) ->
 
 /// Loads keys of storage that the transaction has made.
 async fn load(txn: &mut Txn, mut keys: Vec<NewKey>) -> kv::Result<()> {
-    let is_loaded = txn.load(&mut keys).await? && txn.settle_claim().await?;
+    let is_loaded = txn.load(&mut keys).await? && txn.settle_pipelined().await?;
     assert!(is_loaded, "the keys of new storage are free");
     Ok(())
 }

@@ -153,7 +153,7 @@ impl SessionState {
             let txn = &mut self.transaction().kv;
             match mode {
                 ObjectMode::Share | ObjectMode::ShareRowExclusive => txn.freeze_table(&spans, wait, timeout_ms).await?,
-                _ if mode > ObjectMode::Share => txn.shut_table(&spans, wait, timeout_ms).await?,
+                _ if mode > ObjectMode::Share => txn.lock_table_exclusively(&spans, wait, timeout_ms).await?,
                 _ if has_modes => return Ok(()),
                 _ => txn.share_table(wire_span(key::own_span(now.storage_id)), wait, timeout_ms).await?,
             }
