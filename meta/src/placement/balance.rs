@@ -170,9 +170,9 @@ fn excess_lowered((from, to): (f64, f64), moved: f64, mean: f64, tolerance: f64)
 
 /// The best exchange of a voter for one of these nodes, if any is worth it.
 fn best_exchange(board: &Board<'_>, group: &Group, targets: impl Iterator<Item = u64>) -> Option<BTreeSet<u64>> {
-    let (weight, home) = (Weight::of_replica(group), board.homes.get(group));
+    let (weight, affinity) = (Weight::of_replica(group), board.affinities.get(group));
     // A lead that has just made way for a move does not make way for another one.
-    let may_go = |from: &&u64| home != Some(**from) && (!group.leader_in_cooldown || group.leader != Some(**from));
+    let may_go = |from: &&u64| affinity != Some(**from) && (!group.leader_in_cooldown || group.leader != Some(**from));
     let mut best = None;
     for to in targets {
         let mut target = board.replicas(to);
@@ -253,7 +253,7 @@ pub(super) fn follow_use(board: &Board<'_>, group: &Group) -> Option<Action> {
 /// The lead moves from a node that leads much to one that leads little.
 pub(super) fn level_leaders(board: &Board<'_>, group: &Group) -> Option<Action> {
     let is_free =
-        |from: &u64| group.shard != META && !group.leader_in_cooldown && board.homes.get(group) != Some(*from);
+        |from: &u64| group.shard != META && !group.leader_in_cooldown && board.affinities.get(group) != Some(*from);
     let from = group.leader.filter(is_free)?;
     let fit = others(&group.voters, from).filter(|id| is_grown(board, *id) && board.is_preferred(group, *id));
     let gain = |to: u64| leader_gain(board, group, board.leaders(from), board.leaders(to));

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    affinity::Homes,
+    affinity::Affinities,
     balance::{Weight, completion_gain},
     view::{Action, Group, META, Node, View, distance},
     work::Work,
@@ -38,7 +38,7 @@ pub(super) struct Board<'a> {
     pub(super) work: Work,
     /// The size of the largest one.
     pub(super) largest_bytes: u64,
-    pub(super) homes: Homes,
+    pub(super) affinities: Affinities,
 }
 
 impl<'a> Board<'a> {
@@ -75,9 +75,9 @@ impl<'a> Board<'a> {
             load,
             work: Work::of(view, leading_nodes),
             largest_bytes: view.groups.iter().map(|group| group.bytes).max().unwrap_or(0),
-            homes: Homes::default(),
+            affinities: Affinities::default(),
         };
-        board.homes = Homes::of(&board);
+        board.affinities = Affinities::of(&board);
         let growing = view.nodes.iter().filter(|(_, node)| node.may_grow());
         board.targets = growing.map(|(id, _)| (board.burden(*id), *id)).collect();
         board

@@ -71,7 +71,7 @@ impl Meta {
     pub(crate) fn forecast(&self) -> Vec<Job> {
         let (mut view, mut held, mut jobs) = (self.view(), BTreeSet::new(), Vec::new());
         for group in &mut view.groups {
-            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown, group.home_in_cooldown] =
+            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown, group.affinity_in_cooldown] =
                 [false; 4];
         }
         let positions: BTreeMap<u64, usize> =
@@ -351,7 +351,7 @@ fn note_done(meta: &Meta, (action, reason): (&Action, Reason), made: &[u64], now
             meta.inner.jobs.lock().start_cooldown(*shard, Cooldown::Replicas, now_ms + MOVE_COOLDOWN_MS);
         }
         Action::Change { shard, .. } if reason == USED_ELSEWHERE => {
-            meta.inner.jobs.lock().start_cooldown(*shard, Cooldown::Home, now_ms + MOVE_COOLDOWN_MS);
+            meta.inner.jobs.lock().start_cooldown(*shard, Cooldown::Affinity, now_ms + MOVE_COOLDOWN_MS);
         }
         Action::Change { .. } => {}
     }

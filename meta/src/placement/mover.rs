@@ -91,7 +91,7 @@ pub(super) enum Cooldown {
     Shard,
     Replicas,
     Leader,
-    Home,
+    Affinity,
 }
 
 /// Steps under way and ended ones, by number.

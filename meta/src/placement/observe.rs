@@ -74,8 +74,8 @@ impl Meta {
         };
         let jobs = inner.jobs.lock();
         for group in &mut groups {
-            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown, group.home_in_cooldown] =
-                [Cooldown::Shard, Cooldown::Replicas, Cooldown::Leader, Cooldown::Home]
+            [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown, group.affinity_in_cooldown] =
+                [Cooldown::Shard, Cooldown::Replicas, Cooldown::Leader, Cooldown::Affinity]
                     .map(|kind| jobs.in_cooldown(group.shard, kind, now_ms));
         }
         let (setting, members) = (state.settings.get(REPLICATION_FACTOR).map(String::as_str), state.members());

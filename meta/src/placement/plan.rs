@@ -47,7 +47,7 @@ const LATER: [(Finder, Reason); 7] = [
     (balance::relieve, "a node's disk is nearly full"),
     (balance::spread_out, "its replicas can be farther apart"),
     (balance::prefer_leader, "its rule prefers another leader"),
-    (affinity::move_home, USED_ELSEWHERE),
+    (affinity::follow_affinity, USED_ELSEWHERE),
     (balance::level_replicas, UNEVEN_REPLICAS),
     (balance::level_leaders, UNEVEN_LEADERS),
     (balance::follow_use, USED_ELSEWHERE),

@@ -135,7 +135,7 @@ pub struct Group {
     /// Whether its lead has just moved for the sake of balance, and is not moved for that again.
     pub leader_in_cooldown: bool,
     /// Whether a replica has just moved to its user, and none is copied to the next.
-    pub home_in_cooldown: bool,
+    pub affinity_in_cooldown: bool,
 }
 
 /// A cluster at one moment.

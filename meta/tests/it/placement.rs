@@ -2,7 +2,7 @@
 //!
 //! `node ID [at=REGION/ZONE] [state=…] [live=…] [full=true] [headroom=true] [spare_mb=9] [of=NODE]` adds or changes a node or a further volume.
 //! `meta` and `groups FROM-TO` set groups (`voters=1/2/3 leader=1 learners=4 user=2 mb=5 load=100 hot=true cold=true pinned=true
-//! in_cooldown=true replicas_in_cooldown=true leader_in_cooldown=true home_in_cooldown=true affinity=true replicas_in=eu/us leader_in=eu`,
+//! in_cooldown=true replicas_in_cooldown=true leader_in_cooldown=true affinity_in_cooldown=true affinity=true replicas_in=eu/us leader_in=eu`,
 //! or in place of the load `reads=9 writes=9 prepares=9 decisions=9 lock_waits=9 spread=50`),
 //! `factor N` the replication factor, `max_mb N` the size of shards, `oracle N` the oracle's load.
 //! `plan` shows the next steps; `run` carries steps out until there are none and shows each round, `settle` only the end.
@@ -172,7 +172,7 @@ impl Cluster {
             replicas_in_cooldown: args.lookup_parse("replicas_in_cooldown")?.unwrap_or(false),
             in_cooldown: args.lookup_parse("in_cooldown")?.unwrap_or(false),
             leader_in_cooldown: args.lookup_parse("leader_in_cooldown")?.unwrap_or(false),
-            home_in_cooldown: args.lookup_parse("home_in_cooldown")?.unwrap_or(false),
+            affinity_in_cooldown: args.lookup_parse("affinity_in_cooldown")?.unwrap_or(false),
             ..Group::default()
         };
         self.view.groups.retain(|group| !(from..=to).contains(&group.shard));

@@ -71,7 +71,7 @@ impl Follower {
 
 /// How often a group has new entries.
 #[derive(Default)]
-struct Pace {
+struct AppendRate {
     /// When the last ones came.
     last: Option<Instant>,
     /// Appends in a row that came within [`STEADY_HOLD`].
@@ -79,7 +79,7 @@ struct Pace {
     is_busy: bool,
 }
 
-impl Pace {
+impl AppendRate {
     fn note_entries(&mut self) {
         let now = Instant::now();
         let pause = self.last.replace(now).map_or(Duration::MAX, |before| now - before);
@@ -101,7 +101,7 @@ pub(crate) struct Batcher<S, F: Fn()> {
     sent: Option<EntryId>,
     /// The commit index that was sent last, and since when.
     told: Option<(Option<EntryId>, Instant)>,
-    pace: Pace,
+    rate: AppendRate,
     /// One that could not be merged with the one before it.
     next: Option<Request>,
     on_loss: F,
@@ -115,8 +115,8 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn()> Batcher<S, F> {
         flush: Arc<Notify>,
         on_loss: F,
     ) -> impl Stream<Item = Request> {
-        let (input, (sent, told, pace, next)) = (input.fuse(), Default::default());
-        let batcher = Self { input, follower, flush, sent, told, pace, next, on_loss };
+        let (input, (sent, told, rate, next)) = (input.fuse(), Default::default());
+        let batcher = Self { input, follower, flush, sent, told, rate, next, on_loss };
         stream::unfold(batcher, |mut batcher| async move { Some((batcher.next().await?, batcher)) })
     }
 
@@ -130,7 +130,7 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn()> Batcher<S, F> {
         self.sent = last_of(&request);
         let index = |id: Option<EntryId>| id.map_or(0, |id| id.index);
         let is_recent = |told, since: Instant| {
-            since.elapsed() < self.pace.hold() && index(request.leader_commit) < index(told) + WITHHELD_ENTRIES_MAX
+            since.elapsed() < self.rate.hold() && index(request.leader_commit) < index(told) + WITHHELD_ENTRIES_MAX
         };
         match self.told {
             Some((told, since)) if !is_due && self.sent > request.leader_commit && is_recent(told, since) => {
@@ -146,7 +146,7 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn()> Batcher<S, F> {
         let request = self.input.next().await?;
         self.follower.lock().committed = request.leader_commit;
         if !request.entries.is_empty() {
-            self.pace.note_entries();
+            self.rate.note_entries();
         }
         Some(request)
     }
@@ -154,12 +154,12 @@ impl<S: Stream<Item = Request> + Unpin, F: Fn()> Batcher<S, F> {
     /// Merges later requests into one for as long as it may wait. Answers whether its commit index must be sent with it.
     async fn hold(&mut self, request: &mut Request) -> bool {
         let (flush, deadline, mut bytes) =
-            (Arc::clone(&self.flush), Instant::now() + self.pace.hold(), weight(request));
+            (Arc::clone(&self.flush), Instant::now() + self.rate.hold(), weight(request));
         // A held entry that is not committed, and when it is sent for that.
         let mut hedge: Option<(Option<EntryId>, Instant)> = None;
         loop {
             if !request.entries.is_empty() {
-                let delay = self.follower.lock().hedge_delay().filter(|_| self.pace.is_busy && bytes < HELD_BYTES_MAX);
+                let delay = self.follower.lock().hedge_delay().filter(|_| self.rate.is_busy && bytes < HELD_BYTES_MAX);
                 let Some(delay) = delay else { return bytes >= HELD_BYTES_MAX };
                 let mut hedges = hedge.into_iter().chain([(last_of(request), Instant::now() + delay)]);
                 hedge = hedges.find(|(entry, _)| *entry > request.leader_commit);
