@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ::kv::{BoxFuture, Client, Isolation, Transport, Txn, TxnOptions};
+use ::kv::{BoxFuture, Client, Isolation, NewKey, Transport, Txn, TxnOptions};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::{
@@ -112,4 +112,19 @@ async fn a_commit_follows_what_was_read_without_a_snapshot() {
         second.commit().await.expect("nobody is in the way");
         assert_eq!(commits.lock()[0].min_commit_ts, seen.0, "locks: {locks}");
     }
+}
+
+/// Shards commit without asking in the gap behind whatever they are told was handed out.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_follows_its_loads_without_calling_their_timestamps_handed_out() {
+    let fixture = Fixture::new().await;
+    let (client, commits) = recorded(&fixture).await;
+    let mut txn = client.begin(TxnOptions::default());
+    let mut rows = [NewKey { key: key("a"), value: Bytes::new(), guarded: true }];
+    assert!(txn.load(&mut rows).await.expect("it sets out") && txn.settle_pipelined().await.expect("it is loaded"));
+    put(&mut txn, "b");
+    txn.commit().await.expect("nobody is in the way");
+    let (loaded, commit) = (fixture.versions(&key("a"))[0], commits.lock().remove(0));
+    assert_eq!(commit.min_commit_ts, loaded.0);
+    assert_ne!(commit.handed_out_ts, loaded.0);
 }
