@@ -87,6 +87,9 @@ impl ClusterVersion {
     /// commands that carry resolutions.
     pub const STAGED_LOCKS: Self = Self(3);
 
+    /// An oracle that leaves gaps between its timestamps, in which shards commit.
+    pub const TIMESTAMP_GAPS: Self = Self(3);
+
     /// Lock requests that stop after some grants, or count as a read at a snapshot.
     pub const LOCKING_READS: Self = Self(3);
 

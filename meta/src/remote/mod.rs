@@ -144,7 +144,7 @@ impl RemoteMeta {
     pub fn has_reached(&self, timestamp: Timestamp) -> bool {
         let latest = self.latest_seen();
         // The oracle of an older binary leaves no gaps.
-        let has_gaps = self.cluster_version() >= ClusterVersion::STAGED_LOCKS;
+        let has_gaps = self.cluster_version() >= ClusterVersion::TIMESTAMP_GAPS;
         timestamp.0 <= if has_gaps { crate::oracle::least_after(latest.0) } else { latest.next().0 }
     }
 

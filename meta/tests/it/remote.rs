@@ -187,7 +187,7 @@ async fn the_gap_after_a_timestamp_counts_as_reached_from_version_3_on() {
     let seen = far.timestamp().await.expect("a timestamp");
     let reached = || (1..=2 * STRIDE).filter(|ahead| far.has_reached(Timestamp(seen.0 + ahead))).count() as u64;
     assert_eq!(reached(), 1);
-    far.adopt_version(ClusterVersion::STAGED_LOCKS);
+    far.adopt_version(ClusterVersion::TIMESTAMP_GAPS);
     assert_eq!(reached(), STRIDE);
     // A shard tells others of a commit in the gap, which must not move the gap's end.
     far.note_timestamp(Timestamp(seen.0 + STRIDE - 1));
