@@ -36,6 +36,34 @@ pub mod kv {
     /// The [`Conflict::reason`] of a key that was read and has changed since.
     pub const READ_CONFLICT: &str = "read";
 
+    impl Request {
+        /// Whether it gets no answer from another node.
+        pub fn is_one_way(&self) -> bool {
+            matches!(&self.body, Some(request::Body::ReleaseLocks(release)) if release.commit_ts != 0)
+        }
+
+        /// Whether it may wait for another message to its node to leave with.
+        pub fn may_linger(&self) -> bool {
+            matches!(&self.body, Some(request::Body::Resolve(resolve)) if resolve.is_deferred)
+        }
+
+        /// The same for its answer. Once a transaction is acknowledged, only the rest of its cleanup waits for one.
+        pub fn answer_may_linger(&self) -> bool {
+            match &self.body {
+                Some(request::Body::Decide(decide)) => decide.may_wait,
+                Some(request::Body::Resolve(resolve)) => resolve.may_wait,
+                _ => false,
+            }
+        }
+    }
+
+    impl Response {
+        /// The answer to a request that has no result.
+        pub fn done() -> Self {
+            Self { body: Some(response::Body::Done(Done {})), ..Self::default() }
+        }
+    }
+
     impl request::Body {
         /// What traces call it.
         pub fn name(&self) -> &'static str {

@@ -26,7 +26,7 @@ use crate::{
     codec::Batch,
     dial::Channel,
     limits::{LINGER, OUTBOX_BYTES_MAX, OUTBOX_RAFT_BYTES_MAX, REQUESTS_MAX},
-    outbox::{Departure, Outbox},
+    outbox::{Flush, Outbox},
 };
 
 /// Stands for the id of a request until it has one. Not zero, so that the envelope's encoded length stays the same.
@@ -63,6 +63,7 @@ pub(crate) type Receipt = oneshot::Receiver<Result<Body, CallError>>;
 /// What became of the attempt to put an envelope into the outbox.
 enum Submitted {
     Waits(u64, Receipt),
+    OneWay,
     Full,
 }
 
@@ -80,29 +81,22 @@ impl Link {
         length: usize,
         deadline: Duration,
     ) -> Result<Body, CallError> {
-        let (departure, is_one_way) = match &envelope.body {
-            Some(Body::Request(request)) => {
-                (Departure::of_request(request), Departure::of_answer_to(request).is_none())
-            }
-            _ => (Departure::Prompt, false),
+        let (flush, is_one_way) = match &envelope.body {
+            Some(Body::Request(request)) => (Flush::deferred_if(request.may_linger()), request.is_one_way()),
+            _ => (Flush::Prompt, false),
         };
         let (id, answer) = loop {
             let room = self.room.notified();
-            match self.submit(envelope, length, departure)? {
+            match self.submit(envelope, length, flush, is_one_way)? {
+                Submitted::OneWay => return Ok(Body::Answer(kv::Response::done())),
                 Submitted::Waits(id, answer) => break (id, answer),
                 Submitted::Full => {
                     within(deadline, room).await.ok_or_else(|| late(deadline, CallError::Unreachable))?
                 }
             }
         };
-        if is_one_way {
-            self.state.lock().waiting.remove(&id);
-            let done = Some(kv::response::Body::Done(kv::Done {}));
-            return Ok(Body::Answer(kv::Response { body: done, ..kv::Response::default() }));
-        }
-
         let _interest = Interest { link: self, id };
-        if departure == Departure::Deferred {
+        if flush == Flush::Deferred {
             Box::pin(self.linger(id)).await;
         }
         match within(deadline, answer).await {
@@ -124,8 +118,14 @@ impl Link {
         wake(waker);
     }
 
-    fn submit(&self, envelope: &mut Envelope, length: usize, departure: Departure) -> Result<Submitted, CallError> {
-        let (sender, receiver) = oneshot::channel();
+    fn submit(
+        &self,
+        envelope: &mut Envelope,
+        length: usize,
+        flush: Flush,
+        is_one_way: bool,
+    ) -> Result<Submitted, CallError> {
+        let (sender, receiver) = (!is_one_way).then(oneshot::channel).unzip();
         let mut state = self.state.lock();
         if let Some(reason) = &state.lost {
             return Err(CallError::Unreachable(reason.clone()));
@@ -139,11 +139,11 @@ impl Link {
         state.last_id += 1;
         let id = state.last_id;
         envelope.id = id;
-        state.waiting.insert(id, sender);
-        let waker = state.outbox.push_as(envelope, length, departure);
+        state.waiting.extend(sender.map(|sender| (id, sender)));
+        let waker = state.outbox.push_as(envelope, length, flush);
         drop(state);
         wake(waker);
-        Ok(Submitted::Waits(id, receiver))
+        Ok(receiver.map_or(Submitted::OneWay, |receiver| Submitted::Waits(id, receiver)))
     }
 
     /// Queues a message of consensus, or drops it.

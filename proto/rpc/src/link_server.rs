@@ -30,7 +30,7 @@ use crate::{
     codec::Batch,
     limits::{LINGER, LINK_ANSWER_BYTES_MAX, OUTBOX_BYTES_MAX, REQUESTS_MAX, envelope_bytes_max},
     link::{wake, within},
-    outbox::{Departure, Outbox},
+    outbox::{Flush, Outbox},
 };
 
 /// The answering end of a link.
@@ -64,7 +64,7 @@ struct Handling {
     /// Its first poll is in the link's task.
     at_once: bool,
     /// Of an answer that is not ready then. `None` if no answer is wanted.
-    departure: Option<Departure>,
+    flush: Option<Flush>,
 }
 
 impl LinkServer {
@@ -80,12 +80,12 @@ impl LinkServer {
 
     fn receive(&self, envelope: Envelope, context: &mut Context<'_>) -> Result<(), Status> {
         let Envelope { id, deadline_ms, .. } = envelope;
-        let handling = Handling { id, deadline_ms, at_once: true, departure: Some(Departure::Prompt) };
+        let handling = Handling { id, deadline_ms, at_once: true, flush: Some(Flush::Prompt) };
         match envelope.body {
             Some(Body::Raft(message)) => self.service.raft(self.from, message),
             Some(Body::Request(request)) => {
-                let (at_once, departure) = (is_brief(&request), Departure::of_answer_to(&request));
-                let handling = Handling { at_once, departure, ..handling };
+                let flush = (!request.is_one_way()).then(|| Flush::deferred_if(request.answer_may_linger()));
+                let handling = Handling { at_once: is_brief(&request), flush, ..handling };
                 self.start(|| self.service.request(self.from, request), done, handling, context);
             }
             Some(Body::MetaCall(call)) => {
@@ -107,7 +107,7 @@ impl LinkServer {
         &self,
         begin: impl FnOnce() -> BoxFuture<'static, T>,
         body: fn(Option<T>) -> Body,
-        Handling { id, deadline_ms, at_once, departure }: Handling,
+        Handling { id, deadline_ms, at_once, flush }: Handling,
         context: &mut Context<'_>,
     ) {
         if self.answers.state.lock().running.len() >= REQUESTS_MAX {
@@ -121,7 +121,7 @@ impl LinkServer {
         }));
         let work = match begun {
             Ok((work, Poll::Pending)) => work,
-            Ok((_, Poll::Ready(_))) if departure.is_none() => return,
+            Ok((_, Poll::Ready(_))) if flush.is_none() => return,
             Ok((_, Poll::Ready(answer))) => return self.answers.push(id, body(Some(answer))),
             Err(_) => return self.answers.push(id, body(None)),
         };
@@ -129,7 +129,7 @@ impl LinkServer {
         let task = async move {
             let work = AssertUnwindSafe(work).catch_unwind();
             let answer = within(Duration::from_millis(deadline_ms.into()), work).await;
-            answers.finish(id, answer.map(|answer| body(answer.ok())).zip(departure)).await;
+            answers.finish(id, answer.map(|answer| body(answer.ok())).zip(flush)).await;
         };
         // Under the lock, so that a task that ends at once finds itself here.
         let mut state = self.answers.state.lock();
@@ -190,33 +190,33 @@ impl Answers {
     }
 
     /// Queues the answer of a task, once there is room for it.
-    async fn finish(&self, id: u64, answer: Option<(Body, Departure)>) {
+    async fn finish(&self, id: u64, answer: Option<(Body, Flush)>) {
         // The requester has given up too, or never waited.
-        let Some((body, departure)) = answer else {
+        let Some((body, flush)) = answer else {
             self.state.lock().running.remove(&id);
             return;
         };
         let (envelope, length) = self.envelope(id, body);
         loop {
             let room = self.room.notified();
-            if let Some(waker) = self.push_task(&envelope, length, departure) {
+            if let Some(waker) = self.push_task(&envelope, length, flush) {
                 wake(waker);
                 break;
             }
             room.await;
         }
-        if departure == Departure::Deferred {
+        if flush == Flush::Deferred {
             self.linger().await;
         }
     }
 
-    fn push_task(&self, envelope: &Envelope, length: usize, departure: Departure) -> Option<Option<Waker>> {
+    fn push_task(&self, envelope: &Envelope, length: usize, flush: Flush) -> Option<Option<Waker>> {
         let mut state = self.state.lock();
         if state.outbox.bytes() >= OUTBOX_BYTES_MAX {
             return None;
         }
         state.running.remove(&envelope.id);
-        Some(state.outbox.push_as(envelope, length, departure))
+        Some(state.outbox.push_as(envelope, length, flush))
     }
 
     /// Sees to it that a deferred answer leaves in the end.

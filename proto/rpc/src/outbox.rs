@@ -11,36 +11,20 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
-use proto::{
-    kv::{self, request},
-    rpc::{Envelope, envelope::Body},
-};
+use proto::rpc::{Envelope, envelope::Body};
 
 use crate::{codec, limits::BATCH_BYTES};
 
 /// When an envelope leaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Departure {
+pub(crate) enum Flush {
     Prompt,
     Deferred,
 }
 
-impl Departure {
-    pub(crate) fn of_request(request: &kv::Request) -> Self {
-        match &request.body {
-            Some(request::Body::Resolve(resolve)) if resolve.is_deferred => Self::Deferred,
-            _ => Self::Prompt,
-        }
-    }
-
-    /// `None` for a one-way request. Once a transaction is acknowledged, only the rest of its cleanup waits for an answer.
-    pub(crate) fn of_answer_to(request: &kv::Request) -> Option<Self> {
-        match &request.body {
-            Some(request::Body::ReleaseLocks(release)) if release.commit_ts != 0 => None,
-            Some(request::Body::Decide(decide)) if decide.may_wait => Some(Self::Deferred),
-            Some(request::Body::Resolve(resolve)) if resolve.may_wait => Some(Self::Deferred),
-            _ => Some(Self::Prompt),
-        }
+impl Flush {
+    pub(crate) fn deferred_if(may_linger: bool) -> Self {
+        if may_linger { Self::Deferred } else { Self::Prompt }
     }
 }
 
@@ -77,12 +61,12 @@ impl Outbox {
     /// Appends an envelope of this encoded length. Answers whoever is to be woken once the lock is released.
     #[must_use]
     pub(crate) fn push(&mut self, envelope: &Envelope, length: usize) -> Option<Waker> {
-        self.push_as(envelope, length, Departure::Prompt)
+        self.push_as(envelope, length, Flush::Prompt)
     }
 
     /// The same for one that may be deferred.
     #[must_use]
-    pub(crate) fn push_as(&mut self, envelope: &Envelope, length: usize, departure: Departure) -> Option<Waker> {
+    pub(crate) fn push_as(&mut self, envelope: &Envelope, length: usize, flush: Flush) -> Option<Waker> {
         let before = self.filling.len();
         codec::append(&mut self.filling, envelope, length);
         self.bytes += self.filling.len() - before;
@@ -95,7 +79,7 @@ impl Outbox {
             self.is_due = false;
             return self.waker.take();
         }
-        if departure == Departure::Prompt { self.flush() } else { None }
+        if flush == Flush::Prompt { self.flush() } else { None }
     }
 
     /// Lets deferred envelopes leave.
