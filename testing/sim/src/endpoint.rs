@@ -24,6 +24,8 @@ use crate::{
 const REQUEST_MAX: Duration = Duration::from_secs(30);
 /// How long the tasks of a process that has ended wait for answers that never come.
 const NEVER: Duration = Duration::from_secs(5);
+/// The longest that a link holds a message back for another one to leave with.
+const LINGER: Duration = Duration::from_millis(250);
 
 /// Who a node is, as its disk remembers it.
 #[derive(Clone, Debug, Default)]
@@ -64,6 +66,29 @@ impl Endpoint {
             return Err(Lost::Ambiguous);
         }
         answer
+    }
+
+    async fn request(&self, node: NodeId, request: Request) -> Response {
+        let (what, answer_may_linger) = (describe::request(&request), request.answer_may_linger());
+        self.linger_if(request.may_linger()).await;
+        let work = move |hub: Hub| async move {
+            let late = |_| failed(Kind::Ambiguous("it took too long".to_owned()));
+            let response = tokio::time::timeout(REQUEST_MAX, hub.request(request)).await.unwrap_or_else(late);
+            self.linger_if(answer_may_linger).await;
+            response
+        };
+        match self.call(node.0, what, work).await {
+            Ok(response) => response,
+            Err(Lost::Unreachable) => failed(Kind::Unreachable(format!("{node} cannot be reached"))),
+            Err(Lost::Ambiguous) => failed(Kind::Ambiguous(format!("no answer of {node}"))),
+        }
+    }
+
+    /// Either another message takes it along at once, or none comes.
+    async fn linger_if(&self, may_linger: bool) {
+        if may_linger && self.network.chance() {
+            tokio::time::sleep(LINGER).await;
+        }
     }
 }
 
@@ -123,18 +148,13 @@ impl kv::Transport for Ways {
         if node.0 == self.far.node {
             return Box::pin(self.near.execute(request));
         }
-        Box::pin(async move {
-            let what = describe::request(&request);
-            let work = move |hub: Hub| async move {
-                let late = |_| failed(Kind::Ambiguous("it took too long".to_owned()));
-                tokio::time::timeout(REQUEST_MAX, hub.request(request)).await.unwrap_or_else(late)
-            };
-            match self.far.call(node.0, what, work).await {
-                Ok(response) => response,
-                Err(Lost::Unreachable) => failed(Kind::Unreachable(format!("{node} cannot be reached"))),
-                Err(Lost::Ambiguous) => failed(Kind::Ambiguous(format!("no answer of {node}"))),
-            }
-        })
+        if request.is_one_way() {
+            // Later requests may overtake it, which on a link they do only when its connection is lost.
+            let far = self.far.clone();
+            tokio::spawn(async move { far.request(node, request).await });
+            return Box::pin(std::future::ready(Response::done()));
+        }
+        Box::pin(self.far.request(node, request))
     }
 }
 

@@ -162,7 +162,7 @@ impl Network {
         state.cut.contains(&(one, other)) || state.cut.contains(&(other, one))
     }
 
-    fn chance(&self) -> bool {
+    pub(crate) fn chance(&self) -> bool {
         self.state.lock().random.random()
     }
 
