@@ -205,8 +205,8 @@ impl Txn {
     pub(crate) fn hand_over(&mut self, changes: Changes) -> Result<TwoPhase> {
         let flushed = self.flushed.take();
         // One whose version the transaction knows, if there is one. At this node its record is decided a round trip sooner.
-        let known =
-            || changes.writes.iter().filter(|write| write.locked_version != LOCKED_ELSEWHERE || !changes.may_guard);
+        let is_new = |write: &kv::Write| !changes.may_guard || self.generated.as_ref() == Some(&write.key);
+        let known = || changes.writes.iter().filter(|write| write.locked_version != LOCKED_ELSEWHERE || is_new(write));
         let is_near = |write: &&kv::Write| self.client.is_near(self.client.ranges().route(&write.key).node);
         let known = known().take(PRIMARY_CANDIDATES_MAX).find(is_near).or_else(|| known().next());
         let first = known.or(changes.writes.first()).map(|write| write.key.clone());

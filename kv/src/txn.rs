@@ -72,6 +72,8 @@ pub struct Txn {
     /// Commit timestamp of the newest version it has seen without a snapshot.
     pub(crate) observed: Timestamp,
     pub(crate) buffer: WriteBuffer,
+    /// The first key that it has [generated](Self::put_generated).
+    pub(crate) generated: Option<Bytes>,
     /// The last answer of [`Self::next_step`].
     steps: u64,
     pub(crate) journal: JournalState,
@@ -114,6 +116,7 @@ impl Txn {
             handed_out_at: None,
             observed: Timestamp::ZERO,
             buffer: WriteBuffer::default(),
+            generated: None,
             steps: 0,
             journal: JournalState::default(),
             locks: AHashMap::new(),
@@ -316,6 +319,12 @@ impl Txn {
     pub fn put(&mut self, key: Bytes, value: Bytes) {
         self.largest_write = self.largest_write.max(key.len() + value.len());
         self.buffer.put(key, Some(value));
+    }
+
+    /// Buffers the first write of a key that is unique by construction, as one with a new row id is. It needs no lock.
+    pub fn put_generated(&mut self, key: Bytes, value: Bytes) {
+        self.generated.get_or_insert_with(|| key.clone());
+        self.put_guarded(key, value);
     }
 
     /// Buffers a deletion.

@@ -169,6 +169,28 @@ async fn a_commit_is_acknowledged_after_its_prepares() {
     }
 }
 
+/// An index entry may have a version that the transaction has not seen, which would pass for that of a repeated commit.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_generated_key_can_be_the_primary_and_an_index_entry_cannot() {
+    let (fixture, primary) = (Fixture::sharded().await, Arc::<Mutex<Bytes>>::default());
+    let noted = Arc::clone(&primary);
+    let rule = move |body: &request::Body| {
+        if let request::Body::Prepare(prepare) = body {
+            noted.lock().expect("no test panics here").clone_from(&prepare.primary);
+        }
+        Fate::Pass
+    };
+    let ruled = RuledClient::new(&fixture, rule).await;
+    let mut txn = ruled.client.begin(TxnOptions::default());
+    txn.lock(&[key("h")], UPDATE).await.expect("nobody holds the lock");
+    txn.put(key("h"), value("new"));
+    txn.put_guarded(key("a"), value("new"));
+    txn.put_generated(key("d"), value("new"));
+    txn.commit().await.expect("nobody is in the way");
+    assert_eq!(all(fixture.client()).await, everywhere("new"));
+    assert_eq!(*primary.lock().expect("no test panics here"), key("d"));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn ranges_are_validated_between_two_rounds() {
     let fixture = Fixture::sharded().await;

@@ -423,7 +423,7 @@ impl TableWriter {
         }
         let value = self.stored(new, env.client)?.put_values(env.txn);
         if self.table.has_hidden_row_id() {
-            env.txn.put_guarded(new.key.clone(), value);
+            env.txn.put_generated(new.key.clone(), value);
         } else {
             if env.txn.has_buffered_deletion(&new.key) {
                 forward(env.txn, &new.key, Fate::Replaced);

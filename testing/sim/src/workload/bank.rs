@@ -22,6 +22,8 @@ pub(super) const TABLE: u32 = 100;
 const TRANSFERS: u32 = 101;
 /// One transfer in so many is written by a client that thinks a row that exists to be new.
 const MISTAKEN_IN: u32 = 4;
+/// One in so many is written without locks, as rows of a table without a key are.
+const KEYLESS_IN: i64 = 3;
 
 fn account_key(account: i32) -> Bytes {
     key(TABLE, &account.to_be_bytes())
@@ -91,7 +93,12 @@ async fn change(txn: &mut Txn, transfer: Transfer, taken: Option<Bytes>) -> kv::
     }
     let Transfer { id, source, target, amount } = transfer;
     let value: Bytes = [&source.to_be_bytes()[..], &target.to_be_bytes(), &amount.to_be_bytes()].concat().into();
-    insert(txn, &[0, 1].map(|half| (transfer_key(half, id), value.clone())), taken).await
+    let rows = [0, 1].map(|half| (transfer_key(half, id), value.clone()));
+    if id % KEYLESS_IN != 0 {
+        return insert(txn, &rows, taken).await;
+    }
+    rows.into_iter().for_each(|(key, value)| txn.put_generated(key, value));
+    txn.relieve().await
 }
 
 async fn read(mut worker: Worker<Action>) {
