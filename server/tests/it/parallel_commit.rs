@@ -260,7 +260,8 @@ async fn a_prepare_that_is_repeated_after_its_resolution_changes_neither_timesta
         };
         let ruled = RuledClient::new(&fixture, rule).await;
         let overwrite = async {
-            while fixture.volume.node().statistics().intents < NAMES.len() as u64 {
+            // The first holds no lock, so only its intents keep the next out. The node counts those before the engine has them.
+            while !NAMES.iter().all(|each| fixture.has_intent(&key(each))) {
                 tokio::task::yield_now().await;
             }
             let mut next = fixture.client().begin(TxnOptions::default());

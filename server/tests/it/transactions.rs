@@ -44,6 +44,10 @@ impl Fixture {
         self.volume.client()
     }
 
+    pub(crate) fn has_intent(&self, key: &Bytes) -> bool {
+        self.engine.get(Cf::Intents, key).expect("memory can be read").is_some()
+    }
+
     /// When each version of a key was committed, the newest first.
     pub(crate) fn versions(&self, key: &Bytes) -> Vec<Timestamp> {
         let mut cursor = self.engine.cursor(Cf::Data, &Span::default()).expect("memory can be read");
