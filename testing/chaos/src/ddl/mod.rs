@@ -99,8 +99,10 @@ async fn work(cluster: &Arc<Cluster>, options: &DdlOptions, text: &mut String) -
             outcome
         };
         let (deaths, committed, seen) = tokio::join!(kill(cluster, options, &shared), all, observe(&shared, &schemas));
+        // A worker that has failed leaves transactions open, and the observer may then hang behind their locks.
+        let committed = committed?;
         seen?;
-        (deaths.map_err(stuck)?, committed?)
+        (deaths.map_err(stuck)?, committed)
     };
     *text += &format!("{deaths} deaths, transactions committed by each client: {committed:?}\n");
     for (code, count, message) in shared.errors.all() {
