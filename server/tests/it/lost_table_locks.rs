@@ -174,3 +174,17 @@ fn a_writer_that_has_heard_of_an_undecided_change_but_not_seen_it_meets_the_fenc
         session.batch_execute("INSERT INTO t VALUES (1)").await.expect("the change has failed, so the row is right");
     });
 }
+
+#[test]
+fn a_node_that_starts_ends_a_change_that_has_left_its_fences_undecided() {
+    run(async {
+        let fixture = Fixture::new().await;
+        let open = async || catalog_store::Store::open(fixture.client().clone(), None).await.expect("a catalog");
+        open().await;
+        fence(fixture.client(), TABLE).await;
+        let checked = open().await.catalog().committed_version().await.expect("a version");
+        let mut writer = writing(fixture.client(), ROW, Some("after the start")).await;
+        writer.limit_guards(checked);
+        writer.commit().await.expect("the fence is not above the catalog");
+    });
+}

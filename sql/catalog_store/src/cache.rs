@@ -9,7 +9,7 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use catalog::{DatabaseDescriptor, Descriptor, RoleDescriptor};
 use parking_lot::Mutex;
-use proto::{CatalogVersion, Timestamp};
+use proto::{CatalogVersion, Timestamp, kv::WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
@@ -58,13 +58,19 @@ impl Cache {
     #[boxed::future]
     pub async fn open(client: kv::Client) -> SqlResult<Self> {
         let loaded = load(&client, None).await?;
-        Ok(Self {
+        let cache = Self {
             client,
             loaded: ArcSwap::from_pointee(loaded),
             loading: tokio::sync::Mutex::default(),
             past: Mutex::default(),
             merged: Mutex::default(),
-        })
+        };
+        // This node's last process may have died in the middle of a change.
+        let loaded = cache.loaded.load_full();
+        if !loaded.stable {
+            cache.close_gap(loaded.version, WaitPolicy::Block).await;
+        }
+        Ok(cache)
     }
 
     /// Whether a snapshot is the newest. For one with uncommitted changes the answer is no.
@@ -234,14 +240,14 @@ impl Cache {
         if decode_version(row.as_deref()) != loaded.row {
             return Ok(true);
         }
-        Ok(loaded.at.elapsed() > HALF_DONE && self.close_gap(loaded.version).await)
+        Ok(loaded.at.elapsed() > HALF_DONE && self.close_gap(loaded.version, WaitPolicy::Nowait).await)
     }
 
-    /// Sets the version row on behalf of a coordinator that died. Holds back if one still has the lock.
-    async fn close_gap(&self, version: u64) -> bool {
+    /// Sets the version row for a change that has not committed. Until then the fences that it has left refuse the writers of its
+    /// tables. Holds back if its coordinator still has the lock.
+    pub(crate) async fn close_gap(&self, version: u64, wait: WaitPolicy) -> bool {
         let mut txn = self.client.begin(kv::TxnOptions::default());
-        let lock =
-            kv::RowLock { mode: proto::kv::LockMode::Update, wait: proto::kv::WaitPolicy::Nowait, timeout_ms: 0 };
+        let lock = kv::RowLock { mode: proto::kv::LockMode::Update, wait, timeout_ms: HALF_DONE.as_millis() as u32 };
         let row = txn.lock(&[keys::version_key()], lock).await.map(|rows| decode_version(rows[0].value.as_deref()));
         // A later change may have committed since the row was read. Setting the row back would hide that from other nodes.
         if !row.as_ref().is_ok_and(|row| *row < version) {

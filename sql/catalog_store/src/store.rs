@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proto::CatalogVersion;
+use proto::{CatalogVersion, kv::WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::OBJECT_OIDS_END;
 
@@ -102,6 +102,12 @@ impl Store {
         txn.fence_locked_tables(version);
         // Who hears of the version early looks at the version row for each statement until that has it.
         let (committed, ()) = tokio::join!(txn.commit(), self.client.announce_catalog());
+        if matches!(
+            committed,
+            Err(kv::Error::TableLockLost | kv::Error::Conflict { .. } | kv::Error::ReadWriteConflict { .. })
+        ) {
+            self.catalog.close_gap(version.0, WaitPolicy::Block).await;
+        }
         let committed = committed?;
         if let Some((written, at)) = written.zip(committed) {
             self.catalog.apply_own((base, version), written, at);
