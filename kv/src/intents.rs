@@ -109,7 +109,8 @@ impl Txn {
 
     pub(crate) async fn flush(&mut self, writes: BTreeMap<Bytes, Buffered>, primary: &Bytes) -> Result<()> {
         let mut left: Vec<kv::Write> = writes.into_iter().map(|write| with_grant(&mut self.locks, write)).collect();
-        let keys: Vec<Bytes> = left.iter().map(|write| write.key.clone()).collect();
+        let locked = left.iter().filter(|write| write.locked_version != proto::LOCKED_ELSEWHERE);
+        let keys: Vec<Bytes> = locked.map(|write| write.key.clone()).collect();
         let sender = self.intent_sender(primary.clone());
         let mut attempts = Attempts::default();
         while !left.is_empty() {

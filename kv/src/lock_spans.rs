@@ -123,7 +123,8 @@ impl LockSpans {
 
     /// Releases some keys. Where they went with their shard's lead, they stay until the transaction ends.
     pub(crate) async fn release_keys(&self, keys: &[bytes::Bytes]) {
-        if let Some(run) = &self.run {
+        // A request without keys would release all.
+        if let Some(run) = self.run.as_ref().filter(|_| !keys.is_empty()) {
             run.release(&self.nodes, &kv::ReleaseLocks { keys: keys.to_vec(), ..kv::ReleaseLocks::default() }).await;
         }
     }
