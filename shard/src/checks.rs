@@ -105,11 +105,11 @@ impl Replica {
             }
             // Entries of a new index: the builder has frozen the table, and others may have frozen it too.
             let has_frozen = || self.shared.locks.holds(txn, table_part(checked.key), TableMode::Frozen);
-            if checked.version == LOCKED_ELSEWHERE && has_frozen() {
+            let table = Some((table_part(checked.key), checked.mode));
+            if checked.version == LOCKED_ELSEWHERE && (open == table || has_frozen()) {
                 continue;
             }
             // An exclusive table lock waits for every writer whose lock is known: this one's is not.
-            let table = Some((table_part(checked.key), checked.mode));
             if open != table && self.shared.locks.is_table_locked_against(txn, checked.key, checked.least()) {
                 return Err(conflict(checked.key, "write"));
             }

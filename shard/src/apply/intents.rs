@@ -16,6 +16,8 @@ use crate::{local, mvcc};
 
 /// Adjacent intents from which one range deletion removes them. Many small ones would slow the engine's reads.
 const RANGE_DELETION_MIN: usize = 1024;
+/// New intents from which a command bypasses the write set, whose tree costs more than the engine's write.
+const BULK_INTENTS_MIN: usize = 256;
 
 impl Run<'_> {
     /// Writes intents, and the pending record when this shard holds the primary. Refused once the transaction is aborted.
@@ -36,9 +38,18 @@ impl Run<'_> {
             self.after(Effect::Prepared(latch, command.writes));
             return Ok(failed(failure::Kind::Aborted(kv::Done {})));
         }
-        let min_commit_ts = self.put_intents(&command, standing).max(self.keep_staged(&command));
+        let is_bulk = command.writes.len() >= BULK_INTENTS_MIN
+            && standing.is_empty()
+            && self.intents.is_empty()
+            && command.writes.is_sorted_by(|one, next| one.key < next.key);
+        let min_commit_ts = if is_bulk { self.put_new_intents(&command) } else { self.put_intents(&command, standing) };
+        let min_commit_ts = min_commit_ts.max(self.keep_staged(&command));
         self.put_fences(&command.fences);
         self.after(Effect::Prepared(latch, command.writes));
+        if is_bulk {
+            // Later commands would not find them in the write set.
+            self.settle()?;
+        }
         Ok(response::Body::Prepare(kv::PrepareResult { min_commit_ts }))
     }
 
@@ -70,6 +81,24 @@ impl Run<'_> {
             self.intents.put(write.key.clone(), own.is_some(), intent);
         }
         min_commit_ts
+    }
+
+    /// The same straight to the batch, for distinct keys that have none.
+    fn put_new_intents(&mut self, command: &kv::IntentCommand) -> u64 {
+        let kv::IntentCommand { txn, prepare_ts, batch, .. } = *command;
+        let mut intent = kv::Intent { txn, primary: command.primary.clone(), prepare_ts, value: None, batch };
+        // The fields of a write take more beside its key and value than the intent's value does.
+        let (common, mut encoded) = (intent.encoded_len(), Vec::new());
+        self.batch()
+            .reserve(command.writes.len(), command.writes.iter().map(|write| common + write.encoded_len()).sum());
+        for write in &command.writes {
+            intent.value.clone_from(&write.value);
+            encoded.clear();
+            intent.encode(&mut encoded).expect("a vector grows");
+            self.batch().put(Cf::Intents, &write.key, &encoded);
+        }
+        self.intents_added.extend(command.writes.iter().map(|write| write.key.clone()));
+        prepare_ts
     }
 
     /// Whether a staged transaction's prepare comes too late: somebody has been told that one of its intents is missing.

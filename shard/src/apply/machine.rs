@@ -111,7 +111,8 @@ pub(super) struct Run<'a> {
     effects: Vec<Effect>,
     pub(super) intents: WriteSet<Bytes, kv::Intent>,
     pub(super) records: WriteSet<Vec<u8>, kv::TxnStatus>,
-    /// Keys whose intents the batch removes already.
+    /// Keys whose intents the batch adds already, and those whose intents it removes.
+    pub(super) intents_added: Vec<Bytes>,
     pub(super) intents_removed: Vec<Bytes>,
     /// Bytes of the commands since the last write.
     command_bytes: usize,
@@ -235,8 +236,8 @@ impl Machine {
 
 impl<'a> Run<'a> {
     fn new(shared: &'a Shared, position: Bytes) -> Self {
-        let (batch, effects, intents, records, intents_removed, command_bytes) = Default::default();
-        Self { shared, position, batch, effects, intents, records, intents_removed, command_bytes }
+        let (batch, effects, intents, records, intents_added, intents_removed, command_bytes) = Default::default();
+        Self { shared, position, batch, effects, intents, records, intents_added, intents_removed, command_bytes }
     }
 
     /// The batch to add to.
@@ -248,8 +249,9 @@ impl<'a> Run<'a> {
     pub(super) fn settle(&mut self) -> Result<(), Fatal> {
         self.command_bytes = 0;
         self.records.drain_into(&mut self.batch, Cf::Local);
-        let Difference { added, removed } = self.intents.drain_into(&mut self.batch, Cf::Intents);
+        let Difference { mut added, removed } = self.intents.drain_into(&mut self.batch, Cf::Intents);
         self.intents_removed.extend(removed);
+        added.append(&mut self.intents_added);
         let adds_intents = !added.is_empty();
         if adds_intents {
             self.shared.intents.add(added);

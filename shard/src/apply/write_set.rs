@@ -32,6 +32,10 @@ impl<K, V> Default for WriteSet<K, V> {
 }
 
 impl<K: Ord + Borrow<[u8]>, V: Message> WriteSet<K, V> {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// A key's value or that it is removed; `None` if the engine knows.
     pub(super) fn get(&self, key: &[u8]) -> Option<Option<&V>> {
         self.0.get(key).map(|change| change.value.as_ref())
