@@ -90,7 +90,9 @@ pub enum Error {
         reason: String,
     },
     /// The transaction holds more than the client buffers.
-    #[error("transaction is too large: more than {limit} bytes of writes under an open savepoint")]
+    #[error(
+        "transaction is too large: more than {limit} bytes of writes under an open savepoint or beside a running query"
+    )]
     TooLarge {
         /// The bound in bytes.
         limit: usize,

@@ -5,7 +5,8 @@
 //!   moves the record's expiry until the transaction ends.
 //! * Every flushed key lies in one of `spans`, so commit and rollback can find it. No two of them touch: each intent is
 //!   looked for once.
-//! * Nothing is flushed while a savepoint is open: an intent cannot be undone alone.
+//! * Nothing is flushed while a savepoint is open: an intent cannot be undone alone. Nor is anything that a
+//!   [running query](crate::intent_readers) must not see.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
@@ -19,8 +20,14 @@ use proto::{
 use tokio::task::AbortHandle;
 
 use crate::{
-    Attempts, Client, Prefetch, Result, Route, Txn, buffer::Buffered, client::Routed, commit::with_grant,
-    order::sort_by_key, reads::point_span, retry::Stale,
+    Attempts, Client, Prefetch, Result, Route, Txn,
+    buffer::Buffered,
+    client::Routed,
+    commit::with_grant,
+    intent_readers::{IntentReaders, would_show},
+    order::sort_by_key,
+    reads::point_span,
+    retry::Stale,
 };
 
 /// Buffer size from which writes are flushed. One consensus round carries a few MiB well; more would delay others.
@@ -45,6 +52,7 @@ pub(crate) struct Flushed {
     pub(crate) batches: u64,
     /// A written key of each table at each shard, by these.
     pub(crate) samples: BTreeMap<(ShardId, Bytes), Bytes>,
+    pub(crate) readers: IntentReaders,
     heartbeat: AbortHandle,
 }
 
@@ -78,7 +86,7 @@ impl Txn {
         if self.buffer.bytes() < self.flush_bytes {
             return Ok(());
         }
-        if self.buffer.has_savepoints() {
+        if self.buffer.has_savepoints() || would_show(self, &[]) {
             return self.check_buffer_bound();
         }
         Box::pin(self.flush_buffer()).await
@@ -95,7 +103,15 @@ impl Txn {
         if self.flushed.is_none() {
             let heartbeat = tokio::spawn(keep_alive(self.client.clone(), self.id, primary.clone())).abort_handle();
             let (primary, spans, samples) = (primary.clone(), Vec::new(), BTreeMap::new());
-            self.flushed = Some(Flushed { primary, spans, begun_ms, batches: 0, samples, heartbeat });
+            self.flushed = Some(Flushed {
+                primary,
+                spans,
+                begun_ms,
+                batches: 0,
+                samples,
+                readers: IntentReaders::default(),
+                heartbeat,
+            });
         }
         self.flush(writes, &primary).await
     }
@@ -103,6 +119,7 @@ impl Txn {
     /// The same before the commit, when nobody can go back to a savepoint any more: a shard takes only so much at once.
     pub(crate) async fn relieve_for_commit(&mut self) -> Result<()> {
         self.buffer.release_all();
+        self.flushed.iter_mut().for_each(|flushed| flushed.readers = IntentReaders::default());
         crate::journal::reserve_if_long(self).await?;
         self.relieve().await
     }

@@ -66,7 +66,8 @@ impl Txn {
         new.iter().try_for_each(|new| crate::row_size::check(new.key.len() + new.value.len()))?;
         let mut writes: Vec<kv::Write> = new.into_iter().map(write).collect();
         sort_by_key(&mut writes, |write| &write.key[..]);
-        if self.buffer.has_savepoints() || writes.windows(2).any(|pair| pair[0].key == pair[1].key) {
+        let is_held_back = self.buffer.has_savepoints() || crate::intent_readers::would_show(self, &writes);
+        if is_held_back || writes.windows(2).any(|pair| pair[0].key == pair[1].key) {
             return Ok(false);
         }
         Prefetch::of(self).end().await;

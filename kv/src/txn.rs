@@ -443,7 +443,7 @@ impl Txn {
     }
 
     pub(crate) fn check_buffer_bound(&self) -> Result<()> {
-        if self.buffer.has_savepoints() && self.buffer.bytes() > SAVEPOINT_BUFFER_BYTES_MAX {
+        if self.buffer.bytes() > SAVEPOINT_BUFFER_BYTES_MAX {
             return Err(Error::TooLarge { limit: SAVEPOINT_BUFFER_BYTES_MAX });
         }
         Ok(())

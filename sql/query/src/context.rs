@@ -290,6 +290,7 @@ pub(crate) struct View {
     /// Spans read, for SERIALIZABLE; taken over by the transaction before rows are answered.
     pub(crate) reads: Mutex<Vec<wire::Span>>,
     _pin: Option<kv::SnapshotPin>,
+    _intents: Option<kv::IntentReader>,
 }
 
 impl View {
@@ -308,15 +309,17 @@ impl View {
         // While they are held, the transaction's next write copies them all.
         let is_needed = (frozen.is_some() || txn.has_writes()) && tables.iter().any(is_written);
         let own = if is_needed { own } else { kv::OwnWrites::default() };
-        let id = if txn.is_large() { txn.id() } else { TxnId::default() };
+        let spans = tables.iter().flat_map(|table| key::table_spans(table.storage_id, &table.sharding));
+        let intents = kv::IntentReader::begin(txn, || spans.map(wire_span).collect());
+        let id = if intents.is_some() { txn.id() } else { TxnId::default() };
         let past = txn.is_past();
-        Ok(Self { read_ts, past, txn: id, own, reads: Mutex::default(), _pin: txn.pin_snapshot() })
+        Ok(Self { read_ts, past, txn: id, own, reads: Mutex::default(), _pin: txn.pin_snapshot(), _intents: intents })
     }
 
     /// For a statement that reads no table.
     pub(crate) fn of_nothing() -> Self {
         let (txn, own, reads) = Default::default();
-        Self { read_ts: 0, past: false, txn, own, reads, _pin: None }
+        Self { read_ts: 0, past: false, txn, own, reads, _pin: None, _intents: None }
     }
 
     pub(crate) fn reader(&self, client: &kv::Client) -> kv::SnapshotReader {

@@ -9,7 +9,6 @@ use optimizer::{
     ir::{Join, Node, Rel, Scan},
 };
 use plan::{Expr, SortKey};
-use proto::TxnId;
 use sql_error::SqlResult;
 
 use super::{extension::Kind, logical::Logical, lookup::lookup_spec};
@@ -74,8 +73,7 @@ impl<'a> Logical<'a> {
         keys: &[SortKey],
         (wanted, matching): (Wanted, &'a Rel),
     ) -> SqlResult<Option<LogicalPlan>> {
-        // A transaction that has flushed writes may flush more meanwhile, which a scan that reads on demand would see.
-        if scan.members.is_some() || self.lower.statement.view.txn != TxnId::default() {
+        if scan.members.is_some() {
             return Ok(None);
         }
         let rows = (wanted.rows, self.estimator.rows(matching));

@@ -13,20 +13,15 @@ use datafusion::{
     },
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use proto::TxnId;
 
 use super::ShardScanExec;
 use crate::context::Statement;
 
 /// The rows of a plan that only gathers a scan; `None` for any other plan.
-///
-/// Not in a transaction that has flushed writes: a fragment that began late would see those flushed since.
 pub(crate) fn sequential(plan: &Arc<dyn ExecutionPlan>, statement: &Statement) -> Option<SendableRecordBatchStream> {
     let gather = plan.downcast_ref::<CoalescePartitionsExec>().filter(|gather| gather.fetch().is_none())?;
     let scan = Arc::clone(gather.input());
-    if scan.downcast_ref::<ShardScanExec>().is_none() || statement.view.txn != TxnId::default() {
-        return None;
-    }
+    scan.downcast_ref::<ShardScanExec>()?;
     let (task, shards) = (Arc::clone(&statement.task), scan.output_partitioning().partition_count());
     let rows = stream::iter(0..shards).map(move |shard| scan.execute(shard, Arc::clone(&task))).try_flatten();
     Some(Box::pin(RecordBatchStreamAdapter::new(plan.schema(), rows)))

@@ -216,3 +216,23 @@ async fn a_cursor_reads_one_shard_after_the_other_and_none_of_its_later_writes()
     assert_eq!(first.num_rows() + rest.iter().map(|batch| batch.num_rows()).sum::<usize>(), 2000);
     txn.rollback().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_query_sees_the_intents_from_before_it_and_no_later_write() {
+    let mut fixture = fixture().await;
+    let (table, query) = (fixture.table("t"), fixture.query("SELECT * FROM t").expect("a query"));
+    let context = crate::RunContext { one_by_one: true, ..fixture.context() };
+    let mut txn = fixture.begin(Isolation::ReadCommitted);
+    txn.flush_from(1);
+    let mut write = async |txn: &mut kv::Txn, keys: std::ops::Range<i32>| {
+        keys.for_each(|k| fixture.write(&table, &row(k, 0, ""), txn).expect("a write"));
+        txn.relieve().await.expect("the buffer is relieved");
+    };
+    write(&mut txn, 10_000..10_100).await;
+    assert!(txn.is_large());
+    let batches = run_with_keys(&query, &[], &[0], &mut txn, &context).await.expect("it starts").batches;
+    write(&mut txn, 20_000..20_100).await;
+    let rows: Vec<_> = batches.try_collect().await.expect("rows");
+    assert_eq!(rows.iter().map(|batch| batch.num_rows()).sum::<usize>(), 2100);
+    txn.rollback().await;
+}
