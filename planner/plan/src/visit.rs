@@ -94,6 +94,36 @@ pub fn tables_of(query: &Query) -> Vec<Arc<TableDescriptor>> {
     tables
 }
 
+/// In how many places a query reads a table, its CTEs and subqueries included.
+pub fn count_scans(query: &Query, table: types::Oid) -> usize {
+    fn in_query(query: &Query, table: types::Oid) -> usize {
+        let ctes = query.ctes.iter().map(|cte| {
+            in_query(&cte.query, table) + cte.recursive.as_ref().map_or(0, |recursive| in_query(recursive, table))
+        });
+        ctes.sum::<usize>() + in_relation(&query.body, table)
+    }
+    fn in_relation(relation: &Relation, table: types::Oid) -> usize {
+        match relation {
+            Relation::Scan(_) | Relation::Sample { .. } => {
+                let mut tables = Vec::new();
+                tables_in(relation, &mut tables);
+                usize::from(tables.iter().any(|read| read.oid == table))
+            }
+            Relation::Derived { query, .. } => in_query(query, table),
+            other => inputs(other).into_iter().map(|input| in_relation(input, table)).sum(),
+        }
+    }
+    let mut count = in_query(query, table);
+    query_exprs_mut(&mut query.clone(), 0, &mut |expr, depth| {
+        walk_mut(expr, depth, &mut |node, _| {
+            if let Expr::Subquery { query, .. } = node {
+                count += in_query(query, table);
+            }
+        });
+    });
+    count
+}
+
 /// Tables of a query whose rows can still be told apart in its result.
 pub fn scans_of(query: &Query) -> Vec<&TableScan> {
     let mut scans = Vec::new();

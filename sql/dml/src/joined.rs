@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use access::{partitions, rows::yield_point};
 use bytes::Bytes;
-use catalog::{Catalog, SystemColumns, row::RowDecoder};
+use catalog::{Catalog, Deferrable, SystemColumns, row::RowDecoder};
 use functions::EvalContext;
-use plan::{Returning, TableScan, ViewCheck};
+use plan::{Query, Returning, TableScan, ViewCheck};
 use proto::kv::LockMode;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
@@ -113,6 +113,23 @@ impl JoinedTarget {
         Ok(Some(Omitted { columns, decoder }))
     }
 
+    /// Whether some rows may be changed, with all checks, while a query still looks for others. Nothing that it or a recheck reads
+    /// then depends on those changes, and no check has to wait for later ones.
+    pub fn may_stream(&self, query: &Query, change: &JoinedChange<'_>) -> bool {
+        let table = self.table.table();
+        let is_assigned = |at: usize| match change {
+            JoinedChange::Update { columns, .. } => {
+                columns.contains(&at) || self.table.generated.iter().any(|(generated, _)| *generated == at)
+            }
+            JoinedChange::Delete { .. } => false,
+        };
+        self.tree.is_none()
+            && self.table.incoming.is_empty()
+            && table.indexes.iter().all(|index| index.deferrable == Deferrable::No && !index.excludes())
+            && !table.primary().columns.iter().filter_map(|key| table.position(key.column)).any(is_assigned)
+            && plan::visit::count_scans(query, table.oid) == 1
+    }
+
     /// The table's part of a row that was found.
     fn found(&self, row: &JoinedRow) -> TargetRow {
         (row.key.clone(), row.values[..self.columns()].to_vec())
@@ -143,15 +160,15 @@ impl JoinedTarget {
 }
 
 impl Dml<'_> {
-    /// Changes rows that are locked and known in their newest version.
+    /// Changes rows that are locked and known in their newest version, and adds them to those that were written.
     #[boxed::future]
     pub async fn change_joined(
         &mut self,
         target: &JoinedTarget,
         rows: Vec<JoinedRow>,
         change: &JoinedChange<'_>,
+        mut written: Written,
     ) -> SqlResult<Written> {
-        let mut written = Written::default();
         let mut rows = rows.into_iter().peekable();
         while rows.peek().is_some() {
             let batch = rows.by_ref().take(BATCH_ROWS).collect();

@@ -18,8 +18,20 @@ use types::Datum;
 
 use crate::session::{
     Session,
-    execute::recheck::{Locker, Reading, key_in},
+    execute::recheck::{Locker, LockingQuery, Reading, key_in},
 };
+
+/// Locked rows from which they are changed before the query has ended, where that is safe.
+const STREAMED_ROWS: usize = 4 * BATCH_ROWS;
+
+/// The rows of a target that a query has found and locked.
+#[derive(Default)]
+struct Found {
+    /// Those that are not changed yet.
+    rows: Vec<JoinedRow>,
+    /// All, by their keys at the snapshot.
+    taken: AHashSet<Box<[u8]>>,
+}
 
 impl Session {
     /// INSERT … SELECT, or VALUES with subqueries.
@@ -113,8 +125,7 @@ impl Session {
             kept.target(|| JoinedTarget::new(&update.target, &update.view_checks, &plan.snapshot.catalog, eval))?;
         let query = update_query(update, &target.table);
         let change = update_change(update);
-        let rows = self.rows_to_change((query, update.target.reference, &kept.rows), (target, &change), params).await?;
-        self.dml(plan, eval, params).change_joined(target, rows, &change).await
+        self.change_found((query, update.target.reference, &kept.rows), (target, &change), (plan, eval, params)).await
     }
 
     /// DELETE with USING or subqueries.
@@ -130,69 +141,78 @@ impl Session {
         let target = kept.target(|| JoinedTarget::new(&delete.target, &[], &plan.snapshot.catalog, eval))?;
         let query = delete_query(delete);
         let change = JoinedChange::Delete { returning: delete.returning.as_ref() };
-        let rows = self.rows_to_change((query, delete.target.reference, &kept.rows), (target, &change), params).await?;
-        self.dml(plan, eval, params).change_joined(target, rows, &change).await
+        self.change_found((query, delete.target.reference, &kept.rows), (target, &change), (plan, eval, params)).await
     }
 
-    /// The locked rows of a change, without fetching values that are stored out of line and that it does not read.
-    async fn rows_to_change(
+    /// Locks and changes the rows of a query, without fetching values that are stored out of line and that it does not read.
+    async fn change_found(
         &mut self,
         (mut query, reference, kept): (Query, usize, &KeptPlans),
         (target, change): (&JoinedTarget, &JoinedChange<'_>),
-        params: &[Datum],
-    ) -> SqlResult<Vec<JoinedRow>> {
+        (plan, eval, params): (&Plan, &EvalContext, &[Datum]),
+    ) -> SqlResult<Written> {
         let omitted = target.omitted(change)?;
         if let (Some(omitted), Relation::Project { exprs, .. }) = (&omitted, &mut query.body) {
             for at in &omitted.columns {
                 exprs[*at] = Expr::Constant { value: Datum::Null, sql_type: exprs[*at].sql_type() };
             }
         }
-        self.lock_and_fill((&query, reference), Some(kept), change.lock(), omitted.as_ref(), params).await
+        // Beside a query that reads its intents, a transaction has to keep its writes in memory.
+        let is_isolated = self.frozen.is_none() && !self.state.transaction().kv.is_large();
+        let locks = (Locker::Change, vec![(vec![reference], LockRequest::waiting(change.lock()))]);
+        let mut running = self.start_locking((&query, Reading::All(Some(kept))), locks, params).await?;
+        let (mut found, mut written, mut streams) = (Found::default(), Written::default(), None);
+        while self.lock_next(&mut running, omitted.as_ref(), &mut found).await? {
+            let may_stream = || is_isolated && !running.calls_routines() && target.may_stream(&query, change);
+            if found.rows.len() >= STREAMED_ROWS && *streams.get_or_insert_with(may_stream) {
+                let rows = std::mem::take(&mut found.rows);
+                written = self.dml(plan, eval, params).change_joined(target, rows, change, written).await?;
+            }
+        }
+        drop(running);
+        let rows = self.not_changed_yet(found.rows);
+        self.dml(plan, eval, params).change_joined(target, rows, change, written).await
     }
 
     /// Finds rows by a query and locks them. Of several rows for one row of the target, the first that qualifies counts.
     pub(crate) async fn locked_rows(
         &mut self,
-        query: (&Query, usize),
+        (query, reference): (&Query, usize),
         mode: LockMode,
         params: &[Datum],
     ) -> SqlResult<Vec<JoinedRow>> {
-        self.lock_and_fill(query, None, mode, None, params).await
+        let locks = (Locker::Change, vec![(vec![reference], LockRequest::waiting(mode))]);
+        let mut running = self.start_locking((query, Reading::All(None)), locks, params).await?;
+        let mut found = Found::default();
+        while self.lock_next(&mut running, None, &mut found).await? {}
+        Ok(self.not_changed_yet(found.rows))
     }
 
-    /// The same for a query that may omit columns, which the locked versions then supply.
-    async fn lock_and_fill(
+    /// Adds the next rows of a query that may omit columns, which the locked versions then supply. Answers false at its end.
+    async fn lock_next(
         &mut self,
-        (query, reference): (&Query, usize),
-        kept: Option<&KeptPlans>,
-        mode: LockMode,
+        running: &mut LockingQuery<'_>,
         omitted: Option<&Omitted>,
-        params: &[Datum],
-    ) -> SqlResult<Vec<JoinedRow>> {
-        let lock = (vec![reference], LockRequest::waiting(mode));
-        let mut running = self.start_locking((query, Reading::All(kept)), (Locker::Change, vec![lock]), params).await?;
-        // By their keys at the snapshot.
-        let mut taken: AHashSet<Bytes> = AHashSet::new();
-        let mut rows = Vec::new();
-        while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {
-            let is_open = |row: Vec<Datum>| Some((key_in(row.last()?).filter(|key| !taken.contains(key))?, row));
-            let (keys, found): (Vec<Bytes>, Vec<_>) = found.into_iter().filter_map(is_open).unzip();
-            let (found, versions) = self.lock_versions(&mut running, found).await?;
-            for ((old_key, row), version) in keys.into_iter().zip(found).zip(versions) {
-                if let Some(mut values) = row
-                    && let Some(key) = values.pop().as_ref().and_then(key_in)
-                    && taken.insert(old_key)
-                {
-                    if let Some(omitted) = omitted {
-                        // A routine that the query calls may have deleted it.
-                        let Some(version) = version else { continue };
-                        omitted.fill(&mut values, &version)?;
-                    }
-                    rows.push(JoinedRow { key, values });
+        Found { rows, taken }: &mut Found,
+    ) -> SqlResult<bool> {
+        let Some(found) = self.next_found(running, BATCH_ROWS).await? else { return Ok(false) };
+        let is_open = |row: Vec<Datum>| Some((key_in(row.last()?).filter(|key| !taken.contains(&key[..]))?, row));
+        let (keys, found): (Vec<Bytes>, Vec<_>) = found.into_iter().filter_map(is_open).unzip();
+        let (found, versions) = self.lock_versions(running, found).await?;
+        for ((old_key, row), version) in keys.into_iter().zip(found).zip(versions) {
+            if let Some(mut values) = row
+                && let Some(key) = values.pop().as_ref().and_then(key_in)
+                && taken.insert(Vec::from(old_key).into())
+            {
+                if let Some(omitted) = omitted {
+                    // A routine that the query calls may have deleted it.
+                    let Some(version) = version else { continue };
+                    omitted.fill(&mut values, &version)?;
                 }
+                rows.push(JoinedRow { key, values });
             }
         }
-        Ok(self.not_changed_yet(rows))
+        Ok(true)
     }
 
     /// Rows that an earlier part of the statement has changed are left alone.

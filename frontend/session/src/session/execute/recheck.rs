@@ -59,6 +59,12 @@ pub(crate) struct LockingQuery<'q> {
     found: std::vec::IntoIter<Vec<Datum>>,
 }
 
+impl LockingQuery<'_> {
+    pub(crate) fn calls_routines(&self) -> bool {
+        self.served.calls_routines
+    }
+}
+
 /// How the rows of a locking query are read.
 #[derive(Clone, Copy)]
 pub(crate) enum Reading<'k> {
