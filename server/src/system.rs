@@ -39,6 +39,20 @@ pub(crate) fn disk(directory: &Path) -> (u64, u64) {
     rustix::fs::statvfs(directory).map_or((0, 0), |disk| (disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize))
 }
 
+/// Resident memory, where the system tells.
+pub(crate) fn resident_bytes() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    let kilobytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
+    Some(kilobytes * 1024)
+}
+
+/// Milliseconds of processor time that the process has used.
+pub(crate) fn cpu_ms() -> u64 {
+    let used = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
+    std::time::Duration::try_from(used).map_or(0, |used| used.as_millis() as u64)
+}
+
 /// Name of the user who runs the process.
 pub(crate) fn user_name() -> Option<String> {
     let id = rustix::process::geteuid().as_raw().to_string();

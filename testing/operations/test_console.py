@@ -115,6 +115,14 @@ def test_every_page_by_keyboard(page, theme, width):
     expect(page.locator("html")).not_to_have_attribute("data-theme", theme)
 
 
+def test_each_node_has_its_lines(page, demo):
+    log_in(page)
+    for title in ["Processor", "Memory", "Disk space", "Compaction backlog"]:
+        expect(page.get_by_role("img", name=title)).to_contain_text(re.compile("Node 1.*Node 2.*Node 3"))
+    used = "0 < ALL (node_cpu_ms || node_memory_bytes || node_disk_room_bytes)"
+    assert demo.value(f"SELECT bool_or(cardinality(node_ids) = 3 AND {used}) FROM sharddb.load_history")
+
+
 def test_names_and_statements_stay_text(page):
     log_in(page)
     for title in ["Tables", "Statements", "Nodes and shards"]:

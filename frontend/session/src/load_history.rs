@@ -9,7 +9,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::{
     NodeId,
-    kv::{LoadSample, SpanLoad},
+    kv::{LoadSample, NodeUsage, SpanLoad},
 };
 
 /// Seconds of an interval and for how long such intervals are kept: a close view of the present, and a coarse one of the past.
@@ -80,6 +80,12 @@ fn add(sum: &mut LoadSample, sample: &LoadSample) {
     sum.errors += sample.errors;
     sum.connections += sample.connections;
     sum.bytes = sample.bytes.or(sum.bytes);
+    for usage in &sample.nodes {
+        match sum.nodes.binary_search_by_key(&usage.node, |known| known.node) {
+            Ok(at) => sum.nodes[at] = NodeUsage { cpu_ms: sum.nodes[at].cpu_ms + usage.cpu_ms, ..*usage },
+            Err(at) => sum.nodes.insert(at, *usage),
+        }
+    }
     if sample.spans.is_empty() {
         return;
     }
@@ -114,6 +120,16 @@ mod tests {
         assert_eq!(minutes(own.sums(vec![(NodeId(2), other.own())], 131)), [(60, 24, 6), (120, 12, 3)]);
         assert_eq!(minutes(own.sums(Vec::new(), 131)), [(60, 24, 6), (120, 12, 3)]);
         assert_eq!(own.sums(Vec::new(), 7 * 3600), []);
+    }
+
+    #[test]
+    fn a_node_has_the_sum_of_its_processor_time_and_its_latest_memory() {
+        let usage = |(node, cpu_ms, memory_bytes)| NodeUsage { node, cpu_ms, memory_bytes, ..NodeUsage::default() };
+        let mut sum = LoadSample::default();
+        for one in [(2, 10, 7), (1, 5, 3), (2, 20, 6)].map(usage) {
+            add(&mut sum, &LoadSample { nodes: vec![one], ..LoadSample::default() });
+        }
+        assert_eq!(sum.nodes, [(1, 5, 3), (2, 30, 6)].map(usage));
     }
 
     #[test]

@@ -15,6 +15,9 @@ const PERIODS = {
 };
 /** Intervals that a chart spans while a cluster is younger than its period. */
 const COUNT_MIN = 12;
+/** The colors of lines that a theme has. Further lines differ by their dashes. */
+const COLORS = 3;
+const DASHES = ["solid", "dash", "dot", "dashdot"];
 
 let period = Object.keys(PERIODS)[0];
 
@@ -69,7 +72,7 @@ export function lines(element, { times, samples }, series, unit) {
         x: times,
         y: samples.map((sample) => (sample ? value(sample) : null)),
         mode: "lines",
-        line: { color: color(`series-${at}`), width: 1.8 },
+        line: { color: color(`series-${at % COLORS}`), dash: DASHES[Math.floor(at / COLORS) % DASHES.length], width: 1.8 },
         fill: at === 0 ? "tozeroy" : "none",
         fillcolor: `${color("series-0")}1c`,
     }));

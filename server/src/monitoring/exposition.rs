@@ -7,7 +7,7 @@ use prometheus_client::{
 };
 use session::Engine;
 
-use crate::{Volume, volumes::Volumes};
+use crate::{Volume, system::resident_bytes, volumes::Volumes};
 
 /// What the text says of a number.
 #[derive(Clone, Copy, Debug)]
@@ -74,10 +74,8 @@ impl Exposition {
         self.number("cluster_version", "The cluster version that this node has adopted", Kind::Gauge, version.into());
         let (help, newest) = ("The newest cluster version that this binary knows", proto::ClusterVersion::NEWEST.0);
         self.number("binary_version", help, Kind::Gauge, newest.into());
-        let working = all.iter().filter(|volume| volume.failure().is_none());
-        let room = working.map(|volume| volume.disk().space.room()).min().unwrap_or(0);
         let help = "Disk space that writes may still use on the fullest volume; at 0 they are refused";
-        self.number("disk_room_bytes", help, Kind::Gauge, room);
+        self.number("disk_room_bytes", help, Kind::Gauge, disk_room(volumes));
         let failed = u64::from(volumes.iter().any(|volume| volume.failure().is_some()));
         self.number("storage_failed", "1 after a write or sync has failed", Kind::Gauge, failed);
         let damaged = all.iter().any(|volume| volume.disk().is_damaged.load(std::sync::atomic::Ordering::Relaxed));
@@ -131,10 +129,8 @@ impl Exposition {
     }
 }
 
-/// Resident memory, where the system tells.
-fn resident_bytes() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kilobytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    Some(kilobytes * 1024)
+/// What writes may still use on the fullest volume that works.
+pub(super) fn disk_room(volumes: &Volumes) -> u64 {
+    let all = volumes.with_shared();
+    all.iter().filter(|volume| volume.failure().is_none()).map(|volume| volume.disk().space.room()).min().unwrap_or(0)
 }

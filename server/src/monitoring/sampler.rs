@@ -4,14 +4,14 @@ use std::{sync::Arc, time::Duration};
 
 use meta::Clock;
 use proto::{
-    kv::{LoadSample, SpanLoad},
+    kv::{LoadSample, NodeUsage, SpanLoad},
     meta::RangeDescriptor,
 };
 use session::{Engine, LoadHistory};
 use telemetry::metrics::StatementKind;
 use tokio::time::{sleep, timeout};
 
-use crate::{Volume, clock::SystemClock, volumes::Volumes};
+use crate::{Volume, clock::SystemClock, system, volumes::Volumes};
 
 const SECONDS: u64 = LoadHistory::INTERVAL_SECONDS;
 /// Time for the list of shards. Readers expect a sample within a second of its end.
@@ -20,11 +20,12 @@ const SHARDS_TIME: Duration = Duration::from_millis(500);
 /// Runs until it is dropped.
 pub(crate) async fn run(engine: Engine, volumes: Arc<Volumes>) {
     let (clock, mut before) = (SystemClock::new(), totals(&engine));
+    let mut cpu_before = system::cpu_ms();
     loop {
         let now_ms = clock.now_ms();
         let end = (now_ms / 1000 + 1).next_multiple_of(SECONDS);
         sleep(Duration::from_millis(end * 1000 - now_ms)).await;
-        let now = totals(&engine);
+        let (now, cpu_now) = (totals(&engine), system::cpu_ms());
         let mut sample = LoadSample {
             end,
             seconds: SECONDS,
@@ -32,9 +33,10 @@ pub(crate) async fn run(engine: Engine, volumes: Arc<Volumes>) {
             commits: now.commits - before.commits,
             errors: now.errors - before.errors,
             connections: frontend::metrics().connections(),
+            nodes: vec![usage(&volumes, cpu_now - cpu_before)],
             ..LoadSample::default()
         };
-        before = now;
+        (before, cpu_before) = (now, cpu_now);
         if volumes.iter().any(Volume::leads_meta)
             && let Ok(Ok(ranges)) = timeout(SHARDS_TIME, engine.client().meta().cluster().range_reports()).await
         {
@@ -50,6 +52,18 @@ fn totals(engine: &Engine) -> LoadSample {
     let mut statements = Vec::new();
     StatementKind::histograms().iter().for_each(|kind| telemetry::add_counts(&mut statements, &kind.counts()));
     LoadSample { statements, commits: engine.commits(), errors: frontend::metrics().errors(), ..LoadSample::default() }
+}
+
+fn usage(volumes: &Volumes, cpu_ms: u64) -> NodeUsage {
+    let all = volumes.with_shared();
+    let statistics = all.iter().flat_map(|volume| volume.disk().engine.statistics());
+    NodeUsage {
+        node: volumes.first().id(),
+        cpu_ms,
+        memory_bytes: system::resident_bytes().unwrap_or(0),
+        disk_room_bytes: super::exposition::disk_room(volumes),
+        backlog_bytes: statistics.filter(|(name, _)| *name == "pending_compaction_bytes").map(|(_, bytes)| bytes).sum(),
+    }
 }
 
 fn load_of(range: RangeDescriptor) -> Option<SpanLoad> {

@@ -1,4 +1,4 @@
-// Throughput, latency, errors and storage.
+// Throughput, latency, errors and storage, and what each node uses.
 
 import { rows } from "../api.js";
 import { lines, periodPicker, timeline } from "../charts.js";
@@ -14,6 +14,23 @@ const CHARTS = [
     ["Errors", "/s", { Errors: (row) => row.errors / row.seconds }],
     ["Storage, before replication and compression", "B", { Data: (row) => row.bytes }],
 ];
+
+/** Charts with a line for each node. @type {[title: string, unit: string, value: (row: Row, at: number) => number][]} */
+const NODE_CHARTS = [
+    ["Processor, in percent of one core", " %", (row, at) => row.node_cpu_ms[at] / row.seconds / 10],
+    ["Memory", "B", (row, at) => row.node_memory_bytes[at]],
+    ["Disk space left", "B", (row, at) => row.node_disk_room_bytes[at]],
+    ["Compaction backlog", "B", (row, at) => row.node_backlog_bytes[at]],
+];
+
+/** @param {Row[]} history @returns {typeof CHARTS} */
+function chartsOf(history) {
+    const nodes = [...new Set(history.flatMap((row) => row.node_ids))].sort((one, other) => one - other);
+    return CHARTS.concat(NODE_CHARTS.map(([title, unit, value]) => {
+        const lineOf = (/** @type {number} */ node) => (/** @type {Row} */ row) => (row.node_ids.includes(node) ? value(row, row.node_ids.indexOf(node)) : null);
+        return /** @type {(typeof CHARTS)[number]} */ ([title, unit, Object.fromEntries(nodes.map((node) => [`Node ${node}`, lineOf(node)]))]);
+    }));
+}
 
 /** @param {Row[]} history */
 function tiles(history) {
@@ -34,9 +51,9 @@ export function overview(root, left) {
     /** @type {Row[]} */
     let history = [];
     const figures = el("div", "grid tiles", ...tiles(history));
-    const charts = CHARTS.map(([title]) => el("div", { className: "chart", role: "img", ariaLabel: title }));
-    const draw = () => CHARTS.forEach(([, unit, series], at) => lines(charts[at], timeline(history), series, unit));
-    root.append(figures, el("div", "row", periodPicker(draw)), el("div", "grid", ...CHARTS.map(([title], at) => card(title, charts[at]))));
+    const charts = chartsOf([]).map(([title]) => el("div", { className: "chart", role: "img", ariaLabel: title }));
+    const draw = () => chartsOf(history).forEach(([, unit, series], at) => lines(charts[at], timeline(history), series, unit));
+    root.append(figures, el("div", "row", periodPicker(draw)), el("div", "grid", ...chartsOf([]).map(([title], at) => card(title, charts[at]))));
     addEventListener("themechange", draw, { signal: left });
     return async () => {
         history = await rows("history");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use proto::{
-    kv::{LoadSample, SpanLoad},
+    kv::{LoadSample, NodeUsage, SpanLoad},
     meta::RangeDescriptor,
 };
 use types::Datum;
@@ -21,6 +21,7 @@ pub fn load_history(samples: &[LoadSample], ranges: &[RangeDescriptor]) -> Rows 
                 .map_or(Datum::Null, |it| Datum::Float8((it * 1e6).round() / 1e3))
         };
         let (shards, requests): (Vec<u64>, Vec<u64>) = by_shard(&sample.spans, ranges).into_iter().unzip();
+        let of_nodes = |field: fn(&NodeUsage) -> u64| ids(&sample.nodes.iter().map(field).collect::<Vec<_>>());
         vec![
             time(sample.end * 1000),
             number(sample.seconds),
@@ -34,6 +35,11 @@ pub fn load_history(samples: &[LoadSample], ranges: &[RangeDescriptor]) -> Rows 
             sample.bytes.map_or(Datum::Null, number),
             ids(&shards),
             ids(&requests),
+            of_nodes(|usage| usage.node),
+            of_nodes(|usage| usage.cpu_ms),
+            of_nodes(|usage| usage.memory_bytes),
+            of_nodes(|usage| usage.disk_room_bytes),
+            of_nodes(|usage| usage.backlog_bytes),
         ]
     };
     samples.iter().map(row).collect()
