@@ -14,7 +14,7 @@ use proto::{
 use telemetry::round_trips;
 
 use crate::{
-    Error, MetaClient, RangeMap, Result, Route, Transport, Txn, TxnOptions,
+    Error, MetaClient, RangeMap, Result, Route, TaskRegistry, Transport, Txn, TxnOptions,
     as_of::Past,
     decision_deferral::DecisionDeferral,
     fast_path::FastPath,
@@ -49,6 +49,7 @@ pub(crate) struct Inner {
     pub(crate) fast_path: FastPath,
     pub(crate) past: Past,
     pub(crate) backpressure: crate::pacer::Backpressure,
+    pub(crate) tasks: TaskRegistry,
     unique_ids: UniqueIds,
     pub(crate) shard_ids: ShardIds,
     /// Commits being resolved in the background: a bound on how far resolving may fall behind.
@@ -95,6 +96,7 @@ impl Client {
                 fast_path: FastPath::default(),
                 past: Past::default(),
                 backpressure: Default::default(),
+                tasks: TaskRegistry::default(),
                 unique_ids: UniqueIds::default(),
                 shard_ids: ShardIds::default(),
                 resolving,
@@ -147,6 +149,11 @@ impl Client {
     /// The cluster version: what may be sent to other nodes and stored. Costs one atomic load, and never falls.
     pub fn cluster_version(&self) -> ClusterVersion {
         self.inner.meta.cluster_version()
+    }
+
+    /// The tasks that this process runs or coordinates.
+    pub fn tasks(&self) -> &TaskRegistry {
+        &self.inner.tasks
     }
 
     /// The meta group.
@@ -282,7 +289,10 @@ impl Client {
             wait.end(1 + answer.round_trips, name);
         }
         if answer.pause_percent != 0 {
-            self.inner.backpressure.note(answer.pause_percent, tokio::time::Instant::now());
+            // Apart, or two nodes that run each other's tasks would keep passing an old request back and forth.
+            let is_relayed = matches!(answer.body, Some(response::Body::TaskResult(_)));
+            let pressure = if is_relayed { &self.inner.tasks.workers_pressure } else { &self.inner.backpressure };
+            pressure.note(answer.pause_percent, tokio::time::Instant::now());
         }
         if answer.catalog_version != 0 {
             self.inner.meta.note_catalog_version(CatalogVersion(answer.catalog_version));

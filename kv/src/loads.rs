@@ -86,7 +86,15 @@ impl Txn {
         Ok(true)
     }
 
-    fn has_written_between(&self, first: &[u8], last: &[u8]) -> bool {
+    /// Has the commit land above a load.
+    pub(crate) fn observe_load(&mut self, loaded_at: Timestamp) {
+        // A shard has picked it, and the oracle may still hand out the same. Only what lies below counts as handed out.
+        self.begin_at(loaded_at.prev());
+        self.observed = self.observed.max(loaded_at);
+    }
+
+    /// Whether it may have buffered writes or intents from one key to another, which only its own reads see.
+    pub fn has_written_between(&self, first: &[u8], last: &[u8]) -> bool {
         let end = proto::after_prefix(last);
         let mut flushed = self.flushed.iter().flat_map(|flushed| &flushed.spans);
         self.buffer.range(first, &end).next().is_some()
@@ -95,9 +103,9 @@ impl Txn {
 }
 
 /// Entries for one shard.
-struct Part {
-    route: Route,
-    entries: Bytes,
+pub(crate) struct Part {
+    pub(crate) route: Route,
+    pub(crate) entries: Bytes,
 }
 
 async fn carry_out(client: Client, txn: TxnId, entries: Bytes) -> Result<Settled> {
@@ -136,7 +144,7 @@ async fn send(client: &Client, txn: TxnId, part: Part) -> Result<Sent> {
     let mut sent = Sent { whole: true, ..Sent::default() };
     let (mut left, mut attempts) = (vec![part], Attempts::default());
     while let Some(part) = left.pop() {
-        let load = kv::Load { entries: part.entries.clone(), begun_ts: begun.0 };
+        let load = kv::Load { entries: part.entries.clone(), begun_ts: begun.0, reports_skip: false };
         match client.send(&part.route, txn, request::Body::Load(load)).await {
             Ok(Routed::Done(response::Body::Commit(done))) => {
                 sent.loaded_at = sent.loaded_at.max(Timestamp(done.commit_ts));
@@ -156,7 +164,7 @@ async fn send(client: &Client, txn: TxnId, part: Part) -> Result<Sent> {
 }
 
 /// Cuts entries where shards end, and where there are enough for one load.
-fn cut(map: &RangeMap, entries: &Bytes) -> Vec<Part> {
+pub(crate) fn cut(map: &RangeMap, entries: &Bytes) -> Vec<Part> {
     let mut parts: Vec<Part> = Vec::new();
     let mut reader = NewEntries::new(entries);
     let (mut start, mut at) = (0, 0);

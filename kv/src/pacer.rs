@@ -25,7 +25,7 @@ impl Backpressure {
         }
     }
 
-    fn percent(&self, now: Instant) -> u32 {
+    pub(crate) fn percent(&self, now: Instant) -> u32 {
         self.0.lock().filter(|(_, at)| now - *at < VALIDITY).map_or(0, |(percent, _)| percent)
     }
 
@@ -53,12 +53,17 @@ impl Pacer {
 
     /// To be called between the steps of the job, while it holds no row lock.
     pub async fn pace(&mut self, client: &Client) {
-        let now = Instant::now();
-        if now - self.resumed >= SLICE {
-            let pause = client.inner.backpressure.pause_after(now - self.resumed, now);
-            self.resumed = now;
-            self.sleep_until(now + pause).await;
+        if self.resumed.elapsed() >= SLICE {
+            self.pause(client).await;
         }
+    }
+
+    /// Pauses for the work since the last pause, however little. A task ends with this, since the next one follows at once.
+    pub async fn pause(&mut self, client: &Client) {
+        let now = Instant::now();
+        let pause = client.inner.backpressure.pause_after(now - self.resumed, now);
+        self.resumed = now;
+        self.sleep_until(now + pause).await;
     }
 
     /// Sleeps, which does not count as work.

@@ -52,6 +52,17 @@ impl PackedKeys {
         self.entries.into()
     }
 
+    /// Orders them by key, and keeps one entry of each.
+    pub(crate) fn sort_and_deduplicate(&mut self) {
+        if self.iter().is_sorted_by(|one, next| one.key < next.key) {
+            return;
+        }
+        self.sort();
+        let (mut kept, mut last) = (Self::with_capacity(self.bytes()), None);
+        self.iter().filter(|entry| last.replace(entry.key) != Some(entry.key)).for_each(|entry| kept.push(entry));
+        *self = kept;
+    }
+
     /// Orders them by key, as [`sort_by_key`](crate::order::sort_by_key) does. Meanwhile they are in memory twice.
     pub(crate) fn sort(&mut self) {
         let Some(first) = self.iter().next().filter(|_| !self.iter().is_sorted_by_key(|entry| entry.key)) else {

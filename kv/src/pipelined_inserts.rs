@@ -108,9 +108,7 @@ impl Txn {
         tables.iter().for_each(|table| self.guard(table, proto::TableMode::Writing));
         let Settled { standing, is_load, loaded_at } = settled;
         if is_load {
-            // A shard has picked it, and the oracle may still hand out the same. Only what lies below counts as handed out.
-            self.begin_at(loaded_at.prev());
-            self.observed = self.observed.max(loaded_at);
+            self.observe_load(loaded_at);
             let whole = standing.is_none();
             standing.into_iter().flatten().for_each(|key| self.delete_guarded(key));
             return Ok(whole);

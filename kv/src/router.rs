@@ -99,6 +99,18 @@ impl RangeMap {
         Self::default().with_changes(&Ranges { version: 0, ranges })
     }
 
+    /// The parts of ascending spans that each shard has.
+    pub fn by_shard(&self, spans: &[Span]) -> Vec<(Route, Vec<Span>)> {
+        let mut shards: Vec<(Route, Vec<Span>)> = Vec::new();
+        for (route, part) in spans.iter().flat_map(|span| self.routes(span)) {
+            match shards.last_mut().filter(|(last, _)| last.shard == route.shard) {
+                Some((_, parts)) => parts.push(part),
+                None => shards.push((route, vec![part])),
+            }
+        }
+        shards
+    }
+
     /// The map with what has changed since its version. What it knows of leaders stays.
     fn with_changes(&self, changes: &Ranges) -> Result<Self> {
         let mut routes = self.routes.clone();

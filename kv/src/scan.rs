@@ -40,6 +40,17 @@ pub struct Scanner {
 }
 
 impl Scanner {
+    /// A scan at a snapshot that somebody else keeps pinned. What it reads is not validated for SERIALIZABLE.
+    pub fn at(snapshot: proto::Timestamp, spans: Vec<kv::Span>) -> Self {
+        let (rest, options) = (SpanQueue::new(spans, SPANS_AT_ONCE_MAX), ScanOptions::default());
+        Self { rest, options, read_ts: snapshot.0, _pin: None, ahead: None }
+    }
+
+    /// Goes on with other parts of its spans than those that are left.
+    pub fn replace_rest(&mut self, spans: Vec<kv::Span>) {
+        (self.rest, self.ahead) = (SpanQueue::new(spans, SPANS_AT_ONCE_MAX), None);
+    }
+
     async fn fetch(&mut self, client: &Client, view: (ReadAt, &OwnWrites)) -> Result<Option<Vec<KeyValue>>> {
         if self.rest.is_empty() {
             return Ok(None);

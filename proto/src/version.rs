@@ -99,6 +99,9 @@ impl ClusterVersion {
     /// Records of columnar segments, which an older binary would not invalidate, and the command that has followers build them.
     pub const STORED_COLUMNS: Self = Self(3);
 
+    /// Tasks that other nodes run, their data files in backups, and the request for the shards that have not changed.
+    pub const TASKS: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use proto::{
     Timestamp,
-    kv::{self, export::Mode},
+    kv::{self, export::Mode, find_unchanged},
 };
 use sql_error::SqlState;
 use storage::{Cf, Cursor, Engine, Span};
@@ -51,6 +51,24 @@ impl Replica {
             return Err(Failure::Refused(kv::Refused { sqlstate, message }));
         }
         Ok(reader.answer)
+    }
+
+    /// Whether an export of a history would be empty, as far as that shows without waiting for a transaction or reading a version.
+    pub(crate) fn is_unchanged(&self, asked: &find_unchanged::Shard, (since, until): (Timestamp, Timestamp)) -> bool {
+        let (header, shared) =
+            (kv::Header { shard: asked.shard, epoch: asked.epoch, ..Default::default() }, &self.shared);
+        let Ok(at) = self.check(&header, std::iter::empty()) else { return false };
+        shared.latches.raise_timestamp_cache(until);
+        // In the order in which a write passes through them.
+        let is_unchanged = |span: &kv::Span| {
+            self.check_span(&header, span).is_ok()
+                && !shared.latches.blocks_span(span, until)
+                && shared.intents.first_in(span, 1).is_some_and(|keys| keys.is_empty())
+                && shared.histogram.written_after(&inner_span(span), since).is_empty()
+        };
+        asked.spans.iter().all(is_unchanged)
+            && self.check_still(at).is_ok()
+            && since.0 >= shared.collected.load(Ordering::SeqCst)
     }
 }
 

@@ -28,11 +28,7 @@ const AGE_MAX_MS: u64 = 20_000;
 const SEEKS_MAX: usize = 32;
 
 impl Replica {
-    pub(crate) async fn load(
-        self: &Arc<Self>,
-        header: &kv::Header,
-        load: kv::Load,
-    ) -> Result<kv::CommitResult, Failure> {
+    pub(crate) async fn load(self: &Arc<Self>, header: &kv::Header, load: kv::Load) -> Result<response::Body, Failure> {
         let ends = proto::ends_of_entries(&load.entries);
         let (first, last) = ends.ok_or_else(|| Failure::Internal("loaded entries are not in order".to_owned()))?;
         let at = self.check(header, [&first, &last].into_iter())?;
@@ -55,7 +51,10 @@ impl Replica {
         let proposed = latched.propose(at, command::Body::Load(command));
         let (proposed, reached) = tokio::join!(proposed, self.environment.reach(commit_ts));
         match proposed? {
-            response::Body::Commit(result) => reached.map(|()| result),
+            skipped @ response::Body::Done(_) if load.reports_skip => reached.map(|()| skipped),
+            response::Body::Commit(_) | response::Body::Done(_) => {
+                reached.map(|()| response::Body::Commit(kv::CommitResult { commit_ts: commit_ts.0 }))
+            }
             _ => Err(Failure::Internal("a load with an outcome of the wrong kind".to_owned())),
         }
     }

@@ -51,6 +51,7 @@ impl Node {
             Body::ChangeRange(change) => return Box::pin(self.change_range(&header, change)).await,
             Body::Flush(flush) => return Box::pin(self.flush(header.shard, flush)).await,
             Body::Hear(_) => return Ok(done()),
+            Body::FindUnchanged(find) => return Ok(self.unchanged(&find)),
             Body::AskSessions(kv::AskSessions { wish: Some(Wish::Waits(_)) }) => return Ok(self.shown_waits()),
             _ if header.past_index == kv::STANDBY_INDEX => return pin(self.read_past(&header, body)).await,
             _ => {}
@@ -95,7 +96,7 @@ impl Node {
             Body::Commit(commit) => pin(replica.commit(&header, commit)).await.map(response::Body::Commit),
             Body::Prepare(prepare) => pin(replica.prepare(&header, prepare)).await.map(response::Body::Prepare),
             Body::WriteIntents(intents) => pin(replica.write_intents(&header, intents)).await.map(|()| done()),
-            Body::Load(load) => pin(replica.load(&header, load)).await.map(response::Body::Commit),
+            Body::Load(load) => pin(replica.load(&header, load)).await,
             Body::Validate(validate) => pin(replica.validate(&header, &validate)).await.map(|()| done()),
             Body::Decide(decide) => pin(replica.decide(&header, decide)).await.map(response::Body::TxnStatus),
             Body::Resolve(resolve) => pin(replica.resolve(&header, resolve)).await.map(|()| done()),
@@ -123,11 +124,24 @@ impl Node {
             | Body::Split(_)
             | Body::ChangeRange(_)
             | Body::Flush(_)
+            | Body::FindUnchanged(_)
             | Body::Hear(_) => Ok(done()),
-            Body::AskSessions(_) | Body::FindEnded(_) | Body::CloseFastPath(_) => {
+            Body::AskSessions(_)
+            | Body::FindEnded(_)
+            | Body::CloseFastPath(_)
+            | Body::RunTask(_)
+            | Body::ConfirmTask(_) => {
                 Err(Failure::Internal("shards have no sessions and coordinate no transactions".to_owned()))
             }
         }
+    }
+
+    fn unchanged(&self, find: &kv::FindUnchanged) -> response::Body {
+        let between = (Timestamp(find.since_ts), Timestamp(find.read_ts));
+        let asked = find.shards.iter();
+        let unchanged =
+            asked.filter(|it| self.replica(it.shard).is_some_and(|replica| replica.is_unchanged(it, between)));
+        response::Body::Unchanged(kv::Unchanged { shards: unchanged.map(|asked| asked.shard).collect() })
     }
 
     fn shown_waits(&self) -> response::Body {

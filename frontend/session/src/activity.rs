@@ -209,6 +209,7 @@ impl Activity {
         SessionReport {
             txns: host.as_ref().map_or_else(Vec::new, |host| host.advisory.txns(self.state(&present) != "idle")),
             wait: None,
+            progress: None,
             pid: self.pid,
             database: self.database.0,
             role: self.role.0,

@@ -259,7 +259,7 @@ impl Nodes {
         }
     }
 
-    /// How long a request may take; zero for one that waits for a lock as long as it takes.
+    /// How long a request may take; zero for a task, and for one that waits for a lock as long as it takes.
     fn deadline(&self, request: &kv::Request) -> Duration {
         let timing = &self.process.timing;
         let lock = |wait: i32, timeout_ms: u32| match (kv::WaitPolicy::try_from(wait), timeout_ms) {
@@ -273,6 +273,7 @@ impl Nodes {
             Some(request::Body::Resolve(_) | request::Body::CollectGarbage(_) | request::Body::DeleteRange(_)) => {
                 timing.maintenance
             }
+            Some(request::Body::RunTask(_)) => Duration::ZERO,
             _ => timing.request,
         }
     }

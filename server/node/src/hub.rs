@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use ::kv::Client;
+use ::kv::{Client, TaskAttempt};
 use fragment::{FragmentError, FragmentStream};
 use futures::{StreamExt, future::BoxFuture, stream};
 use meta::RemoteMeta;
@@ -99,6 +99,14 @@ impl Hub {
                 Some(request::Body::CloseFastPath(close)) => match layers.client.get() {
                     Some(client) => client.answer_close_fast_path(close).await,
                     None => failed(starting()),
+                },
+                Some(request::Body::RunTask(task)) => match layers.client.get() {
+                    Some(client) => TaskAttempt::serve(client, task.clone()).await,
+                    None => failed(starting()),
+                },
+                Some(request::Body::ConfirmTask(attempt)) => match layers.client.get() {
+                    Some(client) if client.tasks().is_live(*attempt) => kv::Response::done(),
+                    _ => failed(failure::Kind::Aborted(kv::Done {})),
                 },
                 Some(request::Body::AskSessions(ask))
                     if !matches!(ask.wish, Some(kv::ask_sessions::Wish::Waits(_))) =>

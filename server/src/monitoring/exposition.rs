@@ -90,6 +90,7 @@ impl Exposition {
         let numbers = [
             ("commits", "Transactions committed", engine.commits()),
             ("rollbacks", "Transactions rolled back", engine.rollbacks()),
+            ("tasks", "Tasks of bulk work that this node has finished", engine.client().tasks().finished()),
             ("fragments", "Fragments sent to shards", queries.fragments_sent()),
             ("fragment_rows", "Rows that shards sent to the executor", queries.fragment_rows()),
             ("fragment_bytes", "Bytes of rows that shards sent to the executor", queries.fragment_bytes()),
@@ -113,6 +114,7 @@ impl Exposition {
                 "When the first of this node's certificates expires; 0 without any",
                 engine.certificates().iter().map(|certificate| certificate.expires.unsigned_abs()).min().unwrap_or(0),
             ),
+            ("remote_tasks", "Tasks that this node runs for others", engine.client().tasks().running() as u64),
             ("snapshots", "Snapshots in use", engine.client().snapshots_in_use() as u64),
         ];
         for (name, help, value) in present {

@@ -73,14 +73,16 @@ async fn a_copy_that_comes_late_changes_nothing() {
     for name in ["a", "b"] {
         NewEntry { key: &key(name), value: b"loaded", alone: true }.write(&mut entries);
     }
-    let load = kv::Load { entries: entries.into(), begun_ts };
+    let load = kv::Load { entries: entries.into(), begun_ts, reports_skip: false };
     let first = send(&fixture, 7, &key("a"), request::Body::Load(load.clone())).await;
     assert!(matches!(first, response::Body::Commit(_)), "{first:?}");
     let mut txn = begin(client);
     txn.lock(&[key("b")], UPDATE).await.expect("it is free");
     txn.put(key("b"), Bytes::from_static(b"changed"));
     txn.commit().await.expect("it commits");
-    let late = send(&fixture, 7, &key("a"), request::Body::Load(load)).await;
+    let late = send(&fixture, 7, &key("a"), request::Body::Load(load.clone())).await;
     assert!(matches!(late, response::Body::Commit(_)), "{late:?}");
+    let skipped = send(&fixture, 7, &key("a"), request::Body::Load(kv::Load { reports_skip: true, ..load })).await;
+    assert!(matches!(skipped, response::Body::Done(_)), "{skipped:?}");
     assert_eq!(all(client).await, pairs(&[("a", "loaded"), ("b", "changed")]));
 }

@@ -14,7 +14,7 @@ use proto::{
 use raft::Fatal;
 use storage::{Cf, PreparedLoad, Source, Span};
 
-use super::machine::{Effect, Run, Shared, fatal};
+use super::machine::{Effect, Run, Shared, done, fatal};
 use crate::{
     histogram::BUCKET_BYTES,
     latches::Latch,
@@ -120,8 +120,11 @@ impl Run<'_> {
             .flatten()
             .ok_or_else(|| Fatal::damaged("a load begins with no entry"))?;
         let key = command.entries.slice_ref(first.key);
-        let newest = mvcc::newest(self.shared.engine.as_ref(), &key).map_err(fatal)?;
-        if newest.is_none_or(|newest| newest.commit_ts.0 <= command.begun_ts) {
+        // By a cursor: a point read would leave the key in the engine's cache of newest versions, which loads do not update.
+        let since_begun = [Timestamp::MAX, Timestamp(command.begun_ts)].map(|ts| mvcc::version_key(&key, ts));
+        let newer = self.shared.engine.cursor(Cf::Data, &Span::new(&since_begun[0][..], &since_begun[1][..]));
+        let is_first_copy = !newer.and_then(|mut newer| newer.first()).map_err(fatal)?;
+        if is_first_copy {
             self.shared.write_loaded((txn, ts), &command.entries).map_err(fatal)?;
         } else {
             // Its table may have survived a crash without the deletion of the columnar segments that it outdates.
@@ -129,6 +132,6 @@ impl Run<'_> {
         }
         // The latch of a load is that of its first key.
         self.after(Effect::Prepared((txn, ts), vec![kv::Write { key, ..kv::Write::default() }]));
-        Ok(response::Body::Commit(kv::CommitResult { commit_ts: ts.0 }))
+        Ok(if is_first_copy { response::Body::Commit(kv::CommitResult { commit_ts: ts.0 }) } else { done() })
     }
 }
