@@ -62,6 +62,7 @@ struct Inner {
     statements: StatementCounts,
     relations: RelationCounts,
     load_history: LoadHistory,
+    progress: access::progress::ProgressRegistry,
     certificates: OnceLock<Box<Certificates>>,
     /// Changed rows have been counted since auto-analyze last looked.
     has_changes: AtomicBool,
@@ -123,6 +124,7 @@ impl Engine {
             statements,
             relations: RelationCounts::default(),
             load_history: LoadHistory::default(),
+            progress: Default::default(),
             certificates: OnceLock::new(),
             has_changes: AtomicBool::new(false),
             began,
@@ -354,6 +356,10 @@ impl ddl::Env for Engine {
 
     fn search_files(&self) -> Option<&Path> {
         self.inner.search_files.as_deref()
+    }
+
+    fn progress(&self) -> &access::progress::ProgressRegistry {
+        &self.inner.progress
     }
 
     fn query_bytes(&self) -> usize {

@@ -53,7 +53,8 @@ impl Engine {
     }
 
     fn own_sessions(&self) -> Vec<SessionReport> {
-        self.sessions().all().iter().map(|session| session.report()).collect()
+        let progress = ddl::Env::progress(self);
+        self.sessions().all().iter().map(|it| SessionReport { progress: progress.of(it.pid), ..it.report() }).collect()
     }
 
     /// Numbers of this process's transactions that run, or did at a time (microseconds since 1970).

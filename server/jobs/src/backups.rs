@@ -53,7 +53,8 @@ impl Backups<'_> {
         };
         [&progress.bytes, &progress.total_bytes].into_iter().for_each(|count| count.store(0, Ordering::Relaxed));
         let BackupTask { standalone, rate, .. } = *self.task;
-        let request = Request { database, previous: self.newest.as_ref(), at, full, standalone, skips_empty, rate };
+        let (job, previous) = (self.running.attempt(), self.newest.as_ref());
+        let request = Request { job, database, previous, at, full, standalone, skips_empty, rate };
         let began = std::time::Instant::now();
         if let Some(created) = Box::pin(backup::create(engine.client(), &self.repository, request, progress)).await? {
             telemetry::metrics::JobKind::Backup.histogram().observe(began.elapsed());

@@ -2,18 +2,21 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use backup::{Archive, Progress, Repository};
+use backup::{Archive, JobAttempt, Progress, Repository};
 use catalog_store::{
-    history::{CatalogImage, Versions},
+    history::{BaseFile, CatalogImage, Restored, Versions},
     jobs::{Job, RestoreTask},
 };
-use futures::{StreamExt, stream::BoxStream};
+use futures::{StreamExt, future::BoxFuture};
 use kv::{ExportOf, SnapshotPin};
-use proto::{Timestamp, kv::Span};
-use sql_error::SqlResult;
+use proto::{
+    Timestamp,
+    kv::{Revision, Span},
+};
+use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
-use crate::runner::Running;
+use crate::{runner::Running, task_host::decode_reference};
 
 /// Shards whose history is read at once.
 const SHARDS_AT_ONCE: usize = 4;
@@ -24,6 +27,7 @@ enum Origin {
 }
 
 struct Source {
+    job: JobAttempt,
     origin: Origin,
     image: CatalogImage,
     progress: Arc<Progress>,
@@ -41,7 +45,7 @@ pub(crate) async fn run(running: &Running, task: &RestoreTask) -> SqlResult<()> 
             (CatalogImage::read(client, None, pin.timestamp()).await?, Origin::History(client.clone(), pin))
         }
     };
-    let source = Source { origin, image, progress: Arc::clone(&running.progress) };
+    let source = Source { job: running.attempt(), origin, image, progress: Arc::clone(&running.progress) };
     Box::pin(ddl::restore::restore(&running.engine, &source, &task.target, &running.job)).await
 }
 
@@ -57,9 +61,11 @@ impl ddl::restore::Source for Source {
         }
     }
 
-    fn versions(&self, spans: Vec<Span>) -> BoxStream<'_, SqlResult<Versions>> {
+    fn versions(&self, spans: Vec<Span>, for_tasks: bool) -> SqlResult<Restored<'_>> {
         let (client, pin) = match &self.origin {
-            Origin::Archive(archive) => return archive.versions(&spans, Arc::clone(&self.progress)),
+            Origin::Archive(archive) => {
+                return archive.versions(&spans, for_tasks.then_some(self.job), Arc::clone(&self.progress));
+            }
             Origin::History(client, pin) => (client, pin),
         };
         let pages = client.export(spans, ExportOf::Snapshot(pin.timestamp())).in_parallel(SHARDS_AT_ONCE);
@@ -70,7 +76,20 @@ impl ddl::restore::Source for Source {
             self.progress.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
             Ok(Versions::First(page))
         });
-        counted.boxed()
+        Ok((Vec::new(), counted.boxed()))
+    }
+
+    fn read<'a>(&'a self, file: &'a BaseFile) -> BoxFuture<'a, SqlResult<Vec<Revision>>> {
+        Box::pin(async {
+            match &self.origin {
+                Origin::Archive(archive) => decode_reference(&file.reference)?.read(&archive.repository).await,
+                Origin::History(..) => Err(SqlError::internal("the cluster's history has no files")),
+            }
+        })
+    }
+
+    fn note_loaded(&self, file: &BaseFile) {
+        self.progress.bytes.fetch_add(file.bytes, Ordering::Relaxed);
     }
 
     fn describe(&self, job: &mut Job) {

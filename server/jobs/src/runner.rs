@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use backup::Progress;
+use backup::{JobAttempt, Progress};
 use catalog_store::{
     jobs::{BackupTask, Job, JobState, Task},
     records::{self, Claim, Record},
@@ -33,7 +33,7 @@ pub(crate) struct Running {
     pub(crate) stream: Mutex<Option<StreamStatus>>,
 }
 
-fn superseded() -> SqlError {
+pub(crate) fn superseded() -> SqlError {
     SqlError::new(SqlState::QueryCanceled, "the job was cancelled, changed or taken over")
 }
 
@@ -74,6 +74,10 @@ enum Stop {
 }
 
 impl Running {
+    pub(crate) fn attempt(&self) -> JobAttempt {
+        JobAttempt { id: self.job.id, attempt: self.job.attempt }
+    }
+
     async fn work(&self, recurs: bool) -> SqlResult<()> {
         let Some(task) = &self.engine.store().credentials.open(self.job.clone())?.task else { return Ok(()) };
         match task {

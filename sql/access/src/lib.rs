@@ -18,6 +18,7 @@ pub mod large_objects;
 pub mod partitions;
 pub mod paths;
 pub mod point_get;
+pub mod progress;
 pub mod relation_counts;
 pub mod rows;
 pub mod stack;

@@ -3,37 +3,38 @@
 //! Reads every row. Distinct values are estimated from the smallest hashes (k minimum values): exact up to
 //! a thousand, then within a few percent. How values are spread is found in a sample of rows. Beyond the first
 //! [`DECODED_ROWS_MAX`] rows, distinct values are told by their stored bytes, and only some rows are decoded for the other figures.
+//! In a cluster, such a table is read by [`tasks`], unless its indexes have expressions.
 
 mod distinct;
 mod distribution;
 mod row_count;
 mod sample;
 mod size;
+mod tasks;
 
 use std::{cmp::Ordering, hash::BuildHasher};
 
 use ahash::RandomState;
-use catalog::{
-    ColumnId, ColumnStatistics, IndexStatistics, TableDescriptor, TableStatistics,
-    row::{RowDecoder, RowReader},
-};
+use catalog::{ColumnId, ColumnStatistics, IndexStatistics, TableDescriptor, TableStatistics, row::RowDecoder};
 use functions::{EvalContext, value_size};
 use plan::Expr;
 use sql_error::SqlResult;
-use types::{Datum, FormatSettings, SqlType, compare};
+use types::{Datum, FormatSettings, Oid, SqlType, compare};
 
 use self::{
-    distinct::Distinct,
+    distinct::{Distinct, StoredValues},
     distribution::{Distribution, Origin},
     sample::Sample,
 };
 pub use self::{
     row_count::RowCount,
     size::{BLOCK_BYTES, Probe},
+    tasks::run_task,
 };
 use crate::{
     CancelHandle, eval,
     handover::blocking,
+    progress::{Command, ProgressRegistry},
     rows::{IndexPlan, TableScanner, yield_point},
     text::datum_text,
 };
@@ -131,7 +132,18 @@ impl Gathered {
     fn new(width: usize, all: usize) -> Self {
         let columns = std::iter::repeat_with(Column::default).take(width).collect();
         let sample = Sample::new(sample::BYTES_MAX / all.max(1) * width);
-        Self { rows: 0, decoded_at: 0, columns, sample, state: RandomState::with_seeds(1, 2, 3, 4) }
+        Self { rows: 0, decoded_at: 0, columns, sample, state: distinct::hasher() }
+    }
+
+    fn of_summary(summary: &tasks::Summary, decoder: &RowDecoder, width: usize) -> SqlResult<Self> {
+        let mut found = Self::new(width, width);
+        summary.sample.iter().try_for_each(|(_, value)| found.add(true, || decoder.decode(value)))?;
+        for row in &summary.ends {
+            for (column, value) in found.columns.iter_mut().zip(decoder.decode(row)?) {
+                column.add(&value, 0, &found.state);
+            }
+        }
+        Ok(Self { rows: summary.count.rows, ..found })
     }
 
     /// Counts a row, and looks at its values if the sample takes it, or if it `is_wanted`.
@@ -201,27 +213,34 @@ pub async fn collect(
     bind: impl Fn(&str) -> SqlResult<Expr>,
     eval: &EvalContext,
     cancel: &CancelHandle,
+    registry: &ProgressRegistry,
 ) -> SqlResult<TableStatistics> {
     let decoder = RowDecoder::all(table)?;
     let plans = Keys::plans(table, bind)?;
     let all = table.columns.len() + plans.iter().map(|plan| plan.expressions.len()).sum::<usize>();
     let mut keys: Vec<Keys> =
         plans.into_iter().map(|plan| Keys { gathered: Gathered::new(plan.expressions.len(), all), plan }).collect();
-    let (mut bytes, mut found) = (0u64, Gathered::new(table.columns.len(), all));
+    let (mut count, mut found) = (RowCount::default(), Gathered::new(table.columns.len(), all));
     let context = eval::Context { session: eval, params: &[] };
     let mut scanner = TableScanner::new(txn, table, decoder.columns()).await?.reading_ahead();
-    let mut stored = vec![Distinct::default(); decoder.columns().len()];
+    let mut stored = StoredValues::new(decoder.columns());
+    let progress = registry.begin(eval, Command::Analyze, table, Oid::INVALID);
+    let is_distributed = keys.is_empty() && scanner.can_distribute(txn);
     while let Some(batch) = scanner.next(txn).await? {
         cancel.check()?;
+        count.add_batch(&batch);
+        progress.show(count);
+        if is_distributed && count.rows > DECODED_ROWS_MAX {
+            scanner.resume(Vec::new());
+            let summary =
+                tasks::summarize(txn.client(), (table, decoder.columns()), scanner.timestamp(), &progress).await?;
+            found = blocking(|| Gathered::of_summary(&summary, &decoder, all))?;
+            (count, stored) = (summary.count, summary.stored);
+            break;
+        }
         for (at, (_, value)) in batch.iter().enumerate() {
             yield_point().await?;
-            bytes += catalog::row::full_size(value);
-            let mut fields = RowReader::new(value)?;
-            for (column, distinct) in decoder.columns().iter().zip(&mut stored) {
-                if let Some(field) = fields.seek(*column)?.filter(|field| !field.is_null()) {
-                    distinct.add(found.state.hash_one(field.bytes));
-                }
-            }
+            stored.add(value, &found.state)?;
             // The last row has the greatest value of a column that grows with the key.
             let is_wanted = found.rows < DECODED_ROWS_MAX || at + 1 == batch.len() || !keys.is_empty();
             found.add(is_wanted, || {
@@ -230,9 +249,9 @@ pub async fn collect(
             })?;
         }
     }
-    for (column, stored) in decoder.columns().iter().zip(stored).filter(|_| found.rows > DECODED_ROWS_MAX) {
+    for (column, stored) in stored.0.into_iter().filter(|_| found.rows > DECODED_ROWS_MAX) {
         // Rows from before a column was added store nothing for it.
-        if let Some(at) = table.position(*column)
+        if let Some(at) = table.position(column)
             && stored.estimate() > found.columns[at].distinct.estimate()
         {
             found.columns[at].distinct = stored;
@@ -245,6 +264,6 @@ pub async fn collect(
     Ok(blocking(|| {
         let indexes = keys.into_iter().filter_map(|keys| keys.finish(&format)).collect();
         let (rows, columns) = (found.rows, found.finish(&of, &format));
-        TableStatistics { rows, bytes, columns, indexes, ..TableStatistics::default() }
+        TableStatistics { rows, bytes: count.bytes, columns, indexes, ..TableStatistics::default() }
     }))
 }

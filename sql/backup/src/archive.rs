@@ -5,22 +5,23 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use catalog_store::history::{CatalogImage, Versions};
+use catalog_store::history::{BaseFile, CatalogImage, Restored, Versions};
 use futures::{
     StreamExt, TryStreamExt,
     stream::{self, BoxStream},
 };
+use prost::Message;
 use proto::{Timestamp, kv::Span};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, FormatSettings, Oid, SqlType};
 
-use crate::{Manifest, Progress, Repository, manifest::Part};
+use crate::{FileReference, JobAttempt, Manifest, Progress, Repository, manifest::Part};
 
 /// Files that are read ahead.
 const FILES_AT_ONCE: usize = 3;
 
 pub struct Archive {
-    repository: Repository,
+    pub repository: Repository,
     /// A full backup and those that follow it, up to the first that reaches `at`.
     chain: Vec<Manifest>,
     pub at: Timestamp,
@@ -63,14 +64,27 @@ impl Archive {
         Ok(image)
     }
 
-    /// The versions in some spans up to its time, among others.
-    pub fn versions(&self, spans: &[Span], progress: Arc<Progress>) -> BoxStream<'_, SqlResult<Versions>> {
+    /// The versions in some spans up to its time, among others. If there is a job whose tasks can read them, the files with first
+    /// versions are named instead.
+    pub fn versions(
+        &self,
+        spans: &[Span],
+        job: Option<JobAttempt>,
+        progress: Arc<Progress>,
+    ) -> SqlResult<Restored<'_>> {
         let wanted: BTreeSet<u32> = spans.iter().filter_map(|span| proto::table_id(&span.start)).collect();
         let has_wanted = |storages: &[u32]| storages.iter().any(|storage| wanted.contains(storage));
-        let files = [self.files(Part::Base, has_wanted), self.files(Part::History, has_wanted)].concat();
-        let total = files.iter().map(|(backup, position)| self.chain[*backup].files[*position].raw_bytes).sum();
-        progress.total_bytes.store(total, Ordering::Relaxed);
-        self.read(files, Some(progress))
+        let (base, history) = (self.files(Part::Base, has_wanted), self.files(Part::History, has_wanted));
+        let total =
+            base.iter().chain(&history).map(|(backup, position)| self.chain[*backup].files[*position].raw_bytes);
+        progress.total_bytes.store(total.sum(), Ordering::Relaxed);
+        let Some(job) = job else { return Ok((Vec::new(), self.read([base, history].concat(), Some(progress)))) };
+        let named = base.into_iter().map(|(backup, position)| {
+            let (manifest, file) = (&self.chain[backup], &self.chain[backup].files[position]);
+            let reference = FileReference::new(job, manifest, position)?.encode_to_vec().into();
+            Ok(BaseFile { reference, storages: file.storages.clone(), bytes: file.raw_bytes })
+        });
+        Ok((named.collect::<SqlResult<_>>()?, self.read(history, Some(progress))))
     }
 
     /// Backups and positions of files, so that older versions of a key come first.

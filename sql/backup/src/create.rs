@@ -3,23 +3,30 @@
 use std::sync::atomic::Ordering;
 
 use catalog_store::history::{DescriptorChange, descriptor_spans, image_spans};
-use futures::TryStreamExt;
+use futures::{StreamExt, TryStreamExt, stream};
 use kv::{Client, ExportOf, SnapshotPin};
-use proto::{Timestamp, kv::Span};
+use proto::{
+    Timestamp,
+    kv::{self as wire, Revision, Span},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use crate::{
-    Manifest, Progress, Repository,
+    JobAttempt, Manifest, Progress, Repository,
     manifest::{Chain, Part},
+    tasks::finish_exports,
     units::Units,
-    writer::Writer,
+    writer::{Writer, raw_bytes},
 };
 
 /// Shards that are read at once.
 const SHARDS_AT_ONCE: usize = 4;
+/// Bytes of a shard after which its rest is left to tasks. Shards with less share the coordinator's files.
+const DISTRIBUTED_BYTES_MIN: u64 = 512 << 10;
 
 pub struct Request<'a> {
+    pub job: JobAttempt,
     /// OID and name; `None` is the whole cluster.
     pub database: Option<(Oid, String)>,
     /// The newest backup at the location.
@@ -53,12 +60,21 @@ pub async fn create(
         Some(previous) => continued(client, repository, previous, &request).await?,
         None => None,
     };
+    // Before the manifest takes the cluster version, which may rise meanwhile.
+    let distributes = kv::can_distribute(client);
     let manifest = new_manifest(client, repository, &request, since.is_some()).await?;
     let mut writer = Writer::new(repository, manifest, request.rate, progress);
     let scope = request.database.as_ref().map(|(oid, _)| *oid);
-    export(client, scope, (since.as_ref().map(SnapshotPin::timestamp), request.at.timestamp()), &mut writer, progress)
-        .await?;
-    let manifest = writer.finish().await?;
+    let between = (since.as_ref().map(SnapshotPin::timestamp), request.at.timestamp());
+    let rests = export(client, (scope, distributes), between, &mut writer, progress).await?;
+    let mut manifest = writer.finish().await?;
+    if !rests.is_empty() {
+        finish_exports(client, (request.job, request.rate), &mut manifest, rests, progress).await?;
+        // A store may forbid deletions. Such files go when the backup is pruned.
+        if let Err(error) = repository.delete_orphans(&manifest).await {
+            tracing::warn!(%error, "could not remove the unused files of a backup");
+        }
+    }
     if request.skips_empty && manifest.files.is_empty() {
         return Ok(None);
     }
@@ -128,13 +144,14 @@ async fn new_manifest(
     })
 }
 
+/// Answers what it has left to tasks.
 async fn export(
     client: &Client,
-    scope: Option<Oid>,
+    (scope, distributes): (Option<Oid>, bool),
     (since, until): (Option<Timestamp>, Timestamp),
     writer: &mut Writer<'_>,
     progress: &Progress,
-) -> SqlResult<()> {
+) -> SqlResult<Vec<wire::Export>> {
     let of_catalog = since.map_or(ExportOf::Snapshot(until), |since| ExportOf::History(since, until));
     let written = descriptors(client.export(image_spans(scope), of_catalog), Some(writer)).await?;
     let exports = match since {
@@ -144,21 +161,39 @@ async fn export(
             Units::exports(scope, (&initial, since, true), written, until)?
         }
     };
+    let mut rests = Vec::new();
     for (of, spans) in exports {
         if since.is_none() {
             progress.total_bytes.fetch_add(estimate(client, &spans).await?, Ordering::Relaxed);
         }
         let part = if matches!(of, ExportOf::Snapshot(_)) { Part::Base } else { Part::History };
-        let mut pages = client.export(spans, of).in_parallel(SHARDS_AT_ONCE);
-        while let Some(page) = pages.try_next().await? {
-            writer.add(part, page).await?;
-            // An incremental backup has to keep up with the writes that it would yield to.
-            if since.is_none() {
-                writer.pacer.pace(client).await;
+        if !distributes {
+            let mut pages = client.export(spans, of).in_parallel(SHARDS_AT_ONCE);
+            while let Some(page) = pages.try_next().await? {
+                writer.add(part, page).await?;
+                writer.pace(client).await;
             }
+            continue;
+        }
+        let mut begun = stream::iter(client.export(spans, of).by_shard().await).map(beginning).buffered(SHARDS_AT_ONCE);
+        while let Some((page, rest)) = begun.try_next().await? {
+            writer.add(part, page).await?;
+            writer.pace(client).await;
+            rests.extend(Some(rest).filter(|rest| !rest.spans.is_empty()));
         }
     }
-    Ok(())
+    Ok(rests)
+}
+
+/// The first versions of one shard's export, and its rest.
+async fn beginning(mut export: kv::Export) -> SqlResult<(Vec<Revision>, wire::Export)> {
+    let mut revisions = Vec::new();
+    while raw_bytes(&revisions) < DISTRIBUTED_BYTES_MIN
+        && let Some(page) = export.next_page().await?
+    {
+        revisions.extend(page);
+    }
+    Ok((revisions, export.rest()))
 }
 
 /// The descriptors in an export of the catalog.

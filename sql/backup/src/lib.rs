@@ -19,6 +19,7 @@ mod location;
 mod maintenance;
 mod manifest;
 mod repository;
+mod tasks;
 mod units;
 mod writer;
 
@@ -29,6 +30,7 @@ pub use maintenance::Verified;
 pub use manifest::Manifest;
 pub use repository::Repository;
 use sql_error::{SqlError, SqlState};
+pub use tasks::{ExportTask, FileReference, JobAttempt};
 pub use writer::Progress;
 
 /// XX001 about a file of a backup.

@@ -133,6 +133,11 @@ impl Location {
         self.patiently(read).await.map_err(|error| self.failed("read", name, &error))
     }
 
+    pub(crate) async fn check_exists(&self, name: &str) -> SqlResult<()> {
+        let found = self.patiently(|| async { self.store.head(&Path::from(name)).await }).await;
+        found.map(drop).map_err(|error| self.failed("read", name, &error))
+    }
+
     /// Writes a file durably. With [`PutMode::Create`] it fails with 40001 if there is another one.
     pub(crate) async fn put(&self, name: &str, bytes: Bytes, mode: PutMode) -> SqlResult<()> {
         let written = match &self.directory {

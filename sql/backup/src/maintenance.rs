@@ -1,6 +1,6 @@
 //! Verifying the backups at a location, and removing old ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use proto::Timestamp;
@@ -65,6 +65,18 @@ impl Repository {
         }
         self.delete_unnamed(&numbers[left.len()..]).await?;
         Ok(left.len() as u64)
+    }
+
+    /// Removes the files in a backup's folder that its manifest does not name: those of tasks whose answers were lost.
+    pub(crate) async fn delete_orphans(&self, manifest: &Manifest) -> SqlResult<()> {
+        let named: BTreeSet<String> = (0..manifest.files.len()).map(|position| manifest.file_name(position)).collect();
+        for file in self.location().list(&manifest.folder()).await? {
+            let name = format!("{}/{file}", manifest.folder());
+            if !named.contains(&name) {
+                self.location().delete(&name).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Removes folders that none of the kept manifests names. One with a later number may be that of a running backup.

@@ -57,6 +57,9 @@ pub(crate) struct FileEntry {
     pub(crate) raw_bytes: u64,
     /// Storage ids of the tables that it has keys of.
     pub(crate) storages: Vec<u32>,
+    /// Its name, if that is not its position. From [`ClusterVersion::TASKS`] on, whose backups older binaries refuse.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) id: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,7 +104,21 @@ impl Manifest {
     }
 
     pub(crate) fn file_name(&self, position: usize) -> String {
-        format!("{}/{position}", self.folder())
+        self.name_of_id(self.file_id(position))
+    }
+
+    fn file_id(&self, position: usize) -> u64 {
+        self.files.get(position).and_then(|file| file.id).unwrap_or(position as u64)
+    }
+
+    pub(crate) fn name_of_id(&self, id: u64) -> String {
+        format!("{}/{id}", self.folder())
+    }
+
+    /// The same with one of its files, which keeps its name.
+    pub(crate) fn with_only(&self, position: usize) -> Self {
+        let files = vec![FileEntry { id: Some(self.file_id(position)), ..self.files[position].clone() }];
+        Self { files, database: self.database.clone(), salt: self.salt.clone(), ..*self }
     }
 
     pub(crate) fn encode(&self, key: Option<&Key>) -> SqlResult<String> {

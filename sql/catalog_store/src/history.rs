@@ -62,6 +62,19 @@ pub enum Versions {
     Newer(Vec<Revision>),
 }
 
+/// A file of a backup with the first versions of its keys.
+pub struct BaseFile {
+    /// By which any node can read it.
+    pub reference: Bytes,
+    /// The former storage ids of the tables that it has keys of.
+    pub storages: Vec<u32>,
+    /// Of its keys and values.
+    pub bytes: u64,
+}
+
+/// What a restore writes: first the files that it leaves to tasks, then all other versions.
+pub type Restored<'a> = (Vec<BaseFile>, futures::stream::BoxStream<'a, SqlResult<Versions>>);
+
 /// Descriptors and the positions of sequences at one time.
 #[derive(Debug, Default)]
 pub struct CatalogImage {

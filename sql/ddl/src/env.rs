@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, path::Path, sync::Arc};
 
-use access::rows::OwnStorage;
+use access::{progress::ProgressRegistry, rows::OwnStorage};
 use arc_swap::ArcSwap;
 use catalog_store::{PrivateCatalog, Snapshot, Store, sequence::OwnSequence};
 use encryption::SpillDirectory;
@@ -16,6 +16,8 @@ pub trait Env: Send + Sync {
     fn store(&self) -> &Store;
     /// The directory of the files of text search dictionaries.
     fn search_files(&self) -> Option<&Path>;
+    /// Where commands show how far they are.
+    fn progress(&self) -> &ProgressRegistry;
     /// The memory that the node's queries share.
     fn query_bytes(&self) -> usize;
     /// The directory for temporary files.

@@ -2,6 +2,7 @@
 
 use access::{
     bind, eval,
+    progress::Command,
     rows::{Filling, IndexPlan, PartDecoder, TableScanner, duplicated, yield_point},
     statistics::RowCount,
 };
@@ -15,7 +16,16 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
 use super::Draft;
-use crate::{Changes, index_numbers, lookup::Found, names, online_index::Build, rewrite::Change, unique_keys::Seen};
+use crate::{
+    Changes,
+    backfill::{Backfill, Work, are_portable},
+    index_numbers,
+    lookup::Found,
+    names,
+    online_index::Build,
+    rewrite::Change,
+    unique_keys::Seen,
+};
 
 /// PostgreSQL's bound on the columns of an index.
 const INDEX_COLUMNS_MAX: usize = 32;
@@ -113,29 +123,32 @@ impl Changes<'_> {
         let bind = |text: &str| bind::row_expression(&self.draft.catalog, &owner.eval, table, text);
         let plan = IndexPlan::of(table, index, &bind)?;
         let mut decoder = PartDecoder::new(table, plan.columns(table))?;
-        let (mut seen, mut count) = (Seen::default(), RowCount::default());
-        let mut filling =
-            Filling::new(catalog_store::dropped_index(table, id)?, self.env.query_bytes(), self.env.spill_directory());
-        let mut scanner = TableScanner::new(self.txn.kv, table, decoder.columns()).await?.reading_ahead();
-        while let Some(batch) = scanner.next(self.txn.kv).await? {
-            count.add_batch(&batch);
+        let (env, command) = (self.env, if index.rebuilt.is_some() { Command::Reindex } else { Command::CreateIndex });
+        let mut backfill = Backfill {
+            scanner: TableScanner::new(self.txn.kv, table, decoder.columns()).await?.reading_ahead(),
+            filling: Filling::new(env.query_bytes(), env.spill_directory()),
+            seen: vec![Seen::default()],
+            count: RowCount::default(),
+            note: catalog_store::dropped_index(table, id)?,
+            work: are_portable(table, std::slice::from_ref(&plan)).then_some(Work::Index(table, id)),
+            progress: env.progress().begin(&self.draft.eval, command, table, index.oid),
+        };
+        while let Some(batch) = backfill.next(&mut self.txn).await? {
             let mut buffer = Vec::new();
             for (row_key, value) in &batch {
                 yield_point().await?;
                 let row = decoder.decode(value)?;
                 let mut take = |key: &[u8], is_unique| {
-                    filling.add(key, row_key);
-                    seen.admits(key, is_unique)
+                    backfill.filling.add(key, row_key);
+                    backfill.seen[0].admits(key, is_unique)
                 };
                 if !plan.visit_entries(table, (row, row_key), &context, &mut buffer, &mut take)? {
                     return Err(duplicated(&self.draft.catalog, (table, &plan), Some(row), &owner.eval));
                 }
             }
-            filling.relieve(self.txn.own_storage, self.txn.kv).await?;
         }
-        filling.finish(self.txn.own_storage, self.txn.kv).await?;
-        match self.doubtful(table, id, &seen).await? {
-            shares if shares.is_empty() => Ok(Some(count)),
+        match self.doubtful(table, id, &backfill.seen[0]).await? {
+            shares if shares.is_empty() => Ok(Some(backfill.count)),
             shares => Err(self.repeated((table, table), &Change::None, (&plan, &mut decoder), shares).await?),
         }
     }

@@ -8,6 +8,7 @@
 mod alter_table;
 mod alter_type;
 mod authorize;
+pub mod backfill;
 pub mod borders;
 mod changes;
 mod class_options;

@@ -196,7 +196,7 @@ impl Changes<'_> {
         for (key, value) in &mut rows {
             yield_point().await?;
             let row = decoder.decode(value)?;
-            *key = self.rewritten_key(&table.old, &table.new, row, key).await?;
+            *key = crate::rewrite::rewritten_key(self.store.client(), &table.old, &table.new, row, key).await?;
             for plan in &plans {
                 plan.add_entries(&table.new, (row, key), &context, &mut entries)?;
             }

@@ -8,6 +8,7 @@
 
 use access::{
     bind, eval,
+    progress::Command,
     relation_counts::change_key,
     rows::{Filling, IndexPlan, PartDecoder, StoredRow, TableScanner, duplicated, new_row_id, yield_point},
     statistics::RowCount,
@@ -17,11 +18,12 @@ use catalog::{ColumnId, TableDescriptor, key, row};
 use functions::RelationUse;
 use plan::Expr;
 use sql_error::{SqlError, SqlResult};
-use types::Datum;
+use types::{Datum, Oid};
 
 use super::Draft;
 use crate::{
     Changes,
+    backfill::{Backfill, Work, are_portable, portable_conversions},
     types::values::ValueChange,
     unique_keys::{Seen, Share},
 };
@@ -34,6 +36,92 @@ pub(crate) enum Change {
     Columns(Vec<(usize, Expr)>),
     /// Values of these columns follow a change of their type.
     Values(Vec<usize>, ValueChange),
+}
+
+impl Change {
+    fn apply(&self, table: &TableDescriptor, context: &eval::Context<'_>, row: &mut [Datum]) -> SqlResult<()> {
+        match self {
+            Self::None => {}
+            Self::Columns(exprs) => {
+                let values = exprs.iter().map(|(_, expr)| context.value(expr, row));
+                let values = values.collect::<SqlResult<Vec<Datum>>>()?;
+                exprs.iter().zip(values).for_each(|((at, _), value)| row[*at] = value);
+            }
+            Self::Values(columns, change) => {
+                for at in columns {
+                    row[*at] = change.apply(table.columns[*at].sql_type.oid, &row[*at]);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Copies rows to a new storage, for a statement or one of its tasks.
+pub(crate) struct Rewrite<'a> {
+    pub(crate) old: &'a TableDescriptor,
+    pub(crate) new: &'a TableDescriptor,
+    pub(crate) change: &'a Change,
+    /// The `xmin` of rows whose values change.
+    pub(crate) writer: u32,
+}
+
+impl Rewrite<'_> {
+    pub(crate) fn live_columns(&self) -> Vec<ColumnId> {
+        self.old.columns.iter().map(|column| column.id).collect()
+    }
+
+    /// Decodes as much of an old row as the new one and its entries need.
+    pub(crate) fn decoder(&self, plans: &[IndexPlan]) -> SqlResult<PartDecoder> {
+        let primary = primary_plan(self.new)?;
+        match self.change {
+            Change::None => {
+                PartDecoder::new(self.old, plans.iter().chain([&primary]).flat_map(|it| it.columns(self.new)))
+            }
+            Change::Columns(_) | Change::Values(..) => PartDecoder::new(self.old, 0..self.old.columns.len()),
+        }
+    }
+
+    /// Changes a decoded row and adds it, without its index entries. Answers its new key.
+    pub(crate) async fn copy(
+        &self,
+        client: &kv::Client,
+        context: &eval::Context<'_>,
+        (old_key, value, row): (&Bytes, Bytes, &mut [Datum]),
+        filling: &mut Filling<'_>,
+    ) -> SqlResult<Bytes> {
+        self.change.apply(self.new, context, row)?;
+        let key = rewritten_key(client, self.old, self.new, row, old_key).await?;
+        let value = match self.change {
+            // What is still out of line belongs to dropped columns, and stays behind.
+            Change::None if row::pointers(&value).count() > 0 => row::without_pointers(&value)?.into(),
+            Change::None => value,
+            Change::Columns(_) | Change::Values(..) => row::encode_row(self.new, row, self.writer)?.into(),
+        };
+        let mut out_of_line = Vec::new();
+        filling.add(&key, &StoredRow::first_version(client, &key, value)?.add_values(&mut out_of_line));
+        out_of_line.into_iter().for_each(|new| filling.add(&new.key, &new.value));
+        Ok(key)
+    }
+}
+
+fn primary_plan(table: &TableDescriptor) -> SqlResult<IndexPlan> {
+    IndexPlan::new(table.primary(), &|_| Err(SqlError::internal("a primary key is no expression")))
+}
+
+pub(crate) async fn rewritten_key(
+    client: &kv::Client,
+    old: &TableDescriptor,
+    table: &TableDescriptor,
+    row: &[Datum],
+    old_key: &Bytes,
+) -> SqlResult<Bytes> {
+    let row_id = match (table.has_hidden_row_id(), old.has_hidden_row_id()) {
+        (true, true) => Some(row_id_of(old_key)?),
+        (true, false) => Some(Box::pin(new_row_id(client)).await?),
+        (false, _) => None,
+    };
+    Ok(key::primary_key(table, row, row_id)?.into())
 }
 
 impl Changes<'_> {
@@ -73,53 +161,43 @@ impl Changes<'_> {
     ) -> SqlResult<(RowCount, TableScanner)> {
         table.storage_id = self.own_storage().await?;
         self.split(table).await?;
-        let mut filling = Filling::new(catalog_store::dropped(table)?, self.env.query_bytes(), None);
-        let plans = self.draft.rewrite_plans(table)?;
-        let primary = IndexPlan::new(table.primary(), &|_| Err(SqlError::internal("a primary key is no expression")))?;
-        let read: Vec<usize> = match change {
-            Change::None => plans.iter().chain([&primary]).flat_map(|plan| plan.columns(table)).collect(),
-            Change::Columns(_) | Change::Values(..) => (0..old.columns.len()).collect(),
-        };
-        let mut decoder = PartDecoder::new(old, read)?;
+        let (env, table) = (self.env, &*table);
+        let (plans, primary) = (self.draft.rewrite_plans(table)?, primary_plan(table)?);
         let writer = self.draft.eval.writer()?;
-        let mut seen: Vec<Seen> = std::iter::repeat_with(Seen::default).take(plans.len() + 1).collect();
-        let mut count = RowCount::default();
-        let live: Vec<ColumnId> = old.columns.iter().map(|column| column.id).collect();
-        let mut scanner = TableScanner::new(self.txn.kv, old, &live).await?.reading_ahead();
-        while let Some(batch) = scanner.next(self.txn.kv).await? {
-            count.add_batch(&batch);
-            let (mut new, mut indexed) = (Vec::with_capacity(batch.len() * (1 + plans.len())), Vec::new());
+        let rewrite = Rewrite { old, new: table, change, writer };
+        let mut decoder = rewrite.decoder(&plans)?;
+        let converted = portable_conversions(old, table, change).filter(|_| are_portable(table, &plans));
+        let mut backfill = Backfill {
+            scanner: TableScanner::new(self.txn.kv, old, &rewrite.live_columns()).await?.reading_ahead(),
+            filling: Filling::new(env.query_bytes(), None),
+            seen: std::iter::repeat_with(Seen::default).take(plans.len() + 1).collect(),
+            count: RowCount::default(),
+            note: catalog_store::dropped(table)?,
+            work: converted.map(|converted| Work::Rewrite { old, new: table, converted, writer }),
+            progress: env.progress().begin(&self.draft.eval, Command::Rewrite, old, Oid::INVALID),
+        };
+        while let Some(batch) = backfill.next(&mut self.txn).await? {
+            let (client, context, mut indexed) = (self.store.client(), self.draft.eval_context(), Vec::new());
             for (old_key, value) in batch {
                 yield_point().await?;
-                let row = self.draft.changed_row(table, change, &mut decoder, &value)?;
-                let row_key = self.rewritten_key(old, table, row, &old_key).await?;
-                if !table.has_hidden_row_id() && !seen[0].insert(&row_key) {
+                let row = decoder.decode(&value)?;
+                let row_key = rewrite.copy(client, &context, (&old_key, value, row), &mut backfill.filling).await?;
+                if !table.has_hidden_row_id() && !backfill.seen[0].insert(&row_key) {
                     return Err(duplicated(&self.draft.catalog, (table, &primary), Some(row), &self.draft.eval));
                 }
                 if !plans.is_empty() {
-                    indexed.push((row.to_vec(), row_key.clone()));
+                    indexed.push((row.to_vec(), row_key));
                 }
-                let value = match change {
-                    // What is still out of line belongs to dropped columns, and stays behind.
-                    Change::None if row::pointers(&value).count() > 0 => row::without_pointers(&value)?.into(),
-                    Change::None => value,
-                    Change::Columns(_) | Change::Values(..) => row::encode_row(table, row, writer)?.into(),
-                };
-                let value = StoredRow::new(self.store.client(), &row_key, value, &[])?.add_values(&mut new);
-                new.push(kv::NewKey { key: row_key, value, guarded: true });
             }
-            self.draft.add_entries(table, (&plans, &mut seen[1..]), &indexed, &mut new).await?;
-            new.into_iter().for_each(|new| filling.add(&new.key, &new.value));
-            filling.relieve(self.txn.own_storage, self.txn.kv).await?;
+            self.draft.add_entries(table, (&plans, &mut backfill.seen[1..]), &indexed, &mut backfill.filling).await?;
         }
-        filling.finish(self.txn.own_storage, self.txn.kv).await?;
-        for (plan, seen) in std::iter::once(&primary).chain(&plans).zip(&seen) {
+        for (plan, seen) in std::iter::once(&primary).chain(&plans).zip(&backfill.seen) {
             let shares = self.doubtful(table, plan.index.id, seen).await?;
             if !shares.is_empty() {
-                return Err(self.repeated((old, &*table), change, (plan, &mut decoder), shares).await?);
+                return Err(self.repeated((old, table), change, (plan, &mut decoder), shares).await?);
             }
         }
-        Ok((count, scanner))
+        Ok((backfill.count, backfill.scanner))
     }
 
     /// 23505 with the first key of an index that comes again in one of the shares.
@@ -136,8 +214,9 @@ impl Changes<'_> {
                 let mut rows = Vec::with_capacity(batch.len());
                 for (old_key, value) in batch {
                     yield_point().await?;
-                    let row = self.draft.changed_row(table, change, decoder, &value)?;
-                    let row_key = self.rewritten_key(old, table, row, &old_key).await?;
+                    let row = decoder.decode(&value)?;
+                    change.apply(table, &self.draft.eval_context(), row)?;
+                    let row_key = rewritten_key(self.store.client(), old, table, row, &old_key).await?;
                     rows.push((row.to_vec(), row_key));
                 }
                 let owner = self.draft.as_owner(table)?;
@@ -161,21 +240,6 @@ impl Changes<'_> {
         Ok(duplicated(&self.draft.catalog, (table, plan), None, &self.draft.eval))
     }
 
-    pub(crate) async fn rewritten_key(
-        &self,
-        old: &TableDescriptor,
-        table: &TableDescriptor,
-        row: &[Datum],
-        old_key: &Bytes,
-    ) -> SqlResult<Bytes> {
-        let row_id = match (table.has_hidden_row_id(), old.has_hidden_row_id()) {
-            (true, true) => Some(row_id_of(old_key)?),
-            (true, false) => Some(new_row_id(self.store.client()).await?),
-            (false, _) => None,
-        };
-        Ok(key::primary_key(table, row, row_id)?.into())
-    }
-
     /// Gives a table an empty storage, and no statistics, like a new table.
     #[boxed::future]
     pub async fn empty(&mut self, table: &mut TableDescriptor) -> SqlResult<()> {
@@ -187,32 +251,6 @@ impl Changes<'_> {
 }
 
 impl Draft {
-    /// A row as it is to be from now on.
-    fn changed_row<'d>(
-        &self,
-        table: &TableDescriptor,
-        change: &Change,
-        decoder: &'d mut PartDecoder,
-        value: &[u8],
-    ) -> SqlResult<&'d mut [Datum]> {
-        let row = decoder.decode(value)?;
-        match change {
-            Change::None => {}
-            Change::Columns(exprs) => {
-                let context = self.eval_context();
-                let values = exprs.iter().map(|(_, expr)| context.value(expr, row));
-                let values = values.collect::<SqlResult<Vec<Datum>>>()?;
-                exprs.iter().zip(values).for_each(|((at, _), value)| row[*at] = value);
-            }
-            Change::Values(columns, change) => {
-                for at in columns {
-                    row[*at] = change.apply(table.columns[*at].sql_type.oid, &row[*at]);
-                }
-            }
-        }
-        Ok(row)
-    }
-
     pub(crate) fn rewrite_plans(&self, table: &TableDescriptor) -> SqlResult<Vec<IndexPlan>> {
         let owner = self.as_owner(table)?;
         access::rows::index_plans(table, |text| bind::row_expression(&self.catalog, &owner.eval, table, text))
@@ -224,19 +262,19 @@ impl Draft {
         table: &TableDescriptor,
         (plans, seen): (&[IndexPlan], &mut [Seen]),
         rows: &[(Vec<Datum>, Bytes)],
-        new: &mut Vec<kv::NewKey>,
+        filling: &mut Filling<'_>,
     ) -> SqlResult<()> {
         let owner = self.as_owner(table)?;
-        let (context, mut entries) = (eval::Context { session: &owner.eval, params: &[] }, Vec::new());
+        let (context, mut buffer) = (eval::Context { session: &owner.eval, params: &[] }, Vec::new());
         for (row, row_key) in rows {
             yield_point().await?;
             for (plan, seen) in plans.iter().zip(&mut *seen) {
-                plan.add_entries(table, (row, row_key), &context, &mut entries)?;
-                for entry in entries.drain(..) {
-                    if !seen.admits(&entry.key, entry.unique) {
-                        return Err(duplicated(&self.catalog, (table, plan), Some(row), &owner.eval));
-                    }
-                    new.push(kv::NewKey { key: entry.key, value: row_key.clone(), guarded: true });
+                let mut take = |key: &[u8], is_unique| {
+                    filling.add(key, row_key);
+                    seen.admits(key, is_unique)
+                };
+                if !plan.visit_entries(table, (row, row_key), &context, &mut buffer, &mut take)? {
+                    return Err(duplicated(&self.catalog, (table, plan), Some(row), &owner.eval));
                 }
             }
         }

@@ -23,6 +23,17 @@ pub(crate) struct Seen {
     keys: u64,
     /// Entries that exclude no others.
     others: u64,
+    /// Some of the keys were only counted, by tasks.
+    has_unchecked: bool,
+}
+
+/// The entries that a task has written to an index.
+#[derive(Clone, Copy, prost::Message)]
+pub(crate) struct EntryCount {
+    #[prost(uint64, tag = 1)]
+    pub(crate) unique: u64,
+    #[prost(uint64, tag = 2)]
+    pub(crate) others: u64,
 }
 
 impl Seen {
@@ -42,8 +53,14 @@ impl Seen {
         !is_unique || self.insert(key)
     }
 
+    pub(crate) fn add_unchecked(&mut self, entries: EntryCount) {
+        self.keys += entries.unique;
+        self.others += entries.others;
+        self.has_unchecked |= entries.unique > 0;
+    }
+
     fn is_certain(&self) -> bool {
-        self.keys <= KNOWN_MAX
+        self.keys <= KNOWN_MAX && !self.has_unchecked
     }
 
     /// How many shares of the fingerprints have to be looked at, each no larger than the bound.

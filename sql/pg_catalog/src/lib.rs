@@ -26,6 +26,7 @@ mod own_routines;
 mod own_rules;
 mod policies;
 pub mod prepared;
+mod progress;
 mod pushdown;
 mod relation_statistics;
 pub mod replication;
@@ -96,8 +97,17 @@ pub struct Source<'a> {
 pub const OF_STATEMENTS: &str = "pg_stat_statements";
 
 /// Tables about sessions.
-pub const OF_SESSIONS: [&str; 6] =
-    ["pg_replication_slots", "pg_stat_activity", "pg_locks", "pg_stat_ssl", "pg_stat_gssapi", "pg_stat_database"];
+pub const OF_SESSIONS: [&str; 9] = [
+    "pg_stat_progress_analyze",
+    "pg_stat_progress_cluster",
+    "pg_stat_progress_create_index",
+    "pg_replication_slots",
+    "pg_stat_activity",
+    "pg_locks",
+    "pg_stat_ssl",
+    "pg_stat_gssapi",
+    "pg_stat_database",
+];
 
 impl<'a> Source<'a> {
     /// The objects that rows are made of.
@@ -257,6 +267,7 @@ fn of_server(name: &str, source: &Source<'_>, rows: &mut Rows) -> SqlResult<()> 
         "pg_hba_file_rules" => file_rules::fill(source, rows)?,
         "pg_locks" => locks::locks(source, rows),
         "pg_stat_activity" => statistics::activity(source, rows),
+        _ if name.starts_with("pg_stat_progress_") => progress::rows(name, source, rows),
         "pg_stat_ssl" => statistics::encryption(source, rows),
         "pg_stat_gssapi" => statistics::gss(source, rows),
         "pg_statistic" => column_statistics::kept(source, rows),

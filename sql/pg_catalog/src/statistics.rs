@@ -11,7 +11,7 @@ use types::{Datum, Oid, extended::Network};
 
 use crate::{Rows, Source, name, objects::role_name, oid};
 
-fn database_name(source: &Source<'_>, database: Oid) -> Datum {
+pub(crate) fn database_name(source: &Source<'_>, database: Oid) -> Datum {
     match source.catalog.get(database) {
         Some(Descriptor::Database(database)) => name(&database.name),
         _ => Datum::Null,
@@ -31,7 +31,7 @@ fn client(session: &SessionReport) -> (Datum, Datum) {
 }
 
 /// Whether the user may see what a session does.
-fn may_see(rights: &Rights<'_>, session: &SessionReport) -> bool {
+pub(crate) fn may_see(rights: &Rights<'_>, session: &SessionReport) -> bool {
     rights.has_role(Oid(session.role)) || rights.has_role(PredefinedRole::READ_ALL_STATS)
 }
 

@@ -243,7 +243,14 @@ async fn scan(engine: Engine, due: Due) -> SqlResult<Option<Scanned>> {
     let owner = OwnerContext::new(&engine, &snapshot, &table)?;
     let mut txn = engine.client().begin(kv::TxnOptions { read_only: true, ..kv::TxnOptions::default() });
     let bind = |text: &str| bind::row_expression(&snapshot.catalog, owner.eval(), &table, text);
-    let collecting = Box::pin(statistics::collect(&mut txn, &table, bind, owner.eval(), owner.cancel()));
+    let collecting = Box::pin(statistics::collect(
+        &mut txn,
+        &table,
+        bind,
+        owner.eval(),
+        owner.cancel(),
+        ddl::Env::progress(&engine),
+    ));
     let collected = owner.cancel().watch(Some(Instant::now() + SCAN_TIME_MAX), collecting).await;
     owner.end().await;
     Ok(Some((table, collected?, covered)))

@@ -7,6 +7,7 @@ mod disclosure;
 mod entries;
 mod exclusion;
 mod expand;
+mod filling;
 mod guard;
 mod journal;
 mod latest;
@@ -27,6 +28,7 @@ pub(crate) use exclusion::Exclusion;
 pub use expand::{
     expand, expand_beside, expand_locked, expand_seen, read_expanded, take_batch, try_expand_seen, unread_bytes,
 };
+pub use filling::{Filling, Sink};
 pub use guard::admits;
 pub(crate) use guard::key_values;
 pub use journal::{Recorder, journal_of};
@@ -34,9 +36,9 @@ pub use latest::{Latest, forward, has_left_partition, lock_latest, lock_same_row
 pub(crate) use messages::{describe_entry, describe_key, detailed};
 pub use messages::{duplicated, hidden_row, outside_partition};
 pub use out_of_line::StoredRow;
-pub use own_storage::{Filling, LOADED_MIN, OwnStorage};
+pub use own_storage::{LOADED_MIN, OwnStorage};
 pub use references::ForeignKey;
-pub use scan::{TableScanner, wire_span};
+pub use scan::{TableScanner, decode_table, encode_table, row_spans, spans_from, wire_span};
 pub use unique::{CLAIM, Conflict, ConflictSearch};
 pub use waiting::{WaitingEntries, WaitingEntry};
 pub use writer::{NewRow, RowChange, TableWriter, WriteEnv, new_row_id};

@@ -36,6 +36,21 @@ pub struct StoredRow {
 impl StoredRow {
     /// Takes the large values out of an encoded row, and puts `kept` in place of the fields of their columns.
     pub fn new(client: &kv::Client, key: &[u8], value: Bytes, kept: &[Pointer]) -> SqlResult<Self> {
+        // Each `RandomState` has other keys, so the id is a random number.
+        Self::with_ids(client, (key, value), kept, |column| RandomState::new().hash_one(column.0))
+    }
+
+    /// The same for the first version of a row in a new storage. Every attempt of a task gives its values the same keys.
+    pub fn first_version(client: &kv::Client, key: &[u8], value: Bytes) -> SqlResult<Self> {
+        Self::with_ids(client, (key, value), &[], |column| u64::from(crc32c::crc32c(key)) << 32 | u64::from(column.0))
+    }
+
+    fn with_ids(
+        client: &kv::Client,
+        (key, value): (&[u8], Bytes),
+        kept: &[Pointer],
+        id_of: impl Fn(catalog::ColumnId) -> u64,
+    ) -> SqlResult<Self> {
         let may_move = value.len() >= OUT_OF_LINE_MIN && client.cluster_version() >= ClusterVersion::OUT_OF_LINE_VALUES;
         let mut out_of_line = Vec::new();
         if !may_move && kept.is_empty() {
@@ -47,9 +62,7 @@ impl StoredRow {
         let mut pointers = kept.to_vec();
         let large = if may_move { row::large_fields(&value)? } else { Vec::new() };
         for field in large {
-            // Each `RandomState` has other keys, so the id is a random number.
-            let id = RandomState::new().hash_one(field.column.0);
-            let pointer = Pointer { column: field.column, length: field.bytes.len() as u32, id };
+            let pointer = Pointer { column: field.column, length: field.bytes.len() as u32, id: id_of(field.column) };
             out_of_line.push((Bytes::from(pointer.key(key)), value.slice_ref(field.bytes)));
             pointers.push(pointer);
         }

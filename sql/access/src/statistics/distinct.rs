@@ -2,6 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use ahash::RandomState;
+use catalog::{ColumnId, row::RowReader};
+use sql_error::SqlResult;
+
 /// Hashes kept: the estimate's error is about one in the root of this.
 const HASHES_MAX: usize = 1024;
 /// Hashes by which the values of a column with few of them are recognized.
@@ -36,6 +40,11 @@ impl Distinct {
         is_new
     }
 
+    /// Added to another, they make the sketch of the union.
+    pub(super) fn hashes(&self) -> impl Iterator<Item = u64> {
+        self.hashes.iter().copied()
+    }
+
     pub(super) fn estimate(&self) -> u64 {
         match self.hashes.last() {
             Some(last) if self.hashes.len() == HASHES_MAX => {
@@ -43,5 +52,30 @@ impl Distinct {
             }
             _ => self.hashes.len() as u64,
         }
+    }
+}
+
+/// The same on all nodes with one binary. Between different ones a value may count twice, which an estimate can bear.
+pub(super) fn hasher() -> RandomState {
+    RandomState::with_seeds(1, 2, 3, 4)
+}
+
+/// The distinct values of some columns by their stored bytes, for which no row is decoded.
+pub(super) struct StoredValues(pub(super) Vec<(ColumnId, Distinct)>);
+
+impl StoredValues {
+    /// `columns` are ascending.
+    pub(super) fn new(columns: &[ColumnId]) -> Self {
+        Self(columns.iter().map(|column| (*column, Distinct::default())).collect())
+    }
+
+    pub(super) fn add(&mut self, row: &[u8], state: &RandomState) -> SqlResult<()> {
+        let mut fields = RowReader::new(row)?;
+        for (column, distinct) in &mut self.0 {
+            if let Some(field) = fields.seek(*column)?.filter(|field| !field.is_null()) {
+                distinct.add(state.hash_one(field.bytes));
+            }
+        }
+        Ok(())
     }
 }

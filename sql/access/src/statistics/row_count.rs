@@ -10,12 +10,21 @@ use crate::{CancelHandle, relation_counts::change_key, rows::TableScanner};
 const GROWING_FRACTION: f64 = 0.1;
 
 /// The rows that a scan has read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct RowCount {
     /// How many.
+    #[prost(uint64, tag = 1)]
     pub rows: u64,
     /// Bytes of their values, those that are stored out of line included.
+    #[prost(uint64, tag = 2)]
     pub bytes: u64,
+}
+
+impl std::ops::AddAssign for RowCount {
+    fn add_assign(&mut self, more: Self) {
+        self.rows += more.rows;
+        self.bytes += more.bytes;
+    }
 }
 
 impl RowCount {
@@ -23,7 +32,7 @@ impl RowCount {
     #[boxed::future]
     pub async fn read(txn: &mut kv::Txn, table: &TableDescriptor, cancel: &CancelHandle) -> SqlResult<Self> {
         let mut count = Self::default();
-        let mut scanner = TableScanner::new(txn, table, &[]).await?;
+        let mut scanner = TableScanner::new(txn, table, &[]).await?.reading_ahead();
         while let Some(batch) = scanner.next(txn).await? {
             cancel.check()?;
             count.add_batch(&batch);

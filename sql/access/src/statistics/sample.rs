@@ -6,7 +6,7 @@
 use types::Datum;
 
 /// Rows of a sample: PostgreSQL takes as many for its 100 shares of a histogram.
-const ROWS_MAX: usize = 30_000;
+pub(super) const ROWS_MAX: usize = 30_000;
 /// Memory of the samples of a table and its indexes together. It has room for all rows at about 1 kB each.
 pub(super) const BYTES_MAX: usize = 32 << 20;
 

@@ -9,22 +9,31 @@ use std::{sync::Arc, time::Duration};
 
 use access::{
     bind, eval,
-    rows::{Entry, IndexPlan, PartDecoder, duplicated, expand_locked, expand_seen, wire_span},
+    progress::{Command, Progress},
+    rows::{Entry, IndexPlan, PartDecoder, TableScanner, duplicated, expand_locked, expand_seen},
     statistics::RowCount,
 };
 use bytes::Bytes;
 use catalog::{TableDescriptor, key};
 use catalog_store::Snapshot;
 use functions::{EvalContext, RunAs};
-use proto::kv::{LockMode, WaitPolicy};
+use kv::{Pacer, TaskAttempt, Tasks};
+use prost::Message;
+use proto::{
+    Timestamp,
+    kv::{LockMode, Span, TaskKind, WaitPolicy},
+};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Datum;
+use types::{Datum, Oid};
 
 use super::{Build, dropped};
-use crate::Env;
+use crate::{
+    Env,
+    backfill::{DISTRIBUTED_ROWS_MIN, are_portable},
+};
 
 /// Rows of one transaction: some milliseconds of work.
-const BATCH_ROWS: u32 = 1024;
+const BATCH_ROWS: usize = 1024;
 /// Pause before a unique key is asked for again that somebody has locked.
 const PAUSE: Duration = Duration::from_millis(10);
 /// How often the same rows are tried whose locks were lost with a leader.
@@ -41,6 +50,7 @@ struct Filler<'a> {
     decoder: PartDecoder,
     /// Somebody has given the table or the index another storage since the build began, and filled that.
     rewritten: bool,
+    pacer: Pacer,
 }
 
 impl Build {
@@ -54,20 +64,26 @@ impl Build {
         let (table, _) = self.find(&snapshot.catalog).ok_or_else(dropped)?;
         let owner = RunAs::Maintenance(table.owner).enter(&snapshot.catalog, eval)?;
         let mut filler = Filler::new(self, env, &owner.eval).await?;
-        let (mut count, mut pacer) = (RowCount::default(), kv::Pacer::default());
-        let spans = key::index_spans(&filler.table, key::PRIMARY_INDEX);
+        let (client, mut count) = (env.store().client(), RowCount::default());
+        let progress = env.progress().begin(eval, Command::CreateIndexConcurrently, table, self.index);
+        let mut distributes =
+            kv::can_distribute(client) && are_portable(&filler.table, std::slice::from_ref(&filler.plan));
         // One snapshot: later rows have their entries, and a build that pauses might never catch up with them.
-        let mut reader = env.store().client().begin(kv::TxnOptions::default());
-        for span in spans {
-            let mut rest = Some(wire_span(span));
-            while let Some(span) = rest.filter(|_| !filler.rewritten) {
-                let (keys, next) = first_keys(&mut reader, span, &mut count).await?;
-                filler.enter_all(keys).await?;
-                pacer.pace(env.store().client()).await;
-                rest = next;
+        let mut reader = client.begin(kv::TxnOptions::default());
+        let mut scanner = TableScanner::new(&mut reader, &filler.table, &[]).await?;
+        while filler.enter_next(&mut scanner, &reader, &mut count).await? {
+            progress.show(count);
+            if count.rows >= DISTRIBUTED_ROWS_MIN && !filler.rewritten && std::mem::take(&mut distributes) {
+                let rest = scanner.take_rest();
+                match filler.distribute(&rest, scanner.timestamp(), count, &progress).await {
+                    // Only the session knows which values the error may show, so it finds the duplicate again.
+                    Err(error) if error.state() == SqlState::UniqueViolation => scanner.resume(rest),
+                    all => count = all?,
+                }
+                filler.pacer = Pacer::default();
             }
         }
-        drop(reader);
+        drop((scanner, reader));
         if filler.plan.index.unique {
             filler.check_counts().await?;
         }
@@ -75,17 +91,35 @@ impl Build {
     }
 }
 
-/// The first keys of a span, and what is left of it.
-async fn first_keys(
-    reader: &mut kv::Txn,
-    span: proto::kv::Span,
-    count: &mut RowCount,
-) -> SqlResult<(Vec<Bytes>, Option<proto::kv::Span>)> {
-    // Shards of this process answer at once: without a pause nobody could cancel.
-    tokio::task::yield_now().await;
-    let (rows, rest) = reader.scan_part(span, BATCH_ROWS).await?;
-    count.add_batch(&rows);
-    Ok((rows.into_iter().map(|(key, _)| key).collect(), rest))
+/// The input of a task, whose output is its [`RowCount`].
+#[derive(Message)]
+struct Input {
+    #[prost(uint32, tag = 1)]
+    database: u32,
+    #[prost(uint32, tag = 2)]
+    table: u32,
+    #[prost(uint32, tag = 3)]
+    index: u32,
+    /// Where the entries were when the build began.
+    #[prost(uint32, tag = 4)]
+    storage_id: u32,
+    #[prost(uint32, tag = 5)]
+    index_id: u32,
+    #[prost(uint64, tag = 6)]
+    read_ts: u64,
+}
+
+/// Carries out a task of [`TaskKind::OnlineBackfill`]. It writes as any transaction does, so a revoked attempt does no harm.
+#[boxed::future]
+pub async fn run_task(env: &dyn Env, task: &TaskAttempt) -> SqlResult<Vec<u8>> {
+    let (input, eval): (Input, _) = (task.input()?, EvalContext::without_session());
+    let build = Build { database: Oid(input.database), table: Oid(input.table), index: Oid(input.index) };
+    let mut filler = Filler::new(build, env, &eval).await?;
+    filler.rewritten = filler.storage() != (input.storage_id, catalog::IndexId(input.index_id));
+    let mut scanner = TableScanner::of_task(task, Timestamp(input.read_ts), &[]);
+    let (reader, mut count) = (task.client().begin(kv::TxnOptions::default()), RowCount::default());
+    while filler.enter_next(&mut scanner, &reader, &mut count).await? {}
+    Ok(count.encode_to_vec())
 }
 
 impl<'a> Filler<'a> {
@@ -94,12 +128,51 @@ impl<'a> Filler<'a> {
         let (table, index) = build.find(&snapshot.catalog).ok_or_else(dropped)?;
         let plan = IndexPlan::new(index, &|text| bind::row_expression(&snapshot.catalog, eval, table, text))?;
         let (decoder, table) = (PartDecoder::new(table, plan.columns(table))?, Arc::clone(table));
-        Ok(Self { build, env, eval, snapshot, table, plan, decoder, rewritten: false })
+        Ok(Self { build, env, eval, snapshot, table, plan, decoder, rewritten: false, pacer: Pacer::default() })
     }
 
     /// Where the entries are.
     fn storage(&self) -> (u32, catalog::IndexId) {
         (self.table.storage_id, self.plan.index.id)
+    }
+
+    /// Has tasks enter the rows in some spans, and adds those to a count.
+    async fn distribute(
+        &mut self,
+        spans: &[Span],
+        Timestamp(read_ts): Timestamp,
+        mut count: RowCount,
+        progress: &Progress<'_>,
+    ) -> SqlResult<RowCount> {
+        let (Build { database, table, index }, (storage_id, index_id)) = (self.build, self.storage());
+        let input =
+            Input { database: database.0, table: table.0, index: index.0, storage_id, index_id: index_id.0, read_ts };
+        let client = self.env.store().client();
+        let mut tasks =
+            Tasks::for_each_shard(client, TaskKind::OnlineBackfill, input.encode_to_vec().into(), spans).await?;
+        while let Some(((), more)) = tasks.next::<RowCount>().await? {
+            count += more;
+            progress.show(count);
+        }
+        client.check_snapshot(read_ts)?;
+        // A task ends early if it finds the table rewritten.
+        self.follow_catalog().await.map(|_| count)
+    }
+
+    /// Enters the next rows of a scan. Answers false once nothing is left to do.
+    async fn enter_next(
+        &mut self,
+        scanner: &mut TableScanner,
+        reader: &kv::Txn,
+        count: &mut RowCount,
+    ) -> SqlResult<bool> {
+        let Some(batch) = scanner.next(reader).await?.filter(|_| !self.rewritten) else { return Ok(false) };
+        count.add_batch(&batch);
+        for rows in batch.chunks(BATCH_ROWS) {
+            self.enter_all(rows.iter().map(|(key, _)| key.clone()).collect()).await?;
+            self.pacer.pace(self.env.store().client()).await;
+        }
+        Ok(true)
     }
 
     /// Enters rows: those that are free at once, the others one by one.

@@ -22,6 +22,7 @@ use proto::kv::{LockMode, WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
+pub use self::fill::run_task;
 use crate::{Changes, Env, SystemChange};
 
 /// A claim is left to whoever has it.

@@ -6,6 +6,7 @@
 mod databases;
 mod large_objects;
 mod planner;
+mod relocation;
 mod rows;
 mod table;
 
@@ -18,17 +19,18 @@ use bytes::Bytes;
 use catalog::{Descriptor, RoleDescriptor, TableDescriptor};
 use catalog_store::{
     POSTGRES_DATABASE, changed_concurrently, descriptor_key,
-    history::{CatalogImage, Versions},
+    history::{BaseFile, CatalogImage, Restored},
     home_of,
     jobs::{Job, JobState, RestoreTarget},
     records::{self, Record},
 };
-use futures::stream::BoxStream;
-use proto::kv::{Span, WaitPolicy};
+use futures::future::BoxFuture;
+use proto::kv::{Revision, Span, WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use self::planner::Planner;
+pub use self::relocation::FileTask;
 use crate::{Changes, Env, SystemChange};
 
 /// What is restored from: a backup, or the cluster's own history.
@@ -36,8 +38,12 @@ pub trait Source: Send + Sync {
     fn image(&self) -> &CatalogImage;
     /// The only database that it has, if it has not all.
     fn database(&self) -> Option<Oid>;
-    /// The keys in some spans, perhaps among others.
-    fn versions(&self, spans: Vec<Span>) -> BoxStream<'_, SqlResult<Versions>>;
+    /// The keys in some spans, perhaps among others. If `for_tasks`, a backup names its files of first versions instead of reading them.
+    fn versions(&self, spans: Vec<Span>, for_tasks: bool) -> SqlResult<Restored<'_>>;
+    /// Reads such a file after all.
+    fn read<'a>(&'a self, file: &'a BaseFile) -> BoxFuture<'a, SqlResult<Vec<Revision>>>;
+    /// Counts one towards the job's progress.
+    fn note_loaded(&self, file: &BaseFile);
     /// Says in the job what was restored.
     fn describe(&self, job: &mut Job);
 }

@@ -1,50 +1,47 @@
 //! Writing the rows and index entries of restored tables under their new storage ids.
 //!
-//! The first version of each key is [loaded](kv::Txn::load). Later ones are committed over them by small transactions, which
-//! nobody sees either: the restore's own transaction would have to keep an intent for each.
+//! The first version of each key is [loaded](kv::Txn::load), in a cluster by a task for each file. Later ones are committed over
+//! them by small transactions, which nobody sees either: the restore's own transaction would have to keep an intent for each.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
 };
 
-use access::rows::{wire_span, yield_point};
+use access::rows::{row_spans, wire_span, yield_point};
 use bytes::Bytes;
-use catalog::{IndexId, TableDescriptor, key};
-use catalog_store::history::Versions;
+use catalog::key;
+use catalog_store::history::{BaseFile, Versions};
 use futures::{StreamExt, TryStreamExt, stream};
-use kv::{NewKey, RowLock, TxnOptions};
-use proto::kv::{LockMode, Revision, WaitPolicy};
+use kv::{NewKey, RowLock, Tasks, TxnOptions};
+use prost::Message;
+use proto::kv::{LockMode, Revision, TaskKind, WaitPolicy};
 use sql_error::{SqlError, SqlResult};
 
 use super::{
-    Plan, Source,
+    FileTask, Plan, Source,
     large_objects::{self, LargeObjects},
+    relocation::{Target, is_loaded},
 };
 use crate::Changes;
 
 /// Bytes that are gathered before they are written, with what each key takes beside itself and its value.
 const GATHERED_BYTES: usize = 32 << 20;
 const ENTRY_BYTES: usize = 96;
-/// A larger value would keep its whole batch from being loaded.
-const LOADED_VALUE_MAX: usize = 1 << 20;
+/// Tasks that wait or run, each with the descriptors of its tables.
+const QUEUED_FILES_MAX: usize = 256;
 /// Keys of one small transaction, and how many of those run at once.
 const COMMIT_KEYS: usize = 1024;
 const COMMITS_AT_ONCE: usize = 4;
 
 type Write = (Bytes, Option<Bytes>);
 
-struct Target {
-    table: Arc<TableDescriptor>,
-    indexes: Vec<IndexId>,
-    /// Its storage will be reclaimed if the restore fails.
-    is_noted: bool,
-}
-
 struct Loader<'l, 'c> {
     changes: &'l mut Changes<'c>,
     /// By the storage id that they had.
     targets: HashMap<u32, Target>,
+    /// Those whose storage will be reclaimed if the restore fails.
+    noted: BTreeSet<u32>,
     large_objects: LargeObjects,
     first: Vec<NewKey>,
     /// The newest version so far of each key, with its timestamp.
@@ -58,10 +55,15 @@ pub(super) async fn load(changes: &mut Changes<'_>, plan: &mut Plan, source: &dy
     for (old, new) in &plan.tables {
         let (indexes, of_indexes): (_, Vec<_>) = key::stored_spans(old).into_iter().unzip();
         spans.extend(of_indexes.into_iter().flatten().map(wire_span));
-        targets.insert(old.storage_id, Target { table: Arc::clone(new), indexes, is_noted: false });
+        targets.insert(old.storage_id, Target { table: Arc::clone(new), indexes });
     }
-    let mut loader = Loader { changes, targets, large_objects, first: Vec::new(), newer: BTreeMap::new(), bytes: 0 };
-    let (mut versions, mut pacer) = (source.versions(spans), kv::Pacer::default());
+    let (files, mut versions) = source.versions(spans, kv::can_distribute(changes.store.client()))?;
+    let (noted, first, newer) = Default::default();
+    let mut loader = Loader { changes, targets, noted, large_objects, first, newer, bytes: 0 };
+    if !files.is_empty() {
+        loader.distribute(source, files).await?;
+    }
+    let mut pacer = kv::Pacer::default();
     while let Some(batch) = versions.try_next().await? {
         match batch {
             Versions::First(revisions) => loader.add(revisions, true).await?,
@@ -82,12 +84,13 @@ pub(super) async fn load(changes: &mut Changes<'_>, plan: &mut Plan, source: &dy
 
 impl Loader<'_, '_> {
     async fn add(&mut self, revisions: Vec<Revision>, is_first: bool) -> SqlResult<()> {
-        for Revision { key, value, commit_ts } in revisions {
+        for revision in revisions {
+            let (is_loaded, Revision { key, value, commit_ts }) = (is_first && is_loaded(&revision), revision);
             yield_point().await?;
             let Some((key, value)) = self.moved(&key, value).await? else { continue };
             self.bytes += key.len() + value.as_ref().map_or(0, Bytes::len) + ENTRY_BYTES;
             match value {
-                Some(value) if is_first && value.len() <= LOADED_VALUE_MAX && !large_objects::is_theirs(&key) => {
+                Some(value) if is_loaded => {
                     self.first.push(NewKey { key, value, guarded: true });
                 }
                 value if self.newer.get(&key).is_none_or(|(known, _)| *known < commit_ts) => {
@@ -102,19 +105,48 @@ impl Loader<'_, '_> {
 
     /// Key and value here; `None` for a key that is not restored.
     async fn moved(&mut self, key: &[u8], value: Option<Bytes>) -> SqlResult<Option<Write>> {
-        let target = proto::table_id(key).and_then(|storage| self.targets.get_mut(&storage));
-        let Some(target) = target else { return self.large_objects.moved(key, value.as_deref()) };
-        let Some(index) = key::index_of(key).filter(|index| target.indexes.contains(index)) else { return Ok(None) };
-        if !std::mem::replace(&mut target.is_noted, true) {
+        let target = proto::table_id(key).and_then(|storage| self.targets.get_key_value(&storage));
+        let Some((&storage, target)) = target else { return self.large_objects.moved(key, value.as_deref()) };
+        let Some((key, value)) = target.moved(key, value.as_deref()) else { return Ok(None) };
+        self.note(storage).await?;
+        Ok(Some((key.into(), value.map(Bytes::from))))
+    }
+
+    /// Has a target's storage reclaimed if the restore fails.
+    async fn note(&mut self, storage: u32) -> SqlResult<()> {
+        if self.noted.insert(storage) {
             let txn = &mut self.changes.txn;
-            Box::pin(txn.own_storage.note(txn.kv, catalog_store::dropped(&target.table)?)).await?;
+            Box::pin(txn.own_storage.note(txn.kv, catalog_store::dropped(&self.targets[&storage].table)?)).await?;
         }
-        // Copied, so that a few rows do not keep a whole file in memory.
-        let value =
-            value.map(
-                |value| if key::points_to_rows(index) { key::moved_to(&target.table, &value) } else { value.to_vec() },
-            );
-        Ok(Some((key::moved_to(&target.table, key).into(), value.map(Bytes::from))))
+        Ok(())
+    }
+
+    /// Has a task load each file, and writes itself what cannot be loaded.
+    async fn distribute(&mut self, source: &dyn Source, files: Vec<BaseFile>) -> SqlResult<()> {
+        let (mut tasks, mut files) = (Tasks::new(self.changes.store.client()), files.into_iter());
+        let (mut wanted, mut unfinished) = (QUEUED_FILES_MAX, Vec::new());
+        loop {
+            for file in files.by_ref().take(std::mem::replace(&mut wanted, 1)) {
+                let mut input = FileTask { file: file.reference.clone(), targets: Vec::new() };
+                for storage in &file.storages {
+                    let Some(target) = self.targets.get(storage) else { continue };
+                    input.targets.push(target.encode(*storage)?);
+                    self.note(*storage).await?;
+                }
+                tasks.push(TaskKind::Restore, input.encode_to_vec().into(), Vec::new(), file);
+            }
+            let Some((file, has_others)) = tasks.next::<bool>().await? else { break };
+            source.note_loaded(&file);
+            unfinished.extend(has_others.then_some(file));
+        }
+        let loaded: Vec<_> = self.noted.iter().flat_map(|storage| row_spans(&self.targets[storage].table)).collect();
+        tasks.hand_loads_to(self.changes.txn.kv, &loaded);
+        for file in unfinished {
+            let mut revisions = source.read(&file).await?;
+            revisions.retain(|revision| !is_loaded(revision));
+            self.add(revisions, true).await?;
+        }
+        Ok(())
     }
 
     async fn write(&mut self) -> SqlResult<()> {

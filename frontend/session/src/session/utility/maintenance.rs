@@ -111,14 +111,15 @@ impl Session {
         let Some(own) = self.maintained(tables, "analyze", eval).await? else {
             return Ok(CommandTag::Named("ANALYZE"));
         };
-        let mut found = Vec::new();
+        let (engine, mut found) = (self.state.engine.clone(), Vec::new());
         let mut reader = self.state.separate_reader();
         let snapshot = self.state.snapshot().await?;
         for table in tables_with_rows(&own, &snapshot.catalog) {
             let owner = RunAs::Maintenance(table.owner).enter(&snapshot.catalog, eval)?;
             let bind = |text: &str| bind::row_expression(&snapshot.catalog, &owner.eval, &table, text);
             let txn = reader.as_mut().unwrap_or(&mut self.state.transaction().kv);
-            let collected = statistics::collect(txn, &table, bind, &owner.eval, &self.cancel).await?;
+            let collected =
+                statistics::collect(txn, &table, bind, &owner.eval, &self.cancel, ddl::Env::progress(&engine)).await?;
             found.push((table, collected));
         }
         let mut changes = self.unlocked_changes(eval).await?;
