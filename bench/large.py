@@ -3,6 +3,7 @@
 statements  large writes, builds and the reads after them, on one node with a cache of 64 MB and delayed reads
 reads       pgbench with 32 clients on three nodes, with ten times the cache in data and 1 ms added to each read
 beside      TPC-B alone, beside backups and beside index builds
+spread      each of three nodes' share of the processor time of a backup, a restore and an index build
 columns     TPC-H warm, after a restart, and with memory for a fifth of its columns; answers are compared
 cgroup      TPC-H in a cgroup of 1 GiB with default settings; needs the right to make one below its own
 """
@@ -23,7 +24,7 @@ from statistics import median
 from unittest.mock import patch
 
 from compare import Suite, connect, load, timed
-from servers import Node, Server, cluster, postgresql
+from servers import Node, Server, cluster, eventually, postgresql
 
 TABLE = """CREATE TABLE t (id int PRIMARY KEY, u uuid NOT NULL UNIQUE, k int NOT NULL, n int, note text);
     CREATE INDEX ON t (k)"""
@@ -45,6 +46,7 @@ STEPS = {
 SAFE_POINT_LAG_SECONDS = 30
 # About 640 MB in PostgreSQL.
 PGBENCH_SCALE = 43
+SPREAD_ROWS = 2_000_000
 SMALL_CACHE = "-c shared_buffers=64MB"
 
 
@@ -137,6 +139,45 @@ def beside(options: argparse.Namespace) -> None:
             show(f"TPC-B: {alone:.0f} a second alone, {shared:.0f} beside {name} ({shared / alone:.2f})")
 
 
+def cpu_seconds(node: Node) -> float:
+    fields = Path(f"/proc/{node.process.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def await_rest(nodes: Sequence[Node]) -> None:
+    """Until the nodes use less than a fifth of a processor, so that no earlier work counts."""
+
+    def is_resting() -> bool:
+        before = sum(map(cpu_seconds, nodes))
+        time.sleep(1)
+        return sum(map(cpu_seconds, nodes)) - before < 0.2
+
+    eventually("the end of background work", is_resting)
+
+
+def spread(options: argparse.Namespace) -> None:
+    leaders = "SELECT count(*) FROM sharddb.shards WHERE table_name = 't' GROUP BY leader ORDER BY leader"
+    with cluster(3) as nodes, tempfile.TemporaryDirectory() as folder:
+        client = nodes[-1]
+        client.sql("ALTER SYSTEM SET autovacuum = off")
+        table = "CREATE TABLE t (id int PRIMARY KEY, u uuid, k int, n int, note text)"
+        client.sql(f"{table}; {STEPS['INSERT … SELECT'].format(rows=SPREAD_ROWS)}")
+        client.sql(f"ALTER TABLE t SET (shards = {options.shards})")
+        client.json("rebalance")
+        show(f"{SPREAD_ROWS} rows; shards by leader: {[count for (count,) in client.sql(leaders)]}")
+        for name, text in {
+            "Backup": f"BACKUP DATABASE postgres TO '{folder}' WITH (standalone)",
+            "Index build": "CREATE INDEX ON t (k)",
+            "Restore": f"RESTORE DATABASE postgres AS twin FROM '{folder}'",
+        }.items():
+            await_rest(nodes)
+            before, began = list(map(cpu_seconds, nodes)), time.monotonic()
+            client.sql(text)
+            used = [cpu_seconds(node) - earlier for node, earlier in zip(nodes, before, strict=True)]
+            shares = ", ".join(f"{100 * one / sum(used):.0f} %" for one in used)
+            show(f"{name}: {time.monotonic() - began:.1f} s, {sum(used):.1f} s of processor time: {shares}")
+
+
 def load_tpch(scale: float, servers: Sequence[Server]) -> Suite:
     suite = Suite("tpch", scale)
     with tempfile.TemporaryDirectory() as folder:
@@ -200,12 +241,13 @@ def cgroup(options: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in [statements, reads, beside, columns, cgroup]}
+    parts = {part.__name__: part for part in [statements, reads, beside, spread, columns, cgroup]}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="+", choices=parts)
     parser.add_argument("--rows", type=int, nargs="+", default=[500_000, 5_000_000], help="in the part statements")
     parser.add_argument("--delay", type=int, default=50, help="microseconds for each read in the part statements")
     parser.add_argument("--nodes", type=int, default=3, help="in the part beside")
+    parser.add_argument("--shards", type=int, default=12, help="of the table in the part spread")
     parser.add_argument("--scale", type=float, default=1, help="of TPC-H")
     parser.add_argument("--seconds", type=int, default=15, help="of each run of pgbench")
     options, logs = parser.parse_args(), io.StringIO()
