@@ -70,10 +70,7 @@ pub async fn create(
     let mut manifest = writer.finish().await?;
     if !rests.is_empty() {
         finish_exports(client, (request.job, request.rate), &mut manifest, rests, progress).await?;
-        // A store may forbid deletions. Such files go when the backup is pruned.
-        if let Err(error) = repository.delete_orphans(&manifest).await {
-            tracing::warn!(%error, "could not remove the unused files of a backup");
-        }
+        warn_if_left(repository.delete_orphans(&manifest).await);
     }
     if request.skips_empty && manifest.files.is_empty() {
         return Ok(None);
@@ -86,7 +83,18 @@ pub async fn create(
     if let Some(previous) = request.previous.filter(|_| manifest.is_full()) {
         client.release_protection(&previous.chain.protection()).await?;
     }
+    // Not for each of a schedule's incremental backups, since it lists them all.
+    if request.job.attempt > 1 && manifest.is_full() {
+        warn_if_left(repository.delete_other_attempts(&manifest).await);
+    }
     Ok(Some(manifest))
+}
+
+/// A store may forbid deletions, which is no reason to fail. Such files go when their backup is pruned.
+fn warn_if_left(deleted: SqlResult<()>) {
+    if let Err(error) = deleted {
+        tracing::warn!(%error, "could not remove the unused files of a backup");
+    }
 }
 
 /// The timestamp of the previous backup, pinned, if the new one can follow it.

@@ -79,15 +79,30 @@ impl Repository {
         Ok(())
     }
 
-    /// Removes folders that none of the kept manifests names. One with a later number may be that of a running backup.
-    async fn delete_unnamed(&self, kept: &[u64]) -> SqlResult<()> {
+    /// Removes the folders of the other attempts at a backup whose manifest is written.
+    pub(crate) async fn delete_other_attempts(&self, manifest: &Manifest) -> SqlResult<()> {
+        let mut folders = self.folders().await?.remove(&manifest.number).unwrap_or_default();
+        folders.retain(|folder| *folder != manifest.folder());
+        for folder in folders {
+            self.location().delete_folder(&folder).await?;
+        }
+        Ok(())
+    }
+
+    /// By the numbers of their backups.
+    async fn folders(&self) -> SqlResult<BTreeMap<u64, Vec<String>>> {
         let mut folders = BTreeMap::<u64, Vec<String>>::new();
         for name in self.location().list(DATA).await? {
             if let Some(number) = name.split_once('-').and_then(|(number, _)| number.parse().ok()) {
                 folders.entry(number).or_default().push(format!("{DATA}/{name}"));
             }
         }
-        for (number, mut unnamed) in folders {
+        Ok(folders)
+    }
+
+    /// Removes folders that none of the kept manifests names. One with a later number may be that of a running backup.
+    async fn delete_unnamed(&self, kept: &[u64]) -> SqlResult<()> {
+        for (number, mut unnamed) in self.folders().await? {
             if unnamed.len() > 1 && kept.binary_search(&number).is_ok() {
                 let named = self.manifest(number).await?.folder();
                 unnamed.retain(|folder| *folder != named);
