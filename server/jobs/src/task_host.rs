@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use access::CancelHandle;
 use backup::{ExportTask, FileReference, JobAttempt, Repository};
 use catalog_store::jobs::{BackupTask, Job, RestoreTask, Task};
 use ddl::restore::FileTask;
@@ -22,18 +23,8 @@ pub(crate) struct Host {
 
 impl TaskHost for Host {
     fn run<'a>(&'a self, task: &'a TaskAttempt) -> BoxFuture<'a, SqlResult<Vec<u8>>> {
-        Box::pin(async move {
-            match task.kind()? {
-                TaskKind::Backup => {
-                    let input: ExportTask = task.input()?;
-                    input.run(task, &self.repository(input.sibling.job).await?).await
-                }
-                TaskKind::Restore => self.restore(task).await,
-                TaskKind::Backfill => ddl::backfill::run_task(&self.engine, task).await,
-                TaskKind::OnlineBackfill => ddl::online_index::run_task(&self.engine, task).await,
-                TaskKind::Analyze => access::statistics::run_task(task).await,
-            }
-        })
+        // Watched as a statement is, so that a long computation hands its thread's other work over.
+        Box::pin(async move { CancelHandle::default().watch(None, self.dispatch(task)).await })
     }
 }
 
@@ -45,6 +36,19 @@ impl Host {
     /// Forgets the credentials of all other jobs.
     pub(crate) fn keep_only(&self, jobs: &[Job]) {
         self.repositories.lock().retain(|id, _| jobs.iter().any(|job| job.id == *id));
+    }
+
+    async fn dispatch(&self, task: &TaskAttempt) -> SqlResult<Vec<u8>> {
+        match task.kind()? {
+            TaskKind::Backup => {
+                let input: ExportTask = task.input()?;
+                input.run(task, &self.repository(input.sibling.job).await?).await
+            }
+            TaskKind::Restore => self.restore(task).await,
+            TaskKind::Backfill => ddl::backfill::run_task(&self.engine, task).await,
+            TaskKind::OnlineBackfill => ddl::online_index::run_task(&self.engine, task).await,
+            TaskKind::Analyze => access::statistics::run_task(task).await,
+        }
     }
 
     async fn restore(&self, task: &TaskAttempt) -> SqlResult<Vec<u8>> {
