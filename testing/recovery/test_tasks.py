@@ -8,6 +8,7 @@ from contextlib import contextmanager
 
 import psycopg
 import pytest
+from pgoutput import until_now
 from servers import Node, cluster, eventually
 
 SUM = "SELECT count(*), sum(id), sum(k), sum(length(note)) FROM {}"
@@ -163,6 +164,20 @@ def test_each_ends_right_when_a_worker_is_killed(shared, tmp_path):
     node.sql("DROP TABLE back")
 
 
+def test_a_backup_begins_again_when_its_own_node_is_killed(shared, tmp_path):
+    node, victim = shared.gateway, shared.workers[1]
+    job = victim.value(f"BACKUP DATABASE postgres TO '{tmp_path}' WITH (detached, rate = '{shared.rows // 10}kB')")
+    eventually("a file", lambda: list(tmp_path.glob("data/*/0")))
+    victim.kill()
+    try:
+        eventually("the end", lambda: node.job(job) != "running")
+    finally:
+        victim.start()
+    assert node.job(job) == "done"
+    assert node.json("backup", "verify", "--from", str(tmp_path))["files"] == len(list(tmp_path.glob("data/*/*")))
+    shared.heal()
+
+
 def test_a_worker_that_wakes_after_the_commit_changes_nothing(tasks):
     node = tasks.gateway
     with ThreadPoolExecutor() as pool:
@@ -177,3 +192,16 @@ def test_a_worker_that_wakes_after_the_commit_changes_nothing(tasks):
     eventually("the end of its task", lambda: sleeper.metric("remote_tasks") == 0)
     tasks.heal()
     tasks.check("t")
+
+
+def test_a_feed_and_a_backup_find_the_few_of_many_shards_that_have_changed(shared, tmp_path):
+    node = shared.gateway
+    node.sql("CREATE DATABASE sparse")
+    node.sql("CREATE TABLE t (id int PRIMARY KEY) WITH (shards = 12); CREATE PUBLICATION p FOR TABLE t", "sparse")
+    node.sql("SELECT pg_create_logical_replication_slot('s', 'pgoutput')", "sparse")
+    for rows in range(4):
+        node.sql(f"INSERT INTO t SELECT {10 * rows} + generate_series(1, {rows})", "sparse")
+        assert sum(message.content[0] == "I" for message in until_now(node, "sparse", "s", "p")) == sum(range(rows + 1))
+        node.sql(f"BACKUP DATABASE sparse TO '{tmp_path}'")
+    node.sql(f"RESTORE TABLE t AS twin FROM '{tmp_path}'", "sparse")
+    assert node.value("SELECT count(*) FROM twin", "sparse") == 6
