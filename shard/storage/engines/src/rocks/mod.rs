@@ -4,6 +4,7 @@
 //! families at one point in time (atomic flush). A crash therefore leaves a state that held at one moment.
 
 mod compaction;
+mod dense_reads;
 mod env;
 mod load;
 mod points;
@@ -294,6 +295,9 @@ impl Engine for RocksEngine {
             return Ok(vec![self.first_version(version_key)?]);
         }
         // Several are as of one moment, which only an iterator knows.
+        if let Some(found) = dense_reads::first_versions(&self.db, version_keys) {
+            return Ok(found);
+        }
         self.points.with(&self.db, |versions| version_keys.iter().map(|key| seek_version(versions, key)).collect())
     }
 

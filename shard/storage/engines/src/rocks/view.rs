@@ -90,6 +90,13 @@ impl RocksCursor {
         Self::new(db, Cf::Data, options)
     }
 
+    /// One over all versions, whose moves fail rather than pass more than so many of RocksDB's tombstones.
+    pub(crate) fn for_steps(db: &Arc<DB>, tombstones_max: u64) -> Self {
+        let mut options = read_options(&Span::default());
+        options.set_max_skippable_internal_keys(tombstones_max);
+        Self::new(db, Cf::Data, options)
+    }
+
     /// The same cursor over the engine as it is now.
     pub(crate) fn refreshed(mut self) -> Result<Self> {
         stop_counting();
