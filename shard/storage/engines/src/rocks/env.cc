@@ -1,4 +1,4 @@
-// What RocksDB's C interface lacks: an Env of our own, and the verification of one table. The cipher itself is in env.rs.
+// What RocksDB's C interface lacks: an Env of our own, one option, and the verification of one table. The cipher itself is in env.rs.
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -13,6 +13,7 @@
 #include "rocksdb/env_encryption.h"
 #include "rocksdb/file_system.h"
 #include "rocksdb/sst_file_reader.h"
+#include "rocksdb/table.h"
 
 using rocksdb::IOStatus;
 using rocksdb::Status;
@@ -182,6 +183,10 @@ extern "C" rocksdb_env_t* sharddb_env(WaitingRead read, const Cipher* cipher) no
   std::shared_ptr<rocksdb::FileSystem> files = std::make_shared<Files>(read);
   if (cipher != nullptr) files = rocksdb::NewEncryptedFS(files, std::make_shared<Provider>(*cipher));
   return new rocksdb_env_t{rocksdb::NewCompositeEnv(files).release(), false};
+}
+
+extern "C" void sharddb_set_first_readahead(rocksdb_options_t* options, size_t bytes) noexcept {
+  options->rep.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->initial_auto_readahead_size = bytes;
 }
 
 // Null if the table is sound; otherwise the reason, which the caller frees.

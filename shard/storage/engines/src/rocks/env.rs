@@ -12,7 +12,7 @@ use std::{
 
 use encryption::{Encryption, HEADER_BYTES, Keyring, Keystream};
 use librocksdb_sys as ffi;
-use rocksdb::{AsRawPtr, Env, Options};
+use rocksdb::{AsRawPtr, BlockBasedOptions, Env, Options};
 use storage::{Error, Result};
 
 use crate::corrupt;
@@ -33,6 +33,7 @@ type WaitingRead = unsafe extern "C" fn(c_int, *mut c_void, usize, u64) -> isize
 
 unsafe extern "C" {
     fn sharddb_env(read: WaitingRead, cipher: Option<&Cipher>) -> *mut ffi::rocksdb_env_t;
+    fn sharddb_set_first_readahead(options: *mut ffi::rocksdb_options_t, bytes: usize);
     fn sharddb_verify_table(
         options: *const ffi::rocksdb_options_t,
         file: *const c_char,
@@ -76,6 +77,13 @@ impl FileEnv {
         };
         Err(if is_io_error { failed(io::Error::other(reason)) } else { corrupt(reason) })
     }
+}
+
+/// Gives a column family its tables, in which a scan that has begun to read ahead first takes so many bytes.
+pub(super) fn set_tables(family: &mut Options, table: &BlockBasedOptions, readahead_bytes: usize) {
+    family.set_block_based_table_factory(table);
+    // SAFETY: the factory is one of block-based tables, and nothing shares it yet.
+    unsafe { sharddb_set_first_readahead(family.as_raw_ptr(), readahead_bytes) }
 }
 
 unsafe extern "C" fn waiting_read(file: c_int, bytes: *mut c_void, length: usize, offset: u64) -> isize {

@@ -6,7 +6,7 @@ use rocksdb::{
 };
 use storage::Cf;
 
-use super::env::FileEnv;
+use super::env::{FileEnv, set_tables};
 use crate::{Compaction, Compression, EngineOptions, RocksTuning, newest::without_version};
 
 /// RocksDB's own defaults for its rate limiter.
@@ -16,6 +16,10 @@ const FAIRNESS: i32 = 10;
 const BLOOM_BITS: f64 = 10.0;
 /// Entries among which deletions are counted: when half of them are deletions, the file is compacted.
 const DELETIONS_WINDOW: usize = 16 << 10;
+/// A long scan opens a cursor for each batch of rows. From RocksDB's 8 KiB, the readahead would hardly have grown when a batch ends.
+const READAHEAD_BYTES: usize = 96 << 10;
+/// Files of intents in level 0 that start a compaction. Most intents are gone before they would gain from one.
+const INTENT_FILES: i32 = 8;
 
 pub(super) fn database_options(options: &EngineOptions, env: &FileEnv) -> Options {
     let mut database = env.options();
@@ -66,8 +70,9 @@ pub(super) fn family_options(cf: Cf, options: &EngineOptions, cache: &Cache, env
     if cf == Cf::Intents {
         // An intent lives for a moment and leaves a tombstone; files of tombstones are compacted early.
         family.add_compact_on_deletion_collector_factory(DELETIONS_WINDOW, DELETIONS_WINDOW / 2, 0.5);
+        family.set_level_zero_file_num_compaction_trigger(INTENT_FILES);
     }
-    family.set_block_based_table_factory(&table);
+    set_tables(&mut family, &table, READAHEAD_BYTES);
     family
 }
 
