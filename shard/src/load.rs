@@ -41,12 +41,12 @@ impl Replica {
         self.admit(load.entries.len(), false)?;
         self.environment.oracle.note(begun);
         self.check_free(&load.entries, (&first, &last), begun)?;
-        let txn = TxnId(header.txn);
+        let (txn, span) = (TxnId(header.txn), Span::new(&first[..], proto::after_prefix(&last)));
         let first = [kv::Write { key: first, ..kv::Write::default() }];
         let (commit_ts, latched) = Latched::acquire(self, txn, &first, self.fresh().max(begun));
         let (shared, entries) = (Arc::clone(&self.shared), load.entries.clone());
         let _table =
-            self.environment.raft.blocking().run(move || shared.prepare_load((txn, commit_ts), &entries)).await;
+            self.environment.raft.blocking().run(move || shared.prepare_load((txn, commit_ts), &span, &entries)).await;
         let command = kv::LoadCommand { txn: txn.0, commit_ts: commit_ts.0, begun_ts: begun.0, entries: load.entries };
         let proposed = latched.propose(at, command::Body::Load(command));
         let (proposed, reached) = tokio::join!(proposed, self.environment.reach(commit_ts));

@@ -1,6 +1,6 @@
 //! Writing what nobody else can read yet: rows of a table, or entries of an index, that a transaction has made.
 //!
-//! They become versions at once, in a table of the engine's own where they are many. A copy of the request that comes late
+//! They become versions at once, in a table of the engine's own where they are many and close together. A copy of the request that comes late
 //! finds the first of them written since it set out, and changes nothing: the transaction may have changed the rows meanwhile.
 
 use std::sync::{Arc, Weak};
@@ -12,7 +12,7 @@ use proto::{
     kv::{self, response},
 };
 use raft::Fatal;
-use storage::{Cf, PreparedLoad, Source, Span};
+use storage::{Batch, Cf, PreparedLoad, Source, Span};
 
 use super::machine::{Effect, Run, Shared, done, fatal};
 use crate::{
@@ -20,6 +20,10 @@ use crate::{
     latches::Latch,
     mvcc::{self, Tally},
 };
+
+/// How many times its own size a load may overlap. A few ingested tables start a compaction of all that they overlap, so scattered
+/// loads would cost the square of their number. The memtable gathers many of them first.
+const OVERLAP_MAX: u64 = 2;
 
 type Prepared = Mutex<Option<PreparedLoad>>;
 
@@ -30,7 +34,10 @@ pub(crate) struct PreparedLoads(Mutex<Vec<(Latch, Weak<Prepared>)>>);
 
 impl Shared {
     /// Writes the table of a load, which is kept for it while the answer lives. Without one, applying the load writes it.
-    pub(crate) fn prepare_load(&self, latch: Latch, entries: &[u8]) -> Arc<Prepared> {
+    pub(crate) fn prepare_load(&self, latch: Latch, span: &Span, entries: &[u8]) -> Arc<Prepared> {
+        if self.is_scattered(span, entries) {
+            return Arc::default();
+        }
         let table = self.engine.prepare_load(Cf::Data, &mut Versions::new(entries, latch.1)).unwrap_or_else(|error| {
             tracing::debug!(%error, "could not write a table ahead of its load");
             None
@@ -39,6 +46,10 @@ impl Shared {
         known.retain(|(_, table)| table.strong_count() > 0);
         known.push((latch, Arc::downgrade(&table)));
         table
+    }
+
+    fn is_scattered(&self, span: &Span, entries: &[u8]) -> bool {
+        self.engine.approximate_size(Cf::Data, span) > OVERLAP_MAX * entries.len() as u64
     }
 
     fn take_prepared(&self, latch: Latch) -> Option<PreparedLoad> {
@@ -50,6 +61,9 @@ impl Shared {
         let was_empty = !self.engine.cursor(Cf::Data, &span)?.first()?;
         self.write_within(&span, || match self.take_prepared(latch) {
             Some(prepared) => self.engine.load_prepared(prepared),
+            None if self.is_scattered(&span, entries) => {
+                self.engine.write(&Batch::of_source(Cf::Data, &mut Versions::new(entries, ts))?)
+            }
             None => self.engine.load(Cf::Data, &mut Versions::new(entries, ts)),
         })?;
         pause::thread("load: after the engine");
