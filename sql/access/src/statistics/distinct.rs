@@ -1,43 +1,38 @@
 //! The number of distinct values, estimated from their smallest hashes.
 
-use std::collections::BTreeSet;
+use std::collections::BinaryHeap;
 
-use ahash::RandomState;
+use ahash::{AHashSet, RandomState};
 use catalog::{ColumnId, row::RowReader};
 use sql_error::SqlResult;
 
 /// Hashes kept: the estimate's error is about one in the root of this.
 const HASHES_MAX: usize = 1024;
-/// Hashes by which the values of a column with few of them are recognized.
-const RECENT: usize = 256;
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Distinct {
-    hashes: BTreeSet<u64>,
-    /// The least hash that is too great to be kept.
-    dropped: Option<u64>,
-    recent: [Option<u64>; RECENT],
-}
-
-impl Default for Distinct {
-    fn default() -> Self {
-        Self { hashes: BTreeSet::new(), dropped: None, recent: [None; RECENT] }
-    }
+    hashes: BinaryHeap<u64>,
+    /// The same as a set.
+    known: AHashSet<u64>,
 }
 
 impl Distinct {
     /// Answers false if the value is known to have come before.
     #[inline]
     pub(super) fn add(&mut self, hash: u64) -> bool {
-        let is_new = self.recent[hash as usize % RECENT].replace(hash) != Some(hash);
-        if is_new
-            && self.dropped.is_none_or(|dropped| hash < dropped)
-            && self.hashes.insert(hash)
-            && self.hashes.len() > HASHES_MAX
-        {
-            self.dropped = self.hashes.pop_last();
+        let greatest = self.hashes.peek().copied().filter(|_| self.hashes.len() == HASHES_MAX);
+        if greatest.is_some_and(|greatest| hash > greatest) {
+            return true;
         }
-        is_new
+        if !self.known.insert(hash) {
+            return false;
+        }
+        if let Some(greatest) = greatest {
+            self.hashes.pop();
+            self.known.remove(&greatest);
+        }
+        self.hashes.push(hash);
+        true
     }
 
     /// Added to another, they make the sketch of the union.
@@ -46,7 +41,7 @@ impl Distinct {
     }
 
     pub(super) fn estimate(&self) -> u64 {
-        match self.hashes.last() {
+        match self.hashes.peek() {
             Some(last) if self.hashes.len() == HASHES_MAX => {
                 ((HASHES_MAX - 1) as f64 / (*last as f64 / u64::MAX as f64)) as u64
             }
