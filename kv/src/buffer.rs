@@ -6,12 +6,15 @@
 //!   back replays it in reverse. Without either it is empty.
 
 use std::{
+    borrow::Borrow,
     collections::{BTreeMap, btree_map::Entry},
     ops::Bound,
     sync::Arc,
 };
 
 use bytes::Bytes;
+
+use crate::order::number_at;
 
 /// A buffered write: the new value, or `None` for a deletion.
 pub(crate) type Value = Option<Bytes>;
@@ -21,6 +24,27 @@ pub(crate) type Value = Option<Bytes>;
 pub(crate) struct Buffered {
     pub(crate) value: Value,
     pub(crate) guarded: bool,
+}
+
+/// A key with a copy of its first bytes, so that an insertion seldom follows a pointer. It sorts as its bytes do.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    /// Padded with zeros.
+    head: (u64, u64, u64),
+    bytes: Bytes,
+}
+
+impl From<Bytes> for Key {
+    fn from(bytes: Bytes) -> Self {
+        let word = |at: usize| number_at(&bytes, (at * size_of::<u64>()).min(bytes.len()));
+        Self { head: (word(0), word(1), word(2)), bytes }
+    }
+}
+
+impl Borrow<[u8]> for Key {
+    fn borrow(&self) -> &[u8] {
+        &self.bytes
+    }
 }
 
 /// A mark to roll back to. Marks are ordered; rolling back to one forgets later ones.
@@ -35,7 +59,7 @@ pub(crate) struct Savepoint {
 /// A transaction's buffered writes as they were at one moment. Taking them costs nothing; the transaction copies its buffer if it
 /// writes while they are held.
 #[derive(Clone, Debug, Default)]
-pub struct OwnWrites(Arc<BTreeMap<Bytes, Buffered>>);
+pub struct OwnWrites(Arc<BTreeMap<Key, Buffered>>);
 
 impl OwnWrites {
     /// The write of a key: its value, or `None` for a deletion.
@@ -53,10 +77,10 @@ impl OwnWrites {
         let empty = matches!(end, Bound::Excluded(end) if end <= start);
         let bounds =
             if empty { (Bound::Included(start), Bound::Excluded(start)) } else { (Bound::Included(start), end) };
-        self.0.range::<[u8], _>(bounds).map(|(key, buffered)| (key, &buffered.value))
+        self.0.range::<[u8], _>(bounds).map(|(key, buffered)| (&key.bytes, &buffered.value))
     }
 
-    fn changed(&mut self) -> &mut BTreeMap<Bytes, Buffered> {
+    fn changed(&mut self) -> &mut BTreeMap<Key, Buffered> {
         Arc::make_mut(&mut self.0)
     }
 }
@@ -109,7 +133,7 @@ impl WriteBuffer {
         let undoing = (self.savepoints > 0 || self.statement.is_some()).then(|| key.clone());
         debug_assert!(undoing.is_some() || self.undo.is_empty(), "undo is kept only for a savepoint or a statement");
         self.bytes += size(length, &new);
-        let before = match self.entries.changed().entry(key) {
+        let before = match self.entries.changed().entry(key.into()) {
             Entry::Vacant(free) => {
                 free.insert(new);
                 None
@@ -135,12 +159,15 @@ impl WriteBuffer {
     /// The first and the last key.
     pub(crate) fn ends(&self) -> Option<(&Bytes, &Bytes)> {
         let entries = &self.entries.0;
-        entries.first_key_value().zip(entries.last_key_value()).map(|((first, _), (last, _))| (first, last))
+        entries
+            .first_key_value()
+            .zip(entries.last_key_value())
+            .map(|((first, _), (last, _))| (&first.bytes, &last.bytes))
     }
 
     #[cfg(test)]
     fn iter(&self) -> impl Iterator<Item = (&Bytes, &Value)> {
-        self.entries.0.iter().map(|(key, buffered)| (key, &buffered.value))
+        self.entries.0.iter().map(|(key, buffered)| (&key.bytes, &buffered.value))
     }
 
     /// Opens a savepoint.
@@ -159,9 +186,9 @@ impl WriteBuffer {
             let now = match before {
                 Some(before) => {
                     self.bytes += size(key.len(), &before);
-                    self.entries.changed().insert(key.clone(), before)
+                    self.entries.changed().insert(key.clone().into(), before)
                 }
-                None => self.entries.changed().remove(&key),
+                None => self.entries.changed().remove(&key[..]),
             };
             if let Some(now) = now {
                 self.bytes -= size(key.len(), &now);
@@ -226,18 +253,18 @@ impl WriteBuffer {
     }
 
     /// Takes every write out, in key order. Only without open savepoints, whose undo would be lost.
-    pub(crate) fn take(&mut self) -> BTreeMap<Bytes, Buffered> {
+    pub(crate) fn take(&mut self) -> impl ExactSizeIterator<Item = (Bytes, Buffered)> + use<> {
         assert!(self.savepoints == 0, "writes with an open savepoint stay in the buffer");
         self.take_all()
     }
 
     /// Takes every write out and closes all savepoints, for the commit.
-    pub(crate) fn take_all(&mut self) -> BTreeMap<Bytes, Buffered> {
+    pub(crate) fn take_all(&mut self) -> impl ExactSizeIterator<Item = (Bytes, Buffered)> + use<> {
         self.release_all();
-        let sizes = self.entries.0.iter().map(|(key, buffered)| size(key.len(), buffered));
+        let sizes = self.entries.0.iter().map(|(key, buffered)| size(key.bytes.len(), buffered));
         debug_assert_eq!(self.bytes, sizes.sum::<usize>(), "the buffer counts the bytes of its entries");
         self.bytes = 0;
-        std::mem::take(self.entries.changed())
+        std::mem::take(self.entries.changed()).into_iter().map(|(key, buffered)| (key.bytes, buffered))
     }
 }
 
@@ -303,6 +330,16 @@ mod tests {
         buffer.rollback_to(outer);
         assert_eq!(contents(&buffer), []);
         assert_eq!(buffer.bytes(), 0);
+    }
+
+    #[test]
+    fn keys_sort_as_their_bytes_do() {
+        let endings =
+            |length| [&[][..], &[0], &[1], &[0, 255]].map(|end| Bytes::from([&vec![0; length][..], end].concat()));
+        let keys: Vec<Bytes> = (0..26).flat_map(endings).collect();
+        for one in &keys {
+            keys.iter().for_each(|other| assert_eq!(Key::from(one.clone()).cmp(&other.clone().into()), one.cmp(other)));
+        }
     }
 
     #[test]

@@ -204,6 +204,10 @@ impl Txn {
     /// Hands everything that the transaction has done to a task of its own.
     pub(crate) fn hand_over(&mut self, changes: Changes) -> Result<TwoPhase> {
         let flushed = self.flushed.take();
+        assert!(
+            flushed.as_ref().is_none_or(|flushed| flushed.pending.is_none()),
+            "a flush has ended before the commit"
+        );
         // One whose version the transaction knows, if there is one. At this node its record is decided a round trip sooner.
         let is_new = |write: &kv::Write| !changes.may_guard || self.generated.as_ref() == Some(&write.key);
         let known = || changes.writes.iter().filter(|write| write.locked_version != LOCKED_ELSEWHERE || is_new(write));
@@ -240,7 +244,7 @@ impl Txn {
     pub(crate) fn take_changes(&mut self) -> Changes {
         assert!(self.pipelined.is_none(), "a pipelined insert or load is settled before the transaction commits");
         let may_guard = self.locks.values().any(|grant| grant.mode != kv::LockMode::KeyShare);
-        let writes = self.buffer.take_all().into_iter().map(|write| with_grant(&mut self.locks, write)).collect();
+        let writes = self.buffer.take_all().map(|write| with_grant(&mut self.locks, write)).collect();
         let locked = |(key, Grant { version, tenure, .. })| kv::LockedKey { key, locked_version: version, tenure };
         let mut locked: Vec<kv::LockedKey> = std::mem::take(&mut self.locks).into_iter().map(locked).collect();
         locked.sort_unstable_by(|a, b| a.key.cmp(&b.key));
@@ -265,7 +269,10 @@ pub(crate) fn with_grant(locks: &mut AHashMap<Bytes, Grant>, (key, buffered): (B
 }
 
 /// Aborts what was flushed and frees the locks.
-async fn undo(client: Client, id: TxnId, flushed: Option<Flushed>, lock_spans: LockSpans) {
+async fn undo(client: Client, id: TxnId, mut flushed: Option<Flushed>, lock_spans: LockSpans) {
+    if let Some(pending) = flushed.as_mut().and_then(|flushed| flushed.pending.take()) {
+        pending.end().await;
+    }
     if let Some(flushed) = flushed
         && let Some(decided) = record_abort(&client, id, &flushed.primary, flushed.spans.clone()).await
     {

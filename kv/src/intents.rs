@@ -20,12 +20,12 @@ use proto::{
 use tokio::task::AbortHandle;
 
 use crate::{
-    Attempts, Client, Prefetch, Result, Route, Txn,
-    buffer::Buffered,
+    Attempts, Client, Result, Route, Txn,
     client::Routed,
-    commit::with_grant,
+    flush::Flush,
     intent_readers::{IntentReaders, would_show},
     order::sort_by_key,
+    pipelined_flushes::PendingFlush,
     reads::point_span,
     retry::Stale,
 };
@@ -50,13 +50,23 @@ pub(crate) struct Flushed {
     pub(crate) begun_ms: u64,
     /// How many flushes and pipelined inserts there were.
     pub(crate) batches: u64,
+    /// About how many intents they have written.
+    pub(crate) intents: usize,
     /// A written key of each table at each shard, by these.
     pub(crate) samples: BTreeMap<(ShardId, Bytes), Bytes>,
     pub(crate) readers: IntentReaders,
+    pub(crate) pending: Option<PendingFlush>,
     heartbeat: AbortHandle,
 }
 
 impl Flushed {
+    /// Before a transaction's first flush.
+    pub(crate) fn new(txn: &Txn, primary: Bytes, begun_ms: u64) -> Self {
+        let heartbeat = tokio::spawn(keep_alive(txn.client.clone(), txn.id, primary.clone())).abort_handle();
+        let (spans, batches, intents, samples, readers, pending) = Default::default();
+        Self { primary, spans, begun_ms, batches, intents, samples, readers, pending, heartbeat }
+    }
+
     fn covers(&self, key: &Bytes) -> bool {
         self.spans.iter().any(|span| span.start <= *key && (span.end.is_empty() || *key < span.end))
     }
@@ -82,61 +92,36 @@ impl Drop for Flushed {
 impl Txn {
     /// Sends the buffer as intents once it is large. Called after each batch of writes; without it the buffer grows.
     pub async fn relieve(&mut self) -> Result<()> {
-        crate::row_size::check(std::mem::take(&mut self.largest_write))?;
-        if self.buffer.bytes() < self.flush_bytes {
-            return Ok(());
-        }
-        if self.buffer.has_savepoints() || would_show(self, &[]) {
-            return self.check_buffer_bound();
-        }
-        Box::pin(self.flush_buffer()).await
+        if self.is_flush_due(self.flush_bytes)? { Box::pin(self.flush_buffer()).await } else { Ok(()) }
     }
 
-    /// Sends the buffer as intents. Only without open savepoints.
-    pub(crate) async fn flush_buffer(&mut self) -> Result<()> {
-        // Its versions would be outdated by the intents.
-        Prefetch::of(self).end().await;
-        let begun_ms = self.client.timestamp().await?.millis();
-        let writes = self.buffer.take();
-        let Some(first) = writes.keys().next().cloned() else { return Ok(()) };
-        let primary = self.flushed.as_ref().map_or(first, |flushed| flushed.primary.clone());
-        if self.flushed.is_none() {
-            let heartbeat = tokio::spawn(keep_alive(self.client.clone(), self.id, primary.clone())).abort_handle();
-            let (primary, spans, samples) = (primary.clone(), Vec::new(), BTreeMap::new());
-            self.flushed = Some(Flushed {
-                primary,
-                spans,
-                begun_ms,
-                batches: 0,
-                samples,
-                readers: IntentReaders::default(),
-                heartbeat,
-            });
+    /// Whether the buffer has so many bytes and may be flushed. Fails if it has outgrown a bound.
+    pub(crate) fn is_flush_due(&mut self, bytes: usize) -> Result<bool> {
+        crate::row_size::check(std::mem::take(&mut self.largest_write))?;
+        if self.buffer.bytes() < bytes {
+            return Ok(false);
         }
-        self.flush(writes, &primary).await
+        if self.buffer.has_savepoints() || would_show(self, &[]) {
+            return self.check_buffer_bound().map(|()| false);
+        }
+        Ok(true)
+    }
+
+    /// Makes intents of all writes so far. Only without open savepoints.
+    pub(crate) async fn flush_buffer(&mut self) -> Result<()> {
+        match Flush::of_buffer(self).await? {
+            Some(flush) => flush.complete(self).await,
+            None => Ok(()),
+        }
     }
 
     /// The same before the commit, when nobody can go back to a savepoint any more: a shard takes only so much at once.
     pub(crate) async fn relieve_for_commit(&mut self) -> Result<()> {
+        PendingFlush::settle(self).await?;
         self.buffer.release_all();
         self.flushed.iter_mut().for_each(|flushed| flushed.readers = IntentReaders::default());
         crate::journal::reserve_if_long(self).await?;
         self.relieve().await
-    }
-
-    pub(crate) async fn flush(&mut self, writes: BTreeMap<Bytes, Buffered>, primary: &Bytes) -> Result<()> {
-        let mut left: Vec<kv::Write> = writes.into_iter().map(|write| with_grant(&mut self.locks, write)).collect();
-        let locked = left.iter().filter(|write| write.locked_version != proto::LOCKED_ELSEWHERE);
-        let keys: Vec<Bytes> = locked.map(|write| write.key.clone()).collect();
-        let sender = self.intent_sender(primary.clone());
-        let mut attempts = Attempts::default();
-        while !left.is_empty() {
-            let requests = self.requests(left);
-            left = sender.send_parts(requests, &mut attempts).await?;
-        }
-        // The intents keep others out from now on.
-        self.lock_spans.release_keys(&keys).await;
-        Ok(())
     }
 
     /// Writes as requests, noted among what was flushed.
@@ -145,6 +130,7 @@ impl Txn {
         if let Some(flushed) = &mut self.flushed {
             requests.iter().filter_map(|request| hull(&request.writes)).for_each(|span| add(&mut flushed.spans, span));
             requests.iter().for_each(|request| flushed.take_samples(request));
+            flushed.intents += requests.iter().map(|request| request.writes.len()).sum::<usize>();
             // Writes are in key order, and a request's lie in one span.
             let ends =
                 || requests.iter().flat_map(|request| request.writes.first().into_iter().chain(request.writes.last()));
@@ -158,6 +144,7 @@ impl Txn {
         let (mut begun_ms, mut batch) = (0, 0);
         if let Some(flushed) = &mut self.flushed {
             assert!(flushed.primary == primary, "the primary is fixed at the first flush");
+            assert!(flushed.pending.is_none(), "a flush has ended before other intents are sent");
             flushed.batches += 1;
             (begun_ms, batch) = (flushed.begun_ms, flushed.batches);
         }
@@ -186,7 +173,11 @@ pub(crate) struct IntentSender {
 impl IntentSender {
     /// Sends requests to several shards at once, after the one with the primary, which opens the record. Answers the
     /// writes that an old range map sent to the wrong place, once there is a new one.
-    async fn send_parts(&self, requests: Vec<IntentRequest>, attempts: &mut Attempts) -> Result<Vec<kv::Write>> {
+    pub(crate) async fn send_parts(
+        &self,
+        requests: Vec<IntentRequest>,
+        attempts: &mut Attempts,
+    ) -> Result<Vec<kv::Write>> {
         let is_opening = |request: &IntentRequest| request.writes.iter().any(|write| write.key == self.primary);
         let (opening, others): (Vec<_>, Vec<_>) = requests.into_iter().partition(is_opening);
         let mut stale = Vec::new();

@@ -12,6 +12,7 @@ use crate::{
     Attempts, Result, Route, RowLock, Txn,
     client::{Routed, unexpected},
     fan_out::fan_out,
+    pipelined_flushes::PendingFlush,
     reads::group_by_route,
     retry::Stale,
 };
@@ -67,6 +68,9 @@ struct Part {
 
 /// Fills in the answers. Records no grant.
 pub(crate) async fn request(txn: &mut Txn, batches: &mut [LockBatch<'_>]) -> Result<()> {
+    if batches.iter().any(|batch| PendingFlush::writes_any(txn, batch.keys)) {
+        Box::pin(PendingFlush::settle(txn)).await?;
+    }
     let may_wait = batches.iter().any(|batch| batch.lock.wait == WaitPolicy::Block);
     let mut attempts = Attempts::default();
     loop {

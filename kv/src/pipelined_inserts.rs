@@ -17,9 +17,10 @@ use proto::{
 use tokio::task::JoinHandle;
 
 use crate::{
-    Error, Prefetch, Result, Txn,
+    Error, Result, Txn,
     buffer::Buffered,
     client::Routed,
+    flush::Flush,
     intents::{IntentRequest, IntentSender, REQUESTS_MAX},
     order::sort_by_key,
 };
@@ -70,10 +71,7 @@ impl Txn {
         if is_held_back || writes.windows(2).any(|pair| pair[0].key == pair[1].key) {
             return Ok(false);
         }
-        Prefetch::of(self).end().await;
-        if !self.buffer.is_empty() {
-            self.flush_buffer().await?;
-        }
+        self.flush_buffer().await?;
         let Some(primary) = self.flushed.as_ref().map(|flushed| flushed.primary.clone()) else { return Ok(false) };
         let mut tables: Vec<Bytes> = writes.iter().map(|write| proto::table_prefix(&write.key)).collect();
         tables.dedup();
@@ -116,8 +114,8 @@ impl Txn {
         let (Some(standing), Some(flushed)) = (standing, &self.flushed) else { return Ok(true) };
         let primary = flushed.primary.clone();
         if !standing.is_empty() {
-            Box::pin(self.flush(standing.into_iter().map(|key| (key, Buffered::default())).collect(), &primary))
-                .await?;
+            let deletions = Flush::new(self, standing.into_iter().map(|key| (key, Buffered::default())), primary);
+            Box::pin(deletions.complete(self)).await?;
         }
         if unknown.is_empty() {
             return Ok(false);

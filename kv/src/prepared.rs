@@ -87,7 +87,7 @@ impl Txn {
         if !self.has_writes() {
             self.delete_guarded(place);
         }
-        if self.buffer.is_empty() { Ok(()) } else { self.flush_buffer().await }
+        self.flush_buffer().await
     }
 }
 

@@ -26,6 +26,7 @@ mod one_phase;
 mod online_ddl;
 mod out_of_line;
 mod parallel_commit;
+mod pipelined_flushes;
 mod pipelined_inserts;
 mod ports;
 mod privileges;

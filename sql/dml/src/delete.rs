@@ -5,6 +5,7 @@ use std::sync::Arc;
 use access::rows::yield_point;
 use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
+use kv::PipelinedFlushes;
 use plan::{Delete, Expr, Returning, TableScan};
 use proto::kv::LockMode;
 use sql_error::SqlResult;
@@ -65,6 +66,8 @@ impl Dml<'_> {
         // Where a row takes others of the table along, all are found before the first goes.
         let refers_to_itself = plan.table.incoming.iter().any(|key| key.child.oid == key.parent.oid);
         let (mut found, mut moved) = (Vec::new(), Vec::new());
+        let reads_own_writes = !plan.table.incoming.is_empty() || plan.table.writer.compares_rows();
+        let mut flushes = PipelinedFlushes::begin(self.txn, reads_own_writes);
         while let Some(rows) = self.next_candidates(&plan.target, &plan.wanted, &mut walk).await? {
             let rows = self.lock_candidates(&plan.target, &plan.wanted, rows, lock, &mut moved).await?;
             if refers_to_itself {
@@ -72,8 +75,11 @@ impl Dml<'_> {
                 continue;
             }
             self.delete_batch(plan, rows, written).await?;
-            self.txn.relieve().await?;
+            if flushes.relieve(self.txn).await? {
+                walk.read_ahead(self.txn);
+            }
         }
+        flushes.finish(self.txn).await?;
         for rows in moved.chunks(BATCH_ROWS) {
             found.extend(self.locked_rows(&plan.target, &plan.wanted, rows, lock).await?);
         }

@@ -81,6 +81,15 @@ pub(crate) struct Candidates {
     pending: Vec<kv::KeyValue>,
 }
 
+impl Candidates {
+    /// Has the rest of the walk [read ahead](kv::Txn::read_ahead), for a statement that writes only behind it.
+    pub(crate) fn read_ahead(&mut self, txn: &kv::Txn) {
+        if let Some(scanner) = &mut self.scanner {
+            txn.read_ahead(scanner);
+        }
+    }
+}
+
 impl TargetPlan {
     pub fn new(scan: &TableScan, condition: Option<&Expr>) -> SqlResult<Self> {
         let table = Arc::clone(&scan.table);

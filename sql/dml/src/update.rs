@@ -6,7 +6,7 @@ use access::rows::{RowChange, yield_point};
 use bytes::Bytes;
 use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
-use kv::Lookahead;
+use kv::{Lookahead, PipelinedFlushes};
 use optimizer::expr::is_volatile;
 use plan::{Expr, Returning, TableScan, Update};
 use proto::kv::{LockMode, WaitPolicy};
@@ -36,6 +36,8 @@ pub struct UpdatePlan {
     moves: bool,
     /// A row may get the key that another candidate had at the snapshot, so all are locked before the first is written.
     changes_key: bool,
+    /// A constraint may look at rows or entries that the statement has written before.
+    reads_own_writes: bool,
     /// The columns that it reads.
     wanted: Vec<ColumnId>,
 }
@@ -79,6 +81,10 @@ impl UpdatePlan {
         let walked = |index: &catalog::IndexDescriptor| index.has_expressions() || touches(index);
         let changes_key = touches(descriptor.primary());
         let moves = changes_key || target.walked_indexes().any(walked);
+        let is_checked =
+            |index: &catalog::IndexDescriptor| index.unique && (walked(index) || index.predicate.is_some());
+        // Without a change of a unique key, no foreign key acts and no parent comes or goes.
+        let reads_own_writes = changes_key || descriptor.indexes.iter().any(is_checked) || table.writer.compares_rows();
         let read = [table.read_by_assignments(&assignments), returned_columns(returning.as_ref())].concat();
         let wanted = target.wanted(read);
         Ok(Self {
@@ -91,6 +97,7 @@ impl UpdatePlan {
             key_assignments,
             moves,
             changes_key,
+            reads_own_writes,
             wanted,
         })
     }
@@ -123,16 +130,22 @@ impl Dml<'_> {
         let lock = LockRequest::waiting(plan.lock);
         let mut walk = self.candidates(&plan.target).await?;
         let (mut batches, mut later) = (Vec::new(), Vec::new());
+        let mut flushes = PipelinedFlushes::begin(self.txn, plan.reads_own_writes);
         while let Some(rows) = self.next_candidates(&plan.target, &plan.wanted, &mut walk).await? {
             if plan.moves {
                 batches.push(rows);
-            } else {
-                self.update_candidates(plan, rows, &mut later, written).await?;
+                continue;
+            }
+            self.update_candidates(plan, rows, &mut later, written).await?;
+            if flushes.relieve(self.txn).await? {
+                walk.read_ahead(self.txn);
             }
         }
         for rows in batches {
             self.update_candidates(plan, rows, &mut later, written).await?;
+            flushes.relieve(self.txn).await?;
         }
+        flushes.finish(self.txn).await?;
         for rows in later.chunks(BATCH_ROWS) {
             let rows = self.locked_rows(&plan.target, &plan.wanted, rows, lock).await?;
             self.update_batch(plan, rows, written).await?;
@@ -177,8 +190,7 @@ impl Dml<'_> {
             return self.lock_for_later(rows, lock, later).await;
         }
         let rows = self.lock_candidates(&plan.target, &plan.wanted, rows, lock, later).await?;
-        self.update_batch(plan, rows, written).await?;
-        Ok(self.txn.relieve().await?)
+        self.update_batch(plan, rows, written).await
     }
 
     async fn update_batch(&mut self, plan: &UpdatePlan, rows: Vec<TargetRow>, written: &mut Written) -> SqlResult<()> {

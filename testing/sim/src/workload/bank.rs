@@ -10,7 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use chaos::workload::bank::{ACCOUNTS, Action, BALANCE, Books, Transfer};
-use kv::{Client, Txn, TxnOptions};
+use kv::{Client, PipelinedFlushes, Txn, TxnOptions};
 use rand::Rng;
 use tokio::task::JoinHandle;
 
@@ -85,11 +85,14 @@ async fn write(mut worker: Worker<Action>, ids: Arc<AtomicI64>) {
 }
 
 async fn change(txn: &mut Txn, transfer: Transfer, taken: Option<Bytes>) -> kv::Result<()> {
+    // The last flush is left under way, for whatever follows to wait for.
+    let mut flushes = PipelinedFlushes::begin(txn, transfer.amount % 2 == 0);
     for (account, amount) in [(transfer.source, -transfer.amount), (transfer.target, transfer.amount)] {
         let row = account_key(account);
         let balance = lock_rows(txn, std::slice::from_ref(&row)).await?.swap_remove(0);
         let balance = number(balance.as_deref()) + amount;
-        super::write(txn, row, Bytes::copy_from_slice(&balance.to_be_bytes())).await?;
+        txn.put(row, Bytes::copy_from_slice(&balance.to_be_bytes()));
+        flushes.relieve(txn).await?;
     }
     let Transfer { id, source, target, amount } = transfer;
     let value: Bytes = [&source.to_be_bytes()[..], &target.to_be_bytes(), &amount.to_be_bytes()].concat().into();
