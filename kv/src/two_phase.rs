@@ -8,7 +8,7 @@
 //! 3. Validate what was locked and not written, and for SERIALIZABLE every read span. Only now, when all writes are in place,
 //!    does a clean answer prove that no writer slipped in between.
 //! 4. The commit record at the primary's shard: the transaction is committed.
-//! 5. Answer; then resolve the intents, the primary's last, and forget the record.
+//! 5. Answer; then resolve the intents, the primary's last, and forget the record. A very large transaction answers after that.
 //!
 //! Most transactions need no second round ([`parallel_commit`](crate::parallel_commit)).
 
@@ -39,6 +39,10 @@ use crate::{
 const DECIDE_ATTEMPTS_MAX: u32 = 64;
 /// Keys that a Resolve names one by one; above this it names the spans around them.
 const RESOLVE_KEYS_MAX: usize = 1024;
+/// Intents that a commit may leave to the background. More would pile up behind a series of large statements, and slow each of them.
+const UNRESOLVED_MAX: usize = 1 << 16;
+/// The longest wait for each of them, several times what it takes: a lost shard must not keep a client from its answer.
+const RESOLUTION_WAIT: Duration = Duration::from_micros(20);
 
 /// Up to this age a transaction's timestamp serves for its prepares. Shards judge the age of intents and records by it.
 const FLOOR_AGE_MAX: Duration = Duration::from_secs(2);
@@ -153,6 +157,15 @@ impl TwoPhase {
             result => result,
         };
         let mut outcome = outcome_of(&result);
+        if let Some(wait) = self.resolution_wait().filter(|_| result.is_ok()) {
+            let mut resolving = Box::pin(self.resolve(outcome.flatten(), Urgency::Locked));
+            let is_late = tokio::time::timeout(wait, &mut resolving).await.is_err();
+            answer.send(result);
+            if is_late {
+                resolving.await;
+            }
+            return;
+        }
         answer.send(result);
         if outcome == Some(None) && !is_open {
             // Only what the record says counts. Without its answer the intents are left to whoever meets them.
@@ -161,6 +174,14 @@ impl TwoPhase {
         if let Some(outcome) = outcome {
             self.resolve(outcome, Urgency::Locked).await;
         }
+    }
+
+    /// How long the answer to a commit waits for the resolution of its intents. One that alters a table never does, since
+    /// other sessions wait to hear of that.
+    fn resolution_wait(&self) -> Option<Duration> {
+        let intents = self.flushed.as_ref()?.intents + self.writes.len();
+        (intents > UNRESOLVED_MAX && self.fences.is_empty() && self.exclusive_locks.is_empty())
+            .then(|| RESOLUTION_WAIT.mul_f64(intents as f64))
     }
 
     /// `sent` tells whether an attempt may have been carried out that had no answer.
