@@ -30,6 +30,9 @@ use crate::{
 
 /// Intents older than this are looked after by the sweep: their coordinator should have resolved them long ago.
 const SWEEP_AGE_MS: u64 = 10_000;
+/// Intents of one transaction that the sweep names one by one, which costs a point read and a tombstone for each. That is the most
+/// that a staged transaction has.
+const SWEEP_KEYS_MAX: usize = 1024;
 /// Time between sweeps.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between looks for shards whose size is to be counted.
@@ -108,10 +111,15 @@ async fn sweep_part(replica: &Replica, span: &kv::Span) -> Result<(bool, Option<
     let mut resolved = false;
     for (txn, (intent, keys)) in by_txn {
         let status = replica.environment.query(&intent, Instant::now(), Timestamp::ZERO).await?;
-        if status.state() != txn_status::State::Pending {
-            replica.resolve_keys(TxnId(txn), &status, keys).await?;
-            resolved = true;
+        if status.state() == txn_status::State::Pending {
+            continue;
         }
+        if keys.len() > SWEEP_KEYS_MAX {
+            replica.resolve_within(TxnId(txn), &status, span.clone()).await?;
+        } else {
+            replica.resolve_keys(TxnId(txn), &status, keys).await?;
+        }
+        resolved = true;
     }
     Ok((resolved, rest))
 }

@@ -1,5 +1,7 @@
 //! Serving what concerns transaction records: decisions, questions, heartbeats, and resolving what was decided.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use prost::Message;
 use proto::{
@@ -10,7 +12,7 @@ use storage::Cf;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
-    local,
+    local, mvcc,
     node::PENDING_RECHECK,
     piggyback::{Applied, Piggyback},
     replica::{Failure, Replica, is_open, read_failure},
@@ -188,7 +190,8 @@ impl Replica {
         for span in &resolve.spans {
             self.check_span(header, span)?;
         }
-        if resolve.may_wait && resolve.commit {
+        // Spans take long. Meanwhile, a writer that did not know would resolve each intent that it meets by a command of its own.
+        if resolve.commit && (resolve.may_wait || !resolve.spans.is_empty()) {
             self.environment.commits.note_decided(TxnId(header.txn), Timestamp(resolve.commit_ts));
         }
         let command = kv::ResolveCommand {
@@ -213,9 +216,30 @@ impl Replica {
         self.propose(at, command::Body::Resolve(last)).await.map(drop)
     }
 
+    /// Resolves the intents that a decided transaction has in a span, as far as that lies in this shard.
+    pub(crate) async fn resolve_within(
+        &self,
+        txn: TxnId,
+        status: &kv::TxnStatus,
+        span: kv::Span,
+    ) -> Result<(), Failure> {
+        let command = kv::ResolveCommand {
+            txn: txn.0,
+            commit: status.state() == txn_status::State::Committed,
+            commit_ts: status.commit_ts,
+            intents_max: RESOLVE_INTENTS_MAX,
+            ..kv::ResolveCommand::default()
+        };
+        if command.commit {
+            self.environment.commits.note_decided(txn, Timestamp(status.commit_ts));
+        }
+        self.resolve_span(self.here()?, &command, span).await
+    }
+
     async fn resolve_span(&self, at: At, command: &kv::ResolveCommand, span: kv::Span) -> Result<(), Failure> {
-        let mut start = span.start;
+        let (mut start, mut borders) = (span.start, Vec::new());
         loop {
+            borders.push(start.to_vec());
             let part = kv::Span { start, end: span.end.clone() };
             let command = kv::ResolveCommand { spans: vec![part], ..command.clone() };
             start = match self.propose(at, command::Body::Resolve(command)).await? {
@@ -223,8 +247,16 @@ impl Replica {
                 _ => return Err(Failure::Internal("a resolve with an outcome of the wrong kind".to_owned())),
             };
             if start == Bytes::new() {
-                return Ok(());
+                break;
             }
         }
+        if command.commit && borders.len() > 1 {
+            let cache = Arc::clone(&self.shared.empty_spans);
+            let search = move || mvcc::find_gaps(&cache, &borders, &span.end);
+            if let Some(Err(error)) = self.environment.raft.blocking().run(search).await {
+                tracing::debug!(%error, "what a transaction has deleted is left for a scan to find");
+            }
+        }
+        Ok(())
     }
 }

@@ -21,6 +21,19 @@ const SAMPLES_PER_DOUBLING: usize = 4;
 /// Gaps that one scan adds to the cache. Each is read a second time, and a table with very many would evict all others.
 const GAPS_MAX: usize = 8;
 
+/// Reports the gaps that reach from one of some ascending keys to the next at least, so that not even the first scan after a large
+/// deletion steps over them. Where there is none, a key costs one seek.
+pub(crate) fn find_gaps(cache: &EmptySpans, mut keys: &[Vec<u8>], end: &[u8]) -> Result<()> {
+    let mut added = 0;
+    while let [start, later @ ..] = keys
+        && added < GAPS_MAX
+    {
+        added += usize::from(cache.add(&Span::new(&start[..], end), later)?);
+        keys = later;
+    }
+    Ok(())
+}
+
 /// Follows the keys of one scan.
 pub(crate) struct GapFinder {
     cache: Arc<EmptySpans>,

@@ -23,7 +23,7 @@ mod scan;
 mod span_scans;
 
 pub(crate) use empty_spans::{EmptySpans, ReadView};
-pub(crate) use gaps::GapFinder;
+pub(crate) use gaps::{GapFinder, find_gaps};
 pub(crate) use garbage::{Tally, collect};
 #[cfg(test)]
 pub(crate) use key::encode_put;

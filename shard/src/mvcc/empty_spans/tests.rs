@@ -7,7 +7,7 @@ use proto::Timestamp;
 use storage::{Batch, Cf, Engine, MemoryEngine, Span};
 
 use super::{ENTRIES_MAX, EmptySpans, verify};
-use crate::mvcc::{Direction, GapFinder, SpanScans, VersionCursor, collect, stored_value, version_key};
+use crate::mvcc::{Direction, GapFinder, SpanScans, VersionCursor, collect, find_gaps, stored_value, version_key};
 
 /// Key and commit timestamp of each row of a scan.
 type Rows = Vec<(u8, u64)>;
@@ -87,6 +87,16 @@ fn rows(mut cursor: VersionCursor) -> Rows {
 
 fn span(keys: &Range<u8>) -> Span {
     Span::new([keys.start], [keys.end])
+}
+
+#[test]
+fn long_gaps_of_a_large_deletion_are_known_before_any_scan() {
+    let mut fixture = Fixture::new();
+    fixture.write(0..40, true);
+    [0..3, 6..27].into_iter().for_each(|keys| fixture.write(keys, false));
+    find_gaps(&fixture.cache, &[0, 8, 16, 24, 32].map(|key| vec![key]), &[40]).expect("reads");
+    assert_eq!(fixture.skipped(fixture.now), Vec::from_iter(8..27));
+    assert_eq!(fixture.scan_newest().len(), 16);
 }
 
 #[test]
