@@ -76,6 +76,10 @@ struct Bucket {
     versions: u64,
     /// About how many versions are garbage, now or at a later safe point: what the last scan has left, and one for each write since.
     dead: u64,
+    /// None of them is garbage at an earlier safe point.
+    dead_from: Timestamp,
+    /// A key for each [`BUCKET_BYTES`] that large batches have written since the last scan.
+    samples: Vec<Bytes>,
 }
 
 impl Bucket {
@@ -89,8 +93,8 @@ impl Bucket {
 }
 
 impl From<Tally> for Bucket {
-    fn from(Tally { start, bytes, rows, newest, versions, dead }: Tally) -> Self {
-        Self { start, bytes, rows, newest, versions, dead, ..Self::default() }
+    fn from(Tally { start, bytes, rows, newest, versions, dead, dead_from }: Tally) -> Self {
+        Self { start, bytes, rows, newest, versions, dead, dead_from, ..Self::default() }
     }
 }
 
@@ -106,8 +110,8 @@ pub(crate) struct Size {
 pub(crate) enum Purpose {
     /// Those that may hold garbage.
     Collect,
-    /// Those that may hold much garbage, and a few of the other dirty ones.
-    CollectPaced,
+    /// Those that may hold much garbage at a safe point, and a few of those that may hold some.
+    CollectPaced(Timestamp),
     /// Those whose rows are not known.
     Count,
     /// Those too coarse to choose a split key by.
@@ -177,10 +181,37 @@ impl Buckets {
             let bucket = &mut self.list[position];
             bucket.bytes += bytes as u64;
             bucket.uncounted += bytes as u64;
+            bucket.dead_from = if bucket.dead == 0 { ts } else { bucket.dead_from.min(ts) };
             bucket.dead += 1;
             bucket.newest = bucket.newest.max(ts);
             self.size.bytes += bytes as u64;
         }
+    }
+
+    /// Lets the first query after a large write divide its work, long before a scan has divided the bucket.
+    fn sample(&mut self, batch: &Batch) {
+        let mut passed = 0;
+        for (version, _, bytes) in versions_of(batch) {
+            passed += bytes as u64;
+            if passed >= BUCKET_BYTES {
+                passed %= BUCKET_BYTES;
+                let (key, position) = (&version[..version.len() - Cf::VERSION_SUFFIX], self.position(version));
+                self.list[position].samples.push(Bytes::copy_from_slice(key));
+            }
+        }
+    }
+
+    /// Ascending keys in a span, each with about the bytes up to the next.
+    fn pieces(&self, span: &proto::kv::Span) -> Vec<(&Bytes, u64)> {
+        let mut pieces = Vec::new();
+        for bucket in self.list.iter().skip(self.position(&span.start)).take_while(|bucket| bucket.start < span.end) {
+            let bytes = bucket.bytes / (1 + bucket.samples.len() as u64);
+            let keys = std::iter::once(&bucket.start).chain(&bucket.samples);
+            pieces.extend(keys.filter(|key| (&span.start..&span.end).contains(key)).map(|key| (key, bytes)));
+        }
+        pieces.sort_by_key(|(key, _)| *key);
+        pieces.dedup_by_key(|(key, _)| *key);
+        pieces
     }
 
     /// Positions of the buckets to which the write under way adds a version after a timestamp.
@@ -213,7 +244,7 @@ impl Buckets {
         }
         let (bytes, rows) = (bucket.bytes / 2, bucket.rows / 2);
         if bucket.bytes > 0 {
-            *bucket = Bucket { bytes, rows, uncounted: 0, is_guess: true, ..bucket.clone() };
+            *bucket = Bucket { bytes, rows, uncounted: 0, is_guess: true, samples: Vec::new(), ..bucket.clone() };
         }
         let second = Bucket { start: Bytes::copy_from_slice(key), ..bucket.clone() };
         self.list.insert(position + 1, second);
@@ -291,6 +322,9 @@ impl Histogram {
         let outcome = write();
         let mut buckets = self.0.lock();
         buckets.note(versions_of(batch));
+        if batch.bytes() as u64 >= BUCKET_BYTES {
+            buckets.sample(batch);
+        }
         buckets.writing = None;
         outcome
     }
@@ -321,16 +355,14 @@ impl Histogram {
     /// Keys that divide ascending spans into at most so many ranges of like size.
     pub(crate) fn borders(&self, spans: &[proto::kv::Span], ranges: usize) -> Vec<Bytes> {
         let buckets = self.0.lock();
-        let first = |key: &Bytes| buckets.list.partition_point(|bucket| bucket.start < *key);
-        let inside =
-            || spans.iter().filter_map(|span| buckets.list.get(first(&span.start)..first(&span.end))).flatten();
-        let share = inside().map(|bucket| bucket.bytes).sum::<u64>() / ranges.max(1) as u64 + 1;
+        let pieces: Vec<_> = spans.iter().flat_map(|span| buckets.pieces(span)).collect();
+        let share = pieces.iter().map(|(_, bytes)| bytes).sum::<u64>() / ranges.max(1) as u64 + 1;
         let (mut borders, mut before) = (Vec::new(), 0);
-        for bucket in inside() {
+        for (start, bytes) in pieces {
             if before >= share * (borders.len() as u64 + 1) {
-                borders.push(bucket.start.clone());
+                borders.push(start.clone());
             }
-            before += bucket.bytes;
+            before += bytes;
         }
         borders
     }
@@ -359,10 +391,11 @@ impl Histogram {
     /// Plans a scan.
     pub(crate) fn plan(&self, purpose: Purpose) -> Scan {
         let buckets = self.0.lock();
-        let due = if purpose == Purpose::CollectPaced { buckets.due() } else { BTreeSet::new() };
+        let due = if matches!(purpose, Purpose::CollectPaced(_)) { buckets.due() } else { BTreeSet::new() };
         let is_wanted = |(position, bucket): &(usize, &Bucket)| match purpose {
             Purpose::Collect => bucket.is_dirty(),
-            Purpose::CollectPaced => bucket.is_worth_collecting() || due.contains(position),
+            Purpose::CollectPaced(safe) if !bucket.is_guess && bucket.dead_from > safe => false,
+            Purpose::CollectPaced(_) => bucket.is_worth_collecting() || due.contains(position),
             Purpose::Count => bucket.is_guess || bucket.uncounted > 0,
             Purpose::Refine => bucket.is_guess || bucket.uncounted > 2 * BUCKET_BYTES,
         };
@@ -405,6 +438,7 @@ impl Histogram {
                 bytes: counted.bytes + share,
                 uncounted: share,
                 dead: counted.dead + written,
+                dead_from: if written > 0 { Timestamp::ZERO } else { counted.dead_from },
                 ..counted
             }));
         }
@@ -416,129 +450,4 @@ impl Histogram {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn tally(start: &'static str, bytes: u64) -> Tally {
-        Tally { start: start.into(), bytes, rows: 1, newest: Timestamp(5), versions: 100, dead: 0 }
-    }
-
-    /// Clean buckets of 100 bytes at a, g, m and t.
-    fn counted() -> Histogram {
-        let histogram = Histogram::default();
-        histogram.reset(Buckets::guess(&Span::new("a", "z"), 7));
-        assert!(histogram.wants_count());
-        let scan = histogram.plan(Purpose::Count);
-        assert!(!histogram.finish(&scan, vec![["a", "g", "m", "t"].map(|start| tally(start, 100)).into()]));
-        histogram
-    }
-
-    fn dirty(histogram: &Histogram) -> Vec<Span> {
-        histogram.plan(Purpose::Collect).runs.into_iter().map(|run| run.span).collect()
-    }
-
-    fn write(histogram: &Histogram, key: &str) {
-        histogram.note([(key.as_bytes(), Timestamp(9), 10)].into_iter());
-    }
-
-    #[test]
-    fn garbage_is_looked_for_only_where_something_was_written() {
-        let histogram = counted();
-        assert_eq!(dirty(&histogram), []);
-        ["u", "b", "m"].into_iter().for_each(|key| write(&histogram, key));
-        assert_eq!(dirty(&histogram), [Span::new("a", "g"), Span::new("m", "z")]);
-        assert_eq!(histogram.size(), Size { bytes: 430, rows: 4 });
-        let written_after = |ts| histogram.written_after(&Span::new("c", "v"), Timestamp(ts));
-        assert_eq!(written_after(4), [Span::new("c", "v")]);
-        assert_eq!(written_after(5), [Span::new("c", "g"), Span::new("m", "v")]);
-        assert_eq!(written_after(9), []);
-    }
-
-    #[test]
-    fn a_search_in_a_journal_skips_old_entries_and_misses_no_late_one() {
-        let key = |rest: &[u32]| [&[100], rest].concat().into_iter().flat_map(u32::to_be_bytes).collect::<Vec<u8>>();
-        let entry = |number: u32| key(&[proto::JOURNAL_INDEX, number]);
-        let (histogram, journal) = (counted(), Span::new(key(&[proto::JOURNAL_INDEX]), key(&[u32::MAX])));
-        histogram.reset(Buckets::guess(&Span::new("", ""), 0));
-        histogram.finish(&histogram.plan(Purpose::Count), vec![vec![tally("", 100)]]);
-        let write = |number, ts| histogram.note([(&entry(number)[..], Timestamp(ts), 10)].into_iter());
-        let start = |since| histogram.written_after(&journal, Timestamp(since)).first().map(|part| part.start.clone());
-        (0..3200).for_each(|number| write(number, 10 + u64::from(number)));
-        assert_eq!([start(3209), start(3200), start(20)], [None, Some(entry(3168)), Some(journal.start.clone())]);
-
-        let mut batch = Batch::default();
-        let late = crate::mvcc::version_key(&entry(7), Timestamp(4000));
-        batch.put(Cf::Data, late.clone(), [2]);
-        histogram.write(&Arc::new(batch), || assert_eq!(start(3209), Some(late.clone())));
-        assert_eq!(start(3209), Some(late));
-        histogram.clear(&Span::new("x", "y"));
-        assert_eq!(start(3209), Some(journal.start.clone()));
-    }
-
-    #[test]
-    fn a_search_for_changes_finds_a_write_as_soon_as_the_engine_may_have_it() {
-        let (histogram, mut batch) = (counted(), Batch::default());
-        batch.put(Cf::Data, crate::mvcc::version_key(b"h", Timestamp(9)), [2]);
-        let changed = || histogram.written_after(&Span::new("a", "z"), Timestamp(5));
-        histogram.write(&Arc::new(batch), || {
-            assert_eq!(changed(), [Span::new("g", "m")]);
-            histogram.finish(&histogram.plan(Purpose::Collect), Vec::new());
-            assert_eq!(changed(), [Span::new("g", "m")]);
-        });
-        assert_eq!(changed(), [Span::new("g", "m")]);
-    }
-
-    #[test]
-    fn periodic_collection_takes_dense_garbage_at_once_and_sparse_garbage_in_turns() {
-        let histogram = counted();
-        let starts: Vec<_> = "a b c d e f g h i j k l".split(' ').collect();
-        histogram.replace(&Span::new("a", "z"), starts.iter().map(|start| tally(start, 100)).collect());
-        starts.into_iter().chain(["l"; 6]).for_each(|key| write(&histogram, key));
-        let round = || {
-            let scan = histogram.plan(Purpose::CollectPaced);
-            let clean = |run: &Run| vec![Tally { start: run.span.start.clone().into(), ..tally("", 100) }];
-            let is_dirty = histogram.finish(&scan, scan.runs.iter().map(clean).collect());
-            (scan.runs.into_iter().map(|run| run.span).collect::<Vec<_>>(), is_dirty)
-        };
-        assert_eq!(round(), (vec![Span::new("a", "i"), Span::new("l", "z")], true));
-        assert_eq!(round(), (vec![Span::new("i", "l")], false));
-    }
-
-    #[test]
-    fn a_write_during_a_scan_leaves_its_bucket_dirty() {
-        let histogram = counted();
-        ["b", "u"].into_iter().for_each(|key| write(&histogram, key));
-        let scan = histogram.plan(Purpose::Collect);
-        write(&histogram, "v");
-        assert!(histogram.finish(&scan, vec![vec![tally("a", 50)], vec![tally("t", 50)]]));
-        assert_eq!(dirty(&histogram), [Span::new("t", "z")]);
-        assert_eq!(histogram.size().bytes, 310);
-    }
-
-    #[test]
-    fn a_split_voids_a_scan_and_a_merge_restores_the_whole() {
-        let (histogram, right) = (counted(), Histogram::default());
-        write(&histogram, "u");
-        let scan = histogram.plan(Purpose::Collect);
-        right.reset(histogram.split_off(&"m".into()));
-        histogram.finish(&scan, vec![vec![tally("t", 0)]]);
-        assert_eq!((histogram.size().bytes, right.size().bytes), (200, 210));
-        histogram.append(&right);
-        assert_eq!((histogram.size().bytes, dirty(&histogram)), (410, vec![Span::new("t", "z")]));
-    }
-
-    #[test]
-    fn clearing_a_span_leaves_its_edges_to_be_counted() {
-        let histogram = counted();
-        histogram.clear(&Span::new("c", "t"));
-        assert_eq!((histogram.size().bytes, dirty(&histogram)), (150, vec![Span::new("a", "c")]));
-        assert!(histogram.wants_count());
-    }
-
-    #[test]
-    fn rows_are_counted_once_when_writes_pause() {
-        let histogram = counted();
-        write(&histogram, "b");
-        assert_eq!([(); 3].map(|()| histogram.wants_count()), [false, true, false]);
-    }
-}
+mod tests;

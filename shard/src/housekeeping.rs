@@ -12,20 +12,23 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures::future::join_all;
 use prost::Message;
 use proto::{
     ShardId, Timestamp, TxnId,
     kv::{self, command, response, txn_status},
 };
+use raft::Blocking;
 use storage::Cf;
 use tokio::time::Instant;
 
 use crate::{
-    apply::is_swept,
+    apply::{Shared, is_swept},
     histogram::{BUCKET_BYTES, Purpose, Run},
     local, mvcc,
     node::Inner,
     replica::{Failure, Replica, read_failure},
+    uncancellable::Uncancellable,
 };
 
 /// Intents older than this are looked after by the sweep: their coordinator should have resolved them long ago.
@@ -37,6 +40,10 @@ const SWEEP_KEYS_MAX: usize = 1024;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between looks for shards whose size is to be counted.
 const COUNT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Threads that collect a shard's garbage while a statement waits, each at least so many runs of buckets. Background work takes one.
+const VACUUM_THREADS: usize = 4;
+const THREAD_RUNS_MIN: usize = 8;
 
 /// Records of one kind that one round of garbage collection takes; the next takes the next. A command stays small.
 const RECORDS_MAX: usize = 4096;
@@ -162,23 +169,41 @@ pub(crate) async fn count(node: Weak<Inner>) {
 
 /// Counts buckets of a replica's histogram anew, and drops their garbage below `safe`. Answers whether any is left for later.
 pub(crate) async fn scan_buckets(replica: &Replica, purpose: Purpose, safe: Timestamp) -> Result<bool, Failure> {
-    let (turn, shared) = (Arc::clone(&replica.scanning).lock_owned().await, Arc::clone(&replica.shared));
-    let work = move || {
+    let turn = Arc::clone(&replica.scanning).lock_owned().await;
+    let scanning = scan(Arc::clone(&replica.shared), replica.environment.raft.blocking(), purpose, safe);
+    // A request may time out before a large shard is read. The next one must find the result.
+    Uncancellable::new(async move {
         let _turn = turn;
-        let scan = shared.histogram.plan(purpose);
-        let tally = |run: &Run| {
-            let gaps = matches!(purpose, Purpose::Collect | Purpose::CollectPaced).then(|| {
-                mvcc::GapFinder::new(Arc::clone(&shared.empty_spans), run.span.clone(), mvcc::Direction::Forward)
-            });
-            mvcc::collect(shared.engine.as_ref(), &run.span, safe, BUCKET_BYTES, gaps).map(|found| found.tallies)
-        };
-        let found = scan.runs.iter().map(tally).collect::<storage::Result<_>>()?;
-        pause::thread("bucket scan: before its result counts");
-        Ok(shared.histogram.finish(&scan, found))
+        scanning.await
+    })
+    .await
+}
+
+async fn scan(shared: Arc<Shared>, blocking: Blocking, purpose: Purpose, safe: Timestamp) -> Result<bool, Failure> {
+    let planned = Arc::new(shared.histogram.plan(purpose));
+    let runs = planned.runs.len();
+    let threads = if purpose == Purpose::Collect { (runs / THREAD_RUNS_MIN).clamp(1, VACUUM_THREADS) } else { 1 };
+    let scan_part = |part: usize| {
+        let (planned, shared) = (Arc::clone(&planned), Arc::clone(&shared));
+        blocking.run(move || {
+            let tally = |run: &Run| {
+                let gaps = matches!(purpose, Purpose::Collect | Purpose::CollectPaced(_)).then(|| {
+                    mvcc::GapFinder::new(Arc::clone(&shared.empty_spans), run.span.clone(), mvcc::Direction::Forward)
+                });
+                mvcc::collect(shared.engine.as_ref(), &run.span, safe, BUCKET_BYTES, gaps).map(|found| found.tallies)
+            };
+            let own = &planned.runs[part * runs / threads..(part + 1) * runs / threads];
+            let found: storage::Result<Vec<_>> = own.iter().map(tally).collect();
+            pause::thread("bucket scan: before its result counts");
+            found
+        })
     };
-    let scanned = replica.environment.raft.blocking().run(work).await;
-    let scanned = scanned.ok_or_else(|| Failure::Internal("scanning a shard panicked".to_owned()))?;
-    scanned.map_err(|error| read_failure(&error))
+    let mut found = Vec::with_capacity(runs);
+    for scanned in join_all((0..threads).map(scan_part)).await {
+        let scanned = scanned.ok_or_else(|| Failure::Internal("scanning a shard panicked".to_owned()))?;
+        found.extend(scanned.map_err(|error| read_failure(&error))?);
+    }
+    Ok(shared.histogram.finish(&planned, found))
 }
 
 /// Records of transactions that ended.

@@ -445,7 +445,7 @@ impl Node {
     #[boxed::future]
     pub async fn collect_garbage(&self, safe: Timestamp) {
         for replica in self.inner.replicas() {
-            if let Err(failure) = housekeeping::collect_garbage(&replica, Purpose::CollectPaced, safe).await {
+            if let Err(failure) = housekeeping::collect_garbage(&replica, Purpose::CollectPaced(safe), safe).await {
                 tracing::debug!(shard = %replica.shared.shard, ?failure, "could not collect garbage");
             }
         }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use proto::{ROWS_INDEX, Timestamp, index_id};
-use storage::{Batch, Cf, Engine, Result, Span};
+use storage::{Batch, Cf, Engine, Operation, Result, Span};
 
 use super::{
     gaps::GapFinder,
@@ -33,6 +33,49 @@ pub(crate) struct Tally {
     pub(crate) versions: u64,
     /// Those of which a later safe point will make garbage.
     pub(crate) dead: u64,
+    /// No safe point below this does.
+    pub(crate) dead_from: Timestamp,
+}
+
+impl Tally {
+    fn add_dead(&mut self, from: Timestamp) {
+        self.dead_from = if self.dead == 0 { from } else { self.dead_from.min(from) };
+        self.dead += 1;
+    }
+}
+
+/// Drops versions in batches, and in key order, which spares the engine a search for each.
+struct Dropper<'e> {
+    engine: &'e dyn Engine,
+    batch: Batch,
+    /// The position of the present key's deletion. It must not go before the versions that it hides, or they would be seen again.
+    deletion: Option<usize>,
+}
+
+impl Dropper<'_> {
+    fn add(&mut self, version: &[u8], hides_older: bool) -> Result<()> {
+        // Far beyond the bound only within a key that has very many versions.
+        if self.batch.len() >= 2 * BATCH_VERSIONS {
+            let (all, mut others) = (std::mem::take(&mut self.batch), Batch::default());
+            for (at, operation) in all.operations().enumerate() {
+                let Operation::Delete(cf, key) = operation else { unreachable!("versions are only dropped") };
+                if Some(at) == self.deletion { self.batch.delete(cf, key) } else { others.delete(cf, key) }
+            }
+            self.deletion = self.deletion.map(|_| 0);
+            self.engine.write(&others)?;
+        }
+        if hides_older {
+            self.deletion = Some(self.batch.len());
+        }
+        self.batch.delete(Cf::Data, version);
+        Ok(())
+    }
+
+    /// Ends a key, and writes the batch if it has so many versions.
+    fn end_key(&mut self, versions: usize) -> Result<()> {
+        self.deletion = None;
+        if self.batch.len() >= versions { self.engine.write(&std::mem::take(&mut self.batch)) } else { Ok(()) }
+    }
 }
 
 /// Drops versions in `span` that no snapshot at or above `safe` sees: all but the newest at or below `safe`, and that one
@@ -51,14 +94,13 @@ pub(crate) fn collect(
     mut gaps: Option<GapFinder>,
 ) -> Result<Collected> {
     let mut cursor = engine.cursor(Cf::Data, span)?;
-    let mut batch = Batch::default();
+    let mut dropper = Dropper { engine, batch: Batch::default(), deletion: None };
     let mut collected = Collected::default();
     let mut tally = Tally { start: span.start.clone().into(), ..Tally::default() };
     let mut key: Vec<u8> = Vec::new();
     // Whether the version that a snapshot at `safe` sees of this key has been passed.
     let mut passed = false;
-    // If that is a deletion, it goes after the versions that it hides, or they would be seen again in between.
-    let mut deletion: Option<Vec<u8>> = None;
+    let mut newer_ts = Timestamp::ZERO;
     let mut more = cursor.first()?;
     while more {
         let (here, ts) = split_version(cursor.key()).ok_or_else(damaged)?;
@@ -74,31 +116,25 @@ pub(crate) fn collect(
             gaps.as_mut().map_or(Ok(()), |gaps| gaps.note_key(here, !tombstone))?;
             here.clone_into(&mut key);
             passed = false;
-            deletion.take().into_iter().for_each(|version| batch.delete(Cf::Data, version));
+            dropper.end_key(BATCH_VERSIONS)?;
         }
         let visible = ts <= safe && !passed;
-        if visible && expires {
-            deletion = Some(cursor.key().to_vec());
-            collected.dropped += 1;
-        } else if ts <= safe && passed {
-            batch.delete(Cf::Data, cursor.key());
+        if ts <= safe && (passed || expires) {
+            dropper.add(cursor.key(), visible)?;
             collected.dropped += 1;
         } else {
             tally.bytes += (cursor.key().len() + cursor.value().len()) as u64;
             tally.newest = tally.newest.max(ts);
             tally.versions += 1;
-            tally.dead += u64::from(expires || !is_newest);
+            if expires || !is_newest {
+                tally.add_dead(if expires { ts } else { newer_ts });
+            }
         }
         passed |= visible;
-        if batch.len() >= BATCH_VERSIONS {
-            engine.write(&std::mem::take(&mut batch))?;
-        }
+        newer_ts = ts;
         more = cursor.next()?;
     }
-    deletion.into_iter().for_each(|version| batch.delete(Cf::Data, version));
-    if !batch.is_empty() {
-        engine.write(&batch)?;
-    }
+    dropper.end_key(1)?;
     gaps.as_mut().map_or(Ok(()), GapFinder::note_end)?;
     collected.tallies.push(tally);
     Ok(collected)
@@ -174,6 +210,19 @@ mod tests {
     }
 
     #[test]
+    fn a_deletion_that_hides_several_batches_of_versions_goes_last() {
+        let last = 5 * BATCH_VERSIONS as u64;
+        let history = (1..=last).map(|ts| ((1, ts), (ts < last).then_some(7))).chain([((0, 1), None)]).collect();
+        let memory = engine(&history);
+        let faulty = FaultyEngine::new(Arc::clone(&memory));
+        faulty.fail_writes([Fault::None, Fault::None, Fault::Io]);
+        collect(&faulty, &Span::default(), Timestamp(last), 20, None).expect_err("the third batch fails");
+        assert_eq!(scan(memory.as_ref(), last, Direction::Forward), []);
+        collect(memory.as_ref(), &Span::default(), Timestamp(last), 20, None).expect("collects");
+        assert_eq!(memory.approximate_size(Cf::Data, &Span::default()), 0);
+    }
+
+    #[test]
     fn an_entry_of_a_journal_goes_once_the_safe_point_has_reached_it() {
         let (engine, mut versions) = (MemoryEngine::default(), Batch::default());
         for (index, ts) in [(ROWS_INDEX, 5), (proto::JOURNAL_INDEX, 5), (proto::JOURNAL_INDEX, 6)] {
@@ -214,6 +263,10 @@ mod tests {
             prop_assert_eq!((again.dropped, kept(&again)), (0, kept(&collected)));
             let bytes: u64 = again.tallies.iter().map(|tally| tally.bytes).sum();
             prop_assert_eq!(bytes, engine.approximate_size(Cf::Data, &Span::default()));
+            if let Some(from) = again.tallies.iter().filter(|tally| tally.dead > 0).map(|tally| tally.dead_from).min() {
+                let dropped = |safe| collect(engine.as_ref(), &Span::default(), safe, 20, None).expect("collects").dropped;
+                prop_assert!(dropped(from.prev()) == 0 && dropped(from) > 0);
+            }
             let late = collect(engine.as_ref(), &Span::default(), Timestamp::MAX, 20, None).expect("collects");
             prop_assert!(again.tallies.iter().any(|tally| tally.dead > 0) || late.dropped == 0);
         }

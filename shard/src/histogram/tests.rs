@@ -1,0 +1,142 @@
+//! What writes, scans and changes of the range make of the buckets.
+
+use super::*;
+
+fn tally(start: &'static str, bytes: u64) -> Tally {
+    Tally { start: start.into(), bytes, rows: 1, newest: Timestamp(5), versions: 100, ..Tally::default() }
+}
+
+/// Clean buckets of 100 bytes at a, g, m and t.
+fn counted() -> Histogram {
+    let histogram = Histogram::default();
+    histogram.reset(Buckets::guess(&Span::new("a", "z"), 7));
+    assert!(histogram.wants_count());
+    let scan = histogram.plan(Purpose::Count);
+    assert!(!histogram.finish(&scan, vec![["a", "g", "m", "t"].map(|start| tally(start, 100)).into()]));
+    histogram
+}
+
+fn dirty(histogram: &Histogram) -> Vec<Span> {
+    histogram.plan(Purpose::Collect).runs.into_iter().map(|run| run.span).collect()
+}
+
+fn write(histogram: &Histogram, key: &str) {
+    histogram.note([(key.as_bytes(), Timestamp(9), 10)].into_iter());
+}
+
+#[test]
+fn garbage_is_looked_for_only_where_something_was_written() {
+    let histogram = counted();
+    assert_eq!(dirty(&histogram), []);
+    ["u", "b", "m"].into_iter().for_each(|key| write(&histogram, key));
+    assert_eq!(dirty(&histogram), [Span::new("a", "g"), Span::new("m", "z")]);
+    assert_eq!(histogram.size(), Size { bytes: 430, rows: 4 });
+    let written_after = |ts| histogram.written_after(&Span::new("c", "v"), Timestamp(ts));
+    assert_eq!(written_after(4), [Span::new("c", "v")]);
+    assert_eq!(written_after(5), [Span::new("c", "g"), Span::new("m", "v")]);
+    assert_eq!(written_after(9), []);
+}
+
+#[test]
+fn periodic_collection_waits_until_the_safe_point_has_reached_a_write() {
+    let histogram = counted();
+    write(&histogram, "b");
+    assert_eq!([8, 9].map(|safe| histogram.plan(Purpose::CollectPaced(Timestamp(safe))).runs.len()), [0, 1]);
+}
+
+#[test]
+fn a_large_write_can_be_divided_before_it_is_counted() {
+    let (histogram, value) = (counted(), vec![0; BUCKET_BYTES as usize]);
+    let version = |at| (crate::mvcc::version_key(&[b'h', at], Timestamp(9)), value.clone());
+    histogram.write(&Arc::new(Batch::of_entries(Cf::Data, (0..9).map(version))), || ());
+    let table = proto::kv::Span { start: "h".into(), end: "i".into() };
+    assert_eq!(histogram.borders(&[table], 2), [&b"h\x05"[..]]);
+}
+
+#[test]
+fn a_search_in_a_journal_skips_old_entries_and_misses_no_late_one() {
+    let key = |rest: &[u32]| [&[100], rest].concat().into_iter().flat_map(u32::to_be_bytes).collect::<Vec<u8>>();
+    let entry = |number: u32| key(&[proto::JOURNAL_INDEX, number]);
+    let (histogram, journal) = (counted(), Span::new(key(&[proto::JOURNAL_INDEX]), key(&[u32::MAX])));
+    histogram.reset(Buckets::guess(&Span::new("", ""), 0));
+    histogram.finish(&histogram.plan(Purpose::Count), vec![vec![tally("", 100)]]);
+    let write = |number, ts| histogram.note([(&entry(number)[..], Timestamp(ts), 10)].into_iter());
+    let start = |since| histogram.written_after(&journal, Timestamp(since)).first().map(|part| part.start.clone());
+    (0..3200).for_each(|number| write(number, 10 + u64::from(number)));
+    assert_eq!([start(3209), start(3200), start(20)], [None, Some(entry(3168)), Some(journal.start.clone())]);
+
+    let mut batch = Batch::default();
+    let late = crate::mvcc::version_key(&entry(7), Timestamp(4000));
+    batch.put(Cf::Data, late.clone(), [2]);
+    histogram.write(&Arc::new(batch), || assert_eq!(start(3209), Some(late.clone())));
+    assert_eq!(start(3209), Some(late));
+    histogram.clear(&Span::new("x", "y"));
+    assert_eq!(start(3209), Some(journal.start.clone()));
+}
+
+#[test]
+fn a_search_for_changes_finds_a_write_as_soon_as_the_engine_may_have_it() {
+    let (histogram, mut batch) = (counted(), Batch::default());
+    batch.put(Cf::Data, crate::mvcc::version_key(b"h", Timestamp(9)), [2]);
+    let changed = || histogram.written_after(&Span::new("a", "z"), Timestamp(5));
+    histogram.write(&Arc::new(batch), || {
+        assert_eq!(changed(), [Span::new("g", "m")]);
+        histogram.finish(&histogram.plan(Purpose::Collect), Vec::new());
+        assert_eq!(changed(), [Span::new("g", "m")]);
+    });
+    assert_eq!(changed(), [Span::new("g", "m")]);
+}
+
+#[test]
+fn periodic_collection_takes_dense_garbage_at_once_and_sparse_garbage_in_turns() {
+    let histogram = counted();
+    let starts: Vec<_> = "a b c d e f g h i j k l".split(' ').collect();
+    histogram.replace(&Span::new("a", "z"), starts.iter().map(|start| tally(start, 100)).collect());
+    starts.into_iter().chain(["l"; 6]).for_each(|key| write(&histogram, key));
+    let round = || {
+        let scan = histogram.plan(Purpose::CollectPaced(Timestamp::MAX));
+        let clean = |run: &Run| vec![Tally { start: run.span.start.clone().into(), ..tally("", 100) }];
+        let is_dirty = histogram.finish(&scan, scan.runs.iter().map(clean).collect());
+        (scan.runs.into_iter().map(|run| run.span).collect::<Vec<_>>(), is_dirty)
+    };
+    assert_eq!(round(), (vec![Span::new("a", "i"), Span::new("l", "z")], true));
+    assert_eq!(round(), (vec![Span::new("i", "l")], false));
+}
+
+#[test]
+fn a_write_during_a_scan_leaves_its_bucket_dirty() {
+    let histogram = counted();
+    ["b", "u"].into_iter().for_each(|key| write(&histogram, key));
+    let scan = histogram.plan(Purpose::Collect);
+    write(&histogram, "v");
+    assert!(histogram.finish(&scan, vec![vec![tally("a", 50)], vec![tally("t", 50)]]));
+    assert_eq!(dirty(&histogram), [Span::new("t", "z")]);
+    assert_eq!(histogram.size().bytes, 310);
+}
+
+#[test]
+fn a_split_voids_a_scan_and_a_merge_restores_the_whole() {
+    let (histogram, right) = (counted(), Histogram::default());
+    write(&histogram, "u");
+    let scan = histogram.plan(Purpose::Collect);
+    right.reset(histogram.split_off(&"m".into()));
+    histogram.finish(&scan, vec![vec![tally("t", 0)]]);
+    assert_eq!((histogram.size().bytes, right.size().bytes), (200, 210));
+    histogram.append(&right);
+    assert_eq!((histogram.size().bytes, dirty(&histogram)), (410, vec![Span::new("t", "z")]));
+}
+
+#[test]
+fn clearing_a_span_leaves_its_edges_to_be_counted() {
+    let histogram = counted();
+    histogram.clear(&Span::new("c", "t"));
+    assert_eq!((histogram.size().bytes, dirty(&histogram)), (150, vec![Span::new("a", "c")]));
+    assert!(histogram.wants_count());
+}
+
+#[test]
+fn rows_are_counted_once_when_writes_pause() {
+    let histogram = counted();
+    write(&histogram, "b");
+    assert_eq!([(); 3].map(|()| histogram.wants_count()), [false, true, false]);
+}
