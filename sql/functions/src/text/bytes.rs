@@ -23,13 +23,9 @@ fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::InvalidParameterValue, message)
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn encode(bytes: &[u8], encoding: &str) -> SqlResult<String> {
     match encoding.to_ascii_lowercase().as_str() {
-        "hex" => Ok(hex(bytes)),
+        "hex" => Ok(hex::encode(bytes)),
         "base64" => {
             let encoded = STANDARD.encode(bytes);
             let lines: Vec<&str> = encoded
@@ -177,8 +173,8 @@ pub(crate) static BYTES: &[Function] = &[
 pub(crate) static ENCODINGS: &[Function] = &[
     function("encode", &[B, T], T, |_, args| two(args, encode)),
     function("decode", &[T, T], B, |_, args| two(args, decode)),
-    function("md5", &[T], T, |_, args| one(args, |text: &str| hex(&md5::Md5::digest(text.as_bytes())))),
-    function("md5", &[B], T, |_, args| one(args, |bytes: &[u8]| hex(&md5::Md5::digest(bytes)))),
+    function("md5", &[T], T, |_, args| one(args, |text: &str| hex::encode(md5::Md5::digest(text.as_bytes())))),
+    function("md5", &[B], T, |_, args| one(args, |bytes: &[u8]| hex::encode(md5::Md5::digest(bytes)))),
     function("sha224", &[B], B, |_, args| one(args, |bytes: &[u8]| Sha224::digest(bytes).to_vec())),
     function("sha256", &[B], B, |_, args| one(args, |bytes: &[u8]| Sha256::digest(bytes).to_vec())),
     function("sha384", &[B], B, |_, args| one(args, |bytes: &[u8]| Sha384::digest(bytes).to_vec())),
