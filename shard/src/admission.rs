@@ -1,8 +1,8 @@
 //! Admission control: bulk work yields to short transactions.
 //!
-//! Most of what a backup or an index build costs is spent by its coordinator. So a node does not queue such work for its processors;
-//! it tells in its answers how long to pause, which grows with its rate of short requests. Bulk writes also wait here while the engine
-//! or a follower is behind. Without short requests nothing pauses or waits.
+//! Most of what a backup or an index build costs is spent by the coordinator or task that reads the shard. So a node does not queue
+//! such work for its processors; it tells in its answers how long to pause, which grows with its rate of short requests.
+//! Bulk writes also wait here while the engine or a follower is behind. Without short requests nothing pauses or waits.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},
