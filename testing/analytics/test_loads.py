@@ -1,5 +1,6 @@
 """Staged COPY, index builds in several runs and ANALYZE of large tables."""
 
+import os
 from contextlib import contextmanager
 
 import psycopg
@@ -97,3 +98,18 @@ def test_an_index_and_statistics_of_a_large_table(node):
     node.sql("DROP INDEX t_expr_idx; ANALYZE t")
     few, _, third = node.sql("SELECT n_distinct, null_frac FROM pg_stats WHERE tablename = 't' ORDER BY attname")
     assert (*few, *third) == pytest.approx((7, 1 / 3, -1 / 3, 0), rel=0.1)
+
+
+def test_a_loaded_table_is_scanned_in_parallel_before_it_has_statistics(node):
+    def fragments(rows):
+        before = node.metric("fragments_total")
+        assert node.sql("SELECT count(*), sum(id) FROM t") == [(rows, rows * (rows + 1) // 2)]
+        return node.metric("fragments_total") - before
+
+    fill = "INSERT INTO t SELECT g, repeat('x', 1200) FROM generate_series({}, {}) g"
+    node.sql("CREATE TABLE t (id int PRIMARY KEY, note text) WITH (autovacuum_enabled = false)")
+    node.sql(fill.format(1, 500))
+    assert fragments(500) == 1
+    node.sql(fill.format(501, 12_000))
+    eventually("the end of all intents", lambda: node.metric("intents") == 0)
+    assert fragments(12_000) >= min(2, len(os.sched_getaffinity(0)))

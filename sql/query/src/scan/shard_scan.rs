@@ -83,7 +83,8 @@ impl ShardScanExec {
 
     /// The same for a reader that takes all rows in any order: on all cores, if it is large.
     pub(crate) fn in_parallel(&self) -> Self {
-        let divides = self.scan.rows >= LARGE_ROWS && !self.is_join();
+        let divides = !self.is_join()
+            && (self.scan.rows >= LARGE_ROWS || ranges::is_large_in_storage(&self.statement, &self.scan.parts));
         let ranges = divides.then(|| ranges::divide(&self.statement, &self.scan.parts)).flatten().map(Arc::new);
         Self::in_ranges(Arc::clone(&self.statement), Arc::clone(&self.scan), Arc::clone(&self.fragment), ranges)
     }
