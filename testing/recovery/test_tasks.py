@@ -164,6 +164,20 @@ def test_each_ends_right_when_a_worker_is_killed(shared, tmp_path):
     node.sql("DROP TABLE back")
 
 
+def test_a_build_ends_right_when_its_shards_are_split(tasks):
+    node = tasks.gateway
+    shards = "SELECT shard_id FROM sharddb.shards WHERE table_name = 't'"
+    before = node.sql(shards)
+    with ThreadPoolExecutor() as pool:
+        build = pool.submit(node.sql, "CREATE INDEX ON t (md5(repeat(note, 50)))")
+        worker = tasks.busy_worker(build)
+        for (shard,) in before:
+            worker.sql(f"ALTER SYSTEM SPLIT SHARD {shard}")
+        eventually("the splits", lambda: len(node.sql(shards)) == 2 * len(before))
+        build.result()
+    tasks.check("t")
+
+
 def test_a_backup_begins_again_when_its_own_node_is_killed(shared, tmp_path):
     node, victim = shared.gateway, shared.workers[1]
     job = victim.value(f"BACKUP DATABASE postgres TO '{tmp_path}' WITH (detached, rate = '{shared.rows // 10}kB')")

@@ -163,6 +163,19 @@ fn drop_and_truncate_free_a_disk_that_tables_have_filled() {
 }
 
 #[test]
+fn a_statement_that_outgrows_the_disk_leaves_nothing_behind() {
+    let Some(disk) = SmallDisk::mount() else { return };
+    let node = disk.start(&[]);
+    let mut session = Raw::session(node.sql);
+    let tables = "CREATE TABLE one (v bytea); CREATE TABLE t AS SELECT NULL::bytea v FROM generate_series(1, 1000)";
+    assert_eq!(run(&mut session, &format!("{tables}; {}", insert("one"))), Ok(()));
+    assert_eq!(run(&mut session, "UPDATE t SET v = (SELECT v FROM one)"), Err("53100".to_owned()));
+    check_rows(&mut session, "t", 0);
+    eventually("its intents are gone", || metric(&node, "sharddb_intents") == 0);
+    eventually("its room is free", || metric(&node, "sharddb_disk_room_bytes") > 30_000_000);
+}
+
+#[test]
 fn a_replica_with_a_full_disk_has_its_leader_refuse_writes_until_it_is_stopped() {
     let Some(disk) = SmallDisk::mount() else { return };
     let mut cluster = Cluster::one();
