@@ -115,6 +115,15 @@ def test_acknowledged_writes_outlive_their_primaries(nodes, root):
 def test_standbys_answer_stale_reads(nodes):
     create_table(nodes[1], "s")
     nodes[1].sql("INSERT INTO s SELECT generate_series(1, 5000)")
+
+    def has_clock_passed_the_insert():
+        # For some seconds after the meta group's leader was killed, commit timestamps are ahead of the clock.
+        try:
+            return nodes[1].value(f"SELECT count(*) FROM s AS OF SYSTEM TIME '{nodes[1].now()}'") == 5000
+        except psycopg.errors.UndefinedTable:
+            return False
+
+    eventually("a time after the INSERT", has_clock_passed_the_insert)
     then = nodes[1].now()
     nodes[1].sql("DELETE FROM s WHERE k <= 10")
 
