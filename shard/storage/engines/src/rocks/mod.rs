@@ -21,8 +21,8 @@ use std::{
 use encryption::Encryption;
 use parking_lot::Mutex;
 use rocksdb::{
-    Cache, ColumnFamily, ColumnFamilyDescriptor, DB, ErrorKind, FlushOptions, IngestExternalFileOptions, Options,
-    SstFileWriter, WriteBatch, checkpoint::Checkpoint,
+    Cache, ColumnFamily, ColumnFamilyDescriptor, DB, ErrorKind, IngestExternalFileOptions, Options, SstFileWriter,
+    WriteBatch, checkpoint::Checkpoint,
 };
 use storage::{
     Batch, Cf, Cursor, DiskSpace, Engine, Entry, Error, Operation, PreparedLoad, Result, Snapshot, Source, Span,
@@ -306,10 +306,7 @@ impl Engine for RocksEngine {
     }
 
     fn flush(&self) -> Result<()> {
-        let families: Vec<&ColumnFamily> = Cf::ALL.iter().map(|cf| self.family(*cf)).collect();
-        let flush =
-            || self.db.flush_cfs_opt(&families, &FlushOptions::default()).map_err(|error| convert(error, "flush"));
-        blocking(|| self.until_room(self.unflushed_bytes(), flush))
+        blocking(|| self.until_room(self.unflushed_bytes(), || self.flush_families()))
     }
 
     fn checkpoint(&self, directory: &Path) -> Result<()> {

@@ -9,7 +9,11 @@ use std::{
     time::Duration,
 };
 
-use rocksdb::{BottommostLevelCompaction, CompactOptions, ErrorKind, WriteBatch, WriteOptions};
+use librocksdb_sys as ffi;
+use rocksdb::{
+    AsColumnFamilyRef, AsRawPtr, BottommostLevelCompaction, CompactOptions, ErrorKind, FlushOptions, WriteBatch,
+    WriteOptions,
+};
 use storage::{Batch, Cf, Engine, Error, LARGE_BYTES, Result, Span, blocking};
 
 use super::{LAST, RocksEngine, convert};
@@ -69,6 +73,33 @@ impl RocksEngine {
             }
         }
         blocking(waiting)
+    }
+
+    /// Flushes even if level 0 is full. By default RocksDB would wait for a compaction first, which can take longer than requests
+    /// wait for a shard that was split off. The `rocksdb` crate lacks the option.
+    pub(super) fn flush_families(&self) -> Result<()> {
+        let families = Cf::ALL.map(|cf| self.family(cf));
+        let (mut handles, mut error) = (families.map(AsColumnFamilyRef::inner), std::ptr::null_mut());
+        // SAFETY: the database and its families outlive the call. The options, and the error's text if there is one, are ours to free.
+        unsafe {
+            let options = ffi::rocksdb_flushoptions_create();
+            ffi::rocksdb_flushoptions_set_allow_write_stall(options, 1);
+            ffi::rocksdb_flush_cfs(
+                self.db.as_raw_ptr(),
+                options,
+                handles.as_mut_ptr(),
+                handles.len() as _,
+                &raw mut error,
+            );
+            ffi::rocksdb_flushoptions_destroy(options);
+            if error.is_null() {
+                return Ok(());
+            }
+            ffi::rocksdb_free(error.cast());
+        }
+        // A failed flush stops the database, and only the crate's own calls tell the kind of an error.
+        self.check_not_stopped()?;
+        self.db.flush_cfs_opt(&families, &FlushOptions::default()).map_err(|error| convert(error, "flush"))
     }
 
     /// Does work that writes about so many bytes to the disk, with room from the reserve if there is no other.
@@ -164,7 +195,7 @@ mod tests {
         });
         let engine = Arc::new(engine.expect("it opens"));
         let batch = Batch::of_entries(Cf::Data, [(b"key________".to_vec(), b"value".to_vec())]);
-        let mut flush = rocksdb::FlushOptions::default();
+        let mut flush = FlushOptions::default();
         flush.set_wait(false);
         let is_stopped = || engine.db.property_int_value("rocksdb.is-write-stopped") == Ok(Some(1));
         // Until a compaction hangs, moving a file to the next level may end the stop.
@@ -185,6 +216,31 @@ mod tests {
         drop(release);
         runtime.block_on(writing).expect("no panic").expect("the write goes through in the end");
         assert_eq!((other, stalled), (Ok(()), true));
+    }
+
+    #[test]
+    fn a_flush_does_not_wait_for_a_compaction() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let (release, released) = mpsc::channel::<()>();
+        let released = Arc::new(Mutex::new(released));
+        let engine = RocksEngine::open_tuned(directory.path(), &EngineOptions::default(), |family| {
+            family.set_level_zero_file_num_compaction_trigger(2);
+            family.set_level_zero_slowdown_writes_trigger(3);
+            let released = Arc::clone(&released);
+            family.set_compaction_filter("hangs", move |_: u32, _: &[u8], _: &[u8]| {
+                let _dropped = released.lock().recv();
+                CompactionDecision::Keep
+            });
+        });
+        let (engine, (flushed, has_flushed)) = (engine.expect("it opens"), mpsc::channel());
+        let batch = Batch::of_entries(Cf::Data, [(b"key________".to_vec(), b"value".to_vec())]);
+        let outcome = std::thread::scope(|scope| {
+            scope.spawn(|| flushed.send((0..8).all(|_| engine.write(&batch).and_then(|()| engine.flush()).is_ok())));
+            let outcome = has_flushed.recv_timeout(PATIENCE);
+            drop(release);
+            outcome
+        });
+        assert_eq!(outcome, Ok(true));
     }
 
     impl RocksEngine {
