@@ -1,7 +1,8 @@
 //! RocksDB's options.
 
+use librocksdb_sys as ffi;
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompactionStyle, DBCompressionType, LogLevel, Options,
+    AsRawPtr, BlockBasedIndexType, BlockBasedOptions, Cache, DBCompactionStyle, DBCompressionType, LogLevel, Options,
     SliceTransform,
 };
 use storage::Cf;
@@ -20,6 +21,9 @@ const DELETIONS_WINDOW: usize = 16 << 10;
 const READAHEAD_BYTES: usize = 96 << 10;
 /// Files of intents in level 0 that start a compaction. Most intents are gone before they would gain from one.
 const INTENT_FILES: i32 = 8;
+/// RocksDB rewrites each new file of the last level to clear its sequence numbers. Done at once, that writes every load twice while
+/// the next statement runs. It also drops the tombstones that a snapshot has kept there, so it is only put off.
+const BOTTOMMOST_DELAY_SECONDS: u32 = 3600;
 
 pub(super) fn database_options(options: &EngineOptions, env: &FileEnv) -> Options {
     let mut database = env.options();
@@ -66,6 +70,10 @@ pub(super) fn family_options(cf: Cf, options: &EngineOptions, cache: &Cache, env
         table.set_whole_key_filtering(false);
         family.set_prefix_extractor(SliceTransform::create("key-without-version", without_version, Some(has_version)));
         family.set_memtable_prefix_bloom_ratio(0.1);
+        // SAFETY: it sets a number in options that nothing shares yet.
+        unsafe {
+            ffi::rocksdb_options_set_bottommost_file_compaction_delay(family.as_raw_ptr(), BOTTOMMOST_DELAY_SECONDS)
+        }
     }
     if cf == Cf::Intents {
         // An intent lives for a moment and leaves a tombstone; files of tombstones are compacted early.
