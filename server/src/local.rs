@@ -8,8 +8,8 @@ use shard::Node;
 pub(crate) struct LocalFragments(pub(crate) Node);
 
 impl FragmentTransport for LocalFragments {
-    fn range_borders(&self, shard: proto::ShardId, spans: &[proto::kv::Span], ranges: usize) -> Vec<bytes::Bytes> {
-        self.0.range_borders(shard, spans, ranges)
+    fn blocks(&self, shard: proto::ShardId, spans: &[proto::kv::Span]) -> Vec<(bytes::Bytes, u64)> {
+        self.0.blocks(shard, spans)
     }
 
     fn fragment(&self, _node: NodeId, request: Fragment) -> FragmentStream {

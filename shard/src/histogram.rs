@@ -30,6 +30,13 @@ const RUN_BUCKETS_MAX: usize = 8;
 /// Bytes that are counted anew whenever writes pause. More are only if an eighth of them is new.
 const CHEAP_BYTES: u64 = 1 << 20;
 
+/// New bytes for each call of `wants_count` that writes must have paused. The scan so stays out of the way of the queries that follow
+/// a large write, and garbage collection often does its work first.
+const PAUSE_BYTES: u64 = 32 << 20;
+
+/// Samples from which a bucket is divided by them, without a scan.
+const SAMPLES_MIN: usize = 512;
+
 /// Periodic garbage collection reads a bucket once one in so many of its versions may be dead. Otherwise a few scattered writes
 /// would have it read a whole table in each round.
 const DEAD_SHARE: u64 = 16;
@@ -50,10 +57,14 @@ pub(crate) struct Buckets {
     /// Sums over the list.
     size: Size,
     guesses: usize,
+    /// Bytes written since the last sample. It carries over between batches, so that every byte is as likely to be sampled.
+    unsampled: u64,
     /// Changes with the span, which voids a scan under way.
     generation: u64,
     /// The bytes at the last call of `wants_count`, and whether they were considered since they last changed.
     seen: (u64, bool),
+    /// Calls since then.
+    paused: u64,
     /// The batch that the engine may have already, and that is not noted yet. Apply writes one at a time.
     writing: Option<Arc<Batch>>,
     /// Begun by the first entry of a journal while no bucket is a guess, and dropped whenever versions come other than by `note`.
@@ -78,13 +89,29 @@ struct Bucket {
     dead: u64,
     /// None of them is garbage at an earlier safe point.
     dead_from: Timestamp,
-    /// A key for each [`BUCKET_BYTES`] that large batches have written since the last scan.
+    /// A key for each [`BUCKET_BYTES`] that batches have written since the last scan.
     samples: Vec<Bytes>,
 }
 
 impl Bucket {
     fn is_dirty(&self) -> bool {
         self.is_guess || self.dead > 0
+    }
+
+    /// Whether many samples stand for nearly all of its bytes.
+    fn is_well_sampled(&self) -> bool {
+        !self.is_guess
+            && self.samples.len() >= SAMPLES_MIN
+            && self.samples.len() as u64 * BUCKET_BYTES >= self.bytes / 8 * 7
+    }
+
+    /// The share of it that some of its samples stand for.
+    fn part(&self, start: Bytes, samples: Vec<Bytes>) -> Self {
+        let fraction = samples.len() as f64 / self.samples.len() as f64;
+        let share = |count: u64| (count as f64 * fraction) as u64;
+        // Without samples it may still have rows, so it stays to be counted.
+        let (bytes, uncounted) = (share(self.bytes).max(1), share(self.uncounted).max(1));
+        Self { start, bytes, uncounted, rows: share(self.rows), samples, ..*self }
     }
 
     fn is_worth_collecting(&self) -> bool {
@@ -190,11 +217,10 @@ impl Buckets {
 
     /// Lets the first query after a large write divide its work, long before a scan has divided the bucket.
     fn sample(&mut self, batch: &Batch) {
-        let mut passed = 0;
         for (version, _, bytes) in versions_of(batch) {
-            passed += bytes as u64;
-            if passed >= BUCKET_BYTES {
-                passed %= BUCKET_BYTES;
+            self.unsampled += bytes as u64;
+            if self.unsampled >= BUCKET_BYTES {
+                self.unsampled %= BUCKET_BYTES;
                 let (key, position) = (&version[..version.len() - Cf::VERSION_SUFFIX], self.position(version));
                 self.list[position].samples.push(Bytes::copy_from_slice(key));
             }
@@ -241,6 +267,12 @@ impl Buckets {
         let bucket = &mut self.list[position];
         if bucket.start[..] >= *key {
             return position;
+        }
+        if bucket.is_well_sampled() {
+            let (before, after) = bucket.samples.iter().cloned().partition(|sample| sample[..] < *key);
+            let parts = [bucket.part(bucket.start.clone(), before), bucket.part(Bytes::copy_from_slice(key), after)];
+            self.list.splice(position..=position, parts);
+            return position + 1;
         }
         let (bytes, rows) = (bucket.bytes / 2, bucket.rows / 2);
         if bucket.bytes > 0 {
@@ -322,9 +354,7 @@ impl Histogram {
         let outcome = write();
         let mut buckets = self.0.lock();
         buckets.note(versions_of(batch));
-        if batch.bytes() as u64 >= BUCKET_BYTES {
-            buckets.sample(batch);
-        }
+        buckets.sample(batch);
         buckets.writing = None;
         outcome
     }
@@ -339,32 +369,32 @@ impl Histogram {
         let is_quiet = buckets.seen.0 == buckets.size.bytes;
         let was_considered = buckets.seen.1;
         buckets.seen = (buckets.size.bytes, is_quiet);
+        buckets.paused = if is_quiet { buckets.paused + 1 } else { 0 };
         if buckets.guesses > 0 || !is_quiet || was_considered {
             return buckets.guesses > 0;
         }
         let written = || buckets.list.iter().filter(|bucket| bucket.uncounted > 0);
         let (bytes, new): (u64, u64) = (written().map(|of| of.bytes).sum(), written().map(|of| of.uncounted).sum());
-        new > 0 && (bytes <= CHEAP_BYTES || new * 8 >= bytes)
+        buckets.seen.1 = buckets.paused > new / PAUSE_BYTES;
+        buckets.seen.1 && new > 0 && (bytes <= CHEAP_BYTES || new * 8 >= bytes)
     }
 
-    /// The first key and the bytes of each bucket.
+    /// Ascending keys from the first on, each with the bytes up to the next.
     pub(crate) fn sizes(&self) -> Vec<(Bytes, u64)> {
-        self.0.lock().list.iter().map(|bucket| (bucket.start.clone(), bucket.bytes)).collect()
+        let mut sizes = Vec::new();
+        for bucket in &self.0.lock().list {
+            let samples = if bucket.is_well_sampled() { &bucket.samples[..] } else { &[] };
+            let bytes = bucket.bytes / (1 + samples.len() as u64);
+            sizes.extend(std::iter::once(&bucket.start).chain(samples).map(|key| (key.clone(), bytes)));
+        }
+        sizes.sort();
+        sizes
     }
 
-    /// Keys that divide ascending spans into at most so many ranges of like size.
-    pub(crate) fn borders(&self, spans: &[proto::kv::Span], ranges: usize) -> Vec<Bytes> {
+    /// Keys in ascending spans, each with about the bytes up to the next.
+    pub(crate) fn blocks(&self, spans: &[proto::kv::Span]) -> Vec<(Bytes, u64)> {
         let buckets = self.0.lock();
-        let pieces: Vec<_> = spans.iter().flat_map(|span| buckets.pieces(span)).collect();
-        let share = pieces.iter().map(|(_, bytes)| bytes).sum::<u64>() / ranges.max(1) as u64 + 1;
-        let (mut borders, mut before) = (Vec::new(), 0);
-        for (start, bytes) in pieces {
-            if before >= share * (borders.len() as u64 + 1) {
-                borders.push(start.clone());
-            }
-            before += bytes;
-        }
-        borders
+        spans.iter().flat_map(|span| buckets.pieces(span)).map(|(start, bytes)| (start.clone(), bytes)).collect()
     }
 
     /// The parts of a span that may have versions after a timestamp.
@@ -397,7 +427,7 @@ impl Histogram {
             Purpose::CollectPaced(safe) if !bucket.is_guess && bucket.dead_from > safe => false,
             Purpose::CollectPaced(_) => bucket.is_worth_collecting() || due.contains(position),
             Purpose::Count => bucket.is_guess || bucket.uncounted > 0,
-            Purpose::Refine => bucket.is_guess || bucket.uncounted > 2 * BUCKET_BYTES,
+            Purpose::Refine => bucket.is_guess || (bucket.uncounted > 2 * BUCKET_BYTES && !bucket.is_well_sampled()),
         };
         let mut runs: Vec<Run> = Vec::new();
         for (position, bucket) in buckets.list.iter().enumerate().filter(is_wanted) {

@@ -34,8 +34,8 @@ impl Transport for NearAndFar {
 }
 
 impl FragmentTransport for NearAndFar {
-    fn range_borders(&self, shard: proto::ShardId, spans: &[proto::kv::Span], ranges: usize) -> Vec<bytes::Bytes> {
-        self.near_fragments.range_borders(shard, spans, ranges)
+    fn blocks(&self, shard: proto::ShardId, spans: &[proto::kv::Span]) -> Vec<(bytes::Bytes, u64)> {
+        self.near_fragments.blocks(shard, spans)
     }
 
     fn fragment(&self, node: NodeId, request: kv::Fragment) -> FragmentStream {

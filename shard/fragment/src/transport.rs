@@ -66,8 +66,9 @@ pub trait FragmentTransport: Send + Sync {
     /// Runs a fragment. Errors are told in the stream.
     fn fragment(&self, node: NodeId, request: kv::Fragment) -> FragmentStream;
 
-    /// Ascending keys that divide spans of a shard into at most so many ranges of like size. None if this process cannot tell.
-    fn range_borders(&self, _shard: proto::ShardId, _spans: &[kv::Span], _ranges: usize) -> Vec<Bytes> {
+    /// The blocks of a shard that begin in some ascending spans: the first key and about the bytes of each, old versions included.
+    /// None if this process has no replica of it.
+    fn blocks(&self, _shard: proto::ShardId, _spans: &[kv::Span]) -> Vec<(Bytes, u64)> {
         Vec::new()
     }
 }

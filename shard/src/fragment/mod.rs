@@ -73,9 +73,9 @@ impl Node {
         self.inner.environment.exchange.get_or_init(|| Arc::downgrade(transport));
     }
 
-    /// See [`FragmentTransport::range_borders`].
-    pub fn range_borders(&self, shard: ShardId, spans: &[kv::Span], ranges: usize) -> Vec<bytes::Bytes> {
-        self.replica(shard.0).map(|replica| replica.shared.histogram.borders(spans, ranges)).unwrap_or_default()
+    /// See [`FragmentTransport::blocks`].
+    pub fn blocks(&self, shard: ShardId, spans: &[kv::Span]) -> Vec<(bytes::Bytes, u64)> {
+        self.replica(shard.0).map(|replica| replica.shared.histogram.blocks(spans)).unwrap_or_default()
     }
 
     fn fragment_task(&self, batch_rows: usize) -> SqlResult<Arc<TaskContext>> {

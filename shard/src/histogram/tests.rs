@@ -50,7 +50,27 @@ fn a_large_write_can_be_divided_before_it_is_counted() {
     let version = |at| (crate::mvcc::version_key(&[b'h', at], Timestamp(9)), value.clone());
     histogram.write(&Arc::new(Batch::of_entries(Cf::Data, (0..9).map(version))), || ());
     let table = proto::kv::Span { start: "h".into(), end: "i".into() };
-    assert_eq!(histogram.borders(&[table], 2), [&b"h\x05"[..]]);
+    let starts = |table| histogram.blocks(&[table]).iter().map(|(start, _)| start[1]).collect::<Vec<_>>();
+    assert_eq!(starts(table.clone()), [0, 1, 2, 3, 4, 5, 6, 7, 8]);
+    for at in 9..17 {
+        let small = (crate::mvcc::version_key(&[b'h', at], Timestamp(9)), vec![0; BUCKET_BYTES as usize / 4]);
+        histogram.write(&Arc::new(Batch::of_entries(Cf::Data, [small])), || ());
+    }
+    assert_eq!(starts(table)[9..], [12, 16]);
+}
+
+#[test]
+fn a_very_large_write_is_split_by_its_samples_and_counted_later() {
+    let (histogram, key) = (counted(), |at: u16| [&b"h"[..], &at.to_be_bytes()].concat());
+    for at in 0..1000 {
+        let version = (crate::mvcc::version_key(&key(at), Timestamp(9)), vec![0; BUCKET_BYTES as usize]);
+        histogram.write(&Arc::new(Batch::of_entries(Cf::Data, [version])), || ());
+    }
+    assert!(histogram.plan(Purpose::Refine).runs.is_empty() && histogram.sizes().len() > 1000);
+    let right = histogram.split_off(&key(600).into());
+    assert_eq!([histogram.size(), right.size].map(|size| size.bytes / BUCKET_BYTES / 10), [60, 40]);
+    assert_eq!([(); 5].map(|()| histogram.wants_count()), [false, false, false, true, false]);
+    assert_eq!(histogram.written_after(&Span::new(key(5), key(6)), Timestamp(8)).len(), 1);
 }
 
 #[test]

@@ -12,8 +12,8 @@ use proto::{
 use crate::endpoint::{Endpoint, Ways};
 
 impl FragmentTransport for Ways {
-    fn range_borders(&self, shard: ShardId, spans: &[Span], ranges: usize) -> Vec<Bytes> {
-        self.near.range_borders(shard, spans, ranges)
+    fn blocks(&self, shard: ShardId, spans: &[Span]) -> Vec<(Bytes, u64)> {
+        self.near.blocks(shard, spans)
     }
 
     fn fragment(&self, node: NodeId, request: Fragment) -> FragmentStream {

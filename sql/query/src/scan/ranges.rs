@@ -2,22 +2,33 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use proto::{NodeId, kv as wire};
 
 use super::parts::{Part, one_route};
 use crate::context::Statement;
 
-/// Buckets of histograms from which a scan is large whatever the estimate of its rows: about 8 MiB.
-const LARGE_BUCKETS: usize = 64;
+/// Blocks from which a scan is large whatever the estimate of its rows: about 8 MiB. The bytes of a block may be another table's.
+const LARGE_BLOCKS: usize = 64;
 
 /// Whether this node's replicas hold much of a scan. They know that right after a load, which the table's statistics do not.
 pub(super) fn is_large_in_storage(statement: &Statement, parts: &[Part]) -> bool {
     let (fragments, map) = (&statement.queries.fragments, statement.queries.client.ranges());
-    // Buckets are not divided, so asking for more ranges than there are buckets counts these.
-    let buckets = |part: &Part| {
-        one_route(part, &map).map_or(0, |route| fragments.range_borders(route.shard, &part[0], 2 * LARGE_BUCKETS).len())
-    };
-    parts.iter().map(buckets).sum::<usize>() >= LARGE_BUCKETS
+    let blocks = |part: &Part| one_route(part, &map).map_or(0, |route| fragments.blocks(route.shard, &part[0]).len());
+    parts.iter().map(blocks).sum::<usize>() >= LARGE_BLOCKS
+}
+
+/// Keys that divide blocks into at most so many ranges of like size.
+fn borders(blocks: Vec<(Bytes, u64)>, ranges: usize) -> Vec<Bytes> {
+    let share = blocks.iter().map(|(_, bytes)| bytes).sum::<u64>() / ranges.max(1) as u64 + 1;
+    let (mut borders, mut before) = (Vec::new(), 0);
+    for (start, bytes) in blocks {
+        if before >= share * (borders.len() as u64 + 1) {
+            borders.push(start);
+        }
+        before += bytes;
+    }
+    borders
 }
 
 /// The ascending spans of each partition. A shard's are divided if this node has a replica of it, which knows their sizes.
@@ -28,7 +39,7 @@ pub(super) fn divide(statement: &Statement, parts: &[Part]) -> Option<Vec<Vec<wi
     let mut partitions: BTreeMap<(NodeId, usize), Vec<wire::Span>> = BTreeMap::new();
     for part in parts {
         let route = one_route(part, &map)?;
-        let mut borders = queries.fragments.range_borders(route.shard, &part[0], cores).into_iter().peekable();
+        let mut borders = borders(queries.fragments.blocks(route.shard, &part[0]), cores).into_iter().peekable();
         let turn = turns.entry(route.node).or_default();
         for wire::Span { mut start, end } in part[0].iter().cloned() {
             while let Some(border) = borders.next_if(|border| *border < end) {
