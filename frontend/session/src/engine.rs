@@ -366,6 +366,10 @@ impl ddl::Env for Engine {
         self.inner.query_bytes
     }
 
+    fn histograms(&self) -> &dyn access::rows::Histograms {
+        &**self.queries()
+    }
+
     fn spill_directory(&self) -> Option<&SpillDirectory> {
         self.inner.spill_directory.as_ref()
     }

@@ -47,7 +47,7 @@ impl Host {
             TaskKind::Restore => self.restore(task).await,
             TaskKind::Backfill => ddl::backfill::run_task(&self.engine, task).await,
             TaskKind::OnlineBackfill => ddl::online_index::run_task(&self.engine, task).await,
-            TaskKind::Analyze => access::statistics::run_task(task).await,
+            TaskKind::Analyze => access::statistics::run_task(task, &**self.engine.queries()).await,
         }
     }
 

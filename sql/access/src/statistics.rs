@@ -1,15 +1,18 @@
 //! ANALYZE: what a table's columns look like, and keys of its indexes that are no columns.
 //!
-//! Reads every row. Distinct values are estimated from the smallest hashes (k minimum values): exact up to
+//! Reads every row, or of a large table some [`blocks`]. Distinct values are estimated from the smallest hashes (k minimum values): exact up to
 //! a thousand, then within a few percent. How values are spread is found in a sample of rows. Beyond the first
 //! [`DECODED_ROWS_MAX`] rows, distinct values are told by their stored bytes, and only some rows are decoded for the other figures.
-//! In a cluster, such a table is read by [`tasks`], unless its indexes have expressions.
+//! In a cluster, such a table is read by [`tasks`]. Expressions of indexes and own writes rule out both sampled blocks and tasks.
 
+mod blocks;
 mod distinct;
 mod distribution;
+mod hash_sample;
 mod row_count;
 mod sample;
 mod size;
+mod summary;
 mod tasks;
 
 use std::{cmp::Ordering, hash::BuildHasher};
@@ -25,6 +28,7 @@ use self::{
     distinct::{Distinct, StoredValues},
     distribution::{Distribution, Origin},
     sample::Sample,
+    summary::{Source, Summary},
 };
 pub use self::{
     row_count::RowCount,
@@ -35,12 +39,14 @@ use crate::{
     CancelHandle, eval,
     handover::blocking,
     progress::{Command, ProgressRegistry},
-    rows::{IndexPlan, TableScanner, yield_point},
+    rows::{Histograms, IndexPlan, TableScanner, row_spans, yield_point},
     text::datum_text,
 };
 
 /// Rows up to which all are decoded.
 const DECODED_ROWS_MAX: u64 = 100_000;
+/// Sampled blocks with fewer bytes of rows held mostly old versions, and say too little. The table is then read whole.
+const SAMPLED_BYTES_MIN: u64 = 1 << 20;
 /// Longest value kept as a bound, in characters.
 const BOUND_CHARS_MAX: usize = 256;
 /// Longest value of which the distribution tells, in bytes: others are left out, as in PostgreSQL.
@@ -54,6 +60,8 @@ struct Column {
     /// Likewise their bytes.
     bytes: u64,
     distinct: Distinct,
+    /// The estimate from stored bytes, where not all rows were decoded.
+    stored_distinct: u64,
     min: Option<Datum>,
     max: Option<Datum>,
 }
@@ -71,7 +79,7 @@ impl Column {
         let mut hasher = state.build_hasher();
         compare::hash(value, &mut hasher);
         let hash = std::hash::Hasher::finish(&hasher);
-        if !self.distinct.add(hash) {
+        if !self.distinct.add(hash, 0) {
             return width;
         }
         if self.min.as_ref().is_none_or(|min| compare::compare(value, min) == Ordering::Less) {
@@ -87,7 +95,7 @@ impl Column {
     fn statistics(
         &self,
         (column, sql_type): (ColumnId, SqlType),
-        rows: u64,
+        (rows, block_rows): (u64, usize),
         mut values: Vec<Datum>,
         format: &FormatSettings,
     ) -> ColumnStatistics {
@@ -96,7 +104,9 @@ impl Column {
             let text = text(value.as_ref()?);
             (text.chars().count() <= BOUND_CHARS_MAX).then_some(text)
         };
-        let origin = Origin { sampled: values.len(), rows, distinct: self.distinct.estimate() };
+        // Rows from before a column was added store nothing for it.
+        let distinct = self.distinct.estimate().max(self.stored_distinct).min(rows);
+        let origin = Origin { sampled: values.len(), rows, distinct, block_rows };
         values.retain(|value| !value.is_null());
         let spread = match sql_type.oid.has_order() {
             true => Distribution::of(values, origin),
@@ -106,7 +116,7 @@ impl Column {
         ColumnStatistics {
             column,
             null_fraction: self.nulls as f64 / self.values.max(1) as f64,
-            distinct: self.distinct.estimate(),
+            distinct,
             min: bound(&self.min),
             max: bound(&self.max),
             width: u32::try_from(self.bytes / known).unwrap_or(u32::MAX),
@@ -122,6 +132,8 @@ struct Gathered {
     rows: u64,
     /// How many there were when the last one was decoded.
     decoded_at: u64,
+    /// See [`Origin::block_rows`].
+    block_rows: usize,
     columns: Vec<Column>,
     sample: Sample,
     state: RandomState,
@@ -132,18 +144,34 @@ impl Gathered {
     fn new(width: usize, all: usize) -> Self {
         let columns = std::iter::repeat_with(Column::default).take(width).collect();
         let sample = Sample::new(sample::BYTES_MAX / all.max(1) * width);
-        Self { rows: 0, decoded_at: 0, columns, sample, state: distinct::hasher() }
+        Self { rows: 0, decoded_at: 0, block_rows: 0, columns, sample, state: distinct::hasher() }
     }
 
-    fn of_summary(summary: &tasks::Summary, decoder: &RowDecoder, width: usize) -> SqlResult<Self> {
-        let mut found = Self::new(width, width);
-        summary.sample.iter().try_for_each(|(_, value)| found.add(true, || decoder.decode(value)))?;
+    fn of_summary(summary: &Summary, table: &TableDescriptor, decoder: &RowDecoder) -> SqlResult<Self> {
+        let mut found = Self::new(table.columns.len(), table.columns.len());
+        let mut sample: Vec<_> = summary.sample.rows.iter().map(|row| (&row.key[..], &row.value)).collect();
+        sample.sort_unstable_by_key(|(key, _)| *key);
+        sample.iter().try_for_each(|(_, value)| found.add(true, || decoder.decode(value)))?;
         for row in &summary.ends {
             for (column, value) in found.columns.iter_mut().zip(decoder.decode(row)?) {
                 column.add(&value, 0, &found.state);
             }
         }
-        Ok(Self { rows: summary.count.rows, ..found })
+        let Summary { count, sampled, .. } = *summary;
+        found.take_stored(&summary.stored, table, sampled.rows as f64 / count.rows.max(1) as f64);
+        if sampled.rows < count.rows {
+            found.block_rows = sample.len() / (sampled.bytes / blocks::SAMPLED_BLOCK_BYTES).max(1) as usize;
+        }
+        Ok(Self { rows: count.rows, ..found })
+    }
+
+    /// Takes the distinct values of a fraction of the rows.
+    fn take_stored(&mut self, stored: &StoredValues, table: &TableDescriptor, fraction: f64) {
+        for (at, distinct) in
+            stored.0.iter().filter_map(|(column, distinct)| Some((table.position(*column)?, distinct)))
+        {
+            self.columns[at].stored_distinct = distinct.extrapolate(fraction);
+        }
     }
 
     /// Counts a row, and looks at its values if the sample takes it, or if it `is_wanted`.
@@ -171,7 +199,9 @@ impl Gathered {
     fn finish(self, of: &[(ColumnId, SqlType)], format: &FormatSettings) -> Vec<ColumnStatistics> {
         let sampled = self.sample.columns(self.columns.len());
         let columns = self.columns.iter().zip(of).zip(sampled);
-        columns.map(|((found, of), values)| found.statistics(*of, self.rows, values, format)).collect()
+        columns
+            .map(|((found, of), values)| found.statistics(*of, (self.rows, self.block_rows), values, format))
+            .collect()
     }
 }
 
@@ -214,6 +244,7 @@ pub async fn collect(
     eval: &EvalContext,
     cancel: &CancelHandle,
     registry: &ProgressRegistry,
+    histograms: &dyn Histograms,
 ) -> SqlResult<TableStatistics> {
     let decoder = RowDecoder::all(table)?;
     let plans = Keys::plans(table, bind)?;
@@ -222,25 +253,33 @@ pub async fn collect(
         plans.into_iter().map(|plan| Keys { gathered: Gathered::new(plan.expressions.len(), all), plan }).collect();
     let (mut count, mut found) = (RowCount::default(), Gathered::new(table.columns.len(), all));
     let context = eval::Context { session: eval, params: &[] };
-    let mut scanner = TableScanner::new(txn, table, decoder.columns()).await?.reading_ahead();
+    let mut scanner = TableScanner::new(txn, table, decoder.columns()).await?.reading_ahead(txn, histograms);
     let mut stored = StoredValues::new(decoder.columns());
     let progress = registry.begin(eval, Command::Analyze, table, Oid::INVALID);
     let is_distributed = keys.is_empty() && scanner.can_distribute(txn);
-    while let Some(batch) = scanner.next(txn).await? {
+    let (client, columns, snapshot) = (txn.client(), decoder.columns(), scanner.timestamp());
+    let source = |stride| Source { client, histograms, columns, snapshot, stride };
+    let bytes = blocks::estimate_bytes(client, histograms, &row_spans(table));
+    let stride = blocks::stride_for(bytes.or(table.statistics.as_ref().map(|known| known.bytes)).unwrap_or(0));
+    let mut summary = None;
+    if stride > 1 && keys.is_empty() && !scanner.sees_own_writes(txn) {
+        let found = tasks::summarize(&source(stride), table, &progress).await?;
+        summary = Some(found).filter(|found| found.sampled.bytes >= SAMPLED_BYTES_MIN);
+    }
+    while summary.is_none()
+        && let Some(batch) = scanner.next(txn).await?
+    {
         cancel.check()?;
         count.add_batch(&batch);
         progress.show(count);
         if is_distributed && count.rows > DECODED_ROWS_MAX {
             scanner.resume(Vec::new());
-            let summary =
-                tasks::summarize(txn.client(), (table, decoder.columns()), scanner.timestamp(), &progress).await?;
-            found = blocking(|| Gathered::of_summary(&summary, &decoder, all))?;
-            (count, stored) = (summary.count, summary.stored);
+            summary = Some(tasks::summarize(&source(1), table, &progress).await?);
             break;
         }
         for (at, (_, value)) in batch.iter().enumerate() {
             yield_point().await?;
-            stored.add(value, &found.state)?;
+            stored.add(value, 0, &found.state)?;
             // The last row has the greatest value of a column that grows with the key.
             let is_wanted = found.rows < DECODED_ROWS_MAX || at + 1 == batch.len() || !keys.is_empty();
             found.add(is_wanted, || {
@@ -249,13 +288,12 @@ pub async fn collect(
             })?;
         }
     }
-    for (column, stored) in stored.0.into_iter().filter(|_| found.rows > DECODED_ROWS_MAX) {
-        // Rows from before a column was added store nothing for it.
-        if let Some(at) = table.position(column)
-            && stored.estimate() > found.columns[at].distinct.estimate()
-        {
-            found.columns[at].distinct = stored;
+    match summary {
+        Some(summary) => {
+            (count, found) = (summary.count, blocking(|| Gathered::of_summary(&summary, table, &decoder))?)
         }
+        None if found.rows > DECODED_ROWS_MAX => found.take_stored(&stored, table, 1.0),
+        None => {}
     }
     // Whoever reads it may have other settings.
     let format = FormatSettings { names: eval.format.names.clone(), ..FormatSettings::default() };

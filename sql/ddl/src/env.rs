@@ -2,7 +2,10 @@
 
 use std::{collections::HashMap, path::Path, sync::Arc};
 
-use access::{progress::ProgressRegistry, rows::OwnStorage};
+use access::{
+    progress::ProgressRegistry,
+    rows::{Histograms, OwnStorage},
+};
 use arc_swap::ArcSwap;
 use catalog_store::{PrivateCatalog, Snapshot, Store, sequence::OwnSequence};
 use encryption::SpillDirectory;
@@ -18,6 +21,8 @@ pub trait Env: Send + Sync {
     fn search_files(&self) -> Option<&Path>;
     /// Where commands show how far they are.
     fn progress(&self) -> &ProgressRegistry;
+    /// The sizes of its replicas.
+    fn histograms(&self) -> &dyn Histograms;
     /// The memory that the node's queries share.
     fn query_bytes(&self) -> usize;
     /// The directory for temporary files.

@@ -125,7 +125,9 @@ impl Changes<'_> {
         let mut decoder = PartDecoder::new(table, plan.columns(table))?;
         let (env, command) = (self.env, if index.rebuilt.is_some() { Command::Reindex } else { Command::CreateIndex });
         let mut backfill = Backfill {
-            scanner: TableScanner::new(self.txn.kv, table, decoder.columns()).await?.reading_ahead(),
+            scanner: TableScanner::new(self.txn.kv, table, decoder.columns())
+                .await?
+                .reading_ahead(self.txn.kv, env.histograms()),
             filling: Filling::new(env.query_bytes(), env.spill_directory()),
             seen: vec![Seen::default()],
             count: RowCount::default(),

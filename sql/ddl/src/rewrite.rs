@@ -168,8 +168,10 @@ impl Changes<'_> {
         let mut decoder = rewrite.decoder(&plans)?;
         let converted = portable_conversions(old, table, change).filter(|_| are_portable(table, &plans));
         let mut backfill = Backfill {
-            scanner: TableScanner::new(self.txn.kv, old, &rewrite.live_columns()).await?.reading_ahead(),
-            filling: Filling::new(env.query_bytes(), None),
+            scanner: TableScanner::new(self.txn.kv, old, &rewrite.live_columns())
+                .await?
+                .reading_ahead(self.txn.kv, env.histograms()),
+            filling: Filling::new(env.query_bytes(), env.spill_directory()),
             seen: std::iter::repeat_with(Seen::default).take(plans.len() + 1).collect(),
             count: RowCount::default(),
             note: catalog_store::dropped(table)?,

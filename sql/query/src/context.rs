@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use access::rows::wire_span;
+use access::rows::{Histograms, wire_span};
 use bytes::Bytes;
 use catalog::{TableDescriptor, key};
 use datafusion::{
@@ -196,6 +196,12 @@ impl QueryEngine {
     /// Fragments that were sent to shards since the start.
     pub fn fragments_sent(&self) -> u64 {
         self.traffic.fragments.load(Ordering::Relaxed)
+    }
+}
+
+impl Histograms for QueryEngine {
+    fn blocks(&self, shard: proto::ShardId, spans: &[wire::Span]) -> Vec<(Bytes, u64)> {
+        self.fragments.blocks(shard, spans)
     }
 }
 

@@ -250,6 +250,7 @@ async fn scan(engine: Engine, due: Due) -> SqlResult<Option<Scanned>> {
         owner.eval(),
         owner.cancel(),
         ddl::Env::progress(&engine),
+        &**engine.queries(),
     ));
     let collected = owner.cancel().watch(Some(Instant::now() + SCAN_TIME_MAX), collecting).await;
     owner.end().await;

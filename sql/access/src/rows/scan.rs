@@ -10,7 +10,11 @@ use catalog::{
 use proto::{Timestamp, kv::Span};
 use sql_error::{SqlError, SqlResult};
 
-use super::{expand, take_batch};
+use super::{
+    expand,
+    sections::{Histograms, SectionScan, blocks_of, sections_of},
+    take_batch,
+};
 
 /// Rows of a batch that show a table to be large, and its rows to be small, enough for reading ahead.
 const AHEAD_ROWS_MIN: usize = 2048;
@@ -42,6 +46,8 @@ pub struct TableScanner {
     /// Rows that were read and not yet expanded.
     pending: Vec<kv::KeyValue>,
     reads_ahead: bool,
+    /// Reads in the place of `scanner`.
+    parallel: Option<SectionScan>,
 }
 
 impl TableScanner {
@@ -57,14 +63,36 @@ impl TableScanner {
         Self::over(kv::Scanner::at(snapshot, task.spans().to_vec()), task.spans().to_vec(), wanted)
     }
 
+    /// The same for ascending sections, several at once. A batch has rows of [one](Self::section).
+    pub(crate) fn of_sections(sections: Vec<Span>, snapshot: Timestamp, wanted: &[ColumnId]) -> Self {
+        let parallel = Some(SectionScan::new(snapshot, sections.clone()));
+        Self { parallel, ..Self::over(kv::Scanner::at(snapshot, Vec::new()), sections, wanted) }
+    }
+
+    /// The position of the last batch's section.
+    pub(crate) fn section(&self) -> usize {
+        self.parallel.as_ref().map_or(0, |scan| scan.section)
+    }
+
     fn over(scanner: kv::Scanner, spans: Vec<Span>, wanted: &[ColumnId]) -> Self {
-        Self { scanner, spans, last: None, wanted: wanted.to_vec(), pending: Vec::new(), reads_ahead: false }
+        Self {
+            scanner,
+            spans,
+            last: None,
+            wanted: wanted.to_vec(),
+            pending: Vec::new(),
+            reads_ahead: false,
+            parallel: None,
+        }
     }
 
     /// Whether tasks can run, and would see the same rows.
     pub fn can_distribute(&self, txn: &kv::Txn) -> bool {
-        kv::can_distribute(txn.client())
-            && !self.spans.iter().any(|span| txn.has_written_between(&span.start, &span.end))
+        kv::can_distribute(txn.client()) && !self.sees_own_writes(txn)
+    }
+
+    pub(crate) fn sees_own_writes(&self, txn: &kv::Txn) -> bool {
+        self.spans.iter().any(|span| txn.has_written_between(&span.start, &span.end))
     }
 
     /// Ends the scan, and answers the spans of the rows that it has not answered.
@@ -77,13 +105,17 @@ impl TableScanner {
     /// Goes on with some ascending parts of that rest.
     pub fn resume(&mut self, spans: Vec<Span>) {
         self.scanner.replace_rest(spans.clone());
-        (self.spans, self.last, self.pending) = (spans, None, Vec::new());
+        (self.spans, self.last, self.pending, self.parallel) = (spans, None, Vec::new(), None);
     }
 
-    /// Lets it [read ahead](kv::Txn::read_ahead), for a caller that writes no row of the table.
+    /// Lets it [read ahead](kv::Txn::read_ahead), for a caller that writes no row of the table. It does so on several threads where
+    /// no tasks are likely to take its rest over.
     #[must_use]
-    pub fn reading_ahead(self) -> Self {
-        Self { reads_ahead: true, ..self }
+    pub fn reading_ahead(self, txn: &kv::Txn, histograms: &dyn Histograms) -> Self {
+        let is_parallel = !kv::can_distribute(txn.client()) && !self.sees_own_writes(txn);
+        let sections = is_parallel.then(|| sections_of(blocks_of(txn.client(), histograms, &self.spans))).flatten();
+        let parallel = sections.map(|sections| SectionScan::new(self.timestamp(), sections));
+        Self { reads_ahead: parallel.is_none(), parallel, ..self }
     }
 
     /// The snapshot that it reads, which stays pinned while it lives.
@@ -101,7 +133,11 @@ impl TableScanner {
         // Shards of this process answer at once: without a pause nobody could cancel what is done with the rows.
         tokio::task::yield_now().await;
         if self.pending.is_empty() {
-            let Some(rows) = txn.next_batch(&mut self.scanner).await? else { return Ok(None) };
+            let rows = match &mut self.parallel {
+                Some(scan) => scan.next(txn.client()).await?,
+                None => txn.next_batch(&mut self.scanner).await?,
+            };
+            let Some(rows) = rows else { return Ok(None) };
             if self.reads_ahead && rows.len() >= AHEAD_ROWS_MIN {
                 txn.read_ahead(&mut self.scanner);
             }

@@ -28,6 +28,8 @@ pub(super) struct Origin {
     pub(super) rows: u64,
     /// Distinct values of the table, as far as is known.
     pub(super) distinct: u64,
+    /// Rows of the sample that come from one sampled block; 0 if every block was read.
+    pub(super) block_rows: usize,
 }
 
 /// Values that are equal, as a run of the sorted sample.
@@ -43,7 +45,9 @@ impl Distribution {
         let mut sorted: Vec<(usize, Datum)> = values.into_iter().enumerate().collect();
         sorted.sort_by(|(_, a), (_, b)| compare(a, b));
         let runs = runs(&sorted);
-        let common = most_common(&runs, sorted.len(), origin);
+        let mut common = most_common(&runs, sorted.len(), origin);
+        // A value of a single block stands for other values in the blocks that were left out.
+        common.retain(|run| sorted[run.start + run.length - 1].0 - sorted[run.start].0 >= origin.block_rows);
         let is_common = |run: &Run| common.iter().any(|known| known.start == run.start);
         let rest: Vec<Run> = runs.iter().copied().filter(|run| !is_common(run)).collect();
         let share = |run: &Run| (sorted[run.start].1.clone(), run.length as f64 / origin.sampled as f64);
@@ -124,7 +128,7 @@ mod tests {
     use super::*;
 
     fn of(values: &[i32], distinct: u64) -> Distribution {
-        let origin = Origin { sampled: values.len(), rows: values.len() as u64, distinct };
+        let origin = Origin { sampled: values.len(), rows: values.len() as u64, distinct, block_rows: 0 };
         Distribution::of(values.iter().copied().map(Datum::Int4).collect(), origin)
     }
 

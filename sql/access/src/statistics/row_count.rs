@@ -4,7 +4,11 @@ use catalog::{TableDescriptor, TableStatistics, row::full_size};
 use functions::EvalContext;
 use sql_error::SqlResult;
 
-use crate::{CancelHandle, relation_counts::change_key, rows::TableScanner};
+use crate::{
+    CancelHandle,
+    relation_counts::change_key,
+    rows::{Histograms, TableScanner},
+};
 
 /// A column whose distinct values exceed this fraction of the rows is expected to gain more as the table grows, as in PostgreSQL.
 const GROWING_FRACTION: f64 = 0.1;
@@ -30,9 +34,14 @@ impl std::ops::AddAssign for RowCount {
 impl RowCount {
     /// Counts the committed rows of a table and those that the transaction has written.
     #[boxed::future]
-    pub async fn read(txn: &mut kv::Txn, table: &TableDescriptor, cancel: &CancelHandle) -> SqlResult<Self> {
+    pub async fn read(
+        txn: &mut kv::Txn,
+        table: &TableDescriptor,
+        cancel: &CancelHandle,
+        histograms: &dyn Histograms,
+    ) -> SqlResult<Self> {
         let mut count = Self::default();
-        let mut scanner = TableScanner::new(txn, table, &[]).await?.reading_ahead();
+        let mut scanner = TableScanner::new(txn, table, &[]).await?.reading_ahead(txn, histograms);
         while let Some(batch) = scanner.next(txn).await? {
             cancel.check()?;
             count.add_batch(&batch);

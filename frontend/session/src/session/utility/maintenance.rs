@@ -74,10 +74,10 @@ impl Session {
     async fn count_rows(&mut self, tables: &[Arc<TableDescriptor>], eval: &EvalContext) -> SqlResult<()> {
         let snapshot = self.state.snapshot().await?;
         let mut reader = self.state.separate_reader();
-        let mut found = Vec::new();
+        let (engine, mut found) = (self.state.engine.clone(), Vec::new());
         for table in tables_with_rows(tables, &snapshot.catalog) {
             let txn = reader.as_mut().unwrap_or(&mut self.state.transaction().kv);
-            let count = RowCount::read(txn, &table, &self.cancel).await?;
+            let count = RowCount::read(txn, &table, &self.cancel, ddl::Env::histograms(&engine)).await?;
             if !count.is_stored_in(&table) {
                 found.push((table, count));
             }
@@ -118,8 +118,9 @@ impl Session {
             let owner = RunAs::Maintenance(table.owner).enter(&snapshot.catalog, eval)?;
             let bind = |text: &str| bind::row_expression(&snapshot.catalog, &owner.eval, &table, text);
             let txn = reader.as_mut().unwrap_or(&mut self.state.transaction().kv);
+            let (progress, histograms) = (ddl::Env::progress(&engine), &**engine.queries());
             let collected =
-                statistics::collect(txn, &table, bind, &owner.eval, &self.cancel, ddl::Env::progress(&engine)).await?;
+                statistics::collect(txn, &table, bind, &owner.eval, &self.cancel, progress, histograms).await?;
             found.push((table, collected));
         }
         let mut changes = self.unlocked_changes(eval).await?;

@@ -1,0 +1,82 @@
+//! Block sampling: which parts of a large table ANALYZE reads.
+//!
+//! A replica's histogram divides its keys into blocks. Every `stride`-th one is read (systematic sampling), and stands for the others
+//! by its bytes. Where the histogram is coarse or missing, and at the ends of each span, all rows are read and counted.
+
+use proto::kv::Span;
+
+use crate::rows::{Histograms, blocks_of};
+
+/// The usual size of a block.
+pub(super) const SAMPLED_BLOCK_BYTES: u64 = 128 << 10;
+/// A larger block would weigh too much to be left to chance.
+const BLOCK_BYTES_MAX: u64 = 4 * SAMPLED_BLOCK_BYTES;
+/// A smaller table is read whole.
+const TABLE_BYTES_MIN: u64 = 64 << 20;
+/// The sampled bytes are the geometric mean of this and the table's. The smallest sample so has more blocks than a column's
+/// histogram has buckets.
+const BASE_BYTES: u64 = 4 << 20;
+
+/// A span that is read.
+#[derive(Debug)]
+pub(super) struct Section {
+    pub(super) span: Span,
+    /// For a sampled block, the rows that each of its own stands for.
+    pub(super) weight: Option<f64>,
+}
+
+/// Of how many blocks one is read in a table of so many bytes.
+pub(super) fn stride_for(bytes: u64) -> u64 {
+    if bytes < TABLE_BYTES_MIN { 1 } else { (bytes / BASE_BYTES).isqrt() }
+}
+
+/// The bytes in some spans, extrapolated from the shards whose blocks this process knows.
+pub(super) fn estimate_bytes(client: &kv::Client, histograms: &dyn Histograms, spans: &[Span]) -> Option<u64> {
+    let shards = client.ranges().by_shard(spans);
+    let sizes = shards.iter().map(|(route, spans)| {
+        histograms.blocks(route.shard, spans).iter().map(|(_, bytes)| BLOCK_BYTES_MAX.min(*bytes)).sum()
+    });
+    let known: Vec<u64> = sizes.filter(|bytes| *bytes > 0).collect();
+    (known.iter().sum::<u64>() * shards.len() as u64).checked_div(known.len() as u64)
+}
+
+/// What is read of ascending spans, in order.
+pub(super) fn sections(client: &kv::Client, histograms: &dyn Histograms, spans: &[Span], stride: u64) -> Vec<Section> {
+    if stride == 1 {
+        return spans.iter().map(|span| Section { span: span.clone(), weight: None }).collect();
+    }
+    let mut parts = blocks_of(client, histograms, spans);
+    parts.iter_mut().for_each(|(_, size)| *size = size.filter(|bytes| (1..=BLOCK_BYTES_MAX).contains(bytes)));
+    choose(parts, stride as usize)
+}
+
+/// Parts without a size are all read.
+fn choose(parts: Vec<(Span, Option<u64>)>, stride: usize) -> Vec<Section> {
+    let sizes = || parts.iter().filter_map(|(_, size)| *size);
+    if sizes().count() < stride {
+        return parts.into_iter().map(|(span, _)| Section { span, weight: None }).collect();
+    }
+    let weight = sizes().sum::<u64>() as f64 / sizes().skip(stride / 2).step_by(stride).sum::<u64>() as f64;
+    let mut turns = (0..stride).cycle();
+    let read = parts.into_iter().filter(|(_, size)| size.is_none() || turns.next() == Some(stride / 2));
+    read.map(|(span, size)| Section { span, weight: size.map(|_| weight) }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn chosen(sizes: &[u64], stride: usize) -> Vec<(u8, Option<f64>)> {
+        let span = |at: u8| Span { start: vec![at].into(), end: vec![at + 1].into() };
+        let parts = (0..).zip(sizes).map(|(at, size)| (span(at), Some(*size).filter(|size| *size > 0)));
+        choose(parts.collect(), stride).into_iter().map(|section| (section.span.start[0], section.weight)).collect()
+    }
+
+    #[test]
+    fn sampled_blocks_stand_for_the_bytes_of_all() {
+        let expected = [(0, None), (2, Some(4.0)), (3, None), (6, Some(4.0)), (8, None)];
+        assert_eq!(chosen(&[0, 30, 10, 0, 10, 10, 10, 10, 0], 3), expected);
+        assert_eq!(chosen(&[0, 10, 10], 3), [(0, None), (1, None), (2, None)]);
+        assert_eq!([0, 63 << 20, 64 << 20, 1 << 30].map(stride_for), [1, 1, 4, 16]);
+    }
+}
