@@ -99,7 +99,7 @@ impl Rewrite<'_> {
             Change::Columns(_) | Change::Values(..) => row::encode_row(self.new, row, self.writer)?.into(),
         };
         let mut out_of_line = Vec::new();
-        filling.add(&key, &StoredRow::first_version(client, &key, value)?.add_values(&mut out_of_line));
+        filling.add_row(&key, &StoredRow::first_version(client, &key, value)?.add_values(&mut out_of_line));
         out_of_line.into_iter().for_each(|new| filling.add(&new.key, &new.value));
         Ok(key)
     }

@@ -58,6 +58,10 @@ impl Sink<'_> {
 
 /// Entries on their way.
 pub struct Filling<'a> {
+    /// Rows that have come in key order, and so need no sort.
+    ascending: PackedKeys,
+    /// The key of the last row, until one has come out of order.
+    last_row: Option<Vec<u8>>,
     gathered: PackedKeys,
     sorted: SortedRuns,
     pacer: Pacer,
@@ -66,17 +70,25 @@ pub struct Filling<'a> {
 }
 
 impl<'a> Filling<'a> {
-    /// Without a directory, entries are written whenever the memory is full. That suits those that come in order. On a node
-    /// with little memory, it takes half of `query_bytes`.
+    /// Without a directory, entries are written whenever the memory is full. On a node with little memory, it
+    /// takes half of `query_bytes`.
     pub fn new(query_bytes: usize, spill_directory: Option<&'a SpillDirectory>) -> Self {
         let sorted_bytes_max = (query_bytes / 2).clamp(LOADED_BYTES, SORTED_BYTES_MAX);
-        let (gathered, sorted, pacer) = Default::default();
-        Self { gathered, sorted, pacer, sorted_bytes_max, spill_directory }
+        let (ascending, gathered, sorted, pacer) = Default::default();
+        Self { ascending, last_row: Some(Vec::new()), gathered, sorted, pacer, sorted_bytes_max, spill_directory }
     }
 
     /// Takes an entry.
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
         self.gathered.push(proto::NewEntry { key, value, alone: false });
+    }
+
+    /// Takes a row. Most rewrites keep the order of rows.
+    pub fn add_row(&mut self, key: &[u8], value: &[u8]) {
+        self.last_row.take_if(|last| key <= &last[..]);
+        let Some(last) = &mut self.last_row else { return self.add(key, value) };
+        key.clone_into(last);
+        self.ascending.push(proto::NewEntry { key, value, alone: false });
     }
 
     /// The time until now was spent waiting for tasks, which pause by themselves.
@@ -87,6 +99,11 @@ impl<'a> Filling<'a> {
     /// Writes the entries if there are enough. To be called after each batch of rows.
     #[boxed::future]
     pub async fn relieve(&mut self, sink: &mut Sink<'_>) -> SqlResult<()> {
+        if self.ascending.bytes() >= RUN_BYTES {
+            let rows = std::mem::replace(&mut self.ascending, PackedKeys::with_capacity(RUN_BYTES));
+            sink.write(rows, Pacer::is_wanted(sink.client())).await?;
+            self.pacer.pace(sink.client()).await;
+        }
         if self.gathered.bytes() < RUN_BYTES {
             return Ok(());
         }
@@ -105,6 +122,7 @@ impl<'a> Filling<'a> {
     /// Writes the last of them, and waits until they can be read.
     #[boxed::future]
     pub async fn finish(&mut self, sink: &mut Sink<'_>) -> SqlResult<()> {
+        std::mem::take(&mut self.ascending).unpacked().for_each(|row| self.add(&row.key, &row.value));
         let last = std::mem::take(&mut self.gathered);
         match sink {
             Sink::Txn(txn, ..) if self.sorted.bytes() == 0 && last.count() < LOADED_MIN => put(&last, txn).await?,
@@ -140,7 +158,7 @@ impl<'a> Filling<'a> {
 
 fn failed(error: io::Error) -> SqlError {
     let state = if error.kind() == io::ErrorKind::StorageFull { SqlState::DiskFull } else { SqlState::IoError };
-    SqlError::new(state, format!("could not spill the entries of an index: {error}"))
+    SqlError::new(state, format!("could not spill the entries of a table or an index: {error}"))
 }
 
 /// Writes entries that are not loaded.

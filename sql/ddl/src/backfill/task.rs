@@ -106,7 +106,7 @@ pub async fn run_task(env: &dyn Env, task: &TaskAttempt) -> SqlResult<Vec<u8>> {
         None => PartDecoder::new(&table, plans.iter().flat_map(|plan| plan.columns(&table)))?,
     };
     let wanted: Vec<ColumnId> = rewrite.as_ref().map_or_else(|| decoder.columns().to_vec(), Rewrite::live_columns);
-    let filling = Filling::new(env.query_bytes() / MEMORY_DIVISOR, env.spill_directory().filter(|_| rewrite.is_none()));
+    let filling = Filling::new(env.query_bytes() / MEMORY_DIVISOR, env.spill_directory());
     let plans = plans.into_iter().map(|plan| (plan, EntryCount::default())).collect();
     let mut worker = Worker { client, table: &table, rewrite, decoder, plans, filling };
 
