@@ -14,6 +14,7 @@ const MAGIC_BYTES: usize = 4;
 const INVALID: u8 = 0xff;
 
 /// Takes data in chunks that may end anywhere.
+#[derive(Clone)]
 pub(crate) struct Decoder {
     encoding: Encoding,
     /// The first bytes, held back until there are enough of them to recognize a byte order mark.

@@ -27,8 +27,8 @@ pub(crate) fn with_cause(error: SqlError, hint: Option<String>) -> SqlError {
 }
 
 /// Whether a record holds nothing but white space and delimiters, as the empty rows of a spreadsheet do.
-pub(crate) fn is_blank(record: &str, delimiter: u8) -> bool {
-    record.bytes().all(|byte| byte == delimiter || matches!(byte, b' ' | b'\t'))
+pub(crate) fn is_blank(record: &[u8], delimiter: u8) -> bool {
+    record.iter().all(|byte| *byte == delimiter || matches!(byte, b' ' | b'\t'))
 }
 
 pub(crate) fn open_quote(line: u64) -> String {
@@ -110,7 +110,7 @@ impl Refused<'_> {
         }
         self.other_delimiter()
             .or_else(|| self.heading())
-            .or_else(|| is_blank(self.text, self.options.delimiter).then(|| BLANK_LINE.to_owned()))
+            .or_else(|| is_blank(self.text.as_bytes(), self.options.delimiter).then(|| BLANK_LINE.to_owned()))
             .or_else(|| self.has_stray_quote.then(|| format!("A quote has merged several lines. {STRAY_QUOTE}")))
             .or_else(|| self.extra_fields())
     }

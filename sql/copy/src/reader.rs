@@ -31,7 +31,7 @@ pub struct Reader {
     decoder: Decoder,
     scanner: Scanner,
     buffer: BytesMut,
-    /// The first record of the buffer, while it is open whether it is the marker.
+    /// The first record of the buffer, if it was scanned and not read: it may be the marker, or could not be split off.
     undecided: Option<Record>,
     is_last: bool,
     /// The marker or the binary trailer was read.
@@ -108,6 +108,48 @@ impl Reader {
             }
         }
         Ok(None)
+    }
+
+    /// Takes the next complete records, up to about so many bytes, for a reader of their own. That one answers the rows and the error
+    /// that this one would have. `None` if the next record is incomplete, or may change what is known of the data as a whole.
+    pub fn split_off(&mut self, bytes_max: usize) -> Option<Self> {
+        if !self.is_regular() {
+            return None;
+        }
+        let (scanner, line, records, mut used) = (self.scanner.clone(), self.line, self.records, 0);
+        while used < bytes_max
+            && let Some(record) = self.scanner.next(&self.buffer[used..], false)
+        {
+            let bytes = &self.buffer[used..used + record.length];
+            let is_odd = record.fault.is_some() || record.has_marker || record.stray_quote.is_some();
+            if is_odd || bytes.len() > bytes_max || bytes == MARKER || hints::is_blank(bytes, self.options.delimiter) {
+                self.undecided = Some(record);
+                break;
+            }
+            self.line += 1 + if record.is_multiline { self.scanner.line_breaks(bytes) } else { 0 };
+            self.records += 1;
+            used += record.used;
+        }
+        (used > 0).then(|| Self {
+            options: self.options.clone(),
+            columns: self.columns.clone(),
+            decoder: self.decoder.clone(),
+            buffer: self.buffer.split_to(used),
+            undecided: None,
+            is_last: true,
+            scanner,
+            line,
+            records,
+            ..*self
+        })
+    }
+
+    /// Whether it is in the middle of text whose records have all been ordinary rows. Then [`Self::split_off`] answers `None` only
+    /// for want of data.
+    pub fn is_regular(&self) -> bool {
+        let has_remarks = self.blank_row.is_some() || self.skipped_lines > 0 || self.stray_quotes.is_some();
+        let is_ending = self.is_last || self.has_ended || self.decoder.failure().is_some();
+        self.has_rows && self.undecided.is_none() && !has_remarks && !is_ending
     }
 
     /// Adds a hint to an error that a constraint has raised for a row without values.
@@ -188,7 +230,7 @@ impl Reader {
         if is_header && !self.options.header_matches {
             return Ok(None);
         }
-        let is_blank = !is_header && hints::is_blank(text, self.options.delimiter);
+        let is_blank = !is_header && hints::is_blank(bytes, self.options.delimiter);
         if is_blank {
             if self.options.skip_blank_lines {
                 self.skipped_lines += 1;

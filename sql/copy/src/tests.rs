@@ -23,6 +23,20 @@ fn text() -> CopyOptions {
 
 /// Rows with `|` between their values, and then the reader's remarks.
 fn read_chunks(options: &CopyOptions, table: &[(&str, Oid)], data: &[u8], size: usize) -> SqlResult<Vec<String>> {
+    let serial = read_in_parts(options, table, data, (size, 0));
+    for part in [8, 1 << 20] {
+        assert_eq!(serial, read_in_parts(options, table, data, (size, part)));
+    }
+    serial
+}
+
+/// With parts of so many bytes split off wherever that is possible.
+fn read_in_parts(
+    options: &CopyOptions,
+    table: &[(&str, Oid)],
+    data: &[u8],
+    (size, part): (usize, usize),
+) -> SqlResult<Vec<String>> {
     let format = FormatSettings::default();
     let shown = |(value, (_, oid)): (&Datum, &(&str, Oid))| {
         let mut text = String::new();
@@ -39,8 +53,17 @@ fn read_chunks(options: &CopyOptions, table: &[(&str, Oid)], data: &[u8], size: 
             Some(chunk) => reader.feed(chunk)?,
             None => reader.finish(),
         }
-        while let Some(row) = reader.next_row(&format, Now(0)).map_err(|error| in_table(error, "t"))? {
-            rows.push(row.iter().zip(table).map(shown).collect::<Vec<_>>().join("|"));
+        let mut take_row = |reader: &mut Reader| {
+            let row = reader.next_row(&format, Now(0)).map_err(|error| in_table(error, "t"))?;
+            rows.extend(row.iter().map(|row| row.iter().zip(table).map(shown).collect::<Vec<_>>().join("|")));
+            SqlResult::Ok(row.is_some())
+        };
+        loop {
+            match reader.split_off(part) {
+                Some(mut part) => while take_row(&mut part)? {},
+                None if take_row(&mut reader)? => {}
+                None => break,
+            }
         }
     }
     rows.extend(reader.remarks().iter().map(|remark| format!("{}: {}", remark.code(), remark.message())));

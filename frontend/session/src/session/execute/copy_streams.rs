@@ -21,6 +21,7 @@ use crate::session::{
     Outcome, Session, SessionState,
     execute::{
         copy_files::{copy_to_file, may_use_file},
+        copy_parser::CopyParser,
         rewritten::part_of,
         staged_copy::Staged,
     },
@@ -36,7 +37,7 @@ pub struct CopyIn {
     plan: Arc<Plan>,
     table: String,
     eval: EvalContext,
-    reader: Reader,
+    parser: CopyParser,
     /// `None` once it has failed.
     taker: Option<Taker>,
     staged: Option<Staged>,
@@ -105,7 +106,7 @@ impl CopyIn {
             if let Some(staged) = self.staged.take() {
                 session.end_staging(staged, &self.plan, &self.eval).await?;
             }
-            for message in self.reader.remarks() {
+            for message in self.parser.reader.remarks() {
                 let severity = if message.state() == SqlState::Warning { Severity::Warning } else { Severity::Notice };
                 session.notices.push(Notice { severity, message });
             }
@@ -126,7 +127,7 @@ impl CopyIn {
                 let at = At { snapshot: &self.plan.snapshot, eval: &self.eval, params: &[] };
                 let first = if inserting.has_unwritten() { first } else { 0 };
                 let written = triggers::steps::end_insert(session, inserting, at).await;
-                let written = written.map_err(|error| at_lines(error, first, self.reader.line()))?;
+                let written = written.map_err(|error| at_lines(error, first, self.parser.reader.line()))?;
                 triggers::steps::end_events(session, true, at).await?;
                 Ok(written)
             }
@@ -159,17 +160,16 @@ impl CopyIn {
     async fn take_rows(&mut self, session: &mut Session, data: &[u8], last: bool) -> SqlResult<()> {
         // Where a row fails, so does the copy.
         let mut taker = self.taker.take();
-        let Self { reader, plan, eval, staged, .. } = self;
-        reader.feed(data)?;
+        let Self { parser, plan, eval, staged, .. } = self;
+        parser.reader.feed(data)?;
         if last {
-            reader.finish();
+            parser.reader.finish();
         }
-        let now = Now(eval.transaction_time);
         match &mut taker {
             Some(Taker::Plain(inserter)) => {
                 let mut dml = session.dml(plan, eval, &[]);
-                while let Some(row) = reader.next_row(&eval.format, now)? {
-                    inserter.push_line(row, reader.line(), &mut dml).await?;
+                while let Some((line, row)) = parser.next_row(eval).await? {
+                    inserter.push_line(row, line, &mut dml).await?;
                     if inserter.holds_full_batch() {
                         *staged = Box::pin(session.stage(inserter, eval)).await?;
                         dml = session.dml(plan, eval, &[]);
@@ -178,6 +178,8 @@ impl CopyIn {
                 }
             }
             Some(Taker::Triggered(inserting, first)) => {
+                // Not ahead: a trigger may create what the next row names.
+                let (reader, now) = (&mut parser.reader, Now(eval.transaction_time));
                 while let Some(row) = reader.next_row(&eval.format, now)? {
                     let (at, line) = (At { snapshot: &plan.snapshot, eval, params: &[] }, reader.line());
                     if !inserting.has_unwritten() {
@@ -198,7 +200,7 @@ impl CopyIn {
 
     /// Completes the context and the hint of an error.
     fn placed(&self, error: SqlError) -> SqlError {
-        in_table(self.reader.explain(error), &self.table)
+        in_table(self.parser.reader.explain(error), &self.table)
     }
 }
 
@@ -323,7 +325,7 @@ impl Session {
             plan: plan.clone(),
             table: table.name.clone(),
             eval: eval.clone(),
-            reader: Reader::new(copy.options.clone(), read, eval.format.encoding),
+            parser: CopyParser::new(Reader::new(copy.options.clone(), read, eval.format.encoding), &copy.types),
             taker: Some(taker),
             staged: None,
             run: None,

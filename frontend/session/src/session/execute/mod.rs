@@ -4,6 +4,7 @@ pub(super) mod admission;
 pub(super) mod as_of;
 pub(super) mod audit;
 pub(super) mod copy_files;
+mod copy_parser;
 pub(super) mod copy_streams;
 pub(super) mod counting;
 pub(super) mod cursors;
