@@ -113,3 +113,34 @@ def test_a_loaded_table_is_scanned_in_parallel_before_it_has_statistics(node):
     node.sql(fill.format(501, 12_000))
     eventually("the end of all intents", lambda: node.metric("intents") == 0)
     assert fragments(12_000) >= min(2, len(os.sched_getaffinity(0)))
+
+
+@pytest.mark.parametrize(
+    ("odd", "error"),
+    [("9000,", None), ("x,", 'line 18001, column id: "x"'), ("1,", "line 18001"), ("9000,a\rb", "line 18001"), ("", "line 18001")],
+)
+def test_rows_that_are_parsed_in_parallel_keep_their_order_and_their_lines(node, odd, error):
+    def load():
+        records = (odd if id == 9000 else f'{id},"{"x" * 50}\n"' for id in range(12_000))
+        with node.connect() as connection, connection.cursor().copy("COPY t (id, note) FROM STDIN (FORMAT csv)") as copy:
+            copy.write("\n".join(records))
+
+    node.sql(TABLE)
+    if error:
+        with pytest.raises(psycopg.Error, match=error):
+            load()
+    else:
+        load()
+    assert node.value("SELECT count(*) FROM t WHERE n = id + 1") == (0 if error else 12_000)
+
+
+def test_statistics_from_sampled_blocks(node):
+    node.sql("""CREATE TABLE t (id int PRIMARY KEY, pair int, few int, note text) WITH (autovacuum_enabled = false);
+        INSERT INTO t SELECT g, g / 2, nullif(g % 8, 0), repeat('x', 1800) FROM generate_series(1, 40000) g""")
+    node.sql("ANALYZE t")
+    assert node.value("SELECT reltuples FROM pg_class WHERE relname = 't'") == pytest.approx(40_000, rel=0.03)
+    few, key, _, pair = node.sql("SELECT n_distinct, null_frac FROM pg_stats WHERE tablename = 't' ORDER BY attname")
+    assert (*few, *key, *pair) == pytest.approx((7, 1 / 8, -1, 0, -1 / 2, 0), rel=0.15)
+    node.sql("DELETE FROM t WHERE id % 1000 > 0")
+    node.sql("ANALYZE t")
+    assert node.value("SELECT reltuples FROM pg_class WHERE relname = 't'") == 40
