@@ -9,6 +9,7 @@ use access::rows::{ForeignKey, yield_point};
 use bytes::Bytes;
 use catalog::{Deferrable, ReferentialAction, TableDescriptor, row::RowDecoder};
 use proto::{ObjectMode, kv::LockMode};
+use query::SpillQueue;
 use sql_error::SqlResult;
 use types::{Datum, Oid, compare, text::check_domain};
 
@@ -25,19 +26,19 @@ pub(crate) type ParentRow<'r> = (&'r [Datum], Option<&'r [Datum]>);
 /// What a foreign key does to the children of some rows that have all gone, or all changed.
 #[derive(Clone, Debug)]
 pub struct Cascade {
-    foreign: ForeignKey,
-    is_delete: bool,
-    parents: Vec<Parent>,
+    pub(crate) foreign: ForeignKey,
+    pub(crate) is_delete: bool,
+    pub(crate) parents: Vec<Parent>,
 }
 
 #[derive(Clone, Debug)]
-struct Parent {
+pub(crate) struct Parent {
     /// Those of its children's referencing columns.
-    values: Vec<Datum>,
+    pub(crate) values: Vec<Datum>,
     /// The same for its new version, if anything can refer to that.
-    new_values: Option<Vec<Datum>>,
+    pub(crate) new_values: Option<Vec<Datum>>,
     /// As they were when it was written.
-    children: Children,
+    pub(crate) children: Children,
 }
 
 impl Cascade {
@@ -48,6 +49,16 @@ impl Cascade {
 
     pub fn child(&self) -> &Arc<TableDescriptor> {
         &self.foreign.child
+    }
+
+    /// Whether the children go too, or are changed.
+    pub fn deletes(&self) -> bool {
+        self.is_delete && self.foreign.on_delete == ReferentialAction::Cascade
+    }
+
+    /// Positions of the columns that change, if the children stay.
+    pub fn columns(&self) -> &[usize] {
+        if self.is_delete { &self.foreign.set_columns } else { &self.foreign.columns }
     }
 
     /// One for each parent, for a table whose triggers may change the children of the next.
@@ -62,8 +73,52 @@ pub struct Followed {
     pub child: Arc<TableDescriptor>,
     /// Key, present values, and new ones; `None` for rows that go, too.
     pub rows: Vec<(Bytes, Vec<Datum>, Option<Vec<Datum>>)>,
-    /// Positions of the columns that change.
-    pub columns: Vec<usize>,
+}
+
+/// The children that a cascade has yet to reach: those of parents with too many to be changed at once.
+#[derive(Default)]
+pub struct Remaining {
+    has_begun: bool,
+    /// Positions of such parents. The last is the present one.
+    parents: Vec<usize>,
+    /// Its children.
+    keys: SpillQueue<Bytes>,
+    /// One of them was missing, and may have another key by now.
+    has_missed: bool,
+    scans: usize,
+}
+
+impl Remaining {
+    pub fn is_empty(&self) -> bool {
+        self.has_begun && self.parents.is_empty()
+    }
+
+    /// The next children, locked, in their newest version, by the position of their parent.
+    async fn next(&mut self, dml: &mut Dml<'_>, cascade: &Cascade) -> SqlResult<Vec<(usize, Vec<TargetRow>)>> {
+        let Cascade { foreign, parents, .. } = cascade;
+        let mut found = Vec::new();
+        if !std::mem::replace(&mut self.has_begun, true) {
+            found = dml.locked_children(foreign, parents, &mut self.parents).await?;
+        }
+        let Some(at) = self.parents.last().copied().filter(|_| found.is_empty()) else { return Ok(found) };
+        let (values, queries) = (&parents[at].values[..], dml.queries);
+        if self.keys.is_empty() {
+            self.scans += 1;
+            if self.scans > ROUNDS_MAX {
+                return Err(keys_keep_changing());
+            }
+            dml.visit_children(foreign, values, &mut |key, _| self.keys.push(key, queries).map(|()| true)).await?;
+        }
+        let keys = self.keys.pop_batch()?.unwrap_or_default();
+        let locked = dml.write_env().lock(&keys, LockMode::Update).await?;
+        let rows = dml.still_referring((foreign, values), &RowDecoder::all(&foreign.child)?, &keys, locked).await?;
+        self.has_missed |= rows.len() < keys.len();
+        if self.keys.is_empty() && !std::mem::take(&mut self.has_missed) {
+            self.parents.pop();
+            self.scans = 0;
+        }
+        Ok(vec![(at, rows)])
+    }
 }
 
 /// What one key has to do about one row.
@@ -100,6 +155,10 @@ impl Dml<'_> {
                 let (foreign, old) = (&incoming[key], rows[row].0);
                 match action_of(foreign, is_delete) {
                     ReferentialAction::NoAction => self.defer(Deferred::NoChildren(foreign.clone(), old.to_vec())),
+                    // A later batch may delete the children.
+                    ReferentialAction::Restrict if is_delete && foreign.child.oid == foreign.parent.oid => {
+                        self.deferred.push(Deferred::NoChildren(foreign.clone(), old.to_vec()));
+                    }
                     ReferentialAction::Restrict => self.check_no_children(foreign, old).await?,
                     _ => {
                         // A parent with many children stays alone, so that memory holds no more than those.
@@ -160,25 +219,24 @@ impl Dml<'_> {
         Ok(())
     }
 
-    /// Finds and locks the rows that a cascade reaches.
+    /// Finds and locks the next rows that a cascade reaches. The caller changes them before it asks for those that remain.
     #[boxed::future]
-    pub async fn follow(&mut self, cascade: &Cascade) -> SqlResult<Followed> {
+    pub async fn follow(&mut self, cascade: &Cascade, remaining: &mut Remaining) -> SqlResult<Followed> {
         let Cascade { foreign, is_delete, parents } = cascade;
         let (child, action) = (Arc::clone(&foreign.child), action_of(foreign, *is_delete));
-        let children = self.locked_children(foreign, parents).await?;
-        if action == ReferentialAction::Cascade && *is_delete {
-            let rows = children.into_iter().flatten().map(|(key, row)| (key, row, None)).collect();
-            return Ok(Followed { child, rows, columns: foreign.columns.clone() });
+        let children = remaining.next(self, cascade).await?;
+        if cascade.deletes() {
+            let rows = children.into_iter().flat_map(|(_, rows)| rows).map(|(key, row)| (key, row, None)).collect();
+            return Ok(Followed { child, rows });
         }
         let (plan, whole) = (self.table_plan(&child)?, self.defaulting(foreign)?);
-        let columns = if *is_delete { &foreign.set_columns } else { &foreign.columns };
         let mut rows = Vec::new();
-        for (parent, children) in parents.iter().zip(children) {
+        for (parent, children) in children {
             for (key, old) in children {
                 yield_point().await?;
                 let mut new = old.clone();
-                for (place, column) in columns.iter().enumerate() {
-                    new[*column] = match (action, &parent.new_values) {
+                for (place, column) in cascade.columns().iter().enumerate() {
+                    new[*column] = match (action, &parents[parent].new_values) {
                         (ReferentialAction::SetDefault, _) => self.key_default(&whole, &plan, *column)?,
                         (ReferentialAction::Cascade, Some(values)) => values[place].clone(),
                         _ => Datum::Null,
@@ -193,7 +251,7 @@ impl Dml<'_> {
                 rows.push((key, old, Some(new)));
             }
         }
-        Ok(Followed { child, rows, columns: columns.clone() })
+        Ok(Followed { child, rows })
     }
 
     /// The table whose defaults SET DEFAULT gives: the one that the key was defined for. Its partitions may have others.
@@ -208,51 +266,60 @@ impl Dml<'_> {
         whole.table().position_by_name(name).map_or(Ok(Datum::Null), |at| self.default_of(whole, at))
     }
 
-    /// The children of each parent, locked, in their newest version.
-    async fn locked_children(&mut self, foreign: &ForeignKey, parents: &[Parent]) -> SqlResult<Vec<Vec<TargetRow>>> {
-        let decoder = RowDecoder::all(&foreign.child)?;
+    /// The children of parents, locked, in their newest version, by the position of their parent. The positions of parents that have
+    /// too many go to `large`.
+    async fn locked_children(
+        &mut self,
+        foreign: &ForeignKey,
+        parents: &[Parent],
+        large: &mut Vec<usize>,
+    ) -> SqlResult<Vec<(usize, Vec<TargetRow>)>> {
+        let (decoder, mut found) = (RowDecoder::all(&foreign.child)?, Vec::with_capacity(parents.len()));
         self.lock_related(&foreign.child, ObjectMode::RowExclusive).await?;
-        let known: Vec<Bytes> = parents.iter().flat_map(|parent| parent.children.iter().flatten()).cloned().collect();
-        let mut locked = self.write_env().lock(&known, LockMode::Update).await?.into_iter();
-        let mut all = Vec::with_capacity(parents.len());
-        for Parent { values, children, .. } in parents {
-            let mut rows = None;
-            if let Some(keys) = children {
+        let mut open: Vec<(usize, Children)> =
+            parents.iter().map(|parent| parent.children.clone()).enumerate().collect();
+        for _ in 0..ROUNDS_MAX {
+            let known: Vec<Bytes> = open.iter().flat_map(|(_, children)| children.iter().flatten()).cloned().collect();
+            let (mut locked, mut missed) =
+                (self.write_env().lock(&known, LockMode::Update).await?.into_iter(), Vec::new());
+            for (at, children) in open {
+                let Some(keys) = children else {
+                    large.push(at);
+                    continue;
+                };
                 let locked = locked.by_ref().take(keys.len()).collect();
-                rows = self.still_referring((foreign, values), &decoder, keys, locked).await?;
+                let rows = self.still_referring((foreign, &parents[at].values), &decoder, &keys, locked).await?;
+                if rows.len() == keys.len() { found.push((at, rows)) } else { missed.push(at) }
             }
-            for _ in 0..ROUNDS_MAX {
-                if rows.is_some() {
-                    break;
-                }
-                let keys: Vec<Bytes> = self.children(foreign, values).await?.into_iter().map(|(key, _)| key).collect();
-                let locked = self.write_env().lock(&keys, LockMode::Update).await?;
-                rows = self.still_referring((foreign, values), &decoder, &keys, locked).await?;
+            if missed.is_empty() {
+                found.sort_by_key(|(at, _)| *at);
+                return Ok(found);
             }
-            all.push(rows.ok_or_else(keys_keep_changing)?);
+            let values: Vec<_> = missed.iter().map(|at| parents[*at].values.clone()).collect();
+            let again = Box::pin(ChildSearch::run_all(vec![ChildSearch::new(foreign, &values)], self)).await?;
+            open = missed.into_iter().zip(again.into_iter().flatten()).collect();
         }
-        Ok(all)
+        Err(keys_keep_changing())
     }
 
-    /// Locked rows, if all are still children. One that is missing may only have got another primary key, which takes no lock on its
-    /// parent.
+    /// Those of some locked rows that are still children. One that is missing may only have got another primary key, which takes no
+    /// lock on its parent.
     async fn still_referring(
         &mut self,
         (foreign, values): (&ForeignKey, &[Datum]),
         decoder: &RowDecoder,
         keys: &[Bytes],
         locked: Vec<kv::LockedRow>,
-    ) -> SqlResult<Option<Vec<TargetRow>>> {
+    ) -> SqlResult<Vec<TargetRow>> {
         let mut rows = Vec::with_capacity(keys.len());
         for (key, locked) in keys.iter().zip(locked) {
             yield_point().await?;
-            let Some(value) = locked.value else { return Ok(None) };
+            let Some(value) = locked.value else { continue };
             let row = self.decode_locked(decoder, key, value).await?;
-            if !foreign.refers(&row, values)? {
-                return Ok(None);
+            if foreign.refers(&row, values)? {
+                rows.push((key.clone(), row));
             }
-            rows.push((key.clone(), row));
         }
-        Ok(Some(rows))
+        Ok(rows)
     }
 }

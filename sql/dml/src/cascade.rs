@@ -3,7 +3,8 @@
 //! A cascade runs inside the one that caused it, so a chain of rows that refer to each other would take as much stack as it is
 //! long. Beyond [`NESTING_MAX`] cascades are queued instead, and the outermost one works through the queue.
 //!
-//! Here a cascade runs as the statement's user. Where that could be told from the child's owner, the session runs it instead.
+//! Here a cascade runs as the statement's user. Where that could be told from the child's owner, the session runs it instead. So it does
+//! where a cascade may change a row that the statement has read and not yet written.
 
 use access::rows::ForeignKey;
 use catalog::{Catalog, ReferentialAction, Volatility};
@@ -13,7 +14,7 @@ use plan::Expr;
 use sql_error::SqlResult;
 use types::Oid;
 
-use crate::{Cascade, Dml, Followed, TablePlan};
+use crate::{Cascade, Dml, Followed, Remaining, TablePlan};
 
 /// More levels than a schema has tables below each other, and few enough for any thread's stack.
 const NESTING_MAX: usize = 16;
@@ -65,13 +66,17 @@ impl Dml<'_> {
             self.nesting.depth += 1;
             let mut next = Some(cascade);
             while let Some(cascade) = next {
-                let Followed { child, rows, .. } = self.follow(&cascade).await?;
-                let plan = self.table_plan(&child)?;
-                if rows.iter().any(|(_, _, new)| new.is_some()) {
-                    let rows = rows.into_iter().filter_map(|(key, old, new)| Some((key, old, new?)));
-                    self.update_anywhere(&plan, rows.collect()).await?;
-                } else {
-                    self.delete_rows(&plan, rows.into_iter().map(|(key, old, _)| (key, old)).collect()).await?;
+                let mut remaining = Remaining::default();
+                while !remaining.is_empty() {
+                    let Followed { child, rows, .. } = self.follow(&cascade, &mut remaining).await?;
+                    let plan = self.table_plan(&child)?;
+                    if cascade.deletes() {
+                        self.delete_rows(&plan, rows.into_iter().map(|(key, old, _)| (key, old)).collect()).await?;
+                    } else {
+                        let rows = rows.into_iter().filter_map(|(key, old, new)| Some((key, old, new?)));
+                        self.update_anywhere(&plan, rows.collect()).await?;
+                    }
+                    self.txn.relieve().await?;
                 }
                 next = if self.nesting.depth == 1 { self.nesting.queued.pop() } else { None };
             }

@@ -1,7 +1,6 @@
 //! INSERT … ON CONFLICT.
 
 use access::rows::{ConflictSearch, NewRow, expand_locked};
-use ahash::AHashSet;
 use bytes::Bytes;
 use catalog::{ColumnId, IndexId, row::pointers};
 use plan::{ConflictAction, Expr};
@@ -10,7 +9,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use crate::{
-    Checked, Dml, InsertPlan, Stored, TablePlan, Written, precedes_policies,
+    Checked, Dml, InsertPlan, KeySet, Stored, TablePlan, Written, precedes_policies,
     tree::Place,
     wanted::{assigned_columns, column_ids, returned_columns},
 };
@@ -18,7 +17,7 @@ use crate::{
 /// Keys of rows that this statement has inserted or updated: it may not touch them twice.
 #[derive(Debug, Default)]
 pub struct Proposed {
-    pub keys: AHashSet<Bytes>,
+    pub(crate) keys: KeySet,
 }
 
 impl InsertPlan {
@@ -56,7 +55,9 @@ impl Dml<'_> {
         let updates = matches!(action, ConflictAction::Update { .. });
         let (new, conflict) = self.insert_unless_in_conflict(plan, row, arbiters, updates).await?;
         let Some((key, value)) = conflict else {
-            seen.keys.insert(new.key.clone());
+            if updates {
+                seen.keys.insert(&new.key, self.queries)?;
+            }
             written.count += 1;
             let stored = Stored { key: &new.key, row: &new.row, found: None };
             written.returned.extend(insert.answer(place, stored, self)?);
@@ -85,7 +86,7 @@ impl Dml<'_> {
         if self.fails_unread(plan, &row) {
             self.fill_unread(plan, &key, &mut row).await?;
         }
-        seen.keys.extend([plan.writer.key_after(&key, &row)?, key.clone()]);
+        self.resolves(plan, &key, &row, seen)?;
         self.update_rows(plan, vec![(key.clone(), old.clone(), row.clone())]).await?;
         written.count += 1;
         written.returned.extend(insert.answer(place, Stored { key: &key, row: &row, found: Some(&old) }, self)?);

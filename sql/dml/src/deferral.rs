@@ -190,9 +190,9 @@ impl Dml<'_> {
                 continue;
             };
             let queuer = RunAs::Queuer(queuer).enter(self.catalog, self.eval)?;
-            let Self { txn, client, catalog, lock_timeout_ms, cancel, deferral, own_storage, .. } = self;
+            let Self { txn, queries, catalog, lock_timeout_ms, cancel, deferral, own_storage, .. } = self;
             let (eval, timeout) = (&queuer.eval, *lock_timeout_ms);
-            let mut dml = Dml::new(txn, client, catalog, eval, &[], timeout, cancel, deferral, own_storage);
+            let mut dml = Dml::new(txn, queries, catalog, eval, &[], timeout, cancel, deferral, own_storage);
             Box::pin(dml.make_waiting(checks)).await?;
         }
         Ok(())

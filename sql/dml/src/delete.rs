@@ -8,11 +8,13 @@ use functions::EvalContext;
 use kv::PipelinedFlushes;
 use plan::{Delete, Expr, Returning, TableScan};
 use proto::kv::LockMode;
+use query::SpillQueue;
 use sql_error::SqlResult;
 
 use crate::{
-    BATCH_ROWS, Change, Dml, TablePlan, Written,
+    Change, Dml, TablePlan, Written,
     actions::ParentRow,
+    candidates::Candidates,
     target::{LockRequest, TargetPlan, TargetRow},
     wanted::returned_columns,
 };
@@ -62,28 +64,22 @@ impl Dml<'_> {
             let row = self.point(&plan.target, &plan.wanted, lock).await?;
             return self.delete_batch(plan, row.into_iter().collect(), written).await;
         }
-        let mut walk = self.candidates(&plan.target).await?;
-        // Where a row takes others of the table along, all are found before the first goes.
-        let refers_to_itself = plan.table.incoming.iter().any(|key| key.child.oid == key.parent.oid);
-        let (mut found, mut moved) = (Vec::new(), Vec::new());
+        let (mut walk, mut moved) = (Candidates::begin(self, &plan.target, &plan.wanted).await?, SpillQueue::default());
         let reads_own_writes = !plan.table.incoming.is_empty() || plan.table.writer.compares_rows();
         let mut flushes = PipelinedFlushes::begin(self.txn, reads_own_writes);
-        while let Some(rows) = self.next_candidates(&plan.target, &plan.wanted, &mut walk).await? {
+        while let Some(rows) = walk.next(self).await? {
             let rows = self.lock_candidates(&plan.target, &plan.wanted, rows, lock, &mut moved).await?;
-            if refers_to_itself {
-                found.extend(rows);
-                continue;
-            }
             self.delete_batch(plan, rows, written).await?;
             if flushes.relieve(self.txn).await? {
                 walk.read_ahead(self.txn);
             }
         }
         flushes.finish(self.txn).await?;
-        for rows in moved.chunks(BATCH_ROWS) {
-            found.extend(self.locked_rows(&plan.target, &plan.wanted, rows, lock).await?);
+        while let Some(rows) = moved.pop_batch()? {
+            let rows = self.locked_rows(&plan.target, &plan.wanted, &rows, lock).await?;
+            self.delete_batch(plan, rows, written).await?;
         }
-        self.delete_batch(plan, found, written).await
+        Ok(())
     }
 
     async fn delete_batch(&mut self, plan: &DeletePlan, rows: Vec<TargetRow>, written: &mut Written) -> SqlResult<()> {

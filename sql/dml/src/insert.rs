@@ -30,6 +30,8 @@ const BATCH_BYTES: usize = 1 << 20;
 /// one that is being filled.
 const PIPELINED_ROWS: usize = 32 << 10;
 const PIPELINED_BYTES: usize = 4 << 20;
+/// Fewer rows are locked and buffered instead: pipelining them would cost a round of consensus, and flush the buffer too.
+const PIPELINED_ROWS_MIN: usize = 64;
 /// Rows of one statement that wait for their parents, some MiB. Nearly all parents come before their children.
 const DEFERRED_MAX: usize = 16 << 10;
 
@@ -149,11 +151,6 @@ pub struct Inserter {
 }
 
 impl Inserter {
-    /// What RETURNING has answered since the last call.
-    pub(crate) fn take_returned(&mut self) -> Vec<Vec<Datum>> {
-        std::mem::take(&mut self.written.returned)
-    }
-
     pub fn new(plan: Arc<InsertPlan>) -> Self {
         let (rows, lines, seen, pipelined, loads, deferred, written) = Default::default();
         Self {
@@ -338,8 +335,11 @@ impl Inserter {
             && dml.txn.may_load()
             && ready.iter().all(|(table, _)| dml.own_storage.has(table.table()));
         // An intent is written once more when it is resolved: what fits into one commit is better off in the buffer.
-        let may_pipeline = dml.txn.is_large();
+        let may_pipeline = dml.txn.is_large() && count >= PIPELINED_ROWS_MIN;
         if !may_load && !may_pipeline {
+            if !self.pipelined.is_empty() {
+                self.settle(dml).await?;
+            }
             return Ok(false);
         }
         let mut keys = Vec::new();
@@ -357,6 +357,14 @@ impl Inserter {
             }
         }
         Ok(may_pipeline && Box::pin(dml.txn.pipeline_insert(keys)).await?)
+    }
+
+    /// Writes what is left and waits for it. Its checks for the end of the statement stay with `dml`.
+    pub(crate) async fn finish(mut self, dml: &mut Dml<'_>) -> SqlResult<Written> {
+        self.flush(dml).await?;
+        self.settle(dml).await?;
+        dml.deferred.append(&mut self.deferred);
+        Ok(self.written)
     }
 
     /// Waits for the keys that are in flight. Where one was not free, the rows are inserted the usual way.
@@ -450,12 +458,10 @@ impl Dml<'_> {
     }
 
     /// The end of an INSERT: what is left, and checks put off to now.
-    pub async fn finish_insert(&mut self, mut inserter: Inserter) -> SqlResult<Written> {
-        inserter.flush(self).await?;
-        inserter.settle(self).await?;
-        self.deferred.append(&mut inserter.deferred);
+    pub async fn finish_insert(&mut self, inserter: Inserter) -> SqlResult<Written> {
+        let written = inserter.finish(self).await?;
         self.run_deferred().await?;
-        Ok(inserter.written)
+        Ok(written)
     }
 
     /// Keeps what RETURNING answers for a row that was written.

@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use access::{partitions, rows::yield_point};
 use bytes::Bytes;
-use catalog::{Catalog, Deferrable, SystemColumns, row::RowDecoder};
+use catalog::{Catalog, SystemColumns, TableDescriptor, row::RowDecoder};
 use functions::EvalContext;
-use plan::{Query, Returning, TableScan, ViewCheck};
+use plan::{Merge, MergeAction, Query, Returning, TableScan, ViewCheck};
 use proto::kv::LockMode;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use crate::{
     BATCH_ROWS, Change, Checked, Dml, Place, RowPolicies, Stored, TablePlan, Written, moving::Changed,
-    target::TargetRow, tree::Tree, wanted::returned_columns,
+    references::Deferred, target::TargetRow, tree::Tree, wanted::returned_columns,
 };
 
 /// A row found: its key, the target's columns, those of FROM, and assigned values.
@@ -38,6 +38,70 @@ impl JoinedChange<'_> {
             Self::Update { .. } => LockMode::NoKeyUpdate,
             Self::Delete { .. } => LockMode::Update,
         }
+    }
+}
+
+/// How a statement wants the rows of its query locked.
+pub struct RowRequest<'q> {
+    pub query: &'q Query,
+    pub target: &'q TableScan,
+    pub mode: LockMode,
+    /// Positions of the target's columns that it assigns to.
+    pub assigned: Vec<usize>,
+    pub is_merge: bool,
+}
+
+impl<'q> RowRequest<'q> {
+    pub fn of_change(query: &'q Query, target: &'q TableScan, change: &JoinedChange<'_>) -> Self {
+        let assigned = if let JoinedChange::Update { columns, .. } = change { columns.clone() } else { Vec::new() };
+        Self { query, target, mode: change.lock(), assigned, is_merge: false }
+    }
+
+    pub fn of_merge(merge: &'q Merge) -> Self {
+        let (mut mode, mut assigned) = (LockMode::NoKeyUpdate, Vec::new());
+        for action in &merge.actions {
+            match action {
+                MergeAction::Update(columns) => assigned.extend(columns),
+                MergeAction::Delete => mode = LockMode::Update,
+                MergeAction::Insert(_) => {}
+            }
+        }
+        Self { query: &merge.rows, target: &merge.target, mode, assigned, is_merge: true }
+    }
+
+    /// The target, and the tables behind it.
+    pub fn tables(&self) -> Vec<Arc<TableDescriptor>> {
+        let behind = self.target.members.iter().flat_map(|members| members.all_tables());
+        behind.chain([Arc::clone(&self.target.table)]).collect()
+    }
+
+    /// Whether a row may get another key.
+    pub fn may_move(&self) -> bool {
+        let is_assigned = |name: &str| self.assigned.iter().any(|at| self.target.table.columns[*at].name == name);
+        let changes_key = |table: &Arc<TableDescriptor>| {
+            let mut columns = table.primary().columns.iter().filter_map(|key| table.column(key.column));
+            columns.any(|column| column.generated.is_some() || is_assigned(&column.name))
+        };
+        let leaves_partition = self.target.members.as_ref().is_some_and(|all| Tree::new(all).may_move(&self.assigned));
+        !self.assigned.is_empty() && (leaves_partition || self.tables().iter().any(changes_key))
+    }
+}
+
+/// A statement that changes its rows batch by batch.
+#[derive(Default)]
+pub struct Unfinished {
+    pub(crate) written: Written,
+    /// Checks put off to its end.
+    pub(crate) deferred: Vec<Deferred>,
+}
+
+impl Unfinished {
+    /// Makes those checks.
+    #[boxed::future]
+    pub async fn finish(mut self, dml: &mut Dml<'_>) -> SqlResult<Written> {
+        dml.deferred.append(&mut self.deferred);
+        dml.run_deferred().await?;
+        Ok(self.written)
     }
 }
 
@@ -113,23 +177,6 @@ impl JoinedTarget {
         Ok(Some(Omitted { columns, decoder }))
     }
 
-    /// Whether some rows may be changed, with all checks, while a query still looks for others. Nothing that it or a recheck reads
-    /// then depends on those changes, and no check has to wait for later ones.
-    pub fn may_stream(&self, query: &Query, change: &JoinedChange<'_>) -> bool {
-        let table = self.table.table();
-        let is_assigned = |at: usize| match change {
-            JoinedChange::Update { columns, .. } => {
-                columns.contains(&at) || self.table.generated.iter().any(|(generated, _)| *generated == at)
-            }
-            JoinedChange::Delete { .. } => false,
-        };
-        self.tree.is_none()
-            && self.table.incoming.is_empty()
-            && table.indexes.iter().all(|index| index.deferrable == Deferrable::No && !index.excludes())
-            && !table.primary().columns.iter().filter_map(|key| table.position(key.column)).any(is_assigned)
-            && plan::visit::count_scans(query, table.oid) == 1
-    }
-
     /// The table's part of a row that was found.
     fn found(&self, row: &JoinedRow) -> TargetRow {
         (row.key.clone(), row.values[..self.columns()].to_vec())
@@ -167,18 +214,18 @@ impl Dml<'_> {
         target: &JoinedTarget,
         rows: Vec<JoinedRow>,
         change: &JoinedChange<'_>,
-        mut written: Written,
-    ) -> SqlResult<Written> {
+        so_far: &mut Unfinished,
+    ) -> SqlResult<()> {
         let mut rows = rows.into_iter().peekable();
         while rows.peek().is_some() {
             let batch = rows.by_ref().take(BATCH_ROWS).collect();
-            self.change_batch(target, batch, change, &mut written).await?;
+            self.change_batch(target, batch, change, &mut so_far.written).await?;
         }
-        self.run_deferred().await?;
-        Ok(written)
+        so_far.deferred.append(&mut self.deferred);
+        Ok(())
     }
 
-    /// The same for some of the rows, without the checks that wait for the end of the statement.
+    /// The same for as many rows as one request takes.
     pub(crate) async fn change_batch(
         &mut self,
         target: &JoinedTarget,

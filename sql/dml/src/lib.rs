@@ -1,10 +1,12 @@
 //! INSERT, UPDATE and DELETE.
 //!
-//! A statement finds its rows ([`target`]), locks them, looks at their newest versions, and writes through the table's
+//! A statement finds its rows ([`candidates`]), locks them ([`target`]), looks at their newest versions, and writes through the table's
 //! writer. Foreign keys are checked as rows are written or, as PostgreSQL does, when the statement ends.
 
 mod actions;
+mod candidates;
 mod cascade;
+mod cascade_queue;
 mod children;
 mod conflict;
 mod deferral;
@@ -12,6 +14,7 @@ mod deferred_insert;
 mod delete;
 mod insert;
 mod joined;
+mod key_set;
 mod locked;
 mod merge;
 mod moving;
@@ -22,6 +25,7 @@ mod references;
 pub mod source_queries;
 mod system;
 mod target;
+mod targets;
 mod tree;
 mod triggers;
 mod update;
@@ -33,9 +37,10 @@ use access::{
     CancelHandle, bind, eval,
     rows::{ForeignKey, OwnStorage, TableWriter, WriteEnv, admits, expand_locked, index_plans, outside_partition},
 };
-pub use actions::{Cascade, Followed};
+pub use actions::{Cascade, Followed, Remaining};
 use bytes::Bytes;
 pub use cascade::needs_role_switch;
+pub use cascade_queue::CascadeQueue;
 use catalog::{Catalog, ConstraintDescriptor, ConstraintKind, TableDescriptor, row::RowDecoder};
 pub use conflict::{Proposed, would_move};
 pub use deferral::{Deferral, DeferralMark, Interrupted};
@@ -43,7 +48,8 @@ pub use deferred_insert::DeferredInsert;
 pub use delete::DeletePlan;
 use functions::EvalContext;
 pub use insert::{InsertPlan, Inserter};
-pub use joined::{JoinedChange, JoinedRow, JoinedTarget, Omitted};
+pub use joined::{JoinedChange, JoinedRow, JoinedTarget, Omitted, RowRequest, Unfinished};
+pub use key_set::KeySet;
 pub use locked::LockedSelect;
 pub use merge::{MergePlan, MergeRow, merged_twice, target_columns};
 pub use parent::ParentChange;
@@ -51,10 +57,11 @@ use plan::{Expr, Guard, Returning, ViewCheck, walk::needs_session};
 pub(crate) use policies::insert_checks;
 pub use policies::{Checked, MergeChecks, RowPolicies, asked_of, precedes_policies, violation};
 pub use prefetch::Prefetcher;
-use query::Frozen;
+use query::{Frozen, QueryEngine};
 use sql_error::{SqlError, SqlResult, SqlState};
 pub use system::Stored;
 pub use target::{LockRequest, TargetPlan};
+pub use targets::{Targets, overtaken};
 pub use tree::{Place, Tree};
 pub use triggers::{Proposal, Replaced};
 use types::{Datum, Oid};
@@ -67,6 +74,7 @@ pub const BATCH_ROWS: usize = 512;
 pub struct Dml<'a> {
     pub txn: &'a mut kv::Txn,
     pub client: &'a kv::Client,
+    pub(crate) queries: &'a Arc<QueryEngine>,
     pub catalog: &'a Catalog,
     pub eval: &'a EvalContext,
     pub params: &'a [Datum],
@@ -224,7 +232,7 @@ impl<'a> Dml<'a> {
     #[allow(clippy::too_many_arguments, reason = "the parts of a session that a statement borrows")]
     pub fn new(
         txn: &'a mut kv::Txn,
-        client: &'a kv::Client,
+        queries: &'a Arc<QueryEngine>,
         catalog: &'a Catalog,
         eval: &'a EvalContext,
         params: &'a [Datum],
@@ -236,7 +244,8 @@ impl<'a> Dml<'a> {
         let (deferred, cascades, nesting, before, tables) = Default::default();
         Self {
             txn,
-            client,
+            client: &queries.client,
+            queries,
             catalog,
             eval,
             params,

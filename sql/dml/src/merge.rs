@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use access::rows::yield_point;
-use ahash::AHashSet;
 use bytes::Bytes;
 use kv::Lookahead;
 use plan::{Merge, MergeAction, Returning};
@@ -12,7 +11,7 @@ use types::Datum;
 
 use crate::{
     BATCH_ROWS, Change, Checked, Dml, InsertPlan, Inserter, JoinedChange, JoinedRow, JoinedTarget, MergeChecks,
-    Prefetcher, Written,
+    Prefetcher, Unfinished, Written,
 };
 
 /// A row that something is done for.
@@ -20,6 +19,8 @@ use crate::{
 pub struct MergeRow {
     /// Key of the target's row, if one matched.
     pub key: Option<Bytes>,
+    /// An earlier row has matched the same one.
+    pub is_repeated: bool,
     /// The target's columns.
     pub old: Vec<Datum>,
     /// Number of the action.
@@ -40,13 +41,15 @@ pub struct MergePlan<'p> {
 }
 
 impl Dml<'_> {
-    /// Does what was chosen for rows that are locked, in their order.
+    /// Does what was chosen for some rows that are locked, in their order.
     #[boxed::future]
-    pub async fn merge(&mut self, plan: &MergePlan<'_>, mut rows: Vec<MergeRow>) -> SqlResult<Written> {
-        let mut written = Written::default();
-        let mut touched: AHashSet<Bytes> = AHashSet::new();
-        let inserter = |insert: &Option<Arc<InsertPlan>>| insert.clone().map(Inserter::new);
-        let mut inserters: Vec<Option<Inserter>> = plan.inserts.iter().map(inserter).collect();
+    pub async fn merge(
+        &mut self,
+        plan: &MergePlan<'_>,
+        mut rows: Vec<MergeRow>,
+        so_far: &mut Unfinished,
+    ) -> SqlResult<()> {
+        let Unfinished { written, deferred } = so_far;
         for row in &mut rows {
             yield_point().await?;
             if let Some(insert) = &plan.inserts[row.action] {
@@ -62,28 +65,26 @@ impl Dml<'_> {
             let mut group: Vec<MergeRow> = rows.by_ref().take(same).collect();
             let action = &plan.merge.actions[number];
             let found = group.iter_mut().map(|row| std::mem::take(&mut row.found)).collect();
-            if let Some(inserter) = &mut inserters[number] {
-                for row in group {
-                    inserter.push_row(row.values, 0, self).await?;
+            let stored = match &plan.inserts[number] {
+                Some(insert) => {
+                    let mut inserter = Inserter::new(Arc::clone(insert));
+                    for row in group {
+                        inserter.push_row(row.values, 0, self).await?;
+                    }
+                    // Before the next action: a transaction has one batch in flight, which only its own inserter can write again.
+                    let added = inserter.finish(self).await?;
+                    written.count += added.count;
+                    written.unchecked.extend(added.unchecked);
+                    added.returned
                 }
-                inserter.flush(self).await?;
-                self.return_merged((plan.merge, action), found, inserter.take_returned(), &mut written)?;
-                continue;
-            }
-            if !group.iter().all(|row| touched.insert(row.key.clone().unwrap_or_default())) {
-                return Err(merged_twice());
-            }
-            let stored = self.change_merged(plan, action, group, &mut written).await?;
-            self.return_merged((plan.merge, action), found, stored, &mut written)?;
+                None if group.iter().any(|row| row.is_repeated) => return Err(merged_twice()),
+                None => self.change_merged(plan, action, group, written).await?,
+            };
+            deferred.append(&mut self.deferred);
+            self.return_merged((plan.merge, action), found, stored, written)?;
         }
         ahead.end(self.txn).await;
-        for inserter in inserters.into_iter().flatten() {
-            let added = self.finish_insert(inserter).await?;
-            written.count += added.count;
-            written.unchecked.extend(added.unchecked);
-        }
-        self.run_deferred().await?;
-        Ok(written)
+        Ok(())
     }
 
     /// Locks the keys of new rows together, if other actions come between them.

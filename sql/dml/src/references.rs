@@ -24,6 +24,8 @@ use crate::{
 /// How often rows are looked for again because others have given them new keys. Each round follows a commit of theirs.
 pub(crate) const ROUNDS_MAX: usize = 1000;
 
+type ChildVisitor<'v> = dyn FnMut(Bytes, &[Datum]) -> SqlResult<bool> + Send + 'v;
+
 /// A check that waits for the end of the statement.
 #[derive(Clone, Debug)]
 pub(crate) enum Deferred {
@@ -312,14 +314,31 @@ impl Dml<'_> {
         Err(keys_keep_changing())
     }
 
-    /// Children with these values as of now, whatever this transaction's snapshot. Only their referencing columns are read.
-    pub(crate) async fn children(&mut self, foreign: &ForeignKey, values: &[Datum]) -> SqlResult<Vec<TargetRow>> {
+    /// The first [`BATCH_ROWS`] children with these values.
+    async fn children(&mut self, foreign: &ForeignKey, values: &[Datum]) -> SqlResult<Vec<TargetRow>> {
+        let mut rows = Vec::new();
+        let mut take = |key: Bytes, row: &[Datum]| {
+            rows.push((key, row.to_vec()));
+            Ok(rows.len() < BATCH_ROWS)
+        };
+        self.visit_children(foreign, values, &mut take).await?;
+        Ok(rows)
+    }
+
+    /// Visits the children with these values as of now, whatever this transaction's snapshot, until the visitor answers false. Only
+    /// their referencing columns are read.
+    pub(crate) async fn visit_children(
+        &mut self,
+        foreign: &ForeignKey,
+        values: &[Datum],
+        visit: &mut ChildVisitor<'_>,
+    ) -> SqlResult<()> {
         let child = &foreign.child;
         self.lock_related(child, ObjectMode::RowShare).await?;
         let place = ChildSpans::of(foreign, values)?;
         let (counted, ChildSpans { index, spans, .. }) = (place.counted(foreign), place);
         counted.add(self.eval, RelationUse::Scans, 1);
-        let (mut decoder, mut rows) = (PartDecoder::new(child, foreign.columns.iter().copied())?, Vec::new());
+        let mut decoder = PartDecoder::new(child, foreign.columns.iter().copied())?;
         let mut scanner = self.txn.scan_newest(spans.into_iter().map(wire_span)).await?;
         while let Some(batch) = self.txn.next_batch(&mut scanner).await? {
             yield_point().await?;
@@ -336,12 +355,12 @@ impl Dml<'_> {
                 yield_point().await?;
                 let value = expand_beside((&*self.txn, &scanner), &key, value, decoder.columns()).await?;
                 let row = decoder.decode(&value)?;
-                if foreign.refers(row, values)? {
-                    rows.push((key, row.to_vec()));
+                if foreign.refers(row, values)? && !visit(Bytes::copy_from_slice(&key), row)? {
+                    return Ok(());
                 }
             }
         }
-        Ok(rows)
+        Ok(())
     }
 }
 

@@ -8,29 +8,25 @@
 //!
 //! Of the values that a row stores out of line only the `wanted` ones are fetched, which include those that the condition reads.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use access::{
     eval,
-    paths::{Answered, Indexed, Path, Paths, Point, Postings},
-    relation_counts::Counted,
-    rows::{
-        Latest, PartDecoder, expand_locked, expand_seen, lock_latest, lock_same_row, take_batch, try_expand_seen,
-        yield_point,
-    },
+    paths::{Answered, Indexed, Path, Paths, Point},
+    rows::{Latest, expand_locked, expand_seen, lock_latest, lock_same_row, try_expand_seen, yield_point},
 };
 use bytes::Bytes;
 use catalog::{ColumnId, IndexDescriptor, TableDescriptor, row::RowDecoder};
-use functions::RelationUse;
 use plan::{Expr, TableScan};
 use proto::{
     ClusterVersion, Timestamp,
     kv::{LockMode, WaitPolicy},
 };
+use query::SpillQueue;
 use sql_error::SqlResult;
 use types::Datum;
 
-use crate::{BATCH_ROWS, Dml, UpdatePlan, wanted::column_ids};
+use crate::{Dml, UpdatePlan, wanted::column_ids};
 
 /// The rows of one table that satisfy a condition.
 #[derive(Clone, Debug)]
@@ -42,7 +38,7 @@ pub struct TargetPlan {
     residual: Option<Expr>,
     paths: Paths,
     /// The whole condition, over the table's row.
-    condition: Option<Expr>,
+    pub(crate) condition: Option<Expr>,
     decoder: RowDecoder,
 }
 
@@ -65,31 +61,6 @@ pub(crate) type TargetRow = (Bytes, Vec<Datum>);
 /// A row's key, and the stored version that has satisfied the condition; empty if none has.
 pub(crate) type Candidate = kv::KeyValue;
 
-/// A walk over candidates, batch by batch.
-pub(crate) struct Candidates {
-    spans: std::vec::IntoIter<(Bytes, Bytes)>,
-    /// Each span is that of one key.
-    names_keys: bool,
-    /// The keys are those of rows, not of index entries.
-    reads_rows: bool,
-    /// The parts of the condition that need no check.
-    answered: Answered,
-    /// For whom the rows are counted.
-    counted: Counted,
-    scanner: Option<kv::Scanner>,
-    /// Rows that were read and not yet tested.
-    pending: Vec<kv::KeyValue>,
-}
-
-impl Candidates {
-    /// Has the rest of the walk [read ahead](kv::Txn::read_ahead), for a statement that writes only behind it.
-    pub(crate) fn read_ahead(&mut self, txn: &kv::Txn) {
-        if let Some(scanner) = &mut self.scanner {
-            txn.read_ahead(scanner);
-        }
-    }
-}
-
 impl TargetPlan {
     pub fn new(scan: &TableScan, condition: Option<&Expr>) -> SqlResult<Self> {
         let table = Arc::clone(&scan.table);
@@ -111,13 +82,19 @@ impl TargetPlan {
     }
 
     /// Whether at most one row is concerned.
-    pub(crate) fn is_point(&self) -> bool {
+    pub fn is_point(&self) -> bool {
         self.point.is_some()
     }
 
     /// How the rows are reached with these values.
     pub fn path(&self, context: &eval::Context<'_>) -> SqlResult<Path> {
         Ok(self.paths.narrowest(context)?.unwrap_or_else(|| Path::full(&self.table)))
+    }
+
+    /// The parts of the condition that a path leaves to be tested, in order.
+    pub(crate) fn unanswered(&self, answered: Answered) -> Vec<&Expr> {
+        let conjuncts = self.condition.iter().flat_map(demands).enumerate();
+        conjuncts.filter(|(at, _)| !answered.has(*at)).map(|(_, part)| part).collect()
     }
 
     /// The secondary indexes that a walk over the candidates may go along.
@@ -265,121 +242,6 @@ impl Dml<'_> {
         Ok(self.context().condition(residual, &plan.decoder.decode_unread(&expanded)?)?.then_some((value, seen_at)))
     }
 
-    /// Starts a walk over the rows that the snapshot shows.
-    pub(crate) async fn candidates(&mut self, plan: &TargetPlan) -> SqlResult<Candidates> {
-        let mut path = plan.path(&self.context())?;
-        path.count_scan(&plan.table, self.eval);
-        let (counted, answered) = (path.counted(&plan.table), path.answered);
-        let keys = match path.search.take() {
-            Some(search) => self.read_postings(search.postings).await?,
-            None => None,
-        };
-        let (names_keys, reads_rows) = (keys.is_some() || path.names_keys, keys.is_some() || path.reads_rows());
-        let spans: Vec<_> = match keys {
-            Some(keys) => keys.into_iter().map(|key| (key, Bytes::new())).collect(),
-            None => path.spans.into_iter().map(|span| (span.start, span.end)).collect(),
-        };
-        let (scanner, pending) = Default::default();
-        Ok(Candidates { spans: spans.into_iter(), names_keys, reads_rows, answered, counted, scanner, pending })
-    }
-
-    /// Keys of the rows that a search leaves; `None` if it leaves too many.
-    #[boxed::future]
-    async fn read_postings(&mut self, mut postings: Postings) -> SqlResult<Option<Vec<Bytes>>> {
-        let own = self.txn.own_writes();
-        let reader = self.txn.reader(own).await?;
-        loop {
-            let scan = |(span, batch_rows)| (span, kv::ScanOptions { reverse: false, batch_rows });
-            let scans: Vec<_> = postings.next_reads(reader.has_peers()).into_iter().map(scan).collect();
-            if scans.is_empty() {
-                self.txn.note_reads(reader);
-                return Ok(postings.finish());
-            }
-            self.cancel.check()?;
-            for (entries, rest) in reader.scan_each(&scans).await? {
-                postings.take(entries, rest);
-            }
-        }
-    }
-
-    /// The next rows that satisfy the condition at the snapshot; `None` at the end. A batch may be empty.
-    pub(crate) async fn next_candidates(
-        &mut self,
-        plan: &TargetPlan,
-        wanted: &[ColumnId],
-        walk: &mut Candidates,
-    ) -> SqlResult<Option<Vec<Candidate>>> {
-        yield_point().await?;
-        if walk.pending.is_empty() {
-            let Some(entries) = self.next_entries(walk).await? else { return Ok(None) };
-            walk.pending = if walk.reads_rows { entries } else { self.rows_of(entries).await? };
-        }
-        let stored = take_batch(&mut walk.pending, wanted);
-        self.satisfying(plan, walk, stored).await.map(Some)
-    }
-
-    /// The next rows or index entries of a walk.
-    async fn next_entries(&mut self, walk: &mut Candidates) -> SqlResult<Option<Vec<kv::KeyValue>>> {
-        if walk.names_keys {
-            let keys: Vec<Bytes> = walk.spans.by_ref().take(BATCH_ROWS).map(|(key, _)| key).collect();
-            if keys.is_empty() {
-                return Ok(None);
-            }
-            let values = self.txn.get(&keys).await?;
-            let entries: Vec<_> = keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect();
-            walk.counted.add(self.eval, RelationUse::RowsRead, entries.len());
-            return Ok(Some(entries));
-        }
-        let scanner = match &mut walk.scanner {
-            Some(scanner) => scanner,
-            none => {
-                let spans = walk.spans.by_ref().map(|(start, end)| proto::kv::Span { start, end });
-                let options = kv::ScanOptions { reverse: false, batch_rows: BATCH_ROWS as u32 };
-                none.insert(self.txn.scan_spans(spans, options).await?)
-            }
-        };
-        let Some(batch) = self.txn.next_batch(scanner).await? else { return Ok(None) };
-        walk.counted.add(self.eval, RelationUse::RowsRead, batch.len());
-        Ok(Some(batch))
-    }
-
-    /// The rows that index entries lead to.
-    async fn rows_of(&mut self, entries: Vec<kv::KeyValue>) -> SqlResult<Vec<kv::KeyValue>> {
-        let keys: Vec<Bytes> = entries.into_iter().map(|(_, row_key)| row_key).collect();
-        let values = self.txn.get(&keys).await?;
-        Ok(keys.into_iter().zip(values).filter_map(|(key, value)| Some((key, value?))).collect())
-    }
-
-    /// Those of some rows for which the condition holds.
-    async fn satisfying(
-        &mut self,
-        plan: &TargetPlan,
-        walk: &Candidates,
-        stored: Vec<kv::KeyValue>,
-    ) -> SqlResult<Vec<Candidate>> {
-        let conjuncts = plan.condition.iter().flat_map(demands).enumerate();
-        let residual: Vec<&Expr> = conjuncts.filter(|(at, _)| !walk.answered.has(*at)).map(|(_, part)| part).collect();
-        if residual.is_empty() || stored.is_empty() {
-            return Ok(stored);
-        }
-        // Large values beside these columns are not decoded.
-        let columns: BTreeSet<usize> = residual.iter().flat_map(|part| plan::visit::columns_of(part)).collect();
-        let (mut decoder, mut rows) = (PartDecoder::new(&plan.table, columns)?, Vec::with_capacity(stored.len()));
-        for (key, value) in stored {
-            yield_point().await?;
-            let Some(expanded) = try_expand_seen(self.txn, &key, value.clone(), decoder.columns()).await? else {
-                // A cascade has changed the row since it was read. It is tested once it is locked.
-                rows.push((key, Bytes::new()));
-                continue;
-            };
-            let row = decoder.decode(&expanded)?;
-            if residual.iter().try_fold(true, |all, part| SqlResult::Ok(all && self.context().condition(part, row)?))? {
-                rows.push((key, value));
-            }
-        }
-        Ok(rows)
-    }
-
     /// Locks candidates and answers those that still count, in their newest version. Those that have another key by now go to
     /// `later` instead, for [`Self::locked_rows`].
     #[boxed::future]
@@ -389,14 +251,14 @@ impl Dml<'_> {
         wanted: &[ColumnId],
         rows: Vec<Candidate>,
         lock: LockRequest,
-        later: &mut Vec<Candidate>,
+        later: &mut SpillQueue<Candidate>,
     ) -> SqlResult<Vec<TargetRow>> {
         let mut in_place = Vec::with_capacity(rows.len());
         for ((key, found), (old_key, seen)) in self.lock_latest(&rows, lock).await?.into_iter().zip(rows) {
             if key == old_key {
                 in_place.push(((key, seen), found));
             } else if found.value.is_some() {
-                later.push((key, seen));
+                later.push((key, seen), self.queries)?;
             }
         }
         self.qualifying(plan, wanted, in_place, plan.condition.as_ref()).await
@@ -407,11 +269,11 @@ impl Dml<'_> {
         &mut self,
         rows: Vec<Candidate>,
         lock: LockRequest,
-        later: &mut Vec<Candidate>,
+        later: &mut SpillQueue<Candidate>,
     ) -> SqlResult<()> {
         for ((key, found), (_, seen)) in self.lock_latest(&rows, lock).await?.into_iter().zip(rows) {
             self.check_serializable(found.newer_than_snapshot, found.value.is_none())?;
-            later.extend(found.value.map(|_| (key, seen)));
+            later.extend(found.value.map(|_| (key, seen)), self.queries)?;
         }
         Ok(())
     }
@@ -430,7 +292,7 @@ impl Dml<'_> {
         self.qualifying(plan, wanted, rows.iter().cloned().zip(locked), plan.condition.as_ref()).await
     }
 
-    async fn lock_latest(&mut self, rows: &[Candidate], lock: LockRequest) -> SqlResult<Vec<Latest>> {
+    pub(crate) async fn lock_latest(&mut self, rows: &[Candidate], lock: LockRequest) -> SqlResult<Vec<Latest>> {
         if rows.is_empty() {
             return Ok(Vec::new());
         }
@@ -444,7 +306,7 @@ impl Dml<'_> {
 
     /// The locked rows that satisfy a condition. One that has ceased to stays locked, as in PostgreSQL. The condition may be volatile, so it is
     /// not computed again for a version that has satisfied it.
-    async fn qualifying(
+    pub(crate) async fn qualifying(
         &mut self,
         plan: &TargetPlan,
         wanted: &[ColumnId],

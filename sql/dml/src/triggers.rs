@@ -1,20 +1,13 @@
 //! Parts of statements that the session puts together itself, since triggers and routines run between them.
 
-use access::rows::yield_point;
 use bytes::Bytes;
 use catalog::IndexId;
 use plan::ConflictAction;
-use proto::kv::{LockMode, Span};
+use proto::kv::Span;
 use sql_error::SqlResult;
 use types::Datum;
 
-use crate::{
-    BATCH_ROWS, Cascade, Dml, TablePlan,
-    conflict::Proposed,
-    references::same,
-    target::{LockRequest, TargetPlan, TargetRow},
-    update::UpdatePlan,
-};
+use crate::{Cascade, Dml, TablePlan, conflict::Proposed, references::same};
 
 /// What has become of a row that was proposed for insertion.
 pub enum Proposal {
@@ -57,7 +50,9 @@ impl Dml<'_> {
         let updates = matches!(action, ConflictAction::Update { .. });
         match self.insert_unless_in_conflict(plan, row, arbiters, updates).await? {
             (new, None) => {
-                seen.keys.insert(new.key);
+                if updates {
+                    seen.keys.insert(&new.key, self.queries)?;
+                }
                 Ok(Proposal::Inserted(new.row))
             }
             (_, Some(_)) if !updates => Ok(Proposal::LeftOut),
@@ -70,39 +65,8 @@ impl Dml<'_> {
 
     /// Notes that ON CONFLICT DO UPDATE changes a row, which it may do once.
     pub fn resolves(&self, plan: &TablePlan, key: &Bytes, new: &[Datum], seen: &mut Proposed) -> SqlResult<()> {
-        seen.keys.extend([plan.writer.key_after(key, new)?, key.clone()]);
-        Ok(())
-    }
-
-    /// The rows that an UPDATE of one table is about, locked, with their new values.
-    #[boxed::future]
-    pub async fn updated_rows(&mut self, plan: &UpdatePlan) -> SqlResult<Vec<Replaced>> {
-        let rows = self.targets(&plan.target, plan.lock).await?;
-        let mut replaced = Vec::with_capacity(rows.len());
-        for (key, old) in rows {
-            yield_point().await?;
-            let new = self.assigned(&plan.table, &plan.assignments, &old, &old)?;
-            replaced.push((key, old, new));
-        }
-        Ok(replaced)
-    }
-
-    /// The rows of one table that satisfy a condition, locked, in their newest version.
-    #[boxed::future]
-    pub async fn targets(&mut self, plan: &TargetPlan, mode: LockMode) -> SqlResult<Vec<TargetRow>> {
-        let (lock, wanted) = (LockRequest::waiting(mode), plan.all_columns());
-        if plan.is_point() {
-            return Ok(self.point(plan, wanted, lock).await?.into_iter().collect());
-        }
-        let (mut found, mut moved) = (Vec::new(), Vec::new());
-        let mut walk = self.candidates(plan).await?;
-        while let Some(rows) = self.next_candidates(plan, wanted, &mut walk).await? {
-            found.extend(self.lock_candidates(plan, wanted, rows, lock, &mut moved).await?);
-        }
-        for rows in moved.chunks(BATCH_ROWS) {
-            found.extend(self.locked_rows(plan, wanted, rows, lock).await?);
-        }
-        Ok(found)
+        seen.keys.insert(&plan.writer.key_after(key, new)?, self.queries)?;
+        seen.keys.insert(key, self.queries).map(drop)
     }
 
     /// Whether a locked row is still as the statement has found it: a trigger may have changed it since.

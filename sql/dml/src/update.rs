@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::rows::{RowChange, yield_point};
+use access::rows::{RowChange, take_batch, yield_point};
 use bytes::Bytes;
 use catalog::{Catalog, ColumnId};
 use functions::EvalContext;
@@ -10,12 +10,14 @@ use kv::{Lookahead, PipelinedFlushes};
 use optimizer::expr::is_volatile;
 use plan::{Expr, Returning, TableScan, Update};
 use proto::kv::{LockMode, WaitPolicy};
+use query::SpillQueue;
 use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{
-    BATCH_ROWS, Change, Checked, Dml, Prefetcher, RowPolicies, TablePlan, Written,
+    Change, Checked, Dml, Prefetcher, RowPolicies, TablePlan, Written,
     actions::ParentRow,
+    candidates::Candidates,
     target::{Candidate, LockRequest, TargetPlan, TargetRow},
     wanted::{assigned_columns, column_ids, returned_columns},
 };
@@ -35,7 +37,7 @@ pub struct UpdatePlan {
     /// Rows may move to where the walk has yet to come, so all are found before the first is written.
     moves: bool,
     /// A row may get the key that another candidate had at the snapshot, so all are locked before the first is written.
-    changes_key: bool,
+    pub(crate) changes_key: bool,
     /// A constraint may look at rows or entries that the statement has written before.
     reads_own_writes: bool,
     /// The columns that it reads.
@@ -128,12 +130,12 @@ impl Dml<'_> {
     #[boxed::future]
     async fn update_many(&mut self, plan: &UpdatePlan, written: &mut Written) -> SqlResult<()> {
         let lock = LockRequest::waiting(plan.lock);
-        let mut walk = self.candidates(&plan.target).await?;
-        let (mut batches, mut later) = (Vec::new(), Vec::new());
+        let mut walk = Candidates::begin(self, &plan.target, &plan.wanted).await?;
+        let (mut batches, mut later) = (SpillQueue::default(), SpillQueue::default());
         let mut flushes = PipelinedFlushes::begin(self.txn, plan.reads_own_writes);
-        while let Some(rows) = self.next_candidates(&plan.target, &plan.wanted, &mut walk).await? {
+        while let Some(rows) = walk.next(self).await? {
             if plan.moves {
-                batches.push(rows);
+                batches.push(rows, self.queries)?;
                 continue;
             }
             self.update_candidates(plan, rows, &mut later, written).await?;
@@ -141,15 +143,18 @@ impl Dml<'_> {
                 walk.read_ahead(self.txn);
             }
         }
-        for rows in batches {
+        while let Some(rows) = batches.pop()? {
             self.update_candidates(plan, rows, &mut later, written).await?;
             flushes.relieve(self.txn).await?;
         }
         flushes.finish(self.txn).await?;
-        for rows in later.chunks(BATCH_ROWS) {
-            let rows = self.locked_rows(&plan.target, &plan.wanted, rows, lock).await?;
-            self.update_batch(plan, rows, written).await?;
-            self.txn.relieve().await?;
+        while let Some(mut left) = later.pop_batch()? {
+            while !left.is_empty() {
+                let rows =
+                    self.locked_rows(&plan.target, &plan.wanted, &take_batch(&mut left, &plan.wanted), lock).await?;
+                self.update_batch(plan, rows, written).await?;
+                self.txn.relieve().await?;
+            }
         }
         Ok(())
     }
@@ -182,7 +187,7 @@ impl Dml<'_> {
         &mut self,
         plan: &UpdatePlan,
         rows: Vec<Candidate>,
-        later: &mut Vec<Candidate>,
+        later: &mut SpillQueue<Candidate>,
         written: &mut Written,
     ) -> SqlResult<()> {
         let lock = LockRequest::waiting(plan.lock);

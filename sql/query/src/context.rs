@@ -72,6 +72,7 @@ pub struct QueryEngine {
     config: SessionConfig,
     pub(crate) rules: Rules,
     memory: QueryMemory,
+    pub(crate) spill_directory: SpillDirectory,
     traffic: Traffic,
     pub queue: Arc<Queue>,
     pub(crate) near_joins: bool,
@@ -140,12 +141,14 @@ impl QueryEngine {
             .with_extension(Arc::new(Computing::start(parallelism)?));
         let (queue, near_joins) = (Queue::new(options.active_queries), options.near_joins);
         let rules = Rules::new();
+        let of_system = || SpillDirectory { path: std::env::temp_dir(), is_encrypted: false };
         Ok(Self {
             client,
             fragments,
             config,
             rules,
             memory,
+            spill_directory: options.spill_directory.clone().unwrap_or_else(of_system),
             traffic: Traffic::default(),
             queue,
             near_joins,
@@ -273,7 +276,7 @@ impl Frozen {
 pub(crate) struct Statement {
     pub queries: Arc<QueryEngine>,
     pub eval: Arc<EvalContext>,
-    pub virtuals: Arc<dyn VirtualTables>,
+    pub virtuals: Option<Arc<dyn VirtualTables>>,
     pub task: Arc<TaskContext>,
     pub view: View,
     pub columnar: Option<bool>,
@@ -365,7 +368,7 @@ impl Statement {
         Arc::new(Self {
             queries,
             eval: Arc::clone(&context.eval),
-            virtuals: Arc::clone(&context.virtuals),
+            virtuals: Some(Arc::clone(&context.virtuals)),
             task,
             view,
             columnar: context.columnar,
@@ -373,6 +376,14 @@ impl Statement {
             traffic: Traffic::default(),
             routines: context.routines.clone(),
         })
+    }
+
+    /// One that reads only stored tables, and so needs no session.
+    pub(crate) fn of_tables(queries: &Arc<QueryEngine>, eval: Arc<EvalContext>, view: View) -> Arc<Self> {
+        let (task, queries) = (queries.memory.task(queries.config.clone()), Arc::clone(queries));
+        let trace_parent = telemetry::trace::current().map(|parent| parent.encode()).unwrap_or_default();
+        let (virtuals, columnar, traffic, routines) = Default::default();
+        Arc::new(Self { queries, eval, virtuals, task, view, columnar, trace_parent, traffic, routines })
     }
 
     /// Has the session compute expressions that call routines.

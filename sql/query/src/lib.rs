@@ -24,17 +24,21 @@ mod first_rows;
 mod initial_plans;
 pub mod interpreter;
 mod lower;
+mod matching_keys;
 mod operators;
 mod planner;
 mod queue;
 mod run;
 mod scan;
 mod spawned_tasks;
+mod spill;
 
 pub use context::{Frozen, QueryEngine, QueryOptions, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
 pub use explain::{Explained, Figure, Note, Showing, path_note, point_note, xml, yaml};
+pub use matching_keys::KeySearch;
 pub use queue::Place;
 pub use run::{Rows, analyze, explain, run_with_keys};
+pub use spill::{Spill, SpillQueue};
 
 #[cfg(test)]
 mod tests;

@@ -1,15 +1,13 @@
 //! What waits for the end of a statement: cascades, checks, and triggers after rows and statements.
 
-use std::{
-    collections::{HashMap, VecDeque},
-    sync::Arc,
-};
+use std::{collections::HashMap, sync::Arc};
 
 use access::rows::yield_point;
 use catalog::{TriggerDescriptor, TriggerEvent, TriggerTiming};
 use datafusion::execution::memory_pool::MemoryReservation;
-use dml::Cascade;
+use dml::CascadeQueue;
 use functions::RunAs;
+use query::{QueryEngine, SpillQueue};
 use sql_error::SqlResult;
 use types::{ArrayValue, Datum, Oid};
 
@@ -22,15 +20,22 @@ pub struct After {
     statements: HashMap<(Oid, TriggerEvent), Option<usize>>,
     /// Rows for transition tables.
     changed: HashMap<(Oid, TriggerEvent), Changed>,
-    pub(crate) cascades: VecDeque<Cascade>,
-    /// Accounts for the rows.
+    /// What row events have in common, without their rows. The tables, triggers and roles of a statement bound their number.
+    kinds: Vec<RowEvent>,
+    /// The position of each row event's kind, with its old and its new row.
+    rows: SpillQueue<(u32, (Datum, Datum))>,
+    pub(crate) cascades: CascadeQueue,
+    /// A trigger or a routine may have written between the statement's rows.
+    pub(crate) is_interleaved: bool,
+    pub(crate) queries: Arc<QueryEngine>,
+    /// Accounts for the rows of transition tables.
     memory: MemoryReservation,
 }
 
 /// Triggers that fire at the end.
 enum Waiting {
-    /// These, after a row.
-    Row(RowEvent),
+    /// Those of so many rows.
+    Rows(usize),
     /// All after a statement.
     Statement(StatementEvent),
     /// Others took their place.
@@ -73,15 +78,36 @@ pub(crate) struct Tables {
     new: Datum,
 }
 
+impl After {
+    fn push_row(&mut self, mut row: RowEvent) -> SqlResult<()> {
+        let versions = (std::mem::replace(&mut row.old, Datum::Null), std::mem::replace(&mut row.new, Datum::Null));
+        let is_same = |kind: &RowEvent| {
+            Arc::ptr_eq(&kind.table, &row.table)
+                && (kind.event, kind.queuer, &kind.triggers) == (row.event, row.queuer, &row.triggers)
+        };
+        let kind = self.kinds.iter().rposition(is_same).unwrap_or(self.kinds.len());
+        if kind == self.kinds.len() {
+            self.kinds.push(row);
+        }
+        match self.waiting.last_mut() {
+            Some(Waiting::Rows(count)) => *count += 1,
+            _ => self.waiting.push(Waiting::Rows(1)),
+        }
+        self.rows.push((kind as u32, versions), &self.queries)
+    }
+}
+
 impl Executor<'_> {
     /// Begins to collect what waits for the end; answers whether that is the caller's to bring about.
     pub(crate) fn begin_events(&mut self) -> bool {
         if self.state().after.is_some() {
             return false;
         }
-        let (waiting, statements, changed, cascades) = Default::default();
-        let memory = self.host.reservation("rows that triggers wait for");
-        self.state().after = Some(After { waiting, statements, changed, cascades, memory });
+        let (waiting, statements, changed, kinds, rows, cascades, is_interleaved) = Default::default();
+        let (memory, queries) =
+            (self.host.queries().reservation("rows of transition tables"), Arc::clone(self.host.queries()));
+        self.state().after =
+            Some(After { waiting, statements, changed, kinds, rows, cascades, is_interleaved, queries, memory });
         self.deferral().begin_parts();
         true
     }
@@ -192,10 +218,7 @@ impl Executor<'_> {
             self.host.deferred().0.push(row)?;
         }
         let Some(after) = self.state().after.as_mut().filter(|_| !triggers.is_empty()) else { return Ok(()) };
-        let bytes = size_of::<RowEvent>() + old.heap_bytes() + new.heap_bytes();
-        after.memory.try_grow(bytes).map_err(|error| fragment::from_datafusion(&error))?;
-        after.waiting.push(Waiting::Row(row(triggers)));
-        Ok(())
+        after.push_row(row(triggers))
     }
 
     /// The end of a statement; one that has failed leaves nothing to do.
@@ -215,7 +238,9 @@ impl Executor<'_> {
     }
 
     async fn settle_events(&mut self, at: At<'_>) -> SqlResult<()> {
-        while let Some(cascade) = self.state().after.as_mut().and_then(|after| after.cascades.pop_front()) {
+        while let Some(after) = &mut self.state().after
+            && let Some(cascade) = after.cascades.pop()?
+        {
             yield_point().await?;
             // PostgreSQL runs referential actions as triggers, and `pg_trigger_depth()` is how users tell them apart.
             let _running = self.host.enter_trigger();
@@ -230,13 +255,19 @@ impl Executor<'_> {
         }
         let checks = self.deferral().end_parts();
         self.host.writer(at).check_waiting(checks).await?;
-        let Some(after) = self.state().after.take() else { return Ok(()) };
+        let Some(mut after) = self.state().after.take() else { return Ok(()) };
         let changed: HashMap<_, _> = after.changed.into_iter().map(|(key, rows)| (key, rows.into_tables())).collect();
         for waiting in after.waiting {
             yield_point().await?;
             match waiting {
-                Waiting::Row(row) => {
-                    self.fire_after_row(&row, changed.get(&(row.table.relation.oid, row.event))).await?;
+                Waiting::Rows(count) => {
+                    for _ in 0..count {
+                        yield_point().await?;
+                        let (kind, versions) = after.rows.pop()?.expect("every counted row was queued");
+                        let row = &mut after.kinds[kind as usize];
+                        (row.old, row.new) = versions;
+                        self.fire_after_row(row, changed.get(&(row.table.relation.oid, row.event))).await?;
+                    }
                 }
                 Waiting::Statement(statement) => {
                     self.finish_inserts().await?;

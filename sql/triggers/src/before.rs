@@ -2,7 +2,7 @@
 
 use access::eval::Over;
 use catalog::{TriggerEvent, TriggerTiming};
-use sql_error::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use crate::{At, Executor, Firing, Occasion, TriggeredTable, table::Trigger};
@@ -68,6 +68,9 @@ impl Executor<'_> {
             if !self.is_wanted(trigger, &old_row, &new_row, at).await? {
                 continue;
             }
+            if let Some(after) = &mut self.state().after {
+                after.is_interleaved |= !trigger.only_computes;
+            }
             let answer =
                 self.host.fire(&firing(table, trigger, occasion.event, old_row.clone(), new_row.clone())).await?;
             if answer.is_null() {
@@ -102,12 +105,4 @@ pub(crate) fn firing<'f>(
         old_rows: Datum::Null,
         new_rows: Datum::Null,
     }
-}
-
-/// 27000: a BEFORE trigger has changed the row that the statement was about to change.
-pub(crate) fn overtaken(event: TriggerEvent) -> SqlError {
-    let what = if event == TriggerEvent::Delete { "deleted" } else { "updated" };
-    let message = format!("tuple to be {what} was already modified by an operation triggered by the current command");
-    SqlError::new(SqlState::TriggeredDataChangeViolation, message)
-        .with_hint("Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.")
 }

@@ -5,20 +5,21 @@ use std::sync::Arc;
 use access::rows::yield_point;
 use catalog::{SystemColumns, TriggerEvent};
 use dml::{
-    BATCH_ROWS, Cascade, Change, Checked, Followed, JoinedChange, Replaced, RowPolicies, Stored, Written,
-    source_queries::{delete_query, update_change, update_query},
+    BATCH_ROWS, Cascade, Change, Checked, Followed, JoinedChange, JoinedRow, Remaining, Replaced, RowPolicies,
+    RowRequest, Stored, Targets, Written, overtaken,
+    source_queries::{delete_query, rows_of_update, update_change, update_query},
 };
 use functions::RunAs;
+use futures::future::BoxFuture;
 use plan::{Delete, Returning, Update};
 use sql_error::SqlResult;
 use types::Datum;
 
 use crate::{
-    At, Executor, Occasion, Triggered, TriggeredTable,
-    before::overtaken,
+    At, Executor, Host, Occasion, RowConsumer, Triggered, TriggeredTable,
     partitions::{Behind, Share},
     planning::Way,
-    row_by_row::needs_row_by_row,
+    row_by_row::{RowByRow, needs_row_by_row},
 };
 
 /// A row that changes or goes.
@@ -42,6 +43,39 @@ pub(crate) struct Wanted<'w> {
     pub(crate) behind: Option<&'w Arc<Behind>>,
 }
 
+/// An UPDATE or DELETE under way.
+pub(crate) struct Changing<'c> {
+    pub(crate) triggered: &'c Triggered,
+    /// Positions that it assigns to.
+    columns: &'c [usize],
+    wanted: Wanted<'c>,
+    pub(crate) at: At<'c>,
+    written: Written,
+}
+
+impl Changing<'_> {
+    async fn take_targets(&mut self, executor: &mut Executor<'_>, mut targets: Targets<'_>) -> SqlResult<()> {
+        while !targets.is_done() {
+            let rows = targets.next(&mut executor.dml_at(self.at)).await?;
+            let share = Share::whole(&self.triggered.table, self.columns, rows);
+            executor.change_found(share, self.wanted, self.at, &mut self.written).await?;
+        }
+        Ok(())
+    }
+}
+
+impl RowConsumer<JoinedRow> for Changing<'_> {
+    fn take<'s>(&'s mut self, host: &'s mut dyn Host, rows: Vec<JoinedRow>) -> BoxFuture<'s, SqlResult<()>> {
+        Box::pin(async move {
+            let mut executor = Executor { host };
+            for share in executor.shares(self.triggered, rows, self.columns, self.at).await? {
+                executor.change_found(share, self.wanted, self.at, &mut self.written).await?;
+            }
+            Ok(())
+        })
+    }
+}
+
 impl Executor<'_> {
     pub(crate) async fn update(&mut self, triggered: &Triggered, update: &Update, at: At<'_>) -> SqlResult<Written> {
         let table = &triggered.table;
@@ -57,58 +91,36 @@ impl Executor<'_> {
             system: update.target.system,
             behind: triggered.behind.as_ref(),
         };
-        if update.cursor.is_none() && needs_row_by_row(update) {
-            let written = self.update_row_by_row((triggered, update), &columns, wanted, at).await?;
-            self.end_change(table, occasion);
-            return Ok(written);
-        }
-        let shares = match &triggered.way {
+        let mut changing = Changing { triggered, columns: &columns, wanted, at, written: Written::default() };
+        match &triggered.way {
             _ if let Some(cursor) = &update.cursor => {
                 let which = (&update.target, update.condition.as_ref(), update.assignments.as_slice());
                 let rows = self.host.cursor_row(cursor, which, at).await?;
-                self.shares(triggered, rows, &columns, at).await?
+                changing.take(self.host, rows).await?;
+            }
+            _ if needs_row_by_row(update) => {
+                self.state().after.iter_mut().for_each(|after| after.is_interleaved = true);
+                let query = rows_of_update(update);
+                let request = RowRequest::of_change(&query, &update.target, &update_change(update));
+                self.host.lock_rows(request, at, &mut RowByRow { update, changing: &mut changing }).await?;
             }
             Way::Update(Some(plan)) if !self.host.has_other_parts() => {
-                let rows = self.dml_at(at).updated_rows(plan).await?;
-                vec![Share::whole(table, &columns, rows)]
+                changing.take_targets(self, Targets::of_update(plan)).await?;
             }
             _ => {
-                let (query, change) = (update_query(update, &table.plan), update_change(update));
-                let mode = change.lock();
-                let rows = self.host.lock_rows((&query, update.target.reference), mode, at.params).await?;
-                self.shares(triggered, rows, &columns, at).await?
+                let query = update_query(update, &table.plan);
+                let request = RowRequest::of_change(&query, &update.target, &update_change(update));
+                self.host.lock_rows(request, at, &mut changing).await?;
             }
-        };
-        let mut written = Written::default();
-        for share in shares {
-            self.change_found(share, wanted, at, &mut written).await?;
         }
         self.end_change(table, occasion);
-        Ok(written)
+        Ok(changing.written)
     }
 
     pub(crate) async fn delete(&mut self, triggered: &Triggered, delete: &Delete, at: At<'_>) -> SqlResult<Written> {
         let table = &triggered.table;
         let occasion = Occasion { event: TriggerEvent::Delete, columns: &[] };
         self.begin_change(table, occasion, at).await?;
-        let shares = match &triggered.way {
-            _ if let Some(cursor) = &delete.cursor => {
-                let rows = self.host.cursor_row(cursor, (&delete.target, delete.condition.as_ref(), &[]), at).await?;
-                self.shares(triggered, rows, &[], at).await?
-            }
-            Way::Delete(Some(plan)) if !self.host.has_other_parts() => {
-                let rows = self.dml_at(at).targets(&plan.target, proto::kv::LockMode::Update).await?;
-                let rows = rows.into_iter().map(|(key, old)| (key, old, Vec::new()));
-                vec![Share::whole(table, &[], rows.collect())]
-            }
-            _ => {
-                let change = JoinedChange::Delete { returning: delete.returning.as_ref() };
-                let mode = change.lock();
-                let rows =
-                    self.host.lock_rows((&delete_query(delete), delete.target.reference), mode, at.params).await?;
-                self.shares(triggered, rows, &[], at).await?
-            }
-        };
         let wanted = Wanted {
             event: TriggerEvent::Delete,
             returning: delete.returning.as_ref(),
@@ -116,37 +128,47 @@ impl Executor<'_> {
             system: delete.target.system,
             behind: triggered.behind.as_ref(),
         };
-        let mut written = Written::default();
-        for share in shares {
-            self.change_found(share, wanted, at, &mut written).await?;
+        let mut changing = Changing { triggered, columns: &[], wanted, at, written: Written::default() };
+        match &triggered.way {
+            _ if let Some(cursor) = &delete.cursor => {
+                let rows = self.host.cursor_row(cursor, (&delete.target, delete.condition.as_ref(), &[]), at).await?;
+                changing.take(self.host, rows).await?;
+            }
+            Way::Delete(Some(plan)) if !self.host.has_other_parts() => {
+                changing.take_targets(self, Targets::of_delete(plan)).await?;
+            }
+            _ => {
+                let (query, change) = (delete_query(delete), JoinedChange::Delete { returning: wanted.returning });
+                self.host.lock_rows(RowRequest::of_change(&query, &delete.target, &change), at, &mut changing).await?;
+            }
         }
         self.end_change(table, occasion);
-        Ok(written)
+        Ok(changing.written)
     }
 
     /// What a foreign key does to the children of a changed row.
     pub(crate) async fn cascade(&mut self, cascade: &Cascade, at: At<'_>) -> SqlResult<()> {
         let owner = RunAs::ReferentialAction(cascade.owner(at.catalog())).enter(at.catalog(), at.eval)?;
         let at = At { eval: &owner.eval, ..at };
-        let mut dml = self.dml_at(at);
-        let Followed { child, rows, columns } = dml.follow(cascade).await?;
-        let cascades = dml.end_part().await?;
-        self.note_cascades(cascades);
-        let (table, behind) = self.surroundings(&child, at)?;
-        let event =
-            if rows.iter().any(|(_, _, new)| new.is_some()) { TriggerEvent::Update } else { TriggerEvent::Delete };
-        // Triggers of the statement are those of the whole table.
-        let named = Arc::clone(table.named());
-        let of_whole = table.place.named_columns(&columns);
-        let occasion = Occasion { event, columns: &of_whole };
-        self.begin_change(&named, occasion, at).await?;
-        let rows = rows.into_iter().map(|(key, old, new)| (key, old, new.unwrap_or_default()));
-        let share = Share::whole(&table, &columns, rows.collect());
-        let policies = RowPolicies::default();
-        let system = SystemColumns::default();
+        let (table, behind) = self.surroundings(cascade.child(), at)?;
+        let event = if cascade.deletes() { TriggerEvent::Delete } else { TriggerEvent::Update };
+        let (policies, system) = (RowPolicies::default(), SystemColumns::default());
         let wanted = Wanted { event, returning: None, policies: &policies, system, behind: behind.as_ref() };
-        self.change_found(share, wanted, at, &mut Written::default()).await?;
-        self.end_change(&named, occasion);
+        // Triggers of the statement are those of the whole table. They fire before any row is read, which they might change.
+        let occasion = Occasion { event, columns: &table.place.named_columns(cascade.columns()) };
+        self.begin_change(table.named(), occasion, at).await?;
+        let mut remaining = Remaining::default();
+        while !remaining.is_empty() {
+            self.state().after.iter_mut().for_each(|after| after.is_interleaved = false);
+            let mut dml = self.dml_at(at);
+            let Followed { rows, .. } = dml.follow(cascade, &mut remaining).await?;
+            let cascades = dml.end_part().await?;
+            self.note_cascades(cascades)?;
+            let rows = rows.into_iter().map(|(key, old, new)| (key, old, new.unwrap_or_default()));
+            let share = Share::whole(&table, cascade.columns(), rows.collect());
+            self.change_found(share, wanted, at, &mut Written::default()).await?;
+        }
+        self.end_change(table.named(), occasion);
         Ok(())
     }
 
@@ -176,8 +198,9 @@ impl Executor<'_> {
                     let whole = table.place.named_row(&new);
                     self.check_row(wanted.policies, (Checked::New, table.named()), &whole, (&mut *written, at))?;
                 }
-                if size == 1 && !self.dml_at(at).is_as_found(&table.plan, &key, &old).await? {
-                    return Err(overtaken(occasion.event));
+                let may_differ = size == 1 || self.state().after.as_ref().is_some_and(|after| after.is_interleaved);
+                if may_differ && !self.dml_at(at).is_as_found(&table.plan, &key, &old).await? {
+                    return Err(overtaken(occasion.event == TriggerEvent::Delete));
                 }
                 let found = Found { row: (key, old, new), joined, to: None };
                 let found = match wanted.behind {
@@ -254,7 +277,7 @@ impl Executor<'_> {
             }
         }
         let cascades = dml.end_part().await?;
-        self.note_cascades(cascades);
+        self.note_cascades(cascades)?;
         for Found { row: (_, old, new), to, .. } in &rows {
             yield_point().await?;
             match to {

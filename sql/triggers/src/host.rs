@@ -6,12 +6,11 @@ use access::{eval::Over, stack::Deep};
 use arrow::record_batch::RecordBatch;
 use catalog::Catalog;
 use catalog_store::Snapshot;
-use datafusion::execution::memory_pool::MemoryReservation;
-use dml::{Deferral, Dml, JoinedRow, MergeRow};
+use dml::{Deferral, Dml, JoinedRow, MergeRow, RowRequest};
 use functions::{InTrigger, Restriction, RunAs};
 use futures::future::BoxFuture;
 use plan::{Cte, Expr, Merge, Query, TableScan};
-use proto::kv::LockMode;
+use query::QueryEngine;
 use results::Served;
 use settings::RoleSwitch;
 use sql_error::SqlResult;
@@ -36,8 +35,8 @@ pub trait Host: RowSources + Roles {
     /// Writes rows in its transaction.
     fn writer<'d>(&'d mut self, at: At<'d>) -> Dml<'d>;
 
-    /// An empty share of the memory for queries.
-    fn reservation(&self, name: &str) -> MemoryReservation;
+    /// What all statements of its process share.
+    fn queries(&self) -> &Arc<QueryEngine>;
 
     /// 57014 once the client no longer wants an answer.
     fn check_cancelled(&self) -> SqlResult<()>;
@@ -77,26 +76,33 @@ pub trait RowSources: Send {
         at: At<'s>,
     ) -> BoxFuture<'s, SqlResult<Vec<JoinedRow>>>;
 
-    /// The rows of a query, with those of one of its table references locked.
+    /// Locks the target's rows among those of a query, and hands them over batch by batch.
     fn lock_rows<'s>(
         &'s mut self,
-        query: (&'s Query, usize),
-        mode: LockMode,
-        params: &'s [Datum],
-    ) -> BoxFuture<'s, SqlResult<Vec<JoinedRow>>>;
+        request: RowRequest<'s>,
+        at: At<'s>,
+        consumer: &'s mut dyn RowConsumer<JoinedRow>,
+    ) -> BoxFuture<'s, SqlResult<()>>;
 
     /// The same for MERGE.
     fn lock_merge_rows<'s>(
         &'s mut self,
         merge: &'s Merge,
-        params: &'s [Datum],
-    ) -> BoxFuture<'s, SqlResult<Vec<MergeRow>>>;
+        at: At<'s>,
+        consumer: &'s mut dyn RowConsumer<MergeRow>,
+    ) -> BoxFuture<'s, SqlResult<()>>;
 
     /// Starts a query.
     fn open<'s>(&'s mut self, query: &'s Query, params: &'s [Datum]) -> BoxFuture<'s, SqlResult<Served>>;
 
     /// Its next rows, for which routines may be called; `None` at the end.
     fn next_batch<'s>(&'s mut self, query: &'s mut Served) -> BoxFuture<'s, SqlResult<Option<RecordBatch>>>;
+}
+
+/// Changes locked rows.
+pub trait RowConsumer<Row>: Send {
+    /// Changes the next of them.
+    fn take<'s>(&'s mut self, host: &'s mut dyn Host, rows: Vec<Row>) -> BoxFuture<'s, SqlResult<()>>;
 }
 
 /// As whom a session's code runs.

@@ -14,7 +14,7 @@ use plan::{ConflictAction, ConflictTarget, Expr, Insert, InsertSource};
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 
-use crate::{At, Executor, Occasion, Triggered, TriggeredTable, before::overtaken, partitions::Behind, planning::Way};
+use crate::{At, Executor, Occasion, Triggered, TriggeredTable, partitions::Behind, planning::Way};
 
 /// What the rows of a batch may take.
 const BATCH_BYTES: usize = 1 << 20;
@@ -242,7 +242,7 @@ impl Executor<'_> {
             dml.returned_by(&plan, (&table.place, row), None, &mut inserting.written)?;
         }
         let cascades = dml.end_part().await?;
-        self.note_cascades(cascades);
+        self.note_cascades(cascades)?;
         inserting.written.count += stored.len() as u64;
         for (_, (table, row)) in &stored {
             yield_point().await?;
@@ -298,7 +298,7 @@ impl Executor<'_> {
         };
         dml.returned_by(&plan, (&table.place, &row), None, &mut inserting.written)?;
         let cascades = dml.end_part().await?;
-        self.note_cascades(cascades);
+        self.note_cascades(cascades)?;
         inserting.written.count += 1;
         self.after_row(&table, INSERT, (None, Some(&row)), at).await
     }
@@ -349,13 +349,13 @@ impl Executor<'_> {
             return Err(would_move());
         }
         if !dml.is_as_found(&table.plan, &key, &old).await? {
-            return Err(overtaken(TriggerEvent::Update));
+            return Err(dml::overtaken(false));
         }
         dml.resolves(&table.plan, &key, &new, &mut inserting.seen)?;
         dml.update_rows(&table.plan, vec![(key, old.clone(), new.clone())]).await?;
         dml.returned_by(&plan, (place, &new), Some(&old), &mut inserting.written)?;
         let cascades = dml.end_part().await?;
-        self.note_cascades(cascades);
+        self.note_cascades(cascades)?;
         inserting.written.count += 1;
         self.after_row(table, occasion, (Some(&old), Some(&new)), at).await
     }

@@ -107,7 +107,7 @@ impl Executor<'_> {
         let query = rows_query(found.ctes, rows, (found.from, found.condition), values);
         let types: Vec<Oid> = query.fields.iter().map(|field| field.sql_type.oid).collect();
         let mut served = self.host.open(&query, at.params).await?;
-        let memory = self.host.reservation("rows of a view that triggers change");
+        let memory = self.host.queries().reservation("rows of a view that triggers change");
         let mut rows = Vec::new();
         while let Some(batch) = self.host.next_batch(&mut served).await? {
             memory.try_grow(batch.get_array_memory_size()).map_err(|error| fragment::from_datafusion(&error))?;

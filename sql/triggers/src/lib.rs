@@ -11,6 +11,7 @@
 mod after;
 mod before;
 mod change;
+mod cycles;
 mod deferred;
 mod firing;
 mod host;
@@ -34,7 +35,7 @@ pub use deferred::{WaitingMark, WaitingTriggers};
 use dml::{Cascade, Deferral, Dml, Written};
 pub use firing::{Firing, TriggerRelation};
 use functions::EvalContext;
-pub use host::{CursorChange, Host, Roles, RowSources};
+pub use host::{CursorChange, Host, Roles, RowConsumer, RowSources};
 pub use insert::Inserting;
 use partitions::Behind;
 use plan::Statement;
@@ -143,9 +144,8 @@ impl Executor<'_> {
     }
 
     /// Keeps for the end of the statement what foreign keys do to other tables.
-    fn note_cascades(&mut self, cascades: Vec<Cascade>) {
-        if let Some(after) = &mut self.state().after {
-            after.cascades.extend(cascades);
-        }
+    fn note_cascades(&mut self, cascades: Vec<Cascade>) -> SqlResult<()> {
+        let Some(after) = &mut self.state().after else { return Ok(()) };
+        cascades.into_iter().try_for_each(|cascade| after.cascades.push(cascade, &after.queries))
     }
 }

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use ahash::AHashSet;
-use bytes::Bytes;
 use catalog::TriggerEvent;
 use dml::{Checked, InsertPlan, JoinedRow, MergeChecks, MergeRow, RowPolicies, Written, merged_twice};
+use futures::future::BoxFuture;
 use plan::{Merge, MergeAction};
 use sql_error::{SqlError, SqlResult};
 
-use crate::{At, Executor, Occasion, Triggered, change::Wanted, planning::Way};
+use crate::{At, Executor, Host, Occasion, RowConsumer, Triggered, change::Wanted, planning::Way};
 
 /// What an action is to triggers, with the columns that it sets.
-fn occasion(action: &MergeAction) -> (TriggerEvent, &[usize]) {
+pub(crate) fn occasion(action: &MergeAction) -> (TriggerEvent, &[usize]) {
     match action {
         MergeAction::Insert(_) => (TriggerEvent::Insert, &[]),
         MergeAction::Update(columns) => (TriggerEvent::Update, columns),
@@ -31,6 +30,43 @@ fn occasions(merge: &Merge) -> Vec<(TriggerEvent, Vec<usize>)> {
     events.into_iter().filter_map(of).collect()
 }
 
+/// A MERGE under way.
+struct Merging<'m> {
+    triggered: &'m Triggered,
+    merge: &'m Merge,
+    /// For each INSERT among the actions.
+    inserts: &'m [Option<Arc<InsertPlan>>],
+    policies: MergeChecks,
+    at: At<'m>,
+    written: Written,
+}
+
+impl RowConsumer<MergeRow> for Merging<'_> {
+    fn take<'s>(&'s mut self, host: &'s mut dyn Host, rows: Vec<MergeRow>) -> BoxFuture<'s, SqlResult<()>> {
+        Box::pin(async move {
+            let (triggered, merge, at, mut executor) = (self.triggered, self.merge, self.at, Executor { host });
+            let (mut rows, returning) = (rows.into_iter().peekable(), dml::target_columns(merge));
+            while let Some(mut first) = rows.next() {
+                let found = vec![std::mem::take(&mut first.found)];
+                let number = first.action;
+                let mut group = vec![first];
+                // A trigger may leave a row out, and RETURNING must know which.
+                while let Some(next) = rows.next_if(|row| row.action == number && returning.is_none()) {
+                    group.push(next);
+                }
+                if group.iter().any(|row| row.is_repeated) {
+                    return Err(merged_twice());
+                }
+                let action = (&merge.actions[number], self.inserts[number].as_ref(), returning.as_ref());
+                let stored =
+                    executor.merge_group(triggered, action, group, (&self.policies, &mut self.written), at).await?;
+                executor.dml_at(at).return_merged((merge, action.0), found, stored, &mut self.written)?;
+            }
+            Ok(())
+        })
+    }
+}
+
 impl Executor<'_> {
     pub(crate) async fn merge(&mut self, triggered: &Triggered, merge: &Merge, at: At<'_>) -> SqlResult<Written> {
         let Way::Merge(inserts) = &triggered.way else { return Err(SqlError::internal("a MERGE without its plans")) };
@@ -38,32 +74,13 @@ impl Executor<'_> {
         for (event, columns) in &occasions {
             self.begin_change(&triggered.table, Occasion { event: *event, columns }, at).await?;
         }
-        let mut rows = self.host.lock_merge_rows(merge, at.params).await?.into_iter().peekable();
-        let mut written = Written::default();
-        let policies = MergeChecks::new(&merge.policies);
-        let mut touched: AHashSet<Bytes> = AHashSet::new();
-        let returning = dml::target_columns(merge);
-        while let Some(mut first) = rows.next() {
-            let found = vec![std::mem::take(&mut first.found)];
-            let action = first.action;
-            let mut group = vec![first];
-            // A trigger may leave a row out, and RETURNING must know which.
-            while let Some(next) = rows.next_if(|row| row.action == action && returning.is_none()) {
-                group.push(next);
-            }
-            if !group.iter().filter_map(|row| row.key.clone()).all(|key| touched.insert(key)) {
-                return Err(merged_twice());
-            }
-            let (insert, action) = (inserts[action].as_ref(), &merge.actions[action]);
-            let stored = self
-                .merge_group(triggered, (action, insert, returning.as_ref()), group, (&policies, &mut written), at)
-                .await?;
-            self.dml_at(at).return_merged((merge, action), found, stored, &mut written)?;
-        }
+        let (policies, written) = (MergeChecks::new(&merge.policies), Written::default());
+        let mut merging = Merging { triggered, merge, inserts, policies, at, written };
+        self.host.lock_merge_rows(merge, at, &mut merging).await?;
         for (event, columns) in occasions.iter().rev() {
             self.end_change(&triggered.table, Occasion { event: *event, columns });
         }
-        Ok(written)
+        Ok(merging.written)
     }
 
     /// Does the same for some rows.

@@ -157,7 +157,7 @@ impl Executor<'_> {
             let mut dml = self.dml_at(at);
             dml.delete_rows(&table.plan, vec![row]).await?;
             let cascades = dml.end_part().await?;
-            self.note_cascades(cascades);
+            self.note_cascades(cascades)?;
             self.after_row(table, DELETE, (Some(&found.row.1), None), at).await?;
             return Ok(None);
         };

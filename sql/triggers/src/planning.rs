@@ -14,6 +14,7 @@ use sql_error::SqlResult;
 use types::Oid;
 
 use crate::{
+    cycles::has_cycle,
     partitions::Behind,
     row_by_row::needs_row_by_row,
     table::{TriggeredTable, is_active},
@@ -51,7 +52,10 @@ impl Triggered {
         if scan.is_some_and(|scan| !may_attend(&scan.table, scan.members.as_ref(), catalog)) {
             return Ok(None);
         }
-        let attends = |scan: &TableScan, event| attends_scan(&scan.table, scan.members.as_ref(), event, catalog, eval);
+        let is_cyclic = has_cycle(statement, catalog)?;
+        let attends = |scan: &TableScan, event| {
+            SqlResult::Ok(is_cyclic || attends_scan(&scan.table, scan.members.as_ref(), event, catalog, eval)?)
+        };
         let (table, members, way) = match statement {
             Statement::Insert(insert) => return Self::of_insert(insert, asks_on_conflict(insert), catalog, eval),
             Statement::Update(update) if update.view.is_some() => {
@@ -76,7 +80,7 @@ impl Triggered {
                 let plan = simple.then(|| DeletePlan::new(delete, catalog, eval).map(Box::new)).transpose()?;
                 (table, members, Way::Delete(plan))
             }
-            Statement::Merge(merge) => return Self::of_merge(merge, catalog, eval),
+            Statement::Merge(merge) => return Self::of_merge(merge, is_cyclic, catalog, eval),
             _ => return Ok(None),
         };
         Ok(Some(Self { behind: Behind::of_members(members, &table), table, way }))
@@ -87,9 +91,9 @@ impl Triggered {
         Self { way: Way::Insert(plan), ..self }
     }
 
-    fn of_merge(merge: &Merge, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Option<Self>> {
+    fn of_merge(merge: &Merge, is_cyclic: bool, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Option<Self>> {
         let TableScan { table, members, .. } = &merge.target;
-        let mut attended = false;
+        let mut attended = is_cyclic;
         for action in &merge.actions {
             let event = match action {
                 MergeAction::Insert(_) => TriggerEvent::Insert,
@@ -123,11 +127,13 @@ impl Triggered {
     }
 }
 
-/// Without routines there are no triggers, and only a referential action can need the session: for its role.
+/// Without routines there are no triggers, and only a referential action can need the session: for its role, or in a cycle.
+/// A partition is also referenced through the tables above it.
 fn may_attend(table: &TableDescriptor, members: Option<&Arc<Members>>, catalog: &Catalog) -> bool {
     let mut members = members.iter().flat_map(|members| &members.tables);
     catalog.has_routines()
         || !table.referenced_by.is_empty()
+        || table.family.is_partition()
         || members.any(|member| !member.table.referenced_by.is_empty())
 }
 
@@ -211,7 +217,7 @@ pub(crate) fn attends(
 }
 
 /// What a change of a parent does to its children.
-fn reaction(key: &ForeignKey, event: TriggerEvent) -> Option<TriggerEvent> {
+pub(crate) fn reaction(key: &ForeignKey, event: TriggerEvent) -> Option<TriggerEvent> {
     let action = if event == TriggerEvent::Delete { key.on_delete } else { key.on_update };
     match action {
         ReferentialAction::NoAction | ReferentialAction::Restrict => None,

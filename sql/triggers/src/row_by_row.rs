@@ -1,16 +1,13 @@
 //! UPDATE whose new values call VOLATILE routines. Such a routine sees what its statement has changed so far, so each row is
 //! written before the values of the next one are computed.
 
-use access::eval::Over;
 use catalog::Volatility;
-use dml::{
-    Written,
-    source_queries::{rows_of_update, update_change},
-};
+use dml::JoinedRow;
+use futures::future::BoxFuture;
 use plan::{Expr, Update, walk::any};
 use sql_error::SqlResult;
 
-use crate::{At, Executor, Triggered, change::Wanted};
+use crate::{Host, RowConsumer, change::Changing};
 
 /// Whether new values depend on what the statement has changed before.
 pub(crate) fn needs_row_by_row(update: &Update) -> bool {
@@ -22,32 +19,27 @@ fn calls_volatile(node: &Expr) -> bool {
     matches!(node, Expr::Routine(call) if call.volatility() == Volatility::Volatile)
 }
 
-impl Executor<'_> {
-    /// Changes the rows one after the other.
-    pub(crate) async fn update_row_by_row(
-        &mut self,
-        (triggered, update): (&Triggered, &Update),
-        columns: &[usize],
-        wanted: Wanted<'_>,
-        at: At<'_>,
-    ) -> SqlResult<Written> {
-        let plan = &triggered.table.plan;
-        let mode = update_change(update).lock();
-        let query = (&rows_of_update(update), update.target.reference);
-        let rows = self.host.lock_rows(query, mode, at.params).await?;
-        let mut written = Written::default();
-        for mut row in rows {
-            self.host.check_cancelled()?;
-            let mut new = Vec::with_capacity(columns.len());
-            for (column, value) in &update.assignments {
-                let value = if matches!(value, Expr::Default) { &plan.defaults[*column] } else { value };
-                new.push(self.host.evaluate(value, Over { row: &row.values, params: at.params, eval: at.eval }).await?);
+/// Computes the new values of rows, and changes them one after the other.
+pub(crate) struct RowByRow<'r, 'c> {
+    pub(crate) update: &'r Update,
+    pub(crate) changing: &'r mut Changing<'c>,
+}
+
+impl RowConsumer<JoinedRow> for RowByRow<'_, '_> {
+    fn take<'s>(&'s mut self, host: &'s mut dyn Host, rows: Vec<JoinedRow>) -> BoxFuture<'s, SqlResult<()>> {
+        Box::pin(async move {
+            let (plan, at) = (&self.changing.triggered.table.plan, self.changing.at);
+            for mut row in rows {
+                host.check_cancelled()?;
+                let mut new = Vec::with_capacity(self.update.assignments.len());
+                for (column, value) in &self.update.assignments {
+                    let value = if matches!(value, Expr::Default) { &plan.defaults[*column] } else { value };
+                    new.push(host.evaluate(value, at.over(&row.values)).await?);
+                }
+                row.values.append(&mut new);
+                self.changing.take(host, vec![row]).await?;
             }
-            row.values.append(&mut new);
-            for share in self.shares(triggered, vec![row], columns, at).await? {
-                self.change_found(share, wanted, at, &mut written).await?;
-            }
-        }
-        Ok(written)
+            Ok(())
+        })
     }
 }

@@ -22,7 +22,7 @@ pub(crate) struct Trigger {
     /// Positions of UPDATE OF.
     columns: Vec<usize>,
     /// It sees nothing of what the statement has done, so that rows can be written many at once.
-    only_computes: bool,
+    pub(crate) only_computes: bool,
 }
 
 /// What happens to a table or to its rows.

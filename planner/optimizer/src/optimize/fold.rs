@@ -48,7 +48,7 @@ pub(super) fn fold(folding: &Folding<'_>, rel: &mut Rel) {
 }
 
 /// Folds one expression.
-pub(super) fn fold_expr(folding: &Folding<'_>, expr: &mut Expr) {
+pub fn fold_expr(folding: &Folding<'_>, expr: &mut Expr) {
     rewrite(expr, &mut |node| {
         if let Some(simpler) = simplify(node) {
             *node = simpler;

@@ -25,7 +25,7 @@ mod single;
 mod window_limit;
 
 pub(crate) use decorrelate::DECORRELATED_MAX;
-pub use fold::Folding;
+pub use fold::{Folding, fold_expr};
 pub use graph::{JoinParts, take_apart};
 pub use normalize::new_shared;
 use plan::Expr;

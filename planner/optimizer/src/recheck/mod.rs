@@ -76,6 +76,13 @@ impl<'q> Recheck<'q> {
         Some((marked, Self { query, shape, marks }))
     }
 
+    /// Whether it may read tables, which only subqueries and routines do.
+    pub fn may_read_tables(&self) -> bool {
+        let mut found = false;
+        visit::query_exprs_mut(&mut self.query.clone(), 0, &mut |expr, _| found |= visit::has_subquery(expr));
+        found
+    }
+
     /// Queries that together answer the rows that still qualify, in any order, each with its number (int4) last.
     pub fn queries(&self, rows: &[StaleRow]) -> impl Iterator<Item = SqlResult<Query>> {
         let mut groups = std::collections::BTreeMap::<Group, Vec<&StaleRow>>::new();

@@ -25,6 +25,7 @@ use types::Oid;
 
 pub(crate) use self::{
     aggregate::aggregate_spec, expr::Exprs, join::JoinSizes, order::row_count, row::find_set_function,
+    source::FRAGMENT_SPANS_MAX,
 };
 use crate::{context::Statement, explain::Note, operators::Shared, scan::ShardScanExec};
 
@@ -93,7 +94,7 @@ impl<'a> Lower<'a> {
     }
 
     /// The same rows for a reader that takes all of them in any order.
-    fn in_parallel(&self, input: Lowered) -> Lowered {
+    pub(crate) fn in_parallel(&self, input: Lowered) -> Lowered {
         let Some(scan) = input.plan.downcast_ref::<ShardScanExec>() else { return input };
         let plan: Arc<dyn ExecutionPlan> = Arc::new(scan.in_parallel());
         Lowered { note: self.note(|| input.note.metered(&plan)), plan }

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use access::paths::{FETCH_COST, Path};
+use access::{
+    paths::{FETCH_COST, Path},
+    relation_counts::Counted,
+};
 use arrow::datatypes::Schema;
 use catalog::SystemColumn;
 use datafusion::physical_plan::{ExecutionPlan, empty::EmptyExec};
@@ -13,6 +16,7 @@ use optimizer::{
     virtual_tables::VirtualScan,
 };
 use plan::Expr;
+use proto::kv::Span;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
@@ -24,7 +28,7 @@ use crate::{
 };
 
 /// Spans that are sent to shards as part of a fragment. The coordinator reads more of them a batch at a time.
-const FRAGMENT_SPANS_MAX: usize = 4096;
+pub(crate) const FRAGMENT_SPANS_MAX: usize = 4096;
 /// Keys up to which a short-lived plan does without a fragment.
 const FETCHED_KEYS_MAX: usize = 128;
 
@@ -85,6 +89,21 @@ impl Lower<'_> {
             gather.with_child(leaf.labelled("Fragment"))
         });
         Ok(Lowered { plan, note })
+    }
+
+    /// A scan of all rows in some spans, of which no estimate is known.
+    pub(crate) fn scan_of_spans(
+        &self,
+        columns: &[Column],
+        scan: &Scan,
+        spans: &[Span],
+        counted: Counted,
+    ) -> SqlResult<Lowered> {
+        let (table, columns) = (scan.table.name.clone(), self.scan_columns(columns, scan)?);
+        let leaf = ScanLeaf::new(Arc::new(ScanSpec { table, columns, with_key: scan.with_key, ..ScanSpec::default() }));
+        let parts = ShardScan::of_table(bounds::partition(&self.statement.queries.client, spans), Some(counted), 0.0);
+        let plan = Arc::new(ShardScanExec::new(Arc::clone(self.statement), Arc::new(parts), Arc::new(leaf)));
+        Ok(Lowered { plan, note: Note::default() })
     }
 
     /// What is read of each row.

@@ -94,7 +94,8 @@ impl Operator for VirtualRows {
         let wanted = Arc::clone(&self.wanted);
         let size = inputs.batch_rows();
         let batches = stream::once(async move {
-            let rows = statement.virtuals.rows(&schema, &name, &wanted).await?;
+            let missing = || sql_error::SqlError::internal("a statement without a session reads the system catalog");
+            let rows = statement.virtuals.as_ref().ok_or_else(missing)?.rows(&schema, &name, &wanted).await?;
             let chunk = |rows: &[Vec<Datum>]| batch_of(&arrow, &types, rows);
             SqlResult::Ok(stream::iter(rows.chunks(size).map(chunk).collect::<Vec<_>>()))
         });

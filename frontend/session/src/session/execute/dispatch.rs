@@ -318,8 +318,8 @@ impl Session {
         let Self { state: SessionState { engine, txn, .. }, cancel, frozen, .. } = self;
         let txn = txn.as_mut().expect("the transaction was begun");
         let (deferral, own_storage) = (&mut txn.deferral, &mut txn.own_storage);
-        let (txn, client) = (&mut txn.kv, engine.client());
-        let mut dml = Dml::new(txn, client, catalog, eval, params, lock_timeout_ms, cancel, deferral, own_storage);
+        let (txn, queries) = (&mut txn.kv, engine.queries());
+        let mut dml = Dml::new(txn, queries, catalog, eval, params, lock_timeout_ms, cancel, deferral, own_storage);
         dml.before.clone_from(frozen);
         dml
     }

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use dml::{BATCH_ROWS, InsertPlan, JoinedTarget, LockRequest, MergeChecks, MergePlan, MergeRow, Written};
+use dml::{InsertPlan, JoinedTarget, MergeChecks, MergePlan, MergeRow, RowRequest, Unfinished, Written};
 use executable::Plan;
 use functions::EvalContext;
 use plan::{Merge, MergeAction};
-use proto::kv::LockMode;
 use sql_error::{SqlError, SqlResult};
+use triggers::At;
 use types::Datum;
 
 use crate::session::{
     Session,
-    execute::recheck::{Locker, Reading, key_in},
+    execute::target_rows::{LockedRow, Options, TargetRows},
 };
 
 impl Session {
@@ -32,37 +32,22 @@ impl Session {
         let inserts = merge.actions.iter().map(insert).collect::<SqlResult<_>>()?;
         let policies = MergeChecks::new(&merge.policies);
         let merging = MergePlan { target: &target, merge, inserts, policies };
-        let rows = self.locked_merge_rows(merge, params).await?;
-        self.dml(plan, eval, params).merge(&merging, rows).await
-    }
-
-    /// The rows that something is done for, with those that matched locked. One whose match has changed meanwhile gets its action
-    /// anew, which is one of NOT MATCHED if the match is gone.
-    pub(crate) async fn locked_merge_rows(&mut self, merge: &Merge, params: &[Datum]) -> SqlResult<Vec<MergeRow>> {
-        let deletes = merge.actions.iter().any(|action| matches!(action, MergeAction::Delete));
-        let mode = if deletes { LockMode::Update } else { LockMode::NoKeyUpdate };
-        let lock = (vec![merge.target.reference], LockRequest::waiting(mode));
-        let mut running =
-            self.start_locking((&merge.rows, Reading::All(None)), (Locker::Merge, vec![lock]), params).await?;
-        let mut rows = Vec::new();
-        while let Some(found) = self.next_found(&mut running, BATCH_ROWS).await? {
-            for row in self.lock_found(&mut running, found).await?.into_iter().flatten() {
-                rows.push(merge_row(merge, row)?);
-            }
+        let (at, mut so_far) = (At { snapshot: &plan.snapshot, eval, params }, Unfinished::default());
+        let mut found = TargetRows::begin(self, RowRequest::of_merge(merge), Options::default(), at).await?;
+        while let Some(rows) = found.next(self).await? {
+            self.dml(plan, eval, params).merge(&merging, merge_rows(merge, rows)?, &mut so_far).await?;
         }
-        // Another part of the statement's WITH.
-        if let Some(frozen) = self.frozen.clone()
-            && rows.iter().flat_map(|row| &row.key).any(|key| frozen.is_changed(&self.state.transaction().kv, key))
-        {
-            return Err(dml::merged_twice());
-        }
-        Ok(rows)
+        so_far.finish(&mut self.dml(plan, eval, params)).await
     }
 }
 
-/// A row of the query taken apart.
-fn merge_row(merge: &Merge, mut row: Vec<Datum>) -> SqlResult<MergeRow> {
-    let key = row.pop().as_ref().and_then(key_in);
+/// Rows of the query taken apart. One whose match has changed before it was locked has got its action anew, which is one of
+/// NOT MATCHED if the match is gone.
+pub(super) fn merge_rows(merge: &Merge, rows: Vec<LockedRow>) -> SqlResult<Vec<MergeRow>> {
+    rows.into_iter().map(|row| merge_row(merge, row)).collect()
+}
+
+fn merge_row(merge: &Merge, LockedRow { key, values: mut row, is_repeated, .. }: LockedRow) -> SqlResult<MergeRow> {
     let found = if merge.returning.is_some() { row.clone() } else { Vec::new() };
     let mut rest = row.split_off(merge.target.table.columns.len());
     let Some(Datum::Int4(number)) = rest.first() else { return Err(SqlError::internal("a row without its action")) };
@@ -70,5 +55,5 @@ fn merge_row(merge: &Merge, mut row: Vec<Datum>) -> SqlResult<MergeRow> {
     let first = 1 + merge.actions[..action].iter().map(MergeAction::width).sum::<usize>();
     let values = rest.drain(first..first + merge.actions[action].width()).collect();
     let key = key.filter(|_| !matches!(merge.actions[action], MergeAction::Insert(_)));
-    Ok(MergeRow { key, old: row, action, values, found })
+    Ok(MergeRow { is_repeated: is_repeated && key.is_some(), key, old: row, action, values, found })
 }

@@ -25,5 +25,6 @@ pub(super) mod rewritten;
 pub(super) mod staged_copy;
 pub(super) mod statement_retry;
 pub(super) mod statements;
+mod target_rows;
 pub(super) mod trigger_host;
 pub(super) mod writable_cte;

@@ -21,7 +21,7 @@ use kv::Prefetch;
 use optimizer::recheck::{Recheck, StaleRow, Versions};
 use plan::{Query, TableScan};
 use proto::kv::WaitPolicy;
-use query::interpreter::RowPlan;
+use query::{SpillQueue, interpreter::RowPlan};
 use results::Served;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
@@ -53,15 +53,30 @@ pub(crate) struct LockingQuery<'q> {
     locker: Locker,
     /// Its rows are changed next, so a prefetch takes the lock for that.
     pub(crate) is_for_change: bool,
-    served: Served,
+    /// `None` once the query has run to its end.
+    served: Option<Served>,
+    pub(crate) calls_routines: bool,
+    /// The rows behind those of `found`, if the query was materialized.
+    spilled: SpillQueue<Vec<Datum>>,
     /// Of the rows as they are found: the query's columns, row marks, keys.
     types: Vec<Oid>,
     found: std::vec::IntoIter<Vec<Datum>>,
 }
 
 impl LockingQuery<'_> {
-    pub(crate) fn calls_routines(&self) -> bool {
-        self.served.calls_routines
+    /// Whether a recheck may read tables, and so see what the statement has changed.
+    pub(crate) fn rechecks_by_reading(&self) -> bool {
+        self.recheck.as_ref().is_some_and(Recheck::may_read_tables)
+    }
+
+    /// Runs the query to its end, and keeps its rows unlocked.
+    pub(crate) async fn materialize(&mut self, session: &mut Session) -> SqlResult<()> {
+        let Some(mut served) = self.served.take() else { return Ok(()) };
+        while let Some(batch) = session.next_served(&mut served).await? {
+            yield_point().await?;
+            self.spilled.extend(fragment::batch_rows(&self.types, &batch)?, session.state.engine.queries())?;
+        }
+        Ok(())
     }
 }
 
@@ -173,7 +188,9 @@ impl Session {
             references,
             locker,
             is_for_change: false,
-            served,
+            calls_routines: served.calls_routines,
+            served: Some(served),
+            spilled: SpillQueue::default(),
             types,
             found,
         })
@@ -187,8 +204,15 @@ impl Session {
     ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
         yield_point().await?;
         while running.found.as_slice().is_empty() {
-            let Some(batch) = self.next_served(&mut running.served).await? else { return Ok(None) };
-            running.found = fragment::batch_rows(&running.types, &batch)?.into_iter();
+            let rows = match &mut running.served {
+                Some(served) => {
+                    let batch = self.next_served(served).await?;
+                    batch.map(|batch| fragment::batch_rows(&running.types, &batch)).transpose()?
+                }
+                None => running.spilled.pop_batch()?,
+            };
+            let Some(rows) = rows else { return Ok(None) };
+            running.found = rows.into_iter();
         }
         if let ([(_, LockRequest { mode, wait: WaitPolicy::Skip })], [_]) =
             (&running.locks[..], &running.references[..])
@@ -350,7 +374,7 @@ impl SessionState {
 }
 
 /// The columns of the table that holds a row of a scan.
-fn columns_at(scan: &TableScan, key: &[u8]) -> SqlResult<Vec<ColumnId>> {
+pub(super) fn columns_at(scan: &TableScan, key: &[u8]) -> SqlResult<Vec<ColumnId>> {
     let table = match &scan.members {
         None => &scan.table,
         Some(all) => &all.tables[partitions::owner(all, key)?].table,
@@ -359,7 +383,7 @@ fn columns_at(scan: &TableScan, key: &[u8]) -> SqlResult<Vec<ColumnId>> {
 }
 
 /// A stored row as a scan shows it.
-fn scanned(scan: &TableScan, key: &[u8], value: &[u8]) -> SqlResult<Vec<Datum>> {
+pub(super) fn scanned(scan: &TableScan, key: &[u8], value: &[u8]) -> SqlResult<Vec<Datum>> {
     let (table, mut row) = match &scan.members {
         None => (scan.table.oid, decode_row(&scan.table, value)?),
         Some(all) => {

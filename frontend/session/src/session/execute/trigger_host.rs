@@ -6,19 +6,26 @@ use access::{eval::Over, stack::Deep};
 use arrow::record_batch::RecordBatch;
 use catalog::Catalog;
 use catalog_store::Snapshot;
-use datafusion::execution::memory_pool::MemoryReservation;
-use dml::{Deferral, Dml, JoinedRow, MergeRow};
+use dml::{Deferral, Dml, JoinedRow, MergeRow, RowRequest};
 use functions::{InTrigger, Restriction, RunAs, host::Routines};
 use futures::future::BoxFuture;
 use plan::{Cte, Expr, Merge, Query};
-use proto::kv::LockMode;
+use query::QueryEngine;
 use results::Served;
 use settings::RoleSwitch;
 use sql_error::SqlResult;
-use triggers::{At, CursorChange, Firing, Host, Roles, RowSources, TriggerState, WaitingTriggers};
+use triggers::{At, CursorChange, Firing, Host, Roles, RowConsumer, RowSources, TriggerState, WaitingTriggers};
 use types::{Datum, Oid};
 
-use crate::session::{DeferredInserts, Session};
+use crate::session::{
+    DeferredInserts, Session,
+    execute::{
+        merge::merge_rows,
+        target_rows::{Options, TargetRows},
+    },
+};
+
+const WITH_TRIGGERS: Options<'static> = Options { kept: None, omitted: None, has_triggers: true };
 
 impl Host for Session {
     fn trigger_state(&mut self) -> &mut TriggerState {
@@ -38,8 +45,8 @@ impl Host for Session {
         self.dml_over(&at.snapshot.catalog, at.eval, at.params)
     }
 
-    fn reservation(&self, name: &str) -> MemoryReservation {
-        self.state.engine.queries().reservation(name)
+    fn queries(&self) -> &Arc<QueryEngine> {
+        self.state.engine.queries()
     }
 
     fn check_cancelled(&self) -> SqlResult<()> {
@@ -88,19 +95,32 @@ impl RowSources for Session {
 
     fn lock_rows<'s>(
         &'s mut self,
-        query: (&'s Query, usize),
-        mode: LockMode,
-        params: &'s [Datum],
-    ) -> BoxFuture<'s, SqlResult<Vec<JoinedRow>>> {
-        Box::pin(self.locked_rows(query, mode, params))
+        request: RowRequest<'s>,
+        at: At<'s>,
+        consumer: &'s mut dyn RowConsumer<JoinedRow>,
+    ) -> BoxFuture<'s, SqlResult<()>> {
+        Box::pin(async move {
+            let mut found = TargetRows::begin(self, request, WITH_TRIGGERS, at).await?;
+            while let Some(rows) = found.next_joined(self).await? {
+                consumer.take(self, rows).await?;
+            }
+            Ok(())
+        })
     }
 
     fn lock_merge_rows<'s>(
         &'s mut self,
         merge: &'s Merge,
-        params: &'s [Datum],
-    ) -> BoxFuture<'s, SqlResult<Vec<MergeRow>>> {
-        Box::pin(self.locked_merge_rows(merge, params))
+        at: At<'s>,
+        consumer: &'s mut dyn RowConsumer<MergeRow>,
+    ) -> BoxFuture<'s, SqlResult<()>> {
+        Box::pin(async move {
+            let mut found = TargetRows::begin(self, RowRequest::of_merge(merge), WITH_TRIGGERS, at).await?;
+            while let Some(rows) = found.next(self).await? {
+                consumer.take(self, merge_rows(merge, rows)?).await?;
+            }
+            Ok(())
+        })
     }
 
     fn open<'s>(&'s mut self, query: &'s Query, params: &'s [Datum]) -> BoxFuture<'s, SqlResult<Served>> {

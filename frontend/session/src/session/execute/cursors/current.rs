@@ -27,7 +27,9 @@ impl Session {
         let which = (&update.target, update.condition.as_ref(), update.assignments.as_slice());
         let rows = self.row_at_cursor(cursor, which, at).await?;
         let target = JoinedTarget::new(&update.target, &update.view_checks, &plan.snapshot.catalog, eval)?;
-        self.dml(plan, eval, params).change_joined(&target, rows, &update_change(update), Written::default()).await
+        let (mut dml, mut so_far) = (self.dml(plan, eval, params), dml::Unfinished::default());
+        dml.change_joined(&target, rows, &update_change(update), &mut so_far).await?;
+        so_far.finish(&mut dml).await
     }
 
     pub(crate) async fn delete_at_cursor(
@@ -45,7 +47,9 @@ impl Session {
         let rows = self.row_at_cursor(cursor, (&delete.target, delete.condition.as_ref(), &[]), at).await?;
         let target = JoinedTarget::new(&delete.target, &[], &plan.snapshot.catalog, eval)?;
         let change = JoinedChange::Delete { returning: delete.returning.as_ref() };
-        self.dml(plan, eval, params).change_joined(&target, rows, &change, Written::default()).await
+        let (mut dml, mut so_far) = (self.dml(plan, eval, params), dml::Unfinished::default());
+        dml.change_joined(&target, rows, &change, &mut so_far).await?;
+        so_far.finish(&mut dml).await
     }
 
     /// The row that a cursor stands on, locked, as a query would answer it; none if it is gone.
