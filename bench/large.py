@@ -1,6 +1,7 @@
 """Measures work on more data than the caches hold. The parts are:
 
 statements  large writes, builds and the reads after them, on one node with a cache of 64 MB and delayed reads
+writes      COPY, MERGE, triggers, a cascade and a selective UPDATE on one node, with the memory that each takes
 reads       pgbench with 32 clients on three nodes, with ten times the cache in data and 1 ms added to each read
 beside      TPC-B alone, beside backups and beside index builds
 spread      each of three nodes' share of the processor time of a backup, a restore and an index build
@@ -41,6 +42,19 @@ STEPS = {
     "DELETE of half": "DELETE FROM t WHERE id <= {rows} / 2",
     "min(id)": "SELECT min(id) FROM t",
     "VACUUM": "VACUUM t",
+}
+WRITES = {
+    "COPY": """CREATE TABLE t (id int PRIMARY KEY, parent int, n numeric, at timestamptz, note text);
+        COPY t FROM '{file}'""",
+    "UPDATE of 1 in 1,000": "UPDATE t SET n = 0 WHERE id % 1000 = 0",
+    "MERGE": """MERGE INTO t USING (SELECT g * (g % 2 * 2 - 1) g FROM generate_series(1, {rows}) g) s ON id = g
+        WHEN MATCHED THEN UPDATE SET n = g WHEN NOT MATCHED THEN INSERT VALUES (g)""",
+    "UPDATE with triggers": """CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.at = now(); RETURN NEW; END $$;
+        CREATE TRIGGER early BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION stamp();
+        CREATE TRIGGER late AFTER UPDATE ON t FOR EACH ROW EXECUTE FUNCTION stamp(); COMMIT;
+        UPDATE t SET n = n + 1 WHERE id > 0""",
+    "Cascade": """CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1);
+        ALTER TABLE t ADD FOREIGN KEY (parent) REFERENCES p ON DELETE CASCADE NOT VALID; COMMIT; DELETE FROM p""",
 }
 # A version is garbage only once the safe point has passed it.
 SAFE_POINT_LAG_SECONDS = 30
@@ -85,6 +99,32 @@ def statements(options: argparse.Namespace) -> None:
         for name, (their, _), (our, _) in zip(STEPS, theirs, ours, strict=False):
             show(f"{name:18} {their:10.2f} {our:10.2f} {our / their:6.2f}")
         show(f"ShardDB's peak memory: {peak >> 20} MB")
+
+
+def writes(options: argparse.Namespace) -> None:
+    def run(server: Server, text: str) -> tuple[float, object]:
+        began = time.monotonic()
+        server.sql(text)
+        return time.monotonic() - began, server.sql("SELECT count(*), sum(n) FROM t")
+
+    for rows in options.rows:
+        with (
+            postgresql(SMALL_CACHE + " -c wal_level=replica") as server,
+            cluster(1) as (node,),
+            tempfile.NamedTemporaryFile("w") as file,
+        ):
+            file.writelines(f"{row}\t1\t{row}.5\t2026-01-02 03:04:05+00\t{row:0100}\n" for row in range(1, rows + 1))
+            file.flush()
+            os.chmod(file.name, 0o644)
+            show(f"{f'{rows} rows':20} PostgreSQL    ShardDB  ratio  peak so far")
+            for name, text in WRITES.items():
+                await_rest([node])
+                (their, expected), (our, answer) = (
+                    run(side, text.format(rows=rows, file=file.name)) for side in (server, node)
+                )
+                if answer != expected:
+                    sys.exit("the answers differ")
+                show(f"{name:20} {their:10.2f} {our:10.2f} {our / their:6.2f} {node.memory('VmHWM') >> 20:9} MB")
 
 
 def rate(servers: Sequence[Server], workload: str, clients: int, seconds: int) -> float:
@@ -241,10 +281,12 @@ def cgroup(options: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in [statements, reads, beside, spread, columns, cgroup]}
+    parts = {part.__name__: part for part in [statements, writes, reads, beside, spread, columns, cgroup]}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="+", choices=parts)
-    parser.add_argument("--rows", type=int, nargs="+", default=[500_000, 5_000_000], help="in the part statements")
+    parser.add_argument(
+        "--rows", type=int, nargs="+", default=[500_000, 5_000_000], help="in the parts statements and writes"
+    )
     parser.add_argument("--delay", type=int, default=50, help="microseconds for each read in the part statements")
     parser.add_argument("--nodes", type=int, default=3, help="in the part beside")
     parser.add_argument("--shards", type=int, default=12, help="of the table in the part spread")
