@@ -16,6 +16,8 @@ const RUN_BYTES: usize = 4 << 20;
 const SORTED_BYTES_MAX: usize = 192 << 20;
 /// Spilled runs that are merged at once. Beyond that, the storage engine has to merge.
 const FILES_MAX: usize = 64;
+/// A merge holds an entry of each file in memory, so spilling ends with a larger value.
+const SPILLED_VALUE_BYTES_MAX: usize = 256 << 10;
 /// Bytes of the loads that are under way while the next are merged.
 const LOADED_BYTES: usize = 24 << 20;
 /// Entries that are written together where they cannot be loaded.
@@ -80,6 +82,7 @@ impl<'a> Filling<'a> {
 
     /// Takes an entry.
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
+        self.spill_directory.take_if(|_| value.len() > SPILLED_VALUE_BYTES_MAX);
         self.gathered.push(proto::NewEntry { key, value, alone: false });
     }
 
