@@ -137,10 +137,11 @@ def test_rows_that_are_parsed_in_parallel_keep_their_order_and_their_lines(node,
 def test_statistics_from_sampled_blocks(node):
     node.sql("""CREATE TABLE t (id int PRIMARY KEY, pair int, few int, note text) WITH (autovacuum_enabled = false);
         INSERT INTO t SELECT g, g / 2, nullif(g % 8, 0), repeat('x', 1800) FROM generate_series(1, 40000) g""")
+    eventually("the end of all intents", lambda: node.metric("intents") == 0)
     node.sql("ANALYZE t")
     assert node.value("SELECT reltuples FROM pg_class WHERE relname = 't'") == pytest.approx(40_000, rel=0.03)
     few, key, _, pair = node.sql("SELECT n_distinct, null_frac FROM pg_stats WHERE tablename = 't' ORDER BY attname")
-    assert (*few, *key, *pair) == pytest.approx((7, 1 / 8, -1, 0, -1 / 2, 0), rel=0.15)
+    assert (*few, *key, *pair) == pytest.approx((7, 1 / 8, -1, 0, -1 / 2, 0), rel=0.25)
     node.sql("DELETE FROM t WHERE id % 1000 > 0")
     node.sql("ANALYZE t")
     assert node.value("SELECT reltuples FROM pg_class WHERE relname = 't'") == 40

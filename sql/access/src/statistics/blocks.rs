@@ -1,10 +1,11 @@
 //! Block sampling: which parts of a large table ANALYZE reads.
 //!
-//! A replica's histogram divides its keys into blocks. Every `stride`-th one is read (systematic sampling), and stands for the others
+//! A replica's histogram divides its keys into blocks. Of every `stride` blocks one is read (stratified sampling), and stands for the others
 //! by its bytes. Where the histogram is coarse or missing, and at the ends of each span, all rows are read and counted.
 
 use proto::kv::Span;
 
+use super::distinct::hasher;
 use crate::rows::{Histograms, blocks_of};
 
 /// The usual size of a block.
@@ -56,9 +57,11 @@ fn choose(parts: Vec<(Span, Option<u64>)>, stride: usize) -> Vec<Section> {
     if sizes().count() < stride {
         return parts.into_iter().map(|(span, _)| Section { span, weight: None }).collect();
     }
-    let weight = sizes().sum::<u64>() as f64 / sizes().skip(stride / 2).step_by(stride).sum::<u64>() as f64;
-    let mut turns = (0..stride).cycle();
-    let read = parts.into_iter().filter(|(_, size)| size.is_none() || turns.next() == Some(stride / 2));
+    // At even distances, the blocks of a column whose values come in cycles could all hold the same part of the cycle.
+    let turns = || (0..).map(|at: usize| at % stride == hasher().hash_one(at / stride) as usize % stride);
+    let sampled: u64 = sizes().zip(turns()).filter_map(|(size, is_read)| is_read.then_some(size)).sum();
+    let (weight, mut turns) = (sizes().sum::<u64>() as f64 / sampled as f64, turns());
+    let read = parts.into_iter().filter(|(_, size)| size.is_none() || turns.next() == Some(true));
     read.map(|(span, size)| Section { span, weight: size.map(|_| weight) }).collect()
 }
 
@@ -74,8 +77,12 @@ mod tests {
 
     #[test]
     fn sampled_blocks_stand_for_the_bytes_of_all() {
-        let expected = [(0, None), (2, Some(4.0)), (3, None), (6, Some(4.0)), (8, None)];
-        assert_eq!(chosen(&[0, 30, 10, 0, 10, 10, 10, 10, 0], 3), expected);
+        let sizes: Vec<u64> = (1..=200).chain([0]).collect();
+        let found = chosen(&sizes, 4);
+        assert!(found.iter().map(|(at, _)| at / 4).eq(0..=50) && found[50] == (200, None));
+        assert!((0..4).all(|phase| found.iter().any(|(at, _)| at % 4 == phase)));
+        let bytes: f64 = found.iter().map(|(at, weight)| sizes[usize::from(*at)] as f64 * weight.unwrap_or(1.0)).sum();
+        assert_eq!(bytes.round() as u64, sizes.iter().sum::<u64>());
         assert_eq!(chosen(&[0, 10, 10], 3), [(0, None), (1, None), (2, None)]);
         assert_eq!([0, 63 << 20, 64 << 20, 1 << 30].map(stride_for), [1, 1, 4, 16]);
     }
