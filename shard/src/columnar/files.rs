@@ -160,7 +160,7 @@ impl ColumnarDisk {
     }
 
     fn remove(&self, number: u64) {
-        if let Err(error) = fs::remove_file(self.path(number))
+        if let Err(error) = storage::blocking(|| fs::remove_file(self.path(number)))
             && error.kind() != io::ErrorKind::NotFound
         {
             tracing::warn!(%error, number, "could not remove a file of the columnar cache");

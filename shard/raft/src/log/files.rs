@@ -5,7 +5,12 @@ use std::{
     io,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
+    sync::mpsc::{SyncSender, sync_channel},
+    thread,
 };
+
+/// Removed files that wait to be closed. Past that, whoever removes one closes it.
+const CLOSING_MAX: usize = 16;
 
 /// A directory of segment files.
 pub trait Files: Send + Sync + 'static {
@@ -39,13 +44,17 @@ pub trait Medium: Send + Sync {
 #[derive(Debug)]
 pub struct RealFiles {
     directory: PathBuf,
+    /// The last close of a removed file frees its blocks, which can take half a second. Commits must not wait for that.
+    closer: SyncSender<File>,
 }
 
 impl RealFiles {
     /// Makes the directory if there is none.
     pub fn open(directory: &Path) -> io::Result<Self> {
         fs::create_dir_all(directory)?;
-        Ok(Self { directory: directory.to_owned() })
+        let (closer, removed) = sync_channel::<File>(CLOSING_MAX);
+        thread::Builder::new().name("log-closer".to_owned()).spawn(move || removed.into_iter().for_each(drop))?;
+        Ok(Self { directory: directory.to_owned(), closer })
     }
 }
 
@@ -61,7 +70,13 @@ impl Files for RealFiles {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.directory.join(name))
+        let path = self.path(name);
+        let held = File::open(&path);
+        fs::remove_file(path)?;
+        if let Ok(file) = held {
+            drop(self.closer.try_send(file));
+        }
+        Ok(())
     }
 
     fn sync_directory(&self) -> io::Result<()> {

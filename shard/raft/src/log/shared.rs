@@ -100,7 +100,7 @@ pub struct SharedLog {
     length_at_start: u64,
 }
 
-pub(super) fn extent_of(segments: &BTreeMap<u64, Segment>, length: u64) -> Extent {
+fn extent_of(segments: &BTreeMap<u64, Segment>, length: u64) -> Extent {
     let number = |segment: Option<&u64>| segment.copied().unwrap_or(0);
     Extent { first_segment: number(segments.keys().next()), last_segment: number(segments.keys().next_back()), length }
 }
@@ -315,9 +315,7 @@ impl SharedLog {
         let read = found.into_iter().map(|(index, place)| {
             let stored = match place {
                 Place::Cached(payload) => payload,
-                Place::Stored(segment, position) => {
-                    storage::blocking_if_large(position.length as usize, || read_entry(&segment, position))?
-                }
+                Place::Stored(segment, position) => storage::blocking(move || read_entry(&segment, position))?,
             };
             let reason = "has an entry in its Raft log that cannot be decrypted";
             let payload = self.ciphering(stored, Encryption::unseal);

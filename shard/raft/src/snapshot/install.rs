@@ -56,7 +56,7 @@ impl Installation {
         // Without its mark the directory is worth nothing, so that no crash in between leaves an older state to install.
         fs::remove_file(self.directory.join(MARK))?;
         File::open(&self.directory)?.sync_all()?;
-        fs::remove_dir_all(&self.directory)
+        storage::blocking(|| fs::remove_dir_all(&self.directory))
     }
 }
 

@@ -146,7 +146,7 @@ async fn receive(
         for file in &offer.files {
             fetch.file(&directory.path, file).await?;
         }
-        File::open(&directory.path)?.sync_all()?;
+        storage::blocking(|| File::open(&directory.path)?.sync_all())?;
         replica.machine.check_snapshot(&directory.path)?;
     }
     // From here on the directory belongs to the installation.
@@ -190,7 +190,7 @@ impl Drop for Fetched {
     fn drop(&mut self) {
         if !self.keep && self.path.exists() {
             // Whatever stays is removed when the host starts.
-            let _failed = std::fs::remove_dir_all(&self.path);
+            let _failed = storage::blocking(|| std::fs::remove_dir_all(&self.path));
         }
     }
 }

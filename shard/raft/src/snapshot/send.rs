@@ -106,7 +106,7 @@ struct Standing {
 impl Drop for Standing {
     fn drop(&mut self) {
         self.host.offers.offered.lock().remove(&self.snapshot);
-        if let Err(error) = std::fs::remove_dir_all(&self.directory)
+        if let Err(error) = storage::blocking(|| std::fs::remove_dir_all(&self.directory))
             && error.kind() != io::ErrorKind::NotFound
         {
             tracing::warn!(%error, "could not remove a snapshot that was sent");

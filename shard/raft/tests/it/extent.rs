@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    sync::{Arc, Mutex},
+    sync::{Arc, Barrier, Mutex},
 };
 
 use bytes::Bytes;
@@ -89,4 +89,44 @@ fn a_log_that_is_cut_short_does_not_open() {
     let last = disk.names().into_iter().max().expect("a segment");
     disk.damage(&last, |bytes| bytes.truncate(40));
     assert!(matches!(open(&disk, &store), Err(LogError::Lost(_))));
+}
+
+/// Stops the writer between two waits at the barrier, while it records that the first segment is gone.
+struct SlowStore(Store, Barrier);
+
+impl ExtentStore for SlowStore {
+    fn extent(&self) -> Extent {
+        self.0.extent()
+    }
+
+    fn record(&self, extent: Extent, sync: bool) -> io::Result<()> {
+        if (self.extent().first_segment, extent.first_segment) == (1, 2) {
+            self.1.wait();
+            self.1.wait();
+        }
+        self.0.record(extent, sync)
+    }
+
+    fn outdate(&self) -> io::Result<()> {
+        self.0.outdate()
+    }
+}
+
+#[test]
+fn entries_are_read_while_a_segment_is_being_deleted() {
+    let (disk, store) = (Disk::default(), Arc::new(SlowStore(Store::default(), Barrier::new(2))));
+    let options = LogOptions { segment_bytes: 400, segments_max: 100 };
+    let log = SharedLog::open_recorded(disk.files(), options, Execution::Thread, Arc::clone(&store) as _);
+    let log = log.expect("a new log");
+    for index in 1..=40 {
+        append(&log, GROUP, index, "entry").expect("appended");
+    }
+    let read = std::thread::scope(|scope| {
+        scope.spawn(|| wait(|done| log.purge(GROUP, 38, Bytes::from_static(b"id"), done)));
+        store.1.wait();
+        let read = log.read(GROUP, 39, 41);
+        store.1.wait();
+        read
+    });
+    assert_eq!(read.expect("they are there").len(), 2);
 }

@@ -11,7 +11,7 @@ use super::{
         files::Files,
         record::{GroupId, Record, SEGMENT_HEADER},
         segment::{self, Position, Segment},
-        shared::{Counters, LogOptions, State, extent_of, read_entry},
+        shared::{Counters, LogOptions, State, read_entry},
     },
     Round, Tail,
 };
@@ -282,10 +282,11 @@ impl Worker {
         let doomed: Vec<u64> = self.state.segments.lock().range(..needed).map(|(number, _)| *number).collect();
         let is_needless = |number: &u64| self.state.index.lock().entries_in(*number).is_empty();
         debug_assert!(doomed.iter().all(is_needless), "a segment is deleted only once no entry is left in it");
-        let mut segments = self.state.segments.lock();
         for number in &doomed {
-            segments.remove(number);
-            self.record_extent(extent_of(&segments, self.tail.next_sequence))?;
+            // Readers take this lock on the threads that serve Raft, so it is never held during I/O.
+            let segment = self.state.segments.lock().remove(number);
+            drop(segment);
+            self.record_extent(self.state.extent())?;
             let removed = self.files.remove(&segment::name(*number));
             removed.map_err(|source| LogError::io("remove a log segment", source))?;
         }

@@ -39,6 +39,8 @@ pub(super) fn database_options(options: &EngineOptions, env: &FileEnv) -> Option
     // Checkpoints and the promotion of a standby copy it.
     database.set_max_manifest_file_size(4 << 20);
     database.set_paranoid_checks(true);
+    // Otherwise the last cursor on a compacted table deletes its file, on a thread that serves sockets.
+    database.set_avoid_unnecessary_blocking_io(true);
     if options.encryption.keyring().is_some() {
         // RocksDB's own log bypasses the encryption, and quotes keys.
         database.set_log_level(LogLevel::Header);
