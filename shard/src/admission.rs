@@ -3,6 +3,7 @@
 //! Most of what a backup or an index build costs is spent by the coordinator or task that reads the shard. So a node does not queue
 //! such work for its processors; it tells in its answers how long to pause, which grows with its rate of short requests.
 //! Bulk writes also wait here while the engine or a follower is behind. Without short requests nothing pauses or waits.
+//! Garbage collection, which nobody waits for, yields to both.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},
@@ -33,11 +34,14 @@ const PERIOD: Duration = Duration::from_millis(250);
 /// A bulk write is admitted after this time at the latest, well within the expiry of its transaction's record.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 const RECHECK: Duration = Duration::from_millis(10);
+/// Bulk work counts as under way for so long after a request, since it also sorts and computes between them.
+const BULK_LINGER: Duration = Duration::from_secs(3);
 
 pub(crate) struct Admission {
     load: telemetry::Counter,
     processors: AtomicU64,
     last: Mutex<Sample>,
+    last_bulk: Mutex<Option<Instant>>,
 }
 
 struct Sample {
@@ -49,7 +53,7 @@ struct Sample {
 impl Default for Admission {
     fn default() -> Self {
         let last = Mutex::new(Sample { at: Instant::now(), total: 0, rate: 0 });
-        Self { load: Default::default(), processors: AtomicU64::new(2), last }
+        Self { load: Default::default(), processors: AtomicU64::new(2), last, last_bulk: Mutex::new(None) }
     }
 }
 
@@ -88,8 +92,22 @@ impl Admission {
         pause_percent(self.rate(), self.processors.load(Relaxed))
     }
 
+    /// Notes a bulk request, and answers its sender's pause.
+    pub(crate) fn note_bulk(&self) -> u32 {
+        *self.last_bulk.lock() = Some(Instant::now());
+        self.pause_percent()
+    }
+
+    /// How long work that nobody waits for is to pause, in the same unit.
+    pub(crate) fn background_pause_percent(&self) -> u32 {
+        let processors = self.processors.load(Relaxed);
+        let is_beside_bulk = self.last_bulk.lock().is_some_and(|at| at.elapsed() < BULK_LINGER);
+        if is_beside_bulk { longest_pause_percent(processors) as u32 } else { self.pause_percent() }
+    }
+
     /// Waits before a bulk write until the engine has no backlog, and every live voter has what is committed by now.
     pub(crate) async fn admit_bulk_write(&self, engine: &dyn Engine, group: &Group) {
+        *self.last_bulk.lock() = Some(Instant::now());
         let (committed, deadline) = (group.committed(), Instant::now() + WAIT_MAX);
         let is_behind = || engine.has_backlog() || group.slowest_voter().is_some_and(|matched| matched < committed);
         while self.rate() >= IDLE_LOAD && is_behind() && Instant::now() < deadline {
@@ -107,14 +125,27 @@ pub(crate) fn is_bulk_read(answer: &response::Body) -> bool {
     }
 }
 
+fn longest_pause_percent(processors: u64) -> u64 {
+    (100 * AMPLE_PROCESSORS / processors.max(2)).saturating_sub(100)
+}
+
 fn pause_percent(rate: u64, processors: u64) -> u32 {
-    let longest = (100 * AMPLE_PROCESSORS / processors.max(2)).saturating_sub(100);
+    let longest = longest_pause_percent(processors);
     if rate < IDLE_LOAD { 0 } else { (100 * rate / (EVEN_LOAD * processors)).min(longest) as u32 }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn background_work_yields_while_bulk_work_is_under_way() {
+        let admission = Admission::default();
+        assert_eq!((admission.background_pause_percent(), admission.note_bulk()), (0, 0));
+        assert_eq!(admission.background_pause_percent(), 500);
+        sleep(BULK_LINGER).await;
+        assert_eq!(admission.background_pause_percent(), 0);
+    }
 
     #[test]
     fn the_pause_grows_with_the_load_and_leaves_a_sixth_of_the_processors() {

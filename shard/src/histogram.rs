@@ -37,6 +37,9 @@ const PAUSE_BYTES: u64 = 32 << 20;
 /// Samples from which a bucket is divided by them, without a scan.
 const SAMPLES_MIN: usize = 512;
 
+/// Samples from which garbage collection divides a bucket by them, in order to read it in steps or on several threads.
+const DIVIDING_SAMPLES_MIN: usize = 16;
+
 /// Periodic garbage collection reads a bucket once one in so many of its versions may be dead. Otherwise a few scattered writes
 /// would have it read a whole table in each round.
 const DEAD_SHARE: u64 = 16;
@@ -100,9 +103,25 @@ impl Bucket {
 
     /// Whether many samples stand for nearly all of its bytes.
     fn is_well_sampled(&self) -> bool {
-        !self.is_guess
-            && self.samples.len() >= SAMPLES_MIN
-            && self.samples.len() as u64 * BUCKET_BYTES >= self.bytes / 8 * 7
+        self.samples.len() >= SAMPLES_MIN && self.is_covered_by_samples()
+    }
+
+    fn is_covered_by_samples(&self) -> bool {
+        !self.is_guess && self.samples.len() as u64 * BUCKET_BYTES >= self.bytes / 8 * 7
+    }
+
+    /// Equal parts that start at its samples.
+    fn divided(mut self) -> impl Iterator<Item = Self> {
+        let mut starts = std::mem::take(&mut self.samples);
+        starts.retain(|start| *start > self.start);
+        starts.push(self.start.clone());
+        starts.sort();
+        starts.dedup();
+        let parts = starts.len() as u64;
+        for count in [&mut self.bytes, &mut self.rows, &mut self.uncounted, &mut self.versions, &mut self.dead] {
+            *count = count.div_ceil(parts);
+        }
+        starts.into_iter().map(move |start| Self { start, ..self.clone() })
     }
 
     /// The share of it that some of its samples stand for.
@@ -149,6 +168,23 @@ pub(crate) enum Purpose {
 pub(crate) struct Scan {
     generation: u64,
     pub(crate) runs: Vec<Run>,
+}
+
+impl Scan {
+    /// Its spans, in groups that end once they have so many bytes.
+    pub(crate) fn steps(self, step_bytes: u64) -> Vec<Vec<Span>> {
+        let (mut steps, mut step, mut bytes) = (Vec::new(), Vec::new(), 0);
+        for run in self.runs {
+            if bytes >= step_bytes {
+                steps.push(std::mem::take(&mut step));
+                bytes = 0;
+            }
+            bytes += run.bytes;
+            step.push(run.span);
+        }
+        steps.push(step);
+        steps
+    }
 }
 
 /// Adjacent buckets of a scan.
@@ -259,6 +295,35 @@ impl Buckets {
         let writing = writing.filter(|(key, ts, _)| *ts > since && span.contains(key)).map(|(key, ..)| key);
         let start = bounds.chain(writing).min()?.max(&span.start[..]);
         (start < &span.end[..]).then(|| Span::new(start, &span.end[..]))
+    }
+
+    fn divide_sampled(&mut self) {
+        for bucket in std::mem::take(&mut self.list) {
+            if bucket.samples.len() >= DIVIDING_SAMPLES_MIN && bucket.is_covered_by_samples() {
+                self.list.extend(bucket.divided());
+            } else {
+                self.list.push(bucket);
+            }
+        }
+        *self = std::mem::take(self).summed();
+    }
+
+    fn scan_of(&self, is_wanted: impl Fn(&(usize, &Bucket)) -> bool) -> Scan {
+        let mut runs: Vec<Run> = Vec::new();
+        for (position, bucket) in self.list.iter().enumerate().filter(is_wanted) {
+            let end = self.end_of(position).to_vec();
+            match runs.last_mut().filter(|run| run.buckets.end == position && run.buckets.len() < RUN_BUCKETS_MAX) {
+                Some(run) => {
+                    (run.span.end, run.buckets.end) = (end, position + 1);
+                    (run.bytes, run.dead) = (run.bytes + bucket.bytes, run.dead + bucket.dead);
+                }
+                None => {
+                    let span = Span::new(bucket.start.to_vec(), end);
+                    runs.push(Run { span, buckets: position..position + 1, bytes: bucket.bytes, dead: bucket.dead });
+                }
+            }
+        }
+        Scan { generation: self.generation, runs }
     }
 
     /// Makes a bucket start at a key inside the span; answers its position.
@@ -418,9 +483,12 @@ impl Histogram {
         parts
     }
 
-    /// Plans a scan.
+    /// Plans a scan, while no other is under way.
     pub(crate) fn plan(&self, purpose: Purpose) -> Scan {
-        let buckets = self.0.lock();
+        let mut buckets = self.0.lock();
+        if matches!(purpose, Purpose::Collect | Purpose::CollectPaced(_)) {
+            buckets.divide_sampled();
+        }
         let due = if matches!(purpose, Purpose::CollectPaced(_)) { buckets.due() } else { BTreeSet::new() };
         let is_wanted = |(position, bucket): &(usize, &Bucket)| match purpose {
             Purpose::Collect => bucket.is_dirty(),
@@ -429,21 +497,15 @@ impl Histogram {
             Purpose::Count => bucket.is_guess || bucket.uncounted > 0,
             Purpose::Refine => bucket.is_guess || (bucket.uncounted > 2 * BUCKET_BYTES && !bucket.is_well_sampled()),
         };
-        let mut runs: Vec<Run> = Vec::new();
-        for (position, bucket) in buckets.list.iter().enumerate().filter(is_wanted) {
-            let end = buckets.end_of(position).to_vec();
-            match runs.last_mut().filter(|run| run.buckets.end == position && run.buckets.len() < RUN_BUCKETS_MAX) {
-                Some(run) => {
-                    (run.span.end, run.buckets.end) = (end, position + 1);
-                    (run.bytes, run.dead) = (run.bytes + bucket.bytes, run.dead + bucket.dead);
-                }
-                None => {
-                    let span = Span::new(bucket.start.to_vec(), end);
-                    runs.push(Run { span, buckets: position..position + 1, bytes: bucket.bytes, dead: bucket.dead });
-                }
-            }
-        }
-        Scan { generation: buckets.generation, runs }
+        buckets.scan_of(is_wanted)
+    }
+
+    /// Plans a scan of the dirty buckets that start in ascending spans.
+    pub(crate) fn plan_step(&self, spans: &[Span]) -> Scan {
+        self.0.lock().scan_of(|(_, bucket)| {
+            let before = &spans[..spans.partition_point(|span| span.start[..] <= bucket.start[..])];
+            bucket.is_dirty() && before.last().is_some_and(|span| span.contains(&bucket.start))
+        })
     }
 
     /// Takes over what a scan has found in each of its runs. Answers whether any bucket is dirty.

@@ -12,23 +12,21 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures::future::join_all;
 use prost::Message;
 use proto::{
     ShardId, Timestamp, TxnId,
     kv::{self, command, response, txn_status},
 };
-use raft::Blocking;
 use storage::Cf;
 use tokio::time::Instant;
 
 use crate::{
-    apply::{Shared, is_swept},
-    histogram::{BUCKET_BYTES, Purpose, Run},
-    local, mvcc,
+    apply::is_swept,
+    bucket_scan::{PacedCollection, scan_buckets},
+    histogram::Purpose,
+    local,
     node::Inner,
     replica::{Failure, Replica, read_failure},
-    uncancellable::Uncancellable,
 };
 
 /// Intents older than this are looked after by the sweep: their coordinator should have resolved them long ago.
@@ -40,10 +38,6 @@ const SWEEP_KEYS_MAX: usize = 1024;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between looks for shards whose size is to be counted.
 const COUNT_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Threads that collect a shard's garbage while a statement waits, each at least so many runs of buckets. Background work takes one.
-const VACUUM_THREADS: usize = 4;
-const THREAD_RUNS_MIN: usize = 8;
 
 /// Records of one kind that one round of garbage collection takes; the next takes the next. A command stays small.
 const RECORDS_MAX: usize = 4096;
@@ -134,7 +128,7 @@ async fn sweep_part(replica: &Replica, span: &kv::Span) -> Result<(bool, Option<
 /// Drops versions and records that nobody needs any more. Costs nothing where none were left and nothing has changed since.
 pub(crate) async fn collect_garbage(
     replica: &Arc<Replica>,
-    purpose: Purpose,
+    paced: Option<&mut PacedCollection>,
     safe: Timestamp,
 ) -> Result<response::Body, Failure> {
     replica.shared.collected.fetch_max(safe.0, Ordering::SeqCst);
@@ -142,7 +136,10 @@ pub(crate) async fn collect_garbage(
     if replica.shared.clean_at.load(Ordering::SeqCst) == changes {
         return Ok(response::Body::Done(kv::Done {}));
     }
-    let is_dirty = scan_buckets(replica, purpose, safe).await?;
+    let is_dirty = match paced {
+        Some(round) => round.collect(replica, safe).await?,
+        None => scan_buckets(replica, Purpose::Collect, safe).await?,
+    };
     if replica.serving_term().is_ok() {
         sweep_records(replica, safe.millis()).await?;
     }
@@ -165,45 +162,6 @@ pub(crate) async fn count(node: Weak<Inner>) {
             }
         }
     }
-}
-
-/// Counts buckets of a replica's histogram anew, and drops their garbage below `safe`. Answers whether any is left for later.
-pub(crate) async fn scan_buckets(replica: &Replica, purpose: Purpose, safe: Timestamp) -> Result<bool, Failure> {
-    let turn = Arc::clone(&replica.scanning).lock_owned().await;
-    let scanning = scan(Arc::clone(&replica.shared), replica.environment.raft.blocking(), purpose, safe);
-    // A request may time out before a large shard is read. The next one must find the result.
-    Uncancellable::new(async move {
-        let _turn = turn;
-        scanning.await
-    })
-    .await
-}
-
-async fn scan(shared: Arc<Shared>, blocking: Blocking, purpose: Purpose, safe: Timestamp) -> Result<bool, Failure> {
-    let planned = Arc::new(shared.histogram.plan(purpose));
-    let runs = planned.runs.len();
-    let threads = if purpose == Purpose::Collect { (runs / THREAD_RUNS_MIN).clamp(1, VACUUM_THREADS) } else { 1 };
-    let scan_part = |part: usize| {
-        let (planned, shared) = (Arc::clone(&planned), Arc::clone(&shared));
-        blocking.run(move || {
-            let tally = |run: &Run| {
-                let gaps = matches!(purpose, Purpose::Collect | Purpose::CollectPaced(_)).then(|| {
-                    mvcc::GapFinder::new(Arc::clone(&shared.empty_spans), run.span.clone(), mvcc::Direction::Forward)
-                });
-                mvcc::collect(shared.engine.as_ref(), &run.span, safe, BUCKET_BYTES, gaps).map(|found| found.tallies)
-            };
-            let own = &planned.runs[part * runs / threads..(part + 1) * runs / threads];
-            let found: storage::Result<Vec<_>> = own.iter().map(tally).collect();
-            pause::thread("bucket scan: before its result counts");
-            found
-        })
-    };
-    let mut found = Vec::with_capacity(runs);
-    for scanned in join_all((0..threads).map(scan_part)).await {
-        let scanned = scanned.ok_or_else(|| Failure::Internal("scanning a shard panicked".to_owned()))?;
-        found.extend(scanned.map_err(|error| read_failure(&error))?);
-    }
-    Ok(shared.histogram.finish(&planned, found))
 }
 
 /// Records of transactions that ended.

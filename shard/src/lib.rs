@@ -17,6 +17,7 @@ mod affinity;
 mod apply;
 mod as_of;
 mod bloom_filter;
+mod bucket_scan;
 mod changes;
 mod checks;
 mod checksum;

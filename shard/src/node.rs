@@ -24,7 +24,7 @@ use tokio::{
 };
 
 use crate::{
-    histogram::Purpose,
+    bucket_scan::PacedCollection,
     housekeeping,
     liveness::{CoordinatorLiveness, Known},
     local,
@@ -444,8 +444,9 @@ impl Node {
     /// that this node serves. Sparse garbage in large shards is left for later calls.
     #[boxed::future]
     pub async fn collect_garbage(&self, safe: Timestamp) {
+        let mut round = PacedCollection::default();
         for replica in self.inner.replicas() {
-            if let Err(failure) = housekeeping::collect_garbage(&replica, Purpose::CollectPaced(safe), safe).await {
+            if let Err(failure) = housekeeping::collect_garbage(&replica, Some(&mut round), safe).await {
                 tracing::debug!(shard = %replica.shared.shard, ?failure, "could not collect garbage");
             }
         }

@@ -9,9 +9,7 @@ use proto::{
 };
 
 use crate::{
-    admission, checksum,
-    histogram::Purpose,
-    housekeeping, large,
+    admission, checksum, housekeeping, large,
     locks::Mode,
     node::Node,
     replica::{Failure, Replica},
@@ -31,7 +29,7 @@ impl Node {
         let body = outcome.unwrap_or_else(|kind| response::Body::Failure(kv::Failure { kind: Some(kind) }));
         tables.note_answer(table, &body);
         let is_bulk = is_load || admission::is_bulk_read(&body);
-        let pause_percent = if is_bulk { self.inner.environment.admission.pause_percent() } else { 0 };
+        let pause_percent = if is_bulk { self.inner.environment.admission.note_bulk() } else { 0 };
         kv::Response { body: Some(body), pause_percent, ..kv::Response::default() }
     }
 
@@ -105,7 +103,7 @@ impl Node {
             Body::KeepLocks(keep) => pin(replica.keep_locks(&header, keep)).await.map(|()| done()),
             Body::Heartbeat(beat) => pin(replica.heartbeat(&header, beat)).await.map(|()| done()),
             Body::CollectGarbage(collect) => {
-                pin(housekeeping::collect_garbage(&replica, Purpose::Collect, Timestamp(collect.safe_ts))).await
+                pin(housekeeping::collect_garbage(&replica, None, Timestamp(collect.safe_ts))).await
             }
             Body::DeleteRange(delete) => pin(delete_range(&replica, &header, delete)).await,
             Body::ChooseSplit(choose) => pin(replica.choose_split(choose)).await.map(response::Body::SplitKeys),

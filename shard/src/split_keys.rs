@@ -9,8 +9,8 @@ use proto::{FORWARDING_INDEX, SYSTEM_STORAGE, Timestamp, after_prefix, index_id,
 use storage::{Cf, Engine, Span};
 
 use crate::{
+    bucket_scan::scan_buckets,
     histogram::{BUCKET_BYTES, Purpose},
-    housekeeping::scan_buckets,
     mvcc,
     replica::{Failure, Replica, read_failure},
     traffic::Verdict,

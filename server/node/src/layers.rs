@@ -287,14 +287,25 @@ async fn open_client(
 
 /// Now and then: garbage below the oldest snapshot goes, and the Raft log with what is flushed.
 async fn keep_house(raft: Arc<RaftHost>, node: Node, client: Client) {
-    loop {
-        tokio::time::sleep(COMPACTION_INTERVAL).await;
-        match client.report_safe_point().await {
-            Ok(safe) => node.collect_garbage(safe).await,
-            Err(error) => tracing::warn!(%error, "could not raise the safe point"),
+    // A round of garbage collection can take minutes. Neither the log nor the report of this node's snapshots waits for it.
+    let (safe_points, mut raised) = tokio::sync::watch::channel(proto::Timestamp::ZERO);
+    let collecting = async {
+        while raised.changed().await.is_ok() {
+            let safe = *raised.borrow_and_update();
+            node.collect_garbage(safe).await;
         }
-        compact(&raft).await;
-    }
+    };
+    let reporting = async {
+        loop {
+            tokio::time::sleep(COMPACTION_INTERVAL).await;
+            match client.report_safe_point().await {
+                Ok(safe) => safe_points.send_modify(|known| *known = safe),
+                Err(error) => tracing::warn!(%error, "could not raise the safe point"),
+            }
+            compact(&raft).await;
+        }
+    };
+    let ((), ()) = tokio::join!(collecting, reporting);
 }
 
 async fn compact(raft: &RaftHost) {

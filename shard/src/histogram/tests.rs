@@ -160,3 +160,18 @@ fn rows_are_counted_once_when_writes_pause() {
     write(&histogram, "b");
     assert_eq!([(); 3].map(|()| histogram.wants_count()), [false, true, false]);
 }
+
+#[test]
+fn the_garbage_of_a_large_write_is_collected_in_steps_that_outlast_a_split() {
+    let (histogram, value) = (counted(), vec![0; BUCKET_BYTES as usize]);
+    let version = |at| (crate::mvcc::version_key(&[b'h', at], Timestamp(9)), value.clone());
+    histogram.write(&Arc::new(Batch::of_entries(Cf::Data, (0..63).map(version))), || ());
+    let steps = histogram.plan(Purpose::CollectPaced(Timestamp(9))).steps(15 * BUCKET_BYTES);
+    assert_eq!(steps.iter().map(Vec::len).collect::<Vec<_>>(), [2; 4]);
+    let scan = histogram.plan_step(&steps[0]);
+    let clean = |run: &Run| vec![Tally { start: run.span.start.clone().into(), ..tally("", 100) }];
+    assert!(histogram.finish(&scan, scan.runs.iter().map(clean).collect()));
+    histogram.split_off(&steps[3][0].start.clone().into());
+    assert_eq!(dirty(&histogram), steps[1..3].concat());
+    assert!(histogram.plan_step(&steps[3]).runs.is_empty());
+}
