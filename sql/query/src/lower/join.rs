@@ -1,4 +1,4 @@
-//! Joins: by hash where an equality divides the sides, otherwise by comparing each pair.
+//! Joins: by hash where an equality divides the sides, by sorting where an inequality does, otherwise by comparing each pair.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use fragment::{HashJoin, is_encodable};
 use optimizer::{
     expr::{columns_of, conjunction, is_immutable, remap, sql_type},
     ir::{Column, Join},
-    optimize::equality::{Equality, divide},
+    optimize::equality::{divide, inequalities},
 };
 use plan::Expr;
 use sql_error::SqlResult;
@@ -28,7 +28,7 @@ use super::{Lower, Lowered, single, types_of};
 use crate::{
     context::failed,
     explain::{Note, deparse_all},
-    operators::{NestedLoop, OperatorExec},
+    operators::{NestedLoop, OperatorExec, RangeKey},
     scan::{Meeting, ShardScanExec, Side},
 };
 
@@ -75,7 +75,7 @@ impl Lower<'_> {
         let text = self.explain.then(|| (deparse_all(&without(on, &rest), columns), deparse_all(&rest, columns)));
         let mut keys = Vec::with_capacity(equalities.len());
         for equality in &equalities {
-            keys.push(self.join_key(equality, &left_schema, &right_schema)?);
+            keys.push(self.join_key((&equality.left, &equality.right), &left_schema, &right_schema)?);
         }
         let filter = self.join_filter(&rest, &left_schema, &right_schema)?;
         let nulls = match equalities.first() {
@@ -91,13 +91,15 @@ impl Lower<'_> {
             build_right,
         };
         let hashed = !sides.keys.is_empty();
+        let ranges = if hashed { Vec::new() } else { self.range_keys(on, &sides)? };
+        let unhashed = if ranges.is_empty() { "Nested Loop" } else { "Range" };
         let pushed = if may_push && hashed { sides.push(kind, sizes.colocated, built_rows)? } else { None };
         let may_exchange = may_push && hashed && pushed.is_none();
         let pushed = if may_exchange { sides.exchange(kind, sizes, columns)? } else { pushed };
         let is_pushed = pushed.is_some();
         let (plan, mut left_note, mut right_note) = match pushed {
             Some(plan) => (plan, sides.left.note, sides.right.note),
-            None => sides.finish(kind)?,
+            None => sides.finish(kind, ranges, on.len())?,
         };
         let mut gather = self.note(|| if may_exchange && !build_right { &right_note } else { &left_note }.clone());
         if is_pushed {
@@ -110,15 +112,16 @@ impl Lower<'_> {
             gather.details.retain(|_| !is_shuffle);
         }
         let note = self.note(|| {
-            let mut note = Note::titled(title(kind, hashed));
+            let mut note = Note::titled(title(kind, if hashed { "Hash" } else { unhashed }));
             let (hash, rest) = text.unwrap_or_default();
             note.details.extend((!hash.is_empty()).then(|| format!("Hash Cond: {hash}")));
             note.details.extend((!rest.is_empty()).then(|| format!("Join Filter: {rest}")));
-            let build = |note: Note| if hashed { Note::titled("Hash").with_child(note) } else { note };
-            let note = if build_right {
-                note.with_child(left_note).with_child(build(right_note))
-            } else {
-                note.with_child(right_note).with_child(build(left_note))
+            let build = |note: Note| if hashed { note.passed_through("Hash") } else { note };
+            let note = match kind {
+                _ if build_right => note.with_child(left_note).with_child(build(right_note)),
+                // Programs tell from the kind which child's columns can be NULL.
+                Join::Left | Join::Right => note.with_child(build(left_note)).with_child(right_note),
+                _ => note.with_child(right_note).with_child(build(left_note)),
             };
             let note = if is_pushed { gather.in_fragment(&|_| note.clone().labelled("Fragment")) } else { note };
             note.metered(&plan)
@@ -128,16 +131,28 @@ impl Lower<'_> {
 
     fn join_key(
         &self,
-        equality: &Equality,
+        operands: (&Expr, &Expr),
         left: &SchemaRef,
         right: &SchemaRef,
     ) -> SqlResult<(PhysicalExprRef, PhysicalExprRef)> {
-        let (a, b) = (sql_type(&equality.left).oid, sql_type(&equality.right).oid);
+        let (a, b) = (sql_type(operands.0).oid, sql_type(operands.1).oid);
         let (left, right) = (self.exprs(left), self.exprs(right));
         if a == b {
-            return Ok((left.key(&equality.left)?, right.key(&equality.right)?));
+            return Ok((left.key(operands.0)?, right.key(operands.1)?));
         }
-        Ok((left.widened(&equality.left, b)?, right.widened(&equality.right, a)?))
+        Ok((left.widened(operands.0, b)?, right.widened(operands.1, a)?))
+    }
+
+    /// The inequalities by which a join without an equality searches its built side.
+    fn range_keys(&self, on: &[Expr], sides: &Sides) -> SqlResult<Vec<RangeKey>> {
+        let (left, right, mut keys) = (sides.left.plan.schema(), sides.right.plan.schema(), Vec::new());
+        for found in inequalities(on, left.fields().len()) {
+            let (left, right) = self.join_key((&found.left, &found.right), &left, &right)?;
+            let (kept, streamed) = if sides.build_right { (right, left) } else { (left, right) };
+            let kept_is_less = found.left_is_less != sides.build_right;
+            keys.push(RangeKey { kept, streamed, kept_is_less, or_equal: found.or_equal });
+        }
+        Ok(keys)
     }
 
     /// Conditions over both sides, evaluated over the columns that they read.
@@ -164,7 +179,12 @@ impl Lower<'_> {
 }
 
 impl Sides {
-    fn finish(self, kind: Join) -> SqlResult<(Arc<dyn ExecutionPlan>, Note, Note)> {
+    fn finish(
+        self,
+        kind: Join,
+        ranges: Vec<RangeKey>,
+        conditions: usize,
+    ) -> SqlResult<(Arc<dyn ExecutionPlan>, Note, Note)> {
         if self.keys.is_empty() {
             let Self { left, right, filter, build_right, .. } = self;
             let (left_note, right_note) = (left.note, right.note);
@@ -175,7 +195,8 @@ impl Sides {
             }
             let fields = fields.iter().map(|field| field.as_ref().clone().with_nullable(true)).collect::<Vec<_>>();
             let filter = filter.map(Arc::new);
-            let operator = NestedLoop { kind, keep_right: build_right, filter };
+            let operator =
+                NestedLoop { kind, keep_right: build_right, filter, is_exact: ranges.len() == conditions, ranges };
             let plan = OperatorExec::new(operator, vec![left, right], Arc::new(Schema::new(fields)));
             return Ok((Arc::new(plan), left_note, right_note));
         }
@@ -280,11 +301,10 @@ fn without(on: &[Expr], rest: &[Expr]) -> Vec<Expr> {
     on.iter().filter(|expr| !texts.contains(&format!("{expr:?}"))).cloned().collect()
 }
 
-fn title(kind: Join, hashed: bool) -> String {
-    let method = if hashed { "Hash" } else { "Nested Loop" };
+fn title(kind: Join, method: &str) -> String {
     match kind {
-        Join::Inner if hashed => "Hash Join".to_owned(),
-        Join::Inner => "Nested Loop".to_owned(),
+        Join::Inner if method == "Nested Loop" => method.to_owned(),
+        Join::Inner => format!("{method} Join"),
         Join::Left => format!("{method} Left Join"),
         Join::Right => format!("{method} Right Join"),
         Join::Full => format!("{method} Full Join"),

@@ -1,4 +1,4 @@
-//! Joins without an equality to hash by: every pair of rows is looked at.
+//! Joins without an equality to hash by: every pair of rows is looked at, or those that a [`RangeIndex`] finds.
 //!
 //! One side is kept, the other streams past it. Pairs are made in portions, and between portions the operator gives way,
 //! so that a statement of any size can be cancelled.
@@ -21,11 +21,18 @@ use futures::StreamExt;
 use optimizer::ir::Join;
 use sql_error::SqlResult;
 
-use super::{Inputs, Operator, rows::batch};
+use super::{
+    Inputs, Operator,
+    range_index::{Matches, Probe, RangeIndex, RangeKey},
+    rows::batch,
+};
 use crate::context::failed;
 
 /// Pairs looked at between two chances to cancel: some milliseconds at most.
 const PORTION: usize = 1 << 16;
+
+/// Kept rows from which an index pays.
+const INDEXED_ROWS_MIN: usize = 32;
 
 /// A join by comparing each pair. Inputs: left, right.
 #[derive(Debug)]
@@ -34,6 +41,10 @@ pub(crate) struct NestedLoop {
     /// The right side is kept and the left one streams; otherwise the other way round.
     pub(crate) keep_right: bool,
     pub filter: Option<Arc<JoinFilter>>,
+    /// Up to two of the filter's conditions.
+    pub(crate) ranges: Vec<RangeKey>,
+    /// The filter has no others.
+    pub(crate) is_exact: bool,
 }
 
 struct Run {
@@ -47,6 +58,9 @@ struct Run {
     stream: SendableRecordBatchStream,
     kept: RecordBatch,
     kept_matched: BooleanBufferBuilder,
+    ranges: Vec<RangeKey>,
+    matches: Matches,
+    index: Option<RangeIndex>,
     /// The streamed batch, which of its rows have matched, and the next pairs to look at.
     present: Option<Present>,
     ended: bool,
@@ -57,6 +71,40 @@ struct Present {
     matched: BooleanBufferBuilder,
     row: usize,
     kept_row: usize,
+    /// With these, `kept_row` is a position in the index.
+    probes: Option<Vec<Probe>>,
+}
+
+impl Present {
+    /// The next portion of the pairs with every kept row.
+    fn all_pairs(&mut self, kept_rows: usize) -> (UInt32Array, UInt32Array) {
+        let rows = self.batch.num_rows();
+        let kept_end = kept_rows.min(self.kept_row + PORTION);
+        let whole = self.kept_row == 0 && kept_end == kept_rows;
+        let row_end = if whole { rows.min(self.row + (PORTION / kept_rows).max(1)) } else { self.row + 1 };
+        let (streamed, kept) = pairs(self.row..row_end, self.kept_row..kept_end);
+        if kept_end == kept_rows {
+            (self.row, self.kept_row) = (row_end, 0);
+        } else {
+            self.kept_row = kept_end;
+        }
+        (streamed, kept)
+    }
+
+    /// The next portion of the pairs that the index finds, if the batch has its keys.
+    fn searched_pairs(&mut self, index: &mut RangeIndex, matches: Matches) -> Option<(UInt32Array, UInt32Array)> {
+        let (probes, mut streamed, mut kept) = (self.probes.as_ref()?, Vec::new(), Vec::new());
+        while self.row < probes.len() && kept.len() < PORTION {
+            match index.next(probes[self.row], &mut self.kept_row, matches) {
+                Some(found) => {
+                    streamed.push(self.row as u32);
+                    kept.push(found);
+                }
+                None => (self.row, self.kept_row) = (self.row + 1, 0),
+            }
+        }
+        Some((streamed.into(), kept.into()))
+    }
 }
 
 impl Operator for NestedLoop {
@@ -82,6 +130,13 @@ impl Operator for NestedLoop {
             kept_input: Some(kept),
             stream,
             kept_matched: BooleanBufferBuilder::new(0),
+            ranges: self.ranges.clone(),
+            matches: match self.kind {
+                Join::Semi | Join::Anti if self.is_exact && self.keep_right => Matches::First,
+                Join::Semi | Join::Anti if self.is_exact => Matches::Unseen,
+                _ => Matches::All,
+            },
+            index: None,
             present: None,
             ended: false,
         };
@@ -106,7 +161,8 @@ impl Run {
                     Some(batch) => {
                         let batch = batch.map_err(failed)?;
                         let matched = unmatched(batch.num_rows());
-                        self.present = Some(Present { batch, matched, row: 0, kept_row: 0 });
+                        let probes = self.index.as_ref().and_then(|index| index.probes(&batch).ok());
+                        self.present = Some(Present { batch, matched, row: 0, kept_row: 0, probes });
                         None
                     }
                     None => {
@@ -137,6 +193,11 @@ impl Run {
             concat_batches(&self.kept_schema, &batches).map_err(|error| from_arrow(&error))?
         };
         self.kept_matched = unmatched(rows);
+        if let Some(first) = self.ranges.first().filter(|_| rows >= INDEXED_ROWS_MIN) {
+            // A key of either side may fail on a row that another condition rules out. Then all pairs go to the filter, which decides.
+            let index = RangeIndex::new(first, self.ranges.get(1), &self.kept).ok();
+            self.index = index.filter(|index| self.memory.try_grow(index.bytes()).is_ok());
+        }
         Ok(())
     }
 
@@ -146,15 +207,8 @@ impl Run {
         if present.row >= rows || kept_rows == 0 {
             return self.finish_streamed(present);
         }
-        let kept_end = kept_rows.min(present.kept_row + PORTION);
-        let whole = present.kept_row == 0 && kept_end == kept_rows;
-        let row_end = if whole { rows.min(present.row + (PORTION / kept_rows).max(1)) } else { present.row + 1 };
-        let (streamed, kept) = pairs(present.row..row_end, present.kept_row..kept_end);
-        if kept_end == kept_rows {
-            (present.row, present.kept_row) = (row_end, 0);
-        } else {
-            present.kept_row = kept_end;
-        }
+        let searched = self.index.as_mut().and_then(|index| present.searched_pairs(index, self.matches));
+        let (streamed, kept) = searched.unwrap_or_else(|| present.all_pairs(kept_rows));
         let (streamed, kept) = self.matching(&present.batch, streamed, kept)?;
         streamed.values().iter().for_each(|row| present.matched.set_bit(*row as usize, true));
         kept.values().iter().for_each(|row| self.kept_matched.set_bit(*row as usize, true));
@@ -173,7 +227,7 @@ impl Run {
         streamed: UInt32Array,
         kept: UInt32Array,
     ) -> SqlResult<(UInt32Array, UInt32Array)> {
-        let Some(filter) = &self.filter else { return Ok((streamed, kept)) };
+        let Some(filter) = self.filter.as_ref().filter(|_| !kept.is_empty()) else { return Ok((streamed, kept)) };
         let column = |at: &datafusion::physical_plan::joins::utils::ColumnIndex| {
             let from_kept = (at.side == JoinSide::Right) == self.keep_right;
             match from_kept {
