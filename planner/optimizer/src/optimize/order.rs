@@ -41,6 +41,8 @@ struct Ordering<'g> {
     classes: Vec<Vec<(usize, f64)>>,
     /// For each further condition: the inputs it reads and the fraction of rows that pass.
     conditions: Vec<(Vec<usize>, f64)>,
+    /// The inputs of the two operands of each equality among them.
+    equalities: Vec<(Vec<usize>, Vec<usize>)>,
     /// Inputs that each is joined with directly.
     neighbours: Vec<BTreeSet<usize>>,
 }
@@ -100,7 +102,26 @@ impl<'g> Ordering<'g> {
             connect(&inputs);
             conditions.push((inputs, of_beside.selectivity(condition, &beside)));
         }
-        Self { graph, rows: input_rows, classes, conditions, neighbours }
+        let operands = |condition: &Expr| match condition {
+            Expr::Call { function, args, .. } if function.operator == Some("=") && args.len() == 2 => {
+                Some((graph.inputs_of(&args[0]), graph.inputs_of(&args[1])))
+            }
+            _ => None,
+        };
+        let equalities = graph.conditions.iter().filter_map(operands).collect();
+        Self { graph, rows: input_rows, classes, conditions, equalities, neighbours }
+    }
+
+    /// Whether the join of two sets must test an equality on every pair of rows, because one operand reads both sets and nothing else
+    /// gives a key to hash by.
+    fn compares_all_pairs(&self, left: Set, right: Set) -> bool {
+        let set_of = |inputs: &[usize]| inputs.iter().fold(0, |set: Set, input| set | 1 << *input);
+        let spans_both = |set: Set| set & left != 0 && set & right != 0;
+        let all = self.equalities.iter().map(|(a, b)| (set_of(a), set_of(b)));
+        let mut applied = all.filter(|(a, b)| (a | b) & !(left | right) == 0 && spans_both(a | b)).peekable();
+        applied.peek().is_some()
+            && applied.all(|(a, b)| spans_both(a) || spans_both(b))
+            && !self.classes.iter().any(|class| spans_both(class.iter().fold(0, |set, (input, _)| set | 1 << *input)))
     }
 
     /// Estimated rows of the join of the inputs that are `inside`; the same for every order.
@@ -156,6 +177,7 @@ impl<'g> Ordering<'g> {
             let right = set & !left;
             let (a, b) = (&best[left], &best[right]);
             let (is_cross, cost) = (a.neighbours & right == 0, a.cost + b.cost + self.step(a.rows, b.rows, rows));
+            let cost = if self.compares_all_pairs(left, right) { cost + a.rows * b.rows } else { cost };
             if found.split.is_none() || (is_cross, cost) < (found_is_cross, found.cost) {
                 found = Best { rows, neighbours: a.neighbours | b.neighbours, cost, split: Some((left, right)) };
                 found_is_cross = is_cross;
