@@ -16,7 +16,7 @@ use functions::RelationUse;
 use kv::KeyValue;
 use plan::Expr;
 use proto::kv::Span;
-use query::{KeySearch, SpillQueue};
+use query::{KeySearch, RowCondition, SpillQueue};
 use sql_error::{SqlResult, SqlState};
 
 use crate::{BATCH_ROWS, Dml, TargetPlan, target::Candidate};
@@ -32,6 +32,8 @@ pub(crate) struct Candidates<'p> {
     wanted: &'p [ColumnId],
     /// The parts of the condition that the path does not answer.
     residual: Vec<&'p Expr>,
+    /// The same, ready to be tested.
+    tests: Vec<RowCondition<'p>>,
     source: Source,
     /// The keys are those of rows, not of index entries.
     reads_rows: bool,
@@ -83,7 +85,8 @@ impl<'p> Candidates<'p> {
                 Source::Scan(dml.txn.scan_spans(path.spans, options).await?)
             }
         };
-        Ok(Self { plan, wanted, residual, source, reads_rows, counted, pending: Vec::new(), pushdown })
+        let tests = residual.iter().map(|part| RowCondition::new(part, &dml.context())).collect();
+        Ok(Self { plan, wanted, residual, tests, source, reads_rows, counted, pending: Vec::new(), pushdown })
     }
 
     /// Has the rest of the walk [read ahead](kv::Txn::read_ahead), for a statement that writes only behind it.
@@ -166,7 +169,7 @@ impl<'p> Candidates<'p> {
                 continue;
             };
             let (row, context) = (decoder.decode(&expanded)?, dml.context());
-            if self.residual.iter().try_fold(true, |all, part| SqlResult::Ok(all && context.condition(part, row)?))? {
+            if self.tests.iter().try_fold(true, |all, test| SqlResult::Ok(all && test.holds(row, &context)?))? {
                 rows.push((key, value));
             }
         }

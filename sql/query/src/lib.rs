@@ -28,6 +28,7 @@ mod matching_keys;
 mod operators;
 mod planner;
 mod queue;
+mod row_condition;
 mod run;
 mod scan;
 mod spawned_tasks;
@@ -37,6 +38,7 @@ pub use context::{Frozen, QueryEngine, QueryOptions, ROUTINE_REQUESTS_MAX, Routi
 pub use explain::{Explained, Figure, Note, Showing, path_note, point_note, xml, yaml};
 pub use matching_keys::KeySearch;
 pub use queue::Place;
+pub use row_condition::RowCondition;
 pub use run::{Rows, analyze, explain, run_with_keys};
 pub use spill::{Spill, SpillQueue};
 
