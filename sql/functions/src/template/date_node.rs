@@ -1,6 +1,16 @@
 //! Cutting templates of dates and times into nodes.
 
+use std::{cell::RefCell, rc::Rc};
+
 use super::literal;
+
+/// Templates that a thread keeps parsed, and the bytes of each.
+const CACHED_MAX: usize = 16;
+const CACHED_BYTES_MAX: usize = 256;
+
+thread_local! {
+static CACHED: RefCell<Vec<(String, Rc<[Node]>)>> = const { RefCell::new(Vec::new()) };
+}
 
 /// A field of a template. Those that show words know their letter case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -158,7 +168,7 @@ fn keyword(text: &str) -> Option<(Field, Case, usize)> {
             let capitalized = word.as_bytes().get(1).is_some_and(u8::is_ascii_lowercase);
             return Some((*field, if capitalized { Case::Capitalized } else { Case::Upper }, word.len()));
         }
-        if *has_lower && head == word.to_ascii_lowercase() {
+        if *has_lower && head.bytes().eq(word.bytes().map(|byte| byte.to_ascii_lowercase())) {
             return Some((*field, Case::Lower, word.len()));
         }
     }
@@ -170,8 +180,22 @@ fn strip<'t>(text: &'t str, upper: &str) -> Option<&'t str> {
     text.strip_prefix(upper).or_else(|| text.strip_prefix(&*upper.to_ascii_lowercase()))
 }
 
-/// Cuts a template.
-pub(super) fn parse(template: &str) -> Vec<Node> {
+/// The nodes of a template. Finding them costs several times what formatting a value does, so the last ones are kept.
+pub(super) fn parse(template: &str) -> Rc<[Node]> {
+    CACHED.with_borrow_mut(|cached| {
+        if let Some((_, nodes)) = cached.iter().find(|(known, _)| known == template) {
+            return Rc::clone(nodes);
+        }
+        let nodes: Rc<[Node]> = tokenize(template).into();
+        if template.len() <= CACHED_BYTES_MAX {
+            cached.truncate(CACHED_MAX - 1);
+            cached.insert(0, (template.to_owned(), Rc::clone(&nodes)));
+        }
+        nodes
+    })
+}
+
+fn tokenize(template: &str) -> Vec<Node> {
     let mut nodes = Vec::new();
     let mut rest = template;
     while !rest.is_empty() {

@@ -1,7 +1,5 @@
 //! to_char of timestamps and intervals.
 
-use std::fmt::Write;
-
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Interval, Oid,
@@ -46,6 +44,12 @@ fn padded(text: String, width: usize, node: &FieldNode) -> String {
 fn number(value: i64, width: usize, node: &FieldNode) -> String {
     if node.fill {
         return value.to_string();
+    }
+    if (0..10_i64.pow(width as u32)).contains(&value) {
+        return (0..width as u32)
+            .rev()
+            .map(|place| char::from(b'0' + (value / 10_i64.pow(place) % 10) as u8))
+            .collect();
     }
     let counted = matches!(node.field, Field::Day | Field::Month | Field::DayOfYear);
     let width = width + usize::from(value < 0 && !counted);
@@ -223,18 +227,19 @@ fn is_counted(field: Field, text: &str) -> bool {
 }
 
 fn write(template: &str, fields: &Fields) -> SqlResult<String> {
-    let mut out = String::new();
-    for node in parse(template) {
+    let mut out = String::with_capacity(template.len());
+    for node in parse(template).iter() {
         match node {
-            Node::Literal(text) | Node::Quoted(text) => out.push_str(&text),
-            Node::Separator(c) | Node::Space(c) => out.push(c),
+            Node::Literal(text) | Node::Quoted(text) => out.push_str(text),
+            Node::Separator(c) | Node::Space(c) => out.push(*c),
             Node::Field(node) => {
-                let text = show(&node, fields)?;
+                let text = show(node, fields)?;
                 let ending = match node.ordinal {
                     Some(upper) if is_counted(node.field, &text) => ordinal(&text, upper),
                     _ => "",
                 };
-                write!(out, "{text}{ending}").expect("a string takes every write");
+                out.push_str(&text);
+                out.push_str(ending);
             }
         }
     }

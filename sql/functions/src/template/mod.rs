@@ -1,6 +1,6 @@
 //! to_char, to_number, to_date and to_timestamp: values by templates such as `YYYY-MM-DD` and `FM999.00`.
 //!
-//! A template is cut into nodes (`node`) once for each call; writing and reading walk over them.
+//! A template is cut into nodes; writing and reading walk over them.
 
 mod date_in;
 mod date_node;
