@@ -38,7 +38,8 @@ impl<'a> Frames<'a> {
         let range = match &frame.range {
             None => None,
             Some(order) => {
-                let array = evaluate(std::slice::from_ref(&order.value), rows)?.swap_remove(0);
+                let rows = rows.slice(partition.offset, partition.rows);
+                let array = evaluate(std::slice::from_ref(&order.value), &rows)?.swap_remove(0);
                 let column = Column::new(order.sql_type.oid, array.as_ref())?;
                 let values = (0..partition.rows).map(|row| column.datum(row)).collect::<SqlResult<Vec<_>>>()?;
                 let first = values.iter().position(|value| !value.is_null()).unwrap_or(values.len());

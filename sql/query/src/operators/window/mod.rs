@@ -1,6 +1,6 @@
 //! Window functions over rows that come sorted by partition and order.
 //!
-//! A partition is collected, each call is computed over it, and its rows go on with one more column for each call.
+//! Whole partitions are collected, a batch of them or one large one, and go on with one more column for each call.
 //! Memory for a partition is accounted; beyond the limit the statement fails with 53200.
 
 mod builtin;
@@ -18,7 +18,7 @@ use datafusion::{
     execution::{SendableRecordBatchStream, memory_pool::MemoryReservation},
     physical_expr::PhysicalExprRef,
 };
-use fragment::from_arrow;
+use fragment::{ColumnBuilder, from_arrow};
 use futures::StreamExt;
 use plan::{FrameExclusion, FrameUnit, WindowFunction};
 use sql_error::SqlResult;
@@ -93,8 +93,10 @@ struct Run {
     size: usize,
     memory: MemoryReservation,
     converter: Option<RowConverter>,
-    /// Rows of the partition being collected, and its key.
+    /// Rows that are not computed yet, where their partitions start, and the key of the last.
     collected: Vec<RecordBatch>,
+    collected_rows: usize,
+    starts: Vec<usize>,
     key: Vec<u8>,
     /// Finished output.
     ready: std::collections::VecDeque<RecordBatch>,
@@ -118,6 +120,8 @@ impl Operator for Window {
             memory: inputs.reservation(),
             converter: None,
             collected: Vec::new(),
+            collected_rows: 0,
+            starts: Vec::new(),
             key: Vec::new(),
             ready: Default::default(),
             ended: false,
@@ -143,6 +147,7 @@ impl Run {
                 Some(batch) => self.take(&batch.map_err(failed)?).await?,
                 None => {
                     self.ended = true;
+                    self.starts.push(self.collected_rows);
                     self.finish().await?;
                 }
             }
@@ -152,18 +157,19 @@ impl Run {
     /// Divides a batch by partition.
     async fn take(&mut self, batch: &RecordBatch) -> SqlResult<()> {
         let keys = row_keys(&self.partition_by, batch, &mut self.converter)?;
-        let mut start = 0;
+        let mut last_start = None;
         for row in 0..batch.num_rows() {
             let key = keys.row(row);
-            if self.collected.is_empty() && row == start {
-                self.key = key.to_vec();
-            } else if *key != self.key {
-                self.collect(batch.slice(start, row - start))?;
-                self.finish().await?;
-                start = row;
-                self.key = key.to_vec();
+            if self.starts.is_empty() || *key != self.key {
+                self.starts.push(self.collected_rows + row);
+                key.clone_into(&mut self.key);
+                last_start = Some(row);
             }
         }
+        let Some(start) = last_start else { return self.collect(batch.clone()) };
+        // The last partition may go on in the next batch.
+        self.collect(batch.slice(0, start))?;
+        self.finish().await?;
         self.collect(batch.slice(start, batch.num_rows() - start))
     }
 
@@ -171,31 +177,26 @@ impl Run {
         if rows.num_rows() > 0 {
             // Slices share their batch: what counts is the part they show.
             self.memory.try_grow(slice_bytes(&rows)).map_err(failed)?;
+            self.collected_rows += rows.num_rows();
             self.collected.push(rows);
         }
         Ok(())
     }
 
-    /// Computes the collected partition.
+    /// Computes the collected partitions. The last of the starts is their end.
     async fn finish(&mut self) -> SqlResult<()> {
         let Some(first) = self.collected.first() else { return Ok(()) };
         let rows = concat_batches(&first.schema(), &self.collected).map_err(|error| from_arrow(&error))?;
         self.collected.clear();
-        let partition = Partition::new(&rows, &self.order_by)?;
+        self.collected_rows = 0;
+        let (starts, peers) =
+            (std::mem::replace(&mut self.starts, vec![0]), row_keys(&self.order_by, &rows, &mut None)?);
+        let partitions: Vec<Partition> =
+            starts.windows(2).map(|ends| Partition::new(&peers, ends[0]..ends[1])).collect();
+        drop(peers);
         let mut columns: Vec<ArrayRef> = rows.columns().to_vec();
         for call in self.calls.iter() {
-            let args = evaluate(&call.args, &rows)?;
-            let filter =
-                call.filter.as_ref().map(|filter| evaluate(std::slice::from_ref(filter), &rows)).transpose()?;
-            let (eval, filter) = (&self.statement.eval, filter.as_ref().map(|filter| &filter[0]));
-            columns.push(match &call.function {
-                WindowFunction::Own(own) => {
-                    let request = partition.request(eval, call, &args, filter, &rows)?;
-                    let answers = self.statement.call_routines(own, vec![request]).await?;
-                    own::column(call.sql_type.oid, answers, rows.num_rows())?
-                }
-                _ => partition.compute(eval, call, &args, filter, &rows)?,
-            });
+            columns.push(call.compute(&self.statement, &rows, &partitions).await?);
         }
         let whole = batch(&self.schema, columns, rows.num_rows())?;
         for start in (0..whole.num_rows()).step_by(self.size) {
@@ -203,6 +204,29 @@ impl Run {
         }
         self.memory.free();
         Ok(())
+    }
+}
+
+impl WindowColumn {
+    /// Its values for the rows of some partitions.
+    async fn compute(
+        &self,
+        statement: &Arc<Statement>,
+        rows: &RecordBatch,
+        partitions: &[Partition],
+    ) -> SqlResult<ArrayRef> {
+        let (args, filter) = (evaluate(&self.args, rows)?, evaluate(self.filter.as_slice(), rows)?);
+        let mut builder = ColumnBuilder::new(self.sql_type.oid, rows.num_rows());
+        for partition in partitions {
+            let (args, filter) = (partition.sliced(&args), partition.sliced(&filter));
+            if let WindowFunction::Own(own) = &self.function {
+                let request = partition.request(&statement.eval, self, &args, filter.first(), rows)?;
+                own::append(statement.call_routines(own, vec![request]).await?, partition.rows, &mut builder)?;
+            } else {
+                partition.compute(&statement.eval, self, &args, filter.first(), rows, &mut builder)?;
+            }
+        }
+        Ok(builder.finish())
     }
 }
 

@@ -47,15 +47,13 @@ fn array_of(element: Oid, values: Vec<Datum>) -> Datum {
     Datum::Array(Arc::new(ArrayValue { element, dims, values }))
 }
 
-/// The values that the session has answered.
-pub(super) fn column(oid: Oid, answers: Vec<Vec<Datum>>, rows: usize) -> SqlResult<ArrayRef> {
+/// Appends the values that the session has answered.
+pub(super) fn append(answers: Vec<Vec<Datum>>, rows: usize, builder: &mut ColumnBuilder) -> SqlResult<()> {
     let answer = answers.into_iter().next().and_then(|row| row.into_iter().next());
     let Some(Datum::Array(values)) =
         answer.filter(|answer| matches!(answer, Datum::Array(all) if all.values.len() == rows))
     else {
         return Err(SqlError::internal("a window without its values"));
     };
-    let mut builder = ColumnBuilder::new(oid, rows);
-    values.values.iter().try_for_each(|value| builder.append(value))?;
-    Ok(builder.finish())
+    values.values.iter().try_for_each(|value| builder.append(value))
 }
