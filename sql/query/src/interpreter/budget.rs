@@ -17,6 +17,8 @@ pub(super) const ROW_COST: usize = 3;
 pub(super) const REQUEST_COST: usize = 8;
 pub(super) const SEEK_COST: usize = 4;
 
+/// A row of the system catalog that is made, filtered and joined.
+const CATALOG_ROW_COST: usize = 8;
 /// Bytes that count as one unit. So the budget bounds memory, too.
 pub(super) const UNIT_BYTES: usize = 1024;
 
@@ -57,8 +59,10 @@ pub(super) struct Budget<'b> {
 }
 
 impl<'b> Budget<'b> {
-    pub(super) fn new(spent: &'b Spent) -> Self {
-        Self { spent, limit: UNITS_MAX, units_max: UNITS_MAX }
+    /// With room to go through so many rows of the system catalog besides.
+    pub(super) fn new(spent: &'b Spent, catalog_rows: usize) -> Self {
+        let limit = (UNITS_MAX + CATALOG_ROW_COST * catalog_rows).min(UNITS_MAX_IN_PLACE);
+        Self { spent, limit, units_max: limit }
     }
 
     pub(super) fn in_place(spent: &'b Spent) -> Self {

@@ -50,6 +50,8 @@ pub struct RowPlan {
     /// Parameters of the statement, behind which come those of the plan's loops.
     parameters: usize,
     reads_catalog: bool,
+    /// Of the system catalog, if the query reads nothing else and has subqueries. The vectorized path would plan those for each row.
+    catalog_rows: usize,
     pub(crate) tables: Vec<Arc<TableDescriptor>>,
     pub(crate) columns: Vec<Column>,
     /// References of the tables whose row keys are the last columns.
@@ -112,7 +114,18 @@ impl RowPlan {
         let tables = survey.scans.iter().flat_map(Scan::tables).cloned().collect();
         let goal = Goal { is_limited: demand == Demand::First, ..Goal::default() };
         let root = Compiler::new(reads_tables).query(rel, parameters, &goal)?.operator;
-        Some(Self { root, tail, parameters, reads_catalog, tables, columns, keys, pause: AtomicU32::new(0) })
+        let catalog_rows = if survey.has_subqueries && !reads_tables { survey.catalog_rows } else { 0 };
+        Some(Self {
+            root,
+            tail,
+            parameters,
+            reads_catalog,
+            catalog_rows,
+            tables,
+            columns,
+            keys,
+            pause: AtomicU32::new(0),
+        })
     }
 
     pub fn reads_catalog(&self) -> bool {
@@ -218,8 +231,8 @@ impl RowPlan {
     ) -> SqlResult<Option<Rows>> {
         let Some(params) = context.params.get(..self.parameters) else { return Ok(None) };
         let spent = Spent::default();
-        let run =
-            Run { reader: Some(reader), session: context.session, virtuals, budget: Budget::new(&spent), profile };
+        let budget = Budget::new(&spent, self.catalog_rows);
+        let run = Run { reader: Some(reader), session: context.session, virtuals, budget, profile };
         let frames = [Frame::new(params.to_vec())];
         match run.rows(&self.root, &frames, wanted).await {
             Ok(mut found) => return Ok(found.pop()),
@@ -265,17 +278,23 @@ struct Survey {
     relations: usize,
     scans: Vec<Scan>,
     reads_catalog: bool,
+    catalog_rows: usize,
+    has_subqueries: bool,
 }
 
 impl Survey {
     /// `None` if the relation is too large, or has what only the vectorized path can do.
     fn visit(&mut self, rel: &Rel) -> Option<()> {
         self.relations += 1;
+        self.has_subqueries |= matches!(rel.node, Node::Apply { .. } | Node::Lateral { .. });
         match &rel.node {
             _ if self.relations > RELATIONS_MAX => return None,
             Node::Window { .. } => return None,
             Node::Scan(scan) => self.scans.push(Scan::clone(scan)),
-            Node::Virtual(_) => self.reads_catalog = true,
+            Node::Virtual(scan) => {
+                self.reads_catalog = true;
+                self.catalog_rows += scan.extent.rows as usize;
+            }
             Node::Apply { calls, .. } => calls.iter().try_for_each(|call| self.visit(&call.rel))?,
             _ => {}
         }
