@@ -51,6 +51,21 @@ pub(crate) fn deparse(expr: &Expr, columns: &[Column]) -> String {
     }
 }
 
+/// A column that is named by the expression that computes it. Names are cut, since nested projections can double them at each level.
+pub(crate) fn output_column(expr: &Expr, columns: &[Column]) -> Column {
+    const NAME_BYTES_MAX: usize = 1024;
+    let mut name = deparse(expr, columns);
+    if name.len() > NAME_BYTES_MAX {
+        name.replace_range(name.floor_char_boundary(NAME_BYTES_MAX - 3).., "...");
+    }
+    Column::new(name, expr.sql_type())
+}
+
+/// Columns with the name of their table.
+pub(crate) fn qualified_columns(table: &str, columns: &[Column]) -> Vec<Column> {
+    columns.iter().map(|column| Column::new(format!("{table}.{}", column.name), column.sql_type)).collect()
+}
+
 /// Several conditions.
 pub(crate) fn deparse_all(exprs: &[Expr], columns: &[Column]) -> String {
     match exprs {

@@ -50,6 +50,7 @@ impl Note {
         let mut waiting = vec![&mut self];
         while let Some(note) = waiting.pop() {
             note.details.clear();
+            note.output.clear();
             waiting.extend(&mut note.children);
         }
         self.detail("Details: <insufficient privilege>")

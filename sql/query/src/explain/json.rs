@@ -65,6 +65,9 @@ impl Note {
                 put("Shard Fragments", scan.figures().json().into());
             }
         }
+        if showing.verbose && !self.output.is_empty() {
+            put("Output", json!(self.output_names()));
+        }
         let details: Vec<String> = self.all_details().collect();
         for (name, value) in details.iter().filter_map(|detail| detail.trim().split_once(": ")) {
             put(name, json!(value));

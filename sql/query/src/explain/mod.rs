@@ -13,9 +13,10 @@ mod written;
 use std::{sync::Arc, time::Duration};
 
 use datafusion::physical_plan::{ExecutionPlan, metrics::MetricsSet};
+use optimizer::ir::Column;
 
 pub(crate) use self::{
-    deparse::{deparse, deparse_aggregate, deparse_all, deparse_keys},
+    deparse::{deparse, deparse_aggregate, deparse_all, deparse_keys, output_column, qualified_columns},
     hidden::folds_hidden_values,
     path::index_note,
 };
@@ -30,7 +31,7 @@ use crate::scan::ShardScanExec;
 pub struct Showing {
     /// Runs the query and shows what the operators have counted.
     pub analyze: bool,
-    /// Shows each fragment.
+    /// Shows each fragment, and the columns of each operator.
     pub verbose: bool,
     /// Shows what the optimizer expects.
     pub costs: bool,
@@ -91,6 +92,8 @@ pub struct Note {
     pub(crate) title: String,
     /// Lines below it.
     pub(crate) details: Vec<String>,
+    /// The columns of its rows. One that is passed on has the same name as below.
+    pub(crate) output: Vec<Column>,
     /// Said before the operator: InitPlan, SubPlan, CTE, Fragment.
     pub label: Option<&'static str>,
     /// Where rows and time are counted.
@@ -128,6 +131,12 @@ impl Note {
     pub fn with_child(mut self, child: Note) -> Self {
         self.children.push(child);
         self
+    }
+
+    /// An operator above this one that has the same columns.
+    #[must_use]
+    pub(crate) fn passed_through(self, title: &str) -> Self {
+        Self { output: self.output.clone(), ..Self::titled(title) }.with_child(self)
     }
 
     /// Whether it stands for one row without columns, as in a SELECT without FROM.
@@ -218,11 +227,18 @@ impl Note {
         let arrow = if root { "" } else { "->  " };
         lines.push(format!("{:indent$}{arrow}{}{counts}", "", self.title));
         let below = if root { 2 } else { indent + 6 };
+        if showing.verbose && !self.output.is_empty() {
+            lines.push(format!("{:below$}Output: {}", "", self.output_names().join(", ")));
+        }
         lines.extend(self.all_details().map(|detail| format!("{:below$}{detail}", "")));
         if showing.analyze && showing.verbose {
             lines.extend(self.fragments().iter().map(|fragment| format!("{:below$}{fragment}", "")));
         }
         self.children.iter().for_each(|child| child.write(below, showing, lines));
+    }
+
+    fn output_names(&self) -> Vec<&str> {
+        self.output.iter().map(|column| &*column.name).collect()
     }
 
     fn all_details(&self) -> impl Iterator<Item = String> {

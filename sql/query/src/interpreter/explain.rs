@@ -1,14 +1,16 @@
 //! A row plan as EXPLAIN shows it.
 
 use access::eval;
-use optimizer::ir::Join;
+use optimizer::ir::{Column, Join};
+use plan::system_catalog::virtual_table;
+use types::{Oid, SqlType};
 
 use super::{
     operator::{Operator, Step},
     profile::Profile,
     table_read::TableRead,
 };
-use crate::explain::{Note, deparse_all, index_note, path_note};
+use crate::explain::{Note, deparse_aggregate, deparse_all, index_note, output_column, path_note, qualified_columns};
 
 /// `None` if no index serves the statement's values.
 pub(super) fn note(operator: &Operator, context: &eval::Context<'_>, profile: &Profile) -> Option<Note> {
@@ -44,7 +46,43 @@ pub(super) fn note(operator: &Operator, context: &eval::Context<'_>, profile: &P
         Operator::Filter { input, .. } => of(input)?,
         Operator::Step { input, step } => step_note(step, of(input)?, &of)?,
     };
-    Some(Note { actual: profile.of(operator), ..shown })
+    Some(Note { actual: profile.of(operator), output: output(operator, &shown), ..shown })
+}
+
+/// The columns of an operator, from its note. Empty where they are not known, as for a WITH query that is kept.
+fn output(operator: &Operator, note: &Note) -> Vec<Column> {
+    let child = |at: usize| note.children.get(at).map_or(&[][..], |child| &child.output);
+    match operator {
+        Operator::Values(rows) => rows.iter().take(1).flatten().map(|expr| output_column(expr, &[])).collect(),
+        Operator::Table(read) => qualified_columns(&read.scan.alias, &read.columns),
+        Operator::Catalog(read) => {
+            let table = virtual_table(&read.scan.schema, &read.scan.name);
+            let column = |at: &usize| match table.and_then(|table| table.columns.get(*at)) {
+                Some(column) => Column::new(column.name, column.sql_type),
+                None => Column::new("tableoid", SqlType::new(Oid::OID)),
+            };
+            qualified_columns(&read.scan.name, &Vec::from_iter(read.scan.positions.iter().map(column)))
+        }
+        Operator::With { .. } | Operator::Initial { .. } | Operator::Either(_) | Operator::Filter { .. } => {
+            note.output.clone()
+        }
+        Operator::Step { step, .. } => match &**step {
+            Step::Project(exprs) => exprs.iter().map(|expr| output_column(expr, &note.output)).collect(),
+            Step::Group { keys, calls, .. } => {
+                let calls = calls.iter().map(|call| Column::new(deparse_aggregate(call, child(0)), call.sql_type));
+                keys.iter().map(|key| output_column(key, child(0))).chain(calls).collect()
+            }
+            Step::Join { kind: Join::Semi | Join::Anti, .. } | Step::Distinct(_) | Step::Sort { .. } => {
+                child(0).to_vec()
+            }
+            // What is added to unknown columns has no known position.
+            _ if child(0).is_empty() => Vec::new(),
+            Step::Join { width, .. } if child(1).len() == *width => [child(0), child(1)].concat(),
+            Step::Subquery(subquery) => [child(0), &[Column::new("(SubPlan)", subquery.sql_type)]].concat(),
+            Step::Join { .. } | Step::SetFunctions(_) => Vec::new(),
+        },
+        _ => child(0).to_vec(),
+    }
 }
 
 fn step_note(step: &Step, input: Note, of: &dyn Fn(&Operator) -> Option<Note>) -> Option<Note> {

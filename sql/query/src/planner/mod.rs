@@ -13,6 +13,7 @@ mod extension;
 mod index_order;
 mod logical;
 mod lookup;
+mod output_names;
 mod physical;
 mod provider;
 mod rules;
@@ -93,7 +94,8 @@ fn lowered(
 ) -> SqlResult<Lowered> {
     let (plan, columns) = Logical::build(lower, rel, first_rows)?;
     let plan = lower.statement.queries.rules.apply(plan, pruning)?;
-    let Lowered { plan, note } = Physical { lower, columns: &columns }.plan(&plan, scope)?;
+    let Lowered { plan, note } =
+        Physical { lower, columns: &columns, outputs: Default::default() }.plan(&plan, scope)?;
     Ok(Lowered { plan: single(plan), note })
 }
 

@@ -23,6 +23,7 @@ use super::{
     estimate::{Facts, rows},
     expr::Unwrapper,
     extension::{Extension, Kind},
+    output_names::OutputNames,
     provider::ShardTableProvider,
 };
 use crate::{
@@ -35,6 +36,7 @@ use crate::{
 pub(super) struct Physical<'a> {
     pub(super) lower: Lower<'a>,
     pub(super) columns: &'a Columns,
+    pub(super) outputs: OutputNames,
 }
 
 impl Physical<'_> {
@@ -60,6 +62,7 @@ impl Physical<'_> {
         if self.lower.explain {
             let width = self.columns.of(plan)?.iter().map(|column| width(column.sql_type.oid)).sum();
             lowered.note = lowered.note.expecting(rows(plan), width);
+            lowered.note.output = self.outputs.of(plan, &lowered.note, self.columns)?;
         }
         let (made, planned) = (lowered.plan.schema(), plan.schema());
         let types = made.fields().iter().map(|field| field.data_type());

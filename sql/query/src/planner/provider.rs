@@ -44,6 +44,10 @@ pub(super) struct ShardTableProvider {
 }
 
 impl ShardTableProvider {
+    pub(super) fn alias(&self) -> &str {
+        &self.scan.alias
+    }
+
     pub(super) fn new(
         lower: Lower<'_>,
         (scan, columns): (&Scan, &[Column]),
