@@ -44,6 +44,23 @@ impl Walk {
         self.source = Some(source);
     }
 
+    /// How many rows a move goes forward at most.
+    pub fn rows_ahead(&self, direction: FetchDirection) -> usize {
+        let forward = |count: i64| usize::try_from(count).unwrap_or(0);
+        match direction {
+            FetchDirection::Forward(Some(count)) | FetchDirection::Relative(count) => forward(count),
+            FetchDirection::Backward(count) => forward(count.unwrap_or(0).saturating_neg()),
+            FetchDirection::Absolute(number @ 0..) => forward(number).saturating_sub(self.place),
+            FetchDirection::Forward(None) | FetchDirection::Absolute(_) => usize::MAX,
+        }
+    }
+
+    /// Adds rows to a walk whose source has none, before a move needs them.
+    pub fn extend(&mut self, rows: Vec<Vec<Datum>>) {
+        self.bytes += rows.iter().map(|row| weight(row)).sum::<usize>();
+        self.kept.extend(rows);
+    }
+
     /// The row that the cursor stands on.
     pub fn present(&self) -> Option<&[Datum]> {
         self.place.checked_sub(self.first).and_then(|at| self.kept.get(at)).map(Vec::as_slice)

@@ -20,7 +20,7 @@ use crate::session::{
 };
 
 /// Rows locked with one request when no LIMIT says that fewer will do.
-const LOCK_ROWS: usize = 256;
+pub(crate) const LOCK_ROWS: usize = 256;
 
 /// Rows that SKIP LOCKED expects other workers to have.
 const SKIPPED_ROWS: usize = 11;
@@ -111,6 +111,15 @@ impl Session {
         }
         rows.drain(..window.offset.min(rows.len()));
         Ok((rows, running.references))
+    }
+}
+
+/// Whether LIMIT or OFFSET bounds the outermost rows of a query.
+pub(crate) fn has_window(body: &Relation) -> bool {
+    match body {
+        Relation::Project { input, .. } => has_window(input),
+        Relation::Derived { query, lateral: false } => has_window(&query.body),
+        other => matches!(other, Relation::Limit { .. }),
     }
 }
 

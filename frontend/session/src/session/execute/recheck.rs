@@ -63,7 +63,46 @@ pub(crate) struct LockingQuery<'q> {
     found: std::vec::IntoIter<Vec<Datum>>,
 }
 
+/// A materialized [`LockingQuery`] of a SELECT between statements, when nothing lends it its query.
+pub(crate) struct Suspended {
+    locks: Vec<TableLock>,
+    rechecks: bool,
+    locked: Vec<usize>,
+    references: Vec<usize>,
+    spilled: SpillQueue<Vec<Datum>>,
+    found: std::vec::IntoIter<Vec<Datum>>,
+}
+
+impl Suspended {
+    /// With the query and parameters that it was started with.
+    pub(crate) fn resume<'q>(self, query: &'q Query, params: &'q [Datum]) -> LockingQuery<'q> {
+        let Self { locks, rechecks, locked, references, spilled, found } = self;
+        let recheck = rechecks.then(|| Recheck::plan(query, &locked)).flatten().map(|(_, recheck)| recheck);
+        LockingQuery {
+            query,
+            params,
+            locks,
+            recheck,
+            locked,
+            references,
+            locker: Locker::Select,
+            is_for_change: false,
+            served: None,
+            calls_routines: false,
+            spilled,
+            types: Vec::new(),
+            found,
+        }
+    }
+}
+
 impl LockingQuery<'_> {
+    pub(crate) fn suspend(self) -> Suspended {
+        let Self { locks, recheck, locked, references, served, spilled, found, .. } = self;
+        assert!(served.is_none(), "only a materialized query outlives its statement");
+        Suspended { locks, rechecks: recheck.is_some(), locked, references, spilled, found }
+    }
+
     /// Whether a recheck may read tables, and so see what the statement has changed.
     pub(crate) fn rechecks_by_reading(&self) -> bool {
         self.recheck.as_ref().is_some_and(Recheck::may_read_tables)

@@ -34,7 +34,7 @@ impl Cursor {
 }
 
 /// Whether one of some keys has been written since.
-fn is_changed(keys: &[Datum], before: &Frozen, txn: &kv::Txn) -> bool {
+pub(super) fn is_changed(keys: &[Datum], before: &Frozen, txn: &kv::Txn) -> bool {
     keys.iter().any(|key| match key {
         Datum::Bytes(key) => before.is_changed(txn, &Bytes::copy_from_slice(key)),
         _ => false,

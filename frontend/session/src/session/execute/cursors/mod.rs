@@ -3,6 +3,7 @@
 mod current;
 mod late;
 mod locked;
+mod skip_locked;
 
 use std::sync::Arc;
 
@@ -17,6 +18,7 @@ use results::{CommandTag, RowStream, Walk};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
+use self::skip_locked::UnlockedRows;
 use crate::session::{
     Outcome, Session, SessionState, environment::listed::ListedCursor, execute::cursors::late::Late,
     execute::locking::Then,
@@ -35,6 +37,7 @@ pub(crate) struct Cursor {
     walk: Walk,
     /// A query that calls routines, before anybody has asked for its rows.
     late: Mutex<Option<Box<Late>>>,
+    unlocked: Mutex<Option<Box<UnlockedRows>>>,
     /// What the transaction had written before, if the query locks its rows.
     before: Option<Frozen>,
     /// Reading its rows has failed.
@@ -62,7 +65,7 @@ impl Session {
         }
         let mut fields = query.fields.clone();
         let scans = plan::visit::scans_of(query);
-        let mut late = None;
+        let (mut late, mut unlocked) = (None, None);
         let (rows, references) = if query.locks.is_empty() {
             let references: Vec<usize> = scans.iter().map(|scan| scan.reference).collect();
             let mut served = self.start_query_of_cursor(query, params, &references).await?;
@@ -74,6 +77,10 @@ impl Session {
                 served.into_stream()
             };
             (rows, keys)
+        } else if UnlockedRows::suits(query) {
+            let (rows, references) = UnlockedRows::read(self, query, params).await?;
+            unlocked = Some(rows);
+            (RowStream::fetched(Vec::new()), references)
         } else {
             // All at once: they are locked when the cursor is declared, not when they are fetched.
             let (rows, references) =
@@ -96,6 +103,7 @@ impl Session {
             savepoints,
             walk,
             late: Mutex::new(late),
+            unlocked: Mutex::new(unlocked),
             before,
             failed: false,
             pinned: false,
@@ -124,6 +132,7 @@ impl Session {
             savepoints,
             walk,
             late: Mutex::default(),
+            unlocked: Mutex::default(),
             before: None,
             failed: false,
             pinned: false,
@@ -148,6 +157,12 @@ impl Session {
     /// FETCH and MOVE.
     pub(crate) async fn fetch(&mut self, name: &str, direction: FetchDirection, discard: bool) -> SqlResult<Outcome> {
         self.begin_cursor(name).await?;
+        if let Some(cursor) = self.cursors.get_mut(name)
+            && cursor.unlocked.get_mut().is_some()
+        {
+            let count = cursor.walk.rows_ahead(direction);
+            UnlockedRows::supply(self, name, count).await?;
+        }
         let Self { state: SessionState { txn, .. }, cursors, .. } = self;
         let cursor = cursors.get_mut(name).ok_or_else(|| unknown(name))?;
         if cursor.failed {
@@ -216,6 +231,7 @@ impl Session {
         let pinned = self.cursors.iter().filter(|(_, cursor)| cursor.pinned && !cursor.committed);
         for name in pinned.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
             self.begin_cursor(&name).await?;
+            UnlockedRows::supply(self, &name, usize::MAX).await?;
             let Some(cursor) = self.cursors.get_mut(&name) else { continue };
             cursor.walk.read_all().await?;
             (cursor.hold, cursor.committed, cursor.before) = (true, true, None);
