@@ -45,6 +45,12 @@ struct State {
 impl Interrupt for State {
     fn ended(&self) -> SqlResult<()> {
         keep_thread();
+        self.check_ended()
+    }
+}
+
+impl State {
+    fn check_ended(&self) -> SqlResult<()> {
         if self.committing.load(Ordering::Relaxed) {
             return Ok(());
         }
@@ -57,6 +63,18 @@ impl Interrupt for State {
 }
 
 impl CancelHandle {
+    /// Ends a wait with the running statement, on a thread that is blocked by it and so cannot poll the statement's guard.
+    pub async fn until_ended<T>(&self, work: impl Future<Output = SqlResult<T>>) -> SqlResult<T> {
+        const CHECK_INTERVAL: std::time::Duration = std::time::Duration::from_millis(20);
+        let mut work = pin!(work);
+        loop {
+            match tokio::time::timeout(CHECK_INTERVAL, work.as_mut()).await {
+                Ok(outcome) => return outcome,
+                Err(_) => self.state.check_ended()?,
+            }
+        }
+    }
+
     /// Asks the running statement to end with 57014. Nothing happens if none runs.
     pub fn cancel(&self) {
         if self.state.running.load(Ordering::Acquire) || self.state.in_string.load(Ordering::Acquire) {

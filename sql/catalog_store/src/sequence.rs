@@ -189,8 +189,9 @@ impl Sequences {
         let mut txn = client.begin(kv::TxnOptions::default());
         lock_position(&mut txn, &key).await?;
         txn.put(key, position.encode());
-        txn.commit().await?;
+        // Before the commit, which may succeed although the caller is cancelled.
         block.left = 0;
+        txn.commit().await?;
         Ok(())
     }
 

@@ -300,7 +300,11 @@ impl SessionHost {
         if let Some(value) = self.engine.sequences().try_next(&sequence) {
             return Ok(value);
         }
-        wait(self.engine.sequences().next(self.engine.store(), self.advisory.database, &sequence))
+        wait(self.cancel.until_ended(self.engine.sequences().next(
+            self.engine.store(),
+            self.advisory.database,
+            &sequence,
+        )))
     }
 }
 
@@ -400,8 +404,10 @@ impl Sequences for SessionHost {
     fn last_value(&self, sequence: Oid) -> SqlResult<Option<i64>> {
         let descriptor = self.sequence(sequence)?;
         let own = self.own_sequences.lock().get(&sequence).map(|own| own.position);
-        let position =
-            own.map_or_else(|| wait(self.engine.sequences().position(self.engine.client(), &descriptor)), Ok)?;
+        let position = own.map_or_else(
+            || wait(self.cancel.until_ended(self.engine.sequences().position(self.engine.client(), &descriptor))),
+            Ok,
+        )?;
         Ok(position.called.then_some(position.value))
     }
 
@@ -421,7 +427,7 @@ impl Sequences for SessionHost {
             None => false,
         };
         if !own {
-            wait(self.engine.sequences().set(self.engine.client(), &descriptor, position))?;
+            wait(self.cancel.until_ended(self.engine.sequences().set(self.engine.client(), &descriptor, position)))?;
         }
         if called {
             self.used.lock().0.insert(sequence, value);
