@@ -141,6 +141,10 @@ fn partition_of(action: &AlterTable) -> Option<&QualifiedName> {
     }
 }
 
+pub(crate) fn adds_foreign_key(ddl: &Ddl) -> bool {
+    matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().any(|action| referenced(action).is_some()))
+}
+
 /// The table that a new foreign key refers to.
 fn referenced(action: &AlterTable) -> Option<&QualifiedName> {
     match action {

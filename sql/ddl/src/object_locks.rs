@@ -15,7 +15,11 @@ use proto::{ClusterVersion, LockedObject, ObjectMode, ObjectModes, kv::WaitPolic
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
-use crate::{Changes, lock_modes::locked_relations, privacy::Scope};
+use crate::{
+    Changes,
+    lock_modes::{adds_foreign_key, locked_relations},
+    privacy::Scope,
+};
 
 /// How often a name may lead to another relation after a wait.
 const LOOKUPS_MAX: usize = 100;
@@ -69,7 +73,13 @@ impl Changes<'_> {
             let oids: Vec<Oid> = named.iter().map(|(oid, _)| *oid).collect();
             let is_private = self.store.client().cluster_version() >= ClusterVersion::PRIVATE_CATALOGS
                 && self.privacy.admits(ddl, &oids, &self.draft);
-            let has_new_locks = self.lock_unless_private(is_private, locks, WaitPolicy::Block).await?;
+            // One request locks in the order of OIDs. But a writer of the table may go on to the table that a new key refers to.
+            let first =
+                named.first().filter(|_| adds_foreign_key(ddl)).and_then(|(oid, mode)| self.locks_on(*oid, *mode));
+            let (first, mut has_new_locks) = (first.map(Vec::from), false);
+            for locks in first.into_iter().chain([locks]) {
+                has_new_locks |= self.lock_unless_private(is_private, locks, WaitPolicy::Block).await?;
+            }
             if !is_private && oids.iter().any(|oid| self.privacy.has(*oid, &self.draft.catalog)) {
                 self.privacy.scope = Scope::Publishing;
             }
