@@ -101,7 +101,8 @@ impl Binder<'_> {
         let mut actions: Vec<MergeAction> = actions.into_iter().map(|bound| bound.action).collect();
         for action in &mut actions {
             if let MergeAction::Insert(insert) = action {
-                insert.row_checks = self.row_checks(&target.table, PolicyCommand::Insert, reads)?;
+                insert.row_checks =
+                    self.row_checks(&target.table, PolicyCommand::Insert, reads && returning.is_some())?;
                 insert.returning = returning.as_ref().map(|_| Returning::of_columns(table_fields(&target.table)));
             }
         }
