@@ -88,6 +88,11 @@ impl Changes<'_> {
         }
         let old = holder.triggers().iter().position(|known| known.name == trigger.name);
         match old {
+            Some(at) if create.or_replace && holder.triggers()[at].parent.is_some() => {
+                let (name, table) = (&trigger.name, holder.name());
+                let message = format!("trigger \"{name}\" for relation \"{table}\" is an internal or a child trigger");
+                return Err(SqlError::new(SqlState::DuplicateObject, message));
+            }
             Some(at) if create.or_replace && holder.triggers()[at].constraint.is_none() => {
                 trigger.oid = holder.triggers()[at].oid;
                 holder.triggers().remove(at);
