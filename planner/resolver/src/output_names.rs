@@ -64,12 +64,18 @@ fn name(tree: &ast::Expr) -> Option<String> {
         E::AtTimeZone { .. } => fixed("timezone"),
         E::BinaryOp { op: ast::BinaryOperator::Overlaps, .. } => fixed("overlaps"),
         E::IsNormalized { negated: false, .. } => fixed("is_normalized"),
-        E::Value(value) => match value.value {
-            ast::Value::Boolean(_) => fixed("bool"),
-            _ => None,
-        },
         E::Subquery(query) => subquery_name(&query.body),
         _ => None,
+    }
+}
+
+impl crate::Resolver<'_> {
+    /// Whether a column is a bare TRUE or FALSE that a stored query may refer to as `bool`, which the first release called it.
+    pub fn is_legacy_boolean(&self, tree: &ast::Expr) -> bool {
+        let says_bool =
+            |text: &str| text.split(|c: char| !c.is_alphanumeric()).any(|word| word.eq_ignore_ascii_case("bool"));
+        matches!(tree, ast::Expr::Value(value) if matches!(value.value, ast::Value::Boolean(_)))
+            && self.stored.as_ref().is_some_and(|view| says_bool(&view.query))
     }
 }
 

@@ -15,7 +15,17 @@ pub fn upper_char(c: char) -> char {
 
 /// A character in lower case.
 pub fn lower_char(c: char) -> char {
-    single(c.to_lowercase(), c)
+    // Only İ has two characters in lower case, of which the first is its simple mapping.
+    c.to_lowercase().next().unwrap_or(c)
+}
+
+/// Lower case as the keys and hashes of `citext` have it, with İ unchanged. Part of the disk format.
+pub(crate) fn stored_lower(text: &str) -> String {
+    if text.is_ascii() {
+        text.to_ascii_lowercase()
+    } else {
+        text.chars().map(|c| single(c.to_lowercase(), c)).collect()
+    }
 }
 
 /// Upper case, character by character as the C library does it.

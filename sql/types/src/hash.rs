@@ -7,7 +7,7 @@ use sql_error::{SqlError, SqlResult};
 
 use crate::{
     Datum, Extended, Numeric,
-    case::lower,
+    case::stored_lower,
     extended::Network,
     json_scan::{Kind, elements, members, unquote},
 };
@@ -213,7 +213,7 @@ fn hash_extended(value: &Extended, seed: u64) -> SqlResult<u64> {
         Extended::Mac8(address) => hash_bytes(&address.0, seed),
         Extended::Lsn(position) => hash_int(position.0 as i64, seed),
         Extended::TransactionId(id) => hash_int(id.0 as i64, seed),
-        Extended::CiText(text) => hash_bytes(lower(&text.0).as_bytes(), seed),
+        Extended::CiText(text) => hash_bytes(stored_lower(&text.0).as_bytes(), seed),
         _ => return Err(without_hash()),
     })
 }

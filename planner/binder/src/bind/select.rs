@@ -209,6 +209,7 @@ impl Binder<'_> {
                         (ast::Expr::Subquery(_), Expr::Subquery { query, .. }) if expression_name(tree).is_none() => {
                             query.fields[0].name.clone()
                         }
+                        _ if self.resolver.is_legacy_boolean(tree) => "bool".to_owned(),
                         _ => output_name(tree),
                     };
                     items.push(item_of(expr, name, scope));

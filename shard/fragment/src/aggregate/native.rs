@@ -25,6 +25,10 @@ trait Total: Copy + Default + Send + Sync + fmt::Debug + 'static {
     fn state_type() -> DataType;
     /// Adds.
     fn add(self, other: Self) -> Self;
+    /// Whether it is a float that is infinite.
+    fn is_infinite(self) -> bool {
+        false
+    }
     /// The result of a group with rows.
     fn finish(self, count: i64, outcome: Outcome) -> SqlResult<Datum>;
 }
@@ -80,6 +84,10 @@ impl Total for f64 {
         DataType::Float64
     }
 
+    fn is_infinite(self) -> bool {
+        f64::is_infinite(self)
+    }
+
     fn add(self, other: Self) -> Self {
         self + other
     }
@@ -99,6 +107,10 @@ impl Total for f32 {
         DataType::Float32
     }
 
+    fn is_infinite(self) -> bool {
+        f32::is_infinite(self)
+    }
+
     fn add(self, other: Self) -> Self {
         self + other
     }
@@ -112,6 +124,8 @@ impl Total for f32 {
 #[derive(Debug)]
 struct Sums<I, T> {
     totals: Vec<(i64, T)>,
+    /// Two finite values have had an infinite sum.
+    overflowed: bool,
     outcome: Outcome,
     result: Oid,
     input: PhantomData<fn() -> I>,
@@ -124,13 +138,24 @@ where
     T: Total,
 {
     fn boxed(outcome: Outcome, result: Oid) -> Box<dyn Groups> {
-        Box::new(Self { totals: Vec::new(), outcome, result, input: PhantomData })
+        Box::new(Self { totals: Vec::new(), overflowed: false, outcome, result, input: PhantomData })
     }
 
     fn add(&mut self, group: usize, count: i64, value: T) {
         let (rows, total) = &mut self.totals[group];
         *rows += count;
-        *total = total.add(value);
+        let sum = total.add(value);
+        if sum.is_infinite() && !total.is_infinite() && !value.is_infinite() {
+            self.overflowed = true;
+        }
+        *total = sum;
+    }
+
+    fn check_overflow(&self) -> Result<()> {
+        if self.overflowed {
+            return Err(to_datafusion(SqlError::new(SqlState::NumericValueOutOfRange, "value out of range: overflow")));
+        }
+        Ok(())
     }
 
     fn try_result(&self, range: Range<usize>) -> SqlResult<ArrayRef> {
@@ -183,6 +208,7 @@ where
     }
 
     fn state(&self, range: Range<usize>) -> Result<Vec<ArrayRef>> {
+        self.check_overflow()?;
         let totals = &self.totals[range];
         let counts = PrimitiveArray::<Int64Type>::from_iter_values(totals.iter().map(|total| total.0));
         let sums = PrimitiveArray::<T::State>::from_iter_values(totals.iter().map(|total| total.1));
@@ -190,6 +216,7 @@ where
     }
 
     fn result(&self, range: Range<usize>) -> Result<ArrayRef> {
+        self.check_overflow()?;
         self.try_result(range).map_err(to_datafusion)
     }
 

@@ -208,12 +208,25 @@ fn compare(args: &[ColumnarValue], op: Compare) -> Option<Result<ColumnarValue>>
     Some(result.map(|array| ColumnarValue::Array(Arc::new(array) as ArrayRef)).map_err(Into::into))
 }
 
+/// Arrow takes a backslash at the end of a pattern for itself, where it can be an error. Those are left to the row form.
+fn general_like(args: &[ColumnarValue], op: Compare) -> Option<Result<ColumnarValue>> {
+    let ends_in_escape = match args.get(1)? {
+        ColumnarValue::Scalar(pattern) => pattern.try_as_str()?.is_some_and(|pattern| pattern.ends_with('\\')),
+        ColumnarValue::Array(patterns) => {
+            patterns.as_string_opt::<i32>()?.iter().flatten().any(|pattern| pattern.ends_with('\\'))
+        }
+    };
+    if ends_in_escape { None } else { compare(args, op) }
+}
+
 fn text(name: &str) -> Option<Kernel> {
     Some(match name {
         "texteq" => |args| compare(args, cmp::eq),
         "textne" => |args| compare(args, cmp::neq),
-        "textlike" | "bpcharlike" => |args| like::<false, false>(args).or_else(|| compare(args, comparison::like)),
-        "textnlike" | "bpcharnlike" => |args| like::<false, true>(args).or_else(|| compare(args, comparison::nlike)),
+        "textlike" | "bpcharlike" => |args| like::<false, false>(args).or_else(|| general_like(args, comparison::like)),
+        "textnlike" | "bpcharnlike" => {
+            |args| like::<false, true>(args).or_else(|| general_like(args, comparison::nlike))
+        }
         "texticlike" | "bpchariclike" => like::<true, false>,
         "texticnlike" | "bpcharicnlike" => like::<true, true>,
         "starts_with" => |args| compare(args, comparison::starts_with),

@@ -4,7 +4,11 @@ use sql_error::SqlResult;
 use types::{Datum, Interval, Numeric, Oid};
 
 use super::aggregate;
-use crate::{Accumulator, Aggregate, number::out_of_range, value::mismatch};
+use crate::{
+    Accumulator, Aggregate,
+    number::{out_of_range, overflow},
+    value::mismatch,
+};
 
 /// What is added up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,19 +147,21 @@ impl Floats {
         Box::new(Self { count: 0, sum: 0.0, outcome })
     }
 
-    fn add(&mut self, value: f64) {
+    fn add(&mut self, value: f64) -> SqlResult<()> {
+        let were_finite = self.sum.is_finite() && value.is_finite();
         self.sum += value;
         if self.outcome == FloatOutcome::Float4 {
             self.sum = f64::from(self.sum as f32);
         }
+        if were_finite && self.sum.is_infinite() { Err(overflow()) } else { Ok(()) }
     }
 }
 
 impl Accumulator for Floats {
     fn update(&mut self, args: &[Datum]) -> SqlResult<()> {
         match args {
-            [Datum::Float4(value)] => self.add((*value).into()),
-            [Datum::Float8(value)] => self.add(*value),
+            [Datum::Float4(value)] => self.add((*value).into())?,
+            [Datum::Float8(value)] => self.add(*value)?,
             [Datum::Null] => return Ok(()),
             _ => return Err(mismatch(args)),
         }
@@ -170,8 +176,7 @@ impl Accumulator for Floats {
     fn merge(&mut self, state: &[Datum]) -> SqlResult<()> {
         let [Datum::Int8(count), Datum::Float8(sum)] = state else { return Err(mismatch(state)) };
         self.count += count;
-        self.add(*sum);
-        Ok(())
+        self.add(*sum)
     }
 
     fn finish(&self) -> SqlResult<Datum> {

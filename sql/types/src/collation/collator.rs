@@ -62,7 +62,7 @@ impl<'l> Collator<'l> {
         Ok(match value {
             Datum::Text(text) if of == Oid::BPCHAR => self.key_of_text(text.trim_end_matches(' '))?,
             Datum::Text(text) => self.key_of_text(text)?,
-            Datum::Extended(Extended::CiText(text)) => self.key_of_text(&crate::case::lower(&text.0))?,
+            Datum::Extended(Extended::CiText(text)) => self.key_of_text(&crate::case::stored_lower(&text.0))?,
             Datum::Array(array) => {
                 let values = array
                     .values

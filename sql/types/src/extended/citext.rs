@@ -6,7 +6,7 @@ use bytes::{BufMut, BytesMut};
 use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
-use crate::{FormatSettings, Oid, SqlType, case::lower, payload::Reader as PayloadReader, wire::WireReader};
+use crate::{FormatSettings, Oid, SqlType, case::stored_lower, payload::Reader as PayloadReader, wire::WireReader};
 
 /// A value of citext, as it was written.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ impl ExtendedValue for CiText {
 
     /// The text in lower case. It has no zero byte, which therefore ends it.
     fn write_key(&self, out: &mut Vec<u8>) -> SqlResult<()> {
-        out.extend_from_slice(lower(&self.0).as_bytes());
+        out.extend_from_slice(stored_lower(&self.0).as_bytes());
         out.push(0);
         Ok(())
     }

@@ -84,9 +84,9 @@ fn unsigned(bytes: &[u8]) -> u128 {
     bytes.iter().fold(0, |value, byte| value << 8 | u128::from(*byte))
 }
 
-/// `(block,number)`
+/// `(block,number)`. As in PostgreSQL, what stands around the brackets is skipped.
 fn parse(text: &str) -> Option<Tid> {
-    let (block, number) = text.trim_start().strip_prefix('(')?.split_once(')')?.0.split_once(',')?;
+    let (block, number) = text.split_once('(')?.1.split_once(')')?.0.split_once(',')?;
     let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     if !digits(block) || !digits(number) {
         return None;

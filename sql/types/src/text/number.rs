@@ -119,15 +119,37 @@ pub fn fit_numeric(value: Numeric, modifier: i32) -> SqlResult<Numeric> {
 /// The shortest decimal that reads back as the same double, in PostgreSQL's layout.
 pub fn write_float8(value: f64, out: &mut String) {
     if !write_special(value, out) {
-        layout(&format!("{value:e}"), 15, out);
+        layout(&shortest(value, f64::MANTISSA_DIGITS), 15, out);
     }
 }
 
 /// The shortest decimal that reads back as the same single, in PostgreSQL's layout.
 pub fn write_float4(value: f32, out: &mut String) {
     if !write_special(value.into(), out) {
-        layout(&format!("{value:e}"), 6, out);
+        layout(&shortest(value, f32::MANTISSA_DIGITS), 6, out);
     }
+}
+
+/// The fewest digits that are strictly nearer to a float than to its neighbours. Rust also takes those that lie halfway, which read
+/// back only by rounding to even.
+fn shortest<F: Copy + Into<f64> + PartialEq + std::fmt::LowerExp + std::str::FromStr>(value: F, bits: u32) -> String {
+    let text = format!("{value:e}");
+    // Below that, a halfway point has more digits than the float itself.
+    if Into::<f64>::into(value).abs() < (1_u64 << bits) as f64 || significant_bits(&text) != Some(bits + 1) {
+        return text;
+    }
+    let fits =
+        |text: &String| significant_bits(text) != Some(bits + 1) && text.parse::<F>().is_ok_and(|read| read == value);
+    (0..17).map(|precision| format!("{value:.precision$e}")).find(fits).unwrap_or(text)
+}
+
+/// From the first set bit to the last, of a whole number in scientific notation that has few of them.
+fn significant_bits(text: &str) -> Option<u32> {
+    let (mantissa, exponent) = text.split_once('e')?;
+    let digits = mantissa.replace(['-', '.'], "");
+    let zeros = (exponent.parse::<u32>().ok()? + 1).checked_sub(digits.len() as u32)?;
+    let number = digits.parse::<u128>().ok()?.checked_mul(5_u128.checked_pow(zeros)?)?;
+    Some(number.checked_ilog2()? + 1 - number.trailing_zeros())
 }
 
 /// A double as `extra_float_digits` asks: exactly when it is above 0, else with 15 digits and that many more (or less).

@@ -208,6 +208,10 @@ impl Binder<'_> {
             Oid::UNKNOWN => {
                 let element =
                     if input.sql_type().oid == Oid::UNKNOWN { SqlType::new(Oid::TEXT) } else { input.sql_type() };
+                // The operator may take another type on its right than on its left.
+                let found =
+                    functions::resolve_operator(&symbol, Some(element), array.sql_type()).map(|found| found.args[1]);
+                let element = found.ok().filter(|taken| taken.oid.array_type().is_some()).unwrap_or(element);
                 self.implicit(array, data_types::array_of(SqlType::new(element.oid))?.oid)?
             }
             _ => array,
