@@ -170,7 +170,7 @@ pub(crate) fn row_description(
 fn shown_type(sql_type: SqlType) -> (Oid, i32) {
     match sql_type.oid {
         Oid::UNKNOWN => (Oid::TEXT, -1),
-        _ if sql_type.domain.element_type().is_some() => (sql_type.domain, -1),
+        _ if sql_type.domain.element_type().is_some() || sql_type.domain == Oid::REFCURSOR => (sql_type.domain, -1),
         oid => (oid, sql_type.modifier),
     }
 }

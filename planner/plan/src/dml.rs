@@ -170,7 +170,7 @@ pub struct Update {
     /// WHERE, over the target's columns followed by those of FROM.
     pub condition: Option<Expr>,
     /// WHERE CURRENT OF: the cursor on whose row of the target the statement works.
-    pub cursor: Option<String>,
+    pub cursor: Option<CursorName>,
     /// Position in `table.columns` and new value, over the same input; `Expr::Default` allowed.
     pub assignments: Vec<(usize, Expr)>,
     /// Defaults as in `Insert`.
@@ -201,7 +201,15 @@ pub struct Delete {
     /// WHERE, over the target's columns followed by those of USING.
     pub condition: Option<Expr>,
     /// WHERE CURRENT OF: the cursor on whose row of the target the statement works.
-    pub cursor: Option<String>,
+    pub cursor: Option<CursorName>,
     /// RETURNING, over the same input.
     pub returning: Option<Returning>,
+}
+
+/// The cursor of WHERE CURRENT OF.
+#[derive(Clone, Debug)]
+pub struct CursorName {
+    pub written: String,
+    /// The parameter of the cursor variable that is called so, whose value is the cursor's name.
+    pub variable: Option<usize>,
 }

@@ -41,7 +41,8 @@ pub use conjunction::{all_of, conjuncts, in_order, policy_part, push_conjuncts};
 pub use cursor::{DeclareCursor, FetchDirection};
 pub use ddl::*;
 pub use dml::{
-    ConflictAction, ConflictTarget, Delete, Insert, InsertSource, Returning, RowCheck, RowVersions, Update, ViewCheck,
+    ConflictAction, ConflictTarget, CursorName, Delete, Insert, InsertSource, Returning, RowCheck, RowVersions, Update,
+    ViewCheck,
 };
 pub use eval::eval;
 pub use event_trigger::EventTriggerChange;

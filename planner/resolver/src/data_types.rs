@@ -242,8 +242,6 @@ fn custom(name: &ast::ObjectName, modifiers: &[String], user_types: UserTypes<'_
     match name.as_str() {
         "char" if !quoted => return characters(Oid::BPCHAR, length.as_ref(), "char"),
         "bpchar" => return characters(Oid::BPCHAR, length.as_ref(), "char"),
-        // The name of a cursor.
-        "refcursor" => return Ok(SqlType::new(Oid::TEXT)),
         "varchar" => return characters(Oid::VARCHAR, length.as_ref(), "varchar"),
         "numeric" | "decimal" => {
             return match (numbers.first(), numbers.get(1)) {
@@ -264,7 +262,7 @@ fn custom(name: &ast::ObjectName, modifiers: &[String], user_types: UserTypes<'_
         _ => {}
     }
     match all_types().find(|info| info.name == name) {
-        Some(info) if numbers.is_empty() => Ok(SqlType::new(info.oid)),
+        Some(info) if numbers.is_empty() => Ok(SqlType::built_in(info.oid)),
         Some(info) if matches!(info.oid, Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ) => {
             match numbers[..] {
                 [precision] => Ok(with_precision(info.oid, Some(precision))),

@@ -129,11 +129,8 @@ impl Resolver<'_> {
 /// # Errors
 /// 42704 for an unknown type.
 pub fn declared_type(text: &str, context: &BindContext<'_>) -> SqlResult<VariableType> {
-    match text.trim().to_ascii_lowercase().as_str() {
-        "record" => return Ok(VariableType::Unassigned),
-        // A cursor's name.
-        "refcursor" | "pg_catalog.refcursor" => return Ok(VariableType::Value(SqlType::new(Oid::TEXT))),
-        _ => {}
+    if text.trim().eq_ignore_ascii_case("record") {
+        return Ok(VariableType::Unassigned);
     }
     let data_type = parser::parse_type(text)?;
     Resolver::new(context, text).sql_type(&data_type).map(VariableType::Value)

@@ -139,6 +139,9 @@ pub struct RoutineDescriptor {
     /// The event triggers that call it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub event_triggers: Vec<crate::EventTriggerDescriptor>,
+    /// False for those of the first release, which stored `refcursor` as text.
+    #[serde(default)]
+    pub knows_refcursor: bool,
 }
 
 /// The functions behind an aggregate.
@@ -196,7 +199,8 @@ impl RoutineDescriptor {
 
     /// Whether its input arguments have these types.
     pub fn has_inputs(&self, types: &[SqlType]) -> bool {
-        self.inputs().map(|argument| argument.of.declared()).eq(types.iter().map(|of| of.declared()))
+        let stored = |of: SqlType| if self.knows_refcursor { of.declared() } else { of.without_refcursor().declared() };
+        self.inputs().map(|argument| stored(argument.of)).eq(types.iter().copied().map(stored))
     }
 
     /// Whether the last argument takes the rest of a call's arguments.

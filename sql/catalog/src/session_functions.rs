@@ -134,5 +134,6 @@ fn routine((name, oid, arguments, result): (&str, u32, &[Oid], Oid)) -> RoutineD
         acl: None,
         aggregate: None,
         event_triggers: Vec::new(),
+        knows_refcursor: true,
     }
 }

@@ -74,7 +74,7 @@ impl Catalog {
         let element = oid.element_type();
         let found = element.unwrap_or(oid);
         if found.user_type() != Some(UserType::Domain) {
-            return SqlType::new(oid);
+            return SqlType::built_in(oid);
         }
         let Some(domain) = self.user_type(found).and_then(|found| found.domain()) else { return SqlType::new(oid) };
         let value = SqlType { domain: found, ..domain.base };

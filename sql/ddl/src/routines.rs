@@ -217,7 +217,9 @@ impl Draft {
         let context = BindContext { catalog: &self.catalog, eval: &self.eval };
         match routine.language {
             Language::PlPgSql => {
-                let function = plpgsql::parse(&routine.body)?;
+                let conforms = self.eval.host.as_deref().and_then(|host| host.setting("standard_conforming_strings"));
+                let function =
+                    plpgsql::parse(&parser::conforming_body(&routine.body, conforms.as_deref() == Some("off"))?)?;
                 plpgsql::check_texts(&function)?;
                 self.check_types(&function.block)?;
                 plpgsql::check(&function, &declared(routine))
@@ -354,11 +356,11 @@ fn check_replacement(old: &RoutineDescriptor, new: &RoutineDescriptor) -> SqlRes
             .with_detail(format!("\"{}\" is a {what}.", old.name)));
     }
     let invalid = |message: &str| SqlError::new(SqlState::InvalidFunctionDefinition, message).with_hint(drop_first());
-    if (old.result, old.returns_set) != (new.result, new.returns_set) {
+    if (old.result.without_refcursor(), old.returns_set) != (new.result.without_refcursor(), new.returns_set) {
         return Err(invalid("cannot change return type of existing function"));
     }
     let outputs = |routine: &RoutineDescriptor| -> Vec<(String, SqlType)> {
-        routine.outputs().map(|output| (output.name.clone(), output.of)).collect()
+        routine.outputs().map(|output| (output.name.clone(), output.of.without_refcursor())).collect()
     };
     if old.result.oid == Oid::RECORD && outputs(old) != outputs(new) {
         return Err(invalid("cannot change return type of existing function")

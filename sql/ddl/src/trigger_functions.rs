@@ -61,6 +61,7 @@ fn trigger_function((oid, schema, name): (Oid, Oid, &str), owner: Oid, body: Str
         depends_on: Vec::new(),
         aggregate: None,
         event_triggers: Vec::new(),
+        knows_refcursor: true,
         acl: None,
     }
 }

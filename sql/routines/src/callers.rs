@@ -28,6 +28,11 @@ pub(crate) enum Caller {
 pub struct Callers(Vec<Caller>);
 
 impl Callers {
+    /// A line for each level, innermost first.
+    pub(crate) fn context(&self) -> String {
+        self.0.iter().rev().filter_map(Caller::line).collect::<Vec<_>>().join("\n")
+    }
+
     /// A message with a line of context for each level.
     pub fn locate(&self, message: SqlError) -> SqlError {
         self.0.iter().rev().filter_map(Caller::line).fold(message, SqlError::with_context)

@@ -34,6 +34,9 @@ pub trait Host: Cursors {
     /// 57014 once the client no longer wants an answer.
     fn check_cancelled(&self) -> SqlResult<()>;
 
+    /// Whether `standard_conforming_strings` is off.
+    fn has_escapes(&self) -> bool;
+
     /// The value of an expression that may call routines or hold subqueries.
     fn value<'s>(&'s mut self, expr: &'s Expr, over: Over<'s>) -> Deep<'s, SqlResult<Datum>>;
 

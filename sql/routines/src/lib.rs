@@ -49,23 +49,24 @@ pub struct Programs {
     sql: Cache<SqlProgram>,
 }
 
-impl Programs {
+impl dyn Host + '_ {
     fn plpgsql(&mut self, key: ProgramKey, routine: &Arc<RoutineDescriptor>) -> SqlResult<Arc<Program>> {
-        if let Some((known, program)) = self.plpgsql.get(&key)
+        if let Some((known, program)) = self.programs().plpgsql.get(&key)
             && (Arc::ptr_eq(known, routine) || known == routine)
         {
             return Ok(Arc::clone(program));
         }
-        let program = Program::new(signature(routine), &routine.body);
+        let body = parser::conforming_body(&routine.body, self.has_escapes());
+        let program = body.and_then(|body| Program::new(signature(routine), &body));
         let compiling = |error: SqlError| {
             let line = format!("compilation of PL/pgSQL function \"{}\"", routine.name);
             error.of_inner_query(&routine.body).with_context(line)
         };
         let program = Arc::new(program.map_err(compiling)?);
-        if self.plpgsql.len() >= PROGRAMS_MAX {
-            self.plpgsql.clear();
+        if self.programs().plpgsql.len() >= PROGRAMS_MAX {
+            self.programs().plpgsql.clear();
         }
-        self.plpgsql.insert(key, (Arc::clone(routine), Arc::clone(&program)));
+        self.programs().plpgsql.insert(key, (Arc::clone(routine), Arc::clone(&program)));
         Ok(program)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use catalog::RoutineKind;
 use executable::Plan;
 use functions::check_returned_row;
 use futures::future::BoxFuture;
@@ -116,6 +117,8 @@ fn answer(call: &RoutineCall, fields: &[Field], mut row: Vec<Datum>) -> SqlResul
     let mut declared = columns.iter().map(|(_, sql_type)| sql_type.oid);
     if let ([Datum::Record(_) | Datum::Null], [field]) = (row.as_slice(), fields)
         && field.sql_type.oid.is_row()
+// A procedure's only output is a field of its result, even if it is a row itself.
+&& !(call.routine.kind == RoutineKind::Procedure && matches!(columns, [(_, only)] if only.oid.is_row()))
     {
         // Of a row without a named type nobody has known before what is in it.
         if let (Datum::Record(record), Oid::RECORD, RoutineAnswer::Rows) = (&row[0], field.sql_type.oid, call.answer) {

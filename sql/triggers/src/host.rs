@@ -9,7 +9,7 @@ use catalog_store::Snapshot;
 use dml::{Deferral, Dml, JoinedRow, MergeRow, RowRequest};
 use functions::{InTrigger, Restriction, RunAs};
 use futures::future::BoxFuture;
-use plan::{Cte, Expr, Merge, Query, TableScan};
+use plan::{Cte, CursorName, Expr, Merge, Query, TableScan};
 use query::QueryEngine;
 use results::Served;
 use settings::RoleSwitch;
@@ -71,7 +71,7 @@ pub trait RowSources: Send {
     /// The row that a cursor stands on, locked.
     fn cursor_row<'s>(
         &'s mut self,
-        cursor: &'s str,
+        cursor: &'s CursorName,
         change: CursorChange<'s>,
         at: At<'s>,
     ) -> BoxFuture<'s, SqlResult<Vec<JoinedRow>>>;

@@ -33,6 +33,23 @@ pub struct SqlType {
 }
 
 impl SqlType {
+    /// A cursor's name. It is held as a domain over text, because the first release stored it as text and let programs mix the two.
+    pub const REFCURSOR: Self = Self { oid: Oid::TEXT, modifier: -1, domain: Oid::REFCURSOR };
+
+    /// A built-in type as a declaration means it.
+    pub fn built_in(oid: Oid) -> Self {
+        match (oid, oid.element_type()) {
+            (Oid::REFCURSOR, _) => Self::REFCURSOR,
+            (_, Some(Oid::REFCURSOR)) => Self::REFCURSOR.array().expect("both types have arrays"),
+            _ => Self::new(oid),
+        }
+    }
+
+    /// With text for `refcursor`, as the first release stored it.
+    pub fn without_refcursor(self) -> Self {
+        if self.element().unwrap_or(self) == Self::REFCURSOR { self.base() } else { self }
+    }
+
     /// The type without a modifier.
     pub const fn new(oid: Oid) -> Self {
         Self { oid, modifier: -1, domain: Oid::INVALID }
@@ -188,6 +205,7 @@ types! {
     INTERVAL = 1186, "interval", "interval", 16, Timespan, true, 1187;
     TIMETZ = 1266, "timetz", "time with time zone", 12, DateTime, false, 1270;
     NUMERIC = 1700, "numeric", "numeric", -1, Numeric, false, 1231;
+    REFCURSOR = 1790, "refcursor", "refcursor", -1, User, false, 2201;
     UUID = 2950, "uuid", "uuid", 16, User, false, 2951;
     BIT = 1560, "bit", "bit", -1, BitString, false, 1561;
     VARBIT = 1562, "varbit", "bit varying", -1, BitString, true, 1563;

@@ -86,13 +86,23 @@ impl Binder<'_> {
         alias: Option<&ast::TableAlias>,
     ) -> SqlResult<Option<(Relation, Vec<Field>, Oid)>> {
         let defined = definitions(&self.resolver, alias)?;
+        if let ("unnest", [array], Some(shape)) = (name, args, &defined)
+            && let Some(element) = array.sql_type().element().filter(|element| element.oid == Oid::RECORD)
+        {
+            let (input, value) = objects(name, args, (array.clone(), element), ordinality);
+            let row = self.defined_row(value, shape.clone());
+            return self
+                .spread(input, row, ordinality)
+                .map(|(relation, fields)| Some((relation, fields, Oid::INVALID)));
+        }
         let Some(kind) = kind(name).filter(|kind| args.len() == 1 + usize::from(kind.has_base)) else {
             return match defined {
                 Some(_) if functions::is_scalar(name) || functions::is_set_returning(name) => Err(not_allowed(name)),
                 _ => Ok(None),
             };
         };
-        if ordinality && defined.is_some() {
+        // In ROWS FROM the list belongs to the function, and has no name.
+        if ordinality && defined.is_some() && alias.is_some_and(|alias| !alias.name.value.is_empty()) {
             let message = "WITH ORDINALITY cannot be used with a column definition list";
             return Err(SqlError::new(SqlState::SyntaxError, message));
         }
@@ -115,7 +125,9 @@ impl Binder<'_> {
         };
         let value = self.coerce(value.clone(), SqlType::new(kind.json), types::CastContext::Implicit)?;
         let numbered = kind.many && ordinality;
-        let (input, value) = if kind.many { objects(name, args, value, numbered) } else { (Relation::Unit, value) };
+        let json = value.sql_type();
+        let (input, value) =
+            if kind.many { objects(name, args, (value, json), numbered) } else { (Relation::Unit, value) };
         let row = record(value, base, sql_type, &shape);
         let row = checked_row(&self.resolver, row, sql_type);
         let (relation, fields) = self.spread(input, row, numbered)?;
@@ -192,20 +204,19 @@ fn check_base(defined: &Shape, given: Option<&Shape>) -> SqlResult<()> {
 }
 
 /// The function's objects as rows, and the column that they are in.
-fn objects(name: &str, args: &[Expr], value: Expr, ordinality: bool) -> (Relation, Expr) {
-    let json = value.sql_type();
+fn objects(name: &str, args: &[Expr], (value, element): (Expr, SqlType), ordinality: bool) -> (Relation, Expr) {
     let mut args = args.to_vec();
     if let Some(last) = args.last_mut() {
         *last = value;
     }
     args.iter_mut().for_each(one_level_deeper);
     let field = |name: &str, sql_type| Field { name: name.to_owned(), sql_type, origin: (0, 0) };
-    let mut fields = vec![field(name, json)];
+    let mut fields = vec![field(name, element)];
     if ordinality {
         fields.push(field("ordinality", SqlType::new(Oid::INT8)));
     }
     let function = Relation::Function { name: name.to_owned(), args, fields, ordinality };
-    (function, Expr::Column { index: 0, sql_type: json })
+    (function, Expr::Column { index: 0, sql_type: element })
 }
 
 /// The row that an object makes.

@@ -68,7 +68,7 @@ impl Binder<'_> {
     }
 
     /// A row that must have fields of these types.
-    fn defined_row(&mut self, row: Expr, shape: Shape) -> Expr {
+    pub(super) fn defined_row(&mut self, row: Expr, shape: Shape) -> Expr {
         let types: Vec<Datum> = shape.iter().map(|(_, sql_type)| Datum::Oid(sql_type.oid.0)).collect();
         let dims = vec![(types.len() as i32, 1)];
         let types = Datum::Array(Arc::new(ArrayValue { element: Oid::OID, dims, values: types }));

@@ -36,6 +36,11 @@ pub fn conforming_text(sql: &str) -> SqlResult<(String, Vec<SqlError>)> {
     Ok((written, warnings))
 }
 
+/// A routine's body as it reads with `standard_conforming_strings` on, in a session that may have it off.
+pub fn conforming_body(body: &str, has_escapes: bool) -> SqlResult<std::borrow::Cow<'_, str>> {
+    Ok(if has_escapes && body.contains('\\') { conforming_text(body)?.0.into() } else { body.into() })
+}
+
 /// What is said of a string by its first escape.
 fn warning(escaped: Option<char>) -> SqlError {
     let (what, hint) = match escaped {

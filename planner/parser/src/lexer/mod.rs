@@ -11,7 +11,7 @@ mod shape;
 mod string;
 mod unicode;
 
-pub use conforming::conforming_text;
+pub use conforming::{conforming_body, conforming_text};
 use plan::limits::TOKENS_MAX;
 pub use redact::{redact, redact_whole, without_secrets};
 pub use shape::{Shape, shape};

@@ -127,7 +127,7 @@ impl Run {
                 let cursor = BoundCursor { scroll: *scroll, arguments: arguments.clone(), query: query.clone() };
                 let slot = Slot {
                     name: name.clone(),
-                    kind: Kind::Value(SqlType::new(Oid::TEXT)),
+                    kind: Kind::Value(SqlType::REFCURSOR),
                     constant: false,
                     not_null: false,
                     collation: None,

@@ -15,7 +15,7 @@ impl Run {
         for (target, item) in items {
             let (value, oid) = match item {
                 Diagnostic::RowCount => (Datum::Int8(i64::try_from(self.row_count).unwrap_or(i64::MAX)), Oid::INT8),
-                Diagnostic::Context => (Datum::text(format!("PL/pgSQL function {}", self.program.shown)), Oid::TEXT),
+                Diagnostic::Context => (Datum::text(session.call_stack().0.context()), Oid::TEXT),
                 item => (Datum::text(self.of_error(*item)?), Oid::TEXT),
             };
             let columns = std::sync::Arc::from([(String::new(), SqlType::new(oid))]);

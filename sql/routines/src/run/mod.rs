@@ -108,7 +108,7 @@ pub fn run_plpgsql<'s>(
     args: Vec<Datum>,
 ) -> BoxFuture<'s, SqlResult<Vec<Datum>>> {
     Box::pin(async move {
-        let program = session.programs().plpgsql(ProgramKey::of(call), &call.routine)?;
+        let program = session.plpgsql(ProgramKey::of(call), &call.routine)?;
         let mut run = Run::new(Arc::clone(&program), Answers::of(call));
         let inner = session.inner().await?;
         run.declare_arguments(&inner, call, args)?;
@@ -126,7 +126,7 @@ pub fn run_plpgsql<'s>(
 pub fn run_anonymous<'s>(session: &'s mut dyn Host, body: &'s str) -> BoxFuture<'s, SqlResult<()>> {
     Box::pin(async move {
         let name = "inline_code_block".to_owned();
-        let program = Arc::new(Program::new(name.clone(), body)?);
+        let program = Arc::new(Program::new(name.clone(), &parser::conforming_body(body, session.has_escapes())?)?);
         plpgsql::check_texts(&program.function)?;
         let variables = vec!["found".to_owned()];
         plpgsql::check(

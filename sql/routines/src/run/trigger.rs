@@ -19,9 +19,8 @@ use crate::{
 pub fn run_trigger<'s>(session: &'s mut dyn Host, firing: &'s Firing<'s>) -> BoxFuture<'s, SqlResult<Datum>> {
     Box::pin(async move {
         let counts = firing.trigger.for_each_row && firing.trigger.timing != TriggerTiming::After;
-        let program = session
-            .programs()
-            .plpgsql(ProgramKey::of_trigger(firing.routine.oid, firing.relation.oid), firing.routine)?;
+        let program =
+            session.plpgsql(ProgramKey::of_trigger(firing.routine.oid, firing.relation.oid), firing.routine)?;
         let mut run = Run::new(program, Answers::of_trigger());
         run.declare_trigger(firing);
         run.leaves_deferred = firing.trigger.for_each_row && firing.trigger.timing == TriggerTiming::After;
@@ -51,7 +50,7 @@ pub fn run_event_trigger<'s>(
 ) -> BoxFuture<'s, SqlResult<()>> {
     Box::pin(async move {
         let key = ProgramKey::of_trigger(function.oid, Oid::INVALID);
-        let mut run = Run::new(session.programs().plpgsql(key, function)?, Answers::nothing());
+        let mut run = Run::new(session.plpgsql(key, function)?, Answers::nothing());
         for (name, value) in [("tg_event", event.name()), ("tg_tag", tag)] {
             run.frame.declare_plain(name, Kind::Value(SqlType::new(Oid::TEXT)), Datum::text(value));
         }

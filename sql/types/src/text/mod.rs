@@ -54,7 +54,7 @@ pub fn parse_datum(
 
 /// Checks the constraints of the domain that a type was declared as, if it was.
 pub fn check_domain(sql_type: SqlType, value: &Datum, settings: &FormatSettings) -> SqlResult<()> {
-    if sql_type.domain == Oid::INVALID {
+    if !sql_type.domain.is_user_defined() {
         return Ok(());
     }
     known_names(settings)?.check_domain(sql_type.domain, value)

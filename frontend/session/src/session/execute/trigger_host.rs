@@ -9,7 +9,7 @@ use catalog_store::Snapshot;
 use dml::{Deferral, Dml, JoinedRow, MergeRow, RowRequest};
 use functions::{InTrigger, Restriction, RunAs, host::Routines};
 use futures::future::BoxFuture;
-use plan::{Cte, Expr, Merge, Query};
+use plan::{Cte, CursorName, Expr, Merge, Query};
 use query::QueryEngine;
 use results::Served;
 use settings::RoleSwitch;
@@ -86,7 +86,7 @@ impl RowSources for Session {
 
     fn cursor_row<'s>(
         &'s mut self,
-        cursor: &'s str,
+        cursor: &'s CursorName,
         change: CursorChange<'s>,
         at: At<'s>,
     ) -> BoxFuture<'s, SqlResult<Vec<JoinedRow>>> {

@@ -32,6 +32,10 @@ impl Host for Session {
         Box::pin(self.inner())
     }
 
+    fn has_escapes(&self) -> bool {
+        self.state.host.settings.lock().effective().has_escapes
+    }
+
     fn check_cancelled(&self) -> SqlResult<()> {
         self.cancel.check()
     }

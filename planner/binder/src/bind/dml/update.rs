@@ -4,7 +4,7 @@ use std::{borrow::Cow, sync::Arc};
 
 use catalog::{Identity, PolicyCommand, SystemColumn, TableDescriptor, rights::Privileges};
 use parser::{fold, pg_syntax::PgExpr};
-use plan::{Delete, Expr, Field, JoinKind, Query, Relation, SHARED_ROW, SubqueryKind, TableScan, Update};
+use plan::{CursorName, Delete, Expr, Field, JoinKind, Query, Relation, SHARED_ROW, SubqueryKind, TableScan, Update};
 use resolver::Resolver;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, AssignmentTarget};
@@ -107,7 +107,7 @@ impl Binder<'_> {
         selection: Option<&ast::Expr>,
         written: &Target,
         scope: &Scope<'_>,
-    ) -> SqlResult<(Option<Expr>, Option<String>)> {
+    ) -> SqlResult<(Option<Expr>, Option<CursorName>)> {
         match selection {
             None => Ok((None, None)),
             Some(tree) => match tree.current_of() {
@@ -115,7 +115,14 @@ impl Binder<'_> {
                     let message = "WHERE CURRENT OF on a view is not implemented";
                     Err(SqlError::new(SqlState::FeatureNotSupported, message))
                 }
-                Some(cursor) => Ok((None, Some(fold(cursor)))),
+                Some(cursor) => {
+                    let written = fold(cursor);
+                    let variable = self.variables.and_then(|variables| variables.find(std::slice::from_ref(&written)));
+                    let variable = variable.filter(
+                        |found| matches!(found.of, resolver::VariableType::Value(of) if of.oid == types::Oid::TEXT),
+                    );
+                    Ok((None, Some(CursorName { written, variable: variable.map(|found| found.parameter) })))
+                }
                 None => Ok((Some(self.boolean(tree, "WHERE", scope)?), None)),
             },
         }

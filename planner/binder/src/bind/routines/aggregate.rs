@@ -502,6 +502,7 @@ pub(super) fn plain(
         depends_on: Vec::new(),
         aggregate: None,
         event_triggers: Vec::new(),
+        knows_refcursor: true,
         acl: None,
     }
 }

@@ -73,6 +73,7 @@ impl Binder<'_> {
             depends_on: self.body_relations(language),
             aggregate: None,
             event_triggers: Vec::new(),
+            knows_refcursor: true,
         };
         let name = self.resolver.new_name(&name)?;
         Ok(Ddl::CreateRoutine(Box::new(plan::CreateRoutine { name, or_replace: create.or_replace, routine })))

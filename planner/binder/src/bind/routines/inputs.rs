@@ -1,6 +1,6 @@
 //! From the arguments of a call to those of a routine: names, defaults and VARIADIC.
 
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
 use catalog::{RoutineDescriptor, RoutineKind};
 use functions::{ActualTypes, Signature, polymorphic, resolve_signature, signatures_of};
@@ -41,6 +41,17 @@ struct Way {
     defaulted: usize,
 }
 
+impl Way {
+    /// Of the ways that take the same base types, the one with the least is meant: its arguments are written one by one, and
+    /// their domains are those of the call, or else none.
+    fn rank(&self, given: &Given) -> (bool, usize, usize) {
+        let inputs: Vec<Oid> = self.routine.inputs().map(|input| input.of.domain).collect();
+        let pairs = self.places.iter().filter_map(|place| inputs.get(*place)).zip(&given.args);
+        let others = pairs.filter(|(domain, arg)| **domain != arg.sql_type().domain);
+        (self.spread_from.is_some(), others.clone().count(), others.filter(|(domain, _)| !domain.is_invalid()).count())
+    }
+}
+
 impl Binder<'_> {
     /// The routine that a call means among those of a name and the built-in functions; `None` for a built-in one.
     ///
@@ -67,8 +78,9 @@ impl Binder<'_> {
             routines.iter().flat_map(|routine| ways_to_call(routine, given)).collect();
         // A built-in function hides one with the same arguments on any search path: stored expressions call it by its bare name.
         found.retain(|(_, args)| !signatures.iter().any(|known| known.variadic.is_none() && known.args == *args));
-        // Of two that take the same, the one whose arguments are written one by one is meant.
-        found.sort_by_key(|(way, _)| way.spread_from.is_some());
+        found.sort_by_key(|(way, _)| way.rank(given));
+        let mut best = HashMap::new();
+        found.retain(|(way, args)| *best.entry(args.clone()).or_insert_with(|| way.rank(given)) == way.rank(given));
         let twins = twins(&found);
         for (way, args) in found {
             signatures.push(Signature { args, variadic: None, result: way.routine.result.oid, at: Some(ways.len()) });

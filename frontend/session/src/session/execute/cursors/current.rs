@@ -4,7 +4,7 @@ use access::eval::Over;
 use dml::{JoinedChange, JoinedRow, JoinedTarget, Stored, Written, source_queries::update_change};
 use executable::Plan;
 use functions::EvalContext;
-use plan::{Delete, Expr, Update};
+use plan::{CursorName, Delete, Expr, Update};
 use sql_error::{SqlError, SqlResult};
 use triggers::{At, CursorChange};
 use types::Datum;
@@ -16,7 +16,7 @@ impl Session {
         &mut self,
         plan: &Plan,
         update: &Update,
-        cursor: &str,
+        cursor: &CursorName,
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Written> {
@@ -36,7 +36,7 @@ impl Session {
         &mut self,
         plan: &Plan,
         delete: &Delete,
-        cursor: &str,
+        cursor: &CursorName,
         eval: &EvalContext,
         params: &[Datum],
     ) -> SqlResult<Written> {
@@ -55,12 +55,16 @@ impl Session {
     /// The row that a cursor stands on, locked, as a query would answer it; none if it is gone.
     pub(crate) async fn row_at_cursor(
         &mut self,
-        cursor: &str,
+        cursor: &CursorName,
         (scan, condition, assignments): CursorChange<'_>,
         at: At<'_>,
     ) -> SqlResult<Vec<JoinedRow>> {
         let catalog = &at.snapshot.catalog;
-        let Some(key) = self.present_row(cursor, scan, catalog)? else { return Ok(Vec::new()) };
+        let name: &str = match cursor.variable.and_then(|variable| at.params.get(variable)) {
+            Some(Datum::Text(name)) => name,
+            _ => &cursor.written,
+        };
+        let Some(key) = self.present_row(name, scan, catalog)? else { return Ok(Vec::new()) };
         let target = JoinedTarget::new(scan, &[], catalog, at.eval)?;
         let place = target.place_of(&key, catalog, at.eval)?;
         let found = self.dml_over(catalog, at.eval, at.params).locked_row(&place.table, &key).await?;
