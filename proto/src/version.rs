@@ -102,6 +102,12 @@ impl ClusterVersion {
     /// Tasks that other nodes run, their data files in backups, and the request for the shards that have not changed.
     pub const TASKS: Self = Self(3);
 
+    /// Privileges on the functions of extensions, and the extension lo.
+    pub const EXTENSION_MEMBERS: Self = Self(3);
+
+    /// Constraints that are NOT ENFORCED, and keys WITHOUT OVERLAPS.
+    pub const CONSTRAINT_OPTIONS: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -10,7 +10,7 @@ use catalog::{
 use parser::fold;
 use plan::{
     Field, QualifiedName,
-    system_catalog::{VirtualTable, virtual_table, virtual_table_by_oid},
+    system_catalog::{VirtualTable, virtual_table, virtual_table_by_oid, virtual_table_in},
 };
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{ast, tokenizer::Span};
@@ -111,7 +111,7 @@ impl Resolver<'_> {
     fn relation_in(&self, schema: &str, name: &str) -> Option<Relation<'_>> {
         match self.context.catalog.relation(schema, name) {
             Some(object) => Some(Relation::Object(object)),
-            None => virtual_table(schema, name).map(Relation::Virtual),
+            None => virtual_table_in(self.context.catalog, schema, name).map(Relation::Virtual),
         }
     }
 

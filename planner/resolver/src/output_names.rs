@@ -82,7 +82,7 @@ impl crate::Resolver<'_> {
 /// What a value is called after the type it is cast to; an array after its element.
 fn type_name(data_type: &ast::DataType) -> Option<String> {
     let Ok(found) = data_types::sql_type(data_type, &|_, _| None) else { return bare_name(data_type) };
-    let found = found.oid.element_type().unwrap_or(found.oid);
+    let found = found.element().unwrap_or(found).declared();
     found.type_info().map(|info| info.name.to_owned())
 }
 

@@ -26,6 +26,7 @@ pub mod session_functions;
 pub mod sharding_hint;
 mod shared_map;
 pub mod system_column;
+pub mod system_domains;
 mod table_statistics;
 pub mod temporary;
 mod text_search;

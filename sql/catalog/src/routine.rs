@@ -174,12 +174,13 @@ pub struct MovingParts {
 impl RoutineDescriptor {
     /// Whether the session itself carries it out. Others in the same language are further names of built-in functions.
     pub fn is_of_session(&self) -> bool {
-        self.is_built_in() || self.is_of_amcheck()
+        (self.language == Language::Internal && self.is_built_in()) || self.is_of_amcheck()
     }
 
     /// Whether it is one of the `session_functions`, which no catalog holds.
     pub fn is_built_in(&self) -> bool {
-        self.language == Language::Internal && self.body.is_empty()
+        (self.language == Language::Internal && self.body.is_empty())
+            || crate::session_functions::functions_named(&self.name).any(|known| known.oid == self.oid)
     }
 
     /// Arguments that a call gives, in order.

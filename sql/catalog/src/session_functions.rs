@@ -49,13 +49,32 @@ const DROPPED_OBJECTS: [(&str, Oid); 9] = [
     ("address_args", TEXTS),
 ];
 
+/// The functions behind the statistics views of relations: the name after `pg_stat_get_`, the OID, and the column that has the value
+/// for a table and for an index.
+const OF_STATISTICS: [(&str, u32, &str, Option<&str>); 12] = [
+    ("numscans", 1928, "seq_scan", Some("idx_scan")),
+    ("tuples_returned", 1929, "seq_tup_read", Some("idx_tup_read")),
+    // PostgreSQL counts with the table only what bitmap scans fetch, and there are none.
+    ("tuples_fetched", 1930, "0", Some("idx_tup_fetch")),
+    ("tuples_inserted", 1931, "n_tup_ins", None),
+    ("tuples_updated", 1932, "n_tup_upd", None),
+    ("tuples_deleted", 1933, "n_tup_del", None),
+    ("last_analyze_time", 2783, "last_analyze", None),
+    ("last_autoanalyze_time", 2784, "last_autoanalyze", None),
+    ("live_tuples", 2878, "n_live_tup", None),
+    ("analyze_count", 3056, "analyze_count", None),
+    ("autoanalyze_count", 3057, "autoanalyze_count", None),
+    ("mod_since_analyze", 3177, "n_mod_since_analyze", None),
+];
+
 static BY_NAME: LazyLock<HashMap<String, Vec<Arc<RoutineDescriptor>>>> = LazyLock::new(|| {
     let of_objects = [
         set_of_objects("pg_event_trigger_ddl_commands", 4568, &DDL_COMMANDS),
         set_of_objects("pg_event_trigger_dropped_objects", 3566, &DROPPED_OBJECTS),
     ];
     let mut by_name = HashMap::<_, Vec<_>>::new();
-    let of_values = large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine);
+    let of_values =
+        large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine).chain(OF_STATISTICS.map(of_statistics));
     for function in of_values.chain(of_objects).chain(of_replication()).chain([check_functions::sharddb_check()]) {
         by_name.entry(function.name.clone()).or_default().push(Arc::new(function));
     }
@@ -71,6 +90,20 @@ pub fn functions_named(name: &str) -> impl Iterator<Item = &Arc<RoutineDescripto
 fn set_of_objects(name: &str, oid: u32, columns: &[(&str, Oid)]) -> RoutineDescriptor {
     let function = of_records((name, oid), &[], &[&OBJECT_ADDRESS, columns].concat());
     RoutineDescriptor { returns_set: true, rows: 100.0, ..function }
+}
+
+fn of_statistics((name, oid, of_table, of_index): (&str, u32, &str, Option<&str>)) -> RoutineDescriptor {
+    let read = |column: &str, view: &str, key: &str| {
+        format!("(SELECT {column} FROM pg_catalog.pg_stat_all_{view} WHERE {key} OPERATOR(pg_catalog.=) $1), ")
+    };
+    let (result, otherwise) = if name.ends_with("_time") { (Oid::TIMESTAMPTZ, "NULL") } else { (Oid::INT8, "0") };
+    let of_index = of_index.map(|column| read(column, "indexes", "indexrelid")).unwrap_or_default();
+    RoutineDescriptor {
+        language: Language::Sql,
+        body: format!("SELECT coalesce({of_index}{}{otherwise})", read(of_table, "tables", "relid")),
+        volatility: Volatility::Stable,
+        ..routine((&format!("pg_stat_get_{name}"), oid, &[Oid::OID], result))
+    }
 }
 
 fn of_replication() -> [RoutineDescriptor; 3] {

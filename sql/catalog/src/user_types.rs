@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use types::{Oid, SqlType, UserType};
 
-use crate::{Catalog, Descriptor, TypeDescriptor};
+use crate::{Catalog, Descriptor, TypeDescriptor, system_domains};
 
 impl Catalog {
     /// The type of this name in a schema, the types of rows of tables and views among them. `_name` is the array type over
@@ -22,6 +22,10 @@ impl Catalog {
         if let Some(found) = self.types.get(&(schema, name.to_owned())) {
             return Some(*found);
         }
+        if let Some(found) = system_domains::all().iter().find(|domain| domain.schema == schema && domain.name == name)
+        {
+            return Some(found.oid);
+        }
         match self.relation_in(schema, name)? {
             Descriptor::Sequence(_) => None,
             relation => relation.oid().row_type(),
@@ -32,7 +36,7 @@ impl Catalog {
     pub fn user_type(&self, oid: Oid) -> Option<&Arc<TypeDescriptor>> {
         match self.get(oid.row_relation().unwrap_or(oid)) {
             Some(Descriptor::Type(found)) => Some(found),
-            _ => None,
+            _ => system_domains::get(oid),
         }
     }
 
@@ -42,8 +46,10 @@ impl Catalog {
             let found = self.user_type(range)?;
             return Some((found.schema, &found.range()?.multirange));
         }
+        if let Some(found) = self.user_type(oid) {
+            return Some((found.schema, &found.name));
+        }
         match self.get(oid.row_relation().unwrap_or(oid))? {
-            Descriptor::Type(found) => Some((found.schema, &found.name)),
             Descriptor::Table(table) => Some((table.schema, &table.name)),
             Descriptor::View(view) => Some((view.schema, &view.name)),
             _ => None,

@@ -61,7 +61,7 @@ use types::Oid;
 /// Schema of the system tables.
 pub const PG_CATALOG: Oid = Oid(11);
 /// Schema `information_schema`.
-pub const INFORMATION_SCHEMA: Oid = Oid(13_000);
+pub const INFORMATION_SCHEMA: Oid = catalog::system_domains::INFORMATION_SCHEMA;
 /// Schema of ShardDB's own system tables.
 pub const SHARDDB_SCHEMA: Oid = Oid(13_001);
 /// Role `postgres`, which owns what a fresh cluster has.

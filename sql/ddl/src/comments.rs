@@ -88,7 +88,7 @@ impl Changes<'_> {
             CommentObject::Search(kind, name) => {
                 (class_of_search(*kind), self.draft.owned_search_object(*kind, name)?.1, 0)
             }
-            CommentObject::Extension(name) => (EXTENSIONS, self.draft.owned_extension(name)?.1.oid, 0),
+            CommentObject::Extension(name) => (EXTENSIONS, self.draft.commented_extension(name)?, 0),
             CommentObject::Schema(name) => (SCHEMAS, self.draft.schema(name)?.oid, 0),
             CommentObject::Role(name) => (ROLES, self.draft.role_oid(name)?, 0),
             CommentObject::Database(name) => match self.draft.database(name) {

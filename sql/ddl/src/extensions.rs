@@ -8,12 +8,12 @@ use catalog::{
     check_functions::{AMCHECK, amcheck_functions},
     rights::{DefaultScope, Privileges},
 };
-use functions::{Extension, MODDATETIME, builtin, extension_named};
-use plan::ExtensionChange;
+use functions::{Extension, LO, MODDATETIME, builtin, extension_named};
+use plan::{DomainDefinition, ExtensionChange, QualifiedName, TypeDefinition};
 use proto::ClusterVersion;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
-    Oid,
+    Oid, SqlType,
     quote::quote_identifier,
     textsearch::{DictionaryDescriptor, Template},
 };
@@ -22,7 +22,7 @@ use super::Draft;
 use crate::{
     Changes,
     depend::{Dependent, Target, normal, owned},
-    trigger_functions::moddatetime,
+    trigger_functions::{lo_functions, moddatetime},
     who::refused,
 };
 
@@ -98,6 +98,9 @@ impl Changes<'_> {
             (dictionary.oid, dictionary.owner) = (self.new_oid().await?, self.draft.actor.role);
             self.change_schema(schema, |schema| schema.text_search.dictionaries.push(dictionary))?;
         }
+        if name == LO {
+            Box::pin(self.create_lo(schema)).await?;
+        }
         if name == MODDATETIME {
             let function = moddatetime(self.new_oid().await?, schema, self.draft.actor.role);
             self.put_new_member(function)?;
@@ -109,6 +112,20 @@ impl Changes<'_> {
             }
         }
         self.put_comment(EXTENSIONS, oid, 0, Some(found.comment)).await
+    }
+
+    async fn create_lo(&mut self, schema: Oid) -> SqlResult<()> {
+        self.store.client().require_version(ClusterVersion::EXTENSION_MEMBERS, "the extension lo")?;
+        let (home, base) =
+            (self.draft.catalog.schema_name(schema).unwrap_or_default().to_owned(), SqlType::new(Oid::OID));
+        let domain = DomainDefinition { base, not_null: false, default: None, collation: None, checks: Vec::new() };
+        self.create_type(&QualifiedName { schema: home, name: LO.to_owned() }, &TypeDefinition::Domain(domain)).await?;
+        let domain = self.draft.catalog.type_in(schema, LO).unwrap_or_default();
+        for function in lo_functions(schema, self.draft.actor.role, SqlType { domain, ..base }) {
+            let oid = self.new_oid().await?;
+            self.put_new_member(RoutineDescriptor { oid, ..function })?;
+        }
+        Ok(())
     }
 
     /// Adds an extension's function to a schema that must not have one like it.
@@ -140,14 +157,16 @@ impl Changes<'_> {
         if from == to {
             return Ok(());
         }
-        for (name, oid) in extension_named(name).map_or(&[][..], |known| known.types) {
+        let functions = self.draft.functions_of(from, name);
+        let types = extension_named(name).map(|known| known.types_in(&self.draft.catalog, from));
+        for (name, oid) in types.iter().flatten() {
             self.draft.check_type_name(to, name)?;
             if let Some(known) = self.draft.catalog.user_type(*oid) {
                 let moved = TypeDescriptor { schema: to, ..TypeDescriptor::clone(known) };
                 self.put(Descriptor::Type(Arc::new(moved)))?;
             }
         }
-        for function in self.draft.functions_of(from, name) {
+        for function in functions {
             self.put_new_member(RoutineDescriptor { schema: to, ..RoutineDescriptor::clone(&function) })?;
         }
         let dictionary = self.draft.dictionary_of(from, name);
@@ -182,6 +201,9 @@ impl Changes<'_> {
 
     pub(crate) fn drop_extension(&mut self, schema: Oid, extension: Oid) -> SqlResult<()> {
         self.remove_comments(extension);
+        if let Some(name) = self.draft.extension_of(schema, extension).map(|found| found.name.clone()) {
+            self.forget_member_acls(&name)?;
+        }
         self.change_schema(schema, |schema| schema.extensions.retain(|known| known.oid != extension))
     }
 }
@@ -198,11 +220,18 @@ impl Draft {
         Ok((schema, found.clone()))
     }
 
+    /// The same for COMMENT, which takes the one that is there from the start too.
+    pub(crate) fn commented_extension(&self, name: &str) -> SqlResult<Oid> {
+        match name {
+            PLPGSQL if self.actor.superuser => Ok(functions::PLPGSQL_EXTENSION),
+            PLPGSQL => Err(refused(format!("must be owner of extension {name}"))),
+            _ => Ok(self.owned_extension(name)?.1.oid),
+        }
+    }
+
     /// The routines that an extension has brought.
     fn functions_of(&self, schema: Oid, extension: &str) -> Vec<Arc<RoutineDescriptor>> {
-        let mut named = self.catalog.routines_named(extension).filter(|_| extension == MODDATETIME);
-        let trigger = named.find(|routine| routine.schema == schema && routine.has_inputs(&[])).cloned();
-        trigger.into_iter().chain(self.catalog.amcheck_members(extension)).collect()
+        extension_named(extension).map(|known| known.routines_in(&self.catalog, schema)).unwrap_or_default()
     }
 
     /// The dictionary that an extension has brought.
@@ -221,9 +250,18 @@ impl Draft {
     }
 
     /// Name of the extension that has a type.
-    pub(crate) fn extension_with(&self, oid: Oid) -> &'static str {
-        let has = |extension: &&Extension| extension.types.iter().any(|(_, known)| *known == oid);
-        functions::EXTENSIONS.iter().find(has).map_or("?", |extension| extension.name)
+    pub(crate) fn extension_with(&self, oid: Oid) -> Option<&'static str> {
+        self.find_extension(|known, schema| known.types_in(&self.catalog, schema).iter().any(|(_, own)| *own == oid))
+    }
+
+    /// The extension that has brought a routine.
+    pub(crate) fn extension_with_routine(&self, oid: Oid) -> Option<&'static str> {
+        self.find_extension(|known, schema| known.routines_in(&self.catalog, schema).iter().any(|own| own.oid == oid))
+    }
+
+    fn find_extension(&self, has: impl Fn(&Extension, Oid) -> bool) -> Option<&'static str> {
+        let has = |known: &&Extension| self.catalog.extension(known.name).is_some_and(|(schema, _)| has(known, schema));
+        functions::EXTENSIONS.iter().find(has).map(|known| known.name)
     }
 
     pub(crate) fn extensions_in(&self, schema: Oid) -> Vec<Dependent> {
@@ -236,7 +274,8 @@ impl Draft {
         let Some(known) = self.extension_of(schema, oid).and_then(|found| extension_named(&found.name)) else {
             return Vec::new();
         };
-        let types = known.types.iter().filter(|(_, oid)| self.catalog.user_type(*oid).is_some());
+        let types = known.types_in(&self.catalog, schema);
+        let types = types.iter().filter(|(_, oid)| self.catalog.user_type(*oid).is_some());
         let mut found: Vec<Dependent> = types.map(|(_, oid)| owned(Target::Type(*oid))).collect();
         let dictionary = self.dictionary_of(schema, known.name);
         found.extend(dictionary.map(|dictionary| owned(Target::SearchObject(schema, dictionary.oid))));

@@ -13,7 +13,7 @@ use crate::{
     Changes,
     languages::listed_language,
     lookup::Found,
-    system_grants::{builtin_named, system_tables_in},
+    system_grants::{builtin_named, member_named, system_tables_in},
 };
 
 /// One object of a GRANT.
@@ -84,6 +84,11 @@ impl Changes<'_> {
         for name in names {
             match builtin_named(name) {
                 Some(function) => found.push(Granted::System(SystemObject::Function(function))),
+                None if let Some(function) = member_named(name, &self.draft.catalog) => {
+                    let what = "privileges on the functions of extensions";
+                    self.store.client().require_version(proto::ClusterVersion::EXTENSION_MEMBERS, what)?;
+                    found.push(Granted::System(SystemObject::Function(function)));
+                }
                 None => found.extend(self.named_routine(name, false)?.map(|routine| Granted::Own(routine.oid))),
             }
         }
@@ -154,7 +159,7 @@ impl Draft {
             return Err(SqlError::new(SqlState::InvalidGrantOperation, message)
                 .with_hint("Set the privileges of the element type instead."));
         }
-        let Some(found) = self.catalog.user_type(oid) else {
+        let Some(found) = self.catalog.user_type(oid).filter(|found| self.catalog.get(found.oid).is_some()) else {
             return Err(SqlError::unsupported("changing privileges on built-in types"));
         };
         if domain && found.domain().is_none() {

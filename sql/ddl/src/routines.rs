@@ -123,11 +123,11 @@ impl Changes<'_> {
                     let hint = "Use DROP AGGREGATE to drop aggregate functions.";
                     return Err(is_aggregate(&routine).with_hint(hint));
                 }
-                if routine.is_of_amcheck() {
+                if let Some(extension) = self.draft.extension_with_routine(routine.oid) {
                     let message =
-                        format!("cannot drop function {} because extension amcheck requires it", routine.name);
+                        format!("cannot drop function {} because extension {extension} requires it", routine.name);
                     return Err(SqlError::new(SqlState::DependentObjectsStillExist, message)
-                        .with_hint("You can drop extension amcheck instead."));
+                        .with_hint(format!("You can drop extension {extension} instead.")));
                 }
                 roots.push(Target::Routine(routine.oid));
             }

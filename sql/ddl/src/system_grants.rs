@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use catalog::{
-    Descriptor,
+    Catalog, Descriptor,
     rights::{Acl, GrantChange, Rights, SYSTEM_OWNER, SystemObject, denied, kept_schema_name},
 };
-use functions::builtin;
+use functions::{builtin, members};
 use plan::{
     NameParts, RoutineName,
-    system_catalog::{VirtualTable, virtual_table, virtual_table_by_oid, virtual_tables},
+    system_catalog::{VirtualTable, virtual_table, virtual_table_by_oid, virtual_table_in, virtual_tables},
 };
 use sql_error::{SqlError, SqlResult};
 use types::{Oid, SqlType};
@@ -38,11 +38,24 @@ pub(crate) fn system_tables_in(schemas: &[String]) -> impl Iterator<Item = Oid> 
 
 /// The built-in function that a GRANT means. Built-in ones come before those of the search path.
 pub(crate) fn builtin_named(name: &RoutineName) -> Option<Oid> {
-    if !name.schemas.iter().any(|schema| schema == "pg_catalog") {
-        return None;
-    }
+    name.schemas
+        .iter()
+        .any(|schema| schema == "pg_catalog")
+        .then(|| only_fitting(name, builtin::functions_named(&name.name)))?
+}
+
+/// The function of an extension that a GRANT means, unless a routine of the catalog fits too.
+pub(crate) fn member_named(name: &RoutineName, catalog: &Catalog) -> Option<Oid> {
+    let is_own = catalog.routines_named(&name.name).any(|routine| {
+        name.schemas.iter().any(|schema| catalog.schema_name(routine.schema) == Some(schema.as_str()))
+            && name.arguments.as_ref().is_none_or(|inputs| routine.has_inputs(inputs))
+    });
+    only_fitting(name, &members::named(catalog, &name.schemas, &name.name)).filter(|_| !is_own)
+}
+
+fn only_fitting(name: &RoutineName, named: &[&builtin::BuiltinFunction]) -> Option<Oid> {
     let same = |types: &[SqlType], args: &[Oid]| types.iter().map(|given| given.declared()).eq(args.iter().copied());
-    let mut of_name = builtin::functions_named(&name.name).iter().filter(|known| match &name.arguments {
+    let mut of_name = named.iter().filter(|known| match &name.arguments {
         Some(types) => same(types, &known.args),
         None => true,
     });
@@ -78,6 +91,20 @@ impl Changes<'_> {
         self.put_acl_of_system(object, acl)
     }
 
+    /// Forgets what was granted on the functions and views of an extension that goes.
+    pub(crate) fn forget_member_acls(&mut self, extension: &str) -> SqlResult<()> {
+        let is_member = |object: SystemObject| match object {
+            SystemObject::Function(oid) => members::get(oid).is_some_and(|member| member.extension == extension),
+            _ => plan::system_catalog::extension_of_view(name_of(object)) == Some(extension),
+        };
+        let Some(mut database) = self.draft.catalog.database().cloned() else { return Ok(()) };
+        if !database.system_acls.iter().any(|(object, _)| is_member(*object)) {
+            return Ok(());
+        }
+        Arc::make_mut(&mut database).system_acls.retain(|(object, _)| !is_member(*object));
+        self.put(Descriptor::Database(database))
+    }
+
     pub(crate) fn put_acl_of_system(&mut self, object: SystemObject, acl: Acl) -> SqlResult<()> {
         let Some(mut database) = self.draft.catalog.database().cloned() else { return Ok(()) };
         Arc::make_mut(&mut database).set_list_of_system(object, acl);
@@ -94,7 +121,9 @@ impl Draft {
                 let is_own = |schema: &String| self.catalog.relation(schema, name).is_some();
                 path.iter().take_while(|schema| !is_own(schema)).find_map(|schema| virtual_table(schema, name))
             }
-            [schema, name] => virtual_table(schema, name),
+            [schema, name] if self.catalog.relation(schema, name).is_none() => {
+                virtual_table_in(&self.catalog, schema, name)
+            }
             [database, schema, name] if **database == *self.eval.database => virtual_table(schema, name),
             _ => None,
         }

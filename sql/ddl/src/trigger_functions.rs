@@ -1,6 +1,6 @@
 //! Trigger functions that PostgreSQL brings along. A database gets one with the first trigger that calls it.
 
-use catalog::{Language, Parallel, RoutineDescriptor, RoutineKind, Volatility};
+use catalog::{ArgumentMode, Language, Parallel, RoutineArgument, RoutineDescriptor, RoutineKind, Volatility};
 use catalog_store::{BOOTSTRAP_ROLE, PG_CATALOG};
 use types::{Oid, SqlType};
 
@@ -35,6 +35,30 @@ pub(crate) fn moddatetime(oid: Oid, schema: Oid, owner: Oid) -> RoutineDescripto
   RETURN pg_catalog.jsonb_populate_record(NEW, pg_catalog.jsonb_build_object(TG_ARGV[0], pg_catalog.now()));
 END";
     trigger_function((oid, schema, functions::MODDATETIME), owner, body.to_owned())
+}
+
+/// The functions of the extension lo, without OIDs. `lo_manage` unlinks the large object that a row no longer refers to.
+pub(crate) fn lo_functions(schema: Oid, owner: Oid, lo: SqlType) -> [RoutineDescriptor; 2] {
+    let body = "DECLARE was pg_catalog.jsonb := pg_catalog.to_jsonb(OLD); object pg_catalog.text := was ->> TG_ARGV[0];
+BEGIN
+  IF TG_LEVEL <> 'ROW' OR TG_NARGS < 1 OR NOT was ? TG_ARGV[0] THEN
+    RAISE '%: must be fired for each row, with the name of a column', TG_NAME USING ERRCODE = 'XX000';
+  END IF;
+  IF object IS DISTINCT FROM pg_catalog.to_jsonb(NEW) ->> TG_ARGV[0] THEN
+    PERFORM pg_catalog.lo_unlink(object::pg_catalog.oid);
+  END IF;
+  IF TG_OP = 'DELETE' THEN RETURN OLD; END IF;
+  RETURN NEW;
+END";
+    let as_oid = RoutineDescriptor {
+        arguments: vec![RoutineArgument { name: String::new(), mode: ArgumentMode::In, of: lo, default: None }],
+        result: lo.base(),
+        language: Language::Sql,
+        volatility: Volatility::Immutable,
+        strict: true,
+        ..trigger_function((Oid::INVALID, schema, "lo_oid"), owner, "SELECT $1::pg_catalog.oid".to_owned())
+    };
+    [trigger_function((Oid::INVALID, schema, "lo_manage"), owner, body.to_owned()), as_oid]
 }
 
 fn trigger_function((oid, schema, name): (Oid, Oid, &str), owner: Oid, body: String) -> RoutineDescriptor {

@@ -45,6 +45,7 @@ mod table;
 mod template;
 mod text;
 mod transaction;
+pub mod type_sizes;
 mod uuids;
 mod value;
 mod xml;
@@ -56,8 +57,8 @@ pub use definition::{Accumulator, Aggregate, Function, ScalarFn, SetFn, SetFunct
 pub use enums::is_enum_support;
 pub(crate) use enums::value_of as enum_value_of;
 pub use extension::{
-    EXTENSIONS, Extension, Extensions, MODDATETIME, extension_functions, extension_named, hstore_assign, hstore_of_row,
-    shown,
+    EXTENSIONS, Extension, Extensions, LO, MODDATETIME, PLPGSQL_EXTENSION, extension_functions, extension_named,
+    hstore_assign, hstore_of_row, members, shown,
 };
 pub(crate) use extension::{hstore_from_array, hstore_to_json, hstore_to_jsonb};
 pub use geometry::{shape_assign, subscript_type, subscripted};

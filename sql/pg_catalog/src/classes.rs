@@ -101,13 +101,25 @@ fn persistence(source: &Source<'_>, schema: Oid) -> Datum {
     code(if name.starts_with(TEMP_SCHEMA_PREFIX) { 't' } else { 'p' })
 }
 
+/// As of the last ANALYZE or VACUUM; of a partitioned table, those of its partitions that had one.
+fn counted_rows(source: &Source<'_>, table: &TableDescriptor) -> Option<f32> {
+    if !table.family.is_partitioned() {
+        return table.statistics.as_ref().map(|statistics| statistics.rows as f32);
+    }
+    let partitions = table.family.children.iter().filter_map(|child| source.catalog.table(*child));
+    partitions.filter_map(|partition| counted_rows(source, partition)).reduce(|sum, rows| sum + rows)
+}
+
 fn add_table(source: &Source<'_>, table: &TableDescriptor, persistence: Datum, rows: &mut Rows) {
     let persistence = if table.tuning.unlogged { code('u') } else { persistence };
     let family = &table.family;
     let partitioned = family.is_partitioned();
     let checks = table.constraints.iter().filter(|found| matches!(found.kind, ConstraintKind::Check { .. })).count();
     let has_indexes = table.indexes.len() > 1 || !table.has_hidden_row_id();
-    let tuples = table.statistics.as_ref().map_or(-1.0, |statistics| statistics.rows as f32);
+    // PostgreSQL shows the others with the TOAST table.
+    let own_options =
+        Vec::from_iter(table.tuning.options.iter().filter(|option| !option.starts_with("toast.")).cloned());
+    let tuples = counted_rows(source, table).unwrap_or(-1.0);
     let pages =
         table.statistics.as_ref().map_or(0, |statistics| i32::try_from(statistics.bytes / 8192 + 1).unwrap_or(0));
     rows.add([
@@ -132,7 +144,7 @@ fn add_table(source: &Source<'_>, table: &TableDescriptor, persistence: Datum, r
         ("relreplident", code(replica_identity(table))),
         ("relispartition", Datum::Bool(family.is_partition())),
         ("reloftype", oid(family.of_type.unwrap_or(Oid::INVALID))),
-        ("reloptions", texts(&table.tuning.options)),
+        ("reloptions", texts(&own_options)),
         ("relpartbound", crate::families::bound(source, table)),
         ("relrowsecurity", Datum::Bool(table.access.rows.enabled)),
         ("relforcerowsecurity", Datum::Bool(table.access.rows.forced)),

@@ -225,7 +225,9 @@ pub(crate) fn fill_defaults(source: &Source<'_>, rows: &mut Rows) {
 
 pub(crate) fn fill_comments(source: &Source<'_>, rows: &mut Rows) {
     for (class, object, text) in builtin::descriptions().filter(|(_, object, _)| source.focus.covers(*object, "")) {
-        rows.add([("objoid", oid(object)), ("classoid", oid(class)), ("description", Datum::text(text))]);
+        if source.catalog.comment(class, object, 0).is_none() {
+            rows.add([("objoid", oid(object)), ("classoid", oid(class)), ("description", Datum::text(text))]);
+        }
     }
     for table in tables(source) {
         let own = table.comment.iter().map(|comment| (0, comment));

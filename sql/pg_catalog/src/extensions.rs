@@ -9,14 +9,14 @@ use catalog::{
     rights::{Acl, SystemObject},
 };
 use catalog_store::is_system_schema;
-use functions::{EXTENSIONS, Extension, MODDATETIME, extension_named};
+use functions::{EXTENSIONS, Extension, extension_named};
 use plan::system_catalog::virtual_tables;
 use types::{Datum, Oid};
 
 use crate::{Rows, Source, code, name, oid, own_routines::PLPGSQL, roles::acl};
 
 /// Its OID.
-const EXTENSION: Oid = Oid(13_559);
+const EXTENSION: Oid = functions::PLPGSQL_EXTENSION;
 
 /// Catalogs as `classid` names them.
 const CLASSES: u32 = 1259;
@@ -103,12 +103,11 @@ pub(crate) fn available_versions(source: &Source<'_>, rows: &mut Rows) {
 /// Its members, in `pg_depend`.
 pub(crate) fn members(source: &Source<'_>, rows: &mut Rows) {
     for (schema, extension, known) in created(source) {
-        let functions = source.catalog.routines_named(MODDATETIME).filter(|_| known.name == MODDATETIME);
-        let functions = functions.filter(|routine| routine.schema == schema && routine.has_inputs(&[]));
-        let checks = source.catalog.amcheck_members(known.name);
-        let functions = functions.chain(&checks);
-        let types = known.types.iter().map(|(_, member)| (TYPES, *member));
-        for (class, member) in types.chain(functions.map(|function| (FUNCTIONS, function.oid))) {
+        let functions = known.routines_in(source.catalog, schema).into_iter();
+        let types = known.types_in(source.catalog, schema).into_iter().map(|(_, member)| (TYPES, member));
+        let compiled = functions::members::all().filter(|member| member.extension == known.name);
+        let compiled = compiled.map(|member| (FUNCTIONS, member.function.oid));
+        for (class, member) in types.chain(compiled).chain(functions.map(|function| (FUNCTIONS, function.oid))) {
             rows.add([
                 ("classid", Datum::Oid(class)),
                 ("objid", oid(member)),

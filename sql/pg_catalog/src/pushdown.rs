@@ -67,6 +67,8 @@ const KEYS: &[(&str, &str, Finds, f64)] = &[
     ("pg_sequence", "seqrelid", Finds::Object, 1.0),
     ("pg_sequences", "schemaname", Finds::InSchemaNamed, 0.0),
     ("pg_sequences", "sequencename", Finds::Name, 1.0),
+    ("pg_stat_all_indexes", "indexrelid", Finds::Object, 1.0),
+    ("pg_stat_all_tables", "relid", Finds::Object, 1.0),
     ("pg_tables", "schemaname", Finds::InSchemaNamed, 0.0),
     ("pg_tables", "tablename", Finds::Name, 1.0),
     ("pg_trigger", "oid", Finds::Object, 1.0),
@@ -89,6 +91,9 @@ const KEYS: &[(&str, &str, Finds, f64)] = &[
     ("views", "table_name", Finds::Name, 1.0),
     ("views", "table_schema", Finds::InSchemaNamed, 0.0),
 ];
+
+/// Those of the keys that are zero where a row refers to nothing. Such rows are not found through any object.
+const OPTIONAL: [&str; 5] = ["confrelid", "conrelid", "contypid", "reltype", "typrelid"];
 
 /// Rows of built-in things, and rows for each object of the catalog, where these are not 100 and 1.
 const SIZES: &[(&str, f64, f64)] = &[
@@ -155,7 +160,12 @@ impl<'a> Pushdown<'a> {
             let column = column(position)?;
             KEYS.iter().find(|(table, key, ..)| (*table, *key) == (name, column)).map(|(.., finds, _)| *finds)
         };
-        let known = wanted.found_by.iter().filter_map(|(position, values)| Some((finds(*position)?, values)));
+        let names_nothing = |(position, values): &&(usize, Vec<Datum>)| {
+            column(*position).is_some_and(|column| OPTIONAL.contains(&column))
+                && values.iter().any(|value| matches!(value, Datum::Oid(0) | Datum::Int4(0) | Datum::Int8(0)))
+        };
+        let known = wanted.found_by.iter().filter(|condition| !names_nothing(condition));
+        let known = known.filter_map(|(position, values)| Some((finds(*position)?, values)));
         let known: Vec<(Finds, &Vec<Datum>)> = known.collect();
         let is_visible = name == "pg_class" && wanted.visible.and_then(column) == Some("oid");
         let path = is_visible.then(|| schemas_named(catalog, &eval.relation_path()));

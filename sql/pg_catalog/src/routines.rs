@@ -1,7 +1,7 @@
 //! `pg_proc`, `pg_aggregate`, `pg_operator` and what indexes make of operators.
 
 use catalog::rights::Acl;
-use functions::builtin;
+use functions::{builtin, members};
 use types::{Datum, Oid};
 
 use crate::{Rows, Source, array, code, name, oid, roles::acl};
@@ -15,13 +15,18 @@ fn unless_empty(empty: bool, value: impl FnOnce() -> Datum) -> Datum {
 }
 
 pub(crate) fn functions(source: &Source<'_>, rows: &mut Rows) {
-    for function in builtin::functions().iter().filter(|function| source.focus.covers(function.oid, function.name)) {
+    let is_needed = |function: &&builtin::BuiltinFunction| source.focus.covers(function.oid, function.name);
+    let built_in = builtin::functions().iter().filter(is_needed).map(|function| (function, catalog_store::PG_CATALOG));
+    let added = members::all().filter(|member| is_needed(&&member.function));
+    for (function, schema) in
+        built_in.chain(added.filter_map(|member| Some((&member.function, member.schema(source.catalog)?))))
+    {
         let modes = || array(Oid::CHAR, 1, function.modes.chars().map(code).collect());
         let names = || array(Oid::TEXT, 1, function.arg_names.iter().copied().map(Datum::text).collect());
         rows.add([
             ("oid", oid(function.oid)),
             ("proname", name(function.name)),
-            ("pronamespace", oid(catalog_store::PG_CATALOG)),
+            ("pronamespace", oid(schema)),
             ("proowner", oid(catalog_store::BOOTSTRAP_ROLE)),
             ("prolang", oid(function.language)),
             ("procost", Datum::Float4(function.cost)),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{Descriptor, StatisticsDescriptor, ViewDescriptor};
+use resolver::BindContext;
 use types::{Datum, Oid};
 
 use crate::{
@@ -42,8 +43,35 @@ pub(crate) fn rewrites(source: &Source<'_>, rows: &mut Rows) {
             ("is_instead", Datum::Bool(true)),
             ("ev_qual", Datum::text("<>")),
         ]);
-        rows.work_out("ev_action", || view_text(source, &view));
+        rows.work_out("ev_action", || target_list(source, &view));
     }
+}
+
+/// A view's query as PostgreSQL's node tree, with only its target list: tools read from it where each column comes from.
+fn target_list(source: &Source<'_>, view: &ViewDescriptor) -> Datum {
+    let bound = binder::bind_view_query(view, &BindContext { catalog: source.catalog, eval: source.eval });
+    let fields = bound.map(|query| query.fields).unwrap_or_default();
+    let entries = view.columns.iter().enumerate().map(|(at, (name, _))| {
+        let (table, column) = fields.get(at).map_or((0, 0), |field| field.origin);
+        let (number, name) = (at + 1, node_token(name));
+        format!(
+            "{{TARGETENTRY :expr <> :resno {number} :resname {name} :ressortgroupref 0 \
+             :resorigtbl {table} :resorigcol {column} :resjunk false}}"
+        )
+    });
+    Datum::text(format!("({{QUERY :commandType 1 :targetList ({}) :override 0}})", Vec::from_iter(entries).join(" ")))
+}
+
+/// A name with a backslash before each character that a node tree gives a meaning.
+fn node_token(name: &str) -> String {
+    let mut token = String::with_capacity(name.len());
+    for (at, c) in name.char_indices() {
+        if " \n\t(){}\\".contains(c) || (at == 0 && matches!(c, '<' | '"' | '0'..='9')) {
+            token.push('\\');
+        }
+        token.push(c);
+    }
+    token
 }
 
 /// What views depend on, in `pg_depend`.

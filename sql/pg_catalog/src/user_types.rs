@@ -43,7 +43,7 @@ static ARRAY: TypeFacts =
 
 /// textin, textout, textrecv, textsend
 static CITEXT: TypeFacts = TypeFacts { collation: Oid(100), ..facts(-1, 'b', 'S', [46, 47, 2414, 2415], 'i') };
-/// Its functions are no objects here.
+/// Each such type has functions of its own.
 static HSTORE: TypeFacts = facts(-1, 'b', 'U', [0; 4], 'i');
 
 /// Numbers, as int8 has them.
@@ -158,7 +158,17 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
                     TypeKind::Composite { .. } => add(source, &entry, &ROW, rows),
                     TypeKind::Domain(domain) => add_domain(source, &entry, domain, rows),
                     TypeKind::Range(range) => add_range(source, &entry, &range.multirange, rows),
-                    TypeKind::Base => add(source, &entry, base(oid), rows),
+                    TypeKind::Base => {
+                        // The types of isn have no binary format.
+                        let [input, output, receive, send] =
+                            functions::members::conversions_of(oid).unwrap_or_default();
+                        let conversions = if base(oid).by_value {
+                            [input, output, NONE, NONE]
+                        } else {
+                            [input, output, receive, send]
+                        };
+                        add(source, &entry, &TypeFacts { conversions, ..copied(base(oid)) }, rows);
+                    }
                 }
                 continue;
             }
@@ -168,6 +178,14 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
         };
         if let Some(oid) = relation.row_type() {
             add(source, &Entry { oid, name, schema, owner, acl: None }, &ROW, rows);
+        }
+    }
+    for found in catalog::system_domains::all() {
+        let entry = Entry { oid: found.oid, name: &found.name, schema: found.schema, owner: found.owner, acl: None };
+        let is_needed = source.focus.covers(found.oid, &found.name)
+            || source.focus.covers(found.oid.array_type().unwrap_or_default(), &format!("_{}", found.name));
+        if let Some(domain) = found.domain().filter(|_| is_needed) {
+            add_domain(source, &entry, domain, rows);
         }
     }
     for table in plan::system_catalog::virtual_tables() {

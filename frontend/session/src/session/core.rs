@@ -456,6 +456,8 @@ impl SessionState {
                 let is_replica = settings.shown_value("session_replication_role") == "replica";
                 let limits = (effective.row_security, is_replica, restricted.unwrap_or_default());
                 environment.fingerprint = fingerprint(self.database, &environment.eval, snapshot, &limits);
+                // For the built-in domains, whose checks do not read the statement's time.
+                self.host.eval.store(Some(Arc::new(environment.eval.clone())));
             }
         }
         let now = micros_now();

@@ -2,7 +2,7 @@
 //! database has lists for some.
 
 use catalog::rights::Privileges;
-use functions::builtin;
+use functions::{builtin, members};
 use resolver::Resolver;
 use types::Oid;
 
@@ -12,7 +12,9 @@ impl Binder<'_> {
     /// Notes the call of a built-in function, which is known by its name and the arguments that it declares.
     pub(super) fn calling(&mut self, name: &str, args: &[Oid], variadic: Option<Oid>) {
         if has_lists(&self.resolver) {
-            self.calling_listed(builtin::function_with(name, args, variadic));
+            self.calling_listed(
+                builtin::function_with(name, args, variadic).or_else(|| members::with_signature(name, args, variadic)),
+            );
         }
     }
 
@@ -29,7 +31,7 @@ impl Binder<'_> {
         self.calling_listed(found.map(|cast| cast.function));
     }
 
-    fn calling_listed(&mut self, function: Option<Oid>) {
+    pub(super) fn calling_listed(&mut self, function: Option<Oid>) {
         let Some(function) = function else { return };
         if self.resolver.catalog().listed_functions().any(|listed| listed == function) {
             // Also in a view it is called by whoever runs the statement.

@@ -72,6 +72,17 @@ pub fn virtual_table(schema: &str, name: &str) -> Option<&'static VirtualTable> 
     TABLES.get(name)?.iter().find(|table| table.schema == schema)
 }
 
+/// The same in a database, where the views of an extension are found in its schema too.
+pub fn virtual_table_in(catalog: &catalog::Catalog, schema: &str, name: &str) -> Option<&'static VirtualTable> {
+    let home = extension_of_view(name).and_then(|extension| catalog.schema_name(catalog.extension(extension)?.0));
+    virtual_table(if home == Some(schema) { "pg_catalog" } else { schema }, name)
+}
+
+/// The extension that brings a view along in PostgreSQL.
+pub fn extension_of_view(name: &str) -> Option<&'static str> {
+    matches!(name, "pg_stat_statements" | "pg_stat_statements_info").then_some("pg_stat_statements")
+}
+
 static BY_OID: LazyLock<HashMap<Oid, &'static VirtualTable>> =
     LazyLock::new(|| virtual_tables().map(|table| (table.oid, table)).collect());
 

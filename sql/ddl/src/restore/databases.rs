@@ -131,6 +131,7 @@ impl Planner<'_, '_> {
         self.plan.first_free_id = highest + 1;
         self.changes.store.new_object_id_from(highest + 1).await?;
         let counted = kept.iter().filter(|oid| matches!(oid.user_type(), Some(UserType::Enum | UserType::Domain)));
+        let counted = counted.filter(|oid| catalog::system_domains::get(**oid).is_none());
         let Some(highest) = counted.map(|oid| oid.user_number()).max() else { return Ok(()) };
         let (key, mut txn) =
             (catalog_store::type_numbers_key(), self.changes.store.client().begin(kv::TxnOptions::default()));

@@ -69,7 +69,7 @@ impl Changes<'_> {
         let mut txn = self.store.client().begin(kv::TxnOptions::default());
         let stored = catalog_store::sequence::lock_position(&mut txn, &key).await?;
         let number = stored.and_then(|bytes| bytes.as_ref().try_into().ok()).map_or(0, u32::from_be_bytes);
-        if number >= UserType::NUMBERS {
+        if number >= catalog::system_domains::FIRST_NUMBER {
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, "the cluster has used up its type OIDs"));
         }
         txn.put(key, Bytes::copy_from_slice(&(number + 1).to_be_bytes()));
@@ -267,7 +267,11 @@ impl Draft {
             let message = format!("schema \"{}\" does not exist", name.schema);
             return Err(SqlError::new(SqlState::InvalidSchemaName, message));
         }
-        self.catalog.type_named(&name.schema, &name.name).ok_or_else(|| self.undefined_type(name))
+        let oid = self.catalog.type_named(&name.schema, &name.name).ok_or_else(|| self.undefined_type(name))?;
+        match catalog::system_domains::get(oid) {
+            Some(_) => Err(SqlError::unsupported("changing a domain of information_schema")),
+            None => Ok(oid),
+        }
     }
 
     fn undefined_type(&self, name: &QualifiedName) -> SqlError {
@@ -292,8 +296,7 @@ impl Draft {
             return Err(SqlError::new(SqlState::DependentObjectsStillExist, message)
                 .with_hint(format!("You can drop type {element} instead.")));
         }
-        if oid.user_type() == Some(UserType::Base) {
-            let extension = self.extension_with(oid);
+        if let Some(extension) = self.extension_with(oid) {
             let message = format!("cannot drop type {shown} because extension {extension} requires it");
             return Err(SqlError::new(SqlState::DependentObjectsStillExist, message)
                 .with_hint(format!("You can drop extension {extension} instead.")));

@@ -12,7 +12,7 @@ use super::line::Line;
 use crate::{Function, all_aggregates, all_functions, all_ordered_sets, all_set_functions, is_scalar, is_window};
 
 /// A row of `pg_proc`.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct BuiltinFunction {
     /// Its OID.
     pub oid: Oid,
@@ -57,7 +57,7 @@ pub struct BuiltinFunction {
     /// Defaults of the last arguments, as SQL.
     pub default_values: Vec<&'static str>,
     /// Input and output of types, steps of aggregates and the like, which exist as long as what they support.
-    support: bool,
+    pub(crate) support: bool,
 }
 
 /// A row of `pg_aggregate`.
@@ -122,7 +122,7 @@ fn parse(line: &'static str) -> BuiltinFunction {
 }
 
 /// A variadic argument is an array in `proargtypes`, unless it takes anything.
-fn declared(args: &[Oid], variadic: Option<Oid>) -> Vec<Oid> {
+pub(crate) fn declared(args: &[Oid], variadic: Option<Oid>) -> Vec<Oid> {
     let last = variadic.map(|oid| match oid {
         Oid::ANY => oid,
         oid => oid.array_type().unwrap_or(oid),
@@ -179,9 +179,9 @@ pub fn functions() -> &'static [BuiltinFunction] {
     &FUNCTIONS
 }
 
-/// The function with this OID.
+/// The function with this OID, which may be an extension's.
 pub fn function(oid: Oid) -> Option<&'static BuiltinFunction> {
-    BY_OID.get(&oid).copied()
+    BY_OID.get(&oid).copied().or_else(|| crate::members::get(oid).map(|member| &member.function))
 }
 
 /// Whether a function tells nothing of its arguments but by its result: it raises no error that depends on them.

@@ -24,6 +24,7 @@ pub use classes::{
 };
 pub use conversions::is_steady_conversion;
 pub use descriptions::{description, descriptions};
+pub(crate) use functions::declared;
 pub use functions::{
     BuiltinAggregate, BuiltinFunction, aggregates, direct_arguments, function, function_with, functions,
     functions_named, is_leakproof,

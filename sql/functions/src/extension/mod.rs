@@ -13,6 +13,7 @@ mod hstore_make;
 mod intarray;
 mod isn;
 mod ltree;
+pub mod members;
 mod openpgp;
 mod passwords;
 pub mod shown;
@@ -22,8 +23,13 @@ pub(crate) mod trigram;
 mod unaccent;
 pub(crate) mod vector;
 
-use std::{borrow::Cow, collections::HashMap, sync::LazyLock};
+use std::{
+    borrow::Cow,
+    collections::HashMap,
+    sync::{Arc, LazyLock},
+};
 
+use catalog::{Catalog, RoutineDescriptor};
 pub(crate) use granted::{DIGESTS, UUIDS};
 pub(crate) use hstore_make::{from_array as hstore_from_array, to_json as hstore_to_json, to_jsonb as hstore_to_jsonb};
 pub use hstore_make::{hstore_assign, hstore_of_row};
@@ -50,6 +56,8 @@ pub struct Extension {
     granted: &'static [Function],
     /// Likewise those that it shares with `pg_catalog`.
     shared: &'static [&'static str],
+    /// Those that are routines in its schema.
+    routines: &'static [&'static str],
 }
 
 /// An extension whose functions are there anyway.
@@ -65,14 +73,21 @@ const fn granted(name: &'static str, version: &'static str, comment: &'static st
         aggregates: &[],
         granted: &[],
         shared: &[],
+        routines: &[],
     }
 }
 
 /// The extension whose trigger function, of the same name, is a routine in its schema.
 pub const MODDATETIME: &str = "moddatetime";
 
+/// The extension with a domain of the same name, for the OIDs of large objects.
+pub const LO: &str = "lo";
+
+/// The OID of the extension plpgsql, which every database has.
+pub const PLPGSQL_EXTENSION: Oid = Oid(13_559);
+
 /// How many there are; [`Extensions`] has a bit for each.
-const COUNT: usize = 18;
+const COUNT: usize = 19;
 const _: () = assert!(COUNT <= u32::BITS as usize);
 
 /// Every extension that can be created, by name.
@@ -109,13 +124,17 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         comparisons: isn::COMPARISONS,
         ..granted("isn", "1.2", "data types for international product numbering standards")
     },
+    Extension { routines: &["lo_manage", "lo_oid"], ..granted(LO, "1.1", "Large Object maintenance") },
     Extension {
         types: &[("lquery", Oid::LQUERY), ("ltree", Oid::LTREE), ("ltxtquery", Oid::LTXTQUERY)],
         functions: &[ltree::PATHS, ltree::SEARCH, ltree::ARRAYS],
         comparisons: ltree::COMPARISONS,
         ..granted("ltree", "1.2", "data type for hierarchical tree-like structures")
     },
-    granted(MODDATETIME, "1.0", "functions for tracking last modification time"),
+    Extension {
+        routines: &[MODDATETIME],
+        ..granted(MODDATETIME, "1.0", "functions for tracking last modification time")
+    },
     Extension {
         functions: &[statements::RESET],
         ..granted(
@@ -170,7 +189,7 @@ impl Extensions {
     }
 
     /// Those that have been created in a database.
-    pub fn created_in(catalog: &catalog::Catalog) -> Self {
+    pub fn created_in(catalog: &Catalog) -> Self {
         catalog.extension_names().map(Self::named).fold(Self::default(), Self::with)
     }
 
@@ -261,6 +280,21 @@ pub(crate) fn extended<F: 'static>(
 }
 
 impl Extension {
+    /// Its types in a database that has it in this schema.
+    pub fn types_in(&self, catalog: &Catalog, schema: Oid) -> Vec<(&'static str, Oid)> {
+        let domain = catalog.type_in(schema, LO).filter(|_| self.name == LO);
+        self.types.iter().copied().chain(domain.map(|oid| (LO, oid))).collect()
+    }
+
+    /// Likewise its routines.
+    pub fn routines_in(&self, catalog: &Catalog, schema: Oid) -> Vec<Arc<RoutineDescriptor>> {
+        let types = self.types_in(catalog, schema);
+        let is_own = |oid: &Oid| types.iter().any(|(_, known)| known == oid);
+        let named = self.routines.iter().flat_map(|name| catalog.routines_named(name));
+        let own = named.filter(|routine| routine.schema == schema && routine.signature().iter().all(is_own));
+        own.cloned().chain(catalog.amcheck_members(self.name)).collect()
+    }
+
     /// Whether it has a function of this name.
     pub fn has_function(&'static self, name: &str) -> bool {
         functions_of(self).any(|known| known.name == name)

@@ -39,7 +39,7 @@ fn type_names(args: &[Oid]) -> String {
     names.join(",")
 }
 
-fn procedure_name(function: &BuiltinFunction) -> String {
+pub(super) fn procedure_name(function: &BuiltinFunction) -> String {
     format!("{}({})", quote_identifier(function.name), type_names(&function.args))
 }
 
@@ -65,7 +65,7 @@ pub(super) fn find_builtin(kind: Oid, text: &str) -> SqlResult<Oid> {
             )
         }
         Oid::REGPROCEDURE => {
-            let (name, args) = signature(text)?;
+            let (name, args) = signature(text, &|_| None)?;
             let named = functions_named(&parts(name)?);
             let found = named.iter().find(|function| function.args == args).map(|function| function.oid);
             found.ok_or_else(|| undefined(format!("function \"{text}\" does not exist")))
@@ -75,7 +75,7 @@ pub(super) fn find_builtin(kind: Oid, text: &str) -> SqlResult<Oid> {
             only(&all, || format!("operator does not exist: {text}"), || format!("more than one operator named {text}"))
         }
         Oid::REGOPERATOR => {
-            let (name, args) = signature(text)?;
+            let (name, args) = signature(text, &|_| None)?;
             let args = two_operands(&args)?;
             let mut named = builtin::operators_named(bare(name));
             let found = named.find(|operator| [operator.left, operator.right] == args).map(|operator| operator.oid);
@@ -135,7 +135,7 @@ fn only(all: &[Oid], none: impl FnOnce() -> String, several: impl FnOnce() -> St
 }
 
 /// Splits `name(type, type)`. NONE stands for the missing operand of a prefix operator.
-pub(super) fn signature(text: &str) -> SqlResult<(&str, Vec<Oid>)> {
+pub(super) fn signature<'t>(text: &'t str, user_type: &dyn Fn(&str) -> Option<Oid>) -> SqlResult<(&'t str, Vec<Oid>)> {
     let syntax = |message: &str| SqlError::new(SqlState::InvalidTextRepresentation, message);
     let (name, rest) = text.split_once('(').ok_or_else(|| syntax("expected a left parenthesis"))?;
     let list = rest.trim_end().strip_suffix(')').ok_or_else(|| syntax("expected a right parenthesis"))?;
@@ -144,6 +144,7 @@ pub(super) fn signature(text: &str) -> SqlResult<(&str, Vec<Oid>)> {
         "" => Err(syntax("expected a type name")),
         part if part.eq_ignore_ascii_case("none") => Ok(Oid::INVALID),
         part => type_by_name(part)
+            .or_else(|| user_type(part))
             .ok_or_else(|| SqlError::new(SqlState::UndefinedObject, format!("type \"{part}\" does not exist"))),
     });
     Ok((name.trim(), types.collect::<SqlResult<_>>()?))

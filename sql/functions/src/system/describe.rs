@@ -153,7 +153,8 @@ fn comment_text(catalog: &Catalog, class: Option<Oid>, object: Oid, column: i32)
     if class == Some(TRIGGERS) {
         return trigger_comment(catalog, object);
     }
-    if let Some(text) = class.and_then(|class| builtin::description(class, object)).filter(|_| column == 0) {
+    let unchanged = class.filter(|class| catalog.comment(*class, object, column).is_none());
+    if let Some(text) = unchanged.and_then(|class| builtin::description(class, object)).filter(|_| column == 0) {
         return Some(text.to_owned());
     }
     let found = match class {

@@ -100,6 +100,11 @@ fn is_filtered(env: &EvalContext, relation: Oid) -> Option<bool> {
 }
 
 fn is_visible_function(env: &EvalContext, oid: Oid) -> Option<bool> {
+    if let Some(member) = crate::members::get(oid) {
+        let catalog = env.host.as_deref()?.catalog();
+        let home = catalog.schema_name(member.schema(&catalog)?)?;
+        return Some(env.relation_path().iter().any(|near| near == home));
+    }
     if builtin::function(oid).is_some() {
         return Some(true);
     }

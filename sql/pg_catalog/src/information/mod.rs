@@ -9,6 +9,7 @@ mod relations;
 mod routines;
 mod triggers;
 mod user_types;
+mod view_usage;
 
 use privileges::Shown;
 use types::{Datum, Oid, SqlType};
@@ -22,7 +23,9 @@ pub(crate) fn fill(table: &str, source: &Source<'_>, rows: &mut Rows) {
         "columns" => relations::columns(source, rows),
         "element_types" => relations::element_types(source, rows),
         "column_column_usage" => relations::computed_columns(source, rows),
-        "view_table_usage" => relations::view_tables(source, rows),
+        "view_table_usage" => view_usage::tables(source, rows),
+        "view_column_usage" => view_usage::columns(source, rows),
+        "view_routine_usage" => view_usage::routines(source, rows),
         "schemata" => objects::schemata(source, rows),
         "sequences" => objects::sequences(source, rows),
         "character_sets" => objects::character_sets(source, rows),

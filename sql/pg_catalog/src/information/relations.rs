@@ -5,8 +5,12 @@ use catalog::{
     CheckOption, ColumnDescriptor, Descriptor, Identity, SequenceDescriptor, TableDescriptor, TriggerDescriptor,
     TriggerEvent, TriggerTiming, temporary::TEMP_SCHEMA_PREFIX,
 };
-use functions::{builtin, updatable_columns, updatable_events};
-use plan::system_catalog::virtual_tables;
+use functions::{
+    builtin,
+    type_sizes::{character_size, moment_size, numeric_size},
+    updatable_columns, updatable_events,
+};
+use plan::system_catalog::{VirtualTable, virtual_tables};
 use types::{Datum, Oid, SqlType};
 
 use super::{data_type, database, udt_name, udt_schema, user_types, yes_no};
@@ -21,6 +25,11 @@ use crate::{
 /// Bits of INSERT, and of UPDATE and DELETE, in what can be done to a relation.
 const INSERT: i32 = 1 << 3;
 const CHANGE: i32 = (1 << 2) | (1 << 4);
+
+/// Tools take whatever is outside of PostgreSQL's two schemas for the user's, so the schema `sharddb` is left out.
+fn listed_system_tables(source: &Source<'_>) -> Vec<&'static VirtualTable> {
+    virtual_tables().filter(|table| table.schema != "sharddb" && source.focus.covers(table.oid, table.name)).collect()
+}
 
 pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
     let mut add = |schema: Datum, relation: &str, kind: &str, writable: bool| {
@@ -49,10 +58,8 @@ pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
             _ => {}
         }
     }
-    for table in virtual_tables().filter(|table| source.focus.covers(table.oid, table.name)) {
-        // Tools take a base table outside of PostgreSQL's own schemas for the user's, and may try to drop it.
-        let is_view = table.is_view() || table.schema == "sharddb";
-        add(name(table.schema), table.name, if is_view { "VIEW" } else { "BASE TABLE" }, false);
+    for table in listed_system_tables(source) {
+        add(name(table.schema), table.name, if table.is_view() { "VIEW" } else { "BASE TABLE" }, false);
     }
 }
 
@@ -83,28 +90,6 @@ pub(super) fn views(source: &Source<'_>, rows: &mut Rows) {
             ("is_trigger_deletable", replaced(TriggerEvent::Delete)),
             ("is_trigger_insertable_into", replaced(TriggerEvent::Insert)),
         ]);
-    }
-}
-
-/// Relations that views read.
-pub(super) fn view_tables(source: &Source<'_>, rows: &mut Rows) {
-    for object in source.objects() {
-        let Descriptor::View(view) = object else { continue };
-        for used in &view.depends_on {
-            let (schema, relation) = match source.catalog.get(*used) {
-                Some(Descriptor::Table(table)) => (table.schema, &table.name),
-                Some(Descriptor::View(view)) => (view.schema, &view.name),
-                _ => continue,
-            };
-            rows.add([
-                ("view_catalog", database(source)),
-                ("view_schema", schema_name(source, view.schema)),
-                ("view_name", name(&view.name)),
-                ("table_catalog", database(source)),
-                ("table_schema", schema_name(source, schema)),
-                ("table_name", name(relation)),
-            ]);
-        }
     }
 }
 
@@ -151,7 +136,7 @@ pub(super) fn all_columns(source: &Source<'_>, visit: &mut dyn FnMut(&Column<'_>
             visit(&Column { writable: writable.get(usize::from(number) - 1) == Some(&true), collation, ..plain });
         }
     }
-    for table in virtual_tables().filter(|table| source.focus.covers(table.oid, table.name)) {
+    for table in listed_system_tables(source) {
         for (column, number) in table.columns.iter().zip(1..) {
             let plain = plain_column(name(table.schema), table.name, number, column.name, column.sql_type);
             visit(&Column { not_null: column.not_null, ..plain });
@@ -317,55 +302,5 @@ pub(super) fn computed_columns(source: &Source<'_>, rows: &mut Rows) {
                 ]);
             }
         }
-    }
-}
-
-/// Longest text in characters and bytes.
-fn character_size(sql_type: SqlType) -> (Datum, Datum) {
-    const LONGEST: i32 = 1 << 30;
-    match sql_type.oid {
-        Oid::VARCHAR | Oid::BPCHAR if sql_type.modifier >= 4 => {
-            let length = sql_type.modifier - 4;
-            (Datum::Int4(length), Datum::Int4(length * 4))
-        }
-        Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR => (Datum::Null, Datum::Int4(LONGEST)),
-        Oid::BIT | Oid::VARBIT if sql_type.modifier > 0 => (Datum::Int4(sql_type.modifier), Datum::Null),
-        _ => (Datum::Null, Datum::Null),
-    }
-}
-
-/// Digits of seconds, and the fields of an interval if they are limited.
-fn moment_size(sql_type: SqlType) -> (Datum, Datum) {
-    match (sql_type.oid, sql_type.modifier) {
-        (Oid::DATE, _) => (Datum::Int4(0), Datum::Null),
-        (Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ, modifier) => {
-            (Datum::Int4(if modifier < 0 { 6 } else { modifier }), Datum::Null)
-        }
-        (Oid::INTERVAL, modifier) => {
-            let precision = modifier & 0xFFFF;
-            let shown = types::type_names::format_type(sql_type);
-            let fields = shown.split('(').next().unwrap_or_default().trim_start_matches("interval").trim();
-            let fields = if fields.is_empty() { Datum::Null } else { Datum::text(fields.to_uppercase()) };
-            (Datum::Int4(if modifier < 0 || precision == 0xFFFF { 6 } else { precision }), fields)
-        }
-        _ => (Datum::Null, Datum::Null),
-    }
-}
-
-/// Precision, radix and scale.
-fn numeric_size(sql_type: SqlType) -> (Datum, Datum, Datum) {
-    let binary = |bits, scale| (Datum::Int4(bits), Datum::Int4(2), scale);
-    match sql_type.oid {
-        Oid::INT2 => binary(16, Datum::Int4(0)),
-        Oid::INT4 => binary(32, Datum::Int4(0)),
-        Oid::INT8 => binary(64, Datum::Int4(0)),
-        Oid::FLOAT4 => binary(24, Datum::Null),
-        Oid::FLOAT8 => binary(53, Datum::Null),
-        Oid::NUMERIC if sql_type.modifier >= 4 => {
-            let packed = sql_type.modifier - 4;
-            (Datum::Int4((packed >> 16) & 0xFFFF), Datum::Int4(10), Datum::Int4(((packed & 0x7FF) ^ 1024) - 1024))
-        }
-        Oid::NUMERIC => (Datum::Null, Datum::Int4(10), Datum::Null),
-        _ => (Datum::Null, Datum::Null, Datum::Null),
     }
 }

@@ -83,7 +83,11 @@ impl Binder<'_> {
             }
         }
         let name = match self.resolver.extension_function(&written) {
-            Some(name) => name,
+            Some(name) => {
+                // Only its schema tells pgcrypto's `gen_random_uuid` from the built-in one.
+                self.calling_listed(functions::members::with_signature(&name, &[], None));
+                name
+            }
             None => {
                 function_name(&call.name).map_err(|error| self.resolver.missing_schema(&written).unwrap_or(error))?
             }
@@ -277,7 +281,7 @@ impl Binder<'_> {
             return Ok(args.remove(0));
         }
         if let ("pg_typeof", [arg]) = (name, args.as_slice())
-            && arg.sql_type().declared().is_user_defined()
+            && (arg.sql_type().oid.is_user_defined() || !arg.sql_type().domain.is_invalid())
         {
             let value = types::Datum::Oid(arg.sql_type().declared().0);
             return Ok(Expr::Constant { value, sql_type: SqlType::new(Oid::REGTYPE) });
@@ -352,7 +356,7 @@ impl Binder<'_> {
 
     fn call_as_cast(&mut self, name: &str, mut args: Vec<Expr>) -> Option<SqlResult<Expr>> {
         let [_] = args.as_slice() else { return None };
-        let built_in = types::all_types().find(|info| info.name == name).map(|info| SqlType::new(info.oid));
+        let built_in = types::all_types().find(|info| info.name == name).map(|info| SqlType::built_in(info.oid));
         let target = built_in.or_else(|| self.resolver.type_called(name))?;
         let arg = args.pop()?;
         Some(self.coerce(arg, target, types::CastContext::Explicit))

@@ -99,7 +99,7 @@ pub(super) fn read(tokens: &[TokenWithSpan], positions: &Positions<'_>) -> SqlRe
     // All tables are without.
     let without_oids = cursor.take_all(&["without", "oids"]);
     let tail = with_values(&cursor)?;
-    clauses.rewritten |= tail.len() > cursor.rest().len();
+    clauses.rewritten |= !tail.iter().map(|one| &one.token).eq(cursor.rest().iter().map(|one| &one.token));
     if clauses.is_empty() && !without_oids {
         return Ok(None);
     }
@@ -162,7 +162,15 @@ fn with_values(cursor: &Cursor<'_>) -> SqlResult<Vec<TokenWithSpan>> {
         if number > 0 {
             tail.push(TokenWithSpan::new(Token::Comma, last.span));
         }
-        tail.extend_from_slice(item);
+        if item.get(1).is_some_and(|second| second.token == Token::Period) {
+            // `sqlparser` reads names of one part.
+            let mut named = Cursor::new(item, cursor.positions);
+            let name = named.qualified_name()?.join(".");
+            tail.push(TokenWithSpan::new(Token::make_word(&name, Some('"')), item[0].span));
+            tail.extend_from_slice(named.rest());
+        } else {
+            tail.extend_from_slice(item);
+        }
         if !item.iter().any(|token| token.token == Token::Eq) {
             tail.push(TokenWithSpan::new(Token::Eq, last.span));
             tail.push(TokenWithSpan::new(Token::make_keyword("TRUE"), last.span));
