@@ -43,6 +43,7 @@ enum Infix {
     /// `OPERATOR(…)`
     Named,
     AtTimeZone,
+    AtLocal,
     Collate,
     Cast,
 }
@@ -132,6 +133,7 @@ impl Cursor<'_> {
             () if is("notnull") => plain(Infix::NullTest(true), Level::Is),
             () if is("collate") => plain(Infix::Collate, Level::Collate),
             () if is("at") && self.looking_at(&["at", "time", "zone"]) => plain(Infix::AtTimeZone, Level::AtTimeZone),
+            () if is("at") && self.is_word(1, "local") => plain(Infix::AtLocal, Level::AtTimeZone),
             () => {
                 let negated = is("not");
                 self.match_ahead(usize::from(negated)).map(|infix| (infix, negated, Level::Match))
@@ -189,6 +191,10 @@ impl Cursor<'_> {
                 self.next();
                 self.next();
                 (Expr::AtTimeZone { timestamp: left, time_zone: right(self)? }, true)
+            }
+            Infix::AtLocal => {
+                self.next();
+                (at_local(left), false)
             }
             Infix::Collate => (Expr::Collate { expr: left, collation: self.object_name()? }, false),
             Infix::Cast => {
@@ -440,6 +446,13 @@ fn has_more_nodes(expr: &Expr, mut limit: usize) -> bool {
 /// The call that makes a pattern with an escape character of its own one with the usual one.
 fn escaped(function: &str, pattern: Expr, escape: Expr) -> Expr {
     Expr::Function(super::call::plain(Ident::new(function), vec![pattern, escape]))
+}
+
+/// AT LOCAL, in a form that PostgreSQL 15 reads too.
+fn at_local(timestamp: Box<Expr>) -> Expr {
+    let name = Expr::Value(Value::SingleQuotedString("TimeZone".to_owned()).with_empty_span());
+    let zone = Expr::Function(super::call::plain(Ident::new("current_setting"), vec![name]));
+    Expr::AtTimeZone { timestamp, time_zone: Box::new(zone) }
 }
 
 /// A literal.

@@ -173,7 +173,10 @@ impl<'t> Lexer<'t> {
     /// An integer, a number with fraction or exponent. Letters behind it are an error.
     fn number(&mut self) -> SqlResult<Token> {
         let bytes = self.rest().as_bytes();
-        let digits = |from: usize| bytes[from..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let digits = |from: usize| bytes[from..].iter().take_while(|byte| matches!(byte, b'0'..=b'9' | b'_')).count();
+        if let [b'0', b'x' | b'X' | b'o' | b'O' | b'b' | b'B', ..] = bytes {
+            return self.spelled_number(word_length(self.rest()));
+        }
         let mut length = digits(0);
         // `1..2` is no number with a fraction.
         if bytes.get(length) == Some(&b'.') && bytes.get(length + 1) != Some(&b'.') {
@@ -198,8 +201,20 @@ impl<'t> Lexer<'t> {
         if junk {
             return Err(self.error("trailing junk after numeric literal", self.at, text));
         }
+        if text.contains('_') {
+            return self.spelled_number(length);
+        }
         self.skip(length);
         Ok(Token::Number(text.to_owned(), false))
+    }
+
+    /// A number of so many bytes that has a radix or underscores.
+    fn spelled_number(&mut self, length: usize) -> SqlResult<Token> {
+        let text = &self.rest()[..length];
+        let digits = types::text::plain_digits(text)
+            .ok_or_else(|| self.error("trailing junk after numeric literal", self.at, text))?;
+        self.skip(length);
+        Ok(Token::Number(digits, false))
     }
 
     /// A parameter or a string in dollars.

@@ -67,7 +67,7 @@ pub(super) fn date_word(word: &str) -> Option<DateWord> {
     }
     Some(match compared(word) {
         "-infinity" => W::NegInfinity,
-        "infinity" => W::Infinity,
+        "infinity" | "+infinity" => W::Infinity,
         "epoch" => W::Epoch,
         "now" => W::Now,
         "today" => W::Today(0),

@@ -29,6 +29,8 @@ impl Numeric {
             ("infinity" | "inf", _) => return Ok(if negative { Self::NegInfinity } else { Self::Infinity }),
             _ => {}
         }
+        let plain = crate::text::plain_digits(body);
+        let body = plain.as_deref().unwrap_or(body);
         let (mantissa, exponent) = match body.find(['e', 'E']) {
             Some(at) => (&body[..at], parse_exponent(&body[at + 1..]).ok_or_else(invalid)?),
             None => (body, 0),

@@ -25,14 +25,40 @@ pub(super) fn parse_bool(text: &str) -> SqlResult<bool> {
     }
 }
 
-/// A decimal integer with optional sign and space around.
+/// A number that has a prefix such as `0x`, or underscores between its digits, in plain decimal digits. `None` for any other text.
+pub fn plain_digits(text: &str) -> Option<String> {
+    let body = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let (radix, bytes) = match body.as_bytes() {
+        bytes @ [b'0', b'x' | b'X', ..] => (16, bytes),
+        bytes @ [b'0', b'o' | b'O', ..] => (8, bytes),
+        bytes @ [b'0', b'b' | b'B', ..] => (2, bytes),
+        bytes => body.contains('_').then_some((10, bytes))?,
+    };
+    let is_digit = |at: usize| bytes.get(at).is_some_and(|byte| char::from(*byte).is_digit(radix));
+    let separates = |at: usize| is_digit(at + 1) && (is_digit(at.wrapping_sub(1)) || (radix != 10 && at == 2));
+    if !body.match_indices('_').all(|(at, _)| separates(at)) {
+        return None;
+    }
+    if radix == 10 {
+        return Some(text.replace('_', ""));
+    }
+    let digits = Some(body[2..].replace('_', "")).filter(|digits| !digits.starts_with('+'))?;
+    Some(format!("{}{}", &text[..text.len() - body.len()], u128::from_str_radix(&digits, radix).ok()?))
+}
+
+/// An integer with optional sign and space around.
 pub(crate) fn parse_int<T: TryFrom<i64>>(text: &str, kind: &str) -> SqlResult<T> {
     let trimmed = trim(text);
-    let digits = trimmed.strip_prefix(['-', '+']).unwrap_or(trimmed);
-    if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(invalid_input(kind, text));
-    }
-    let value: Option<i64> = trimmed.parse().ok();
+    let is_plain = |text: &str| {
+        let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
+        !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
+    };
+    let value: Option<i64> = match is_plain(trimmed) {
+        true => trimmed.parse().ok(),
+        false => {
+            plain_digits(trimmed).filter(|plain| is_plain(plain)).ok_or_else(|| invalid_input(kind, text))?.parse().ok()
+        }
+    };
     value.and_then(|value| T::try_from(value).ok()).ok_or_else(|| {
         let message = format!("value \"{text}\" is out of range for type {kind}");
         SqlError::new(SqlState::NumericValueOutOfRange, message)
