@@ -98,6 +98,8 @@ static TABLES: &[&[Function]] = &[
     system::CONTROL,
     uuids::FUNCTIONS,
     crate::newer::FUNCTIONS,
+    crate::newer::OVERLOADS,
+    crate::type_sizes::FUNCTIONS,
     system::SIGNALS,
     system::LOCK_WAITS,
     system::INDEX_PROPERTIES,
@@ -189,6 +191,7 @@ static SET_FUNCTIONS: &[&[SetFunction]] = &[
     transaction::RUNNING,
     xml::ROWS,
     crate::sql_json::ROWS,
+    crate::newer::ROWS,
 ];
 
 /// A strict, immutable function.
@@ -323,6 +326,7 @@ static AGGREGATES_BY_KEY: LazyLock<HashMap<String, &'static Aggregate>> = LazyLo
 pub fn is_newer(name: &str) -> bool {
     matches!(name, "any_value" | "uuid_extract_timestamp" | "uuid_extract_version" | "uuidv4" | "uuidv7")
         || aggregate::NEWER_JSON.iter().any(|newer| newer.name == name)
+        || crate::newer::ROWS.iter().any(|newer| newer.name == name)
         || crate::newer::FUNCTIONS.iter().any(|newer| newer.name == name)
 }
 

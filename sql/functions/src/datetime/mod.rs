@@ -22,7 +22,7 @@ use types::datetime::{
     DATE_INFINITY, DATE_NEG_INFINITY, DAY_MICROS, TIMESTAMP_INFINITY, TIMESTAMP_NEG_INFINITY, local_to_utc, offset_at,
 };
 pub(crate) use unit::iso_week;
-pub(crate) use zones::ZONES;
+pub(crate) use zones::{ZONES, named_zone};
 
 use crate::EvalContext;
 

@@ -20,7 +20,7 @@ const TZ: Oid = Oid::TIMETZ;
 const I: Oid = Oid::INTERVAL;
 
 /// A zone by abbreviation, IANA name or POSIX specification: 22023 if there is none.
-pub(super) fn named_zone(name: &str) -> SqlResult<ZoneName> {
+pub(crate) fn named_zone(name: &str) -> SqlResult<ZoneName> {
     ZoneName::parse(name)
         .ok_or_else(|| SqlError::new(SqlState::InvalidParameterValue, format!("time zone \"{name}\" not recognized")))
 }

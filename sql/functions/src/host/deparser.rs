@@ -56,6 +56,12 @@ pub trait Deparser {
         let _ = (env, domain, text, check, pretty);
         None
     }
+    /// The type that a text names, with its modifier.
+    fn type_named(&self, env: &EvalContext, name: &str) -> SqlResult<SqlType> {
+        let _ = (env, name);
+        Err(sql_error::SqlError::internal("names of types are read by sessions"))
+    }
+
     /// The relation that a simple view shows, and for each column of the view the one that it is.
     fn columns_shown(
         &self,

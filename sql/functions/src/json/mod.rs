@@ -16,7 +16,7 @@ pub(crate) use access::{ACCESS, OPERATORS as ACCESS_OPERATORS};
 pub use assign::json_assign;
 pub(crate) use build::BUILD;
 pub(crate) use contain::CONTAIN;
-pub(crate) use modify::{MODIFY, STRIP};
+pub(crate) use modify::{MODIFY, STRIP, json_without_nulls, jsonb_without_nulls};
 pub(crate) use path::{PATH_OPERATORS, PATHS, query as query_path};
 pub use populate::json_record;
 pub(crate) use populate::{RECORDS, objects, parse_as, populated};

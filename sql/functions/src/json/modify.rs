@@ -224,19 +224,34 @@ fn insert(json: JsonText<'_>, path: &ArrayValue, value: JsonText<'_>, after: boo
     change_text(json, path, Change::Insert { value: &parse(value.0)?, after })
 }
 
-fn strip_nulls(value: &mut Value) {
+pub(crate) fn jsonb_without_nulls(json: JsonText<'_>, in_arrays: bool) -> SqlResult<Jsonb> {
+    let mut value = parse(json.0)?;
+    strip_nulls(&mut value, in_arrays);
+    show(&value)
+}
+
+pub(crate) fn json_without_nulls(json: JsonText<'_>, in_arrays: bool) -> SqlResult<Json> {
+    let mut out = String::with_capacity(json.0.len());
+    write_without_nulls(json.0, in_arrays, &mut out);
+    Ok(Json(out))
+}
+
+fn strip_nulls(value: &mut Value, in_arrays: bool) {
     match value {
         Value::Object(members) => {
             members.retain(|_, member| !member.is_null());
-            members.values_mut().for_each(strip_nulls);
+            members.values_mut().for_each(|member| strip_nulls(member, in_arrays));
         }
-        Value::Array(elements) => elements.iter_mut().for_each(strip_nulls),
+        Value::Array(elements) => {
+            elements.retain(|element| !(in_arrays && element.is_null()));
+            elements.iter_mut().for_each(|element| strip_nulls(element, in_arrays));
+        }
         _ => {}
     }
 }
 
 /// As `strip_nulls` for text whose objects may have several members of one key.
-fn write_without_nulls(text: &str, out: &mut String) {
+fn write_without_nulls(text: &str, in_arrays: bool, out: &mut String) {
     match Kind::of(text) {
         Kind::Object => {
             let kept = json_scan::members(text).into_iter().filter(|(_, value)| Kind::of(value) != Kind::Null);
@@ -247,17 +262,19 @@ fn write_without_nulls(text: &str, out: &mut String) {
                 }
                 write_string(&key, out);
                 out.push(':');
-                write_without_nulls(value, out);
+                write_without_nulls(value, in_arrays, out);
             }
             out.push('}');
         }
         Kind::Array => {
             out.push('[');
-            for (at, element) in json_scan::elements(text).into_iter().enumerate() {
+            let kept =
+                json_scan::elements(text).into_iter().filter(|element| !in_arrays || Kind::of(element) != Kind::Null);
+            for (at, element) in kept.enumerate() {
                 if at > 0 {
                     out.push(',');
                 }
-                write_without_nulls(element, out);
+                write_without_nulls(element, in_arrays, out);
             }
             out.push(']');
         }
@@ -338,18 +355,8 @@ pub(crate) static MODIFY: &[Function] = &[
 
 /// json_strip_nulls and jsonb_strip_nulls.
 pub(crate) static STRIP: &[Function] = &[
-    function("jsonb_strip_nulls", &[B], B, |_, args| {
-        one(args, |json: JsonText<'_>| {
-            let mut value = parse(json.0)?;
-            strip_nulls(&mut value);
-            show(&value)
-        })
-    }),
+    function("jsonb_strip_nulls", &[B], B, |_, args| one(args, |json: JsonText<'_>| jsonb_without_nulls(json, false))),
     function("json_strip_nulls", &[Oid::JSON], Oid::JSON, |_, args| {
-        one(args, |json: JsonText<'_>| {
-            let mut out = String::with_capacity(json.0.len());
-            write_without_nulls(json.0, &mut out);
-            Ok(Json(out))
-        })
+        one(args, |json: JsonText<'_>| json_without_nulls(json, false))
     }),
 ];

@@ -151,7 +151,7 @@ fn within_one(x: f64, compute: fn(f64) -> f64) -> SqlResult<f64> {
     if x.abs() > 1.0 { Err(input_out_of_range()) } else { Ok(compute(x)) }
 }
 
-fn random(env: &EvalContext) -> f64 {
+pub(crate) fn random(env: &EvalContext) -> f64 {
     let seeded = env.host.as_deref().and_then(|host| host.function_state()?.next_random());
     seeded.unwrap_or_else(rand::random)
 }

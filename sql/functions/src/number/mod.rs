@@ -11,7 +11,7 @@ pub(crate) use float::{
     overflow, subtract as subtract_floats,
 };
 pub(crate) use integer::{ARITHMETIC as INTEGER_ARITHMETIC, DIVISORS, INTEGER};
-pub(crate) use math::{MATH, TRIGONOMETRY};
+pub(crate) use math::{MATH, TRIGONOMETRY, random};
 pub(crate) use numeric::{FUNCTIONS as NUMERIC, OPERATORS as NUMERIC_OPERATORS};
 use sql_error::{SqlError, SqlState};
 

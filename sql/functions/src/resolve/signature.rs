@@ -41,7 +41,11 @@ pub fn signatures_of(name: &str, extensions: Extensions) -> Vec<Signature> {
         result: function.result,
         at: None,
     };
-    table::functions_with(name, extensions).iter().map(signature).collect()
+    // An application's own functions of the name hide the newer ones.
+    let is_older = |function: &&&Function| {
+        !crate::newer::OVERLOADS.iter().any(|newer| newer.name == name && newer.args == function.args)
+    };
+    table::functions_with(name, extensions).iter().filter(is_older).map(signature).collect()
 }
 
 /// The signature that a call means, the types its arguments are converted to, and what polymorphic types stand for.

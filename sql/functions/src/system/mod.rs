@@ -94,6 +94,6 @@ pub(crate) use visible_members::VISIBLE_MEMBERS;
 use crate::{EvalContext, Host};
 
 /// The session that runs the statement.
-fn host(env: &EvalContext) -> SqlResult<&dyn Host> {
+pub(crate) fn host(env: &EvalContext) -> SqlResult<&dyn Host> {
     env.host.as_deref().ok_or_else(|| SqlError::internal("a function of the session is called outside of one"))
 }

@@ -472,6 +472,11 @@ impl Deparser for SessionHost {
         }
     }
 
+    fn type_named(&self, env: &EvalContext, name: &str) -> SqlResult<SqlType> {
+        let context = resolver::BindContext { catalog: &self.catalog(), eval: env };
+        resolver::Resolver::new(&context, name).sql_type(&parser::parse_type(name)?)
+    }
+
     fn columns_shown(&self, env: &EvalContext, view: &ViewDescriptor) -> Option<(Oid, Vec<Option<ColumnId>>)> {
         binder::columns_shown(view, &resolver::BindContext { catalog: &self.catalog(), eval: env }).ok()
     }

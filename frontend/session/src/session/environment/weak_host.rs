@@ -118,6 +118,10 @@ impl Deparser for WeakHost {
         self.0.upgrade()?.domain_expression(env, domain, text, check, pretty)
     }
 
+    fn type_named(&self, env: &EvalContext, name: &str) -> SqlResult<SqlType> {
+        self.host()?.type_named(env, name)
+    }
+
     fn columns_shown(&self, env: &EvalContext, view: &ViewDescriptor) -> Option<(Oid, Vec<Option<ColumnId>>)> {
         self.0.upgrade()?.columns_shown(env, view)
     }

@@ -98,6 +98,11 @@ fn parameters(function: &str) -> Option<Parameters> {
                 ]
             }
         }
+        "random" => const { &[plain("min"), plain("max")] },
+        "random_normal" => const { &[("mean", Some(Default::Float)), ("stddev", Some(Default::Absent))] },
+        "json_strip_nulls" | "jsonb_strip_nulls" => {
+            const { &[plain("target"), ("strip_in_arrays", Some(Default::Absent))] }
+        }
         "parse_ident" => const { &[plain("str"), ("strict", Some(Default::Bool(true)))] },
         _ => return None,
     })
