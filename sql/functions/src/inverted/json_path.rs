@@ -79,7 +79,9 @@ impl Search {
                 }
                 Step::AnyElement | Step::Elements(_) => {}
                 Step::Filter(predicate) => needed.extend(self.predicate(predicate, &keys)),
-                Step::AnyKey | Step::Descendants(..) | Step::Method(_) | Step::Datetime(_) => keys = None,
+                Step::AnyKey | Step::Descendants(..) | Step::Method(_) | Step::Datetime(_) | Step::Convert(..) => {
+                    keys = None
+                }
             }
         }
         (keys, needed)

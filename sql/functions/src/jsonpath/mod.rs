@@ -3,6 +3,7 @@
 //! [`run`] evaluates a path with [`predicate`] for conditions and [`methods`] for `.abs()` and its kin. Items are pieces of the
 //! jsonb text they lie in ([`item`]), so nothing is parsed that a path passes by.
 
+mod convert;
 mod item;
 mod layout;
 mod methods;

@@ -42,7 +42,7 @@ pub(super) const FORMATS: [&str; 19] = [
 ];
 
 impl Moment {
-    fn oid(&self) -> Oid {
+    pub(super) fn oid(&self) -> Oid {
         match self.value {
             Datum::Date(_) => Oid::DATE,
             Datum::Time(_) => Oid::TIME,
@@ -94,12 +94,7 @@ impl Moment {
         };
         let zoned = matches!(common, O::TIMETZ | O::TIMESTAMPTZ) && a != b;
         if zoned && !uses_zone {
-            let from = if a == common { b } else { a };
-            let name = |oid: Oid| oid.type_info().map_or("", |info| info.name);
-            let message =
-                format!("cannot convert value from {} to {} without time zone usage", name(from), name(common));
-            return Err(SqlError::new(SqlState::FeatureNotSupported, message)
-                .with_hint("Use *_tz() function for time zone support."));
+            return Err(needs_zone(if a == common { b } else { a }, common));
         }
         let convert = |moment: &Self| {
             let (from, to) = (SqlType::new(moment.oid()), SqlType::new(common));
@@ -107,6 +102,12 @@ impl Moment {
         };
         Ok(Some(compare(&convert(self)?, &convert(other)?)))
     }
+}
+
+pub(super) fn needs_zone(from: Oid, to: Oid) -> SqlError {
+    let name = |oid: Oid| oid.type_info().map_or("", |info| info.name);
+    let message = format!("cannot convert value from {} to {} without time zone usage", name(from), name(to));
+    SqlError::new(SqlState::FeatureNotSupported, message).with_hint("Use *_tz() function for time zone support.")
 }
 
 /// `+hh:mm`, with seconds where there are any.

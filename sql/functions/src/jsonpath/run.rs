@@ -275,6 +275,10 @@ impl Run<'_> {
                 self.current = before;
                 if truth? == Some(true) { self.steps(rest, item, found) } else { Ok(false) }
             }
+            Step::Convert(conversion, arguments) => {
+                let converted = super::convert::convert(self, conversion, arguments, item)?;
+                self.steps(rest, &converted, found)
+            }
             Step::Method(method) => self.method(*method, rest, item, found),
             Step::Datetime(template) => self.datetime(template.as_deref(), rest, item, found),
         }

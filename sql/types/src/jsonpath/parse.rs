@@ -7,7 +7,10 @@ use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{
     lexer::{Token, syntax, tokens},
-    tree::{Arithmetic, Comparison, Head, JsonPath, Method, Path, Predicate, RegexFlags, Step, regex_flags},
+    tree::{
+        Arithmetic, CONVERSIONS, Comparison, Conversion, Head, JsonPath, Method, Path, Predicate, RegexFlags, Step,
+        regex_flags,
+    },
 };
 use crate::{Numeric, regex::compile};
 
@@ -389,7 +392,25 @@ impl Parser {
         }
     }
 
+    fn conversion(&mut self, conversion: &'static Conversion) -> SqlResult<Step> {
+        self.expect("(")?;
+        let mut arguments = Vec::new();
+        while !self.accept(")") {
+            if arguments.len() == conversion.arguments_max || !(arguments.is_empty() || self.accept(",")) {
+                return Err(self.unexpected());
+            }
+            let is_negative = conversion.to == crate::Oid::NUMERIC && !self.accept("+") && self.accept("-");
+            let Token::Integer(digits) = self.next()? else { return Err(self.before()) };
+            let value: i32 = digits.parse().map_err(|_| self.before())?;
+            arguments.push(if is_negative { -value } else { value });
+        }
+        Ok(Step::Convert(conversion, arguments))
+    }
+
     fn method(&mut self, word: &str) -> SqlResult<Step> {
+        if let Some(conversion) = CONVERSIONS.iter().find(|known| word.eq_ignore_ascii_case(known.name)) {
+            return self.conversion(conversion);
+        }
         if word.eq_ignore_ascii_case("datetime") {
             self.expect("(")?;
             let template = match self.peek() {

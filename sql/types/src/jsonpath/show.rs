@@ -130,6 +130,9 @@ fn show_step(f: &mut Formatter<'_>, step: &Step) -> fmt::Result {
             f.write_char(')')
         }
         Step::Method(method) => write!(f, ".{}()", method.name()),
+        Step::Convert(conversion, arguments) => {
+            write!(f, ".{}({})", conversion.name, Vec::from_iter(arguments.iter().map(i32::to_string)).join(","))
+        }
         Step::Datetime(None) => f.write_str(".datetime()"),
         Step::Datetime(Some(template)) => {
             f.write_str(".datetime(")?;

@@ -2,7 +2,7 @@
 
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use crate::{Numeric, regex::Options};
+use crate::{Numeric, Oid, regex::Options};
 
 /// A path with its mode.
 #[derive(Clone, Debug)]
@@ -68,7 +68,31 @@ pub enum Step {
     Method(Method),
     /// `.datetime(template)`
     Datetime(Option<String>),
+    /// `.integer()`, `.decimal(precision, scale)` and their kin.
+    Convert(&'static Conversion, Vec<i32>),
 }
+
+/// A method that converts an item to an SQL type.
+#[derive(Debug)]
+pub struct Conversion {
+    pub name: &'static str,
+    pub to: Oid,
+    pub(super) arguments_max: usize,
+}
+
+pub(super) static CONVERSIONS: &[Conversion] = &[
+    Conversion { name: "bigint", to: Oid::INT8, arguments_max: 0 },
+    Conversion { name: "boolean", to: Oid::BOOL, arguments_max: 0 },
+    Conversion { name: "date", to: Oid::DATE, arguments_max: 0 },
+    Conversion { name: "decimal", to: Oid::NUMERIC, arguments_max: 2 },
+    Conversion { name: "integer", to: Oid::INT4, arguments_max: 0 },
+    Conversion { name: "number", to: Oid::NUMERIC, arguments_max: 0 },
+    Conversion { name: "string", to: Oid::TEXT, arguments_max: 0 },
+    Conversion { name: "time", to: Oid::TIME, arguments_max: 1 },
+    Conversion { name: "time_tz", to: Oid::TIMETZ, arguments_max: 1 },
+    Conversion { name: "timestamp", to: Oid::TIMESTAMP, arguments_max: 1 },
+    Conversion { name: "timestamp_tz", to: Oid::TIMESTAMPTZ, arguments_max: 1 },
+];
 
 /// Methods without arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
