@@ -17,6 +17,7 @@ mod hints;
 mod options;
 mod reader;
 mod records;
+mod rejects;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -26,6 +27,7 @@ mod writer;
 pub use context::{at_line, at_lines, in_table};
 pub use options::{CopyFormat, CopyOptions};
 pub use reader::Reader;
+pub use rejects::{Tolerance, Verbosity};
 use sql_error::{SqlError, SqlState};
 pub use values::Column;
 pub use writer::Writer;

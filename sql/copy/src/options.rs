@@ -47,6 +47,8 @@ pub struct CopyOptions {
     pub decimal_comma: bool,
     /// SKIP_BLANK_LINES.
     pub skip_blank_lines: bool,
+    /// ON_ERROR ignore.
+    pub tolerance: Option<crate::Tolerance>,
 }
 
 impl CopyOptions {
@@ -68,6 +70,7 @@ impl CopyOptions {
             encoding: None,
             decimal_comma: false,
             skip_blank_lines: false,
+            tolerance: None,
         }
     }
 

@@ -14,6 +14,7 @@ use crate::{
     hints::{self, Refused},
     malformed,
     records::{Fault, Record, Scanner},
+    rejects::Rejects,
     values::Converter,
 };
 
@@ -44,6 +45,7 @@ pub struct Reader {
     /// The first line without values that was taken for a row.
     blank_row: Option<u64>,
     skipped_lines: u64,
+    rejects: Rejects,
     /// The first line with a quote that has merged lines, and how many records have one.
     stray_quotes: Option<(u64, u64)>,
     has_ignored_data: bool,
@@ -66,6 +68,7 @@ impl Reader {
             has_rows: false,
             blank_row: None,
             skipped_lines: 0,
+            rejects: Rejects::default(),
             stray_quotes: None,
             has_ignored_data: false,
         }
@@ -137,6 +140,7 @@ impl Reader {
             buffer: self.buffer.split_to(used),
             undecided: None,
             is_last: true,
+            rejects: Rejects::default(),
             scanner,
             line,
             records,
@@ -149,7 +153,8 @@ impl Reader {
     pub fn is_regular(&self) -> bool {
         let has_remarks = self.blank_row.is_some() || self.skipped_lines > 0 || self.stray_quotes.is_some();
         let is_ending = self.is_last || self.has_ended || self.decoder.failure().is_some();
-        self.has_rows && self.undecided.is_none() && !has_remarks && !is_ending
+        // Skipped rows are counted in one place.
+        self.has_rows && self.undecided.is_none() && !has_remarks && !is_ending && self.options.tolerance.is_none()
     }
 
     /// Adds a hint to an error that a constraint has raised for a row without values.
@@ -160,7 +165,7 @@ impl Reader {
 
     /// Warnings (01000) and notices (00000) about lines that have not become rows of their own.
     pub fn remarks(&self) -> Vec<SqlError> {
-        let mut remarks = Vec::new();
+        let mut remarks = self.rejects.notices(self.options.tolerance.unwrap_or_default());
         if let Some((line, records)) = self.stray_quotes {
             let message =
                 format!("a quote in the middle of a field in line {line} has merged several lines into one row");
@@ -245,6 +250,10 @@ impl Reader {
             self.converter(format, now).text_row(&fields, text).map(Some)
         };
         self.has_rows |= row.is_ok() && !is_header && !is_blank;
+        let row = match self.options.tolerance {
+            Some(tolerance) => row.or_else(|error| self.rejects.add(error, line, tolerance).map(|()| None)),
+            None => row,
+        };
         row.map_err(|error| hints::with_cause(error, self.refused(record, text, &fields).cause()))
     }
 

@@ -4,7 +4,7 @@ use bytes::BytesMut;
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, Encoding, FormatSettings, Oid, SqlType, datetime::Now, text::write_text};
 
-use crate::{Column, CopyFormat, CopyOptions, Reader, Writer, in_table};
+use crate::{Column, CopyFormat, CopyOptions, Reader, Tolerance, Verbosity, Writer, in_table};
 
 const GOODS: &[(&str, Oid)] = &[("id", Oid::INT4), ("name", Oid::TEXT), ("price", Oid::NUMERIC)];
 const WORDS: &[(&str, Oid)] = &[("word", Oid::TEXT)];
@@ -209,4 +209,24 @@ fn binary_data_ends_with_its_trailer_or_between_rows() {
 #[test]
 fn a_table_without_columns_takes_empty_lines() {
     assert_eq!(read(&text(), &[], b"\n\n"), ["", ""]);
+}
+
+#[test]
+fn rows_with_bad_values_are_skipped_up_to_the_limit() {
+    let options = |limit, verbosity| CopyOptions { tolerance: Some(Tolerance { limit, verbosity }), ..csv(0) };
+    let data = b"1,a,2\nx,b,3\n3,c,y\n4,d,5\n";
+    assert_eq!(read(&options(None, Verbosity::Silent), GOODS, data), ["1|a|2", "4|d|5"]);
+    assert_eq!(
+        read(&options(Some(2), Verbosity::Verbose), GOODS, data)[2..],
+        [
+            "00000: skipping row due to data type incompatibility at line 2, column id: \"x\"",
+            "00000: skipping row due to data type incompatibility at line 3, column price: \"y\"",
+            "00000: 2 rows were skipped due to data type incompatibility",
+        ]
+    );
+    assert_eq!(
+        said(&refused(&options(Some(1), Verbosity::Default), GOODS, data)),
+        "skipped more than REJECT_LIMIT (1) rows due to data type incompatibility (COPY t, line 3)"
+    );
+    assert_eq!(refused(&options(None, Verbosity::Default), GOODS, b"1,a\n").code(), "22P04");
 }

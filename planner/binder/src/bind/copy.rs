@@ -1,7 +1,7 @@
 //! COPY.
 
 use catalog::{PolicyCommand, TableDescriptor, rights::Privileges};
-use copy::{CopyFormat, CopyOptions};
+use copy::{CopyFormat, CopyOptions, Tolerance, Verbosity};
 use parser::{Copy, CopySource, RawCopyOptions};
 use plan::{CopyFrom, CopyTo, Expr, Field, Insert, InsertSource, Query, Relation, Statement, visit::has_subquery};
 use resolver::{
@@ -270,9 +270,31 @@ fn options(raw: &RawCopyOptions, names: &[String], to: bool) -> SqlResult<CopyOp
         encoding,
         decimal_comma: is_decimal_comma(raw.decimal_separator.as_deref())?,
         skip_blank_lines: raw.skip_blank_lines == Some(true),
+        tolerance: tolerance(raw, format, to)?,
     };
     options.check()?;
     Ok(options)
+}
+
+fn tolerance(raw: &RawCopyOptions, format: CopyFormat, to: bool) -> SqlResult<Option<Tolerance>> {
+    let invalid = |message: &str| Err(SqlError::new(SqlState::InvalidParameterValue, message));
+    let verbosity = match raw.log_verbosity.as_deref() {
+        None | Some("default") => Verbosity::Default,
+        Some("silent") => Verbosity::Silent,
+        Some("verbose") => Verbosity::Verbose,
+        Some(other) => return invalid(&format!("COPY LOG_VERBOSITY \"{other}\" not recognized")),
+    };
+    match (raw.on_error.as_deref(), raw.reject_limit) {
+        (Some(_), _) if to => invalid("COPY ON_ERROR cannot be used with COPY TO"),
+        (_, Some(limit @ ..=0)) => invalid(&format!("REJECT_LIMIT ({limit}) must be greater than zero")),
+        (None | Some("stop"), None) => Ok(None),
+        (None | Some("stop"), Some(_)) => invalid("COPY REJECT_LIMIT requires ON_ERROR to be set to IGNORE"),
+        (Some("ignore"), _) if format == CopyFormat::Binary => {
+            Err(SqlError::new(SqlState::SyntaxError, "only ON_ERROR STOP is allowed in BINARY mode"))
+        }
+        (Some("ignore"), limit) => Ok(Some(Tolerance { limit: limit.map(i64::unsigned_abs), verbosity })),
+        (Some(other), _) => invalid(&format!("COPY ON_ERROR \"{other}\" not recognized")),
+    }
 }
 
 fn is_decimal_comma(separator: Option<&str>) -> SqlResult<bool> {

@@ -51,6 +51,9 @@ pub struct RawCopyOptions {
     pub freeze: Option<bool>,
     pub decimal_separator: Option<String>,
     pub skip_blank_lines: Option<bool>,
+    pub on_error: Option<String>,
+    pub reject_limit: Option<i64>,
+    pub log_verbosity: Option<String>,
 }
 
 pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Copy> {
@@ -127,6 +130,10 @@ fn option(cursor: &mut Cursor<'_>, options: &mut RawCopyOptions) -> SqlResult<()
         "encoding" => set(&mut options.encoding, cursor.string()?)?,
         "decimal_separator" => set(&mut options.decimal_separator, cursor.string()?)?,
         "header" => header(cursor, options)?,
+        "on_error" => set(&mut options.on_error, word_or_string(cursor)?.to_lowercase())?,
+        "reject_limit" => set(&mut options.reject_limit, cursor.integer()?)?,
+        "log_verbosity" => set(&mut options.log_verbosity, word_or_string(cursor)?.to_lowercase())?,
+        "default" => return Err(SqlError::unsupported("the option DEFAULT of COPY")),
         "freeze" => set(&mut options.freeze, switch(cursor))?,
         "skip_blank_lines" => set(&mut options.skip_blank_lines, cursor.boolean(&name)?)?,
         "force_quote" => set(&mut options.force_quote, bracketed(cursor, &name)?)?,
