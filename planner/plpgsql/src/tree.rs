@@ -96,6 +96,8 @@ pub enum TypeName {
     Like(Vec<String>),
     /// `table%ROWTYPE`
     RowOf(Vec<String>),
+    /// One of the last two with `[]` or ARRAY.
+    ArrayOf(Box<TypeName>),
 }
 
 /// `WHEN … THEN …` of an EXCEPTION clause.

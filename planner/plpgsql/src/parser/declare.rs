@@ -172,6 +172,19 @@ impl Parser<'_> {
         Ok(Some(DeclarationKind::Cursor { scroll, arguments, query: self.sql_until(&[";"])? }))
     }
 
+    /// The array type if dimensions follow. As in SQL, neither their number nor their sizes count.
+    fn with_dimensions(&mut self, of: TypeName) -> SqlResult<TypeName> {
+        let mut is_array = self.take("array");
+        while self.take_symbol("[") {
+            if self.text[self.token().start..self.token().end].parse::<u32>().is_ok() {
+                self.advance();
+            }
+            self.expect_symbol("]")?;
+            is_array = true;
+        }
+        Ok(if is_array { TypeName::ArrayOf(Box::new(of)) } else { of })
+    }
+
     /// A type up to one of these words or symbols.
     fn type_name(&mut self, ends: &[&str]) -> SqlResult<TypeName> {
         let start = self.at;
@@ -179,10 +192,10 @@ impl Parser<'_> {
             let path = self.path()?;
             if self.take_symbol("%") {
                 if self.take("type") {
-                    return Ok(TypeName::Like(path));
+                    return self.with_dimensions(TypeName::Like(path));
                 }
                 self.expect("rowtype")?;
-                return Ok(TypeName::RowOf(path));
+                return self.with_dimensions(TypeName::RowOf(path));
             }
             self.at = start;
         }

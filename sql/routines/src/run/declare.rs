@@ -188,6 +188,11 @@ impl Run {
                 },
                 None => Kind::of(resolver::column_type(path, &context)?, &inner.snapshot.catalog),
             },
+            TypeName::ArrayOf(element) => match self.kind_of(element, inner)? {
+                Kind::Value(of) if of.oid.element_type().is_some() => Kind::Value(of),
+                Kind::Value(of) | Kind::Row(of, _) => Kind::Value(resolver::data_types::array_of(of)?),
+                Kind::Record(_) => return Err(SqlError::unsupported("a variable of type record[]")),
+            },
             TypeName::RowOf(path) => Kind::of(resolver::row_type(path, &context)?, &inner.snapshot.catalog),
         })
     }
