@@ -5,6 +5,7 @@
 //! * `name := value` as an argument becomes `name => value`.
 //! * `ORDER BY a USING <` becomes `ORDER BY a ASC`, with `>` DESC.
 //! * `CHECK (condition) NO INHERIT` becomes `CHECK ("NO INHERIT *"(condition))`.
+//! * `GENERATED ALWAYS AS (a) [VIRTUAL]` becomes `GENERATED ALWAYS AS (a) STORED`, which has the same values.
 //! * `PRIMARY KEY (a) INCLUDE (b)` becomes `PRIMARY KEY "INCLUDE *b" (a)`, and the same with UNIQUE.
 //! * `FOREIGN KEY (a, b) … ON DELETE SET NULL (b)` becomes `FOREIGN KEY "SET *b" (a, b) … ON DELETE SET NULL`.
 
@@ -88,6 +89,26 @@ pub(crate) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             _ => out.push(token),
         }
     }
+    with_stored(out)
+}
+
+/// Puts STORED behind each generation expression.
+fn with_stored(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let is = |token: &TokenWithSpan, name: &str| matches!(&token.token, Token::Word(word) if is_word(word, name));
+    let (mut out, mut rest) = (Vec::with_capacity(tokens.len()), tokens.into_iter().peekable());
+    // For each open bracket, whether it holds such an expression.
+    let mut open = Vec::new();
+    while let Some(token) = rest.next() {
+        if token.token == Token::LParen {
+            open.push(matches!(&out[..], [.., a, b, c] if is(a, "generated") && is(b, "always") && is(c, "as")));
+        }
+        let (ends, span) = (token.token == Token::RParen && open.pop() == Some(true), token.span);
+        out.push(token);
+        if ends {
+            rest.next_if(|next| is(next, "virtual") || is(next, "stored"));
+            out.push(TokenWithSpan::new(Token::make_keyword("STORED"), span));
+        }
+    }
     out
 }
 
@@ -160,7 +181,7 @@ fn is_special(token: &Token) -> bool {
         Token::Mul | Token::Assignment => true,
         Token::Word(word) => {
             word.keyword == Keyword::USING
-                || ["variadic", "no", "foreign", "include"].iter().any(|known| is_word(word, known))
+                || ["variadic", "no", "foreign", "include", "generated"].iter().any(|known| is_word(word, known))
         }
         _ => false,
     }

@@ -481,6 +481,7 @@ pub struct ConstraintDefinition {
     pub kind: ConstraintDefinitionKind,
     /// NOT VALID.
     pub not_valid: bool,
+    pub not_enforced: bool,
     /// NO INHERIT.
     pub no_inherit: bool,
     /// When a key is checked; foreign keys have their own.
@@ -504,6 +505,7 @@ pub enum ConstraintDefinitionKind {
         index: Box<CreateIndex>,
         /// The operator of each key.
         operators: Vec<String>,
+        temporal: Option<catalog::TemporalKey>,
     },
     /// FOREIGN KEY. Empty `referenced` stands for the primary key.
     ForeignKey {
@@ -566,6 +568,8 @@ pub enum AlterTable {
     DetachPartition { partition: QualifiedName, mode: Detach },
     /// ALTER COLUMN … DROP EXPRESSION: the values stay.
     DropExpression { name: String, if_exists: bool },
+    /// SET EXPRESSION.
+    SetExpression { name: String, text: String },
     /// SET LOGGED / UNLOGGED.
     SetUnlogged(bool),
     /// REPLICA IDENTITY.

@@ -43,13 +43,47 @@ pub struct ConstraintDescriptor {
     /// It stands for what its parent, a foreign key to a partitioned table, says of one partition. Only the parent is checked.
     #[serde(default)]
     pub reference_part: bool,
+    /// NOT ENFORCED. Such a constraint is never validated.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub not_enforced: bool,
+    /// The key WITHOUT OVERLAPS that an exclusion constraint stands for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub temporal: Option<TemporalKey>,
+}
+
+/// A key whose last column is a range that may not overlap, or be empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TemporalKey {
+    Primary,
+    Unique,
+}
+
+impl TemporalKey {
+    /// As SQL says it.
+    pub fn keyword(self) -> &'static str {
+        match self {
+            Self::Primary => "PRIMARY KEY",
+            Self::Unique => "UNIQUE",
+        }
+    }
 }
 
 impl ConstraintDescriptor {
     /// A constraint of a table alone.
     pub fn new(oid: Oid, name: String, kind: ConstraintKind) -> Self {
         let (inheritance, no_inherit, parent, reference_part) = Default::default();
-        Self { oid, name, kind, validated: true, inheritance, no_inherit, parent, reference_part }
+        Self {
+            oid,
+            name,
+            kind,
+            validated: true,
+            inheritance,
+            no_inherit,
+            parent,
+            reference_part,
+            not_enforced: false,
+            temporal: None,
+        }
     }
 }
 

@@ -37,7 +37,7 @@ mod view_descriptor;
 
 pub use catalog::{Catalog, Descriptor, Difference};
 pub use collation::{CollationDescriptor, KeyCollation};
-pub use constraint_descriptor::{ConstraintDescriptor, ConstraintKind, Deferrable, ReferentialAction};
+pub use constraint_descriptor::{ConstraintDescriptor, ConstraintKind, Deferrable, ReferentialAction, TemporalKey};
 pub use descriptor::{
     ColocationGroup, ColumnDescriptor, ColumnId, CommentDescriptor, DatabaseDescriptor, Identity, IndexId,
     PolicyCommand, PolicyDescriptor, RelationAccess, RoleDescriptor, RowSecurity, SchemaDescriptor, SequenceDescriptor,

@@ -147,6 +147,7 @@ impl Changes<'_> {
             }
             AlterTable::TuneColumn { name, change } => self.tune_column(table, name, change),
             AlterTable::DropExpression { name, if_exists } => self.drop_expression(table, name, *if_exists),
+            AlterTable::SetExpression { name, text } => Box::pin(self.set_expression(table, name, text)).await,
             AlterTable::AttachPartition { .. }
             | AlterTable::DetachPartition { .. }
             | AlterTable::Inherit { .. }
@@ -248,6 +249,7 @@ impl Changes<'_> {
                 self.build_index(table, id).await
             }
             Work::BuildExclusion(id) => {
+                self.check_new_not_nulls(&old, table).await?;
                 self.build_index(table, id).await?;
                 self.check_excluded_rows(table, id).await
             }
@@ -304,9 +306,14 @@ impl Changes<'_> {
             }
         } else {
             let id = table.columns[at].id;
-            let is_key =
-                |kind: &ConstraintKind| matches!(kind, ConstraintKind::PrimaryKey { columns } if columns.contains(&id));
-            if table.constraints.iter().any(|constraint| is_key(&constraint.kind)) {
+            let is_key = |constraint: &catalog::ConstraintDescriptor| match (&constraint.kind, constraint.temporal) {
+                (ConstraintKind::PrimaryKey { columns }, _)
+                | (ConstraintKind::Exclude { columns, .. }, Some(catalog::TemporalKey::Primary)) => {
+                    columns.contains(&id)
+                }
+                _ => false,
+            };
+            if table.constraints.iter().any(is_key) {
                 let message = format!("column \"{name}\" is in a primary key");
                 return Err(SqlError::new(SqlState::InvalidTableDefinition, message));
             }
@@ -378,6 +385,7 @@ fn turn(action: &AlterTable) -> u8 {
         AlterTable::SetDefault { .. }
         | AlterTable::SetNotNull { .. }
         | AlterTable::Identity { .. }
+        | AlterTable::SetExpression { .. }
         | AlterTable::DropExpression { .. } => 3,
         AlterTable::AddConstraint(_) => 4,
         _ => 5,
@@ -418,6 +426,7 @@ fn check_action(kind: RelationKind, name: &str, action: &AlterTable) -> SqlResul
         AlterTable::Identity { change: IdentityChange::Alter { .. }, .. } => "ALTER COLUMN ... SET",
         AlterTable::Identity { change: IdentityChange::Drop { .. }, .. } => "ALTER COLUMN ... DROP IDENTITY",
         AlterTable::DropExpression { .. } => "ALTER COLUMN ... DROP EXPRESSION",
+        AlterTable::SetExpression { .. } => "ALTER COLUMN ... SET EXPRESSION",
         AlterTable::ReplicaIdentity(_) if kind == RelationKind::MaterializedView => return Ok(()),
         AlterTable::ReplicaIdentity(_) => "REPLICA IDENTITY",
         AlterTable::SetUnlogged(true) => "SET UNLOGGED",

@@ -95,6 +95,26 @@ impl Changes<'_> {
         Ok(())
     }
 
+    /// SET EXPRESSION, which gives a generated column new values as a new type does.
+    pub(crate) async fn set_expression(
+        &mut self,
+        table: &mut TableDescriptor,
+        name: &str,
+        text: &str,
+    ) -> SqlResult<()> {
+        let (old, at) = (table.clone(), self.draft.column_position(table, name)?);
+        let Some(expression) = &mut table.columns[at].generated else {
+            let message = format!("column \"{name}\" of relation \"{}\" is not a generated column", old.name);
+            return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
+        };
+        text.clone_into(expression);
+        self.draft.check_generated(table)?;
+        let expr =
+            bind::generated_expression(&self.draft.catalog, &self.draft.eval, table, text, old.columns[at].sql_type)?;
+        self.rewrite(&old, table, &Change::Columns(vec![(at, expr)])).await?;
+        self.revalidate(table, at).await
+    }
+
     /// Values that stay as they are can still fail a CHECK constraint, whose operators follow the column's type.
     async fn revalidate_checks(&mut self, table: &TableDescriptor, at: usize) -> SqlResult<()> {
         let column = table.columns[at].id;

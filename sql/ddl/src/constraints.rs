@@ -43,8 +43,11 @@ impl Changes<'_> {
         definition: &ConstraintDefinition,
         fresh: bool,
     ) -> SqlResult<Work> {
+        if definition.not_enforced {
+            self.store.client().require_version(proto::ClusterVersion::CONSTRAINT_OPTIONS, "NOT ENFORCED")?;
+        }
         if let (Some(name), ConstraintDefinitionKind::Check { expression, .. }) = (&definition.name, &definition.kind)
-            && self.merge_check(table, name, expression)
+            && self.merge_check(table, name, (expression, definition.not_enforced))
         {
             return Ok(Work::None);
         }
@@ -76,8 +79,8 @@ impl Changes<'_> {
             ConstraintDefinitionKind::Check { expression } => {
                 self.add_check(table, given, expression, definition, fresh).await
             }
-            ConstraintDefinitionKind::Exclude { index, operators } => {
-                self.add_exclusion(table, given, (index, operators), definition.deferrable, fresh).await
+            ConstraintDefinitionKind::Exclude { index, operators, temporal } => {
+                self.add_exclusion(table, given, (index, operators, *temporal), definition.deferrable, fresh).await
             }
             ConstraintDefinitionKind::ForeignKey { .. } => self.add_foreign_key(table, definition, fresh).await,
         }
@@ -250,10 +253,10 @@ impl Changes<'_> {
         };
         let name = given.unwrap_or_else(|| names::choose_constraint_name(table, only, "check"));
         let oid = self.new_oid().await?;
-        let validated = fresh || !definition.not_valid;
-        let no_inherit = definition.no_inherit;
+        let (no_inherit, not_enforced) = (definition.no_inherit, definition.not_enforced);
+        let validated = !not_enforced && (fresh || !definition.not_valid);
         let own = ConstraintDescriptor::new(oid, name, kind);
-        table.constraints.push(ConstraintDescriptor { validated, no_inherit, ..own });
+        table.constraints.push(ConstraintDescriptor { validated, no_inherit, not_enforced, ..own });
         Ok(if !validated || fresh { Work::None } else { Work::Validate(oid) })
     }
 }
@@ -318,8 +321,10 @@ fn check_constraint_name(table: &TableDescriptor, name: &str) -> SqlResult<()> {
 }
 
 /// 42P16 for a table that has a primary key.
-fn check_no_primary_key(table: &TableDescriptor) -> SqlResult<()> {
-    if table.primary_key().is_none() {
+pub(crate) fn check_no_primary_key(table: &TableDescriptor) -> SqlResult<()> {
+    if table.primary_key().is_none()
+        && table.constraints.iter().all(|known| known.temporal != Some(catalog::TemporalKey::Primary))
+    {
         return Ok(());
     }
     let message = format!("multiple primary keys for table \"{}\" are not allowed", table.name);

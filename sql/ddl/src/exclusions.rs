@@ -6,27 +6,37 @@ use access::{
 };
 use catalog::{
     ConstraintDescriptor, ConstraintKind, Deferrable, IndexColumn, IndexDescriptor, IndexId, IndexMethod,
-    TableDescriptor, attribute_names, row::RowDecoder,
+    TableDescriptor, TemporalKey, attribute_names, row::RowDecoder,
 };
 use functions::{Extensions, builtin};
 use plan::CreateIndex;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType};
 
-use crate::{Changes, constraints::Work, index_numbers, indexes::operator_class, names};
+use crate::{
+    Changes,
+    constraints::{Work, check_no_primary_key},
+    index_numbers,
+    indexes::operator_class,
+    names,
+};
 
 impl Changes<'_> {
     pub(crate) async fn add_exclusion(
         &mut self,
         table: &mut TableDescriptor,
         given: Option<String>,
-        (definition, operators): (&CreateIndex, &[String]),
+        (definition, operators, temporal): (&CreateIndex, &[String], Option<TemporalKey>),
         deferrable: Deferrable,
         fresh: bool,
     ) -> SqlResult<Work> {
         if table.family.is_partitioned() {
             let message = "exclusion constraints are not supported on partitioned tables";
             return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+        }
+        if let Some(key) = temporal {
+            self.store.client().require_version(proto::ClusterVersion::CONSTRAINT_OPTIONS, "WITHOUT OVERLAPS")?;
+            prepare_temporal(&self.draft, table, definition, key)?;
         }
         let method = definition.method;
         if !matches!(method, IndexMethod::Btree | IndexMethod::Hash | IndexMethod::Gist | IndexMethod::Spgist) {
@@ -50,7 +60,11 @@ impl Changes<'_> {
         let ids = columns.iter().map(|column| column.column).collect();
         let mut index = self.draft.index_of_definition(table, definition, columns)?;
         let joined = names::join_columns(attribute_names(table, &index).iter().map(String::as_str));
-        index.name = self.draft.key_name(table, given, Some(&joined), "excl")?;
+        index.name = match temporal {
+            Some(TemporalKey::Primary) => self.draft.key_name(table, given, None, "pkey")?,
+            Some(TemporalKey::Unique) => self.draft.key_name(table, given, Some(&joined), "key")?,
+            None => self.draft.key_name(table, given, Some(&joined), "excl")?,
+        };
         (index.exclusion, index.deferrable) = (exclusion, deferrable);
         let constraint = self.new_oid().await?;
         (index.oid, index.id) = index_numbers::allocate(self.store, table).await?;
@@ -58,7 +72,7 @@ impl Changes<'_> {
         let (id, name) = (index.id, index.name.clone());
         table.indexes.push(self.draft.collated(table, index)?);
         let kind = ConstraintKind::Exclude { index: id, columns: ids };
-        table.constraints.push(ConstraintDescriptor::new(constraint, name, kind));
+        table.constraints.push(ConstraintDescriptor { temporal, ..ConstraintDescriptor::new(constraint, name, kind) });
         Ok(if fresh { Work::None } else { Work::BuildExclusion(id) })
     }
 
@@ -90,6 +104,28 @@ impl Changes<'_> {
         }
         Ok(())
     }
+}
+
+/// Checks the columns of a key WITHOUT OVERLAPS, and makes those of a primary key NOT NULL.
+fn prepare_temporal(
+    draft: &crate::Draft,
+    table: &mut TableDescriptor,
+    index: &CreateIndex,
+    kind: TemporalKey,
+) -> SqlResult<()> {
+    if kind == TemporalKey::Primary {
+        check_no_primary_key(table)?;
+    }
+    for (at, key) in index.keys.iter().enumerate() {
+        let (id, _, sql_type) = draft.indexed_value(table, key)?;
+        let Some(column) = table.columns.iter_mut().find(|column| column.id == id) else { continue };
+        if at + 1 == index.keys.len() && !matches!(sql_type.oid.category(), Some((types::Category::Range, _))) {
+            let message = format!("column \"{}\" in WITHOUT OVERLAPS is not a range or multirange type", column.name);
+            return Err(SqlError::new(SqlState::DatatypeMismatch, message));
+        }
+        column.not_null |= kind == TemporalKey::Primary;
+    }
+    Ok(())
 }
 
 /// The operator class that is asked for, if it is not the usual one, and the operator by which values are compared.

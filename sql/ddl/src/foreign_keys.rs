@@ -116,12 +116,13 @@ impl Changes<'_> {
             match_full: *match_full,
             set_columns,
         };
-        let validated = fresh || !definition.not_valid;
-        let key = ConstraintDescriptor { validated, ..ConstraintDescriptor::new(oid, name, kind) };
+        let not_enforced = definition.not_enforced;
+        let validated = !not_enforced && (fresh || !definition.not_valid);
+        let key = ConstraintDescriptor { validated, not_enforced, ..ConstraintDescriptor::new(oid, name, kind) };
         table.constraints.push(key.clone());
         self.add_reference_parts(table, &key).await?;
         self.note_reference(table, parent.oid)?;
-        Ok(if fresh || definition.not_valid { Work::None } else { Work::Validate(oid) })
+        Ok(if fresh || !validated { Work::None } else { Work::Validate(oid) })
     }
 
     /// Enters the table in its parent's list of references.

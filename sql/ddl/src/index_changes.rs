@@ -55,7 +55,7 @@ impl Changes<'_> {
                 self.rebuild_all(|table| table.schema == schema).await
             }
             ReindexTarget::Database | ReindexTarget::System => {
-                if name.name != *self.draft.eval.database {
+                if !name.name.is_empty() && name.name != *self.draft.eval.database {
                     let message = "can only reindex the currently open database";
                     return Err(SqlError::new(SqlState::FeatureNotSupported, message));
                 }

@@ -31,6 +31,7 @@ impl Changes<'_> {
         let column = &mut table.columns[at];
         match change {
             ColumnChange::Statistics(target) => column.tuning.statistics = self.statistics_target(*target)?,
+            ColumnChange::Storage(name) if name == "default" => column.tuning.storage = None,
             ColumnChange::Storage(name) => column.tuning.storage = Some(storage(column, name)?),
             ColumnChange::Compression(name) => column.tuning.compression = compression(column, name)?,
             ColumnChange::Option { name, value } => {

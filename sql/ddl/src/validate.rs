@@ -35,6 +35,12 @@ impl Changes<'_> {
             );
             return Err(SqlError::new(SqlState::WrongObjectType, message));
         }
+        if constraint.not_enforced {
+            return Err(SqlError::new(
+                SqlState::ObjectNotInPrerequisiteState,
+                "cannot validate NOT ENFORCED constraint",
+            ));
+        }
         if !constraint.validated {
             self.validate_rows(table, constraint.oid).await?;
             let parts = table.reference_parts(constraint.oid);

@@ -140,7 +140,7 @@ impl TablePlan {
     pub fn new(table: &Arc<TableDescriptor>, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
         let indexes = index_plans(table, |text| bind::row_expression(catalog, eval, table, text))?;
         let mut checks = Vec::new();
-        for constraint in &table.constraints {
+        for constraint in table.constraints.iter().filter(|constraint| !constraint.not_enforced) {
             if let ConstraintKind::Check { expression, .. } = &constraint.kind {
                 checks.push((constraint.clone(), bind::row_expression(catalog, eval, table, expression)?));
             }

@@ -44,6 +44,10 @@ pub enum AlterTableAction {
         changes: Vec<ColumnChange>,
         sharding: Option<catalog::sharding_hint::ShardingHint>,
     },
+    SetExpression {
+        column: String,
+        expr: Box<ast::Expr>,
+    },
     DropExpression {
         column: String,
         if_exists: bool,
@@ -183,6 +187,10 @@ fn own(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterTableAction>> {
     if cursor.take_all(&["alter", "constraint"]) {
         let name = cursor.name()?;
         let deferrable = deferrable(cursor)?;
+        if cursor.take("enforced") || cursor.take_all(&["not", "enforced"]) {
+            return Err(SqlError::unsupported("ALTER CONSTRAINT … [NOT] ENFORCED")
+                .with_hint("Drop the constraint and add it again."));
+        }
         for (words, mark) in [(["no", "inherit"], "NO INHERIT"), (["not", "valid"], "NOT VALID")] {
             if cursor.take_all(&words) {
                 let message = format!("FOREIGN KEY constraints cannot be marked {mark}");

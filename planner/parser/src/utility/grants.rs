@@ -8,10 +8,38 @@ use sqlparser::tokenizer::Token;
 use super::{Command, routines};
 use crate::cursor::Cursor;
 
+/// Reads WITH and the options of a membership, if they follow. Answers whether ADMIN is among them.
+fn membership_options(cursor: &mut Cursor<'_>) -> SqlResult<bool> {
+    if !cursor.take("with") {
+        return Ok(false);
+    }
+    let options = cursor.list(|cursor| {
+        let Some(name) = ["admin", "inherit", "set"].into_iter().find(|name| cursor.take(name)) else {
+            return cursor.error();
+        };
+        let is_on = cursor.take_any(&["option", "true"]);
+        if !is_on {
+            cursor.expect("false")?;
+        }
+        // Every membership allows SET ROLE, and inherits if its member does.
+        if !is_on || name == "inherit" {
+            return Err(SqlError::unsupported(format!(
+                "a membership WITH {}",
+                format!("{name} {is_on}").to_uppercase()
+            )));
+        }
+        Ok(name)
+    })?;
+    Ok(options.contains(&"admin"))
+}
+
 /// Reads what follows GRANT or REVOKE.
 pub(super) fn read(grant: bool, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
     let grant_option = !grant && cursor.take_all(&["grant", "option", "for"]);
     let admin_option = !grant && !grant_option && cursor.take_all(&["admin", "option", "for"]);
+    if !grant && ["inherit", "set"].iter().any(|option| cursor.looking_at(&[option, "option", "for"])) {
+        return Err(SqlError::unsupported("revoking the INHERIT or SET option of a membership"));
+    }
     let privileges = privileges(cursor)?;
     if !admin_option && cursor.take("on") {
         for (name, word) in routines::WORDS.into_iter().filter(|(_, word)| *word != RoutineWord::Aggregate) {
@@ -28,7 +56,7 @@ pub(super) fn read(grant: bool, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
     }
     cursor.expect(if grant { "to" } else { "from" })?;
     let members = cursor.list(role)?;
-    let admin_option = admin_option || (grant && cursor.take_all(&["with", "admin", "option"]));
+    let admin_option = admin_option || (grant && membership_options(cursor)?);
     // As in PostgreSQL 15, who is named behind REVOKE makes no difference.
     let granted_by = granted_by(cursor)?.filter(|_| grant);
     if !grant {

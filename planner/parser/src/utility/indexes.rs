@@ -340,7 +340,8 @@ pub(super) fn reindex(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         "system" => ReindexTarget::System,
         _ => return cursor.error(),
     };
-    let name = cursor.qualified_name()?;
+    let is_unnamed = matches!(target, ReindexTarget::Database | ReindexTarget::System) && cursor.at_end();
+    let name = if is_unnamed { vec![String::new()] } else { cursor.qualified_name()? };
     Ok(Command::Reindex { target, name, concurrently })
 }
 

@@ -583,6 +583,9 @@ fn tables(cursor: &mut Cursor<'_>) -> SqlResult<Vec<Maintained>> {
         return Ok(Vec::new());
     }
     cursor.list(|cursor| {
+        if cursor.take("only") {
+            return Err(SqlError::unsupported("ONLY in VACUUM and ANALYZE"));
+        }
         let name = cursor.qualified_name()?;
         let mut columns = Vec::new();
         if cursor.take_token(&Token::LParen) {
@@ -669,6 +672,9 @@ fn explain_option(cursor: &mut Cursor<'_>, options: &mut ExplainOptions) -> SqlR
         "costs" => options.costs = cursor.boolean(&name)?,
         "timing" => options.timing = Some(cursor.boolean(&name)?),
         "summary" => options.summary = Some(cursor.boolean(&name)?),
+        "generic_plan" | "memory" | "serialize" => {
+            return Err(SqlError::unsupported(format!("the option {} of EXPLAIN", name.to_uppercase())));
+        }
         // There is nothing of these to show.
         "buffers" | "settings" => {
             cursor.boolean(&name)?;

@@ -51,7 +51,11 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
             return Ok(Some(super::ddl(Ddl::OwnerTo { object, owner })));
         }
         if cursor.take_all(&["set", "statistics"]) {
-            RawStatistics::SetTarget { name, if_exists, target: cursor.integer()? }
+            RawStatistics::SetTarget {
+                name,
+                if_exists,
+                target: if cursor.take("default") { -1 } else { cursor.integer()? },
+            }
         } else if cursor.take_all(&["rename", "to"]) {
             RawStatistics::Rename { name, new_name: cursor.name()? }
         } else {
@@ -64,6 +68,9 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
 }
 
 fn create(cursor: &mut Cursor<'_>) -> SqlResult<RawStatistics> {
+    if cursor.looking_at(&["on"]) || cursor.peek() == Some(&Token::LParen) {
+        return Err(SqlError::unsupported("CREATE STATISTICS without a name"));
+    }
     let if_not_exists = cursor.take_if_not_exists();
     let name = cursor.qualified_name()?;
     let mut kinds = Vec::new();

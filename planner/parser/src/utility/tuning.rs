@@ -2,7 +2,7 @@
 
 use catalog::sharding_hint::ShardingHint;
 use plan::{ColumnChange, IdentityChoice};
-use sql_error::SqlResult;
+use sql_error::{SqlError, SqlResult};
 use sqlparser::tokenizer::Token;
 
 use super::AlterTableAction;
@@ -23,6 +23,12 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterTableAction
         super::missing::check_tablespace(&cursor.name()?)?;
         return Ok(Some(AlterTableAction::Parameters(Vec::new())));
     }
+    if cursor.take_all(&["set", "access", "method"]) {
+        if !cursor.take("default") && cursor.name()? != "heap" {
+            return Err(SqlError::unsupported("a table access method other than heap"));
+        }
+        return Ok(Some(AlterTableAction::Parameters(Vec::new())));
+    }
     if cursor.take_all(&["replica", "identity"]) {
         return replica_identity(cursor).map(|identity| Some(AlterTableAction::ReplicaIdentity(identity)));
     }
@@ -37,11 +43,18 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterTableAction
     let Ok(column) = ahead.name() else { return Ok(None) };
     let changes = match parameters(&mut ahead)? {
         Some(changes) => changes.into_iter().map(|(name, value)| ColumnChange::Option { name, value }).collect(),
+        None if ahead.take_all(&["set", "statistics", "default"]) => vec![ColumnChange::Statistics(-1)],
         None if ahead.take_all(&["set", "statistics"]) => {
             vec![ColumnChange::Statistics(ahead.integer()?.clamp(i32::MIN.into(), i32::MAX.into()) as i32)]
         }
         None if ahead.take_all(&["set", "storage"]) => vec![ColumnChange::Storage(word(&mut ahead)?)],
         None if ahead.take_all(&["set", "compression"]) => vec![ColumnChange::Compression(word(&mut ahead)?)],
+        None if ahead.take_all(&["set", "expression", "as"]) => {
+            ahead.expect_token(&Token::LParen)?;
+            let expr = crate::with_parser(ahead.inside_brackets()?, ahead.positions, |parser| parser.parse_expr())?;
+            *cursor = ahead;
+            return Ok(Some(AlterTableAction::SetExpression { column, expr: Box::new(expr) }));
+        }
         None if ahead.take_all(&["drop", "expression"]) => {
             let if_exists = ahead.take_if_exists();
             *cursor = ahead;

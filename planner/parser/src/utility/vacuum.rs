@@ -6,8 +6,17 @@ use sqlparser::tokenizer::Token;
 use crate::cursor::Cursor;
 
 const OF_BOTH: [&str; 2] = ["verbose", "skip_locked"];
-const OF_VACUUM: [&str; 8] =
-    ["analyze", "analyse", "freeze", "full", "disable_page_skipping", "index_cleanup", "process_toast", "truncate"];
+const OF_VACUUM: [&str; 9] = [
+    "analyze",
+    "analyse",
+    "freeze",
+    "full",
+    "disable_page_skipping",
+    "index_cleanup",
+    "process_toast",
+    "skip_database_stats",
+    "truncate",
+];
 /// PostgreSQL's bound on PARALLEL.
 const WORKERS_MAX: i64 = 1024;
 
@@ -34,6 +43,9 @@ fn option(command: &str, cursor: &mut Cursor<'_>) -> SqlResult<(String, bool)> {
         |cursor: &Cursor<'_>, message: String| Err(cursor.blame(SqlError::new(SqlState::SyntaxError, message)));
     let on = match (name.as_str(), command == "VACUUM") {
         ("index_cleanup", true) if cursor.take("auto") => true,
+        ("buffer_usage_limit", _) | ("process_main" | "only_database_stats", true) => {
+            return Err(SqlError::unsupported(format!("the option {} of {command}", name.to_uppercase())));
+        }
         ("parallel", true) => match cursor.integer() {
             Ok(workers @ 0..=WORKERS_MAX) => workers > 0,
             _ => return refused(cursor, format!("parallel option requires a value between 0 and {WORKERS_MAX}")),

@@ -17,20 +17,32 @@ impl Resolver<'_> {
         column: &str,
     ) -> SqlResult<ConstraintDefinition> {
         let own = vec![column.to_owned()];
+        let not_enforced = match option {
+            ColumnOption::Check(check) => check.enforced == Some(false),
+            ColumnOption::ForeignKey(key) => is_unenforced(key),
+            _ => false,
+        };
         let mut when = Deferrable::No;
         let kind = match option {
             ColumnOption::PrimaryKey(key) => {
-                when = deferrable(key.characteristics.as_ref())?;
+                when = of_key(key.characteristics.as_ref())?;
                 ConstraintDefinitionKind::PrimaryKey { columns: own, include: Vec::new() }
             }
             ColumnOption::Unique(unique) => {
-                when = deferrable(unique.characteristics.as_ref())?;
+                when = of_key(unique.characteristics.as_ref())?;
                 let nulls_not_distinct = nulls_not_distinct(unique);
                 ConstraintDefinitionKind::Unique { columns: own, nulls_not_distinct, include: Vec::new() }
             }
             ColumnOption::Check(check) => {
                 let (kind, no_inherit) = self.check_kind(&check.expr);
-                return Ok(ConstraintDefinition { name, kind, not_valid: false, no_inherit, deferrable: when });
+                return Ok(ConstraintDefinition {
+                    name,
+                    kind,
+                    not_enforced,
+                    not_valid: false,
+                    no_inherit,
+                    deferrable: when,
+                });
             }
             ColumnOption::ForeignKey(key) => self.foreign_key(key, own)?,
             ColumnOption::Comment(_) | ColumnOption::DialectSpecific(_) | ColumnOption::OnUpdate(_) => {
@@ -38,7 +50,7 @@ impl Resolver<'_> {
             }
             other => return Err(SqlError::unsupported(format!("column option {other}"))),
         };
-        Ok(ConstraintDefinition { name, kind, not_valid: false, no_inherit: false, deferrable: when })
+        Ok(ConstraintDefinition { name, kind, not_enforced, not_valid: false, no_inherit: false, deferrable: when })
     }
 
     /// A constraint of a table.
@@ -48,15 +60,20 @@ impl Resolver<'_> {
         not_valid: bool,
     ) -> SqlResult<ConstraintDefinition> {
         let mut when = Deferrable::No;
+        let not_enforced = match constraint {
+            TableConstraint::Check(check) => check.enforced == Some(false),
+            TableConstraint::ForeignKey(key) => is_unenforced(key),
+            _ => false,
+        };
         let (name, kind) = match constraint {
             TableConstraint::PrimaryKey(key) => {
-                when = deferrable(key.characteristics.as_ref())?;
+                when = of_key(key.characteristics.as_ref())?;
                 let include = included(key.index_name.as_ref())?;
                 let columns = index_columns(&key.columns)?;
                 (&key.name, ConstraintDefinitionKind::PrimaryKey { columns, include })
             }
             TableConstraint::Unique(unique) => {
-                when = deferrable(unique.characteristics.as_ref())?;
+                when = of_key(unique.characteristics.as_ref())?;
                 let nulls_not_distinct = nulls_not_distinct(unique);
                 let columns = index_columns(&unique.columns)?;
                 let include = included(unique.index_name.as_ref())?;
@@ -65,18 +82,18 @@ impl Resolver<'_> {
             TableConstraint::Check(check) => {
                 let (kind, no_inherit) = self.check_kind(&check.expr);
                 let name = check.name.as_ref().map(fold);
-                return Ok(ConstraintDefinition { name, kind, not_valid, no_inherit, deferrable: when });
+                return Ok(ConstraintDefinition { name, kind, not_enforced, not_valid, no_inherit, deferrable: when });
             }
             TableConstraint::ForeignKey(key) => {
                 let columns = key.columns.iter().map(fold).collect();
                 (&key.name, self.foreign_key(key, columns)?)
             }
             TableConstraint::PrimaryKeyUsingIndex(using) => {
-                when = deferrable(using.characteristics.as_ref())?;
+                when = of_key(using.characteristics.as_ref())?;
                 (&using.name, ConstraintDefinitionKind::UsingIndex { primary: true, index: fold(&using.index_name) })
             }
             TableConstraint::UniqueUsingIndex(using) => {
-                when = deferrable(using.characteristics.as_ref())?;
+                when = of_key(using.characteristics.as_ref())?;
                 (&using.name, ConstraintDefinitionKind::UsingIndex { primary: false, index: fold(&using.index_name) })
             }
             TableConstraint::Index(_) | TableConstraint::FulltextOrSpatial(_) => {
@@ -84,7 +101,7 @@ impl Resolver<'_> {
             }
         };
         let name = name.as_ref().map(fold);
-        Ok(ConstraintDefinition { name, kind, not_valid, no_inherit: false, deferrable: when })
+        Ok(ConstraintDefinition { name, kind, not_enforced, not_valid, no_inherit: false, deferrable: when })
     }
 
     /// The same of a table that is being made.
@@ -100,7 +117,8 @@ impl Resolver<'_> {
         let index = Box::new(self.index_definition(&raw.index, table.clone())?);
         Ok(ConstraintDefinition {
             name: raw.name.clone(),
-            kind: ConstraintDefinitionKind::Exclude { index, operators: raw.operators.clone() },
+            kind: ConstraintDefinitionKind::Exclude { index, operators: raw.operators.clone(), temporal: raw.temporal },
+            not_enforced: false,
             not_valid: false,
             no_inherit: false,
             deferrable: raw.deferrable,
@@ -208,11 +226,20 @@ fn index_columns(columns: &[ast::IndexColumn]) -> SqlResult<Vec<String>> {
         .collect()
 }
 
+fn is_unenforced(key: &ast::ForeignKeyConstraint) -> bool {
+    key.characteristics.as_ref().is_some_and(|given| given.enforced == Some(false))
+}
+
+/// When a primary or unique key is checked.
+fn of_key(characteristics: Option<&ast::ConstraintCharacteristics>) -> SqlResult<Deferrable> {
+    if characteristics.is_some_and(|given| given.enforced == Some(false)) {
+        return Err(SqlError::new(SqlState::FeatureNotSupported, "keys cannot be marked NOT ENFORCED"));
+    }
+    deferrable(characteristics)
+}
+
 fn deferrable(characteristics: Option<&ast::ConstraintCharacteristics>) -> SqlResult<Deferrable> {
     let Some(characteristics) = characteristics else { return Ok(Deferrable::No) };
-    if characteristics.enforced == Some(false) {
-        return Err(SqlError::new(SqlState::SyntaxError, "syntax error at or near \"NOT ENFORCED\""));
-    }
     let deferred = matches!(characteristics.initially, Some(ast::DeferrableInitial::Deferred));
     match characteristics.deferrable {
         Some(false) if deferred => {

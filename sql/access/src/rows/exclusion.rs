@@ -20,7 +20,7 @@ use functions::{builtin, resolve_operator};
 use plan::Expr;
 use proto::kv::LockMode;
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Datum, Oid, SqlType};
+use types::{Datum, Oid, SqlType, quote::quote_identifier};
 
 use super::{IndexPlan, TableWriter, WriteEnv, describe_entry, overlap, wire_span, yield_point};
 
@@ -44,6 +44,8 @@ pub struct Exclusion {
     /// Position of the values that must not overlap and come next in the entries.
     overlap: Option<usize>,
     cutoff: Cutoff,
+    /// For a key WITHOUT OVERLAPS, whether the range of a row is empty, and its column.
+    is_empty: Option<(Expr, String)>,
 }
 
 /// Where a check may stop. That follows from the other rows satisfying the constraint among themselves.
@@ -114,7 +116,14 @@ impl Exclusion {
             values.push(value);
         }
         let cutoff = Cutoff::of(index, &values, equal, overlap);
-        let exclusion = Self { index: index.clone(), values, conditions, equal, overlap, cutoff };
+        let is_temporal =
+            table.constraints.iter().any(|known| Some(known.oid) == index.constraint && known.temporal.is_some());
+        let range = index.columns.last().and_then(|key| table.column(key.column)).filter(|_| is_temporal);
+        let test = |name: &String| {
+            bind(&format!("pg_catalog.isempty({})", quote_identifier(name))).map(|test| (test, name.clone()))
+        };
+        let is_empty = range.map(|column| test(&column.name)).transpose()?;
+        let exclusion = Self { index: index.clone(), values, conditions, equal, overlap, cutoff, is_empty };
         Ok(IndexPlan { exclusion: Some(Box::new(exclusion)), ..IndexPlan::new(&entries, bind)? })
     }
 }
@@ -170,6 +179,13 @@ impl TableWriter {
     ) -> SqlResult<Option<(Bytes, Vec<Datum>)>> {
         yield_point().await?;
         let Some(exclusion) = &plan.exclusion else { return Ok(None) };
+        if let Some((is_empty, column)) = &exclusion.is_empty
+            && env.context.condition(is_empty, row)?
+        {
+            let table = &self.table.name;
+            let message = format!("empty WITHOUT OVERLAPS value found in column \"{column}\" in relation \"{table}\"");
+            return Err(SqlError::new(SqlState::CheckViolation, message));
+        }
         if plan.entry(&self.table, row, row_key, &env.context)?.is_none() {
             return Ok(None);
         }

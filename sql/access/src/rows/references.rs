@@ -104,7 +104,7 @@ impl ForeignKey {
         else {
             return Ok(None);
         };
-        if constraint.reference_part {
+        if constraint.reference_part || constraint.not_enforced {
             return Ok(None);
         }
         let missing = || SqlError::internal(format!("foreign key {} refers to nothing", constraint.name));

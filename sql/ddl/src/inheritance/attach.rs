@@ -335,7 +335,7 @@ impl Draft {
             let Some(at) = child.constraints.iter().position(same_name) else {
                 return Err(mismatch(format!("child table is missing constraint \"{}\"", constraint.name)));
             };
-            if !self.says_the_same(child, &child.constraints[at], expression) {
+            if !self.says_the_same(child, &child.constraints[at], (expression, constraint.not_enforced)) {
                 let message = format!(
                     "child table \"{}\" has different definition for check constraint \"{}\"",
                     child.name, constraint.name

@@ -31,7 +31,7 @@ impl Changes<'_> {
     ) -> SqlResult<()> {
         let ConstraintKind::Check { expression, .. } = &constraint.kind else { return Ok(()) };
         if let Some(at) = table.constraints.iter().position(|known| known.name == constraint.name) {
-            if !self.draft.says_the_same(table, &table.constraints[at], expression) {
+            if !self.draft.says_the_same(table, &table.constraints[at], (expression, constraint.not_enforced)) {
                 let message = format!(
                     "check constraint name \"{}\" appears multiple times but with different expressions",
                     constraint.name
@@ -45,14 +45,15 @@ impl Changes<'_> {
         let inheritance = Inheritance { parents: 1, only: true };
         let oid = self.new_oid().await?;
         let own = ConstraintDescriptor::new(oid, constraint.name.clone(), kind);
-        table.constraints.push(ConstraintDescriptor { inheritance, ..own });
+        let not_enforced = constraint.not_enforced;
+        table.constraints.push(ConstraintDescriptor { inheritance, not_enforced, validated: !not_enforced, ..own });
         Ok(())
     }
 
     /// Merges a condition that a child defines with the same one of a parent; answers whether it was one.
-    pub(crate) fn merge_check(&mut self, table: &mut TableDescriptor, name: &str, expression: &str) -> bool {
+    pub(crate) fn merge_check(&mut self, table: &mut TableDescriptor, name: &str, check: (&str, bool)) -> bool {
         let known = table.constraints.iter().position(|known| known.name == name && known.inheritance.parents > 0);
-        let Some(at) = known.filter(|at| self.draft.says_the_same(table, &table.constraints[*at], expression)) else {
+        let Some(at) = known.filter(|at| self.draft.says_the_same(table, &table.constraints[*at], check)) else {
             return false;
         };
         self.notice(format!("merging constraint \"{name}\" with inherited definition"));
@@ -74,11 +75,11 @@ impl Draft {
         &self,
         table: &TableDescriptor,
         constraint: &ConstraintDescriptor,
-        expression: &str,
+        (expression, not_enforced): (&str, bool),
     ) -> bool {
         let ConstraintKind::Check { expression: known, .. } = &constraint.kind else { return false };
         let shown = |text: &str| bind::shown_expression(&self.catalog, &self.eval, table, text);
-        known == expression || shown(known) == shown(expression)
+        constraint.not_enforced == not_enforced && (known == expression || shown(known) == shown(expression))
     }
 }
 

@@ -206,7 +206,7 @@ impl Changes<'_> {
     async fn take_check(&mut self, child: &mut TableDescriptor, constraint: &ConstraintDescriptor) -> SqlResult<bool> {
         let ConstraintKind::Check { expression, .. } = &constraint.kind else { return Ok(false) };
         if let Some(at) = child.constraints.iter().position(|known| known.name == constraint.name) {
-            if !self.draft.says_the_same(child, &child.constraints[at], expression) {
+            if !self.draft.says_the_same(child, &child.constraints[at], (expression, constraint.not_enforced)) {
                 let message =
                     format!("constraint \"{}\" for relation \"{}\" already exists", constraint.name, child.name);
                 return Err(SqlError::new(SqlState::DuplicateObject, message));
@@ -222,6 +222,7 @@ impl Changes<'_> {
         child.constraints.push(ConstraintDescriptor {
             inheritance: Inheritance { parents: 1, only: true },
             validated: constraint.validated,
+            not_enforced: constraint.not_enforced,
             ..ConstraintDescriptor::new(oid, constraint.name.clone(), kind)
         });
         if constraint.validated {
@@ -297,6 +298,7 @@ fn steps(before: &Arc<TableDescriptor>, after: &TableDescriptor, action: &AlterT
         }
         AlterTable::TuneColumn { change: ColumnChange::Statistics(_) | ColumnChange::Storage(_), .. }
         | AlterTable::DropExpression { .. }
+        | AlterTable::SetExpression { .. }
         | AlterTable::RenameColumn { .. }
         | AlterTable::SetDefault { .. }
         | AlterTable::SetNotNull { .. }

@@ -160,6 +160,7 @@ fn part_of(
     let name = names::choose_constraint_name(table, Some(&joined), "fkey");
     ConstraintDescriptor {
         validated: above.validated,
+        not_enforced: above.not_enforced,
         inheritance: Inheritance { parents: 1, only: true },
         parent: Some(above.oid),
         reference_part: true,

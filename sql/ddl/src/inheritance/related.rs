@@ -72,7 +72,14 @@ impl Changes<'_> {
             }
         };
         let deferrable = index.deferrable;
-        let definition = ConstraintDefinition { name: None, kind, not_valid: false, no_inherit: false, deferrable };
+        let definition = ConstraintDefinition {
+            name: None,
+            kind,
+            not_valid: false,
+            not_enforced: false,
+            no_inherit: false,
+            deferrable,
+        };
         match fresh {
             true => {
                 self.add_constraint_to(table, &definition, true).await?;
@@ -160,7 +167,11 @@ impl Changes<'_> {
             match_full: *match_full,
             set_columns: set.clone(),
         };
-        let free = |known: &&ConstraintDescriptor| known.parent.is_none() && known.kind == kind && known.validated;
+        let free = |known: &&ConstraintDescriptor| {
+            known.parent.is_none()
+                && known.kind == kind
+                && if constraint.not_enforced { known.not_enforced } else { known.validated }
+        };
         if let Some(known) = table.constraints.iter().find(free).map(|known| known.oid) {
             link(table, Some(known), Some(constraint.oid));
             return Ok(());
@@ -182,7 +193,8 @@ impl Changes<'_> {
                 match_full: *match_full,
                 set_columns: names(table, &set),
             },
-            not_valid: !constraint.validated,
+            not_valid: !constraint.validated && !constraint.not_enforced,
+            not_enforced: constraint.not_enforced,
             no_inherit: false,
             deferrable: Deferrable::No,
         };

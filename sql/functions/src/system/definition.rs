@@ -77,6 +77,14 @@ pub fn constraint_definition(
             let nulls = if distinct { " NULLS NOT DISTINCT" } else { "" };
             format!("UNIQUE{nulls} ({}){}", column_list(table, columns)?, included(table, constraint)?)
         }
+        ConstraintKind::Exclude { columns, .. } if let Some(key) = constraint.temporal => {
+            format!(
+                "{} ({} WITHOUT OVERLAPS){}",
+                key.keyword(),
+                column_list(table, columns)?,
+                included(table, constraint)?
+            )
+        }
         ConstraintKind::Exclude { index, .. } => exclusion(env, table, table.index(*index)?, pretty)?,
         ConstraintKind::Check { expression, .. } => {
             format!("CHECK ({})", expression_text(env, table, expression, None, pretty))
@@ -112,7 +120,9 @@ pub fn constraint_definition(
         Deferrable::Immediate => " DEFERRABLE",
         Deferrable::Deferred => " DEFERRABLE INITIALLY DEFERRED",
     });
-    if !constraint.validated {
+    if constraint.not_enforced {
+        out.push_str(" NOT ENFORCED");
+    } else if !constraint.validated {
         out.push_str(" NOT VALID");
     }
     Some(out)

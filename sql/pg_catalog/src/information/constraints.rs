@@ -24,7 +24,7 @@ fn not_null_name(table: &TableDescriptor, column: ColumnId) -> Datum {
 
 pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
     for table in all_tables(source) {
-        let mut add = |constraint: Datum, kind: &str, distinct: Datum, deferrable: Deferrable| {
+        let mut add = |constraint: Datum, kind: &str, distinct: Datum, deferrable: Deferrable, enforced: bool| {
             rows.add([
                 ("constraint_catalog", database(source)),
                 ("constraint_schema", schema_name(source, table.schema)),
@@ -35,7 +35,7 @@ pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
                 ("constraint_type", Datum::text(kind)),
                 ("is_deferrable", yes_no(deferrable != Deferrable::No)),
                 ("initially_deferred", yes_no(deferrable == Deferrable::Deferred)),
-                ("enforced", yes_no(true)),
+                ("enforced", yes_no(enforced)),
                 ("nulls_distinct", distinct),
             ]);
         };
@@ -50,10 +50,10 @@ pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
                 ConstraintKind::ForeignKey { .. } => ("FOREIGN KEY", Datum::Null),
                 ConstraintKind::Exclude { .. } => continue,
             };
-            add(name(&constraint.name), kind, distinct, table.deferrable(constraint));
+            add(name(&constraint.name), kind, distinct, table.deferrable(constraint), !constraint.not_enforced);
         }
         for column in table.columns.iter().filter(|column| column.not_null) {
-            add(not_null_name(table, column.id), "CHECK", Datum::Null, Deferrable::No);
+            add(not_null_name(table, column.id), "CHECK", Datum::Null, Deferrable::No, true);
         }
     }
 }

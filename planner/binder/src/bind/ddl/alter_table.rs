@@ -39,14 +39,7 @@ impl Binder<'_> {
         let is_view =
             matches!(self.resolver.find_relation(&name), Some(Relation::Object(catalog::Descriptor::View(_))));
         if let ([AlterTableAction::Parameters(changes)], true) = (actions, is_view) {
-            // Options of a view: ALTER TABLE is the old way to set them.
-            let parts: Vec<String> = name.schema.iter().cloned().chain([name.name.clone()]).collect();
-            let mut change =
-                alter_view(&self.resolver, false, &parts, if_exists, &RawViewChange::Options(changes.clone()))?;
-            if let Ddl::AlterView { kind, .. } = &mut change {
-                *kind = RelationKind::Table;
-            }
-            return Ok(change);
+            return view_options(&self.resolver, &name, if_exists, changes);
         }
         actions.iter().try_for_each(refuse_system_column)?;
         for action in actions {
@@ -70,6 +63,12 @@ impl Binder<'_> {
                 }
                 AlterTableAction::DropExpression { column, if_exists } => {
                     bound.push(AlterTable::DropExpression { name: column.clone(), if_exists: *if_exists });
+                }
+                AlterTableAction::SetExpression { column, expr } => {
+                    bound.push(AlterTable::SetExpression {
+                        name: column.clone(),
+                        text: self.resolver.stored_text(expr),
+                    });
                 }
                 AlterTableAction::ClusterOn(index) => bound.push(AlterTable::ClusterOn(index.clone())),
                 AlterTableAction::Identity { column, change } => {
@@ -170,6 +169,21 @@ impl Binder<'_> {
     }
 }
 
+/// Options of a view: ALTER TABLE is the old way to set them.
+fn view_options(
+    resolver: &Resolver<'_>,
+    name: &Name,
+    if_exists: bool,
+    changes: &[(String, Option<String>)],
+) -> SqlResult<Ddl> {
+    let parts: Vec<String> = name.schema.iter().cloned().chain([name.name.clone()]).collect();
+    let mut change = alter_view(resolver, false, &parts, if_exists, &RawViewChange::Options(changes.to_vec()))?;
+    if let Ddl::AlterView { kind, .. } = &mut change {
+        *kind = RelationKind::Table;
+    }
+    Ok(change)
+}
+
 /// SET or RESET of parameters. If one is wrong, what is wrong with the relation is said first.
 fn table_parameters(
     resolver: &Resolver<'_>,
@@ -242,6 +256,7 @@ fn refuse_system_column(action: &AlterTableAction) -> SqlResult<()> {
         AlterTableAction::Sql(operation) if let Op::AlterColumn { column_name, .. } = &**operation => fold(column_name),
         AlterTableAction::TuneColumn { column, .. }
         | AlterTableAction::DropExpression { column, .. }
+        | AlterTableAction::SetExpression { column, .. }
         | AlterTableAction::Identity { column, .. } => column.clone(),
         _ => return Ok(()),
     };

@@ -168,7 +168,11 @@ fn copy_keys(source: &TableDescriptor, copied: Copied, table: &mut CreateTable) 
                 let Some(index) = source.index_of(constraint) else { continue };
                 let name = |operator: &types::Oid| builtin::operator(*operator).map_or("", |operator| operator.name);
                 let operators = index.exclusion.iter().map(|operator| name(operator).to_owned()).collect();
-                ConstraintDefinitionKind::Exclude { index: Box::new(copied_index(source, index, table)), operators }
+                ConstraintDefinitionKind::Exclude {
+                    index: Box::new(copied_index(source, index, table)),
+                    operators,
+                    temporal: constraint.temporal,
+                }
             }
             _ => continue,
         };
@@ -177,6 +181,7 @@ fn copy_keys(source: &TableDescriptor, copied: Copied, table: &mut CreateTable) 
             name,
             kind,
             not_valid: false,
+            not_enforced: constraint.not_enforced,
             no_inherit: constraint.no_inherit,
             deferrable: source.index_of(constraint).map_or(Deferrable::No, |index| index.deferrable),
         });

@@ -127,7 +127,7 @@ pub(super) fn check_constraints(
         .constraints
         .iter()
         .filter_map(|constraint| match &constraint.kind {
-            ConstraintKind::Check { expression, .. } => Some((constraint, expression)),
+            ConstraintKind::Check { expression, .. } if !constraint.not_enforced => Some((constraint, expression)),
             _ => None,
         })
         .map(|(constraint, text)| {

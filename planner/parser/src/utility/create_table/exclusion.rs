@@ -1,6 +1,6 @@
-//! EXCLUDE constraints.
+//! EXCLUDE constraints, and keys WITHOUT OVERLAPS, which are kept as such.
 
-use catalog::Deferrable;
+use catalog::{Deferrable, TemporalKey};
 use sql_error::{SqlError, SqlResult};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -22,6 +22,7 @@ pub struct RawExclusion {
     /// The operator of each key, without a schema.
     pub operators: Vec<String>,
     pub deferrable: Deferrable,
+    pub temporal: Option<TemporalKey>,
 }
 
 /// Reads `[CONSTRAINT name] EXCLUDE …`; the cursor stays where it is if something else is there.
@@ -29,10 +30,11 @@ pub(in super::super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<RawExc
     let mut ahead = Cursor::new(cursor.rest(), cursor.positions);
     let name = if ahead.take("constraint") { Some(ahead.name()?) } else { None };
     let follows = matches!(ahead.peek_at(1), Some(Token::LParen)) || ahead.looking_at(&["exclude", "using"]);
-    if !follows || !ahead.take("exclude") {
+    let temporal = temporal_key(&mut ahead)?;
+    if temporal.is_none() && (!follows || !ahead.take("exclude")) {
         return Ok(None);
     }
-    let method = if ahead.take("using") { Some(ahead.name()?) } else { None };
+    let method = if ahead.take("using") { Some(ahead.name()?) } else { temporal.map(|_| "gist".to_owned()) };
     ahead.expect_token(&Token::LParen)?;
     let elements = split_commas(ahead.inside_brackets()?);
     if elements.is_empty() {
@@ -40,7 +42,10 @@ pub(in super::super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<RawExc
     }
     let (mut keys, mut operators) = (Vec::new(), Vec::new());
     for element in elements {
-        let (key, operator) = element_parts(element, &ahead)?;
+        let (key, operator) = match temporal {
+            Some(_) => (&element[..1], if element.len() == 1 { "=" } else { "&&" }.to_owned()),
+            None => element_parts(element, &ahead)?,
+        };
         keys.extend(indexes::keys(key, ahead.positions)?);
         operators.push(operator);
     }
@@ -49,7 +54,7 @@ pub(in super::super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<RawExc
     if ahead.take_all(&["using", "index", "tablespace"]) && ahead.name()? != "pg_default" {
         return Err(SqlError::unsupported("tablespaces"));
     }
-    let predicate = if ahead.take("where") { Some(condition(&mut ahead)?) } else { None };
+    let predicate = if temporal.is_none() && ahead.take("where") { Some(condition(&mut ahead)?) } else { None };
     let deferrable = triggers::deferrable(&mut ahead)?;
     ahead.expect_end()?;
     *cursor = ahead;
@@ -67,7 +72,32 @@ pub(in super::super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<RawExc
         options,
         predicate,
     };
-    Ok(Some(RawExclusion { name, index, operators, deferrable }))
+    Ok(Some(RawExclusion { name, index, operators, deferrable, temporal }))
+}
+
+/// Reads the words before the columns of a key, if these are names of which the last is WITHOUT OVERLAPS.
+fn temporal_key(cursor: &mut Cursor<'_>) -> SqlResult<Option<TemporalKey>> {
+    let mut ahead = Cursor::new(cursor.rest(), cursor.positions);
+    let kind = match () {
+        () if ahead.take_all(&["primary", "key"]) => Some(TemporalKey::Primary),
+        () if ahead.take("unique") => Some(TemporalKey::Unique),
+        () if ahead.take_all(&["foreign", "key"]) => None,
+        () => return Ok(None),
+    };
+    let mut inside = Cursor::new(ahead.rest(), ahead.positions);
+    let Some(Ok(names)) = inside.take_token(&Token::LParen).then(|| inside.list(Cursor::name)) else { return Ok(None) };
+    if kind.is_none() && names.last().is_some_and(|last| last == "period") && inside.name().is_ok() {
+        return Err(SqlError::unsupported("a foreign key with PERIOD"));
+    }
+    if kind.is_none() || !inside.take_all(&["without", "overlaps"]) {
+        return Ok(None);
+    }
+    inside.expect_token(&Token::RParen)?;
+    if names.len() < 2 {
+        return Err(super::refused("constraint using WITHOUT OVERLAPS needs at least two columns"));
+    }
+    *cursor = ahead;
+    Ok(kind)
 }
 
 /// `key WITH operator`
