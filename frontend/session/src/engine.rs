@@ -24,7 +24,7 @@ use settings::AccessFile;
 use sql_error::SqlResult;
 
 use crate::{
-    LoadHistory, access_file::ClusterRules, activity::Sessions, mock_secret::MockSecret, plan_cache::PlanCache,
+    LoadHistory, activity::Sessions, login_settings::LoginSettings, mock_secret::MockSecret, plan_cache::PlanCache,
     transaction_numbers::TransactionNumbers,
 };
 
@@ -54,7 +54,7 @@ struct Inner {
     transactions: TransactionNumbers,
     signals: OnceLock<Box<Signals>>,
     access_file: OnceLock<Arc<dyn AccessFile>>,
-    cluster_rules: ClusterRules,
+    login_settings: LoginSettings,
     mock_secret: MockSecret,
     search_files: Option<PathBuf>,
     notify: notifications::Hub,
@@ -105,7 +105,7 @@ impl Engine {
         let store = catalog_store::Store::open(client.clone(), options.owner.as_deref()).await?;
         let queries = Arc::new(QueryEngine::new(client.clone(), fragments, &options.queries)?);
         let (plans, transactions, signals, sessions, statements, ended) = Default::default();
-        let (access_file, cluster_rules) = (OnceLock::new(), ClusterRules::read(&client).await?);
+        let (access_file, login_settings) = (OnceLock::new(), LoginSettings::read(&client).await?);
         let (began, notify) = (micros_now(), notifications::Hub::new(client.clone()));
         let inner = Inner {
             store,
@@ -116,7 +116,7 @@ impl Engine {
             transactions,
             signals,
             access_file,
-            cluster_rules,
+            login_settings,
             mock_secret: MockSecret::new(),
             search_files: options.search_files,
             notify,
@@ -165,7 +165,12 @@ impl Engine {
     /// The access rules that were set for all nodes, as lines of their file.
     #[boxed::future]
     pub async fn cluster_rules(&self) -> Option<Arc<str>> {
-        self.inner.cluster_rules.get(self.client()).await
+        self.inner.login_settings.refresh(self.client()).await
+    }
+
+    /// The cluster's default of `sharddb.postgresql_version`, as of the last call of [`Self::cluster_rules`].
+    pub(crate) fn presented_version(&self) -> Option<Arc<str>> {
+        self.inner.login_settings.version()
     }
 
     /// The cluster's secret for the SCRAM salts of users who do not exist.
@@ -375,7 +380,8 @@ impl ddl::Env for Engine {
     }
 
     fn trusts_until_first_password(&self) -> bool {
-        !self.inner.cluster_rules.were_set() && self.access_file().is_some_and(AccessFile::trusts_until_first_password)
+        !self.inner.login_settings.has_rules()
+            && self.access_file().is_some_and(AccessFile::trusts_until_first_password)
     }
 
     fn sessions_in(&self, database: types::Oid) -> kv::BoxFuture<'_, Vec<i32>> {

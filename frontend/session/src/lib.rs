@@ -13,7 +13,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "sessions tell the time; nothing here is applied by a state machine")]
 
-mod access_file;
 mod activity;
 mod auto_analyze;
 mod engine;
@@ -21,6 +20,7 @@ mod failure_streak;
 mod fan_out;
 mod index_verifier;
 mod load_history;
+mod login_settings;
 mod mock_secret;
 mod plan_cache;
 mod reclaim;

@@ -106,6 +106,7 @@ impl VirtualTables for Virtuals {
 fn with_tableoid(mut rows: Vec<Vec<Datum>>, schema: &str, name: &str) -> Vec<Vec<Datum>> {
     let table = plan::system_catalog::virtual_table(schema, name);
     let oid = Datum::Oid(table.map_or(Oid::INVALID, |table| table.oid).0);
+    debug_assert!(rows.iter().all(|row| table.is_some_and(|table| table.generated.len() == row.len())), "{name}");
     rows.iter_mut().for_each(|row| row.push(oid.clone()));
     rows
 }

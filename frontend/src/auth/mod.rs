@@ -107,7 +107,9 @@ pub(crate) async fn authenticate(
             let ends = Ends { client, server: Some(server), encrypted, certified: None, needs_password };
             prove(socket, shared, ends, parameters, role.as_deref()).await?;
         }
-        Peer::Owner => {}
+        Peer::Owner => {
+            shared.engine.cluster_rules().await;
+        }
         Peer::OtherUser => {
             let error = refused(format!("Peer authentication failed for user \"{user}\""));
             return Err(error.with_detail("The socket is for the owner of the data directory.").into());
@@ -167,8 +169,10 @@ async fn judge(
     StartupParameters { user, database, .. }: &StartupParameters,
     role: Option<&RoleDescriptor>,
 ) -> SqlResult<Option<Method>> {
-    let Some(rules) = shared.rules.as_ref().filter(|_| shared.auth != AuthMode::Trust) else { return Ok(None) };
+    // Also where no rules count, because the default version is read with them.
     let of_cluster = shared.engine.cluster_rules().await;
+    let Some(rules) = shared.rules.as_ref().filter(|_| shared.auth != AuthMode::Trust) else { return Ok(None) };
+
     if !rules.is_used() && of_cluster.is_none() {
         return Ok(None);
     }

@@ -111,7 +111,9 @@ impl Resolver<'_> {
     fn relation_in(&self, schema: &str, name: &str) -> Option<Relation<'_>> {
         match self.context.catalog.relation(schema, name) {
             Some(object) => Some(Relation::Object(object)),
-            None => virtual_table_in(self.context.catalog, schema, name).map(Relation::Virtual),
+            None => virtual_table_in(self.context.catalog, schema, name)?
+                .in_version(self.context.eval.format.version)
+                .map(Relation::Virtual),
         }
     }
 
@@ -348,7 +350,10 @@ impl Resolver<'_> {
         let known = self.known_as(name)?;
         match self.context.catalog.get(known.oid) {
             Some(object) => Some(Relation::Object(object)),
-            None => virtual_table_by_oid(known.oid).map(Relation::Virtual),
+            None => {
+                let names = known.columns.iter().map(|(_, name)| name.as_str());
+                Some(Relation::Virtual(virtual_table_by_oid(known.oid)?.with_columns(names)))
+            }
         }
     }
 

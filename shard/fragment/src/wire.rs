@@ -244,6 +244,7 @@ impl Context {
             encoding: Encoding::UTF8,
             names: None,
             text_search: Configuration::of(Oid(self.text_search)).unwrap_or_default(),
+            version: types::PgVersion::default(),
         };
         Ok(EvalContext {
             transaction_time: self.transaction_time,

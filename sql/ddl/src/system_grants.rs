@@ -33,7 +33,7 @@ fn name_of(object: SystemObject) -> &'static str {
 /// The tables of these schemas, as far as they are the system's.
 pub(crate) fn system_tables_in(schemas: &[String]) -> impl Iterator<Item = Oid> {
     let within = move |table: &&VirtualTable| schemas.iter().any(|schema| kept_schema_name(schema) == table.schema);
-    virtual_tables().filter(within).map(|table| table.oid)
+    virtual_tables(types::PgVersion::V18).filter(within).map(|table| table.oid)
 }
 
 /// The built-in function that a GRANT means. Built-in ones come before those of the search path.

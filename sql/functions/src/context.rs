@@ -49,6 +49,11 @@ impl EvalContext {
         }
     }
 
+    /// Whether the session sees the catalogs of PostgreSQL 18.
+    pub fn presents_18(&self) -> bool {
+        self.format.version == types::PgVersion::V18
+    }
+
     /// Whether `session_replication_role` is replica, which switches off foreign keys and ordinary triggers and rules.
     pub fn is_replica(&self) -> bool {
         let role = self.host.as_deref().and_then(|host| host.setting("session_replication_role"));

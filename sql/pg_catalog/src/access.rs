@@ -36,6 +36,7 @@ pub(crate) fn databases(source: &Source<'_>, rows: &mut Rows) {
             ("encoding", Datum::Int4(6)),
             ("datlocprovider", code(if database.icu_locale.is_some() { 'i' } else { 'c' })),
             ("daticulocale", database.icu_locale.as_deref().map_or(Datum::Null, Datum::text)),
+            ("datlocale", database.icu_locale.as_deref().map_or(Datum::Null, Datum::text)),
             ("datcollversion", crate::collations::version(database.collator())),
             ("datistemplate", Datum::Bool(database.is_template())),
             ("datallowconn", Datum::Bool(database.allows_connections())),

@@ -41,7 +41,7 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
             _ => {}
         }
     }
-    for table in virtual_tables().filter(|table| source.focus.covers(table.oid, table.name)) {
+    for table in virtual_tables(source.eval.format.version).filter(|table| source.focus.covers(table.oid, table.name)) {
         let kind = if table.is_view() { 'v' } else { 'r' };
         let names = (table.oid, table.name, system_schema(table.schema), catalog_store::BOOTSTRAP_ROLE);
         add(rows, names, (kind, code('p')), table.columns.len(), if kind == 'r' { HEAP } else { Oid::INVALID });

@@ -59,6 +59,10 @@ fn add(
             ("collcollate", Datum::text(collate)),
             ("collctype", Datum::text(ctype)),
         ]),
-        Provider::Icu => rows.set([("collprovider", code('i')), ("colliculocale", Datum::text(collate))]),
+        Provider::Icu => rows.set([
+            ("collprovider", code('i')),
+            ("colliculocale", Datum::text(collate)),
+            ("colllocale", Datum::text(collate)),
+        ]),
     }
 }

@@ -113,7 +113,7 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
             _ => {}
         }
     }
-    for table in virtual_tables().filter(|table| source.focus.covers(table.oid, table.name)) {
+    for table in virtual_tables(source.eval.format.version).filter(|table| source.focus.covers(table.oid, table.name)) {
         for (column, number) in table.columns.iter().zip(1..) {
             let plain = Attribute { not_null: column.not_null, ..Attribute::default() };
             add(rows, table.oid, number, column.name, column.sql_type, &plain);

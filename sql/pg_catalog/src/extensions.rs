@@ -117,7 +117,9 @@ pub(crate) fn members(source: &Source<'_>, rows: &mut Rows) {
             ]);
         }
     }
-    let own = virtual_tables().filter(|table| table.schema == "sharddb").map(|table| (CLASSES, table.oid));
+    let own = virtual_tables(source.eval.format.version)
+        .filter(|table| table.schema == "sharddb")
+        .map(|table| (CLASSES, table.oid));
     for (class, object) in [(LANGUAGES, PLPGSQL), (SCHEMAS, catalog_store::SHARDDB_SCHEMA)].into_iter().chain(own) {
         rows.add([
             ("classid", Datum::Oid(class)),
@@ -139,7 +141,7 @@ pub(crate) fn initial_privileges(source: &Source<'_>, rows: &mut Rows) {
             ("initprivs", privileges),
         ]);
     };
-    for table in virtual_tables() {
+    for table in virtual_tables(source.eval.format.version) {
         let first = SystemObject::Relation(table.oid).first_acl(table.name);
         add(CLASSES, table.oid, acl(source, Some(&first)));
     }

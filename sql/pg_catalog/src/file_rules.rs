@@ -16,8 +16,10 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) -> SqlResult<()> {
     let has_password = |object: &Descriptor| matches!(object, Descriptor::Role(role) if role.password.is_some());
     let Some(file) = source.access_file else { return Ok(()) };
     let rules = file.rules(source.cluster_rules.as_deref(), source.catalog.objects().any(has_password))?;
+    let mut numbers = 1..;
     for FileRule { line, kind, databases, users, address, netmask, method, options, error } in rules {
         rows.add([
+            ("rule_number", error.is_none().then(|| numbers.next()).flatten().map_or(Datum::Null, Datum::Int4)),
             ("line_number", line.map_or(Datum::Null, Datum::Int4)),
             ("type", text(kind)),
             ("database", texts(databases)),

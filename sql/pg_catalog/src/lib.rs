@@ -268,6 +268,7 @@ fn of_server(name: &str, source: &Source<'_>, rows: &mut Rows) -> SqlResult<()> 
         "pg_locks" => locks::locks(source, rows),
         "pg_stat_activity" => statistics::activity(source, rows),
         _ if name.starts_with("pg_stat_progress_") => progress::rows(name, source, rows),
+        "pg_wait_events" => statistics::wait_events(rows),
         "pg_stat_ssl" => statistics::encryption(source, rows),
         "pg_stat_gssapi" => statistics::gss(source, rows),
         "pg_statistic" => column_statistics::kept(source, rows),
@@ -298,7 +299,9 @@ fn access_statistics(name: &str, source: &Source<'_>, rows: &mut Rows) {
         "pg_stat_slru" => statistics::caches(rows),
         "pg_stat_statements" => statements::fill(source, rows),
         "pg_stat_statements_info" => statements::about(source, rows),
-        "pg_stat_bgwriter" | "pg_stat_archiver" | "pg_stat_wal" => statistics::nothing_counted(source, rows),
+        "pg_stat_bgwriter" | "pg_stat_checkpointer" | "pg_stat_archiver" | "pg_stat_wal" => {
+            statistics::nothing_counted(source, rows)
+        }
         _ if name.ends_with("_tables") => of_tables(source, scope, rows),
         _ if name.ends_with("_indexes") && scope != Scope::System => of_indexes(source, rows),
         _ if name.ends_with("_sequences") && scope != Scope::System => of_sequences(source, rows),

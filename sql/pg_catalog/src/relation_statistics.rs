@@ -62,7 +62,7 @@ pub(crate) fn of_tables(source: &Source<'_>, scope: Scope, rows: &mut Rows) {
         }
     }
     if scope != Scope::User {
-        for table in virtual_tables().filter(|table| table.schema == "pg_catalog") {
+        for table in virtual_tables(source.eval.format.version).filter(|table| table.schema == "pg_catalog") {
             rows.add([("relid", oid(table.oid)), ("schemaname", name(table.schema)), ("relname", name(table.name))]);
         }
     }

@@ -32,6 +32,7 @@ pub(crate) fn publications(table: &str, source: &Source<'_>, rows: &mut Rows) {
                 ("pubdelete", Datum::Bool(actions.delete)),
                 ("pubtruncate", Datum::Bool(actions.truncate)),
                 ("pubviaroot", Datum::Bool(publication.via_root)),
+                ("pubgencols", code('n')),
             ]),
             "pg_publication_rel" => publication.tables.iter().filter(exists).for_each(|(member, table)| {
                 let found = catalog.table(*table).and_then(|table| Some((table, publication.part_of(table)?)));
@@ -116,6 +117,8 @@ fn status_row(subscription: &Subscription, stream: Option<StreamStatus>, applied
         time(status.received_at),
         lsn(status.end_lsn.max(applied)),
         time(status.end_at),
+        stream.map_or(Datum::Null, |_| name("apply")),
+        Datum::Null,
     ]
 }
 
@@ -136,6 +139,12 @@ fn subscription_row(subscription: &Subscription, is_enabled: bool) -> Vec<Datum>
         subscription.slot.as_deref().map_or(Datum::Null, name),
         name("off"),
         array(Oid::TEXT, 1, subscription.publications.iter().map(|publication| name(publication)).collect()),
+        // From version 18: streaming, password_required, run_as_owner, failover and origin.
+        code('f'),
+        Datum::Bool(true),
+        no(),
+        no(),
+        name("any"),
     ]
 }
 
@@ -161,6 +170,13 @@ async fn slots(client: &kv::Client, source: &Source<'_>) -> SqlResult<Vec<Vec<Da
             lsn(slot.confirmed),
             name(if kept.is_some() { "reserved" } else { "lost" }),
             Datum::Null,
+            Datum::Bool(false),
+            // From version 18: two_phase_at, inactive_since, conflicting, invalidation_reason, failover and synced.
+            Datum::Null,
+            Datum::Null,
+            Datum::Bool(false),
+            if kept.is_some() { Datum::Null } else { name("wal_removed") },
+            Datum::Bool(false),
             Datum::Bool(false),
         ]
     };

@@ -11,25 +11,31 @@ pub(crate) struct Rows {
     places: Vec<Option<usize>>,
     /// A row of which nothing has been set.
     blank: Vec<Datum>,
+    /// The places of `integer` columns that are wanted as PostgreSQL 18 has them: as `smallint`, with NULL for -1.
+    narrowed: Vec<usize>,
     rows: Vec<Vec<Datum>>,
 }
 
 impl Rows {
     pub(crate) fn new(table: &'static VirtualTable, wanted: &Wanted) -> Self {
-        let mut places = vec![None; table.columns.len()];
+        let mut places = vec![None; table.generated.len()];
         let mut blank = Vec::with_capacity(wanted.columns.len());
+        let mut narrowed = Vec::new();
         for position in &wanted.columns {
-            blank.push(match table.columns.get(*position) {
+            blank.push(match table.generated.get(*position) {
                 Some(column) if column.not_null => zero(column.sql_type.oid),
                 Some(_) => Datum::Null,
                 // Behind the columns stands `tableoid`.
                 None => Datum::Oid(table.oid.0),
             });
-            if let Some(place) = places.get_mut(*position) {
-                *place = Some(blank.len() - 1);
+            // A column whose type has changed is set through its oldest version.
+            let name = table.generated.get(*position).map(|column| column.name);
+            if let Some(oldest) = table.generated.iter().position(|column| Some(column.name) == name) {
+                places[oldest] = Some(blank.len() - 1);
+                narrowed.extend((oldest != *position).then_some(blank.len() - 1));
             }
         }
-        Self { table, places, blank, rows: Vec::new() }
+        Self { table, places, blank, narrowed, rows: Vec::new() }
     }
 
     /// Adds a row with these columns set.
@@ -64,13 +70,13 @@ impl Rows {
 
     /// Columns are mostly set in their order, so the search begins behind the last one.
     fn position(&self, name: &str, next: usize) -> Option<usize> {
-        let columns = &self.table.columns;
+        let columns = &self.table.generated;
         (next..columns.len()).chain(0..next).find(|position| columns[*position].name == name)
     }
 
     /// Counters that nothing was written to are zero; what tells statements apart is none.
     pub(crate) fn zero_counters(&mut self) {
-        for (column, place) in self.table.columns.iter().zip(&self.places) {
+        for (column, place) in self.table.generated.iter().zip(&self.places) {
             let Some(place) =
                 place.filter(|_| matches!(column.sql_type.oid, Oid::INT8 | Oid::FLOAT8) && column.name != "queryid")
             else {
@@ -82,7 +88,14 @@ impl Rows {
         }
     }
 
-    pub(crate) fn finish(self) -> Vec<Vec<Datum>> {
+    pub(crate) fn finish(mut self) -> Vec<Vec<Datum>> {
+        for place in self.narrowed {
+            for row in &mut self.rows {
+                if let Datum::Int4(wide) = row[place] {
+                    row[place] = i16::try_from(wide).ok().filter(|value| *value >= 0).map_or(Datum::Null, Datum::Int2);
+                }
+            }
+        }
         self.rows
     }
 }

@@ -120,7 +120,12 @@ pub(crate) fn encryption(source: &Source<'_>, rows: &mut Rows) {
 pub(crate) fn gss(source: &Source<'_>, rows: &mut Rows) {
     for session in visible_sessions(source) {
         let no = || Datum::Bool(false);
-        rows.add([("pid", Datum::Int4(session.pid)), ("gss_authenticated", no()), ("encrypted", no())]);
+        rows.add([
+            ("pid", Datum::Int4(session.pid)),
+            ("gss_authenticated", no()),
+            ("encrypted", no()),
+            ("credentials_delegated", no()),
+        ]);
     }
 }
 
@@ -168,4 +173,21 @@ pub(crate) fn memory(source: &Source<'_>, rows: &mut Rows) {
 pub(crate) fn nothing_counted(source: &Source<'_>, rows: &mut Rows) {
     let began = source.eval.host.as_deref().and_then(|host| host.process_start());
     rows.add([("stats_reset", began.map_or(Datum::Null, Datum::TimestampTz))]);
+}
+
+/// The waits that `pg_stat_activity` can show.
+pub(crate) fn wait_events(rows: &mut Rows) {
+    for (kind, event, awaited) in [
+        ("Client", "ClientRead", "the client's next message"),
+        ("Lock", "advisory", "an advisory lock"),
+        ("Lock", "object", "a lock on an object other than a relation"),
+        ("Lock", "relation", "a lock on a relation"),
+        ("Lock", "transactionid", "a row that another transaction has locked"),
+    ] {
+        rows.add([
+            ("type", name(kind)),
+            ("name", name(event)),
+            ("description", name(&format!("Waiting for {awaited}"))),
+        ]);
+    }
 }

@@ -188,7 +188,7 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
             add_domain(source, &entry, domain, rows);
         }
     }
-    for table in plan::system_catalog::virtual_tables() {
+    for table in plan::system_catalog::virtual_tables(source.eval.format.version) {
         let (oid, name) = (table.oid.row_type().unwrap_or_default(), table.name);
         if source.focus.covers(oid, name) || source.focus.covers(table.oid, name) {
             let (schema, owner) = (crate::classes::system_schema(table.schema), catalog_store::BOOTSTRAP_ROLE);

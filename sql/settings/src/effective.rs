@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use plan::IsolationLevel;
 use sql_error::Severity;
-use types::{Encoding, FormatSettings, IntervalStyle, TimeZone};
+use types::{Encoding, FormatSettings, IntervalStyle, PgVersion, TimeZone};
 
 use crate::{text, time_zone};
 
@@ -81,6 +81,7 @@ impl Effective {
                 xml_hex: value("xmlbinary") == "hex",
                 encoding: Encoding::named(value("client_encoding")).unwrap_or(Encoding::UTF8),
                 names: None,
+                version: if value(crate::PRESENTED_VERSION) == "18" { PgVersion::V18 } else { PgVersion::V15 },
                 text_search: text::search_configuration(value("default_text_search_config")).unwrap_or_default(),
             },
             statement_timeout: millis("statement_timeout"),

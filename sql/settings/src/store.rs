@@ -303,6 +303,20 @@ impl Settings {
         }
         self.effective = derive(&self.slots);
         self.next_generation();
+        if parameters()[position].name == crate::PRESENTED_VERSION {
+            self.report_version();
+        }
+    }
+
+    fn report_version(&mut self) {
+        let of_18 = [
+            ("server_version", concat!("18.0 (ShardDB ", env!("CARGO_PKG_VERSION"), ")")),
+            ("server_version_num", "180000"),
+        ];
+        for (name, newer) in of_18 {
+            let older = registry::parameter(name).filter(|_| self.effective.format.version == types::PgVersion::V15);
+            self.force(name, older.map_or(newer, |parameter| parameter.default));
+        }
     }
 }
 

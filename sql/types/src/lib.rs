@@ -42,6 +42,6 @@ pub use hash::{hash_bytes, hash_value};
 pub use interval::{Interval, IntervalFields};
 pub use numeric::Numeric;
 pub use record::Record;
-pub use settings::{DateOrder, DateStyle, FormatSettings, IntervalStyle, TimeZone};
+pub use settings::{DateOrder, DateStyle, FormatSettings, IntervalStyle, PgVersion, TimeZone};
 pub use sql_type::{CastContext, Category, Oid, SqlType, TypeInfo, all_types};
 pub use user_type::{OBJECT_OIDS_END, UserType};

@@ -36,6 +36,16 @@ pub struct FormatSettings {
     pub names: Option<std::sync::Arc<dyn crate::names::Names>>,
     /// default_text_search_config.
     pub text_search: crate::textsearch::Configuration,
+    /// `sharddb.postgresql_version`
+    pub version: PgVersion,
+}
+
+/// The version of PostgreSQL whose number and catalogs a session sees.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PgVersion {
+    #[default]
+    V15 = 15,
+    V18 = 18,
 }
 
 /// Output format of DateStyle.
@@ -89,6 +99,7 @@ impl Default for FormatSettings {
             encoding: crate::Encoding::UTF8,
             names: None,
             text_search: crate::textsearch::Configuration::default(),
+            version: PgVersion::default(),
         }
     }
 }

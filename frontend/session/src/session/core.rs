@@ -192,7 +192,7 @@ impl Session {
         let mut notices = Vec::new();
         let identities = if has_client { Identities::new(&role) } else { Identities::of_job(&role) };
         let gate = Gate { catalog: &snapshot.catalog, identities: &identities };
-        let settings = initial_settings(&start, &role, &database, gate, &mut notices)?;
+        let settings = initial_settings(&engine, &start, &role, &database, gate, &mut notices)?;
         let cancel = CancelHandle::default();
         let format = settings.effective().format.clone();
         let advisory = AdvisoryLocks::new(database.oid, start.backend_pid);
@@ -508,8 +508,9 @@ impl SessionState {
     }
 }
 
-/// Parameters as the database, the role and the client want them, in this order.
+/// Parameters as the cluster, the database, the role and the client want them, in this order.
 fn initial_settings(
+    engine: &Engine,
     start: &SessionStart,
     role: &RoleDescriptor,
     database: &DatabaseDescriptor,
@@ -518,6 +519,9 @@ fn initial_settings(
 ) -> SqlResult<Settings> {
     let mut settings = Settings::default();
     settings.force_all(&start.server_settings);
+    if let Some(version) = engine.presented_version() {
+        settings.force(settings::PRESENTED_VERSION, &version);
+    }
     settings.force("session_authorization", &start.user);
     settings.force("is_superuser", if role.superuser { "on" } else { "off" });
     let of_role = |place: Oid| role.settings.iter().filter(move |(known, ..)| *known == place);

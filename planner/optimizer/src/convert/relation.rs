@@ -48,7 +48,12 @@ impl Converter<'_> {
                     schema: schema.clone(),
                     name: name.clone(),
                     extent: Arc::new((self.extent)(schema, name)),
-                    positions: (0..fields.len()).collect(),
+                    positions: match plan::system_catalog::virtual_table(schema, name) {
+                        Some(table) => {
+                            fields.iter().map(|field| table.position(&field.name, field.sql_type.oid)).collect()
+                        }
+                        None => (0..fields.len()).collect(),
+                    },
                 };
                 Ok(Rows::plain(Rel::new(Node::Virtual(Box::new(scan)), columns_of(fields))))
             }

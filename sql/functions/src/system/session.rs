@@ -19,11 +19,12 @@ const N: Oid = Oid::NAME;
 const NAMES: Oid = Oid(1003);
 
 /// The version of PostgreSQL whose behaviour is followed, and ours.
-fn version() -> Datum {
+fn version(env: &EvalContext) -> Datum {
+    let major = env.format.version as u8;
     let (ours, processor) = (env!("CARGO_PKG_VERSION"), std::env::consts::ARCH);
     let vendor = if processor == "x86_64" { "pc" } else { "unknown" };
     Datum::text(format!(
-        "PostgreSQL 15.0 (ShardDB {ours}) on {processor}-{vendor}-linux-gnu, compiled by rustc, 64-bit"
+        "PostgreSQL {major}.0 (ShardDB {ours}) on {processor}-{vendor}-linux-gnu, compiled by rustc, 64-bit"
     ))
 }
 
@@ -110,7 +111,7 @@ pub(crate) static SESSION: &[Function] = &[
         one(args, |implicit: bool| current_schemas(env, implicit))
     })
     .stable(),
-    function("version", &[], T, |_, _| Ok(version())).stable(),
+    function("version", &[], T, |env, _| Ok(version(env))).stable(),
     function("pg_backend_pid", &[], Oid::INT4, |env, _| Ok(Datum::Int4(env.backend_pid))).stable(),
     function("getdatabaseencoding", &[], N, |_, _| Ok(Datum::text("UTF8"))).stable(),
     function("pg_client_encoding", &[], N, |env, _| Ok(Datum::text(env.format.encoding.name()))).stable(),

@@ -85,7 +85,7 @@ fn relations<'a>(source: &'a Source<'_>) -> Vec<Relation<'a>> {
             columns: names.into_iter().map(|(number, name)| (name, list(number))).collect(),
         })
     });
-    let of_system = virtual_tables().map(|table| Relation {
+    let of_system = virtual_tables(source.eval.format.version).map(|table| Relation {
         schema: table.schema,
         name: table.name,
         owner: catalog_store::BOOTSTRAP_ROLE,

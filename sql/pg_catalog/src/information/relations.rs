@@ -28,7 +28,9 @@ const CHANGE: i32 = (1 << 2) | (1 << 4);
 
 /// Tools take whatever is outside of PostgreSQL's two schemas for the user's, so the schema `sharddb` is left out.
 fn listed_system_tables(source: &Source<'_>) -> Vec<&'static VirtualTable> {
-    virtual_tables().filter(|table| table.schema != "sharddb" && source.focus.covers(table.oid, table.name)).collect()
+    virtual_tables(source.eval.format.version)
+        .filter(|table| table.schema != "sharddb" && source.focus.covers(table.oid, table.name))
+        .collect()
 }
 
 pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {

@@ -57,7 +57,7 @@ fn output(operator: &Operator, note: &Note) -> Vec<Column> {
         Operator::Table(read) => qualified_columns(&read.scan.alias, &read.columns),
         Operator::Catalog(read) => {
             let table = virtual_table(&read.scan.schema, &read.scan.name);
-            let column = |at: &usize| match table.and_then(|table| table.columns.get(*at)) {
+            let column = |at: &usize| match table.and_then(|table| table.generated.get(*at)) {
                 Some(column) => Column::new(column.name, column.sql_type),
                 None => Column::new("tableoid", SqlType::new(Oid::OID)),
             };

@@ -117,6 +117,10 @@ impl std::fmt::Debug for SessionHost {
 }
 
 impl SessionHost {
+    fn version(&self) -> types::PgVersion {
+        self.eval.load().as_ref().map(|eval| eval.format.version).unwrap_or_default()
+    }
+
     pub(crate) fn new(
         engine: Engine,
         settings: Settings,
@@ -533,11 +537,12 @@ impl Routines for SessionHost {
 
 impl SystemRelations for SessionHost {
     fn system_relation(&self, schema: &str, name: &str) -> Option<Oid> {
-        plan::system_catalog::virtual_table(schema, name).map(|table| table.oid)
+        plan::system_catalog::virtual_table(schema, name)?.in_version(self.version()).map(|table| table.oid)
     }
 
     fn system_columns(&self, schema: &str, name: &str) -> Vec<&'static str> {
-        let table = plan::system_catalog::virtual_table(schema, name);
+        let table =
+            plan::system_catalog::virtual_table(schema, name).and_then(|table| table.in_version(self.version()));
         table.map_or_else(Vec::new, |table| table.columns.iter().map(|column| column.name).collect())
     }
 

@@ -45,6 +45,7 @@ pub(crate) struct ListedStatement {
     pub(crate) text: String,
     pub(crate) prepared: i64,
     pub(crate) parameters: Vec<Oid>,
+    pub(crate) results: Option<Vec<Oid>>,
     /// Made by PREPARE and not by the protocol.
     pub(crate) from_sql: bool,
     /// How often it was planned to run.
@@ -107,15 +108,16 @@ impl ListedStatement {
     fn row(&self, name: &str) -> Vec<Datum> {
         // With parameters, each run has a plan for their values.
         let (generic, custom) = if self.parameters.is_empty() { (self.runs, 0) } else { (0, self.runs) };
-        let types = self.parameters.iter().map(|oid| Datum::Oid(oid.0)).collect();
+        let types = |oids: &Vec<Oid>| array(Oid::REGTYPE, 1, oids.iter().map(|oid| Datum::Oid(oid.0)).collect());
         vec![
             Datum::text(name),
             Datum::text(self.text.as_str()),
             Datum::TimestampTz(self.prepared),
-            array(Oid::REGTYPE, 1, types),
+            types(&self.parameters),
             Datum::Bool(self.from_sql),
             Datum::Int8(generic),
             Datum::Int8(custom),
+            self.results.as_ref().map_or(Datum::Null, types),
         ]
     }
 }

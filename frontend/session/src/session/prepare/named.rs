@@ -46,7 +46,9 @@ impl Session {
     /// Keeps a statement with the text that `pg_prepared_statements` shows.
     pub(crate) fn keep_listed(&mut self, name: &str, statement: Arc<Prepared>, text: String, from_sql: bool) {
         let parameters = statement.parameters.clone();
-        let listed = ListedStatement { text, prepared: micros_now(), parameters, from_sql, runs: 0 };
+        let results =
+            statement.fields.as_ref().map(|fields| fields.iter().map(|field| field.sql_type.declared()).collect());
+        let listed = ListedStatement { text, results, prepared: micros_now(), parameters, from_sql, runs: 0 };
         self.state.host.listed.statement_prepared(name, listed);
         self.prepared.insert(name.to_owned(), statement);
     }

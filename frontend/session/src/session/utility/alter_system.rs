@@ -13,7 +13,7 @@ use settings::{normalize, parameter, parameters, unrecognized};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 
 use crate::{
-    access_file::CLUSTER_RULES,
+    login_settings::CLUSTER_RULES,
     session::{Block, SessionState},
 };
 
@@ -47,7 +47,7 @@ impl SessionState {
             }
             AlterSystem::ResetAll => {
                 permit(allowed, || "permission denied to perform ALTER SYSTEM RESET ALL".to_owned())?;
-                for parameter in parameters().iter().filter(|parameter| parameter.cluster) {
+                for parameter in parameters().iter().filter(|parameter| is_stored_by_cluster(parameter)) {
                     cluster.put_setting(Setting { name: parameter.name.to_owned(), value: None }).await?;
                 }
             }
@@ -137,9 +137,13 @@ fn permit(allowed: bool, message: impl FnOnce() -> String) -> SqlResult<()> {
     if allowed { Ok(()) } else { Err(SqlError::new(SqlState::InsufficientPrivilege, message())) }
 }
 
+fn is_stored_by_cluster(parameter: &settings::Parameter) -> bool {
+    parameter.cluster || parameter.name == settings::PRESENTED_VERSION
+}
+
 fn setting(name: &str, value: Option<&str>) -> SqlResult<Setting> {
     let parameter = parameter(name).ok_or_else(|| unrecognized(name))?;
-    if !parameter.cluster {
+    if !is_stored_by_cluster(parameter) {
         return Err(SqlError::unsupported(format!("ALTER SYSTEM for parameter \"{}\"", parameter.name)));
     }
     let value = value.map(|text| normalize(parameter, text)).transpose()?;
