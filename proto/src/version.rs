@@ -108,6 +108,9 @@ impl ClusterVersion {
     /// Constraints that are NOT ENFORCED, and keys WITHOUT OVERLAPS.
     pub const CONSTRAINT_OPTIONS: Self = Self(3);
 
+    /// MAINTAIN, the options INHERIT and SET of memberships, default privileges on large objects, and login triggers.
+    pub const NEWER_PRIVILEGES: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

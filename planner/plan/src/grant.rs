@@ -84,8 +84,8 @@ pub struct GrantRole {
     pub roles: Vec<String>,
     /// Their members.
     pub members: Vec<RoleName>,
-    /// WITH ADMIN OPTION, or ADMIN OPTION FOR.
-    pub admin_option: bool,
+    /// Those after WITH. OPTION FOR turns one off.
+    pub options: MembershipOptions,
     /// GRANTED BY.
     pub granted_by: Option<RoleName>,
 }
@@ -185,4 +185,12 @@ pub enum SettingChange {
     SetFromCurrent(String),
     /// RESET name; `None` is RESET ALL.
     Reset(Option<String>),
+}
+
+/// The options of a membership that a statement names.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MembershipOptions {
+    pub admin: Option<bool>,
+    pub inherit: Option<bool>,
+    pub set: Option<bool>,
 }

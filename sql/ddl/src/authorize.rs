@@ -77,9 +77,8 @@ impl Draft {
             Ddl::AlterTable { table: name, .. }
             | Ddl::AlterView { name, .. }
             | Ddl::AlterSequence { name, .. }
-            | Ddl::AlterIndex { name, .. }
-            | Ddl::Refresh { name, .. }
-            | Ddl::Cluster { table: Some(name), .. } => self.check_owns_relation(&rights, name),
+            | Ddl::AlterIndex { name, .. } => self.check_owns_relation(&rights, name),
+            Ddl::Refresh { name, .. } | Ddl::Cluster { table: Some(name), .. } => self.check_maintains(&rights, name),
             Ddl::Rename { name, .. } => {
                 self.check_owns_relation(&rights, name)?;
                 self.check_new(&rights, &name.schema)
@@ -155,8 +154,16 @@ impl Draft {
 
     fn check_reindex(&self, rights: &Rights<'_>, target: ReindexTarget, name: &QualifiedName) -> SqlResult<()> {
         match target {
+            _ if rights.has_role(catalog::rights::PredefinedRole::MAINTAIN) => Ok(()),
             ReindexTarget::Schema => self.check_owns_schema(rights, &name.name),
             ReindexTarget::Database | ReindexTarget::System => self.check_owns_database(rights, &self.eval.database),
+            _ => self.check_maintains(rights, name),
+        }
+    }
+
+    fn check_maintains(&self, rights: &Rights<'_>, name: &QualifiedName) -> SqlResult<()> {
+        match self.relation_object(name) {
+            Some((object, _)) if !rights.on(&object, Privileges::MAINTAIN).is_empty() => Ok(()),
             _ => self.check_owns_relation(rights, name),
         }
     }

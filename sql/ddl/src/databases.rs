@@ -25,7 +25,7 @@ const TEMPLATE: &str = "template1";
 impl Changes<'_> {
     pub(crate) async fn create_database(&mut self, name: &str, options: &DatabaseOptions) -> SqlResult<()> {
         let owner = self.draft.role_named(options.owner.as_ref().unwrap_or(&RoleName::CurrentUser))?;
-        if !self.draft.rights().is_member_of(owner.oid) {
+        if !self.draft.rights().may_become(owner.oid) {
             return Err(refused(format!("must be member of role \"{}\"", owner.name)));
         }
         if self.draft.database(name).is_some() {

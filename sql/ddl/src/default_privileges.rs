@@ -24,7 +24,7 @@ impl Changes<'_> {
         }
         let kind_word = if matches!(change.scope, DefaultScope::Tables) { "relation" } else { kind.word() };
         let wanted = read_privileges(change.privileges.as_deref(), kind, false, kind_word)?;
-        let privileges = if wanted.all { kind.all() } else { wanted.whole };
+        let privileges = self.named_privileges(&wanted, kind, change.grant)?;
         let grantees = self.draft.grantees(&change.grantees)?;
         let (grant, grant_option, cascade) = (change.grant, change.grant_option, change.cascade);
         let grants = GrantChange { grant, grant_option, cascade, grantees: &grantees };
@@ -56,7 +56,7 @@ impl Draft {
         }
         let owner = |name| {
             let role = self.role_named(name)?;
-            match self.rights().is_member_of(role.oid) {
+            match self.rights().may_become(role.oid) {
                 true => Ok(role.oid),
                 false => Err(refused(format!("must be member of role \"{}\"", role.name))),
             }

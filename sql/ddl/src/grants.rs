@@ -56,17 +56,26 @@ impl Changes<'_> {
         Ok(())
     }
 
+    /// What a GRANT or REVOKE names on whole objects of a kind.
+    pub(crate) fn named_privileges(&self, wanted: &Wanted, kind: ObjectKind, grants: bool) -> SqlResult<Privileges> {
+        let named = if wanted.all { kind.all_for(grants, self.draft.eval.format.version) } else { wanted.whole };
+        if grants && named.contains(Privileges::MAINTAIN) {
+            self.store.client().require_version(proto::ClusterVersion::NEWER_PRIVILEGES, "MAINTAIN")?;
+        }
+        Ok(named)
+    }
+
     /// Changes the lists of one object.
     pub(crate) fn grant_on(&mut self, object: &Descriptor, wanted: &Wanted, change: &GrantChange<'_>) -> SqlResult<()> {
         let Some(kind) = object.privilege_kind() else { return Ok(()) };
-        let mut whole = if wanted.all { kind.all() } else { wanted.whole };
+        let mut whole = self.named_privileges(wanted, kind, change.grant)?;
         if kind == ObjectKind::Sequence && !kind.all().contains(whole) {
             let message = format!("sequence \"{}\" only supports USAGE, SELECT, and UPDATE privileges", object.name());
             self.notices.push(Notice::warning(SqlState::InvalidGrantOperation, message));
             whole = whole & kind.all();
         }
-        if !kind.all().contains(whole) {
-            return Err(invalid_privilege(whole & !kind.all(), "table"));
+        if !kind.known().contains(whole) {
+            return Err(invalid_privilege(whole & !kind.known(), "table"));
         }
         let columns = self.column_changes(object, whole, wanted, change)?;
         let mut changed = object.clone();
@@ -186,7 +195,7 @@ pub(crate) fn read_privileges(
         return Ok(Wanted { all: true, whole: Privileges::NONE, columns: Vec::new() });
     };
     // A sequence may stand where a table does.
-    let known = if any_relation { kind.all() | ObjectKind::Sequence.all() } else { kind.all() };
+    let known = if any_relation { kind.known() | ObjectKind::Sequence.all() } else { kind.known() };
     let mut wanted = Wanted { all: false, whole: Privileges::NONE, columns: Vec::new() };
     for NamedPrivilege { word, columns } in named {
         let privilege = match word {

@@ -59,7 +59,7 @@ impl Changes<'_> {
         let owner = self.draft.role_named(owner)?.oid;
         let metadata = self.owned_large_object(object).await?;
         let rights = Rights::of_role(&self.draft.catalog, self.draft.actor.role);
-        if !rights.is_superuser() && !rights.is_member_of(owner) {
+        if !rights.is_superuser() && !rights.may_become(owner) {
             let role = self.draft.role_with(owner).map_or_else(|_| owner.to_string(), |role| role.name.clone());
             return Err(refused(format!("must be member of role \"{role}\"")));
         }

@@ -6,7 +6,7 @@ use catalog::{
     Descriptor, RoleDescriptor,
     rights::{Membership, PredefinedRole, Rights},
 };
-use plan::{GrantRole, RoleName};
+use plan::{GrantRole, MembershipOptions, RoleName};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
@@ -28,8 +28,8 @@ impl Changes<'_> {
                 return Err(refused("must be superuser to set grantor"));
             }
             match grant.grant {
-                true => self.add_members_by(&role, &members, (grantor, grant.admin_option))?,
-                false => self.remove_members(&role, &members, grant.admin_option)?,
+                true => self.add_members_by(&role, &members, (grantor, grant.options))?,
+                false => self.remove_members(&role, &members, grant.options)?,
             }
         }
         Ok(())
@@ -41,7 +41,11 @@ impl Changes<'_> {
         let members = members.iter().map(|name| self.draft.role_named(name).map(|role| role.oid));
         let members: Vec<Oid> = members.collect::<SqlResult<_>>()?;
         self.draft.check_may_give(&role)?;
-        if add { self.add_members(&role, &members, false) } else { self.remove_members(&role, &members, false) }
+        if add {
+            self.add_members(&role, &members, false)
+        } else {
+            self.remove_members(&role, &members, MembershipOptions::default())
+        }
     }
 
     /// Makes roles members of another one, in the present user's name.
@@ -49,15 +53,17 @@ impl Changes<'_> {
         if !members.is_empty() {
             self.draft.check_may_give(role)?;
         }
-        self.add_members_by(role, members, (self.draft.actor.role, admin))
+        let options = MembershipOptions { admin: admin.then_some(true), ..MembershipOptions::default() };
+        self.add_members_by(role, members, (self.draft.actor.role, options))
     }
 
-    fn add_members_by(
+    pub(crate) fn add_members_by(
         &mut self,
         role: &RoleDescriptor,
         members: &[Oid],
-        (grantor, admin): (Oid, bool),
+        (grantor, options): (Oid, MembershipOptions),
     ) -> SqlResult<()> {
+        check_version(self.store.client(), role, options)?;
         if role.oid == PredefinedRole::DATABASE_OWNER {
             let message = format!("role \"{}\" cannot have explicit members", role.name);
             return Err(SqlError::new(SqlState::InternalError, message));
@@ -68,21 +74,24 @@ impl Changes<'_> {
             let mut changed = RoleDescriptor::clone(&member);
             let known = changed.member_of.iter().position(|known| known.role == role.oid);
             match known {
-                Some(at) if changed.member_of[at].admin || !admin => {
+                Some(at) if changed.member_of[at] == with_options(&changed.member_of[at], options) => {
                     let message = format!("role \"{}\" is already a member of role \"{}\"", member.name, role.name);
                     self.notice(message);
                     continue;
                 }
-                Some(at) => changed.member_of[at] = Membership { role: role.oid, grantor, admin },
-                None => changed.member_of.push(Membership { role: role.oid, grantor, admin }),
+                Some(at) => {
+                    changed.member_of[at] = Membership { grantor, ..with_options(&changed.member_of[at], options) }
+                }
+                None => changed.member_of.push(with_options(&Membership::new(role.oid, grantor), options)),
             }
             self.put(Descriptor::Role(Arc::new(changed)))?;
         }
         Ok(())
     }
 
-    /// Ends memberships, or only their admin option.
-    fn remove_members(&mut self, role: &RoleDescriptor, members: &[Oid], only_admin: bool) -> SqlResult<()> {
+    /// Ends memberships, or only one of their options.
+    fn remove_members(&mut self, role: &RoleDescriptor, members: &[Oid], options: MembershipOptions) -> SqlResult<()> {
+        check_version(self.store.client(), role, options)?;
         for member in members {
             let member = self.draft.role_with(*member)?;
             let mut changed = RoleDescriptor::clone(&member);
@@ -91,14 +100,31 @@ impl Changes<'_> {
                 self.notices.push(Notice::warning(SqlState::Warning, message));
                 continue;
             };
-            match only_admin {
-                true => changed.member_of[at].admin = false,
+            match options != MembershipOptions::default() {
+                true => changed.member_of[at] = with_options(&changed.member_of[at], options),
                 false => drop(changed.member_of.remove(at)),
             }
             self.put(Descriptor::Role(Arc::new(changed)))?;
         }
         Ok(())
     }
+}
+
+fn with_options(known: &Membership, MembershipOptions { admin, inherit, set }: MembershipOptions) -> Membership {
+    Membership {
+        admin: admin.unwrap_or(known.admin),
+        inherit: inherit.or(known.inherit),
+        forbids_set: set.map_or(known.forbids_set, |set| !set),
+        ..*known
+    }
+}
+
+/// An older binary would take a restricted membership for a full one.
+fn check_version(client: &kv::Client, role: &RoleDescriptor, options: MembershipOptions) -> SqlResult<()> {
+    if options.inherit.is_some() || options.set == Some(false) || role.oid == PredefinedRole::MAINTAIN {
+        client.require_version(proto::ClusterVersion::NEWER_PRIVILEGES, "this kind of membership")?;
+    }
+    Ok(())
 }
 
 impl Draft {

@@ -108,7 +108,7 @@ impl Changes<'_> {
         match place {
             OperatorPlace::Owner(role) => {
                 let owner = self.draft.role_named(role)?;
-                if !self.draft.rights().is_member_of(owner.oid) {
+                if !self.draft.rights().may_become(owner.oid) {
                     return Err(refused(format!("must be member of role \"{}\"", owner.name)));
                 }
                 self.change_schema(schema, |schema| give(schema, kind, oid, owner.oid))

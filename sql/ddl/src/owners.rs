@@ -115,7 +115,7 @@ impl Draft {
         }
         let rights = self.rights();
         rights.check_owns(object)?;
-        if !rights.is_member_of(owner.oid) {
+        if !rights.may_become(owner.oid) {
             return Err(refused(format!("must be member of role \"{}\"", owner.name)));
         }
         match object {

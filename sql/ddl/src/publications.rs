@@ -192,7 +192,7 @@ impl Draft {
 
     fn publication_owner(&self, publication: &PublicationDescriptor, owner: &RoleName) -> SqlResult<Oid> {
         let owner = self.role_named(owner)?;
-        if !self.rights().is_member_of(owner.oid) {
+        if !self.rights().may_become(owner.oid) {
             return Err(refused(format!("must be member of role \"{}\"", owner.name)));
         }
         if !self.actor.superuser && !owner.superuser && (publication.all_tables || !publication.schemas.is_empty()) {

@@ -36,6 +36,16 @@ impl Changes<'_> {
             let role = self.draft.role_with(oid)?;
             self.add_members(&role, &members, admin)?;
         }
+        let granted = self.draft.setting("createrole_self_grant").to_lowercase();
+        if !self.draft.actor.superuser && !granted.trim().is_empty() {
+            let options = plan::MembershipOptions {
+                admin: None,
+                inherit: Some(granted.contains("inherit")),
+                set: Some(granted.contains("set")),
+            };
+            let creator = self.draft.actor.role;
+            self.add_members_by(&*self.draft.role_with(oid)?, &[creator], (creator, options))?;
+        }
         Ok(())
     }
 
@@ -134,6 +144,10 @@ impl Changes<'_> {
 }
 
 impl Draft {
+    fn setting(&self, name: &str) -> String {
+        self.eval.host.as_deref().and_then(|host| host.setting(name)).unwrap_or_default()
+    }
+
     /// Attributes that only superusers give, whatever else the present user may do.
     fn check_attributes(&self, options: &RoleOptions, verb: &str, whom: &str) -> SqlResult<()> {
         if self.actor.superuser {

@@ -210,7 +210,7 @@ impl Draft {
         }
         let role = routine.settings.iter().find(|(name, _)| name.eq_ignore_ascii_case("role"));
         if let Some(role) = role.and_then(|(_, role)| self.catalog.role(role))
-            && !Rights::of_role(&self.catalog, self.actor.session_role).is_member_of(role.oid)
+            && !Rights::of_role(&self.catalog, self.actor.session_role).may_become(role.oid)
         {
             return Err(crate::who::refused(format!("permission denied to set role \"{}\"", role.name)));
         }

@@ -17,7 +17,7 @@ impl Changes<'_> {
         if_not_exists: bool,
     ) -> SqlResult<()> {
         let owner = self.draft.role_named(owner.unwrap_or(&RoleName::CurrentUser))?;
-        if !self.draft.rights().is_member_of(owner.oid) {
+        if !self.draft.rights().may_become(owner.oid) {
             return Err(refused(format!("must be member of role \"{}\"", owner.name)));
         }
         let name = name.unwrap_or(&owner.name);

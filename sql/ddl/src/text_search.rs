@@ -189,7 +189,7 @@ impl Changes<'_> {
             }
             SearchAlteration::Owner(role) => {
                 let owner = self.draft.role_named(role)?.oid;
-                if !self.draft.actor.superuser && !self.draft.rights().is_member_of(owner) {
+                if !self.draft.actor.superuser && !self.draft.rights().may_become(owner) {
                     return Err(refused(format!("must be member of role \"{}\"", self.draft.role_with(owner)?.name)));
                 }
                 self.change_schema(schema, |schema| with_object(schema, oid, |_, known| *known = owner))
@@ -315,7 +315,7 @@ impl Draft {
             }
         };
         match own {
-            Some((schema, owner)) if self.actor.superuser || self.rights().is_member_of(owner) => Ok((schema, oid)),
+            Some((schema, owner)) if self.actor.superuser || self.rights().may_become(owner) => Ok((schema, oid)),
             Some(_) => Err(refused(format!("must be owner of {} {}", kind.word(), name.join(".")))),
             None => Err(SqlError::unsupported(format!("changing the built-in {} {}", kind.word(), name.join(".")))),
         }

@@ -72,9 +72,9 @@ impl RunAs {
             Self::Definer(_) | Self::ReferentialAction(_) | Self::Queuer(_) => (Restriction::None, None),
             // By its path a caller chooses what the owner's unqualified names mean.
             Self::Maintenance(_) => {
-                (Restriction::SecurityRestricted, (!caller.is_member_of(role)).then_some(SAFE_SEARCH_PATH))
+                (Restriction::SecurityRestricted, (!caller.may_become(role)).then_some(SAFE_SEARCH_PATH))
             }
-            Self::OnBehalf(_) if Rights::of_role(caller.catalog(), role).is_member_of(caller.role()) => {
+            Self::OnBehalf(_) if Rights::of_role(caller.catalog(), role).may_become(caller.role()) => {
                 (Restriction::None, None)
             }
             Self::OnBehalf(_) => (Restriction::SecurityRestricted, None),

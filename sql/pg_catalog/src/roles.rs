@@ -10,15 +10,24 @@ const HIDDEN: &str = "********";
 /// A list as a value of type aclitem[]; NULL where an object has none.
 pub(crate) fn acl(source: &Source<'_>, acl: Option<&Acl>) -> Datum {
     let Some(acl) = acl else { return Datum::Null };
-    let items = acl.items().iter().map(|item| Datum::text(catalog::rights::show_item(item, source.catalog)));
+    let items = acl.items().iter().map(|item| {
+        Datum::text(catalog::rights::show_item(&item.in_version(source.eval.format.version), source.catalog))
+    });
     array(Oid::ACLITEM, 1, items.collect())
 }
 
 pub(crate) fn all<'a>(source: &'a Source<'_>) -> impl Iterator<Item = &'a RoleDescriptor> {
-    source.catalog.objects().filter_map(|object| match object {
-        Descriptor::Role(role) => Some(&**role),
-        _ => None,
-    })
+    let roles = || {
+        source.catalog.objects().filter_map(|object| match object {
+            Descriptor::Role(role) => Some(&**role),
+            _ => None,
+        })
+    };
+    // PostgreSQL 15 has no pg_maintain, but a listed membership needs its role.
+    let maintain = catalog::rights::PredefinedRole::MAINTAIN;
+    let lists_all =
+        source.eval.presents_18() || roles().flat_map(|role| &role.member_of).any(|known| known.role == maintain);
+    roles().filter(move |role| lists_all || role.oid != maintain)
 }
 
 /// `name=value` of parameters that sessions begin with.
@@ -104,12 +113,15 @@ pub(crate) fn groups(source: &Source<'_>, rows: &mut Rows) {
 
 pub(crate) fn members(source: &Source<'_>, rows: &mut Rows) {
     for member in all(source) {
-        for membership in &member.member_of {
+        for (membership, number) in member.member_of.iter().zip(0..=u16::MAX) {
             rows.add([
                 ("roleid", oid(membership.role)),
                 ("member", oid(member.oid)),
                 ("grantor", oid(membership.grantor)),
                 ("admin_option", Datum::Bool(membership.admin)),
+                ("oid", oid(functions::default_oid(member.oid, number))),
+                ("inherit_option", Datum::Bool(membership.is_inherited_by(member))),
+                ("set_option", Datum::Bool(!membership.forbids_set)),
             ]);
         }
     }

@@ -87,7 +87,7 @@ impl Identities {
         check_own(settings, "role")?;
         let session = self.oid_of(catalog, settings.shown_value("session_authorization"));
         let rights = Rights::of_role(catalog, session);
-        let first = catalog.role(settings.reset_value("role")).filter(|role| rights.is_member_of(role.oid));
+        let first = catalog.role(settings.reset_value("role")).filter(|role| rights.may_become(role.oid));
         let name = name.or(first.map(|role| role.name.as_str()));
         let Some(name) = name.filter(|name| *name != NONE) else {
             settings.put("role", NONE, local);
@@ -95,7 +95,7 @@ impl Identities {
             return Ok(());
         };
         let role = named(catalog, name)?;
-        if !rights.is_member_of(role.oid) {
+        if !rights.may_become(role.oid) {
             let message = format!("permission denied to set role \"{name}\"");
             return Err(SqlError::new(SqlState::InsufficientPrivilege, message));
         }

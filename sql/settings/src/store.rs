@@ -359,9 +359,10 @@ fn check(parameter: &Parameter, text: &str, present: &str) -> SqlResult<String> 
             let found = found.ok_or_else(|| value::invalid_value("default_text_search_config", text))?;
             Ok(format!("pg_catalog.{}", found.name().unwrap_or_default()))
         }
-        "restrict_nonsystem_relation_kind" => {
-            let known =
-                |word: &str| ["", "view", "foreign-table"].iter().any(|kind| word.trim().eq_ignore_ascii_case(kind));
+        name @ ("restrict_nonsystem_relation_kind" | "createrole_self_grant") => {
+            let words =
+                if name == "createrole_self_grant" { ["", "inherit", "set"] } else { ["", "view", "foreign-table"] };
+            let known = |word: &str| words.iter().any(|kind| word.trim().eq_ignore_ascii_case(kind));
             if stored.split(',').all(known) { Ok(stored) } else { Err(value::invalid_value(parameter.name, text)) }
         }
         "sharddb.default_replicas_in" | "sharddb.default_leader_in" if !text.is_empty() => {

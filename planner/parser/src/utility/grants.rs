@@ -1,47 +1,39 @@
 //! GRANT and REVOKE, of privileges and of membership in roles, and ALTER DEFAULT PRIVILEGES.
 
 use catalog::rights::DefaultScope;
-use plan::{Ddl, DefaultPrivileges, Grant, GrantRole, GrantTargets, NamedPrivilege, RoleName, RoutineWord};
+use plan::{
+    Ddl, DefaultPrivileges, Grant, GrantRole, GrantTargets, MembershipOptions, NamedPrivilege, RoleName, RoutineWord,
+};
 use sql_error::{SqlError, SqlResult};
 use sqlparser::tokenizer::Token;
 
 use super::{Command, routines};
 use crate::cursor::Cursor;
 
-/// Reads WITH and the options of a membership, if they follow. Answers whether ADMIN is among them.
-fn membership_options(cursor: &mut Cursor<'_>) -> SqlResult<bool> {
-    if !cursor.take("with") {
-        return Ok(false);
+/// Reads the name of an option of memberships.
+fn membership_option<'o>(
+    cursor: &mut Cursor<'_>,
+    options: &'o mut MembershipOptions,
+) -> SqlResult<&'o mut Option<bool>> {
+    match () {
+        () if cursor.take("admin") => Ok(&mut options.admin),
+        () if cursor.take("inherit") => Ok(&mut options.inherit),
+        () if cursor.take("set") => Ok(&mut options.set),
+        () => cursor.error(),
     }
-    let options = cursor.list(|cursor| {
-        let Some(name) = ["admin", "inherit", "set"].into_iter().find(|name| cursor.take(name)) else {
-            return cursor.error();
-        };
-        let is_on = cursor.take_any(&["option", "true"]);
-        if !is_on {
-            cursor.expect("false")?;
-        }
-        // Every membership allows SET ROLE, and inherits if its member does.
-        if !is_on || name == "inherit" {
-            return Err(SqlError::unsupported(format!(
-                "a membership WITH {}",
-                format!("{name} {is_on}").to_uppercase()
-            )));
-        }
-        Ok(name)
-    })?;
-    Ok(options.contains(&"admin"))
 }
 
 /// Reads what follows GRANT or REVOKE.
 pub(super) fn read(grant: bool, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
     let grant_option = !grant && cursor.take_all(&["grant", "option", "for"]);
-    let admin_option = !grant && !grant_option && cursor.take_all(&["admin", "option", "for"]);
-    if !grant && ["inherit", "set"].iter().any(|option| cursor.looking_at(&[option, "option", "for"])) {
-        return Err(SqlError::unsupported("revoking the INHERIT or SET option of a membership"));
+    let mut options = MembershipOptions::default();
+    let revokes_option = !grant && !grant_option && cursor.is_word(1, "option") && cursor.is_word(2, "for");
+    if revokes_option {
+        *membership_option(cursor, &mut options)? = Some(false);
+        cursor.take_all(&["option", "for"]);
     }
     let privileges = privileges(cursor)?;
-    if !admin_option && cursor.take("on") {
+    if !revokes_option && cursor.take("on") {
         for (name, word) in routines::WORDS.into_iter().filter(|(_, word)| *word != RoutineWord::Aggregate) {
             if cursor.take(name) {
                 let routines = cursor.list(routines::signature)?;
@@ -56,7 +48,12 @@ pub(super) fn read(grant: bool, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
     }
     cursor.expect(if grant { "to" } else { "from" })?;
     let members = cursor.list(role)?;
-    let admin_option = admin_option || (grant && membership_options(cursor)?);
+    if grant && cursor.take("with") {
+        cursor.list(|cursor| {
+            let option = membership_option(cursor, &mut options)?;
+            if *option.insert(cursor.take_any(&["option", "true"])) { Ok(()) } else { cursor.expect("false") }
+        })?;
+    }
     // As in PostgreSQL 15, who is named behind REVOKE makes no difference.
     let granted_by = granted_by(cursor)?.filter(|_| grant);
     if !grant {
@@ -71,7 +68,7 @@ pub(super) fn read(grant: bool, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         }
     };
     let roles = roles.into_iter().map(name).collect::<SqlResult<_>>()?;
-    let grant = GrantRole { grant, roles, members, admin_option, granted_by };
+    let grant = GrantRole { grant, roles, members, options, granted_by };
     Ok(super::ddl(Ddl::GrantRole(Box::new(grant))))
 }
 

@@ -601,10 +601,10 @@ fn lock_table(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
     let only = cursor.take("only");
     let tables = cursor.list(Cursor::qualified_name)?;
     let mut mode = ObjectMode::AccessExclusive;
-    let changing = Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE;
+    let changing = Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE | Privileges::MAINTAIN;
     let mut privileges = changing;
     if cursor.looking_at(&["in", "access", "share"]) {
-        privileges = Privileges::SELECT;
+        privileges = Privileges::SELECT | Privileges::MAINTAIN;
     } else if cursor.looking_at(&["in", "row", "exclusive"]) {
         privileges = changing | Privileges::INSERT;
     }

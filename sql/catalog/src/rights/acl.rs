@@ -22,6 +22,18 @@ pub struct AclItem {
     pub grantable: Privileges,
 }
 
+impl AclItem {
+    /// The entry as a version shows it: PostgreSQL 18 lists MAINTAIN for the owner of a table.
+    #[must_use]
+    pub fn in_version(mut self, version: types::PgVersion) -> Self {
+        let is_of_table = self.granted.intersects(Privileges::DELETE | Privileges::TRUNCATE | Privileges::TRIGGER);
+        if version == types::PgVersion::V18 && is_of_table && self.grantee == self.grantor {
+            self.granted |= Privileges::MAINTAIN;
+        }
+        self
+    }
+}
+
 /// An access control list. Grantee and grantor together occur once.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acl(pub(super) Vec<AclItem>);

@@ -37,6 +37,16 @@ pub enum ObjectKind {
 
 impl ObjectKind {
     /// Every privilege that there is on such an object.
+    pub fn known(self) -> Privileges {
+        if self == Self::Table { self.all() | Privileges::MAINTAIN } else { self.all() }
+    }
+
+    /// What ALL stands for. A GRANT that was written for PostgreSQL 15 must not give more than it did there.
+    pub fn all_for(self, grants: bool, version: types::PgVersion) -> Privileges {
+        if grants && version == types::PgVersion::V15 { self.all() } else { self.known() }
+    }
+
+    /// The privileges that an owner's entry lists. MAINTAIN is not among them: an owner always has it.
     pub const fn all(self) -> Privileges {
         use Privileges as P;
         match self {

@@ -20,6 +20,23 @@ pub struct Membership {
     pub grantor: Oid,
     /// WITH ADMIN OPTION.
     pub admin: bool,
+    /// WITH INHERIT; `None` follows the member's attribute.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherit: Option<bool>,
+    /// WITH SET FALSE.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub forbids_set: bool,
+}
+
+impl Membership {
+    /// One without options.
+    pub fn new(role: Oid, grantor: Oid) -> Self {
+        Self { role, grantor, admin: false, inherit: None, forbids_set: false }
+    }
+
+    pub fn is_inherited_by(&self, member: &RoleDescriptor) -> bool {
+        self.inherit.unwrap_or(member.inherit)
+    }
 }
 
 /// What one role may do, against one catalog.
@@ -66,7 +83,7 @@ impl<'a> Rights<'a> {
 
     /// Roles whose privileges it has, itself first.
     pub fn roles(&self) -> &[Oid] {
-        self.roles.get_or_init(|| reached(self.catalog, self.role, true))
+        self.roles.get_or_init(|| reached(self.catalog, self.role, Membership::is_inherited_by))
     }
 
     /// Whether it has the privileges of another role.
@@ -80,13 +97,15 @@ impl<'a> Rights<'a> {
     }
 
     /// Whether it may take on another role.
-    pub fn is_member_of(&self, role: Oid) -> bool {
-        self.superuser || self.role == role || reached(self.catalog, self.role, false).contains(&role)
+    pub fn may_become(&self, role: Oid) -> bool {
+        self.superuser
+            || self.role == role
+            || reached(self.catalog, self.role, |membership, _| !membership.forbids_set).contains(&role)
     }
 
     /// Whether it is a member of another role, being a superuser left out.
     pub fn is_named_member_of(&self, role: Oid) -> bool {
-        reached(self.catalog, self.role, false).contains(&role)
+        reached(self.catalog, self.role, |_, _| true).contains(&role)
     }
 
     /// Whether it may make others members of a role. Nobody administers itself.
@@ -98,12 +117,12 @@ impl<'a> Rights<'a> {
             let memberships = role_of(self.catalog, *member).map_or(&[][..], |member| &member.member_of);
             memberships.iter().any(|membership| membership.role == role && membership.admin)
         };
-        self.role != role && reached(self.catalog, self.role, false).iter().any(admin)
+        self.role != role && reached(self.catalog, self.role, |_, _| true).iter().any(admin)
     }
 }
 
-/// Roles that a role is a member of, at any distance, itself first; only through members that inherit with `inherited`.
-fn reached(catalog: &Catalog, role: Oid, inherited: bool) -> Vec<Oid> {
+/// Roles that a role is a member of, at any distance, itself first; only through the memberships that count.
+fn reached(catalog: &Catalog, role: Oid, counts: fn(&Membership, &RoleDescriptor) -> bool) -> Vec<Oid> {
     let database_owner = catalog.database_owner();
     let mut found = vec![role];
     let mut at = 0;
@@ -117,8 +136,12 @@ fn reached(catalog: &Catalog, role: Oid, inherited: bool) -> Vec<Oid> {
         if database_owner == Some(member) {
             add(PredefinedRole::DATABASE_OWNER);
         }
-        if let Some(member) = role_of(catalog, member).filter(|member| member.inherit || !inherited) {
-            member.member_of.iter().for_each(|membership| add(membership.role));
+        if let Some(member) = role_of(catalog, member) {
+            member
+                .member_of
+                .iter()
+                .filter(|membership| counts(membership, member))
+                .for_each(|membership| add(membership.role));
         }
     }
     found

@@ -159,7 +159,7 @@ impl Rights<'_> {
             && (rows.forced || !self.has_role(table.owner))
     }
 
-    /// What predefined roles may do with any object of a kind.
+    /// What owners and predefined roles may do whatever the list says.
     fn predefined(&self, object: &Descriptor) -> Privileges {
         let (reads, writes) =
             (self.has_role(PredefinedRole::READ_ALL_DATA), self.has_role(PredefinedRole::WRITE_ALL_DATA));
@@ -168,7 +168,10 @@ impl Rights<'_> {
             Some(ObjectKind::Schema) if reads || writes => Privileges::USAGE,
             Some(ObjectKind::Table | ObjectKind::Sequence) => {
                 let written = Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE;
-                (if reads { Privileges::SELECT } else { none }) | (if writes { written } else { none })
+                let maintains = self.owns(object) || self.has_role(PredefinedRole::MAINTAIN);
+                (if maintains { Privileges::MAINTAIN } else { none })
+                    | (if reads { Privileges::SELECT } else { none })
+                    | (if writes { written } else { none })
             }
             _ => none,
         }

@@ -36,6 +36,8 @@ impl PredefinedRole {
     pub const SIGNAL_BACKEND: Oid = Oid(4200);
     /// `pg_checkpoint`
     pub const CHECKPOINT: Oid = Oid(4544);
+    /// `pg_maintain`
+    pub const MAINTAIN: Oid = Oid(6337);
 }
 
 /// The superuser that a fresh cluster has, who grants what nobody else has granted.
@@ -43,7 +45,7 @@ const FIRST_ROLE: Oid = Oid(10);
 
 const MONITOR: Oid = Oid(3373);
 
-const ROLES: [(Oid, &str, &[Oid]); 12] = [
+const ROLES: [(Oid, &str, &[Oid]); 13] = [
     (PredefinedRole::DATABASE_OWNER, "pg_database_owner", &[]),
     (PredefinedRole::READ_ALL_DATA, "pg_read_all_data", &[]),
     (PredefinedRole::WRITE_ALL_DATA, "pg_write_all_data", &[]),
@@ -60,12 +62,13 @@ const ROLES: [(Oid, &str, &[Oid]); 12] = [
     (Oid(4571), "pg_execute_server_program", &[]),
     (PredefinedRole::SIGNAL_BACKEND, "pg_signal_backend", &[]),
     (PredefinedRole::CHECKPOINT, "pg_checkpoint", &[]),
+    (PredefinedRole::MAINTAIN, "pg_maintain", &[]),
 ];
 
 /// Every predefined role as a fresh cluster has it.
 pub fn predefined_roles() -> impl Iterator<Item = Descriptor> {
     ROLES.into_iter().map(|(oid, name, member_of)| {
-        let membership = |role: &Oid| Membership { role: *role, grantor: FIRST_ROLE, admin: false };
+        let membership = |role: &Oid| Membership::new(*role, FIRST_ROLE);
         let member_of = member_of.iter().map(membership).collect();
         Descriptor::Role(Arc::new(RoleDescriptor { member_of, ..RoleDescriptor::new(oid, name) }))
     })

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct Privileges(u16);
 
 /// Bit, letter and word of each privilege, in the order in which lists show them.
-const ALL: [(Privileges, char, &str); 14] = [
+const ALL: [(Privileges, char, &str); 15] = [
     (Privileges::INSERT, 'a', "INSERT"),
     (Privileges::SELECT, 'r', "SELECT"),
     (Privileges::UPDATE, 'w', "UPDATE"),
@@ -24,6 +24,7 @@ const ALL: [(Privileges, char, &str); 14] = [
     (Privileges::CONNECT, 'c', "CONNECT"),
     (Privileges::SET, 's', "SET"),
     (Privileges::ALTER_SYSTEM, 'A', "ALTER SYSTEM"),
+    (Privileges::MAINTAIN, 'm', "MAINTAIN"),
 ];
 
 impl Privileges {
@@ -57,6 +58,8 @@ impl Privileges {
     pub const SET: Self = Self(1 << 12);
     /// ALTER SYSTEM
     pub const ALTER_SYSTEM: Self = Self(1 << 13);
+    /// MAINTAIN
+    pub const MAINTAIN: Self = Self(1 << 14);
 
     /// Both sets.
     pub const fn with(self, other: Self) -> Self {

@@ -15,7 +15,7 @@ const CARL: Oid = Oid(104);
 const STAFF: Oid = Oid(105);
 
 fn role(oid: Oid, name: &str, member_of: &[(Oid, bool)]) -> RoleDescriptor {
-    let membership = |(role, admin): &(Oid, bool)| Membership { role: *role, grantor: OWNER, admin: *admin };
+    let membership = |(role, admin): &(Oid, bool)| Membership { admin: *admin, ..Membership::new(*role, OWNER) };
     let member_of = member_of.iter().map(membership).collect();
     RoleDescriptor { member_of, ..RoleDescriptor::new(oid, name) }
 }
@@ -67,7 +67,7 @@ fn members_have_what_their_roles_have_unless_they_do_not_inherit() {
     let held = |name| acl.held(&Rights::of(&catalog, name), Privileges::UPDATE | Privileges::SELECT);
     assert_eq!((held("anna"), held("bert")), (Privileges::UPDATE, Privileges::NONE));
     let (anna, bert) = (Rights::of(&catalog, "anna"), Rights::of(&catalog, "bert"));
-    assert!(bert.is_member_of(STAFF) && bert.is_member_of(PredefinedRole::READ_ALL_DATA) && !bert.has_role(STAFF));
+    assert!(bert.may_become(STAFF) && bert.may_become(PredefinedRole::READ_ALL_DATA) && !bert.has_role(STAFF));
     assert!(anna.administers(STAFF) && !bert.administers(STAFF) && !anna.administers(ANNA));
     let schema = Descriptor::Schema(Arc::new(SchemaDescriptor::new(Oid(7), "s", OWNER)));
     assert_eq!(anna.on(&schema, Privileges::USAGE | Privileges::CREATE), Privileges::USAGE);

@@ -32,7 +32,8 @@ fn make(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
         let message = format!("unrecognized privilege type: \"{word}\"");
         SqlError::new(SqlState::InvalidParameterValue, message)
     };
-    let granted = Privileges::of_word(word.trim()).filter(|one| !one.is_empty()).ok_or_else(unknown)?;
+    let add = |all, word: &str| Some(all | Privileges::of_word(word.trim()).filter(|one| !one.is_empty())?);
+    let granted = word.split(',').try_fold(Privileges::NONE, add).ok_or_else(unknown)?;
     let grantable = if *grantable { granted } else { Privileges::NONE };
     let item = AclItem { grantee: Oid(*grantee), grantor: Oid(*grantor), granted, grantable };
     Ok(Datum::text(show_item(&item, &host(env)?.catalog())))
@@ -41,7 +42,7 @@ fn make(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
 /// The entries of a list as values.
 fn values(env: &EvalContext, acl: &Acl) -> SqlResult<Datum> {
     let catalog = host(env)?.catalog();
-    let items = acl.items().iter().map(|item| Datum::text(show_item(item, &catalog)));
+    let items = acl.items().iter().map(|item| Datum::text(show_item(&item.in_version(env.format.version), &catalog)));
     Ok(Datum::Array(Arc::new(list(I, items.collect()))))
 }
 

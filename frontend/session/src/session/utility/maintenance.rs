@@ -9,7 +9,7 @@ use access::{
 };
 use catalog::{
     Catalog, Descriptor, TableDescriptor,
-    rights::{PredefinedRole, Rights},
+    rights::{PredefinedRole, Privileges, Rights},
 };
 use functions::{EvalContext, RunAs};
 use proto::kv::WaitPolicy;
@@ -22,7 +22,7 @@ use crate::session::{Block, Session, SessionState};
 const VACUUM_WAIT_MS: u32 = 5000;
 
 impl Session {
-    /// The named tables, or all, that the user owns, or all of them for the database's owner. Others are skipped with a warning;
+    /// The named tables, or all, that the user may maintain, or all of them for the database's owner. Others are skipped with a warning;
     /// `None` if nothing else is left.
     async fn maintained(
         &mut self,
@@ -36,7 +36,8 @@ impl Session {
         if rights.has_role(snapshot.database.owner) {
             return Ok(Some(tables));
         }
-        let (own, others): (Vec<_>, Vec<_>) = tables.into_iter().partition(|table| rights.has_role(table.owner));
+        let (own, others): (Vec<_>, Vec<_>) =
+            tables.into_iter().partition(|table| rights.may_use(table.oid, Privileges::MAINTAIN));
         for table in others {
             let message = format!("skipping \"{}\" --- only table or database owner can {verb} it", table.name);
             self.notices.push(Notice::warning(SqlState::Warning, message));

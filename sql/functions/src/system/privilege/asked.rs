@@ -29,7 +29,7 @@ impl Asked {
         // RULE is no privilege any more, but still a word for one on tables.
         let known = Privileges::of_word(word).filter(|one| match one.is_empty() {
             true => kind == ObjectKind::Table,
-            false => kind.all().contains(*one),
+            false => kind.known().contains(*one),
         });
         let unknown = || {
             let message = format!("unrecognized privilege type: \"{text}\"");

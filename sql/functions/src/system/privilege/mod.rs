@@ -105,7 +105,7 @@ fn on_parameter(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     Ok(Datum::Bool(rights.is_superuser()))
 }
 
-/// `[user,] role, MEMBER | USAGE [WITH ADMIN OPTION]`
+/// `[user,] role, MEMBER | USAGE | SET [WITH ADMIN OPTION]`
 fn has_role(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let (user, role, list) = match args {
         [user, role, Datum::Text(list)] => (Some(user), role, list),
@@ -124,10 +124,13 @@ fn has_role(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let mut any = false;
     for word in list.split(',').map(str::trim) {
         any |= match word.to_ascii_uppercase().as_str() {
-            "MEMBER" => member.is_member_of(role),
+            "MEMBER" => member.is_superuser() || member.is_named_member_of(role),
+            "SET" => member.may_become(role),
             "USAGE" => member.has_role(role),
             "MEMBER WITH ADMIN OPTION"
             | "MEMBER WITH GRANT OPTION"
+            | "SET WITH ADMIN OPTION"
+            | "SET WITH GRANT OPTION"
             | "USAGE WITH ADMIN OPTION"
             | "USAGE WITH GRANT OPTION" => member.administers(role),
             _ => {
