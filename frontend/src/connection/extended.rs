@@ -248,7 +248,7 @@ impl Connection {
         if let Err(stop) = self.end_implicit(ok).await? {
             match stop {
                 Stop::Connection(end) => return Err(end),
-                Stop::Statement(error) => self.fail(&error).await,
+                Stop::Statement(error) => self.fail(&error).await?,
             }
         }
         self.after_statement();

@@ -24,7 +24,7 @@ impl Connection {
         match self.run_function(call).await {
             Ok(()) => {}
             Err(Stop::Connection(end)) => return Err(end),
-            Err(Stop::Statement(error)) => self.fail(&error).await,
+            Err(Stop::Statement(error)) => self.fail(&error).await?,
         }
         self.after_statement();
         self.ready().await

@@ -252,7 +252,7 @@ impl Connection {
             Ok(()) => self.bound_output().await,
             Err(Stop::Connection(end)) => Err(end),
             Err(Stop::Statement(error)) => {
-                self.fail(&error).await;
+                self.fail(&error).await?;
                 self.skip();
                 Ok(())
             }
@@ -268,7 +268,7 @@ impl Connection {
 
     /// Answers a message that cannot be read as a failed statement.
     async fn refuse(&mut self, tag: u8, error: SqlError) -> Result<(), End> {
-        self.fail(&error).await;
+        self.fail(&error).await?;
         if matches!(tag, b'Q' | b'F') {
             self.ready().await
         } else {
@@ -278,7 +278,10 @@ impl Connection {
     }
 
     /// A statement has failed: tells the session and the client.
-    async fn fail(&mut self, error: &SqlError) {
+    async fn fail(&mut self, error: &SqlError) -> Result<(), End> {
+        if let Some(timeout) = self.session.transaction_timer.cause_of(error) {
+            return Err(End::Fatal(timeout));
+        }
         self.write_notices();
         self.prefetched_runs = 0;
         let earlier = match self.checkpoints.is_empty() {
@@ -306,6 +309,7 @@ impl Connection {
         if let Err(unsayable) = self.encode_since(start) {
             wire::error_response(&mut self.socket.output, "ERROR", &unsayable);
         }
+        Ok(())
     }
 
     /// Has what was written since then be in the client's encoding; takes it back where that is not possible.

@@ -21,7 +21,7 @@ impl Connection {
             Ok(()) => {}
             Err(Stop::Connection(end)) => return Err(end),
             Err(Stop::Statement(error)) => {
-                self.fail(&error).await;
+                self.fail(&error).await?;
                 // What can be rolled back was rolled back; there is nothing new to say.
                 let _ = self.end_implicit(false).await?;
             }

@@ -115,6 +115,7 @@ sqlstates! {
     NoActiveSqlTransaction = "25P01",
     InFailedSqlTransaction = "25P02",
     IdleInTransactionSessionTimeout = "25P03",
+    TransactionTimeout = "25P04",
     InvalidSqlStatementName = "26000",
     InvalidAuthorizationSpecification = "28000",
     InvalidPassword = "28P01",

@@ -119,6 +119,11 @@ impl CancelHandle {
         self.state.running.store(false, Ordering::Release);
     }
 
+    /// When the running statement has to end.
+    pub fn deadline(&self) -> Option<Instant> {
+        *self.state.deadline.lock()
+    }
+
     /// Whether a statement runs.
     pub fn is_running(&self) -> bool {
         self.state.running.load(Ordering::Acquire)

@@ -14,6 +14,7 @@ pub struct Effective {
     /// How values are printed and read.
     pub format: FormatSettings,
     pub statement_timeout: Option<Duration>,
+    pub transaction_timeout: Option<Duration>,
     /// `log_min_duration_statement`
     pub slow_statement: Option<Duration>,
     /// 0 waits without bound.
@@ -85,6 +86,7 @@ impl Effective {
                 text_search: text::search_configuration(value("default_text_search_config")).unwrap_or_default(),
             },
             statement_timeout: millis("statement_timeout"),
+            transaction_timeout: millis("transaction_timeout"),
             slow_statement: value("log_min_duration_statement").parse().ok().map(Duration::from_millis),
             tcp: TcpSettings {
                 idle_seconds: value("tcp_keepalives_idle").parse().unwrap_or(0),

@@ -22,7 +22,7 @@ use crate::{
     activity::{Activity, Entered, Identity},
     session::{
         Block, Mode, Parsed, Prepared, Transaction,
-        commit::temporary::Temporary,
+        commit::{temporary::Temporary, timeout::TransactionTimer},
         environment::{advisory::AdvisoryLocks, host::SessionHost, notice::cut_name},
         execute::{
             admission::{check_may_connect, open_database, take_connection_slot},
@@ -82,6 +82,7 @@ pub struct Session {
     /// Characteristics of the transaction that a failed block has given up, for AND CHAIN.
     pub(super) given_up: Option<Mode>,
     pub(super) cancel: CancelHandle,
+    pub transaction_timer: TransactionTimer,
     pub(super) notices: Vec<Notice>,
     /// Statements of PREPARE.
     pub(super) prepared: HashMap<String, Arc<Prepared>>,
@@ -221,6 +222,7 @@ impl Session {
             },
             leads_pipeline: false,
             given_up: None,
+            transaction_timer: TransactionTimer::default(),
             cancel,
             notices,
             prepared,
@@ -355,6 +357,12 @@ impl Session {
     pub fn idle_limit(&self) -> Option<(Duration, SqlError)> {
         let settings = self.state.host.settings.lock();
         let effective = settings.effective();
+        if self.state.is_in_transaction()
+            && let Some(left) = self.transaction_timer.remaining(effective.transaction_timeout)
+            && effective.idle_in_transaction_timeout.is_none_or(|idle| left <= idle)
+        {
+            return Some((left, TransactionTimer::error()));
+        }
         match self.state.block {
             Block::None | Block::Implicit => {
                 let limit = effective.idle_session_timeout?;
@@ -381,6 +389,10 @@ impl Session {
 }
 
 impl SessionState {
+    pub(super) fn is_in_transaction(&self) -> bool {
+        self.block == Block::Explicit || self.txn.is_some()
+    }
+
     /// The process id that the client was told.
     pub(super) fn process_id(&self) -> i32 {
         self.environment.eval.backend_pid

@@ -27,7 +27,7 @@ use crate::{
 static STARTED: AtomicI32 = AtomicI32::new(0);
 
 /// No setting of the database or the role stands in the way.
-const SETTINGS: [(&str, &str); 11] = [
+const SETTINGS: [(&str, &str); 12] = [
     ("sharddb.max_staleness", "0"),
     ("search_path", ""),
     ("client_encoding", "UTF8"),
@@ -35,6 +35,7 @@ const SETTINGS: [(&str, &str); 11] = [
     ("intervalstyle", "postgres"),
     ("xmloption", "content"),
     ("statement_timeout", "0"),
+    ("transaction_timeout", "0"),
     ("lock_timeout", "0"),
     ("client_min_messages", "error"),
     ("default_transaction_isolation", "read committed"),

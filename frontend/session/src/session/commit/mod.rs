@@ -6,5 +6,6 @@ pub(super) mod exported_snapshots;
 pub(super) mod listening;
 pub(super) mod pending_changes;
 pub(super) mod temporary;
+pub(super) mod timeout;
 pub(super) mod transaction;
 pub(super) mod two_phase;

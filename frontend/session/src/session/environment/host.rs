@@ -117,6 +117,11 @@ impl std::fmt::Debug for SessionHost {
 }
 
 impl SessionHost {
+    /// When a wait has to end: with its statement, or else after the timeout.
+    pub(super) fn deadline(&self, timeout: Option<Duration>) -> Option<Instant> {
+        self.cancel.deadline().or_else(|| timeout.map(|timeout| Instant::now() + timeout))
+    }
+
     fn version(&self) -> types::PgVersion {
         self.eval.load().as_ref().map(|eval| eval.format.version).unwrap_or_default()
     }
@@ -375,7 +380,7 @@ impl Host for SessionHost {
             Ok(())
         };
         let timeout = self.settings.lock().effective().statement_timeout;
-        wait(self.cancel.guard(timeout.map(|timeout| Instant::now() + timeout), nap))
+        wait(self.cancel.guard(self.deadline(timeout), nap))
     }
 }
 

@@ -57,12 +57,17 @@ impl Session {
         params: Vec<Datum>,
         columns: Columns,
     ) -> SqlResult<Outcome> {
+        let timeout = self.state.host.settings.lock().effective().transaction_timeout;
+        let of_transaction = self.transaction_timer.update(timeout, self.state.is_in_transaction());
+        if self.transaction_timer.has_expired() {
+            return Err(crate::session::commit::timeout::TransactionTimer::error());
+        }
         let cancel = self.cancel.clone();
         cancel.begin();
         cancel.note_text(&prepared.text);
         self.publish_notices();
         self.activity.begin(&prepared.text, micros_now(), self.state.transaction_began());
-        let (began, deadline) = (Start::now(), self.statement_deadline());
+        let (began, deadline) = (Start::now(), self.statement_deadline().into_iter().chain(of_transaction).min());
         let audited = AuditedStatement::begin(&self.state, &prepared.shared.plan.load(), false);
         let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params, columns))).await;
         self.state.restore_environment();

@@ -16,7 +16,7 @@ use std::{
         Arc, Weak,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -287,7 +287,7 @@ impl SessionHost {
             let settings = self.settings.lock();
             (settings.effective().statement_timeout, settings.effective().lock_timeout_ms)
         };
-        let deadline = timeout.map(|timeout| Instant::now() + timeout);
+        let deadline = self.deadline(timeout);
         let (mode, policy) = (mode(lock), if waits { WaitPolicy::Block } else { WaitPolicy::Skip });
         let request = kv::RowLock { mode, wait: policy, timeout_ms };
         let key = (lock.key, lock.pair);
