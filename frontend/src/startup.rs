@@ -217,8 +217,12 @@ async fn log_in(
         encrypted: socket.is_tls() || matches!(peer, Peer::Relayed(relayed) if relayed.encrypted),
         replication: parameters.replication,
     };
-    let session = Session::new(shared.engine.clone(), start).await?;
+    let mut session = Session::new(shared.engine.clone(), start).await?;
     control.set_session(&session);
+    if let Err(error) = session.fire_login().await {
+        session.close().await;
+        return Err(error.into());
+    }
     finish_handshake(socket, &session, control);
     Ok(session)
 }

@@ -12,16 +12,18 @@ pub enum DdlEvent {
     CommandEnd,
     /// Just before `CommandEnd`, if the command has dropped anything.
     Drop,
+    Login,
 }
 
 impl DdlEvent {
-    pub const ALL: [Self; 3] = [Self::CommandStart, Self::CommandEnd, Self::Drop];
+    pub const ALL: [Self; 4] = [Self::CommandStart, Self::CommandEnd, Self::Drop, Self::Login];
 
     pub fn name(self) -> &'static str {
         match self {
             Self::CommandStart => "ddl_command_start",
             Self::CommandEnd => "ddl_command_end",
             Self::Drop => "sql_drop",
+            Self::Login => "login",
         }
     }
 }

@@ -19,7 +19,7 @@ const KINDS: &str = "ACCESS METHOD,AGGREGATE,CAST,COLLATION,CONVERSION,DOMAIN,EX
 
 /// The other tags of such commands.
 const OTHER_TAGS: &str = "ALTER DEFAULT PRIVILEGES,COMMENT,CREATE TABLE AS,DROP OWNED,GRANT,IMPORT FOREIGN SCHEMA,\
-    REFRESH MATERIALIZED VIEW,REVOKE,SECURITY LABEL,SELECT INTO";
+    REFRESH MATERIALIZED VIEW,REINDEX,REVOKE,SECURITY LABEL,SELECT INTO";
 
 /// Kinds of objects whose commands fire none.
 const SILENT_KINDS: &str = "DATABASE,EVENT TRIGGER,ROLE,SYSTEM,TABLESPACE";
@@ -112,6 +112,9 @@ impl Changes<'_> {
         }
         if self.store.client().cluster_version() < ClusterVersion::DESCRIPTOR_OPTIONS {
             return Err(SqlError::unsupported("CREATE EVENT TRIGGER before every node is upgraded"));
+        }
+        if event == catalog::DdlEvent::Login {
+            self.store.client().require_version(ClusterVersion::NEWER_PRIVILEGES, "a login trigger")?;
         }
         let tags = tags.iter().map(|tag| checked_tag(tag)).collect::<SqlResult<_>>()?;
         self.check_event_trigger_name(name)?;

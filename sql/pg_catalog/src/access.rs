@@ -28,6 +28,8 @@ pub(crate) fn databases(source: &Source<'_>, rows: &mut Rows) {
     });
     // The one that a new PostgreSQL shows first stands first: clients take the first row for it.
     let (first, others): (Vec<_>, Vec<_>) = all.partition(|database| database.oid == catalog_store::POSTGRES_DATABASE);
+    let has_login_trigger =
+        source.catalog.event_triggers().iter().any(|(trigger, _)| trigger.event == catalog::DdlEvent::Login);
     for database in first.into_iter().chain(others) {
         rows.add([
             ("oid", oid(database.oid)),
@@ -40,6 +42,7 @@ pub(crate) fn databases(source: &Source<'_>, rows: &mut Rows) {
             ("datcollversion", crate::collations::version(database.collator())),
             ("datistemplate", Datum::Bool(database.is_template())),
             ("datallowconn", Datum::Bool(database.allows_connections())),
+            ("dathasloginevt", Datum::Bool(database.oid == source.database && has_login_trigger)),
             ("datconnlimit", Datum::Int4(-1)),
             ("dattablespace", Datum::Oid(1663)),
             ("datcollate", Datum::text(database.collate.as_deref().unwrap_or("C.UTF-8"))),

@@ -58,13 +58,16 @@ fn create(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
     let wrong = |message: String| Err(SqlError::new(SqlState::SyntaxError, message));
     let event = match DdlEvent::ALL.into_iter().find(|known| known.name() == event) {
         Some(event) => event,
-        None if matches!(event.as_str(), "table_rewrite" | "login") => {
+        None if event == "table_rewrite" => {
             return Err(SqlError::unsupported(format!("the event {event}")));
         }
         None => return wrong(format!("unrecognized event name \"{event}\"")),
     };
     if let Some((variable, _)) = filters.iter().find(|(variable, _)| variable != "tag") {
         return wrong(format!("unrecognized filter variable \"{variable}\""));
+    }
+    if event == DdlEvent::Login && !filters.is_empty() {
+        return Err(SqlError::unsupported("tag filtering for login event triggers"));
     }
     if filters.len() > 1 {
         return wrong("filter variable \"tag\" specified more than once".to_owned());

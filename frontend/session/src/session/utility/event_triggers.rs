@@ -27,7 +27,8 @@ pub(crate) struct WatchedDdl {
 impl Session {
     /// Fires `ddl_command_start`. `None` if no event trigger can hear of the statement.
     pub(crate) async fn begin_ddl_events(&mut self, ddl: &Ddl) -> SqlResult<Option<WatchedDdl>> {
-        if !ddl::fires_event_triggers(ddl) {
+        let is_too_new = matches!(ddl, Ddl::Reindex { .. }) && !self.state.last_environment().presents_18();
+        if is_too_new || !ddl::fires_event_triggers(ddl) {
             return Ok(None);
         }
         // DDL changes the newest catalog, so the triggers of that one count, however old the transaction's snapshot is.
@@ -60,7 +61,24 @@ impl Session {
         Ok(outcome)
     }
 
+    /// Fires `login` in a transaction of its own. A failure refuses the login.
+    #[boxed::future]
+    pub async fn fire_login(&mut self) -> SqlResult<()> {
+        if !self.state.present.catalog.event_triggers().iter().any(|(trigger, _)| trigger.event == DdlEvent::Login) {
+            return Ok(());
+        }
+        self.begin_implicit();
+        self.state.start_transaction();
+        let (cancel, deadline) = (self.cancel.clone(), self.statement_deadline());
+        let fired = cancel.watch(deadline, self.fire_event(DdlEvent::Login, "LOGIN", &Arc::default())).await;
+        let ended = self.end_implicit(fired.is_ok()).await;
+        fired.and(ended)
+    }
+
     async fn fire_event(&mut self, event: DdlEvent, tag: &str, report: &Arc<EventReport>) -> SqlResult<()> {
+        if self.state.host.settings.lock().shown_value("event_triggers") == "off" {
+            return Ok(());
+        }
         let snapshot = self.state.snapshot().await?;
         let is_replica = self.state.environment(&snapshot).0.is_replica();
         let mut functions: Vec<&Arc<RoutineDescriptor>> = Vec::new();
