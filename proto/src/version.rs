@@ -105,7 +105,7 @@ impl ClusterVersion {
     /// Privileges on the functions of extensions, and the extension lo.
     pub const EXTENSION_MEMBERS: Self = Self(3);
 
-    /// Constraints that are NOT ENFORCED, and keys WITHOUT OVERLAPS.
+    /// NOT ENFORCED, WITHOUT OVERLAPS, the names of NOT NULL constraints, and exclusion constraints on partitioned tables.
     pub const CONSTRAINT_OPTIONS: Self = Self(3);
 
     /// MAINTAIN, the options INHERIT and SET of memberships, default privileges on large objects, and login triggers.

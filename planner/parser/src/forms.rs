@@ -92,6 +92,9 @@ pub(crate) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     with_stored(out)
 }
 
+/// The COMMENT, as another dialect has it, that marks a virtual column. No statement can contain it.
+pub const VIRTUAL: &str = "\0virtual";
+
 /// Puts STORED behind each generation expression.
 fn with_stored(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let is = |token: &TokenWithSpan, name: &str| matches!(&token.token, Token::Word(word) if is_word(word, name));
@@ -105,8 +108,14 @@ fn with_stored(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         let (ends, span) = (token.token == Token::RParen && open.pop() == Some(true), token.span);
         out.push(token);
         if ends {
-            rest.next_if(|next| is(next, "virtual") || is(next, "stored"));
+            let kind = rest.next_if(|next| is(next, "virtual") || is(next, "stored"));
             out.push(TokenWithSpan::new(Token::make_keyword("STORED"), span));
+            if !kind.is_some_and(|kind| is(&kind, "stored")) {
+                out.extend(
+                    [Token::make_keyword("COMMENT"), Token::SingleQuotedString(VIRTUAL.to_owned())]
+                        .map(|token| TokenWithSpan::new(token, span)),
+                );
+            }
         }
     }
     out

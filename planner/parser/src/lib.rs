@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 use cursor::Cursor;
 use dialect::{Bounded, bounded};
-pub use forms::{ALL_FIELDS, INCLUDED, NO_INHERIT, SEPARATOR, SET_COLUMNS, SET_ON_UPDATE, VARIADIC};
+pub use forms::{ALL_FIELDS, INCLUDED, NO_INHERIT, SEPARATOR, SET_COLUMNS, SET_ON_UPDATE, VARIADIC, VIRTUAL};
 pub use lexer::{Shape, conforming_body, conforming_text, redact, redact_whole, shape, without_secrets};
 pub use locks::lock_target;
 use plan::limits::{self, DEPTH_MAX, NESTING_MAX, too_deep};

@@ -370,6 +370,8 @@ pub enum ViewChange {
 /// CREATE TABLE.
 #[derive(Clone, Debug)]
 pub struct CreateTable {
+    /// STORAGE and COMPRESSION, by column.
+    pub column_changes: Vec<(String, ColumnChange)>,
     /// Its name.
     pub name: QualifiedName,
     /// IF NOT EXISTS.
@@ -432,6 +434,7 @@ impl CreateTable {
             replication_factor: 0,
             on_commit: OnCommit::PreserveRows,
             family: FamilyDefinition::default(),
+            column_changes: Vec::new(),
             tuning: TableTuning::default(),
         }
     }
@@ -499,6 +502,8 @@ pub enum ConstraintDefinitionKind {
     Unique { columns: Vec<String>, nulls_not_distinct: bool, include: Vec<String> },
     /// CHECK (expression as SQL text).
     Check { expression: String },
+    /// NOT NULL on a column that is known to have no NULLs.
+    NotNull { column: String },
     /// EXCLUDE: no two rows for which all operators hold between the values of the index's keys.
     Exclude {
         /// The index that keeps it.
@@ -521,11 +526,18 @@ pub enum ConstraintDefinitionKind {
     },
 }
 
+/// What ALTER CONSTRAINT names.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ConstraintChange {
+    pub deferrable: Option<Deferrable>,
+    pub enforced: Option<bool>,
+}
+
 /// One action of ALTER TABLE.
 #[derive(Clone, Debug)]
 pub enum AlterTable {
     /// ADD COLUMN.
-    AddColumn { column: ColumnDefinition, constraints: Vec<ConstraintDefinition>, if_not_exists: bool },
+    AddColumn { column: Box<ColumnDefinition>, constraints: Vec<ConstraintDefinition>, if_not_exists: bool },
     /// DROP COLUMN.
     DropColumn { name: String, if_exists: bool, cascade: bool },
     /// RENAME COLUMN.
@@ -539,7 +551,7 @@ pub enum AlterTable {
     /// VALIDATE CONSTRAINT.
     ValidateConstraint { name: String },
     /// ALTER CONSTRAINT.
-    AlterConstraint { name: String, deferrable: Deferrable },
+    AlterConstraint { name: String, change: ConstraintChange },
     /// ALTER COLUMN SET DEFAULT (None: DROP DEFAULT).
     SetDefault { name: String, default: Option<String> },
     /// ALTER COLUMN SET / DROP NOT NULL.

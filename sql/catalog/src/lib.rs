@@ -14,6 +14,8 @@ mod event_trigger;
 mod index_descriptor;
 pub mod key;
 pub mod large_object;
+pub mod names;
+pub mod not_null;
 mod operator_descriptor;
 pub mod partition;
 mod placement;

@@ -50,13 +50,19 @@ pub struct ColumnTuning {
     /// COLLATE.
     #[serde(default)]
     pub collation: Option<String>,
+    /// The name that was given to its NOT NULL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_null_name: Option<String>,
+    /// It was declared as a virtual generated column. Its values are stored all the same.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_virtual: bool,
 }
 
 impl ColumnTuning {
     /// What children and copies of the column have from it.
     pub fn inherited(&self) -> Self {
         let (storage, compression, collation) = (self.storage, self.compression, self.collation.clone());
-        Self { storage, compression, collation, ..Self::default() }
+        Self { storage, compression, collation, is_virtual: self.is_virtual, ..Self::default() }
     }
 }
 

@@ -109,7 +109,7 @@ impl Changes<'_> {
                 self.drop_constraint(table, name, *if_exists, *cascade).await
             }
             AlterTable::ValidateConstraint { name } => self.validate_constraint(table, name).await,
-            AlterTable::AlterConstraint { name, deferrable } => self.alter_constraint(table, name, *deferrable),
+            AlterTable::AlterConstraint { name, change } => Box::pin(self.alter_constraint(table, name, *change)).await,
             AlterTable::SetDefault { name, default } => self.draft.set_default(table, name, default.as_deref()),
             AlterTable::SetNotNull { name, not_null } => self.set_not_null(table, name, *not_null).await,
             AlterTable::SetType { .. } => self.set_type(table, action).await,
@@ -323,6 +323,7 @@ impl Changes<'_> {
             }
         }
         table.columns[at].not_null = not_null;
+        table.columns[at].tuning.not_null_name.take_if(|_| !not_null);
         Ok(())
     }
 }

@@ -82,6 +82,15 @@ impl Changes<'_> {
             ConstraintDefinitionKind::Exclude { index, operators, temporal } => {
                 self.add_exclusion(table, given, (index, operators, *temporal), definition.deferrable, fresh).await
             }
+            ConstraintDefinitionKind::NotNull { column } => {
+                self.store.client().require_version(proto::ClusterVersion::CONSTRAINT_OPTIONS, "a named NOT NULL")?;
+                let at = self.draft.column_position(table, column)?;
+                given.iter().try_for_each(|name| check_constraint_name(table, name))?;
+                let column = &mut table.columns[at];
+                column.not_null = true;
+                column.tuning.not_null_name = given.or_else(|| column.tuning.not_null_name.take());
+                Ok(Work::None)
+            }
             ConstraintDefinitionKind::ForeignKey { .. } => self.add_foreign_key(table, definition, fresh).await,
         }
     }
@@ -262,6 +271,37 @@ impl Changes<'_> {
 }
 
 impl Draft {
+    /// What an action means if the constraint that it names is a NOT NULL. Migrations for PostgreSQL 15 drop CHECK constraints of the
+    /// very names that 18 makes up, so those names count only in a session that sees them.
+    pub(crate) fn action_on_not_null(
+        &self,
+        table: &TableDescriptor,
+        action: &plan::AlterTable,
+    ) -> Option<plan::AlterTable> {
+        use plan::AlterTable::{AddConstraint, DropConstraint, RenameConstraint, SetNotNull, ValidateConstraint};
+        let (DropConstraint { name, .. } | RenameConstraint { name, .. } | ValidateConstraint { name }) = action else {
+            return None;
+        };
+        let found = catalog::not_null::NotNull::all(&self.catalog, table).find(|found| found.name == *name)?;
+        let is_meant =
+            found.column.tuning.not_null_name.is_some() && !matches!(action, DropConstraint { if_exists: true, .. });
+        if names::has_constraint(table, name) || !(is_meant || self.eval.presents_18()) {
+            return None;
+        }
+        let column = found.column.name.clone();
+        Some(match action {
+            RenameConstraint { new_name, .. } => AddConstraint(ConstraintDefinition {
+                name: Some(new_name.clone()),
+                kind: ConstraintDefinitionKind::NotNull { column },
+                not_valid: false,
+                not_enforced: false,
+                no_inherit: false,
+                deferrable: Deferrable::No,
+            }),
+            _ => SetNotNull { name: column, not_null: matches!(action, ValidateConstraint { .. }) },
+        })
+    }
+
     /// The name of a key constraint and its index: given and free, or made up.
     pub(crate) fn key_name(
         &self,

@@ -36,6 +36,9 @@ impl Changes<'_> {
         table.family.parents = parents.iter().map(|parent| parent.oid).collect();
         table.family.of_type = definition.family.of_type;
         self.add_columns(&mut table, definition, &parents).await?;
+        for (column, change) in &definition.column_changes {
+            self.tune_column(&mut table, column, change)?;
+        }
         self.draft.check_generated(&table)?;
         self.set_family(&mut table, definition, &parents).await?;
         let keys_first = |constraint: &&plan::ConstraintDefinition| is_primary_key(constraint);
@@ -120,7 +123,10 @@ impl Changes<'_> {
         }
         let id = ColumnId(table.next_column);
         table.next_column += 1;
-        let column = self.new_column(table, id, definition).await?;
+        let mut column = self.new_column(table, id, definition).await?;
+        if self.store.client().cluster_version() < proto::ClusterVersion::CONSTRAINT_OPTIONS {
+            (column.tuning.not_null_name, column.tuning.is_virtual) = (None, false);
+        }
         table.columns.push(column);
         Ok(())
     }

@@ -31,8 +31,9 @@ impl Changes<'_> {
         fresh: bool,
     ) -> SqlResult<Work> {
         if table.family.is_partitioned() {
-            let message = "exclusion constraints are not supported on partitioned tables";
-            return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+            self.store
+                .client()
+                .require_version(proto::ClusterVersion::CONSTRAINT_OPTIONS, "a partitioned exclusion constraint")?;
         }
         if let Some(key) = temporal {
             self.store.client().require_version(proto::ClusterVersion::CONSTRAINT_OPTIONS, "WITHOUT OVERLAPS")?;
@@ -57,6 +58,9 @@ impl Changes<'_> {
                 ..IndexColumn::new(column, key.descending, key.nulls_first)
             });
         }
+        // Rows that exclude each other must lie in one partition.
+        let equal = columns.iter().zip(operators).filter(|(key, operator)| *operator == "=" && key.collation.is_none());
+        self.draft.check_covers_partition_key(table, &Vec::from_iter(equal.map(|(key, _)| key.column)), "EXCLUDE")?;
         let ids = columns.iter().map(|column| column.column).collect();
         let mut index = self.draft.index_of_definition(table, definition, columns)?;
         let joined = names::join_columns(attribute_names(table, &index).iter().map(String::as_str));

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use catalog::{
-    ColumnId, ConstraintDescriptor, ConstraintKind, Deferrable, IndexDescriptor, ReferentialAction, TableDescriptor,
-};
+use catalog::{ColumnId, ConstraintDescriptor, ConstraintKind, IndexDescriptor, ReferentialAction, TableDescriptor};
 use functions::cast::cast_context;
-use plan::{ConstraintDefinition, ConstraintDefinitionKind, QualifiedName};
+use plan::{ConstraintChange, ConstraintDefinition, ConstraintDefinitionKind, QualifiedName};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Category, Oid, SqlType};
 
@@ -19,50 +17,60 @@ use crate::{
 };
 
 impl Changes<'_> {
-    /// ALTER CONSTRAINT says when a foreign key is checked, in partitions too.
-    pub(crate) fn alter_constraint(
+    /// ALTER CONSTRAINT says when and whether a foreign key is checked.
+    pub(crate) async fn alter_constraint(
         &mut self,
         table: &mut TableDescriptor,
         name: &str,
-        checked: Deferrable,
+        change: ConstraintChange,
     ) -> SqlResult<()> {
-        let Some(constraint) = table.constraints.iter_mut().find(|constraint| constraint.name == name) else {
+        let Some(constraint) = table.constraints.iter().find(|constraint| constraint.name == name) else {
             return Err(errors::undefined_constraint(name, &table.name));
         };
-        let ConstraintKind::ForeignKey { deferrable, .. } = &mut constraint.kind else {
+        if !matches!(constraint.kind, ConstraintKind::ForeignKey { .. }) {
             let message =
                 format!("constraint \"{name}\" of relation \"{}\" is not a foreign key constraint", table.name);
             return Err(SqlError::new(SqlState::WrongObjectType, message));
-        };
+        }
         if let Some(above) = constraint.parent {
             return Err(self.draft.derived(&table.name, name, above));
         }
-        *deferrable = checked;
-        let constraint = constraint.oid;
-        let parts = table.reference_parts(constraint);
-        for part in table.constraints.iter_mut().filter(|part| parts.contains(&part.oid)) {
-            if let ConstraintKind::ForeignKey { deferrable, .. } = &mut part.kind {
-                *deferrable = checked;
-            }
+        if change.enforced == Some(false) {
+            self.store.client().require_version(proto::ClusterVersion::CONSTRAINT_OPTIONS, "NOT ENFORCED")?;
         }
-        self.alter_parts(constraint, checked)
+        let enforced = change.enforced.filter(|enforced| *enforced == constraint.not_enforced);
+        self.change_foreign_key(table, constraint.oid, ConstraintChange { enforced, ..change }).await
     }
 
-    fn alter_parts(&mut self, whole: Oid, checked: Deferrable) -> SqlResult<()> {
-        let is_part =
-            |constraint: &ConstraintDescriptor| constraint.parent == Some(whole) && !constraint.reference_part;
-        let tables = self.draft.tables().filter(|table| table.constraints.iter().any(is_part));
-        for table in tables.cloned().collect::<Vec<_>>() {
-            let mut table = TableDescriptor::clone(&table);
-            let mut parts = Vec::new();
-            for part in table.constraints.iter_mut().filter(|constraint| is_part(constraint)) {
-                if let ConstraintKind::ForeignKey { deferrable, .. } = &mut part.kind {
-                    *deferrable = checked;
-                }
-                parts.push(part.oid);
+    /// Changes a foreign key with its parts in all partitions. To enforce one is to validate it.
+    #[boxed::future]
+    pub(crate) async fn change_foreign_key(
+        &mut self,
+        table: &mut TableDescriptor,
+        key: Oid,
+        change: ConstraintChange,
+    ) -> SqlResult<()> {
+        let parts = table.reference_parts(key);
+        for found in table.constraints.iter_mut().filter(|found| found.oid == key || parts.contains(&found.oid)) {
+            if let ConstraintKind::ForeignKey { deferrable, .. } = &mut found.kind {
+                *deferrable = change.deferrable.unwrap_or(*deferrable);
             }
-            self.put_table(table)?;
-            parts.into_iter().try_for_each(|part| self.alter_parts(part, checked))?;
+            if let Some(enforced) = change.enforced {
+                (found.not_enforced, found.validated) = (!enforced, enforced);
+            }
+        }
+        if change.enforced == Some(true) {
+            self.validate_rows(table, key).await?;
+        }
+        for child in self.draft.partitions(table) {
+            let Some(part) = child.constraints.iter().find(|part| part.parent == Some(key) && !part.reference_part)
+            else {
+                continue;
+            };
+            self.lock_table(&child).await?;
+            let mut changed = TableDescriptor::clone(&*self.draft.table(child.oid)?);
+            self.change_foreign_key(&mut changed, part.oid, change).await?;
+            self.put_table(changed)?;
         }
         Ok(())
     }
@@ -88,14 +96,6 @@ impl Changes<'_> {
         };
         let parent = self.draft.parent(table, parent_name)?;
         self.draft.check_same_persistence(table, &parent)?;
-        if definition.not_valid && table.family.is_partitioned() {
-            let message = format!(
-                "cannot add NOT VALID foreign key on partitioned table \"{}\" referencing relation \"{}\"",
-                table.name, parent.name
-            );
-            return Err(SqlError::new(SqlState::WrongObjectType, message)
-                .with_detail("This feature is not yet supported on partitioned tables."));
-        }
         let columns = foreign_columns(table, columns)?;
         check_generated(table, &columns, (*on_delete, *on_update))?;
         let referenced = referenced_columns(&parent, referenced, columns.len())?;

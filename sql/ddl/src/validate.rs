@@ -42,11 +42,11 @@ impl Changes<'_> {
             ));
         }
         if !constraint.validated {
-            self.validate_rows(table, constraint.oid).await?;
-            let parts = table.reference_parts(constraint.oid);
-            for found in table.constraints.iter_mut().filter(|found| parts.contains(&found.oid)) {
-                found.validated = true;
+            if matches!(constraint.kind, ConstraintKind::ForeignKey { .. }) {
+                let change = plan::ConstraintChange { deferrable: None, enforced: Some(true) };
+                return self.change_foreign_key(table, constraint.oid, change).await;
             }
+            self.validate_rows(table, constraint.oid).await?;
             table.constraints[at].validated = true;
         }
         Ok(())

@@ -129,6 +129,9 @@ fn fill_table(source: &Source<'_>, table: &TableDescriptor, mut hints: Option<&S
     for column in &table.columns {
         add(rows, table.oid, column.id.0, &column.name, column.sql_type, &attribute(column));
         let tuning = &column.tuning;
+        if tuning.is_virtual && column.generated.is_some() && source.eval.presents_18() {
+            rows.set([("attgenerated", code('v'))]);
+        }
         if let Some(target) = tuning.statistics {
             rows.set([("attstattarget", Datum::Int4(target.into()))]);
         }

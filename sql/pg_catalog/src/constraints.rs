@@ -64,7 +64,37 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
                 ("conexclop", operators(table, constraint)),
             ]);
             rows.work_out("conbin", || condition(source, table, &constraint.kind));
+            rows.set([("conenforced", Datum::Bool(!constraint.not_enforced))]);
+            if let Some(key) = constraint.temporal.filter(|_| source.eval.presents_18()) {
+                rows.set([
+                    ("contype", code(if key == catalog::TemporalKey::Primary { 'p' } else { 'u' })),
+                    ("conperiod", Datum::Bool(true)),
+                ]);
+            }
         }
+        if source.eval.presents_18() {
+            not_nulls(source, table, rows);
+        }
+    }
+}
+
+fn not_nulls(source: &Source<'_>, table: &TableDescriptor, rows: &mut Rows) {
+    for found in catalog::not_null::NotNull::all(source.catalog, table) {
+        rows.add([
+            ("oid", oid(functions::default_oid(table.oid, found.column.id.0))),
+            ("conname", name(&found.name)),
+            ("connamespace", oid(table.schema)),
+            ("contype", code('n')),
+            ("convalidated", Datum::Bool(true)),
+            ("conrelid", oid(table.oid)),
+            ("confupdtype", code(' ')),
+            ("confdeltype", code(' ')),
+            ("confmatchtype", code(' ')),
+            ("conislocal", Datum::Bool(found.is_local())),
+            ("coninhcount", Datum::Int4(found.parents.into())),
+            ("conkey", numbers(&[found.column.id])),
+            ("conenforced", Datum::Bool(true)),
+        ]);
     }
 }
 
@@ -97,7 +127,7 @@ fn stays(table: &TableDescriptor, constraint: &ConstraintDescriptor) -> bool {
         ConstraintKind::Check { .. } => constraint.no_inherit,
         ConstraintKind::ForeignKey { .. } => constraint.parent.is_none() && !table.family.is_partitioned(),
         ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } => constraint.parent.is_none(),
-        ConstraintKind::Exclude { .. } => true,
+        ConstraintKind::Exclude { .. } => constraint.parent.is_none(),
     }
 }
 

@@ -1,6 +1,5 @@
 //! ALTER TABLE: its actions one by one. Those that `sqlparser` reads as PostgreSQL does are left to it.
 
-use catalog::Deferrable;
 use plan::{ColumnChange, Detach, IdentityChoice};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
@@ -10,7 +9,9 @@ use sqlparser::{
 
 use super::{
     Command, RelationName,
-    create_table::{RawBound, RawExclusion, bound, check_marks, read_exclusion},
+    create_table::{
+        RawBound, RawExclusion, RawNotNull, bound, check_marks, is_constraint, read_exclusion, without_storage,
+    },
     identity::{self, RawIdentityChange},
     split_commas,
     triggers::deferrable,
@@ -33,6 +34,7 @@ pub enum AlterTableAction {
     ClusterOn(Option<String>),
     /// ADD … EXCLUDE.
     AddExclusion(Box<RawExclusion>),
+    AddNotNull(RawNotNull),
     /// SET ( … ) and RESET ( … ).
     Parameters(Vec<ParameterChange>),
     /// SPLIT AT VALUES, with the text of each value.
@@ -72,7 +74,7 @@ pub enum AlterTableAction {
     /// ALTER CONSTRAINT.
     AlterConstraint {
         name: String,
-        deferrable: Deferrable,
+        change: plan::ConstraintChange,
     },
     /// OF, or NOT OF.
     OfType(Option<RelationName>),
@@ -115,7 +117,11 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
     }
     let items = split_commas(ahead.rest());
     plan::limits::check_items(items.len(), "actions")?;
-    let actions = items.into_iter().map(|item| action(item, ahead.positions)).collect::<SqlResult<_>>()?;
+    let mut changes = Vec::new();
+    let actions = items.into_iter().map(|item| action(item, ahead.positions, &mut changes));
+    let mut actions = actions.collect::<SqlResult<Vec<_>>>()?;
+    let tuned = |(column, change)| AlterTableAction::TuneColumn { column, changes: vec![change], sharding: None };
+    actions.extend(changes.into_iter().map(tuned));
     while cursor.next().is_some() {}
     Ok(Some(Command::AlterTable { name, if_exists, only, actions }))
 }
@@ -129,15 +135,32 @@ fn row_of_values(cursor: &mut Cursor<'_>) -> SqlResult<Vec<String>> {
     Ok(values.into_iter().map(|value| text_of(value, cursor.positions).to_owned()).collect())
 }
 
-fn action(item: &[TokenWithSpan], positions: &Positions<'_>) -> SqlResult<AlterTableAction> {
+/// What a new column says of its storage is added to `changes`.
+fn action(
+    item: &[TokenWithSpan],
+    positions: &Positions<'_>,
+    changes: &mut Vec<(String, ColumnChange)>,
+) -> SqlResult<AlterTableAction> {
     let mut cursor = Cursor::new(item, positions);
     if let Some(action) = own(&mut cursor)? {
         cursor.expect_end()?;
         return Ok(action);
     }
-    if Cursor::new(item, positions).take("add") {
-        check_marks(&item[1..], positions)?;
+    let (mut added, mut plain) = (Cursor::new(item, positions), None);
+    if added.take("add") {
+        check_marks(added.rest(), positions)?;
+        if let Some(found) = RawNotNull::read(added.rest(), positions)? {
+            return Ok(AlterTableAction::AddNotNull(found));
+        }
+        if added.take("column") || !is_constraint(&added) {
+            added.take_if_not_exists();
+            plain = Some(
+                [&item[..item.len() - added.rest().len()], &without_storage(added.rest(), positions, changes)?]
+                    .concat(),
+            );
+        }
     }
+    let item = plain.as_deref().unwrap_or(item);
     if let Some((plain, collation)) = without_collation(item, positions)? {
         let operation = with_parser(&plain, positions, |parser| parser.parse_alter_table_operation())?;
         return Ok(AlterTableAction::Collated(Box::new(operation), collation));
@@ -186,18 +209,7 @@ fn own(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterTableAction>> {
     }
     if cursor.take_all(&["alter", "constraint"]) {
         let name = cursor.name()?;
-        let deferrable = deferrable(cursor)?;
-        if cursor.take("enforced") || cursor.take_all(&["not", "enforced"]) {
-            return Err(SqlError::unsupported("ALTER CONSTRAINT … [NOT] ENFORCED")
-                .with_hint("Drop the constraint and add it again."));
-        }
-        for (words, mark) in [(["no", "inherit"], "NO INHERIT"), (["not", "valid"], "NOT VALID")] {
-            if cursor.take_all(&words) {
-                let message = format!("FOREIGN KEY constraints cannot be marked {mark}");
-                return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-            }
-        }
-        return Ok(Some(AlterTableAction::AlterConstraint { name, deferrable }));
+        return Ok(Some(AlterTableAction::AlterConstraint { name, change: constraint_change(cursor)? }));
     }
     if cursor.take_all(&["attach", "partition"]) {
         let partition = cursor.qualified_name()?;
@@ -234,4 +246,19 @@ fn own(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterTableAction>> {
         Some(action) => Ok(Some(action)),
         None => identity::read(cursor),
     }
+}
+
+fn constraint_change(cursor: &mut Cursor<'_>) -> SqlResult<plan::ConstraintChange> {
+    let enforced = |cursor: &mut Cursor<'_>| {
+        if cursor.take("enforced") { Some(true) } else { cursor.take_all(&["not", "enforced"]).then_some(false) }
+    };
+    let (first, before) = (enforced(cursor), cursor.rest().len());
+    let (deferrable, is_named) = (deferrable(cursor)?, cursor.rest().len() < before);
+    let enforced = first.or_else(|| enforced(cursor));
+    for words in [&["inherit"][..], &["no", "inherit"], &["not", "valid"]] {
+        if cursor.take_all(words) {
+            return Err(SqlError::unsupported(format!("ALTER CONSTRAINT … {}", words.join(" ").to_uppercase())));
+        }
+    }
+    Ok(plan::ConstraintChange { deferrable: (is_named || enforced.is_none()).then_some(deferrable), enforced })
 }

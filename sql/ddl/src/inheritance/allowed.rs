@@ -131,10 +131,6 @@ impl Draft {
                 let message = "cannot drop column from only the partitioned table when partitions exist";
                 return Err(refused(message).with_hint(WITHOUT_ONLY));
             }
-            AlterTable::SetNotNull { not_null: false, .. } | AlterTable::DropConstraint { .. } if partitioned => {
-                let message = "cannot remove constraint from only the partitioned table when partitions exist";
-                return Err(refused(message).with_hint(WITHOUT_ONLY));
-            }
             _ => return Ok(()),
         };
         Err(refused(message))

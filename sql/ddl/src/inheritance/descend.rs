@@ -39,6 +39,8 @@ impl Changes<'_> {
     /// Carries out one action on a table and, unless it says ONLY, on its children.
     pub(crate) async fn alter_family(&mut self, table: Oid, action: &AlterTable, only: bool) -> SqlResult<()> {
         let before = self.draft.table(table)?;
+        let on_not_null = self.draft.action_on_not_null(&before, action);
+        let action = on_not_null.as_ref().unwrap_or(action);
         match action {
             AlterTable::AttachPartition { partition, bound } => {
                 return self.attach_partition(&before, partition, bound).await;
@@ -330,7 +332,9 @@ fn differences(before: &TableDescriptor, after: &TableDescriptor) -> Vec<Step> {
             ConstraintKind::ForeignKey { .. } if partitioned && !constraint.reference_part => {
                 steps.push(Step::AddForeignKey(constraint.clone()))
             }
-            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } if partitioned => {
+            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } | ConstraintKind::Exclude { .. }
+                if partitioned =>
+            {
                 let index = after.indexes.iter().find(|index| index.constraint == Some(constraint.oid));
                 steps.extend(index.map(|index| Step::AddIndex(Box::new(index.clone()))));
             }

@@ -56,9 +56,9 @@ impl Changes<'_> {
             link(table, own, theirs);
             return Ok(());
         }
-        if index.constraint.is_none() {
+        if index.constraint.is_none() || index.excludes() {
             let include = translated(parent, table, index.include.iter().copied());
-            return self.add_partition_index(table, index, (&columns, include), fresh).await;
+            return self.add_partition_index(table, (parent, index), (&columns, include), fresh).await;
         }
         let include = translated(parent, table, index.include.iter().copied());
         let include = column_names(table, &include).into_iter().map(str::to_owned).collect();
@@ -97,18 +97,31 @@ impl Changes<'_> {
     async fn add_partition_index(
         &mut self,
         table: &mut TableDescriptor,
-        index: &IndexDescriptor,
+        (parent, index): (&TableDescriptor, &IndexDescriptor),
         (columns, include): (&[ColumnId], Vec<ColumnId>),
         fresh: bool,
     ) -> SqlResult<()> {
-        let columns =
+        let keys =
             index.columns.iter().zip(columns).map(|(order, column)| IndexColumn { column: *column, ..order.clone() });
-        let own = IndexDescriptor { columns: columns.collect(), include, ..index.clone() };
+        let exclusion = parent.constraints.iter().find(|known| Some(known.oid) == index.constraint);
+        let mut own = IndexDescriptor { columns: keys.collect(), include, ..index.clone() };
         let joined = names::join_columns(attribute_names(table, &own).iter().map(String::as_str));
         let (oid, id) = crate::index_numbers::allocate(self.store, table).await?;
-        let name = names::choose(&table.name, Some(&joined), "idx", |name| {
-            self.draft.relation_exists(table.schema, name) || names::has_index(table, name)
-        });
+        let name =
+            names::choose(&table.name, Some(&joined), if exclusion.is_some() { "excl" } else { "idx" }, |name| {
+                self.draft.relation_exists(table.schema, name) || names::has_index(table, name)
+            });
+        if let Some(whole) = exclusion {
+            let kind = ConstraintKind::Exclude { index: id, columns: columns.to_vec() };
+            let part = ConstraintDescriptor::new(self.new_oid().await?, name.clone(), kind);
+            own.constraint = Some(part.oid);
+            table.constraints.push(ConstraintDescriptor {
+                temporal: whole.temporal,
+                parent: Some(whole.oid),
+                inheritance: INHERITED,
+                ..part
+            });
+        }
         table.indexes.push(IndexDescriptor {
             id,
             oid,
@@ -119,7 +132,11 @@ impl Changes<'_> {
             rebuilt: None,
             ..own
         });
-        if fresh { Ok(()) } else { self.build_index(table, id).await }
+        if fresh {
+            return Ok(());
+        }
+        self.build_index(table, id).await?;
+        if exclusion.is_some() { self.check_excluded_rows(table, id).await } else { Ok(()) }
     }
 
     /// Gives a partition the foreign keys of its table, unless it has them already.
@@ -259,6 +276,7 @@ pub(super) fn is_same_index(own: &IndexDescriptor, theirs: &IndexDescriptor, col
         && own.nulls_not_distinct == theirs.nulls_not_distinct
         && own.predicate == theirs.predicate
         && own.method == theirs.method
+        && own.exclusion == theirs.exclusion
         && own.include.len() == theirs.include.len()
 }
 

@@ -101,7 +101,7 @@ pub(crate) fn column_change(change: &AttributeChange) -> AlterTable {
                 comment: None,
                 tuning: ColumnTuning::default(),
             };
-            AlterTable::AddColumn { column, constraints: Vec::new(), if_not_exists: false }
+            AlterTable::AddColumn { column: Box::new(column), constraints: Vec::new(), if_not_exists: false }
         }
         AttributeChange::Drop { name, if_exists } => {
             AlterTable::DropColumn { name: name.clone(), if_exists: *if_exists, cascade: true }

@@ -60,12 +60,25 @@ fn expression(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
 
 fn constraint(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let oid = first_oid(args)?;
-    ask(env, "pg_get_constraintdef", args, |catalog| match catalog.owner_of(oid)? {
-        Descriptor::Table(table) => {
+    ask(env, "pg_get_constraintdef", args, |catalog| match catalog.owner_of(oid) {
+        None => not_null(catalog, oid),
+        Some(Descriptor::Table(table)) => {
             let found = table.constraints.iter().find(|found| found.oid == oid)?;
             constraint_definition(env, catalog, table, found, is_pretty(args, 1))
         }
-        Descriptor::Type(found) => domain_constraint(env, found, oid, is_pretty(args, 1)),
+        Some(Descriptor::Type(found)) => domain_constraint(env, found, oid, is_pretty(args, 1)),
+        _ => None,
+    })
+}
+
+/// The NOT NULL of a column, whose OID is derived like a default's.
+fn not_null(catalog: &Catalog, oid: Oid) -> Option<String> {
+    crate::relations_of_derived(catalog, oid).find_map(|whole| match catalog.get(whole)? {
+        Descriptor::Table(table) => {
+            let column =
+                table.columns.iter().find(|column| column.not_null && crate::default_oid(whole, column.id.0) == oid)?;
+            Some(format!("NOT NULL {}", column_name(table, column.id)?))
+        }
         _ => None,
     })
 }

@@ -1,6 +1,8 @@
 //! Constraints.
 
-use catalog::{ColumnId, ConstraintDescriptor, ConstraintKind, Deferrable, ReferentialAction, TableDescriptor};
+use catalog::{
+    ColumnId, ConstraintDescriptor, ConstraintKind, Deferrable, ReferentialAction, TableDescriptor, not_null::NotNull,
+};
 use types::Datum;
 
 use super::{database, yes_no};
@@ -17,9 +19,13 @@ fn referenced_key<'a>(parent: &'a TableDescriptor, referenced: &[ColumnId]) -> O
         .find(|known| key_of(&known.kind).is_some_and(|(columns, foreign)| !foreign && same(columns)))
 }
 
-/// Name of the condition that a column is not NULL: it has none of its own.
-fn not_null_name(table: &TableDescriptor, column: ColumnId) -> Datum {
-    name(&format!("{}_{}_{}_not_null", table.schema, table.oid, column.0))
+/// In PostgreSQL 15 the constraint has no name of its own.
+fn not_null_name(source: &Source<'_>, table: &TableDescriptor, found: &NotNull<'_>) -> Datum {
+    if source.eval.presents_18() {
+        name(&found.name)
+    } else {
+        name(&format!("{}_{}_{}_not_null", table.schema, table.oid, found.column.id.0))
+    }
 }
 
 pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
@@ -52,8 +58,8 @@ pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
             };
             add(name(&constraint.name), kind, distinct, table.deferrable(constraint), !constraint.not_enforced);
         }
-        for column in table.columns.iter().filter(|column| column.not_null) {
-            add(not_null_name(table, column.id), "CHECK", Datum::Null, Deferrable::No, true);
+        for found in NotNull::all(source.catalog, table) {
+            add(not_null_name(source, table, &found), "CHECK", Datum::Null, Deferrable::No, true);
         }
     }
 }
@@ -71,11 +77,11 @@ pub(super) fn checks(source: &Source<'_>, rows: &mut Rows) {
         for constraint in &table.constraints {
             let ConstraintKind::Check { expression, .. } = &constraint.kind else { continue };
             let condition = functions::expression_text(source.eval, table, expression, None, false);
-            add(name(&constraint.name), format!("({condition})"));
+            add(name(&constraint.name), if source.eval.presents_18() { condition } else { format!("({condition})") });
         }
-        for column in table.columns.iter().filter(|column| column.not_null) {
-            let clause = format!("{} IS NOT NULL", column.name);
-            add(not_null_name(table, column.id), clause);
+        for found in NotNull::all(source.catalog, table) {
+            let clause = format!("{} IS NOT NULL", found.column.name);
+            add(not_null_name(source, table, &found), clause);
         }
     }
 }

@@ -55,6 +55,7 @@ impl Binder<'_> {
                 AlterTableAction::Parameters(changes) => {
                     bound.extend(table_parameters(&self.resolver, &name, changes)?);
                 }
+                AlterTableAction::AddNotNull(raw) => bound.extend(add_not_null(raw.definition(&table.name))),
                 AlterTableAction::SplitAt(rows) => bound.push(AlterTable::SplitAt(rows.clone())),
                 AlterTableAction::SetUnlogged(unlogged) => bound.push(AlterTable::SetUnlogged(*unlogged)),
                 AlterTableAction::ReplicaIdentity(choice) => bound.push(AlterTable::ReplicaIdentity(choice.clone())),
@@ -65,17 +66,13 @@ impl Binder<'_> {
                     bound.push(AlterTable::DropExpression { name: column.clone(), if_exists: *if_exists });
                 }
                 AlterTableAction::SetExpression { column, expr } => {
-                    bound.push(AlterTable::SetExpression {
-                        name: column.clone(),
-                        text: self.resolver.stored_text(expr),
-                    });
+                    let text = self.resolver.stored_text(expr);
+                    bound.push(AlterTable::SetExpression { name: column.clone(), text });
                 }
                 AlterTableAction::ClusterOn(index) => bound.push(AlterTable::ClusterOn(index.clone())),
                 AlterTableAction::Identity { column, change } => {
-                    bound.push(AlterTable::Identity {
-                        name: column.clone(),
-                        change: identity_change(&self.resolver, change)?,
-                    });
+                    let change = identity_change(&self.resolver, change)?;
+                    bound.push(AlterTable::Identity { name: column.clone(), change });
                 }
                 AlterTableAction::AttachPartition { partition, bound: raw } => {
                     let partition = named_relation(&self.resolver, partition)?;
@@ -89,8 +86,8 @@ impl Binder<'_> {
                 AlterTableAction::Inherit { parent, no } => {
                     bound.push(AlterTable::Inherit { parent: named_relation(&self.resolver, parent)?, no: *no });
                 }
-                AlterTableAction::AlterConstraint { name, deferrable } => {
-                    bound.push(AlterTable::AlterConstraint { name: name.clone(), deferrable: *deferrable });
+                AlterTableAction::AlterConstraint { name, change } => {
+                    bound.push(AlterTable::AlterConstraint { name: name.clone(), change: *change });
                 }
                 AlterTableAction::OfType(of_type) => {
                     let of_type = of_type.as_ref().map(|name| self.resolver.table_type(name)).transpose()?;
@@ -105,7 +102,7 @@ impl Binder<'_> {
         actions.push(match operation {
             Op::AddColumn { if_not_exists, column_def, column_position: None, .. } => {
                 let (column, constraints) = self.column_definition(column_def, &table.name, None)?;
-                AlterTable::AddColumn { column, constraints, if_not_exists: *if_not_exists }
+                AlterTable::AddColumn { column: Box::new(column), constraints, if_not_exists: *if_not_exists }
             }
             Op::DropColumn { column_names, if_exists, drop_behavior, .. } => {
                 actions.extend(column_names.iter().map(|name| AlterTable::DropColumn {
@@ -301,4 +298,15 @@ fn tune_column(column: &str, changes: &[ColumnChange], sharding: Option<&Shardin
         bound.push(AlterTable::RestoreSharding(hint.clone()));
     }
     Ok(bound)
+}
+
+/// SET NOT NULL checks the rows and reaches the children; the constraint then gives the name.
+fn add_not_null(definition: plan::ConstraintDefinition) -> impl Iterator<Item = AlterTable> {
+    let set = match &definition.kind {
+        plan::ConstraintDefinitionKind::NotNull { column } => {
+            Some(AlterTable::SetNotNull { name: column.clone(), not_null: true })
+        }
+        _ => None,
+    };
+    set.into_iter().chain([AlterTable::AddConstraint(definition)])
 }

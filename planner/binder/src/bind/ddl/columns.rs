@@ -59,7 +59,10 @@ impl Binder<'_> {
         for option in &tree.options {
             match &option.option {
                 ColumnOption::Null => nullable = true,
-                ColumnOption::NotNull => column.not_null = true,
+                ColumnOption::NotNull => {
+                    (column.not_null, column.tuning.not_null_name) = (true, option.name.as_ref().map(fold))
+                }
+                ColumnOption::Comment(mark) if mark == parser::VIRTUAL => column.tuning.is_virtual = true,
                 ColumnOption::Default(default) => {
                     check_bare(default)?;
                     self.set_default(&mut column, default, table)?;
@@ -77,22 +80,7 @@ impl Binder<'_> {
                 }
             }
         }
-        let twice = match (&column.default, &column.identity, &column.generated) {
-            (Some(_), Some(_), _) => Some("default and identity"),
-            (Some(_), _, Some(_)) => Some("default and generation expression"),
-            (_, Some(_), Some(_)) => Some("identity and generation expression"),
-            _ if column.serial && column.identity.is_some() => Some("default and identity"),
-            _ => None,
-        };
-        if let Some(both) = twice {
-            let message = format!("both {both} specified for column \"{}\" of table \"{table}\"", column.name);
-            return Err(SqlError::new(SqlState::SyntaxError, message));
-        }
-        if nullable && column.not_null {
-            let message =
-                format!("conflicting NULL/NOT NULL declarations for column \"{}\" of table \"{table}\"", column.name);
-            return Err(SqlError::new(SqlState::SyntaxError, message));
-        }
+        check_consistent(&column, nullable, table)?;
         Ok((column, constraints))
     }
 
@@ -251,4 +239,25 @@ fn serial_type(data_type: &DataType) -> Option<Oid> {
         "bigserial" | "serial8" => Some(Oid::INT8),
         _ => None,
     }
+}
+
+/// 42601 for clauses that exclude each other.
+fn check_consistent(column: &ColumnDefinition, nullable: bool, table: &str) -> SqlResult<()> {
+    let twice = match (&column.default, &column.identity, &column.generated) {
+        (Some(_), Some(_), _) => Some("default and identity"),
+        (Some(_), _, Some(_)) => Some("default and generation expression"),
+        (_, Some(_), Some(_)) => Some("identity and generation expression"),
+        _ if column.serial && column.identity.is_some() => Some("default and identity"),
+        _ => None,
+    };
+    if let Some(both) = twice {
+        let message = format!("both {both} specified for column \"{}\" of table \"{table}\"", column.name);
+        return Err(SqlError::new(SqlState::SyntaxError, message));
+    }
+    if nullable && column.not_null {
+        let message =
+            format!("conflicting NULL/NOT NULL declarations for column \"{}\" of table \"{table}\"", column.name);
+        return Err(SqlError::new(SqlState::SyntaxError, message));
+    }
+    Ok(())
 }

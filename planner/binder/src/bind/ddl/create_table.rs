@@ -46,6 +46,7 @@ impl Binder<'_> {
         let partitioned = self.resolver.partitioned_parent(clauses)?;
         let typed = clauses.of_type.as_ref().map(|name| self.resolver.table_type(name)).transpose()?;
         let mut table = CreateTable {
+            column_changes: Vec::new(),
             name: self.resolver.new_table_name(&name, create.temporary)?,
             if_not_exists: create.if_not_exists,
             columns: Vec::with_capacity(create.columns.len()),
@@ -95,6 +96,8 @@ impl Binder<'_> {
         for exclusion in &clauses.exclusions {
             table.constraints.push(self.resolver.exclusion(exclusion, &table.name)?);
         }
+        table.constraints.extend(clauses.not_nulls.iter().map(|raw| raw.definition(&table.name.name)));
+        table.column_changes.clone_from(&clauses.column_changes);
         self.copy_tables(&mut table, &clauses.likes)?;
         self.resolver.refer_to_itself(&mut table);
         Ok(Ddl::CreateTable(Box::new(table)))

@@ -87,6 +87,7 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::SyntaxError, "too many column names were specified"));
         }
         let mut table = CreateTable {
+            column_changes: Vec::new(),
             if_not_exists,
             tuning: TableTuning {
                 options: raw.options.iter().map(|(name, value)| format!("{name}={value}")).collect(),

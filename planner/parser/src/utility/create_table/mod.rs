@@ -1,10 +1,12 @@
 //! Clauses of CREATE TABLE that `sqlparser` does not know, or reads only where nothing else stands beside them: LIKE,
 //! INHERITS, PARTITION BY, PARTITION OF and EXCLUDE. They are taken out, and it reads the rest.
 
+mod columns;
 mod exclusion;
 mod like;
 mod partition;
 
+pub(super) use columns::{RawNotNull, without_storage};
 pub use exclusion::RawExclusion;
 pub(super) use exclusion::read as read_exclusion;
 pub use like::{Copied, LikeTable};
@@ -35,6 +37,9 @@ pub struct TableClauses {
     pub unlogged: bool,
     /// EXCLUDE.
     pub exclusions: Vec<RawExclusion>,
+    pub not_nulls: Vec<RawNotNull>,
+    /// STORAGE and COMPRESSION, by column.
+    pub column_changes: Vec<(String, plan::ColumnChange)>,
     /// A column's constraint is written as one of the table.
     pub rewritten: bool,
 }
@@ -47,6 +52,8 @@ impl TableClauses {
             && self.partition_of.is_none()
             && self.of_type.is_none()
             && self.exclusions.is_empty()
+            && self.not_nulls.is_empty()
+            && self.column_changes.is_empty()
             && !self.rewritten
     }
 }
@@ -206,6 +213,10 @@ fn elements(
             clauses.exclusions.push(found);
             continue;
         }
+        if let Some(found) = RawNotNull::read(item, positions)? {
+            clauses.not_nulls.push(found);
+            continue;
+        }
         if !kept.is_empty() {
             kept.push(TokenWithSpan::new(Token::Comma, item[0].span));
         }
@@ -219,6 +230,7 @@ fn elements(
         }
         columns += 1;
         if !partition {
+            let item = &without_storage(item, positions, &mut clauses.column_changes)?;
             match unique_nulls(item) {
                 Some((column, constraint)) => {
                     kept.extend(column);
@@ -269,7 +281,7 @@ fn without_not_valid(item: &[TokenWithSpan]) -> &[TokenWithSpan] {
     }
 }
 
-fn is_constraint(cursor: &Cursor<'_>) -> bool {
+pub(super) fn is_constraint(cursor: &Cursor<'_>) -> bool {
     ["constraint", "primary", "unique", "check", "foreign", "exclude"].iter().any(|word| cursor.looking_at(&[word]))
 }
 
