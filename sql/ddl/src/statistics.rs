@@ -62,6 +62,14 @@ impl Changes<'_> {
             Some(at) => Ok(table.columns[at].id),
             None => Err(SqlError::new(SqlState::UndefinedColumn, format!("column \"{name}\" does not exist"))),
         };
+        let parts =
+            crate::names::join_columns(columns.iter().map(String::as_str).chain(expressions.iter().map(|_| "expr")));
+        let name = match name.name.as_str() {
+            "" => crate::names::choose(&table.name, Some(&parts), "stat", |name| {
+                self.draft.statistics_named(schema, name).is_some()
+            }),
+            given => given.to_owned(),
+        };
         let columns = columns.iter().map(column).collect::<SqlResult<_>>()?;
         for text in expressions {
             let value = (text.as_str(), SqlType::new(Oid::INVALID));
@@ -70,7 +78,7 @@ impl Changes<'_> {
         let statistics = StatisticsDescriptor {
             oid: self.new_oid().await?,
             schema,
-            name: name.name.clone(),
+            name,
             owner: self.draft.actor.role,
             table: table.oid,
             columns,

@@ -68,11 +68,9 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
 }
 
 fn create(cursor: &mut Cursor<'_>) -> SqlResult<RawStatistics> {
-    if cursor.looking_at(&["on"]) || cursor.peek() == Some(&Token::LParen) {
-        return Err(SqlError::unsupported("CREATE STATISTICS without a name"));
-    }
+    let is_named = !cursor.looking_at(&["on"]) && cursor.peek() != Some(&Token::LParen);
     let if_not_exists = cursor.take_if_not_exists();
-    let name = cursor.qualified_name()?;
+    let name = if is_named { cursor.qualified_name()? } else { Vec::new() };
     let mut kinds = Vec::new();
     if cursor.take_token(&Token::LParen) {
         let mut inside = Cursor::new(cursor.inside_brackets()?, cursor.positions);

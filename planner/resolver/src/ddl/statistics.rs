@@ -18,7 +18,11 @@ impl Resolver<'_> {
                 let table = self.name_of_parts(table.clone(), Span::empty())?;
                 check_items(columns, expressions)?;
                 StatisticsChange::Create {
-                    name: self.new_name(&self.name_of_parts(name.clone(), Span::empty())?)?,
+                    name: if name.is_empty() {
+                        plan::QualifiedName { name: String::new(), ..self.existing_name(&table)? }
+                    } else {
+                        self.new_name(&self.name_of_parts(name.clone(), Span::empty())?)?
+                    },
                     if_not_exists: *if_not_exists,
                     kinds: codes(kinds, columns.len() + expressions.len(), !expressions.is_empty())?,
                     columns: columns.clone(),
