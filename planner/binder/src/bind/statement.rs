@@ -134,12 +134,15 @@ impl Binder<'_> {
 
 fn maintained(resolver: &Resolver<'_>, tables: &[Maintained]) -> SqlResult<Vec<Arc<TableDescriptor>>> {
     let mut found = Vec::with_capacity(tables.len());
-    for Maintained { name, columns } in tables {
+    for Maintained { name, only, columns } in tables {
         let name = resolver.name_of_parts(name.clone(), Span::empty())?;
         if is_computed(resolver, &name) {
             continue;
         }
-        let table = resolver.table(&name, Wanted::Maintenance)?;
+        let mut table = resolver.table(&name, Wanted::Maintenance)?;
+        if *only {
+            Arc::make_mut(&mut table).family.children.clear();
+        }
         for (at, column) in columns.iter().enumerate() {
             let wrong = |state, what: &str| {
                 let message = format!("column \"{column}\" of relation \"{}\" {what}", table.name);

@@ -553,7 +553,7 @@ fn maintenance(word: &str, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         "checkpoint" => Ok(Command::Plain(Statement::Nothing { tag: "CHECKPOINT" })),
         "lock" => lock_table(cursor),
         "vacuum" => {
-            let mut analyze = vacuum::options("VACUUM", cursor)?;
+            let vacuum::Options { mut analyze, skips_tables } = vacuum::options("VACUUM", cursor)?;
             while cursor.take_any(&["full", "freeze", "verbose"]) {}
             analyze |= cursor.take_any(&["analyze", "analyse"]);
             let tables = tables(cursor)?;
@@ -561,7 +561,11 @@ fn maintenance(word: &str, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
                 let message = "ANALYZE option must be specified when a column list is provided";
                 return Err(SqlError::new(sql_error::SqlState::FeatureNotSupported, message));
             }
-            Ok(Command::Vacuum { tables, analyze })
+            Ok(if skips_tables && !analyze {
+                Command::Plain(Statement::Nothing { tag: "VACUUM" })
+            } else {
+                Command::Vacuum { tables, analyze }
+            })
         }
         _ => {
             vacuum::options("ANALYZE", cursor)?;
@@ -575,6 +579,7 @@ fn maintenance(word: &str, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
 #[derive(Clone, Debug)]
 pub struct Maintained {
     pub name: RelationName,
+    pub only: bool,
     pub columns: Vec<String>,
 }
 
@@ -583,16 +588,14 @@ fn tables(cursor: &mut Cursor<'_>) -> SqlResult<Vec<Maintained>> {
         return Ok(Vec::new());
     }
     cursor.list(|cursor| {
-        if cursor.take("only") {
-            return Err(SqlError::unsupported("ONLY in VACUUM and ANALYZE"));
-        }
+        let only = cursor.take("only");
         let name = cursor.qualified_name()?;
         let mut columns = Vec::new();
         if cursor.take_token(&Token::LParen) {
             columns = cursor.names()?;
             cursor.expect_token(&Token::RParen)?;
         }
-        Ok(Maintained { name, columns })
+        Ok(Maintained { name, only, columns })
     })
 }
 

@@ -6,7 +6,9 @@ use sqlparser::tokenizer::Token;
 use crate::cursor::Cursor;
 
 const OF_BOTH: [&str; 2] = ["verbose", "skip_locked"];
-const OF_VACUUM: [&str; 9] = [
+const OF_VACUUM: [&str; 11] = [
+    "only_database_stats",
+    "process_main",
     "analyze",
     "analyse",
     "freeze",
@@ -20,10 +22,17 @@ const OF_VACUUM: [&str; 9] = [
 /// PostgreSQL's bound on PARALLEL.
 const WORKERS_MAX: i64 = 1024;
 
-/// Reads them if they are next. Answers whether ANALYZE is among them.
-pub(super) fn options(command: &str, cursor: &mut Cursor<'_>) -> SqlResult<bool> {
+#[derive(Default)]
+pub(super) struct Options {
+    pub(super) analyze: bool,
+    /// They leave only TOAST tables or frozen transaction ids to work on, and there are neither.
+    pub(super) skips_tables: bool,
+}
+
+/// Reads them if they are next.
+pub(super) fn options(command: &str, cursor: &mut Cursor<'_>) -> SqlResult<Options> {
     if !cursor.take_token(&Token::LParen) {
-        return Ok(false);
+        return Ok(Options::default());
     }
     let mut inside = Cursor::new(cursor.inside_brackets()?, cursor.positions);
     let options = inside.list(|inside| option(command, inside))?;
@@ -32,7 +41,11 @@ pub(super) fn options(command: &str, cursor: &mut Cursor<'_>) -> SqlResult<bool>
     let message = match is_on("full") {
         true if is_on("parallel") => "VACUUM FULL cannot be performed in parallel",
         true if is_on("disable_page_skipping") => "VACUUM option DISABLE_PAGE_SKIPPING cannot be used with FULL",
-        _ => return Ok(is_on("analyze") || is_on("analyse")),
+        _ => {
+            let skips_tables =
+                is_on("only_database_stats") || options.iter().any(|(name, on)| name == "process_main" && !on);
+            return Ok(Options { analyze: is_on("analyze") || is_on("analyse"), skips_tables });
+        }
     };
     Err(SqlError::new(SqlState::FeatureNotSupported, message))
 }
@@ -43,8 +56,8 @@ fn option(command: &str, cursor: &mut Cursor<'_>) -> SqlResult<(String, bool)> {
         |cursor: &Cursor<'_>, message: String| Err(cursor.blame(SqlError::new(SqlState::SyntaxError, message)));
     let on = match (name.as_str(), command == "VACUUM") {
         ("index_cleanup", true) if cursor.take("auto") => true,
-        ("buffer_usage_limit", _) | ("process_main" | "only_database_stats", true) => {
-            return Err(SqlError::unsupported(format!("the option {} of {command}", name.to_uppercase())));
+        ("buffer_usage_limit", _) => {
+            return Err(SqlError::unsupported(format!("the option BUFFER_USAGE_LIMIT of {command}")));
         }
         ("parallel", true) => match cursor.integer() {
             Ok(workers @ 0..=WORKERS_MAX) => workers > 0,
