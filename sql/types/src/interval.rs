@@ -12,6 +12,20 @@ pub struct Interval {
     pub micros: i64,
 }
 
+impl Interval {
+    /// As in PostgreSQL, the infinities have the extreme value in every field, so they need no care in comparisons.
+    pub const INFINITY: Self = Self { months: i32::MAX, days: i32::MAX, micros: i64::MAX };
+    pub const NEG_INFINITY: Self = Self { months: i32::MIN, days: i32::MIN, micros: i64::MIN };
+
+    pub fn infinite(is_negative: bool) -> Self {
+        if is_negative { Self::NEG_INFINITY } else { Self::INFINITY }
+    }
+
+    pub fn is_infinite(&self) -> bool {
+        matches!(*self, Self::INFINITY | Self::NEG_INFINITY)
+    }
+}
+
 /// The fields that a type such as `interval day to hour` is limited to, as the upper half of its modifier has them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IntervalFields(i32);

@@ -262,6 +262,9 @@ fn to_moment(value: &Datum, to: Oid, env: &EvalContext) -> SqlResult<Option<Datu
         (Datum::Time(micros), Oid::TIMETZ) => Datum::TimeTz(*micros, -offset_at(zone, env.transaction_time)),
         (Datum::Time(micros), Oid::INTERVAL) => Datum::Interval(Interval { months: 0, days: 0, micros: *micros }),
         (Datum::TimeTz(micros, _), Oid::TIME) => Datum::Time(*micros),
+        (Datum::Interval(value), Oid::TIME) if value.is_infinite() => {
+            return Err(SqlError::new(SqlState::DatetimeFieldOverflow, "cannot convert infinite interval to time"));
+        }
         (Datum::Interval(value), Oid::TIME) => Datum::Time(value.micros.rem_euclid(DAY_MICROS)),
         _ => return Ok(None),
     }))

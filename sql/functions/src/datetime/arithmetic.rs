@@ -58,12 +58,19 @@ pub(super) fn date_plus_timetz(date: Date, time: TimeTz) -> SqlResult<TimestampT
 }
 
 /// Days and months do not count; the clock goes round.
-fn time_plus(time: Time, interval: Interval) -> Time {
-    Time((time.0 + interval.micros % DAY_MICROS).rem_euclid(DAY_MICROS))
+fn time_plus(time: Time, interval: Interval) -> SqlResult<Time> {
+    Ok(Time((time.0 + within_day(interval)?).rem_euclid(DAY_MICROS)))
 }
 
-fn time_minus(time: Time, interval: Interval) -> Time {
-    Time((time.0 - interval.micros % DAY_MICROS).rem_euclid(DAY_MICROS))
+fn time_minus(time: Time, interval: Interval) -> SqlResult<Time> {
+    Ok(Time((time.0 - within_day(interval)?).rem_euclid(DAY_MICROS)))
+}
+
+fn within_day(interval: Interval) -> SqlResult<i64> {
+    if interval.is_infinite() {
+        return Err(SqlError::new(SqlState::DatetimeFieldOverflow, "cannot add infinite interval to time"));
+    }
+    Ok(interval.micros % DAY_MICROS)
 }
 
 fn span(micros: i64) -> Interval {
@@ -71,6 +78,9 @@ fn span(micros: i64) -> Interval {
 }
 
 fn interval_minus(a: Interval, b: Interval) -> SqlResult<Interval> {
+    if a.is_infinite() || b.is_infinite() {
+        return a.add(&b.neg()?);
+    }
     let difference = || {
         Some(Interval {
             months: a.months.checked_sub(b.months)?,
@@ -78,7 +88,7 @@ fn interval_minus(a: Interval, b: Interval) -> SqlResult<Interval> {
             micros: a.micros.checked_sub(b.micros)?,
         })
     };
-    difference().ok_or_else(|| out_of_range("interval"))
+    difference().filter(|found| !found.is_infinite()).ok_or_else(|| out_of_range("interval"))
 }
 
 fn interval_divide(interval: Interval, divisor: f64) -> SqlResult<Interval> {
@@ -117,13 +127,13 @@ pub(crate) static ARITHMETIC: &[Function] = &[
     operator("time_mi_interval", "-", &[T, I], T, |_, args| two(args, time_minus)),
     operator("time_mi_time", "-", &[T, T], I, |_, args| two(args, |a: Time, b: Time| span(a.0 - b.0))),
     operator("timetz_pl_interval", "+", &[TZ, I], TZ, |_, args| {
-        two(args, |a: TimeTz, b: Interval| TimeTz(time_plus(Time(a.0), b).0, a.1))
+        two(args, |a: TimeTz, b: Interval| time_plus(Time(a.0), b).map(|time| TimeTz(time.0, a.1)))
     }),
     operator("interval_pl_timetz", "+", &[I, TZ], TZ, |_, args| {
-        two(args, |a: Interval, b: TimeTz| TimeTz(time_plus(Time(b.0), a).0, b.1))
+        two(args, |a: Interval, b: TimeTz| time_plus(Time(b.0), a).map(|time| TimeTz(time.0, b.1)))
     }),
     operator("timetz_mi_interval", "-", &[TZ, I], TZ, |_, args| {
-        two(args, |a: TimeTz, b: Interval| TimeTz(time_minus(Time(a.0), b).0, a.1))
+        two(args, |a: TimeTz, b: Interval| time_minus(Time(a.0), b).map(|time| TimeTz(time.0, a.1)))
     }),
     operator("timestamp_pl_interval", "+", &[TS, I], TS, |_, args| {
         two(args, |a: Timestamp, b: Interval| add_to_timestamp(a.0, &b).map(Timestamp))

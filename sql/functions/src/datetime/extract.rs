@@ -134,6 +134,7 @@ fn interval_field(unit: Unit, value: Interval) -> SqlResult<Field> {
     let years = i64::from(value.months / 12);
     Ok(match unit {
         Unit::Day => Field::Whole(value.days.into()),
+        Unit::Week => Field::Whole((value.days / 7).into()),
         Unit::Month => Field::Whole((value.months % 12).into()),
         Unit::Quarter => Field::Whole(i64::from(value.months % 12 / 3) + 1),
         Unit::Year => Field::Whole(years),
@@ -185,6 +186,14 @@ fn extract(env: &EvalContext, args: &[Datum]) -> SqlResult<Option<Numeric>> {
         Datum::Time(micros) if unit == Unit::Epoch => Field::Decimal(*micros, 6),
         Datum::Time(micros) => clock(unit, *micros),
         Datum::TimeTz(micros, west) => timetz_field(unit, TimeTz(*micros, *west)),
+        Datum::Interval(value)
+            if value.is_infinite() && interval_field(unit, Interval::default())?.numeric().is_some() =>
+        {
+            return Ok(infinite(
+                if matches!(unit, Unit::Hour | Unit::Day) { Unit::Epoch } else { unit },
+                value.months < 0,
+            ));
+        }
         Datum::Interval(value) => interval_field(unit, *value)?,
         _ => return Err(mismatch(args)),
     };

@@ -134,7 +134,7 @@ fn from_epoch(seconds: f64) -> SqlResult<TimestampTz> {
 /// The difference in years, months, days and time by the calendar.
 fn age(later: i64, earlier: i64) -> SqlResult<Interval> {
     if is_infinite(later) || is_infinite(earlier) {
-        return Err(out_of_range("timestamp"));
+        return types::datetime::interval_between(later, earlier);
     }
     let negative = later < earlier;
     let (a, b) = if negative { (earlier, later) } else { (later, earlier) };
@@ -232,7 +232,7 @@ pub(crate) static SPANS: &[Function] = &[
     }),
     function("isfinite", &[TS], Oid::BOOL, |_, args| one(args, |value: Timestamp| !is_infinite(value.0))),
     function("isfinite", &[TSTZ], Oid::BOOL, |_, args| one(args, |value: TimestampTz| !is_infinite(value.0))),
-    function("isfinite", &[I], Oid::BOOL, |_, args| one(args, |_: Interval| true)),
+    function("isfinite", &[I], Oid::BOOL, |_, args| one(args, |value: Interval| !value.is_infinite())),
     function("timestamptz", &[D, Oid::TIME], TSTZ, |env, args| {
         two(args, |date: Date, time: Time| to_instant(env, date_plus_time(date, time)?.0).map(TimestampTz))
     })

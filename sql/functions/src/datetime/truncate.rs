@@ -121,6 +121,9 @@ pub(crate) fn truncation<'a>(name: &'a str, of: Oid, env: &EvalContext) -> Optio
 fn truncate_interval(name: &str, value: Interval) -> SqlResult<Interval> {
     let name = lower(name);
     let unit = find_unit(&name, I)?;
+    if value.is_infinite() {
+        return Ok(value);
+    }
     if let Some(length) = clock_unit(unit) {
         return Ok(Interval { micros: value.micros - value.micros % length, ..value });
     }
@@ -175,8 +178,7 @@ pub(crate) static TRUNCATE: &[Function] = &[
     .stable(),
     function("date_trunc", &[T, TSTZ, T], TSTZ, |_, args| {
         three(args, |unit: &str, value: TimestampTz, zone: &str| truncate_instant(unit, value, &named_zone(zone)?))
-    })
-    .stable(),
+    }),
     function("date_trunc", &[T, I], I, |_, args| two(args, truncate_interval)),
     function("date_bin", &[I, TS, TS], TS, |_, args| {
         three(args, |stride: Interval, source: Timestamp, origin: Timestamp| {

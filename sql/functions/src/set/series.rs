@@ -103,6 +103,9 @@ fn moments(first: i64, last: i64, step: Interval, zone: Option<TimeZone>) -> Sql
     if direction == 0 {
         return Err(zero_step());
     }
+    if step.is_infinite() {
+        return Err(SqlError::new(SqlState::InvalidParameterValue, "step size cannot be infinite"));
+    }
     let mut next = Some(Ok(first));
     let values = std::iter::from_fn(move || {
         let value = match next.take()? {

@@ -268,7 +268,7 @@ fn instant(env: &EvalContext, value: TimestampTz, template: &str) -> SqlResult<O
 }
 
 fn interval(value: Interval, template: &str) -> SqlResult<Option<String>> {
-    if template.is_empty() {
+    if template.is_empty() || value.is_infinite() {
         return Ok(None);
     }
     write(template, &Fields::of_interval(&value)).map(Some)

@@ -19,10 +19,21 @@ fn timestamp_out_of_range() -> SqlError {
     result_out_of_range("timestamp")
 }
 
+fn infinite_sum(micros: i64, interval: &Interval) -> Option<SqlResult<i64>> {
+    Some(match (micros, *interval) {
+        (TIMESTAMP_INFINITY, Interval::NEG_INFINITY) | (TIMESTAMP_NEG_INFINITY, Interval::INFINITY) => {
+            Err(timestamp_out_of_range())
+        }
+        (TIMESTAMP_INFINITY, _) | (_, Interval::INFINITY) => Ok(TIMESTAMP_INFINITY),
+        (TIMESTAMP_NEG_INFINITY, _) | (_, Interval::NEG_INFINITY) => Ok(TIMESTAMP_NEG_INFINITY),
+        _ => return None,
+    })
+}
+
 /// A timestamp moved by an interval: months first, clamped to the end of the month, then days, then the rest.
 pub fn add_to_timestamp(micros: i64, interval: &Interval) -> SqlResult<i64> {
-    if micros == TIMESTAMP_INFINITY || micros == TIMESTAMP_NEG_INFINITY {
-        return Ok(micros);
+    if let Some(sum) = infinite_sum(micros, interval) {
+        return sum;
     }
     let moved = add_months(split(micros), interval.months).and_then(Civil::to_micros);
     let moved = moved.and_then(|moved| moved.checked_add(i64::from(interval.days).checked_mul(DAY_MICROS)?));
@@ -32,8 +43,8 @@ pub fn add_to_timestamp(micros: i64, interval: &Interval) -> SqlResult<i64> {
 
 /// An instant moved by an interval: months and days by the session's calendar, the rest by the clock.
 pub fn add_to_timestamptz(micros: i64, interval: &Interval, zone: &TimeZone) -> SqlResult<i64> {
-    if micros == TIMESTAMP_INFINITY || micros == TIMESTAMP_NEG_INFINITY {
-        return Ok(micros);
+    if let Some(sum) = infinite_sum(micros, interval) {
+        return sum;
     }
     let mut instant = micros;
     if interval.months != 0 || interval.days != 0 {
@@ -65,7 +76,7 @@ fn add_months(civil: Civil, months: i32) -> Option<Civil> {
 pub fn interval_between(later: i64, earlier: i64) -> SqlResult<Interval> {
     let infinite = |micros| micros == TIMESTAMP_INFINITY || micros == TIMESTAMP_NEG_INFINITY;
     if infinite(later) || infinite(earlier) {
-        return Err(SqlError::new(SqlState::DatetimeFieldOverflow, "cannot subtract infinite timestamps"));
+        return if later == earlier { Err(interval_out_of_range()) } else { Ok(Interval::infinite(later < earlier)) };
     }
     let micros = later.checked_sub(earlier).ok_or_else(interval_out_of_range)?;
     justify_hours(&Interval { months: 0, days: 0, micros })
@@ -73,6 +84,9 @@ pub fn interval_between(later: i64, earlier: i64) -> SqlResult<Interval> {
 
 /// Turns 24 hours into days, with one sign for both.
 pub fn justify_hours(interval: &Interval) -> SqlResult<Interval> {
+    if interval.is_infinite() {
+        return Ok(*interval);
+    }
     let mut days = i64::from(interval.days) + interval.micros / DAY_MICROS;
     let mut micros = interval.micros % DAY_MICROS;
     if days > 0 && micros < 0 {
@@ -86,6 +100,9 @@ pub fn justify_hours(interval: &Interval) -> SqlResult<Interval> {
 
 /// Turns 30 days into months, with one sign for both.
 pub fn justify_days(interval: &Interval) -> SqlResult<Interval> {
+    if interval.is_infinite() {
+        return Ok(*interval);
+    }
     let mut months = i64::from(interval.months) + i64::from(interval.days / 30);
     let mut days = interval.days % 30;
     if months > 0 && days < 0 {
@@ -100,6 +117,12 @@ pub fn justify_days(interval: &Interval) -> SqlResult<Interval> {
 impl Interval {
     /// The sum, field by field.
     pub fn add(&self, other: &Self) -> SqlResult<Self> {
+        match (self.is_infinite(), other.is_infinite()) {
+            (true, true) if self != other => return Err(interval_out_of_range()),
+            (true, _) => return Ok(*self),
+            (_, true) => return Ok(*other),
+            _ => {}
+        }
         let sum = || {
             Some(Self {
                 months: self.months.checked_add(other.months)?,
@@ -107,11 +130,14 @@ impl Interval {
                 micros: self.micros.checked_add(other.micros)?,
             })
         };
-        sum().ok_or_else(interval_out_of_range)
+        sum().filter(|sum| !sum.is_infinite()).ok_or_else(interval_out_of_range)
     }
 
     /// The interval with each field's sign changed.
     pub fn neg(&self) -> SqlResult<Self> {
+        if self.is_infinite() {
+            return Ok(Self::infinite(self.months > 0));
+        }
         let negated = || {
             Some(Self {
                 months: self.months.checked_neg()?,
@@ -119,7 +145,7 @@ impl Interval {
                 micros: self.micros.checked_neg()?,
             })
         };
-        negated().ok_or_else(interval_out_of_range)
+        negated().filter(|negated| !negated.is_infinite()).ok_or_else(interval_out_of_range)
     }
 
     /// Microseconds with a month of 30 days and a day of 24 hours: what intervals are compared by.
@@ -130,6 +156,9 @@ impl Interval {
 
     /// The product: fractions of months spill into days, fractions of days into microseconds.
     pub fn mul(&self, factor: f64) -> SqlResult<Self> {
+        if factor.is_infinite() && self.comparable() != 0 {
+            return Ok(Self::infinite((factor < 0.0) != (self.comparable() < 0)));
+        }
         self.scaled(|value| value * factor)
     }
 
@@ -139,6 +168,10 @@ impl Interval {
     }
 
     fn scaled(&self, scale: impl Fn(f64) -> f64) -> SqlResult<Self> {
+        if self.is_infinite() {
+            let scaled = scale(f64::INFINITY * f64::from(self.months));
+            return if scaled.is_nan() { Err(interval_out_of_range()) } else { Ok(Self::infinite(scaled < 0.0)) };
+        }
         let months = scale(f64::from(self.months));
         let days = scale(f64::from(self.days));
         let fits = |value: f64| value.is_finite() && value.abs() < f64::from(i32::MAX);

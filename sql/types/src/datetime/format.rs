@@ -133,6 +133,7 @@ fn write_local(micros: i64, settings: &FormatSettings, zone: Option<&str>, out: 
 /// Writes an interval.
 pub fn write_interval(interval: &Interval, settings: &FormatSettings, out: &mut String) {
     match settings.interval_style {
+        _ if interval.is_infinite() => out.push_str(if interval.months < 0 { "-infinity" } else { "infinity" }),
         IntervalStyle::Postgres => write_postgres(interval, out),
         IntervalStyle::PostgresVerbose => write_verbose(interval, out),
         IntervalStyle::SqlStandard => write_sql_standard(interval, out),

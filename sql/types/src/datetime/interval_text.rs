@@ -57,6 +57,10 @@ pub(super) struct Sums {
 
 /// Reads an interval of a type with this modifier.
 pub fn parse_interval(text: &str, modifier: i32, settings: &FormatSettings) -> SqlResult<Interval> {
+    let word = text.trim();
+    if word.strip_prefix(['+', '-']).unwrap_or(word).eq_ignore_ascii_case("infinity") {
+        return Ok(Interval::infinite(word.starts_with('-')));
+    }
     let wanted = IntervalFields::of_modifier(modifier);
     let found = fields(text, INTERVAL_BYTES).ok_or(Fault::Format);
     let read = match found.and_then(|fields| read_fields(&fields, wanted, settings)) {

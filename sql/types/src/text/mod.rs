@@ -179,6 +179,9 @@ pub fn fit_timestamp(micros: i64, precision: i32) -> i64 {
 
 /// Limits an interval to the fields of its modifier and rounds its microseconds by the precision.
 pub fn fit_interval(interval: crate::Interval, modifier: i32) -> crate::Interval {
+    if interval.is_infinite() {
+        return interval;
+    }
     let interval = crate::IntervalFields::of_modifier(modifier).cut(interval);
     let precision = if modifier < 0 { -1 } else { modifier & 0xffff };
     if !(0..6).contains(&precision) {
