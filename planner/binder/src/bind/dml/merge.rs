@@ -20,10 +20,9 @@ use types::{Datum, Oid, SqlType};
 use crate::bind::{
     Binder,
     causes::DuplicateAlias,
-    dml::{check_constraints, column_defaults, generated_columns},
+    dml::{Event, Shown, Target, check_constraints, generated_columns, target_defaults},
     joins, policies,
     scope::{Clause, Scope},
-    uses::Uses,
 };
 
 /// An action with its number, and the values that it takes.
@@ -34,13 +33,13 @@ struct Bound {
 
 impl Bound {
     /// Notes the privileges that it takes.
-    fn note(&self, uses: &Uses, table: &TableDescriptor) {
+    fn note(&self, shown: &Shown) {
         match &self.action {
-            MergeAction::Delete => uses.want(Privileges::DELETE),
-            MergeAction::Update(columns) => columns.iter().for_each(|at| uses.update(table.columns[*at].id.0)),
+            MergeAction::Delete => shown.want(Privileges::DELETE),
+            MergeAction::Update(columns) => columns.iter().for_each(|at| shown.note_update(*at)),
             MergeAction::Insert(insert) => {
-                uses.want(Privileges::INSERT);
-                insert.columns.iter().for_each(|at| uses.insert(table.columns[*at].id.0));
+                shown.want(Privileges::INSERT);
+                insert.columns.iter().for_each(|at| shown.note_insert(*at));
             }
         }
     }
@@ -61,12 +60,8 @@ impl Binder<'_> {
         }
         check_reach(&merge.clauses)?;
         let ctes = self.with_inherited(with)?;
-        let (table, alias) = merge_target(&self.resolver, &merge.table)?;
-        let (target, named) = self.scan(table, alias, merge.table.is_only(), Privileges::NONE)?;
-        let uses = named.uses.clone();
-        let mut scope = Scope::new(Vec::new(), Vec::new(), 0, None, Clause::From);
-        scope.add(named, &table_fields(&target.table), 0);
-        scope.add_system(target.system);
+        let (written, target, mut scope) = self.merge_target(merge)?;
+        let shown = &written.shown;
         // Behind the target's columns stands whether there is a row of it.
         let flag = scope.width;
         scope.width += 1;
@@ -83,15 +78,20 @@ impl Binder<'_> {
         let mut scope = joins::merge(scope, source.scope, kind).map_err(named_twice)?;
         scope.clause.set(Clause::JoinOn);
         let on = Some(self.boolean(&merge.on, "ON", &scope)?);
-        let (choices, actions) = self.merge_clauses(&merge.clauses, (&target, uses.as_deref()), &mut scope)?;
+        let (choices, actions) = self.merge_clauses(&merge.clauses, (&target, &written), &mut scope)?;
         let source_flag = keeps_unmatched.then_some(scope.width);
         let mut returning = self.merge_returning(merge.output.as_ref(), scope, &target)?;
         self.ctes.pop();
-        let reads = uses.is_some_and(|uses| uses.reads());
-        let visible = if reads { self.visible_rows(&target.table, &[PolicyCommand::Select])? } else { None };
+        let reads = shown.is_read();
+        let visible = if reads {
+            self.acting_as(shown.writer(), |binder| binder.visible_rows(&target.table, &[PolicyCommand::Select]))?
+        } else {
+            None
+        };
         let mut left = Rows::Scan(target.clone());
-        if let Some(condition) = visible {
-            left = Rows::Filter { input: Box::new(left), condition: policies::barrier(condition) };
+        let (barred, others) = shown.conditions.split_at(shown.barred);
+        for condition in policies::barred(visible, barred).into_iter().chain(others.iter().cloned()) {
+            left = Rows::Filter { input: Box::new(left), condition };
         }
         let right = if keeps_unmatched { with_flag(source.relation) } else { source.relation };
         let joined = Rows::Join { left: Box::new(with_flag(left)), right: Box::new(right), kind, on };
@@ -101,19 +101,47 @@ impl Binder<'_> {
         let mut actions: Vec<MergeAction> = actions.into_iter().map(|bound| bound.action).collect();
         for action in &mut actions {
             if let MergeAction::Insert(insert) = action {
-                insert.row_checks =
-                    self.row_checks(&target.table, PolicyCommand::Insert, reads && returning.is_some())?;
+                insert.row_checks = self.acting_as(shown.writer(), |binder| {
+                    binder.row_checks(&target.table, PolicyCommand::Insert, reads && returning.is_some())
+                })?;
                 insert.returning = returning.as_ref().map(|_| Returning::of_columns(table_fields(&target.table)));
             }
         }
-        Ok(Merge { policies: self.merge_policies(&target.table, reads)?, target, rows, actions, returning })
+        let policies = self.acting_as(shown.writer(), |binder| binder.merge_policies(&target.table, reads))?;
+        Ok(Merge { policies, target, rows, actions, returning })
+    }
+
+    /// What is written to, its scan, and the names of its columns.
+    fn merge_target(&mut self, merge: &ast::Merge) -> SqlResult<(Target, TableScan, Scope<'static>)> {
+        let (found, alias) = named_relation(&self.resolver, &merge.table)?;
+        if let Descriptor::Table(table) = found {
+            let (scan, named) = self.scan(Arc::clone(&table), alias, merge.table.is_only(), Privileges::NONE)?;
+            let shown = named.uses.clone().into_iter().fold(Shown::table(&table), Shown::used);
+            let mut scope = Scope::new(Vec::new(), Vec::new(), 0, None, Clause::From);
+            scope.add(named, &table_fields(&table), 0);
+            scope.add_system(scan.system);
+            return Ok((Target { shown, names: table }, scan, scope));
+        }
+        // This also refuses views that read each other in a circle.
+        let (written, _) =
+            self.target(&merge.table, merge.clauses.iter().find_map(event_of).unwrap_or(Event::Update))?;
+        let mut level = Some(found);
+        while let Some(Descriptor::View(view)) = level {
+            if view.check_option.is_some() || !view.triggers.is_empty() || !view.rules.is_empty() {
+                return Err(SqlError::unsupported("MERGE into a view with CHECK OPTION, triggers or rules"));
+            }
+            level = self.relation_shown(&view);
+        }
+        let (scan, _) = self.scan_written(&written.shown, alias)?;
+        let scope = written.shown.scope(self, None, alias.map(|alias| parser::fold(&alias.name)).as_deref(), &[]);
+        Ok((written, scan, scope))
     }
 
     /// The choices for each of the [`KINDS`], and the actions that they number.
     fn merge_clauses(
         &mut self,
         clauses: &[ast::MergeClause],
-        (target, uses): (&TableScan, Option<&Uses>),
+        (target, written): (&TableScan, &Target),
         scope: &mut Scope<'_>,
     ) -> SqlResult<([Choices; 3], Vec<Bound>)> {
         let (mut choices, mut actions): ([Choices; 3], Vec<Bound>) = Default::default();
@@ -125,12 +153,11 @@ impl Binder<'_> {
                 Some(predicate) => self.boolean(predicate, "WHEN", scope)?,
                 None => truth(),
             };
-            let action = self.merge_action(&clause.action, target, scope)?;
-            match (uses, &action) {
-                (Some(uses), Some(bound)) => bound.note(uses, &target.table),
+            let action = self.merge_action(&clause.action, (target, written), scope)?;
+            match &action {
+                Some(bound) => bound.note(&written.shown),
                 // Who does nothing with the rows has looked at them.
-                (Some(uses), None) => uses.want(Privileges::SELECT),
-                (None, _) => {}
+                None => written.shown.want(Privileges::SELECT),
             }
             let number = action.as_ref().map_or(Datum::Null, |_| Datum::Int4(actions.len() as i32));
             actions.extend(action);
@@ -167,11 +194,11 @@ impl Binder<'_> {
     fn merge_action(
         &mut self,
         action: &ast::MergeAction,
-        target: &TableScan,
+        (target, written): (&TableScan, &Target),
         scope: &Scope<'_>,
     ) -> SqlResult<Option<Bound>> {
         let table = &target.table;
-        let defaults = column_defaults(&self.resolver, table)?;
+        let defaults = target_defaults(&self.resolver, written)?;
         let or_default = |(column, value): (usize, Expr)| match value {
             Expr::Default => defaults[column].clone(),
             value => value,
@@ -181,14 +208,14 @@ impl Binder<'_> {
             ast::MergeAction::Update(update) if update.assignments.is_empty() => None,
             ast::MergeAction::Update(update) => {
                 scope.clause.set(Clause::Set);
-                let assignments = self.assignments(&update.assignments, table, scope)?;
+                let assignments = self.assignments_to(written, &update.assignments, scope)?;
                 let columns = assignments.iter().map(|(column, _)| *column).collect();
                 let values = assignments.into_iter().map(or_default).collect();
                 Some(Bound { action: MergeAction::Update(columns), values })
             }
             ast::MergeAction::Insert(insert) => {
                 scope.clause.set(Clause::Values);
-                let (columns, mut source) = self.merge_insert(insert, target, scope)?;
+                let (columns, mut source) = self.merge_insert(insert, written, scope)?;
                 let overriding = insert
                     .insert_predicate
                     .as_ref()
@@ -225,10 +252,11 @@ impl Binder<'_> {
     fn merge_insert(
         &mut self,
         insert: &ast::MergeInsertExpr,
-        target: &TableScan,
+        Target { shown, names: table }: &Target,
         scope: &Scope<'_>,
     ) -> SqlResult<(Vec<usize>, InsertSource)> {
-        let table = &target.table;
+        shown.check_writable(insert.columns.iter().filter_map(|name| name.0.first()?.as_ident()), Event::Insert)?;
+        shown.check_defaults()?;
         let ast::MergeInsertKind::Values(values) = &insert.kind else {
             return Ok((Vec::new(), InsertSource::Values(vec![Vec::new()])));
         };
@@ -240,7 +268,7 @@ impl Binder<'_> {
         let listed = places.is_some();
         let mut columns: Vec<usize> = match places {
             Some(places) => places.iter().map(|place| place.column).collect(),
-            None => (0..table.columns.len()).collect(),
+            None => shown.first_columns(values.len())?,
         };
         crate::bind::dml::insert::check_width(values.len(), columns.len(), listed)?;
         columns.truncate(values.len());
@@ -279,20 +307,29 @@ impl Binder<'_> {
     }
 }
 
-/// The table that is changed, with its alias. Views cannot be merged into.
-fn merge_target<'t>(
+/// `None` for DO NOTHING.
+fn event_of(clause: &ast::MergeClause) -> Option<Event> {
+    match &clause.action {
+        ast::MergeAction::Insert(_) => Some(Event::Insert),
+        ast::MergeAction::Update(update) => (!update.assignments.is_empty()).then_some(Event::Update),
+        ast::MergeAction::Delete { .. } => Some(Event::Delete),
+    }
+}
+
+/// The table or view that is changed, with its alias.
+fn named_relation<'t>(
     resolver: &Resolver<'_>,
     factor: &'t ast::TableFactor,
-) -> SqlResult<(Arc<TableDescriptor>, Option<&'t ast::TableAlias>)> {
+) -> SqlResult<(Descriptor, Option<&'t ast::TableAlias>)> {
     let ast::TableFactor::Table { name, alias, .. } = factor else {
         return Err(SqlError::new(SqlState::SyntaxError, "syntax error: a table is expected here"));
     };
     let name = resolver.object_name(name)?;
     let kind = match resolver.find_relation(&name) {
-        Some(Relation::Object(Descriptor::View(_))) => "views",
+        Some(Relation::Object(view @ Descriptor::View(_))) => return Ok((view.clone(), alias.as_ref())),
         Some(Relation::Object(Descriptor::Table(table))) if table.materialized.is_some() => "materialized views",
         Some(Relation::Object(Descriptor::Sequence(_))) => "sequences",
-        _ => return Ok((resolver.table(&name, Wanted::Change)?, alias.as_ref())),
+        _ => return Ok((Descriptor::Table(resolver.table(&name, Wanted::Change)?), alias.as_ref())),
     };
     let message = format!("cannot execute MERGE on relation \"{}\"", name.name);
     let detail = format!("This operation is not supported for {kind}.");

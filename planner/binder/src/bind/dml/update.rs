@@ -41,15 +41,7 @@ impl Binder<'_> {
         let Sources { written, target, view, from, scope } =
             self.target_and_sources(&update.table.relation, from, Event::Update)?;
         scope.clause.set(Clause::Set);
-        written.shown.check_writable(assigned_columns(&update.assignments), Event::Update)?;
-        let mut given = Cow::Borrowed(update.assignments.as_slice());
-        if !written.shown.is_table() {
-            given.to_mut().iter_mut().for_each(|assignment| match &mut assignment.target {
-                AssignmentTarget::ColumnName(name) => written.shown.known_names(std::slice::from_mut(name)),
-                AssignmentTarget::Tuple(names) => written.shown.known_names(names),
-            });
-        }
-        let assignments = self.assignments(&given, &written.names, &scope)?;
+        let assignments = self.assignments_to(&written, &update.assignments, &scope)?;
         assignments.iter().for_each(|(at, _)| written.shown.note_update(*at));
         scope.clause.set(Clause::Where);
         let (mut condition, cursor) = self.which_rows(update.selection.as_ref(), &written, &scope)?;
@@ -180,7 +172,11 @@ impl Binder<'_> {
     }
 
     /// The scan of the table that is written to.
-    fn scan_written(&mut self, shown: &Shown, alias: Option<&ast::TableAlias>) -> SqlResult<(TableScan, ScopeTable)> {
+    pub(super) fn scan_written(
+        &mut self,
+        shown: &Shown,
+        alias: Option<&ast::TableAlias>,
+    ) -> SqlResult<(TableScan, ScopeTable)> {
         let named = self.system_columns();
         // Through a view, its text says what the rows need, and the statement cannot name more.
         if !shown.is_table() {
@@ -189,6 +185,24 @@ impl Binder<'_> {
         let scan = self.scan(Arc::clone(&shown.table), alias, shown.only, Privileges::NONE);
         self.system_columns.set(Some(named));
         scan
+    }
+
+    /// SET clauses that name the columns of a table or of a view over it.
+    pub(super) fn assignments_to(
+        &mut self,
+        written: &Target,
+        assignments: &[ast::Assignment],
+        scope: &Scope<'_>,
+    ) -> SqlResult<Vec<(usize, Expr)>> {
+        written.shown.check_writable(assigned_columns(assignments), Event::Update)?;
+        let mut given = Cow::Borrowed(assignments);
+        if !written.shown.is_table() {
+            given.to_mut().iter_mut().for_each(|assignment| match &mut assignment.target {
+                AssignmentTarget::ColumnName(name) => written.shown.known_names(std::slice::from_mut(name)),
+                AssignmentTarget::Tuple(names) => written.shown.known_names(names),
+            });
+        }
+        self.assignments(&given, &written.names, scope)
     }
 
     /// SET clauses as position and value.
