@@ -159,7 +159,7 @@ pub(crate) async fn admit(
         parameters.database.clone_from(&parameters.user);
     }
     let (user, database) = (parameters.user.clone(), parameters.database.clone());
-    let admitted = log_in(socket, shared, control, peer, parameters).await;
+    let admitted = Box::pin(log_in(socket, shared, control, peer, parameters)).await;
     let (event, reason) = match &admitted {
         Ok(_) => ("login", None),
         Err(Refusal::Sql(error)) => ("login_failed", Some(error.message())),
@@ -195,7 +195,7 @@ async fn log_in(
     if parameters.physical_replication {
         return Err(SqlError::unsupported("physical replication").into());
     }
-    auth::authenticate(socket, shared, peer, &parameters).await?;
+    let authentication = auth::authenticate(socket, shared, peer, &parameters).await?;
 
     let mut application_name = String::new();
     parameters.settings.retain_mut(|(name, value)| {
@@ -216,11 +216,12 @@ async fn log_in(
         server: socket.local_address(),
         encrypted: socket.is_tls() || matches!(peer, Peer::Relayed(relayed) if relayed.encrypted),
         replication: parameters.replication,
+        authentication,
     };
     let mut session = Session::new(shared.engine.clone(), start).await?;
     control.set_session(&session);
-    if let Err(error) = session.fire_login().await {
-        session.close().await;
+    if let Err(error) = Box::pin(session.fire_login()).await {
+        Box::pin(session.close()).await;
         return Err(error.into());
     }
     finish_handshake(socket, &session, control);

@@ -87,37 +87,38 @@ pub struct Relayed {
     pub needs_password: bool,
 }
 
-/// Lets the client prove who it is and makes sure that the role may log in.
+/// Lets the client prove who it is and makes sure that the role may log in. Answers the method of a proof by password.
 pub(crate) async fn authenticate(
     socket: &mut Socket,
     shared: &Shared,
     peer: Peer,
     parameters: &StartupParameters,
-) -> Result<(), Refusal> {
+) -> Result<Option<&'static str>, Refusal> {
     let user = parameters.user.as_str();
     let role = shared.engine.role(user).await?;
-    match peer {
+    let method = match peer {
         Peer::Tcp(client) => {
             let certified = socket.client_certificate().map(certificate::common_name);
             let (server, encrypted) = (socket.local_address(), socket.is_tls());
             let ends = Ends { client, server, encrypted, certified, needs_password: false };
-            prove(socket, shared, ends, parameters, role.as_deref()).await?;
+            prove(socket, shared, ends, parameters, role.as_deref()).await?
         }
         Peer::Relayed(Relayed { client, server, encrypted, needs_password }) => {
             let ends = Ends { client, server: Some(server), encrypted, certified: None, needs_password };
-            prove(socket, shared, ends, parameters, role.as_deref()).await?;
+            prove(socket, shared, ends, parameters, role.as_deref()).await?
         }
         Peer::Owner => {
             shared.engine.cluster_rules().await;
+            None
         }
         Peer::OtherUser => {
             let error = refused(format!("Peer authentication failed for user \"{user}\""));
             return Err(error.with_detail("The socket is for the owner of the data directory.").into());
         }
-    }
+    };
     match role {
         // NOLOGIN on the last superuser must not lock the owner out.
-        Some(role) if role.login || (role.superuser && matches!(peer, Peer::Owner)) => Ok(()),
+        Some(role) if role.login || (role.superuser && matches!(peer, Peer::Owner)) => Ok(method),
         Some(_) => Err(refused(format!("role \"{user}\" is not permitted to log in")).into()),
         None => Err(refused(format!("role \"{user}\" does not exist")).into()),
     }
@@ -130,7 +131,7 @@ async fn prove(
     ends: Ends,
     parameters: &StartupParameters,
     role: Option<&RoleDescriptor>,
-) -> Result<(), Refusal> {
+) -> Result<Option<&'static str>, Refusal> {
     let (engine, user) = (&shared.engine, parameters.user.as_str());
     let asks = match judge(&ends, shared, parameters, role).await? {
         Some(method) => method != Method::Trust || shared.auth == AuthMode::Password,
@@ -148,8 +149,9 @@ async fn prove(
         let mock = Verifier::mock(user, engine.mock_secret().await);
         let binding = socket.channel_binding();
         exchange(socket, Exchange::new(verifier.unwrap_or(mock), binding), user).await?;
+        return Ok(Some("scram-sha-256"));
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Between whom a connection is.

@@ -43,6 +43,7 @@ impl Use {
             "greatest" | "text_larger" | "bpchar_larger" | "array_larger" => Self::Choice("greatest"),
             "least" | "text_smaller" | "bpchar_smaller" | "array_smaller" => Self::Choice("least"),
             "array_sort" => Self::Sort,
+            "casefold" => Self::Case(&functions::collation::FOLD),
             "lower" => Self::Case(&LOWER),
             "upper" => Self::Case(&UPPER),
             "~~" | "!~~" | "like" | "notlike" => Self::Match("LIKE"),

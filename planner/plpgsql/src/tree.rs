@@ -458,6 +458,8 @@ pub enum Diagnostic {
     RowCount,
     /// PG_CONTEXT
     Context,
+    /// PG_ROUTINE_OID
+    RoutineOid,
     /// RETURNED_SQLSTATE
     State,
     /// MESSAGE_TEXT

@@ -64,7 +64,10 @@ pub fn shown_acl(stored: &Datum, catalog: &crate::Catalog) -> SqlResult<Datum> {
 }
 
 /// Name, OID, arguments and result of each function on large objects.
-pub(crate) const FUNCTIONS: [(&str, u32, &[Oid], Oid); 20] = [
+pub(crate) const FUNCTIONS: [(&str, u32, &[Oid], Oid); 23] = [
+    ("has_largeobject_privilege", 6348, &[Oid::NAME, Oid::OID, Oid::TEXT], Oid::BOOL),
+    ("has_largeobject_privilege", 6349, &[Oid::OID, Oid::TEXT], Oid::BOOL),
+    ("has_largeobject_privilege", 6350, &[Oid::OID, Oid::OID, Oid::TEXT], Oid::BOOL),
     ("lo_close", 953, &[Oid::INT4], Oid::INT4),
     ("lo_creat", 957, &[Oid::INT4], Oid::OID),
     ("lo_create", 715, &[Oid::OID], Oid::OID),

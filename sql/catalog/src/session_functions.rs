@@ -75,7 +75,11 @@ static BY_NAME: LazyLock<HashMap<String, Vec<Arc<RoutineDescriptor>>>> = LazyLoc
     let mut by_name = HashMap::<_, Vec<_>>::new();
     let of_values =
         large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine).chain(OF_STATISTICS.map(of_statistics));
-    for function in of_values.chain(of_objects).chain(of_replication()).chain([check_functions::sharddb_check()]) {
+    for function in of_values.chain(of_objects).chain(of_replication()).chain([
+        check_functions::sharddb_check(),
+        get_acl(),
+        sequence_data(),
+    ]) {
         by_name.entry(function.name.clone()).or_default().push(Arc::new(function));
     }
     by_name
@@ -104,6 +108,40 @@ fn of_statistics((name, oid, of_table, of_index): (&str, u32, &str, Option<&str>
         volatility: Volatility::Stable,
         ..routine((&format!("pg_stat_get_{name}"), oid, &[Oid::OID], result))
     }
+}
+
+fn get_acl() -> RoutineDescriptor {
+    const LISTS: [(&str, &str); 9] = [
+        ("class", "rel"),
+        ("database", "dat"),
+        ("default_acl", "defacl"),
+        ("language", "lan"),
+        ("largeobject_metadata", "lom"),
+        ("namespace", "nsp"),
+        ("proc", "pro"),
+        ("tablespace", "spc"),
+        ("type", "typ"),
+    ];
+    let arms = LISTS.map(|(table, prefix)| {
+        let class = table.trim_end_matches("_metadata");
+        format!("WHEN $1 = 'pg_{class}'::regclass THEN (SELECT {prefix}acl FROM pg_{table} WHERE oid = $2) ")
+    });
+    let of_column = "SELECT attacl FROM pg_attribute WHERE attrelid = $2 AND attnum = $3";
+    RoutineDescriptor {
+        language: Language::Sql,
+        body: format!("SELECT CASE WHEN $3 <> 0 THEN ({of_column}) {}END", arms.concat()),
+        volatility: Volatility::Stable,
+        settings: vec![("search_path".to_owned(), "pg_catalog, pg_temp".to_owned())],
+        ..routine(("pg_get_acl", 6385, &[Oid::OID, Oid::OID, Oid::INT4], Oid(1034)))
+    }
+}
+
+fn sequence_data() -> RoutineDescriptor {
+    of_records(
+        ("pg_get_sequence_data", 6427),
+        &[("sequence_oid", Oid::REGCLASS)],
+        &[("last_value", Oid::INT8), ("is_called", Oid::BOOL)],
+    )
 }
 
 fn of_replication() -> [RoutineDescriptor; 3] {

@@ -14,8 +14,14 @@ use crate::{Changes, grants::read_privileges, who::refused};
 impl Changes<'_> {
     pub(crate) async fn alter_default_privileges(&mut self, change: &DefaultPrivileges) -> SqlResult<()> {
         let kind = change.scope.kind();
-        if change.scope == DefaultScope::Schemas && !change.schemas.is_empty() {
-            let message = "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS";
+        if change.scope == DefaultScope::LargeObjects {
+            self.store
+                .client()
+                .require_version(proto::ClusterVersion::NEWER_PRIVILEGES, "a default for large objects")?;
+        }
+        if matches!(change.scope, DefaultScope::Schemas | DefaultScope::LargeObjects) && !change.schemas.is_empty() {
+            let message =
+                format!("cannot use IN SCHEMA clause when using GRANT/REVOKE ON {}S", kind.word().to_uppercase());
             return Err(SqlError::new(SqlState::InvalidGrantOperation, message));
         }
         if change.privileges.iter().flatten().any(|one| !one.columns.is_empty()) {

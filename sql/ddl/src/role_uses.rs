@@ -209,6 +209,7 @@ impl Draft {
             DefaultScope::Functions => "functions",
             DefaultScope::Types => "types",
             DefaultScope::Schemas => "schemas",
+            DefaultScope::LargeObjects => "large objects",
         };
         let role = self.role_with(found.role).map_or_else(|_| found.role.to_string(), |role| role.name.clone());
         let text = format!("default privileges on new {what} belonging to role {role}");

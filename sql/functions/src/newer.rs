@@ -77,14 +77,19 @@ fn sort(_: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     Ok(Datum::Array(rearranged(array, |slices| slices.sort_by(order)).into()))
 }
 
+/// The zone of a name. An abbreviation stands for its offset at the instant.
+pub(crate) fn calendar_zone(name: &str, instant: i64) -> SqlResult<TimeZone> {
+    Ok(match crate::datetime::named_zone(name)? {
+        ZoneName::Zone(zone) => zone,
+        fixed => TimeZone::Fixed(fixed.offset_at(instant), String::new()),
+    })
+}
+
 /// Takes an instant, an interval, and the zone in which days and months are added if not the session's.
 fn date_add(env: &EvalContext, args: &[Datum], subtracts: bool) -> SqlResult<Datum> {
     let [Datum::TimestampTz(instant), Datum::Interval(interval), zone @ ..] = args else { return Err(mismatch(args)) };
     let zone = match zone {
-        [Datum::Text(name)] => match crate::datetime::named_zone(name)? {
-            ZoneName::Zone(zone) => zone,
-            fixed => TimeZone::Fixed(fixed.offset_at(*instant), String::new()),
-        },
+        [Datum::Text(name)] => calendar_zone(name, *instant)?,
         _ => env.time_zone.clone(),
     };
     let interval = if subtracts { interval.neg()? } else { *interval };
@@ -116,6 +121,11 @@ fn random_integer<N: Into<i64> + TryFrom<i64>>(env: &EvalContext, low: N, high: 
     drawn.to_i64().and_then(|drawn| N::try_from(drawn).ok()).ok_or_else(overflow)
 }
 
+fn is_assigned(c: char) -> bool {
+    let is_private = matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{f0000}'..='\u{ffffd}' | '\u{100000}'..='\u{10fffd}');
+    is_private || unicode_normalization::char::is_public_assigned(c)
+}
+
 fn crc32(bytes: &[u8]) -> i64 {
     let mut crc = flate2::Crc::new();
     crc.update(bytes);
@@ -138,12 +148,16 @@ fn type_named(env: &EvalContext, name: &str) -> SqlResult<SqlType> {
     crate::system::host(env)?.type_named(env, name)
 }
 
+/// The classes of bad data, broken constraints, and bad syntax or names.
+fn is_bad_input(error: &SqlError) -> bool {
+    ["22", "23", "3F", "42"].iter().any(|class| error.code().starts_with(class))
+}
+
 /// Why a text is no value of a type, if it is none.
 fn input_error(env: &EvalContext, text: &str, name: &str) -> SqlResult<Option<SqlError>> {
     let now = Now(env.transaction_time);
     match types::text::parse_datum(type_named(env, name)?, text, &env.format, now, CastContext::Assignment) {
-        // The classes of bad data, broken constraints, and bad syntax or names.
-        Err(error) if ["22", "23", "3F", "42"].iter().any(|class| error.code().starts_with(class)) => Ok(Some(error)),
+        Err(error) if is_bad_input(&error) => Ok(Some(error)),
         other => other.map(|_| None),
     }
 }
@@ -218,6 +232,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     function("array_sort", &[A], A, sort),
     function("array_sort", &[A, L], A, sort),
     function("array_sort", &[A, L, L], A, sort),
+    function("casefold", &[T], T, |_, args| one(args, types::case::fold)),
     function("crc32", &[Oid::BYTEA], Oid::INT8, |_, args| one(args, crc32)),
     function("crc32c", &[Oid::BYTEA], Oid::INT8, |_, args| one(args, |bytes: &[u8]| i64::from(crc32c::crc32c(bytes)))),
     function("date_add", &[Z, Oid::INTERVAL], Z, |env, args| date_add(env, args, false)).stable(),
@@ -227,6 +242,16 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     function("erf", &[F], F, |_, args| one(args, libm::erf)),
     function("erfc", &[F], F, |_, args| one(args, libm::erfc)),
     function("gamma", &[F], F, |_, args| one(args, gamma)),
+    // The binder gives it the arguments of `json_record`.
+    function("jsonb_populate_record_valid", &[Oid::ANYELEMENT, Oid::JSONB], L, |env, args| match (crate::json_record()
+        .eval)(
+        env, args
+    ) {
+        Err(error) if is_bad_input(&error) => Ok(Datum::Bool(false)),
+        other => other.map(|_| Datum::Bool(true)),
+    })
+    .stable()
+    .lenient(),
     function("lgamma", &[F], F, |_, args| one(args, log_gamma)),
     function("pg_basetype", &[Oid::REGTYPE], Oid::REGTYPE, |env, args| {
         one(args, |oid: ObjectId| base_type(env, Oid(oid.0)))
@@ -239,6 +264,23 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     function("random_normal", &[], F, random_normal).volatile(),
     function("random_normal", &[F], F, random_normal).volatile(),
     function("random_normal", &[F, F], F, random_normal).volatile(),
+    // No value is stored outside of its row.
+    function("pg_column_toast_chunk_id", &[Oid::ANY], Oid::OID, |_, _| Ok(Datum::Null)).stable(),
+    function("system_user", &[], T, |env, _| {
+        let proven = crate::system::host(env)?.setting("sharddb.system_user");
+        Ok(proven.filter(|proven| !proven.is_empty()).map_or(Datum::Null, Datum::text))
+    })
+    .stable(),
+    function("unicode_assigned", &[T], L, |_, args| one(args, |text: &str| text.chars().all(is_assigned))),
+    function("unicode_version", &[], T, |_, _| {
+        let (major, minor, _) = unicode_normalization::UNICODE_VERSION;
+        Ok(Datum::text(format!("{major}.{minor}")))
+    }),
+    function("xmltext", &[T], Oid::XML, |_, args| {
+        one(args, |text: &str| {
+            types::extended::Xml(types::xml::escape(text).replace("&#x0d;", "&#13;").replace('"', "&quot;").into())
+        })
+    }),
     function("to_regtypemod", &[T], Oid::INT4, |env, args| one(args, |name: &str| type_modifier(env, name))).stable(),
     function("to_bin", &[Oid::INT4], Oid::TEXT, |_, args| one(args, |number: i32| format!("{number:b}"))),
     function("to_bin", &[Oid::INT8], Oid::TEXT, |_, args| one(args, |number: i64| format!("{number:b}"))),

@@ -159,7 +159,11 @@ pub(crate) fn default_acls(source: &Source<'_>, rows: &mut Rows) {
             Descriptor::Database(database) if database.oid == source.database => (Oid::INVALID, &database.default_acls),
             _ => continue,
         };
-        for found in defaults {
+        // pg_dump 15 stops at a kind that it does not know.
+        for found in defaults
+            .iter()
+            .filter(|found| source.eval.presents_18() || found.scope != catalog::rights::DefaultScope::LargeObjects)
+        {
             rows.add([
                 ("oid", oid(found.oid)),
                 ("defaclrole", oid(found.role)),

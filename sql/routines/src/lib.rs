@@ -57,7 +57,7 @@ impl dyn Host + '_ {
             return Ok(Arc::clone(program));
         }
         let body = parser::conforming_body(&routine.body, self.has_escapes());
-        let program = body.and_then(|body| Program::new(signature(routine), &body));
+        let program = body.and_then(|body| Program::new(routine.oid, signature(routine), &body));
         let compiling = |error: SqlError| {
             let line = format!("compilation of PL/pgSQL function \"{}\"", routine.name);
             error.of_inner_query(&routine.body).with_context(line)

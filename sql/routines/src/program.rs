@@ -31,6 +31,8 @@ use crate::{
 pub(crate) struct Program {
     /// As error messages name it: with the types of its arguments.
     pub(crate) shown: String,
+    /// Invalid for DO.
+    pub(crate) routine: types::Oid,
     pub(crate) function: Function,
     /// As far as is known, it can be [ready](crate::run::Ready) to be called at once.
     pub(crate) only_computes: AtomicBool,
@@ -116,14 +118,22 @@ fn shows_progress(body: &str) -> bool {
 }
 
 impl Program {
-    pub(crate) fn new(shown: String, body: &str) -> SqlResult<Self> {
+    pub(crate) fn new(routine: types::Oid, shown: String, body: &str) -> SqlResult<Self> {
         let function = plpgsql::parse(body)?;
         let texts = Mutex::new(vec![None; function.texts]);
         let only_computes = AtomicBool::new(only_computes(&function));
         let words = || body.split_whitespace();
         let mut pairs = words().zip(words().skip(1));
         let changes_at_cursors = pairs.any(|(a, b)| a.eq_ignore_ascii_case("current") && b.eq_ignore_ascii_case("of"));
-        Ok(Self { shown, function, only_computes, changes_at_cursors, may_defer: !shows_progress(body), texts })
+        Ok(Self {
+            shown,
+            routine,
+            function,
+            only_computes,
+            changes_at_cursors,
+            may_defer: !shows_progress(body),
+            texts,
+        })
     }
 
     /// Whether it is worth trying.

@@ -51,7 +51,7 @@ impl Body {
     fn of(call: &RoutineCall, inner: &Arc<Inner>) -> SqlResult<Option<Self>> {
         let routine = &call.routine;
         if routine.language == Language::PlPgSql {
-            let program = Arc::new(Program::new(signature(routine), &routine.body)?);
+            let program = Arc::new(Program::new(routine.oid, signature(routine), &routine.body)?);
             if !program.may_compute() {
                 return Ok(None);
             }

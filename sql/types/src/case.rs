@@ -37,3 +37,14 @@ pub fn upper(text: &str) -> String {
 pub fn lower(text: &str) -> String {
     if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().map(lower_char).collect() }
 }
+
+/// Unicode's simple case folding.
+pub fn fold(text: &str) -> String {
+    let mapper = icu_casemap::CaseMapper::new();
+    text.chars().map(|c| mapper.simple_fold(c)).collect()
+}
+
+/// Its full folding, in which a character may become several.
+pub fn fold_fully(text: &str) -> String {
+    icu_casemap::CaseMapper::new().fold_string(text).into_owned()
+}

@@ -60,6 +60,8 @@ pub struct SessionStart {
     pub encrypted: bool,
     /// It asks for a logical replication connection.
     pub replication: bool,
+    /// The method by which the client has proven who it is, unless it was trusted.
+    pub authentication: Option<&'static str>,
 }
 
 /// Where a session stands in its transaction block.
@@ -535,6 +537,9 @@ fn initial_settings(
         settings.force(settings::PRESENTED_VERSION, &version);
     }
     settings.force("session_authorization", &start.user);
+    if let Some(method) = start.authentication {
+        settings.force("sharddb.system_user", &format!("{method}:{}", start.user));
+    }
     settings.force("is_superuser", if role.superuser { "on" } else { "off" });
     let of_role = |place: Oid| role.settings.iter().filter(move |(known, ..)| *known == place);
     let of_role = of_role(Oid::INVALID).chain(of_role(database.oid)).map(|(_, name, value)| (name, value));

@@ -42,6 +42,18 @@ fn constant(value: Datum, oid: Oid) -> Expr {
 impl Binder<'_> {
     /// The call of such a function as a value, if its first argument says the type; `None` for other functions.
     pub(super) fn json_row(&mut self, name: &str, args: &[Expr]) -> SqlResult<Option<Expr>> {
+        if let ("jsonb_populate_record_valid", [base, value]) = (name, args) {
+            let found = self.base_shape(name, base)?;
+            let (sql_type, shape) =
+                found.ok_or_else(|| SqlError::unsupported(format!("{name} of a row without a type")))?;
+            let value = self.coerce(value.clone(), SqlType::new(Oid::JSONB), types::CastContext::Implicit)?;
+            let valid = functions::resolve_function(name, &[sql_type, value.sql_type()])?.function;
+            let mut call = record(value, base.clone(), SqlType::new(Oid::BOOL), &shape);
+            if let Expr::Call { function, .. } = &mut call {
+                *function = valid;
+            }
+            return Ok(Some(call));
+        }
         let (Some(Kind { json, has_base: true, many: false }), [base, value]) = (kind(name), args) else {
             return Ok(None);
         };

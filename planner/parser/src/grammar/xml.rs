@@ -20,7 +20,7 @@ impl Cursor<'_> {
         if !FORMS.contains(&keyword) {
             return Ok(None);
         }
-        let name = self.open()?;
+        let mut name = self.open()?;
         let (args, data_type) = match keyword {
             "xmlconcat" => (self.exprs()?, None),
             "xmlelement" => (self.xml_element()?, None),
@@ -32,7 +32,11 @@ impl Cursor<'_> {
             _ => {
                 let (document, expr) = self.xml_kind()?;
                 self.expect("as")?;
-                (vec![expr, truth(document, name.span)], Some(self.type_name()?))
+                let data_type = self.type_name()?;
+                if !self.take_all(&["no", "indent"]) && self.take("indent") {
+                    name.value.push_str("_indented");
+                }
+                (vec![expr, truth(document, name.span)], Some(data_type))
             }
         };
         let call = self.closed(Expr::Function(call::plain(name, args)))?;

@@ -233,6 +233,7 @@ pub(super) fn defaults(cursor: &mut Cursor<'_>) -> SqlResult<Option<Ddl>> {
         "functions" | "routines" => DefaultScope::Functions,
         "types" => DefaultScope::Types,
         "schemas" => DefaultScope::Schemas,
+        "large" if cursor.take("objects") => DefaultScope::LargeObjects,
         _ => return cursor.error(),
     };
     let (grantees, with_option) = grantees(grant, cursor)?;

@@ -261,6 +261,7 @@ impl Parser<'_> {
         let (item, needs_error) = match word.as_str() {
             "row_count" => (Diagnostic::RowCount, false),
             "pg_context" => (Diagnostic::Context, false),
+            "pg_routine_oid" => (Diagnostic::RoutineOid, false),
             "returned_sqlstate" => (Diagnostic::State, true),
             "message_text" => (Diagnostic::Message, true),
             "pg_exception_detail" => (Diagnostic::Detail, true),

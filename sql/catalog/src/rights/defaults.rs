@@ -20,6 +20,8 @@ pub enum DefaultScope {
     Types,
     /// Schemas.
     Schemas,
+    /// Large objects.
+    LargeObjects,
 }
 
 impl DefaultScope {
@@ -31,6 +33,7 @@ impl DefaultScope {
             Self::Functions => ObjectKind::Function,
             Self::Types => ObjectKind::Type,
             Self::Schemas => ObjectKind::Schema,
+            Self::LargeObjects => ObjectKind::LargeObject,
         }
     }
 
@@ -42,6 +45,7 @@ impl DefaultScope {
             Self::Functions => 'f',
             Self::Types => 'T',
             Self::Schemas => 'n',
+            Self::LargeObjects => 'L',
         }
     }
 }

@@ -64,6 +64,9 @@ fn cast_row(value: &Datum, to: SqlType, context: CastContext, env: &EvalContext)
 }
 
 fn convert(value: &Datum, from: SqlType, to: SqlType, context: CastContext, env: &EvalContext) -> SqlResult<Datum> {
+    if let Some(converted) = integer_bytes(value, to.oid)? {
+        return Ok(converted);
+    }
     if let Some(number) = to_number(value, to.oid)? {
         return Ok(number);
     }
@@ -106,6 +109,24 @@ fn convert(value: &Datum, from: SqlType, to: SqlType, context: CastContext, env:
         text = value.to_string();
     }
     through_text(&text, to, context, env)
+}
+
+/// Between an integer and its bytes in two's complement, the most significant first.
+fn integer_bytes(value: &Datum, to: Oid) -> SqlResult<Option<Datum>> {
+    let bytes = |bytes: &[u8]| Datum::Bytes(bytes.to_vec().into());
+    let number = |bytes: &[u8], width: usize| {
+        let folded = bytes.iter().fold(0_i64, |number, byte| number << 8 | i64::from(*byte));
+        if bytes.len() > width { Err(out_of_range(&type_name(to))) } else { Ok(folded) }
+    };
+    Ok(Some(match (value, to) {
+        (Datum::Int2(value), Oid::BYTEA) => bytes(&value.to_be_bytes()),
+        (Datum::Int4(value), Oid::BYTEA) => bytes(&value.to_be_bytes()),
+        (Datum::Int8(value), Oid::BYTEA) => bytes(&value.to_be_bytes()),
+        (Datum::Bytes(value), Oid::INT2) => Datum::Int2(number(value, 2)? as i16),
+        (Datum::Bytes(value), Oid::INT4) => Datum::Int4(number(value, 4)? as i32),
+        (Datum::Bytes(value), Oid::INT8) => Datum::Int8(number(value, 8)?),
+        _ => return Ok(None),
+    }))
 }
 
 fn through_text(text: &str, to: SqlType, context: CastContext, env: &EvalContext) -> SqlResult<Datum> {
@@ -307,7 +328,7 @@ fn from_jsonb(text: &str, to: SqlType, context: CastContext, env: &EvalContext) 
         Value::Bool(value) if to.oid == Oid::BOOL => return Ok(Some(Datum::Bool(*value))),
         Value::Number(_) => "numeric",
         Value::Bool(_) => "boolean",
-        Value::Null => "null",
+        Value::Null => return Ok(Some(Datum::Null)),
         Value::String(_) => "string",
         Value::Array(_) => "array",
         Value::Object(_) => "object",

@@ -24,6 +24,11 @@ pub fn cast_context(from: Oid, to: Oid) -> Option<CastContext> {
     if let (Some(from), Some(to)) = (element_of(from), to.element_type()) {
         return cast_context(from, to);
     }
+    if let (Oid::BYTEA, Oid::INT2 | Oid::INT4 | Oid::INT8) | (Oid::INT2 | Oid::INT4 | Oid::INT8, Oid::BYTEA) =
+        (from, to)
+    {
+        return Some(CastContext::Explicit);
+    }
     if from.is_row() && to.is_row() {
         // Rows of one named type are no rows of another.
         return (from == Oid::RECORD || to == Oid::RECORD).then_some(CastContext::Implicit);

@@ -179,6 +179,18 @@ pub(crate) static SERIES: &[SetFunction] = &[
     )
     .stable(),
     set(
+        SERIES_NAME,
+        &[TSTZ, TSTZ, I, Oid::TEXT],
+        TSTZ,
+        |_| column(SERIES_NAME, TSTZ),
+        |_, args| match args {
+            [Datum::TimestampTz(first), Datum::TimestampTz(last), Datum::Interval(step), Datum::Text(zone)] => {
+                moments(*first, *last, *step, Some(crate::newer::calendar_zone(zone, *first)?))
+            }
+            _ => Err(mismatch(args)),
+        },
+    ),
+    set(
         "generate_subscripts",
         &[Oid::ANYARRAY, I4],
         I4,

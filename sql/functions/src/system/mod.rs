@@ -66,6 +66,7 @@ pub(crate) use option_rows::OPTION_ROWS;
 pub use own_routine::argument_default;
 pub(crate) use partition::{PARTITION, SATISFIES, ancestors, tree};
 pub use partition::{partition_keys, partition_operands};
+pub use privilege::large_object_privilege;
 pub(crate) use privilege::{COLUMN_PRIVILEGES, PRIVILEGES, ROLES};
 pub use record::{
     check_returned_row, defined_record, is_one_row, name_fields, record_assign, record_field, record_is_null,

@@ -241,9 +241,19 @@ impl<'t> Reader<'t> {
                 let day = self.word(node, &DAYS.map(|name| &name[..3]))?;
                 self.found.set(node, |found| &mut found.weekday, day + 1)?;
             }
+            Field::ZoneName if self.peek().is_some_and(|c| c.is_ascii_alphabetic()) => {
+                let word = self.rest().split(|c: char| !c.is_ascii_alphabetic()).next().unwrap_or_default();
+                self.found.zone =
+                    Some(types::datetime::ZoneName::parse(word).ok_or_else(|| self.invalid_value(word, node))?);
+                self.at += word.len();
+            }
             Field::ZoneName | Field::ZoneOffset => {
-                let message = format!("formatting field \"{}\" is only supported in to_char", node.keyword);
-                return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+                self.zone_hours(node, place)?;
+                if self.peek() == Some(':') {
+                    self.skip();
+                    let (minutes, _) = self.integer(node, 2, place)?;
+                    self.found.set(node, |found| &mut found.zone_minutes, minutes)?;
+                }
             }
             Field::ZoneHours => self.zone_hours(node, place)?,
             Field::YearWithComma => self.year_with_comma(node)?,
@@ -391,6 +401,7 @@ fn to_timestamp(env: &EvalContext, input: &str, template: &str) -> SqlResult<Tim
     let local = local.ok_or_else(|| out_of_range("timestamp"))?;
     let instant = match found.offset(input)? {
         Some(east) => local.checked_sub(i64::from(east) * 1_000_000),
+        None if let Some(zone) = &found.zone => zone.local_to_utc(local),
         None => local_to_utc(&env.time_zone, local),
     };
     let instant = instant.ok_or_else(|| out_of_range("timestamp"))?;

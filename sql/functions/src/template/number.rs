@@ -26,34 +26,48 @@ fn fit(template: &mut Template, text: &str) -> Shown {
     Shown { negative, digits: digits.to_owned(), spaces: template.before - integer }
 }
 
-fn roman(value: Option<i64>, template: &Template) -> String {
-    const NUMERALS: [(i64, &str); 13] = [
-        (1000, "M"),
-        (900, "CM"),
-        (500, "D"),
-        (400, "CD"),
-        (100, "C"),
-        (90, "XC"),
-        (50, "L"),
-        (40, "XL"),
-        (10, "X"),
-        (9, "IX"),
-        (5, "V"),
-        (4, "IV"),
-        (1, "I"),
-    ];
+const NUMERALS: [(i64, &str); 13] = [
+    (1000, "M"),
+    (900, "CM"),
+    (500, "D"),
+    (400, "CD"),
+    (100, "C"),
+    (90, "XC"),
+    (50, "L"),
+    (40, "XL"),
+    (10, "X"),
+    (9, "IX"),
+    (5, "V"),
+    (4, "IV"),
+    (1, "I"),
+];
+
+fn roman_numeral(mut rest: i64) -> String {
     let mut text = String::new();
-    match value {
-        Some(mut rest @ 1..=3999) => {
-            for (number, numeral) in NUMERALS {
-                while rest >= number {
-                    text.push_str(numeral);
-                    rest -= number;
-                }
-            }
+    for (number, numeral) in NUMERALS {
+        while rest >= number {
+            text.push_str(numeral);
+            rest -= number;
         }
-        _ => text = "#".repeat(ROMAN_WIDTH),
     }
+    text
+}
+
+/// The number whose usual spelling a text begins with.
+pub(super) fn read_roman(input: &str) -> Option<i64> {
+    let upper = input.trim_start().to_ascii_uppercase();
+    let word = upper.split(|c| !"MDCLXVI".contains(c)).next()?;
+    let (mut rest, mut value) = (word, 0);
+    for (number, numeral) in NUMERALS {
+        while let Some(shorter) = rest.strip_prefix(numeral) {
+            (rest, value) = (shorter, value + number);
+        }
+    }
+    ((1..=3999).contains(&value) && roman_numeral(value) == word).then_some(value)
+}
+
+fn roman(value: Option<i64>, template: &Template) -> String {
+    let text = value.filter(|value| (1..=3999).contains(value)).map_or_else(|| "#".repeat(ROMAN_WIDTH), roman_numeral);
     let mut out = String::new();
     for node in &template.nodes {
         match node {

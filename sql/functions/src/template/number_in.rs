@@ -22,7 +22,9 @@ pub(super) fn read(input: &str, template: &Template) -> SqlResult<Numeric> {
         return Err(SqlError::new(SqlState::FeatureNotSupported, "\"EEEE\" not supported for input"));
     }
     if template.roman {
-        return Err(SqlError::new(SqlState::FeatureNotSupported, "\"RN\" not supported for input"));
+        return super::number::read_roman(input)
+            .map(Numeric::from)
+            .ok_or_else(|| SqlError::new(SqlState::InvalidTextRepresentation, "invalid Roman numeral"));
     }
     let mut reader = Reader {
         template,

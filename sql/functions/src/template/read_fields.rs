@@ -34,6 +34,8 @@ pub(super) struct ReadFields {
     /// Digits of FF1 to FF6.
     pub(super) precision: i32,
     pub(super) zone_sign: i32,
+    /// By its abbreviation.
+    pub(super) zone: Option<types::datetime::ZoneName>,
     pub(super) zone_hours: i32,
     pub(super) zone_minutes: i32,
     pub(super) year: i32,

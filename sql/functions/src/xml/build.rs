@@ -155,6 +155,9 @@ pub(crate) static BUILD: &[Function] = &[
     function("xmlcomment", &[T], X, |_, args| one(args, comment)),
     function("xmlparse", &[T, B], X, |_, args| two(args, parse)),
     function("xmlserialize", &[X, B], T, |_, args| two(args, serialize)),
+    function("xmlserialize_indented", &[X, B], T, |_, args| {
+        two(args, |value: &Xml, document: bool| types::xml::indented(&serialize(value, document)?))
+    }),
     function("xmldocument", &[X], B, |_, args| one(args, |value: &Xml| is_document(&value.0))),
     function("xml", &[T], X, |env, args| one(args, |text: &str| parse(text, env.format.xml_document))).stable(),
 ];

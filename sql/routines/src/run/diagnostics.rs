@@ -16,6 +16,7 @@ impl Run {
             let (value, oid) = match item {
                 Diagnostic::RowCount => (Datum::Int8(i64::try_from(self.row_count).unwrap_or(i64::MAX)), Oid::INT8),
                 Diagnostic::Context => (Datum::text(session.call_stack().0.context()), Oid::TEXT),
+                Diagnostic::RoutineOid => (Datum::Oid(self.program.routine.0), Oid::OID),
                 item => (Datum::text(self.of_error(*item)?), Oid::TEXT),
             };
             let columns = std::sync::Arc::from([(String::new(), SqlType::new(oid))]);
@@ -41,7 +42,7 @@ impl Run {
             Diagnostic::DataType => &fields.data_type,
             Diagnostic::Table => &fields.table,
             Diagnostic::Schema => &fields.schema,
-            Diagnostic::RowCount | Diagnostic::Context => return Ok(String::new()),
+            Diagnostic::RowCount | Diagnostic::Context | Diagnostic::RoutineOid => return Ok(String::new()),
         };
         Ok(field.clone().unwrap_or_default())
     }

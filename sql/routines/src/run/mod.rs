@@ -126,7 +126,11 @@ pub fn run_plpgsql<'s>(
 pub fn run_anonymous<'s>(session: &'s mut dyn Host, body: &'s str) -> BoxFuture<'s, SqlResult<()>> {
     Box::pin(async move {
         let name = "inline_code_block".to_owned();
-        let program = Arc::new(Program::new(name.clone(), &parser::conforming_body(body, session.has_escapes())?)?);
+        let program = Arc::new(Program::new(
+            types::Oid::INVALID,
+            name.clone(),
+            &parser::conforming_body(body, session.has_escapes())?,
+        )?);
         plpgsql::check_texts(&program.function)?;
         let variables = vec!["found".to_owned()];
         plpgsql::check(

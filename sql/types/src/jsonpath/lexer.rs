@@ -111,6 +111,13 @@ impl Lexer<'_> {
     /// A number, unless the text is a word that begins with digits.
     fn number(&mut self) -> SqlResult<Option<Token>> {
         let bytes = self.rest.as_bytes();
+        let word = self.rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next().unwrap_or_default();
+        if let Some(plain) =
+            crate::text::plain_digits(word).filter(|plain| plain.bytes().all(|byte| byte.is_ascii_digit()))
+        {
+            self.take(word.len());
+            return Ok(Some(Token::Integer(plain)));
+        }
         let digits = |from: usize| bytes[from.min(bytes.len())..].iter().take_while(|b| b.is_ascii_digit()).count();
         // A whole number does not begin with zeros.
         let whole = if bytes[0] == b'0' { 1 } else { digits(0) };

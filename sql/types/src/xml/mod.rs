@@ -4,6 +4,7 @@
 //! parts of one. Document type declarations are passed over: nothing is ever read from elsewhere.
 
 mod declaration;
+mod indent;
 mod names;
 mod path;
 mod read;
@@ -15,6 +16,7 @@ mod write;
 mod tests;
 
 pub use declaration::Declaration;
+pub use indent::indented;
 pub use names::element_name;
 pub use path::{Namespaces, exists, find};
 pub use read::{Whole, check, is_document};

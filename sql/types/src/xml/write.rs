@@ -133,19 +133,19 @@ fn named(prefix: Option<&str>, local: &str) -> String {
     prefix.map_or_else(|| local.to_owned(), |prefix| format!("{prefix}:{local}"))
 }
 
-fn value(text: &str, out: &mut String) {
+pub(super) fn value(text: &str, out: &mut String) {
     out.push_str("=\"");
     out.push_str(&escape_attribute(text));
     out.push('"');
 }
 
-fn write_comment(text: &str, out: &mut String) {
+pub(super) fn write_comment(text: &str, out: &mut String) {
     out.push_str("<!--");
     out.push_str(text);
     out.push_str("-->");
 }
 
-fn write_instruction(target: &str, data: Option<&str>, out: &mut String) {
+pub(super) fn write_instruction(target: &str, data: Option<&str>, out: &mut String) {
     out.push_str("<?");
     out.push_str(target);
     if let Some(data) = data {

@@ -1,7 +1,12 @@
 //! Built-in functions that the session carries out (`catalog::session_functions`).
 
 use bytes::Bytes;
-use catalog::{Volatility, check_functions::SHARDDB_CHECK, publication::Publishing};
+use catalog::{
+    Volatility,
+    check_functions::SHARDDB_CHECK,
+    publication::Publishing,
+    rights::{Privileges, Rights},
+};
 use functions::XmlTable;
 use plan::RoutineCall;
 use routines::DynamicParameters;
@@ -22,6 +27,7 @@ impl Session {
             ("query_to_xml", [Datum::Text(query), Datum::Bool(nulls), Datum::Bool(forest), Datum::Text(namespace)]) => {
                 self.query_to_xml(query, (*nulls, *forest), namespace).await?
             }
+            ("pg_get_sequence_data", [Datum::Oid(sequence)]) => self.sequence_data(types::Oid(*sequence)).await?,
             ("pg_export_snapshot", _) => Datum::text(self.state.export_snapshot().await?),
             ("pg_get_publication_tables", [Datum::Text(name)]) => {
                 let eval = self.inner().await?.eval.clone();
@@ -38,6 +44,20 @@ impl Session {
             _ => self.run_large_object_function(call, args).await?,
         };
         Ok(vec![value])
+    }
+
+    /// NULLs for a sequence that is gone, or that the user may not read.
+    async fn sequence_data(&mut self, oid: types::Oid) -> SqlResult<Datum> {
+        let inner = self.inner().await?;
+        let may_read = Rights::of(&inner.snapshot.catalog, &inner.eval.user).may_use(oid, Privileges::SELECT);
+        let values = match inner.snapshot.catalog.get(oid) {
+            Some(catalog::Descriptor::Sequence(sequence)) if may_read => {
+                let position = self.state.host.position(sequence).await?;
+                [Datum::Int8(position.value), Datum::Bool(position.called)]
+            }
+            _ => [Datum::Null, Datum::Null],
+        };
+        Ok(Datum::Record([types::Oid::INT8, types::Oid::BOOL].into_iter().zip(values).collect()))
     }
 
     async fn emit_message(&mut self, is_transactional: bool, prefix: &str, content: &Datum) -> SqlResult<Datum> {

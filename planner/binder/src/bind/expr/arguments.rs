@@ -98,14 +98,32 @@ fn parameters(function: &str) -> Option<Parameters> {
                 ]
             }
         }
-        "random" => const { &[plain("min"), plain("max")] },
+
         "random_normal" => const { &[("mean", Some(Default::Float)), ("stddev", Some(Default::Absent))] },
-        "json_strip_nulls" | "jsonb_strip_nulls" => {
-            const { &[plain("target"), ("strip_in_arrays", Some(Default::Absent))] }
-        }
         "parse_ident" => const { &[plain("str"), ("strict", Some(Default::Bool(true)))] },
         _ => return None,
     })
+}
+
+/// The same for functions with an overload for each number of arguments.
+fn of_overload(function: &str, count: usize, names: &[String]) -> Option<Vec<(&'static str, Option<Default>)>> {
+    let all = match function {
+        "array_sort" => "array descending nulls_first",
+        "random" => "min max",
+        "json_strip_nulls" | "jsonb_strip_nulls" => "target strip_in_arrays",
+        "regexp_count" => "string pattern start flags",
+        "regexp_instr" => "string pattern start N endoption flags subexpr",
+        "regexp_like" | "regexp_match" | "regexp_matches" | "regexp_split_to_array" | "regexp_split_to_table" => {
+            "string pattern flags"
+        }
+        "regexp_replace" if count == 4 && names.iter().any(|name| name == "flags") => {
+            "string pattern replacement flags"
+        }
+        "regexp_replace" => "string pattern replacement start N flags",
+        "regexp_substr" => "string pattern start N flags subexpr",
+        _ => return None,
+    };
+    Some(all.split(' ').take(count).map(plain).collect())
 }
 
 impl Default {
@@ -127,7 +145,10 @@ pub(super) fn in_order(function: &str, args: Vec<Expr>, names: &[String]) -> Sql
         let message = format!("function {function} with these named arguments does not exist");
         SqlError::new(SqlState::UndefinedFunction, message)
     };
-    let parameters = parameters(function).ok_or_else(unknown)?;
+    let parameters = parameters(function)
+        .map(<[_]>::to_vec)
+        .or_else(|| of_overload(function, args.len(), names))
+        .ok_or_else(unknown)?;
     let mut places: Vec<Option<Expr>> = vec![None; parameters.len()];
     let positional = args.len() - names.len();
     for (at, arg) in args.into_iter().enumerate() {

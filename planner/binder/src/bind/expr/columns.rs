@@ -42,6 +42,10 @@ impl Binder<'_> {
                 if let Some(row) = self.whole_row(&None, &name, scope) {
                     return Ok(row);
                 }
+                // Not a reserved word, since applications have columns of this name.
+                if name == "system_user" && ident.quote_style.is_none() {
+                    return self.call(&name, Vec::new());
+                }
                 let message = format!("column \"{name}\" does not exist");
                 let error = missing_column(message, similar_column(None, &name, scope));
                 Err(self.resolver.at(ident.span, error.with_cause(UnknownColumn(name))))

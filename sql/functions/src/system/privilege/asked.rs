@@ -5,6 +5,7 @@ use catalog::{
     rights::{Acl, ObjectKind, Privileges, Rights, SYSTEM_OWNER, SystemObject},
 };
 use sql_error::{SqlError, SqlResult, SqlState};
+use types::Oid;
 
 /// One privilege of a list.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +44,15 @@ impl Asked {
         let held = match self.grantable {
             true => rights.grantable_on(object, self.privilege),
             false => rights.on(object, self.privilege),
+        };
+        !held.is_empty()
+    }
+
+    pub(super) fn in_list(self, acl: &Acl, owner: Oid, rights: &Rights<'_>) -> bool {
+        let held = if self.grantable {
+            acl.grantable(rights, owner, self.privilege)
+        } else {
+            acl.held(rights, self.privilege)
         };
         !held.is_empty()
     }

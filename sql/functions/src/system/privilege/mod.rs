@@ -92,6 +92,20 @@ fn on_column(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     })
 }
 
+/// `has_largeobject_privilege`, given the object's owner and list if it exists.
+pub fn large_object_privilege(
+    env: &EvalContext,
+    role: Option<&Datum>,
+    object: Option<(Oid, Option<catalog::rights::Acl>)>,
+    list: &str,
+) -> SqlResult<Datum> {
+    let catalog = host(env)?.catalog();
+    let (rights, asked) = (rights(env, &catalog, role)?, Asked::read(list, ObjectKind::LargeObject)?);
+    let Some((owner, acl)) = object else { return Ok(Datum::Null) };
+    let acl = acl.unwrap_or_else(|| ObjectKind::LargeObject.default_acl(owner));
+    Ok(Datum::Bool(rights.is_superuser() || asked.iter().any(|asked| asked.in_list(&acl, owner, &rights))))
+}
+
 /// Who may set a parameter is decided by its kind; nothing is granted on parameters.
 fn on_parameter(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let (role, list) = match args {

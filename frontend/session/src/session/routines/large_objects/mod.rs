@@ -9,7 +9,7 @@ mod files;
 use access::large_objects::{LargeObjects, Metadata, missing};
 use catalog::{
     large_object::BYTES_MAX,
-    rights::{ObjectKind, Privileges, Rights, denied, must_own},
+    rights::{DefaultAcl, DefaultScope, ObjectKind, Privileges, Rights, denied, must_own},
 };
 pub(crate) use descriptors::Descriptors;
 use descriptors::{Access, Descriptor};
@@ -27,9 +27,12 @@ impl Session {
     /// Carries out one of them; the arguments are not NULL.
     pub(super) async fn run_large_object_function(&mut self, call: &RoutineCall, args: Vec<Datum>) -> SqlResult<Datum> {
         use types::Datum::{Bytes, Int4, Int8, Oid as Id, Text};
-        let inner = self.inner().await?;
-        let inner = &*inner;
+        let inner = &*self.inner().await?;
         Ok(match (call.routine.name.as_str(), args.as_slice()) {
+            ("has_largeobject_privilege", [role @ .., Id(oid), Text(list)]) => {
+                let found = self.state.large_objects(inner)?.metadata(Oid(*oid)).await?;
+                functions::large_object_privilege(&inner.eval, role.first(), found.map(|it| (it.owner, it.acl)), list)?
+            }
             ("lo_creat", _) => Id(self.state.create_large_object(inner, 0).await?.0),
             ("lo_create", [Id(oid)]) => Id(self.state.create_large_object(inner, *oid).await?.0),
             ("lo_from_bytea", [Id(oid), Bytes(data)]) => {
@@ -44,10 +47,7 @@ impl Session {
                 Int4(1)
             }
             ("lo_open", [Id(oid), Int4(flags)]) => Int4(self.state.open_large_object(inner, Oid(*oid), *flags).await?),
-            ("lo_close", [Int4(number)]) => {
-                self.state.transaction().descriptors.close(*number)?;
-                Int4(0)
-            }
+            ("lo_close", [Int4(number)]) => self.state.transaction().descriptors.close(*number).map(|()| Int4(0))?,
             ("loread", [Int4(number), Int4(length)]) => {
                 let Descriptor { object, at, .. } = *self.state.transaction().descriptors.get(*number)?;
                 let data = self.state.large_objects(inner)?.read(object, at, (*length).max(0) as usize).await?;
@@ -107,6 +107,11 @@ impl SessionState {
         let oid = if oid == 0 { self.engine.store().new_object_id().await? } else { oid };
         let owner = Rights::of(&inner.snapshot.catalog, &inner.eval.user).role();
         self.large_objects(inner)?.create(Oid(oid), owner).await?;
+        let catalog = &inner.snapshot.catalog;
+        let defaults = catalog.database().map_or(&[][..], |database| &database.default_acls);
+        if let acl @ Some(_) = DefaultAcl::of_new(DefaultScope::LargeObjects, owner, defaults, &[], catalog)? {
+            self.large_objects(inner)?.put_metadata(Oid(oid), &Metadata { owner, acl })?;
+        }
         Ok(Oid(oid))
     }
 
