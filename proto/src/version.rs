@@ -102,7 +102,7 @@ impl ClusterVersion {
     /// Tasks that other nodes run, their data files in backups, and the request for the shards that have not changed.
     pub const TASKS: Self = Self(3);
 
-    /// Privileges on the functions of extensions, and the extension lo.
+    /// Privileges on the functions of extensions, and the extensions cube, earthdistance, lo and tsm_system_rows.
     pub const EXTENSION_MEMBERS: Self = Self(3);
 
     /// NOT ENFORCED, WITHOUT OVERLAPS, the names of NOT NULL constraints, and exclusion constraints on partitioned tables.

@@ -13,6 +13,8 @@ pub enum ExtensionChange {
         version: Option<String>,
         /// IF NOT EXISTS.
         if_not_exists: bool,
+        /// CASCADE.
+        cascade: bool,
     },
     /// ALTER EXTENSION … UPDATE.
     Update {

@@ -35,15 +35,26 @@ const UNACCENT: &str = "unaccent";
 /// Those that a node of the first release does not know.
 const SINCE_VERSION_2: [&str; 4] = ["fuzzystrmatch", "intarray", MODDATETIME, "vector"];
 
+const SINCE_VERSION_3: [&str; 4] = ["cube", "earthdistance", LO, "tsm_system_rows"];
 /// The one that is there from the start.
 const PLPGSQL: &str = "plpgsql";
 
 impl Changes<'_> {
     pub(crate) async fn change_extension(&mut self, change: &ExtensionChange) -> SqlResult<()> {
         match change {
-            ExtensionChange::Create { name, schema, version, if_not_exists } => {
+            ExtensionChange::Create { name, schema, version, if_not_exists, cascade } => {
                 if name == PLPGSQL || self.draft.catalog.extension(name).is_some() {
                     return self.exists_already("extension", name, SqlState::DuplicateObject, *if_not_exists);
+                }
+                let required = extension_named(name).and_then(|found| found.requires);
+                if let Some(required) = required.filter(|required| self.draft.catalog.extension(required).is_none()) {
+                    if !cascade {
+                        let message = format!("required extension \"{required}\" is not installed");
+                        return Err(SqlError::new(SqlState::UndefinedObject, message)
+                            .with_hint("Use CREATE EXTENSION ... CASCADE."));
+                    }
+                    self.notice(format!("installing required extension \"{required}\""));
+                    Box::pin(self.create_extension(required, schema.as_deref(), None)).await?;
                 }
                 self.create_extension(name, schema.as_deref(), version.as_deref()).await
             }
@@ -73,6 +84,9 @@ impl Changes<'_> {
             }
             self.store.client().require_version(ClusterVersion::INDEX_CHECKS, &format!("the extension {name}"))?;
         }
+        if SINCE_VERSION_3.contains(&name) {
+            self.store.client().require_version(ClusterVersion::EXTENSION_MEMBERS, &format!("the extension {name}"))?;
+        }
         if SINCE_VERSION_2.contains(&name) {
             self.store.client().require_version(ClusterVersion::MORE_EXTENSIONS, &format!("the extension {name}"))?;
         }
@@ -98,8 +112,8 @@ impl Changes<'_> {
             (dictionary.oid, dictionary.owner) = (self.new_oid().await?, self.draft.actor.role);
             self.change_schema(schema, |schema| schema.text_search.dictionaries.push(dictionary))?;
         }
-        if name == LO {
-            Box::pin(self.create_lo(schema)).await?;
+        if let Some(domain) = found.domain {
+            Box::pin(self.create_member_domain(schema, domain)).await?;
         }
         if name == MODDATETIME {
             let function = moddatetime(self.new_oid().await?, schema, self.draft.actor.role);
@@ -114,12 +128,14 @@ impl Changes<'_> {
         self.put_comment(EXTENSIONS, oid, 0, Some(found.comment)).await
     }
 
-    async fn create_lo(&mut self, schema: Oid) -> SqlResult<()> {
-        self.store.client().require_version(ClusterVersion::EXTENSION_MEMBERS, "the extension lo")?;
-        let (home, base) =
-            (self.draft.catalog.schema_name(schema).unwrap_or_default().to_owned(), SqlType::new(Oid::OID));
+    async fn create_member_domain(&mut self, schema: Oid, (name, base): (&str, Oid)) -> SqlResult<()> {
+        let (home, base) = (self.draft.catalog.schema_name(schema).unwrap_or_default().to_owned(), SqlType::new(base));
         let domain = DomainDefinition { base, not_null: false, default: None, collation: None, checks: Vec::new() };
-        self.create_type(&QualifiedName { schema: home, name: LO.to_owned() }, &TypeDefinition::Domain(domain)).await?;
+        self.create_type(&QualifiedName { schema: home, name: name.to_owned() }, &TypeDefinition::Domain(domain))
+            .await?;
+        if name != LO {
+            return Ok(());
+        }
         let domain = self.draft.catalog.type_in(schema, LO).unwrap_or_default();
         for function in lo_functions(schema, self.draft.actor.role, SqlType { domain, ..base }) {
             let oid = self.new_oid().await?;
@@ -277,6 +293,9 @@ impl Draft {
         let types = known.types_in(&self.catalog, schema);
         let types = types.iter().filter(|(_, oid)| self.catalog.user_type(*oid).is_some());
         let mut found: Vec<Dependent> = types.map(|(_, oid)| owned(Target::Type(*oid))).collect();
+        let requiring = functions::EXTENSIONS.iter().filter(|other| other.requires == Some(known.name));
+        let requiring = requiring.filter_map(|other| self.catalog.extension(other.name));
+        found.extend(requiring.map(|(home, other)| normal(Target::Extension(home, other.oid))));
         let dictionary = self.dictionary_of(schema, known.name);
         found.extend(dictionary.map(|dictionary| owned(Target::SearchObject(schema, dictionary.oid))));
         found.extend(self.functions_of(schema, known.name).iter().map(|function| owned(Target::Routine(function.oid))));

@@ -159,7 +159,7 @@ macro_rules! variants {
 
 variants! { textsearch: TsQuery TsVector }
 variants! {
-    extended: Vector BitString Network Mac Mac8 Money Range Multirange Lsn Tid TransactionId TransactionSnapshot Geometry PathValue
+    extended: Cube Vector BitString Network Mac Mac8 Money Range Multirange Lsn Tid TransactionId TransactionSnapshot Geometry PathValue
     Xml CiText Hstore Ltree Lquery Ltxtquery Article
 }
 

@@ -100,6 +100,8 @@ impl Oid {
     pub const VECTOR: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 14 << NUMBER_SHIFT);
     /// A value with its sort key, inside plans
     pub const COLLATED: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 15 << NUMBER_SHIFT);
+    /// cube
+    pub const CUBE: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 16 << NUMBER_SHIFT);
     /// ltree[]
     pub const LTREE_ARRAY: Oid = Oid(Self::LTREE.0 | ARRAY);
     /// lquery[]

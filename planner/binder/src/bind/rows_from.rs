@@ -88,6 +88,9 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::WrongObjectType, message));
         };
         let (ast::TableSampleKind::BeforeTableAlias(sample) | ast::TableSampleKind::AfterTableAlias(sample)) = sample;
+        if let (Some(ast::TableSampleMethod::Row), Some(rows)) = (&sample.name, &sample.quantity) {
+            return Ok(Source { relation: self.sampled_rows(table, &rows.value, sample.seed.is_some())?, ..source });
+        }
         let mut number = |tree: &ast::Expr| {
             let expr = self.expr(tree, &Scope::empty(Clause::From))?;
             self.coerce(expr, SqlType::new(Oid::FLOAT8), CastContext::Assignment)
@@ -102,6 +105,25 @@ impl Binder<'_> {
             (functions::row_is_sampled().eval)(self.resolver.eval_context(), &args)?;
         }
         Ok(Source { relation: Relation::Sample { table: Box::new(table), percent, seed }, ..source })
+    }
+
+    /// `TABLESAMPLE system_rows (n)`, of the extension tsm_system_rows.
+    fn sampled_rows(&mut self, table: plan::TableScan, rows: &ast::Expr, has_seed: bool) -> SqlResult<Relation> {
+        if self.resolver.catalog().extension("tsm_system_rows").is_none() {
+            return Err(SqlError::new(SqlState::UndefinedObject, "tablesample method system_rows does not exist"));
+        }
+        if has_seed {
+            return Err(SqlError::unsupported("REPEATABLE with system_rows"));
+        }
+        let rows = self.expr(rows, &Scope::empty(Clause::From))?;
+        if rows.is_null() {
+            return Err(SqlError::new(SqlState::InvalidTablesampleArgument, "sample size must not be null"));
+        }
+        let limit = Some(self.coerce(rows, SqlType::new(Oid::INT8), CastContext::Assignment)?);
+        let keys =
+            vec![plan::SortKey { expr: self.call("random", Vec::new())?, descending: false, nulls_first: false }];
+        let input = Box::new(Relation::Sort { input: Box::new(Relation::Scan(table)), keys });
+        Ok(Relation::Limit { input, limit, offset: None, with_ties: None })
     }
 
     /// Functions side by side: row by row, with NULL where one has no more rows. Each is numbered, and they are joined by

@@ -138,6 +138,7 @@ impl Cursor<'_> {
         let name = match () {
             () if self.take("bernoulli") => TableSampleMethod::Bernoulli,
             () if self.take("system") => TableSampleMethod::System,
+            () if self.take("system_rows") => TableSampleMethod::Row,
             () => {
                 let name = self.object_name()?;
                 let message = format!("tablesample method {} does not exist", name.to_string().to_lowercase());

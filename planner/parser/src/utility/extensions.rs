@@ -29,17 +29,19 @@ fn create(cursor: &mut Cursor<'_>) -> SqlResult<ExtensionChange> {
     let if_not_exists = cursor.take_if_not_exists();
     let name = cursor.name()?;
     cursor.take("with");
-    let (mut schema, mut version) = (None, None);
+    let (mut schema, mut version, mut cascade) = (None, None, false);
     while !cursor.at_end() {
         if cursor.take("schema") {
             schema = Some(cursor.name()?);
         } else if cursor.take("version") {
             version = Some(super::settings::value(cursor)?);
-        } else if !cursor.take("cascade") {
+        } else if cursor.take("cascade") {
+            cascade = true;
+        } else {
             return cursor.error();
         }
     }
-    Ok(ExtensionChange::Create { name, schema, version, if_not_exists })
+    Ok(ExtensionChange::Create { name, schema, version, if_not_exists, cascade })
 }
 
 fn alter(cursor: &mut Cursor<'_>) -> SqlResult<ExtensionChange> {

@@ -133,6 +133,11 @@ const OF_VECTOR: [Line; 8] = [
     ("vector", IndexMethod::Ivfflat, "vector_cosine_ops", Oid::VECTOR, false),
 ];
 
+const OF_CUBE: [Line; 2] = [
+    ("cube", IndexMethod::Btree, "cube_ops", Oid::CUBE, true),
+    ("cube", IndexMethod::Gist, "gist_cube_ops", Oid::CUBE, true),
+];
+
 static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
     let in_gin = IN_GIN.iter().map(|(name, input)| ("btree_gin", IndexMethod::Gin, *name, *input, true));
     let class = |((extension, method, name, input, default), at): (Line, u32)| {
@@ -151,6 +156,7 @@ static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
         .chain(in_gist)
         .chain(OF_INTARRAY)
         .chain(OF_VECTOR)
+        .chain(OF_CUBE)
         .zip(0..)
         .map(class)
         .collect()

@@ -6,6 +6,7 @@
 
 mod ciphers;
 mod citext;
+mod cube;
 mod fuzzy;
 mod granted;
 mod hstore;
@@ -48,6 +49,10 @@ pub struct Extension {
     pub comment: &'static str,
     /// Its types.
     pub types: &'static [(&'static str, Oid)],
+    /// The name and the base type of a domain that it has besides.
+    pub domain: Option<(&'static str, Oid)>,
+    /// Another extension that it needs.
+    pub requires: Option<&'static str>,
     functions: &'static [&'static [Function]],
     comparisons: &'static [[Function; 6]],
     sets: &'static [SetFunction],
@@ -67,6 +72,8 @@ const fn granted(name: &'static str, version: &'static str, comment: &'static st
         version,
         comment,
         types: &[],
+        domain: None,
+        requires: None,
         functions: &[],
         comparisons: &[],
         sets: &[],
@@ -87,7 +94,7 @@ pub const LO: &str = "lo";
 pub const PLPGSQL_EXTENSION: Oid = Oid(13_559);
 
 /// How many there are; [`Extensions`] has a bit for each.
-const COUNT: usize = 19;
+const COUNT: usize = 22;
 const _: () = assert!(COUNT <= u32::BITS as usize);
 
 /// Every extension that can be created, by name.
@@ -103,6 +110,18 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         sets: citext::ROWS,
         aggregates: crate::aggregate::CITEXT,
         ..granted("citext", "1.6", "data type for case-insensitive character strings")
+    },
+    Extension {
+        types: &[("cube", Oid::CUBE)],
+        functions: &[cube::FUNCTIONS],
+        comparisons: cube::COMPARISONS,
+        ..granted("cube", "1.5", "data type for multidimensional cubes")
+    },
+    Extension {
+        domain: Some(("earth", Oid::CUBE)),
+        requires: Some("cube"),
+        functions: &[cube::EARTH],
+        ..granted("earthdistance", "1.1", "calculate great-circle distances on the surface of the Earth")
     },
     Extension {
         functions: &[fuzzy::FUNCTIONS],
@@ -124,7 +143,11 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         comparisons: isn::COMPARISONS,
         ..granted("isn", "1.2", "data types for international product numbering standards")
     },
-    Extension { routines: &["lo_manage", "lo_oid"], ..granted(LO, "1.1", "Large Object maintenance") },
+    Extension {
+        domain: Some((LO, Oid::OID)),
+        routines: &["lo_manage", "lo_oid"],
+        ..granted(LO, "1.1", "Large Object maintenance")
+    },
     Extension {
         types: &[("lquery", Oid::LQUERY), ("ltree", Oid::LTREE), ("ltxtquery", Oid::LTXTQUERY)],
         functions: &[ltree::PATHS, ltree::SEARCH, ltree::ARRAYS],
@@ -159,6 +182,7 @@ pub static EXTENSIONS: [Extension; COUNT] = [
         sets: tablefunc::ROWS,
         ..granted("tablefunc", "1.0", "functions that manipulate whole tables, including crosstab")
     },
+    granted("tsm_system_rows", "1.0", "TABLESAMPLE method which accepts number of rows as a limit"),
     Extension {
         functions: &[unaccent::FUNCTIONS],
         ..granted("unaccent", "1.1", "text search dictionary that removes accents")
@@ -282,8 +306,8 @@ pub(crate) fn extended<F: 'static>(
 impl Extension {
     /// Its types in a database that has it in this schema.
     pub fn types_in(&self, catalog: &Catalog, schema: Oid) -> Vec<(&'static str, Oid)> {
-        let domain = catalog.type_in(schema, LO).filter(|_| self.name == LO);
-        self.types.iter().copied().chain(domain.map(|oid| (LO, oid))).collect()
+        let domain = self.domain.and_then(|(name, _)| Some((name, catalog.type_in(schema, name)?)));
+        self.types.iter().copied().chain(domain).collect()
     }
 
     /// Likewise its routines.

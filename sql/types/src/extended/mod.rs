@@ -12,6 +12,7 @@
 mod bits;
 mod citext;
 mod collated;
+mod cube;
 mod fixed;
 mod geometry;
 mod hstore;
@@ -37,6 +38,7 @@ pub use bits::BitString;
 use bytes::BytesMut;
 pub use citext::CiText;
 pub use collated::Collated;
+pub use cube::Cube;
 pub use geometry::{Circle, Geometry, Line, Path, Point, Polygon, Rectangle, Segment, fuzzy, hypotenuse, is_inside};
 pub use hstore::{Hstore, Pair, null_key};
 pub use isn::{Article, article_cast};
@@ -222,6 +224,8 @@ extended! {
     Vector(Vector) = 30;
     /// A value with its sort key
     Collated(Collated) = 31;
+    /// cube
+    Cube(Cube) = 32;
 }
 
 impl Extended {
