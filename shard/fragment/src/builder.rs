@@ -135,6 +135,10 @@ impl ColumnBuilder {
             (Self::Time(b), Datum::Time(v)) => b.append_value(*v),
             (Self::Timestamp(b), Datum::Timestamp(v) | Datum::TimestampTz(v)) => b.append_value(*v),
             (Self::Uuid(b), Datum::Uuid(v)) => b.append_value(v).map_err(|error| from_arrow(&error))?,
+            (Self::Encoded(b), Datum::Numeric(types::Numeric::Small { digits, scale })) => {
+                check_room(b.values_slice().len())?;
+                crate::numeric::append_small(*digits, *scale, b);
+            }
             (Self::Encoded(b), value) => {
                 let mut bytes = Vec::with_capacity(32);
                 encode_payload(value, &mut bytes);

@@ -34,13 +34,20 @@ const JSON_OBJECT: u8 = 6;
 /// Class, then exponent and decimal digits in pairs, inverted for negative numbers. Trailing zeros do not count, so the
 /// display scale is not part of it.
 pub(super) fn write_numeric(value: &Numeric, out: &mut Vec<u8>) {
+    let (mut small, big);
     let (negative, digits, scale) = match value {
         Numeric::NaN => return out.push(NAN),
         Numeric::Infinity => return out.push(POSITIVE_INFINITY),
         Numeric::NegInfinity => return out.push(NEGATIVE_INFINITY),
         Numeric::Small { digits: 0, .. } => return out.push(ZERO),
-        Numeric::Small { digits, scale } => (*digits < 0, small_digits(digits.unsigned_abs()), *scale),
-        Numeric::Big { digits, scale } => (digits.sign() == Sign::Minus, big_digits(digits), *scale),
+        Numeric::Small { digits, scale } => {
+            small = [0; 39];
+            (*digits < 0, small_digits(digits.unsigned_abs(), &mut small), *scale)
+        }
+        Numeric::Big { digits, scale } => {
+            big = big_digits(digits);
+            (digits.sign() == Sign::Minus, &big[..], *scale)
+        }
     };
     let exponent = digits.len() as i32 - i32::from(scale);
     let significant = digits.iter().rposition(|digit| *digit != 0).map_or(0, |last| last + 1);
@@ -57,14 +64,15 @@ pub(super) fn write_numeric(value: &Numeric, out: &mut Vec<u8>) {
 }
 
 /// Decimal digits, most significant first.
-fn small_digits(mut value: u128) -> Vec<u8> {
-    let mut digits = Vec::with_capacity(20);
+fn small_digits(mut value: u128, digits: &mut [u8; 39]) -> &[u8] {
+    let mut start = digits.len();
     while value > 0 {
-        digits.push((value % 10) as u8);
-        value /= 10;
+        // Dividing 64 bits is several times as fast.
+        let rest = u64::try_from(value).map_or_else(|_| value / 10, |narrow| (narrow / 10).into());
+        start -= 1;
+        (digits[start], value) = ((value - rest * 10) as u8, rest);
     }
-    digits.reverse();
-    digits
+    &digits[start..]
 }
 
 fn big_digits(value: &BigInt) -> Vec<u8> {
