@@ -16,7 +16,7 @@ use datafusion::{
 };
 
 use super::{Encoded, condition::Condition, encoded::Form};
-use crate::{KeyFilters, Logic, LogicKind, ScanLeaf};
+use crate::{KeyFilters, Logic, LogicKind, ScanLeaf, sort::Cutoff};
 
 /// Which of its rows and columns a leaf gives.
 #[derive(Clone, Debug)]
@@ -27,12 +27,18 @@ pub struct Selection {
     pub(crate) schema: SchemaRef,
     /// On the columns of the output.
     pub(crate) key_filters: KeyFilters,
+    /// Of a top-N sort over the output.
+    cutoff: Option<Arc<Cutoff>>,
 }
 
 impl Selection {
     pub(crate) fn all(schema: SchemaRef) -> Self {
         let output = (0..schema.fields().len()).collect();
-        Self { conditions: Vec::new(), output, schema, key_filters: KeyFilters::default() }
+        Self { conditions: Vec::new(), output, schema, key_filters: KeyFilters::default(), cutoff: None }
+    }
+
+    pub(crate) fn with_cutoff(&self, cutoff: Option<Arc<Cutoff>>) -> Self {
+        Self { cutoff, ..self.clone() }
     }
 
     /// Those of some ascending rows that pass, and their batch. Only tests that cannot fail are moved ahead of others.
@@ -63,6 +69,12 @@ impl Selection {
     /// Applies the conditions that bound a column of numbers, in one pass for each column. Answers the others.
     fn keep_ranges(&self, columns: &[&Encoded], rows: &mut Vec<u32>) -> Vec<&Condition> {
         let (mut ranges, mut others) = (vec![None; columns.len()], Vec::new());
+        if let Some(cutoff) = &self.cutoff
+            && let Some(at) = cutoff.column().map(|column| self.output[column])
+            && let Form::Numbers(numbers) = &columns[at].0
+        {
+            ranges[at] = cutoff.range(numbers.scale, numbers.values.null_count() > 0);
+        }
         for condition in &self.conditions {
             match condition.range(columns) {
                 Some((low, high)) => {

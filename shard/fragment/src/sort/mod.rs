@@ -1,9 +1,12 @@
 //! ORDER BY that leaves rows which compare equal as PostgreSQL does.
 //!
-//! Nobody promises their order, but applications and their tests come to rely on it. So a sort that fits into memory runs
-//! the same steps ([`order`]) over rows in the order of their table. What is larger is DataFusion's work, which goes to disk.
+//! Nobody promises their order, but applications and their tests come to rely on it. So a small sort runs
+//! the same steps ([`order`]) over rows in the order of their table. A larger one is [`packed`], or has a [`cutoff`].
+//! What does not fit into memory is DataFusion's work, which goes to disk.
 
+mod cutoff;
 mod order;
+mod packed;
 
 use std::{cmp::Ordering, fmt, sync::Arc};
 
@@ -16,13 +19,14 @@ use arrow::{
 use datafusion::{
     common::{
         Result,
+        runtime::SpawnedTask,
         tree_node::{Transformed, TreeNode, TreeNodeRecursion},
     },
     execution::{
         SendableRecordBatchStream, TaskContext,
         memory_pool::{MemoryConsumer, MemoryReservation},
     },
-    physical_expr::{LexOrdering, PhysicalExpr},
+    physical_expr::{LexOrdering, PhysicalExpr, PhysicalExprRef, ScalarFunctionExpr},
     physical_plan::{
         DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties, ReplaceChildrenOptions,
         execution_plan::ChildrenPropertiesMode,
@@ -33,10 +37,13 @@ use datafusion::{
 };
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::{cooperative::patient, source::source};
+pub(crate) use self::cutoff::Cutoff;
+use crate::{Operation, PgScalar, ScanLeaf, cooperative::patient, source::source};
 
 /// Rows up to which equal ones keep PostgreSQL's order: sorting them takes milliseconds, and none yields in between.
 const ROWS_MAX: usize = 1 << 16;
+/// Memory up to which rows are sorted as one batch, whose offsets have 31 bits.
+const BATCH_BYTES_MAX: usize = 1 << 31;
 
 /// A sort of each partition of its input.
 #[derive(Debug)]
@@ -108,7 +115,14 @@ impl ExecutionPlan for PgSort {
             return self.sort.execute(partition, task);
         }
         let memory = MemoryConsumer::new("Sort").with_can_spill(true).register(task.memory_pool());
-        let rows = Rows { input: input.execute(partition, Arc::clone(&task))?, batches: Vec::new(), memory };
+        let cutoff = Cutoff::of(&self.sort);
+        let input = match input.downcast_ref::<ScanLeaf>().filter(|leaf| leaf.spec().columnar) {
+            Some(leaf) => leaf
+                .with_selection(leaf.selection().with_cutoff(cutoff.clone()))
+                .execute(partition, Arc::clone(&task))?,
+            None => input.execute(partition, Arc::clone(&task))?,
+        };
+        let rows = Rows { input, cutoff, batches: Vec::new(), memory };
         let sorted = stream::once(rows.sorted(self.sort.clone(), task)).try_flatten();
         let counter = MetricBuilder::new(&self.metrics).output_rows(partition);
         let counted = sorted.inspect_ok(move |batch| counter.add(batch.num_rows()));
@@ -135,6 +149,7 @@ fn over(sort: &SortExec, input: Arc<dyn ExecutionPlan>) -> SortExec {
 /// What is known of the input.
 struct Rows {
     input: SendableRecordBatchStream,
+    cutoff: Option<Arc<Cutoff>>,
     batches: Vec<RecordBatch>,
     memory: MemoryReservation,
 }
@@ -146,11 +161,16 @@ impl Rows {
         while let Some(batch) = self.input.next().await.transpose()? {
             rows += batch.num_rows();
             // The rows are there twice while they are put in order.
-            let fits = self.memory.try_grow(2 * batch.get_array_memory_size()).is_ok();
+            let for_keys = if rows > ROWS_MAX { packed::ROW_BYTES + 16 * sort.expr().len() } else { 0 };
+            let fits = self.memory.try_grow(2 * batch.get_array_memory_size() + for_keys * batch.num_rows()).is_ok()
+                && self.memory.size() < BATCH_BYTES_MAX;
             self.batches.push(batch);
-            if rows > ROWS_MAX || !fits {
+            if (rows > ROWS_MAX && sort.fetch().is_some()) || !fits {
                 return self.left_to(&sort, task);
             }
+        }
+        if rows > ROWS_MAX {
+            return self.packed(sort.expr().clone(), task.session_config().batch_size()).await;
         }
         let batch = in_order(&concat_batches(&schema, &self.batches)?, sort.expr(), sort.fetch())?;
         let size = task.session_config().batch_size();
@@ -162,13 +182,53 @@ impl Rows {
         Ok(Box::pin(RecordBatchStreamAdapter::new(schema, stream::iter(parts))))
     }
 
+    /// Sorts on a thread of its own, since that is one long step.
+    async fn packed(self, keys: LexOrdering, size: usize) -> Result<SendableRecordBatchStream> {
+        let (schema, Self { batches, memory, .. }) = (self.input.schema(), self);
+        let sort = move || -> Result<_> {
+            let batch = concat_batches(&schema, &batches)?;
+            drop(batches);
+            let order = UInt32Array::from(packed::order(&batch, &keys)?);
+            memory.resize(memory.size().min(batch.get_array_memory_size() + order.values().inner().capacity()));
+            Ok((batch, order, memory))
+        };
+        let statement = types::interrupt::current();
+        let sorting = SpawnedTask::spawn_blocking(move || match statement {
+            Some(statement) => types::interrupt::watched(&statement, sort),
+            None => sort(),
+        });
+        let (batch, order, memory) =
+            sorting.join_unwind().await.map_err(|error| datafusion::common::exec_datafusion_err!("{error}"))??;
+        let schema = batch.schema();
+        let parts = (0..order.len()).step_by(size).map(move |start| {
+            let _held = &memory;
+            Ok(take_record_batch(&batch, &order.slice(start, size.min(order.len() - start)))?)
+        });
+        Ok(Box::pin(RecordBatchStreamAdapter::new(schema, stream::iter(parts))))
+    }
+
     /// Has DataFusion sort what was read and what is still to come.
     fn left_to(self, sort: &SortExec, task: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let Self { input, batches, memory } = self;
+        let Self { input, cutoff, batches, memory } = self;
         drop(memory);
         let schema = input.schema();
-        over(sort, source(schema, stream::iter(batches).map(Ok).chain(input))?).execute(0, task)
+        let rows = stream::iter(batches).map(Ok).chain(input).map(move |batch| match &cutoff {
+            Some(cutoff) => cutoff.apply(batch?),
+            None => batch,
+        });
+        over(sort, source(schema, rows)?).execute(0, task)
     }
+}
+
+/// The value that a [key](crate::keys) is made of, with its type unless it is its own key.
+fn plain_value(key: &PhysicalExprRef) -> (&PhysicalExprRef, Option<types::Oid>) {
+    let made = key.downcast_ref::<ScalarFunctionExpr>().and_then(|call| {
+        let function: &dyn std::any::Any = call.fun().inner().as_ref();
+        let function =
+            function.downcast_ref::<PgScalar>().filter(|function| matches!(function.operation(), Operation::Key))?;
+        Some((call.args().first()?, Some(function.result().oid)))
+    });
+    made.unwrap_or((key, None))
 }
 
 fn in_order(batch: &RecordBatch, keys: &LexOrdering, wanted: Option<usize>) -> Result<RecordBatch> {
