@@ -17,14 +17,24 @@ mod window;
 use std::{collections::HashMap, sync::Arc};
 
 use arrow::datatypes::{Schema, SchemaRef};
-use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, coalesce_partitions::CoalescePartitionsExec};
+use datafusion::{
+    physical_expr::PhysicalExprRef,
+    physical_plan::{
+        ExecutionPlan, ExecutionPlanProperties, Partitioning, coalesce_partitions::CoalescePartitionsExec,
+        repartition::RepartitionExec,
+    },
+};
 use fragment::{is_encodable, plain_schema};
 use optimizer::ir::Column;
 use sql_error::SqlResult;
 use types::Oid;
 
 pub(crate) use self::{
-    aggregate::aggregate_spec, expr::Exprs, join::JoinSizes, order::row_count, row::find_set_function,
+    aggregate::aggregate_spec,
+    expr::Exprs,
+    join::JoinSizes,
+    order::{TOP_ROWS_MAX, row_count},
+    row::find_set_function,
     source::FRAGMENT_SPANS_MAX,
 };
 use crate::{context::Statement, explain::Note, operators::Shared, scan::ShardScanExec};
@@ -34,6 +44,9 @@ const CACHED_ROW_BYTES: f64 = 64.0;
 const CACHED_ROWS_PER_FETCH: f64 = 1500.0;
 /// Fewer rows are always fetched: that is quick, and the cache may be cold.
 const FETCHED_ROWS_MIN: f64 = 2000.0;
+
+/// Estimated rows from which sorts, windows and set operations take theirs in any order. Fewer keep that of PostgreSQL.
+const UNORDERED_ROWS_MIN: f64 = 70_000.0;
 
 /// Rows of WITH queries by number.
 #[derive(Clone, Debug, Default)]
@@ -98,6 +111,22 @@ impl<'a> Lower<'a> {
         let Some(scan) = input.plan.downcast_ref::<ShardScanExec>() else { return input };
         let plan: Arc<dyn ExecutionPlan> = Arc::new(scan.in_parallel());
         Lowered { note: self.note(|| input.note.metered(&plan)), plan }
+    }
+
+    /// The same rows, which are read in parallel and put into one partition if they are many.
+    pub(crate) fn gathered(&self, input: Lowered, rows: f64) -> Lowered {
+        if rows < UNORDERED_ROWS_MIN {
+            return input;
+        }
+        let Lowered { plan, note } = self.in_parallel(input);
+        Lowered { plan: single(plan), note }
+    }
+
+    /// The same rows in one partition for each core, those with equal keys together.
+    fn divided(&self, input: Lowered, keys: Vec<PhysicalExprRef>) -> SqlResult<Lowered> {
+        let Lowered { plan, note } = self.in_parallel(input);
+        let by_keys = Partitioning::Hash(keys, self.statement.task.session_config().target_partitions());
+        Ok(Lowered { plan: Arc::new(RepartitionExec::try_new(plan, by_keys).map_err(crate::context::failed)?), note })
     }
 
     /// Whether scanning so many rows from the columnar cache is faster than fetching some of them by their keys.

@@ -27,7 +27,7 @@ use crate::{
 
 /// Rows up to which the first ones are kept in memory while sorting, and sent alone by shards; beyond, everything is sorted,
 /// which can go to disk.
-const TOP_ROWS_MAX: usize = 100_000;
+pub(crate) const TOP_ROWS_MAX: usize = 100_000;
 
 impl Lower<'_> {
     /// Sorts; with `fetch`, only the first rows are needed.
@@ -45,7 +45,8 @@ impl Lower<'_> {
             let options = SortOptions { descending: key.descending, nulls_first: key.nulls_first };
             sort_exprs.push(PhysicalSortExpr::new(exprs.key(&key.expr)?, options));
         }
-        let Some(ordering) = LexOrdering::new(sort_exprs) else {
+        // Rows without columns are all alike.
+        let Some(ordering) = LexOrdering::new(sort_exprs).filter(|_| !schema.fields().is_empty()) else {
             return Ok(Lowered { plan: single(input.plan), note: input.note });
         };
         let text = if self.explain { format!("Sort Key: {}", deparse_keys(keys, columns)) } else { Default::default() };
@@ -129,14 +130,22 @@ impl Lower<'_> {
     pub(crate) fn set_operation(
         &self,
         [(left, left_columns), (right, right_columns)]: [(Lowered, Vec<Column>); 2],
-        except: bool,
-        all: bool,
+        (except, all): (bool, bool),
         output: &[Column],
+        rows: f64,
     ) -> SqlResult<Lowered> {
         let left_keys = self.all_keys(&left_columns, &left.plan.schema())?;
         let right_keys = self.all_keys(&right_columns, &right.plan.schema())?;
+        let side = |side: Lowered, keys: &Vec<_>| {
+            if rows < super::UNORDERED_ROWS_MIN || keys.is_empty() {
+                Ok(Lowered { plan: single(side.plan), ..side })
+            } else {
+                self.divided(side, keys.clone())
+            }
+        };
+        let (left, right) = (side(left, &left_keys)?, side(right, &right_keys)?);
         let operation = SetOperation { except, all, left_keys, right_keys };
-        let children = vec![single(left.plan), single(right.plan)];
+        let children = vec![left.plan, right.plan];
         let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operation, children, schema_of(output)));
         let note = self.note(|| {
             let name = if except { "Except" } else { "Intersect" };

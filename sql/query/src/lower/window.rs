@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::{ExecutionPlan, sorts::sort_preserving_merge::SortPreservingMergeExec};
 use functions::EvalContext;
 use optimizer::{expr::sql_type, ir::Column};
 use plan::{Expr, FrameBound, FrameUnit, SortKey, WindowCall, WindowFrame};
@@ -22,6 +22,7 @@ impl Lower<'_> {
         over: &[Column],
         calls: &[WindowCall],
         output: &[Column],
+        rows: f64,
     ) -> SqlResult<Lowered> {
         let (mut lowered, mut columns) = (input, over.to_vec());
         // Where each call's column comes to be.
@@ -32,7 +33,7 @@ impl Lower<'_> {
                 columns.push(output[over.len() + number].clone());
             }
             let calls: Vec<&WindowCall> = group.iter().map(|number| &calls[*number]).collect();
-            lowered = self.window_group(lowered, &calls, &columns)?;
+            lowered = self.window_group(lowered, &calls, &columns, rows)?;
         }
         let order: Vec<usize> = (0..over.len()).chain(places).collect();
         let exprs: Vec<Expr> =
@@ -41,14 +42,21 @@ impl Lower<'_> {
     }
 
     /// Calls with the same partitioning and order.
-    fn window_group(&self, input: Lowered, calls: &[&WindowCall], columns: &[Column]) -> SqlResult<Lowered> {
+    fn window_group(&self, input: Lowered, calls: &[&WindowCall], columns: &[Column], rows: f64) -> SqlResult<Lowered> {
         let first = calls[0];
         let mut keys: Vec<SortKey> = first.partition_by.iter().cloned().map(ascending).collect();
         keys.extend(first.order_by.iter().cloned());
         let sorted = if keys.is_empty() {
             Lowered { plan: single(input.plan), note: input.note }
+        } else if rows >= super::UNORDERED_ROWS_MIN && calls.iter().all(|call| is_divisible(call)) {
+            let schema = input.plan.schema();
+            let by = first.partition_by.iter().map(|expr| self.exprs(&schema).key(expr)).collect::<SqlResult<_>>()?;
+            let Lowered { plan, note } = self.sort(self.divided(input, by)?, &keys, None, columns)?;
+            // Each core has whole partitions of the window, so the sorted runs need no merging.
+            let plan = plan.downcast_ref::<SortPreservingMergeExec>().map_or(&plan, |merge| merge.input()).clone();
+            Lowered { note: self.note(|| note.metered(&plan)), plan }
         } else {
-            self.sort(input, &keys, None, columns)?
+            self.sort(self.gathered(input, rows), &keys, None, columns)?
         };
         let schema = sorted.plan.schema();
         let exprs = self.exprs(&schema);
@@ -85,6 +93,14 @@ fn groups(calls: &[WindowCall]) -> Vec<Vec<usize>> {
     groups.into_iter().map(|(_, group)| group).collect()
 }
 
+/// Whether its partitions can be computed on several cores.
+fn is_divisible(call: &WindowCall) -> bool {
+    let mut exprs = call.partition_by.iter().chain(&call.args).chain(&call.filter);
+    !call.partition_by.is_empty()
+        && !matches!(call.function, plan::WindowFunction::Own(_))
+        && !exprs.any(optimizer::expr::is_volatile)
+}
+
 fn ascending(expr: Expr) -> SortKey {
     SortKey { expr, descending: false, nulls_first: false }
 }
@@ -109,6 +125,7 @@ fn frame(frame: &WindowFrame, order_by: &[SortKey], exprs: &Exprs<'_>, eval: &Ev
             value: exprs.lower(&key.expr)?,
             sql_type: sql_type(&key.expr),
             descending: key.descending,
+            operators: Default::default(),
         }),
         _ => None,
     };

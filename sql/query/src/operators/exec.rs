@@ -22,7 +22,7 @@ use fragment::{patient, to_datafusion};
 use futures::{Stream, StreamExt, stream};
 use sql_error::SqlResult;
 
-/// What an operator does with its inputs. Each input has one partition, and so has the output.
+/// What an operator does with its inputs. It runs once for each partition, of which all inputs have as many.
 pub(crate) trait Operator: fmt::Debug + Send + Sync + 'static {
     /// Shown in plans.
     fn name(&self) -> &'static str;
@@ -102,7 +102,9 @@ impl OperatorExec {
     fn from_parts(operator: Arc<dyn Operator>, children: Vec<Arc<dyn ExecutionPlan>>, schema: SchemaRef) -> Self {
         let properties = PlanProperties::new(
             EquivalenceProperties::new(schema),
-            Partitioning::UnknownPartitioning(1),
+            Partitioning::UnknownPartitioning(
+                children.first().map_or(1, |first| first.properties().partitioning.partition_count()),
+            ),
             EmissionType::Incremental,
             Boundedness::Bounded,
         );
@@ -183,7 +185,7 @@ impl ExecutionPlan for OperatorExec {
     }
 
     fn execute(&self, partition: usize, task: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let streams = self.children.iter().map(|child| child.execute(0, Arc::clone(&task)));
+        let streams = self.children.iter().map(|child| child.execute(partition, Arc::clone(&task)));
         let streams = streams.collect::<Result<Vec<_>>>()?;
         let schema = self.schema();
         let inputs = Inputs { streams, schema: Arc::clone(&schema), task, name: self.operator.name() };

@@ -119,9 +119,16 @@ impl Physical<'_> {
     }
 
     fn aggregate(&self, plan: &LogicalPlan, aggregate: &Aggregate, scope: &Scope) -> SqlResult<Lowered> {
-        let (lowered, row) = (self.plan(&aggregate.input, scope)?, self.over(&aggregate.input)?);
+        let row = self.over(&aggregate.input)?;
         let groups = row.values(&aggregate.group_expr)?;
         let calls = aggregate.aggr_expr.iter().map(|call| row.aggregate(call)).collect::<SqlResult<Vec<_>>>()?;
+        let lowered = match &*aggregate.input {
+            input @ LogicalPlan::Union(union) if !calls.iter().any(|call| call.function.collects()) => {
+                let arms = union.inputs.iter().map(|arm| Ok(self.lower.gathered(self.plan(arm, scope)?, rows(arm))));
+                self.annotated(self.lower.union(arms.collect::<SqlResult<_>>()?, &row.columns), input)?
+            }
+            input => self.plan(input, scope)?,
+        };
         self.lower.aggregate(lowered, &row.columns, (&groups, &calls), &self.columns.of(plan)?, rows(plan))
     }
 
@@ -131,6 +138,8 @@ impl Physical<'_> {
             Ok(SortKey { expr: row.value(&key.expr)?, descending: !key.asc, nulls_first: key.nulls_first })
         };
         let keys = sort.expr.iter().map(key).collect::<SqlResult<Vec<_>>>()?;
+        let is_top = sort.fetch.is_some_and(|fetch| fetch <= crate::lower::TOP_ROWS_MAX);
+        let lowered = if is_top { lowered } else { self.lower.gathered(lowered, rows(&sort.input)) };
         self.lower.sort(lowered, &keys, sort.fetch, &row.columns)
     }
 
@@ -170,7 +179,10 @@ impl Physical<'_> {
                     (self.plan(left, scope)?, self.columns.of(left)?),
                     (self.plan(right, scope)?, self.columns.of(right)?),
                 ];
-                lower.set_operation(sides, *except, *all, &columns)
+                lower.set_operation(sides, (*except, *all), &columns, rows(left).max(rows(right)))
+            }
+            (Kind::Window(calls), [input]) => {
+                lower.window(self.plan(input, scope)?, &self.columns.of(input)?, calls, &columns, rows(input))
             }
             (kind, [input]) => self.unary(kind, self.plan(input, scope)?, (&self.columns.of(input)?, &columns), scope),
             _ => Err(foreign(plan)),
@@ -193,7 +205,7 @@ impl Physical<'_> {
             Kind::ProjectSet { functions, ordinality } => {
                 return lower.project_set(input, over, (functions, *ordinality), columns);
             }
-            Kind::Window(calls) => return lower.window(input, over, calls, columns),
+
             Kind::Unique(keys) => return lower.unique(input, over, keys),
             Kind::LimitTies { skip, fetch, keys } => return lower.limit_ties(input, *skip, *fetch, keys),
             Kind::Recursive { id, step, distinct } => lower.recursive(input, (*id, step, *distinct), columns, scope)?,

@@ -141,7 +141,8 @@ impl Values<'_> {
         // Towards smaller values: preceding in ascending order, following in descending order.
         let smaller = preceding != self.order.descending;
         let symbol = if smaller { "-" } else { "+" };
-        let function = resolve_operator(symbol, Some(self.order.sql_type), offset_type)?.function;
+        let resolve = || Ok(resolve_operator(symbol, Some(self.order.sql_type), offset_type)?.function);
+        let function = self.order.operators[usize::from(start)].get_or_init(resolve).clone()?;
         let limit = match apply(function, frames.eval, &self.values[row], offset) {
             Ok(limit) => limit,
             // Beyond the type's range: beyond every value.

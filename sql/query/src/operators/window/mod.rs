@@ -5,6 +5,7 @@
 
 mod builtin;
 mod frame;
+mod kernels;
 mod moving;
 mod own;
 mod partition;
@@ -81,6 +82,8 @@ pub(crate) struct RangeOrder {
     pub value: PhysicalExprRef,
     pub sql_type: SqlType,
     pub(crate) descending: bool,
+    /// What adds or subtracts the offset of the frame's end and of its start.
+    pub(crate) operators: [std::sync::OnceLock<SqlResult<&'static functions::Function>>; 2],
 }
 
 struct Run {
@@ -216,6 +219,10 @@ impl WindowColumn {
         partitions: &[Partition],
     ) -> SqlResult<ArrayRef> {
         let (args, filter) = (evaluate(&self.args, rows)?, evaluate(self.filter.as_slice(), rows)?);
+        let kernels = kernels::Kernels { call: self, eval: &statement.eval, rows, partitions };
+        if let Some(values) = kernels.compute(&args, filter.first()) {
+            return values;
+        }
         let mut builder = ColumnBuilder::new(self.sql_type.oid, rows.num_rows());
         for partition in partitions {
             let (args, filter) = (partition.sliced(&args), partition.sliced(&filter));
