@@ -111,6 +111,9 @@ impl ClusterVersion {
     /// MAINTAIN, the options INHERIT and SET of memberships, default privileges on large objects, and login triggers.
     pub const NEWER_PRIVILEGES: Self = Self(3);
 
+    /// The partial states of aggregates with ORDER BY as buffers of rows.
+    pub const BUFFERED_AGGREGATES: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -309,6 +309,7 @@ fn encode_aggregate(spec: &AggregateSpec) -> wire::Aggregate {
         result: Some(spec.result.into()),
         distinct: spec.distinct,
         may_hash: spec.may_hash,
+        may_buffer: spec.may_buffer,
         order: order.collect(),
     }
 }
@@ -325,6 +326,7 @@ fn decode_aggregate(buf: &[u8]) -> SqlResult<PgAggregate> {
         result: message.result.ok_or_else(malformed)?.into(),
         distinct: message.distinct,
         may_hash: message.may_hash,
+        may_buffer: message.may_buffer,
         order: message.order.iter().map(order).collect(),
     }))
 }

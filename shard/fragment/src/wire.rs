@@ -155,6 +155,8 @@ pub(crate) struct Aggregate {
     pub(crate) order: Vec<u32>,
     #[prost(bool, tag = "6")]
     pub(crate) may_hash: bool,
+    #[prost(bool, tag = "7")]
+    pub(crate) may_buffer: bool,
 }
 
 impl From<SqlType> for Type {

@@ -50,6 +50,7 @@ mod uuids;
 mod value;
 mod xml;
 
+pub use aggregate::percentile;
 pub use aggregate::{FIRST, ROWS_JSON_AGG, is_json_aggregate};
 pub use array::array_assign;
 pub use context::EvalContext;

@@ -32,7 +32,7 @@ pub(super) struct Collected {
 type Group = BTreeMap<Vec<u8>, Vec<Vec<Datum>>>;
 
 /// Appends a sort key: a marker for NULL, then canonical bytes, inverted for DESC.
-fn write_key(oid: Oid, order: CallOrder, value: &Datum, out: &mut Vec<u8>) -> SqlResult<()> {
+pub(super) fn write_key(oid: Oid, order: CallOrder, value: &Datum, out: &mut Vec<u8>) -> SqlResult<()> {
     if value.is_null() {
         out.push(if order.nulls_first { 0 } else { 2 });
         return Ok(());

@@ -3,13 +3,14 @@
 //! A [`PgAggregate`] names a built-in aggregate with the types of its arguments and result. The arguments may be
 //! followed by sort keys (ORDER BY inside the call), which the aggregate sorts by itself; so is DISTINCT handled here.
 //! Running state is a [`Groups`]: typed vectors for hot aggregates (`native`), one built-in accumulator a group for
-//! the others (`rowwise`), collected rows for DISTINCT and ORDER BY (`collected`).
+//! the others (`rowwise`), rows for ORDER BY (`ordered`) and for DISTINCT (`collected`).
 
 mod adapter;
 mod collected;
 mod distinct;
 mod first;
 mod native;
+mod ordered;
 mod rowwise;
 mod text;
 mod typed;
@@ -83,6 +84,8 @@ pub struct AggregateSpec {
     pub distinct: bool,
     /// count(DISTINCT) may keep a hash set, whose state the first release cannot read.
     pub may_hash: bool,
+    /// ORDER BY may keep its rows in a buffer, whose state needs cluster version 3.
+    pub may_buffer: bool,
     /// One for each sort key at the end of the arguments.
     pub order: Vec<CallOrder>,
 }
@@ -94,6 +97,9 @@ impl AggregateSpec {
     }
 
     fn groups(&self) -> Box<dyn Groups> {
+        if self.may_buffer && !self.distinct && !self.order.is_empty() {
+            return Box::new(ordered::Ordered::new(self.clone()));
+        }
         if self.distinct || !self.order.is_empty() {
             return distinct::find(self).unwrap_or_else(|| Box::new(collected::Collected::new(self.clone())));
         }

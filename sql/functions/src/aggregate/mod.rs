@@ -21,6 +21,7 @@ pub(crate) use json::{JSON, NEWER_JSON};
 pub use json::{ROWS_JSON_AGG, is_json_aggregate};
 pub(crate) use logic::{Fold, LOGIC};
 pub(crate) use ordered::ORDERED;
+pub use ordered::percentile;
 pub(crate) use regression::REGRESSION;
 pub(crate) use steps::{COUNTERS, RELATIONS, SPREADS, STATISTICS};
 pub(crate) use sum::{AVERAGE, SUM};

@@ -39,23 +39,6 @@ impl Ordered {
         Box::new(Self { statistic, element, fraction: Datum::Null, values: Vec::new() })
     }
 
-    /// The value at a fraction; NULL for no fraction.
-    fn at(&self, fraction: &Datum) -> SqlResult<Datum> {
-        let Datum::Float8(fraction) = fraction else { return Ok(Datum::Null) };
-        if !(0.0..=1.0).contains(fraction) {
-            let message = format!("percentile value {fraction} is not between 0 and 1");
-            return Err(SqlError::new(SqlState::NumericValueOutOfRange, message));
-        }
-        let count = self.values.len();
-        if self.statistic == Statistic::Discrete {
-            let place = (fraction * count as f64).ceil().max(1.0) as usize;
-            return Ok(self.values[place - 1].clone());
-        }
-        let place = fraction * (count - 1) as f64;
-        let (low, high) = (&self.values[place.floor() as usize], &self.values[place.ceil() as usize]);
-        between(low, high, place - place.floor())
-    }
-
     fn mode(&self) -> Datum {
         let (mut best, mut most, mut start) = (0, 0, 0);
         for at in 0..=self.values.len() {
@@ -71,10 +54,44 @@ impl Ordered {
     }
 }
 
+/// The value at a fraction, or at each of an array, among some values of a type. `nth` finds one by its place in their order.
+pub fn percentile(
+    fraction: &Datum,
+    is_discrete: bool,
+    (element, count): (Oid, usize),
+    nth: &mut dyn FnMut(usize) -> Datum,
+) -> SqlResult<Datum> {
+    match fraction {
+        Datum::Array(fractions) => {
+            let values =
+                fractions.values.iter().map(|fraction| percentile(fraction, is_discrete, (element, count), nth));
+            Ok(Datum::Array(Arc::new(types::ArrayValue {
+                element,
+                dims: fractions.dims.clone(),
+                values: values.collect::<SqlResult<_>>()?,
+            })))
+        }
+        Datum::Float8(fraction) if !(0.0..=1.0).contains(fraction) => {
+            let message = format!("percentile value {fraction} is not between 0 and 1");
+            Err(SqlError::new(SqlState::NumericValueOutOfRange, message))
+        }
+        Datum::Float8(fraction) if is_discrete => Ok(nth((fraction * count as f64).ceil().max(1.0) as usize - 1)),
+        Datum::Float8(fraction) => {
+            let place = fraction * (count - 1) as f64;
+            let low = nth(place.floor() as usize);
+            if place.fract() == 0.0 { Ok(low) } else { between(&low, &nth(place.ceil() as usize), place.fract()) }
+        }
+        _ => Ok(Datum::Null),
+    }
+}
+
 /// The point between two values.
 fn between(low: &Datum, high: &Datum, share: f64) -> SqlResult<Datum> {
     match (low, high) {
         (Datum::Float8(low), Datum::Float8(high)) => Ok(Datum::Float8(low + share * (high - low))),
+        (Datum::Interval(low), Datum::Interval(high)) if low.is_infinite() || high.is_infinite() => {
+            low.add(high).map(Datum::Interval)
+        }
         (Datum::Interval(low), Datum::Interval(high)) => {
             let distance = Interval {
                 months: high.months.wrapping_sub(low.months),
@@ -125,18 +142,15 @@ impl Accumulator for Ordered {
         if self.values.is_empty() {
             return Ok(Datum::Null);
         }
-        match &self.fraction {
-            _ if self.statistic == Statistic::Mode => Ok(self.mode()),
-            Datum::Array(fractions) => {
-                let values = fractions.values.iter().map(|fraction| self.at(fraction)).collect::<SqlResult<_>>()?;
-                Ok(Datum::Array(Arc::new(types::ArrayValue {
-                    element: self.element,
-                    dims: fractions.dims.clone(),
-                    values,
-                })))
-            }
-            fraction => self.at(fraction),
+        if self.statistic == Statistic::Mode {
+            return Ok(self.mode());
         }
+        percentile(
+            &self.fraction,
+            self.statistic == Statistic::Discrete,
+            (self.element, self.values.len()),
+            &mut |place| self.values[place].clone(),
+        )
     }
 }
 

@@ -94,8 +94,8 @@ impl Lower<'_> {
         // Applications count on `array_agg` and the like to keep the order of a table.
         let keeps_order = calls.iter().any(|call| call.function.collects() && call.order_by.is_empty());
         let input = if keeps_order { input } else { self.in_parallel(input) };
-        let has_large_state =
-            estimated_groups >= LARGE_ROWS || (!groups.is_empty() && calls.iter().any(|call| call.distinct));
+        let has_large_state = estimated_groups >= LARGE_ROWS
+            || (!groups.is_empty() && calls.iter().any(|call| call.distinct || !call.order_by.is_empty()));
         let finishers = if has_large_state { self.statement.task.session_config().target_partitions() } else { 1 };
         let physical = Physical { finishers, ..self.physical(&input.plan.schema(), groups, calls)? };
         let immutable = groups.iter().all(is_immutable) && calls.iter().all(is_pushable);
@@ -166,9 +166,11 @@ impl Lower<'_> {
             output.push(groups.len() + physical_calls.len());
             let keys = call.order_by.iter().map(|key| &key.expr);
             let args = exprs.lower_all(call.args.iter().chain(keys))?;
-            let may_hash = self.statement.queries.client.cluster_version() >= proto::ClusterVersion::EXCHANGES;
+            let version = self.statement.queries.client.cluster_version();
+            let (may_hash, may_buffer) =
+                (version >= proto::ClusterVersion::EXCHANGES, version >= proto::ClusterVersion::BUFFERED_AGGREGATES);
             physical_calls.push(call_expr(
-                AggregateSpec { may_hash, ..aggregate_spec(call) },
+                AggregateSpec { may_hash, may_buffer, ..aggregate_spec(call) },
                 args,
                 input,
                 format!("call{at}"),
@@ -206,6 +208,7 @@ pub(crate) fn aggregate_spec(call: &AggregateCall) -> AggregateSpec {
         result: call.sql_type,
         distinct: call.distinct,
         may_hash: false,
+        may_buffer: false,
         order: call.order_by.iter().map(order).collect(),
     }
 }
@@ -224,6 +227,7 @@ fn first_of(sql_type: SqlType) -> AggregateSpec {
         result: sql_type,
         distinct: false,
         may_hash: false,
+        may_buffer: false,
         order: Vec::new(),
     }
 }
