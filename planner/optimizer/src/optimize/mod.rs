@@ -20,6 +20,7 @@ mod prune;
 mod pull;
 mod pushdown;
 mod reduce;
+mod rollup;
 mod selectivity;
 mod single;
 mod window_limit;

@@ -48,7 +48,10 @@ pub(super) fn normalize(mut rel: Rel) -> Rel {
             let order: Vec<usize> = (0..left_width + right_width).map(place).collect();
             Rel::join(Join::Left, *right, *left, on).select(&order)
         }
-        Node::Aggregate(aggregate) if !is_plain(&aggregate) => divide_sets(*aggregate, columns),
+        Node::Aggregate(aggregate) if !is_plain(&aggregate) => {
+            super::rollup::from_finest(&aggregate, &columns, divide_sets)
+                .unwrap_or_else(|| divide_sets(*aggregate, columns))
+        }
         node => Rel::new(node, columns),
     }
 }
