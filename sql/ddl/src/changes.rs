@@ -91,7 +91,10 @@ impl<'a> Changes<'a> {
         actor: Actor,
         eval: EvalContext,
         notices: &'a mut Vec<Notice>,
-    ) -> SqlResult<Self> {
+    ) -> SqlResult<Self>
+    where
+        'a: 'future,
+    {
         Self::begin_unlocked(env, txn, actor, eval, notices).await?.locked().await
     }
 
@@ -111,7 +114,10 @@ impl<'a> Changes<'a> {
         actor: Actor,
         eval: EvalContext,
         notices: &'a mut Vec<Notice>,
-    ) -> SqlResult<Self> {
+    ) -> SqlResult<Self>
+    where
+        'a: 'future,
+    {
         let store = env.store();
         // Nodes of the first release change the catalog one transaction at a time.
         if store.client().cluster_version() < ClusterVersion::OBJECT_LOCKS {
