@@ -7,6 +7,7 @@ use types::{CastContext, Datum, FormatSettings, Oid, SqlType};
 use crate::{
     constant::{Label, constant, type_shown},
     simple::is_simple,
+    sql_json::JsonCall,
 };
 
 /// Columns that a step of CASE is moved to the right.
@@ -101,15 +102,12 @@ impl<'a> Writer<'a> {
         if let Some(relation) = self.relation_of(expr) {
             return self.push(&format!("{relation}.*"));
         }
+        if JsonCall::of(expr).is_some_and(|call| call.write(self)) {
+            return;
+        }
         match expr {
-            Expr::Column { index, .. } => {
-                let name = self.names.column(*index);
-                self.push(&name);
-            }
-            Expr::Outer { depth, index, .. } => {
-                let name = self.names.outer(*depth, *index);
-                self.push(&name);
-            }
+            Expr::Column { index, .. } => self.push(&self.names.column(*index)),
+            Expr::Outer { depth, index, .. } => self.push(&self.names.outer(*depth, *index)),
             Expr::Parameter { index, .. } => {
                 let name = self.names.parameter(*index);
                 self.push(&name);

@@ -7,6 +7,7 @@ mod constant;
 mod expression;
 mod routine;
 mod simple;
+mod sql_json;
 mod view;
 mod worded;
 
