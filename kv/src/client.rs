@@ -323,7 +323,7 @@ impl Client {
             let telling = self.exchange(node, header.clone(), request::Body::Hear(kv::Done {}));
             tokio::time::timeout(ANNOUNCE_TIME_MAX, telling)
         });
-        for told in futures::future::join_all(telling).await {
+        for told in crate::fan_out::join_all(telling).await {
             if told.is_err() {
                 tracing::debug!("a node did not hear the news in time");
             }

@@ -13,7 +13,6 @@ use std::{
     time::Duration,
 };
 
-use futures::future::join_all;
 use parking_lot::Mutex;
 use proto::{
     LockedObject, NodeId, ObjectModes, TxnId,
@@ -21,7 +20,7 @@ use proto::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::{Client, Result, object_locks::held_lock};
+use crate::{Client, Result, fan_out::join_all, object_locks::held_lock};
 
 /// Parts of the set of holders, so that sessions do not wait for each other.
 const PARTS: usize = 16;

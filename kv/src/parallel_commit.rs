@@ -24,7 +24,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::join_all;
+
 use proto::{
     ClusterVersion, Timestamp, TxnId,
     kv::{self, request, response, txn_status},
@@ -35,6 +35,7 @@ use crate::{
     Attempts, Client, Error, Result,
     client::{Routed, unexpected},
     commit::Changes,
+    fan_out::join_all,
     intents::keep_alive,
     one_phase::unknown_outcome,
     reads::{ReadSet, group_by_route, point_span},

@@ -15,7 +15,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::join_all;
+
 use proto::{
     ClusterVersion, Timestamp, TxnId,
     kv::{self, request, response, txn_status},
@@ -27,6 +27,7 @@ use crate::{
     Attempts, Client, Error, Result, Route, Txn,
     client::{Routed, unexpected},
     exclusive_locks::ExclusiveLocks,
+    fan_out::join_all,
     intents::{EXPIRY_MS, Flushed, hull, keep_alive},
     lock_spans::LockSpans,
     one_phase::unknown_outcome,

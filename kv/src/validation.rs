@@ -4,14 +4,14 @@
 //! rest on: the parent of a new row, a row locked by SELECT FOR UPDATE. From when the intents stand, whoever comes in meets
 //! them; what is unchanged then stays so until the commit.
 
-use futures::future::join_all;
 use proto::{
     Timestamp,
     kv::{self, request},
 };
 
 use crate::{
-    Attempts, Client, Error, Result, Route, client::Routed, exclusive_locks::rows_within, two_phase::TwoPhase,
+    Attempts, Client, Error, Result, Route, client::Routed, exclusive_locks::rows_within, fan_out::join_all,
+    two_phase::TwoPhase,
 };
 
 /// Checks in one request.

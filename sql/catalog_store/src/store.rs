@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use proto::{CatalogVersion, kv::WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
+use telemetry::round_trips::fork;
 use types::OBJECT_OIDS_END;
 
 use crate::{
@@ -101,7 +102,7 @@ impl Store {
         txn.put(version_key(), encode_version(version.0));
         txn.fence_locked_tables(version);
         // Who hears of the version early looks at the version row for each statement until that has it.
-        let (committed, ()) = tokio::join!(txn.commit(), self.client.announce_catalog());
+        let (committed, ()) = tokio::join!(fork(txn.commit()), fork(self.client.announce_catalog()));
         if matches!(
             committed,
             Err(kv::Error::TableLockLost | kv::Error::Conflict { .. } | kv::Error::ReadWriteConflict { .. })
@@ -126,7 +127,7 @@ impl Store {
         kv::PendingSplit::await_applied(txn).await?;
         let base = self.catalog.committed_version().await?;
         // Each statement has made this check too, so it hardly ever fails and leaves a version unused.
-        let (checked, version) = tokio::join!(self.check_prepared(&own), self.client.meta().bump_catalog());
+        let (checked, version) = tokio::join!(fork(self.check_prepared(&own)), fork(self.client.meta().bump_catalog()));
         checked?;
         Ok((base, version?))
     }
