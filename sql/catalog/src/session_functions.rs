@@ -51,7 +51,7 @@ const DROPPED_OBJECTS: [(&str, Oid); 9] = [
 
 /// The functions behind the statistics views of relations: the name after `pg_stat_get_`, the OID, and the column that has the value
 /// for a table and for an index.
-const OF_STATISTICS: [(&str, u32, &str, Option<&str>); 12] = [
+const OF_STATISTICS: [(&str, u32, &str, Option<&str>); 13] = [
     ("numscans", 1928, "seq_scan", Some("idx_scan")),
     ("tuples_returned", 1929, "seq_tup_read", Some("idx_tup_read")),
     // PostgreSQL counts with the table only what bitmap scans fetch, and there are none.
@@ -62,6 +62,7 @@ const OF_STATISTICS: [(&str, u32, &str, Option<&str>); 12] = [
     ("last_analyze_time", 2783, "last_analyze", None),
     ("last_autoanalyze_time", 2784, "last_autoanalyze", None),
     ("live_tuples", 2878, "n_live_tup", None),
+    ("dead_tuples", 2879, "n_dead_tup", None),
     ("analyze_count", 3056, "analyze_count", None),
     ("autoanalyze_count", 3057, "autoanalyze_count", None),
     ("mod_since_analyze", 3177, "n_mod_since_analyze", None),

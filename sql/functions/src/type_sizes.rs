@@ -29,7 +29,7 @@ pub fn moment_size(sql_type: SqlType) -> (Datum, Datum) {
         (Oid::INTERVAL, modifier) => {
             let precision = modifier & 0xFFFF;
             let shown = types::type_names::format_type(sql_type);
-            let fields = shown.split('(').next().unwrap_or_default().trim_start_matches("interval").trim();
+            let fields = shown.strip_prefix("interval ").unwrap_or_default();
             let fields = if fields.is_empty() { Datum::Null } else { Datum::text(fields.to_uppercase()) };
             (Datum::Int4(if modifier < 0 || precision == 0xFFFF { 6 } else { precision }), fields)
         }

@@ -22,7 +22,11 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
                 let kind = ('v', persistence(source, view.schema));
                 add(rows, (view.oid, &view.name, view.schema, view.owner), kind, view.columns.len(), Oid::INVALID);
                 let lists = ("relacl", acl(source, view.access.acl.as_ref()));
-                rows.set([("reloptions", options(&view_options(view))), lists]);
+                rows.set([
+                    ("reloptions", options(&view_options(view))),
+                    lists,
+                    ("relhastriggers", Datum::Bool(!view.triggers.is_empty())),
+                ]);
             }
             Descriptor::Sequence(sequence) => {
                 let names = (sequence.oid, sequence.name.as_str(), sequence.schema, sequence.owner);
@@ -30,7 +34,11 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
                 let unlogged = sequence.unlogged.or(owner.map(|table| table.tuning.unlogged)) == Some(true);
                 let persistence = if unlogged { code('u') } else { persistence(source, sequence.schema) };
                 add(rows, names, ('S', persistence), 3, Oid::INVALID);
-                rows.set([("relacl", acl(source, sequence.acl.as_ref()))]);
+                rows.set([
+                    ("relacl", acl(source, sequence.acl.as_ref())),
+                    ("relpages", Datum::Int4(1)),
+                    ("reltuples", Datum::Float4(1.0)),
+                ]);
             }
             Descriptor::Type(found) if matches!(found.kind, TypeKind::Composite { .. }) => {
                 let names = (found.oid, found.name.as_str(), found.schema, found.owner);
@@ -218,7 +226,10 @@ fn view_options(view: &ViewDescriptor) -> Vec<(String, String)> {
 }
 /// Whether PostgreSQL would have triggers for foreign keys: psql looks for keys only where there are some.
 pub(crate) fn has_triggers(table: &TableDescriptor) -> bool {
-    let foreign = table.constraints.iter().any(|found| matches!(found.kind, ConstraintKind::ForeignKey { .. }));
+    let foreign = table
+        .constraints
+        .iter()
+        .any(|found| matches!(found.kind, ConstraintKind::ForeignKey { .. }) && !found.not_enforced);
     foreign || !table.referenced_by.is_empty() || !table.triggers.is_empty()
 }
 

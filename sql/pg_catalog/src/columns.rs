@@ -58,6 +58,31 @@ fn add(rows: &mut Rows, relation: Oid, number: u16, attname: &str, sql_type: Sql
     ]);
 }
 
+/// The system columns, which have negative numbers.
+fn add_system_columns(source: &Source<'_>, relation: Oid, rows: &mut Rows) {
+    let columns = [
+        ("ctid", Oid::TID),
+        ("xmin", Oid::XID),
+        ("cmin", Oid::CID),
+        ("xmax", Oid::XID),
+        ("cmax", Oid::CID),
+        ("tableoid", Oid::OID),
+    ];
+    for ((column, of), number) in columns.into_iter().zip(1_u16..) {
+        add(
+            rows,
+            relation,
+            number.wrapping_neg(),
+            column,
+            SqlType::new(of),
+            &Attribute { not_null: true, ..Attribute::default() },
+        );
+        if !source.eval.presents_18() {
+            rows.set([("attstattarget", Datum::Int4(0))]);
+        }
+    }
+}
+
 fn attribute(column: &ColumnDescriptor) -> Attribute {
     Attribute {
         not_null: column.not_null,
@@ -149,16 +174,25 @@ fn fill_table(source: &Source<'_>, table: &TableDescriptor, mut hints: Option<&S
         if let Some(hints) = hints.take() {
             hints.append(table, &mut options);
         }
-        rows.set([("attoptions", texts(&options))]);
+        rows.set([("atthasmissing", Datum::Bool(column.missing.is_some())), ("attoptions", texts(&options))]);
+        rows.work_out("attmissingval", || texts(column.missing.as_slice()));
         rows.set([("attacl", column_acl(source, &table.access, column.id.0))]);
     }
     fill_dropped(table, rows);
+    add_system_columns(source, table.oid, rows);
     for index in visible_indexes(table) {
         let keys = index.columns.iter().map(|key| key.sql_type(table).map(|of| entry_type(index, key, of)));
         let included = index.include.iter().map(|id| table.column(*id).map(|column| column.sql_type));
         for ((name, sql_type), number) in attribute_names(table, index).iter().zip(keys.chain(included)).zip(1..) {
             if let Some(sql_type) = sql_type {
                 add(rows, index.oid, number, name, sql_type, &Attribute::default());
+                if let Some(key) = index
+                    .columns
+                    .get(usize::from(number) - 1)
+                    .filter(|_| types::collation::of_type(sql_type.oid).is_some())
+                {
+                    rows.work_out("attcollation", || crate::indexes::collation(source, table, key, sql_type.oid));
+                }
                 if let Some((_, target)) = index.statistics.iter().find(|(column, _)| *column == number) {
                     rows.set([("attstattarget", Datum::Int4((*target).into()))]);
                 }

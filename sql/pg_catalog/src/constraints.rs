@@ -1,6 +1,7 @@
 //! `pg_constraint`.
 
 use catalog::{ColumnId, ConstraintDescriptor, ConstraintKind, Deferrable, ReferentialAction, TableDescriptor};
+use functions::builtin;
 use types::{Datum, Oid};
 
 use crate::{Rows, Source, array, classes::tables, code, name, oid};
@@ -65,6 +66,7 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
             ]);
             rows.work_out("conbin", || condition(source, table, &constraint.kind));
             rows.set([("conenforced", Datum::Bool(!constraint.not_enforced))]);
+            set_equalities(source, table, &constraint.kind, rows);
             if let Some(key) = constraint.temporal.filter(|_| source.eval.presents_18()) {
                 rows.set([
                     ("contype", code(if key == catalog::TemporalKey::Primary { 'p' } else { 'u' })),
@@ -147,4 +149,41 @@ pub(crate) fn referenced_index(parent: &TableDescriptor, referenced: &[ColumnId]
             && index.columns.iter().all(|column| referenced.contains(&column.column))
     };
     parent.indexes.iter().find(covers).map(|index| index.oid)
+}
+
+/// The operators that compare the columns of a foreign key: the referenced with the referencing ones, and each side with itself.
+fn set_equalities(source: &Source<'_>, table: &TableDescriptor, kind: &ConstraintKind, rows: &mut Rows) {
+    let ConstraintKind::ForeignKey { columns, table: parent, referenced, .. } = kind else { return };
+    let Some(parent) = source.catalog.table(*parent) else { return };
+    let of =
+        |table: &TableDescriptor, id: &ColumnId| table.column(*id).map_or(Oid::INVALID, |column| column.sql_type.oid);
+    for (column, left, right) in [("conpfeqop", 0, 1), ("conppeqop", 0, 0), ("conffeqop", 1, 1)] {
+        let equality = |(key, own)| {
+            let types = [of(parent, key), of(table, own)];
+            let exact =
+                builtin::operators_named("=").find(|found| (found.left, found.right) == (types[left], types[right]));
+            oid(exact.or_else(|| builtin::operator_between("=", types[0])).map_or(Oid::INVALID, |found| found.oid))
+        };
+        rows.work_out(column, || array(Oid::OID, 1, referenced.iter().zip(columns).map(equality).collect()));
+    }
+}
+
+/// The constraint of a constraint trigger has the trigger's OID.
+pub(crate) fn of_triggers(source: &Source<'_>, rows: &mut Rows) {
+    for found in crate::own_routines::triggers(source) {
+        let Some(deferrable) = found.trigger.constraint else { continue };
+        rows.add([
+            ("oid", oid(found.trigger.oid)),
+            ("conname", name(&found.trigger.name)),
+            ("connamespace", oid(found.schema)),
+            ("contype", code('t')),
+            ("condeferrable", Datum::Bool(deferrable != Deferrable::No)),
+            ("condeferred", Datum::Bool(deferrable == Deferrable::Deferred)),
+            ("conrelid", oid(found.relation)),
+        ]);
+        rows.set(["confupdtype", "confdeltype", "confmatchtype"].map(|column| (column, code(' '))));
+        rows.set(
+            ["convalidated", "conislocal", "connoinherit", "conenforced"].map(|column| (column, Datum::Bool(true))),
+        );
+    }
 }

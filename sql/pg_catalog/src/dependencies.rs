@@ -26,6 +26,16 @@ const RULE: Oid = Oid(2618);
 const TRIGGER: Oid = Oid(2620);
 const POLICY: Oid = Oid(3256);
 const STATISTICS: Oid = Oid(3381);
+const COLLATION: Oid = Oid(3456);
+const CAST: Oid = Oid(2605);
+const OPERATOR: Oid = Oid(2617);
+const EXTENSION: Oid = Oid(3079);
+const DICTIONARY: Oid = Oid(3600);
+const CONFIGURATION: Oid = Oid(3602);
+const EVENT_TRIGGER: Oid = Oid(3466);
+const PUBLICATION: Oid = Oid(6104);
+const PUBLISHED_TABLE: Oid = Oid(6106);
+const PUBLISHED_SCHEMA: Oid = Oid(6237);
 
 /// An object, or a column of one: catalog, OID, column.
 type Place = (Oid, Oid, u16);
@@ -56,6 +66,12 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
             _ => {}
         }
     }
+    // They are in no object that a filter selects.
+    source.catalog.extended_schemas().for_each(|schema| writer.parts_of_schema(schema));
+    writer.parts_of_database();
+    crate::extensions::members(source, rows);
+    crate::rules::dependencies(source, rows);
+    crate::own_classes::dependencies(source, rows);
 }
 
 impl Writer<'_, '_> {
@@ -79,6 +95,62 @@ impl Writer<'_, '_> {
         }
     }
 
+    /// Nothing depends on what is built in.
+    fn on_own(&mut self, from: Place, class: Oid, object: Oid) {
+        if object >= FIRST_OWN {
+            self.add(from, (class, object, 0), 'n');
+        }
+    }
+
+    fn parts_of_schema(&mut self, schema: &catalog::SchemaDescriptor) {
+        let home = (SCHEMA, schema.oid, 0);
+        schema.collations.iter().for_each(|part| self.add((COLLATION, part.oid, 0), home, 'n'));
+        schema.extensions.iter().for_each(|part| self.add((EXTENSION, part.oid, 0), home, 'n'));
+        schema.text_search.dictionaries.iter().for_each(|part| self.add((DICTIONARY, part.oid, 0), home, 'n'));
+        for configuration in &schema.text_search.configurations {
+            let from = (CONFIGURATION, configuration.oid, 0);
+            self.add(from, home, 'n');
+            let mut used = BTreeSet::<Oid>::new();
+            for (_, dictionaries) in &configuration.mappings {
+                used.extend(dictionaries);
+            }
+            used.into_iter().for_each(|dictionary| self.on_own(from, DICTIONARY, dictionary));
+        }
+        for operator in &schema.operators {
+            let from = (OPERATOR, operator.oid, 0);
+            self.add(from, home, 'n');
+            self.on_own(from, ROUTINE, operator.function);
+            BTreeSet::from([operator.left, operator.right, operator.result])
+                .into_iter()
+                .for_each(|of| self.on_own(from, TYPE, of));
+        }
+        for cast in &schema.casts {
+            let from = (CAST, cast.oid, 0);
+            self.on_own(from, TYPE, cast.source);
+            self.on_own(from, TYPE, cast.target);
+            if let catalog::CastMethod::Function(function) = cast.method {
+                self.on_own(from, ROUTINE, function);
+            }
+        }
+    }
+
+    fn parts_of_database(&mut self) {
+        let catalog = self.source.catalog;
+        for (trigger, function) in catalog.event_triggers() {
+            self.on_own((EVENT_TRIGGER, trigger.oid, 0), ROUTINE, function.oid);
+        }
+        for publication in catalog.publications() {
+            for (members, class, of) in
+                [(&publication.tables, PUBLISHED_TABLE, CLASS), (&publication.schemas, PUBLISHED_SCHEMA, SCHEMA)]
+            {
+                for (member, object) in members.iter().filter(|(_, object)| catalog.get(*object).is_some()) {
+                    self.add((class, *member, 0), (PUBLICATION, publication.oid, 0), 'a');
+                    self.add((class, *member, 0), (of, *object, 0), 'a');
+                }
+            }
+        }
+    }
+
     /// A relation with the types of its rows.
     fn relation(&mut self, relation: Oid, schema: Oid) {
         self.add((CLASS, relation, 0), (SCHEMA, schema, 0), 'n');
@@ -96,12 +168,23 @@ impl Writer<'_, '_> {
 
     fn table(&mut self, table: &TableDescriptor) {
         self.relation(table.oid, table.schema);
+        self.on_own((CLASS, table.oid, 0), TYPE, table.family.of_type.unwrap_or_default());
         let kind = if table.family.is_partition() { 'a' } else { 'n' };
         for parent in &table.family.parents {
             self.add((CLASS, table.oid, 0), (CLASS, *parent, 0), kind);
         }
         for column in &table.columns {
             self.on_type((CLASS, table.oid, column.id.0), column.sql_type);
+            if let Some(name) = &column.tuning.collation {
+                self.on_own((CLASS, table.oid, column.id.0), COLLATION, self.source.catalog.collation_oid(name));
+            }
+            if column.not_null && self.source.eval.presents_18() {
+                self.add(
+                    (CONSTRAINT, functions::default_oid(table.oid, column.id.0), 0),
+                    (CLASS, table.oid, column.id.0),
+                    'a',
+                );
+            }
             let Some(text) = default_of(column) else { continue };
             let default = (DEFAULT, functions::default_oid(table.oid, column.id.0), 0);
             let kind = if column.generated.is_some() { 'i' } else { 'a' };
@@ -255,6 +338,10 @@ impl Writer<'_, '_> {
                 for attribute in found.attributes() {
                     self.on_type((CLASS, found.oid, attribute.id.0), attribute.sql_type);
                 }
+            }
+            TypeKind::Range(_) if let Some(multirange) = found.oid.multirange_type() => {
+                self.add((TYPE, multirange, 0), from, 'i');
+                self.array(multirange);
             }
             TypeKind::Domain(domain) => {
                 self.on_type(from, domain.base);

@@ -94,7 +94,7 @@ pub(crate) fn available_versions(source: &Source<'_>, rows: &mut Rows) {
             // CREATE on the database is enough for the others.
             ("trusted", Datum::Bool(known.name != AMCHECK)),
             ("relocatable", Datum::Bool(true)),
-            ("schema", Datum::Null),
+            ("requires", known.requires.map_or(Datum::Null, |other| crate::array(Oid::NAME, 1, vec![name(other)]))),
             ("comment", Datum::text(known.comment)),
         ]);
     }

@@ -25,7 +25,7 @@ fn operator_class(index: &IndexDescriptor, column: &IndexColumn, key: Oid) -> Da
     oid(class.map_or(Oid::INVALID, |class| class.oid))
 }
 
-fn collation(source: &Source<'_>, table: &TableDescriptor, column: &IndexColumn, key: Oid) -> Datum {
+pub(crate) fn collation(source: &Source<'_>, table: &TableDescriptor, column: &IndexColumn, key: Oid) -> Datum {
     let own = || source.catalog.collation_of(table.column(column.column)?);
     let named = column.collation.as_deref().or_else(own).or(types::collation::of_type(key));
     oid(named.map_or(Oid::INVALID, |name| source.catalog.collation_oid(name)))
@@ -58,13 +58,15 @@ fn add(source: &Source<'_>, table: &TableDescriptor, index: &IndexDescriptor, ro
     let direction = |(column, _): &(&IndexColumn, Oid)| {
         Datum::Int2(i16::from(column.descending) | (i16::from(column.nulls_first) << 1))
     };
-    let primary = table.primary_key().is_some_and(|key| index.constraint == Some(key.oid));
+    let temporal = functions::temporal_key(source.eval, table, index);
+    let primary = temporal == Some(catalog::TemporalKey::Primary)
+        || table.primary_key().is_some_and(|key| index.constraint == Some(key.oid));
     rows.add([
         ("indexrelid", oid(index.oid)),
         ("indrelid", oid(table.oid)),
         ("indnatts", count(index.columns.len() + index.include.len())),
         ("indnkeyatts", count(index.columns.len())),
-        ("indisunique", Datum::Bool(index.unique)),
+        ("indisunique", Datum::Bool(index.unique || temporal.is_some())),
         ("indnullsnotdistinct", Datum::Bool(index.nulls_not_distinct)),
         ("indisprimary", Datum::Bool(primary)),
         ("indisclustered", Datum::Bool(index.clustered)),

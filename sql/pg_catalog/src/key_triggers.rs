@@ -27,7 +27,7 @@ fn function_of(action: ReferentialAction) -> u32 {
 
 pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
     for table in tables(source) {
-        for constraint in &table.constraints {
+        for constraint in table.constraints.iter().filter(|constraint| !constraint.not_enforced) {
             let ConstraintKind::ForeignKey { table: parent, referenced, on_delete, on_update, .. } = &constraint.kind
             else {
                 continue;
@@ -47,6 +47,8 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
                     ("tgtype", Datum::Int2(ROW | event)),
                     ("tgenabled", code(if is_disabled { 'D' } else { 'O' })),
                     ("tgisinternal", Datum::Bool(true)),
+                    ("tgattr", crate::array(Oid::INT2, 0, Vec::new())),
+                    ("tgargs", Datum::Bytes(Vec::new().into())),
                     ("tgconstrrelid", oid(other)),
                     ("tgconstrindid", oid(index.unwrap_or(Oid::INVALID))),
                     ("tgconstraint", oid(constraint.oid)),

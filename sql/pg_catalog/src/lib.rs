@@ -174,12 +174,7 @@ pub fn rows(schema: &str, name: &str, source: &Source<'_>, wanted: &Wanted) -> S
             own_routines::fill_comments(source, &mut rows);
         }
         ("pg_catalog", "pg_shdescription") => columns::fill_shared_comments(source, &mut rows),
-        ("pg_catalog", "pg_depend") => {
-            dependencies::fill(source, &mut rows);
-            extensions::members(source, &mut rows);
-            rules::dependencies(source, &mut rows);
-            own_classes::dependencies(source, &mut rows);
-        }
+        ("pg_catalog", "pg_depend") => dependencies::fill(source, &mut rows),
         ("pg_catalog", "pg_extension") => extensions::fill(source, &mut rows),
         ("pg_catalog", "pg_available_extensions") => extensions::available(source, &mut rows),
         ("pg_catalog", "pg_available_extension_versions") => extensions::available_versions(source, &mut rows),
@@ -193,6 +188,7 @@ pub fn rows(schema: &str, name: &str, source: &Source<'_>, wanted: &Wanted) -> S
         ("pg_catalog", "pg_statistic_ext") => rules::statistics(source, &mut rows),
         ("pg_catalog", "pg_constraint") => {
             constraints::fill(source, &mut rows);
+            constraints::of_triggers(source, &mut rows);
             user_types::constraints(source, &mut rows);
         }
         ("pg_catalog", "pg_type") => {
@@ -328,6 +324,11 @@ pub(crate) fn code(code: char) -> Datum {
 
 /// A one-dimensional array; `lower` is its first subscript.
 pub fn array(element: Oid, lower: i32, values: Vec<Datum>) -> Datum {
-    let dims = if values.is_empty() { Vec::new() } else { vec![(i32::try_from(values.len()).unwrap_or(0), lower)] };
+    // An empty `int2vector` or `oidvector` keeps its dimension.
+    let dims = if values.is_empty() && lower != 0 {
+        Vec::new()
+    } else {
+        vec![(i32::try_from(values.len()).unwrap_or(0), lower)]
+    };
     Datum::Array(std::sync::Arc::new(::types::ArrayValue { element, dims, values }))
 }

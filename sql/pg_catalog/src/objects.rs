@@ -28,7 +28,7 @@ pub(crate) fn tables(source: &Source<'_>, rows: &mut Rows) {
             ("tablename", name(&table.name)),
             ("tableowner", role_name(source, table.owner)),
             ("hasindexes", Datum::Bool(visible_indexes(table).next().is_some())),
-            ("hasrules", Datum::Bool(false)),
+            ("hasrules", Datum::Bool(!table.rules.is_empty())),
             ("hastriggers", Datum::Bool(has_triggers(table))),
             ("rowsecurity", Datum::Bool(table.access.rows.enabled)),
         ]);

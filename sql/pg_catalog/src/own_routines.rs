@@ -50,7 +50,17 @@ pub(crate) fn volatility(routine: &RoutineDescriptor) -> char {
 }
 
 pub(crate) fn language(routine: &RoutineDescriptor) -> Oid {
-    routine.language.oid()
+    const INTERNAL: Oid = Oid(12);
+    if routine.kind == RoutineKind::Aggregate { INTERNAL } else { routine.language.oid() }
+}
+
+/// `prosrc`
+pub(crate) fn source_text(routine: &RoutineDescriptor) -> Datum {
+    Datum::text(match (routine.kind, routine.language) {
+        (RoutineKind::Aggregate, _) => "aggregate_dummy",
+        (_, Language::StandardSql) => "",
+        _ => &routine.body,
+    })
 }
 
 fn mode(mode: ArgumentMode) -> char {
@@ -98,10 +108,15 @@ pub(crate) fn fill_functions(source: &Source<'_>, rows: &mut Rows) {
             ("pronargdefaults", count(routine.inputs().filter(|input| input.default.is_some()).count())),
             ("prorettype", oid(routine.result.declared())),
             ("proargtypes", list(Oid::OID, 0, inputs())),
-            ("prosrc", Datum::text(if routine.language == Language::StandardSql { "" } else { &routine.body })),
+            ("prosrc", source_text(routine)),
             ("proacl", acl(source, routine.acl.as_ref())),
         ]);
         set_arguments(routine, rows);
+        rows.work_out("proargdefaults", || {
+            let defaults =
+                Vec::from_iter(routine.inputs().filter_map(|input| functions::argument_default(source.eval, input)));
+            if defaults.is_empty() { Datum::Null } else { Datum::text(defaults.join(", ")) }
+        });
     }
 }
 

@@ -99,7 +99,7 @@ fn set_freshness(table: &TableDescriptor, changes: RowChanges, rows: &mut Rows) 
 
 pub(crate) fn of_indexes(source: &Source<'_>, rows: &mut Rows) {
     let reports = Reports::new(source);
-    for table in tables(source) {
+    for table in tables(source).filter(|table| !table.family.is_partitioned()) {
         for index in visible_indexes(table) {
             let read = reports.sum(&[index.oid], |report| report.rows_read);
             rows.add([

@@ -14,13 +14,18 @@ fn unless_empty(empty: bool, value: impl FnOnce() -> Datum) -> Datum {
     if empty { Datum::Null } else { value() }
 }
 
-pub(crate) fn functions(source: &Source<'_>, rows: &mut Rows) {
+/// The built-in functions and those of installed extensions, with their schemas.
+pub(crate) fn compiled<'s>(
+    source: &'s Source<'_>,
+) -> impl Iterator<Item = (&'static builtin::BuiltinFunction, Oid)> + 's {
     let is_needed = |function: &&builtin::BuiltinFunction| source.focus.covers(function.oid, function.name);
     let built_in = builtin::functions().iter().filter(is_needed).map(|function| (function, catalog_store::PG_CATALOG));
-    let added = members::all().filter(|member| is_needed(&&member.function));
-    for (function, schema) in
-        built_in.chain(added.filter_map(|member| Some((&member.function, member.schema(source.catalog)?))))
-    {
+    let added = members::all().filter(move |member| is_needed(&&member.function));
+    built_in.chain(added.filter_map(|member| Some((&member.function, member.schema(source.catalog)?))))
+}
+
+pub(crate) fn functions(source: &Source<'_>, rows: &mut Rows) {
+    for (function, schema) in compiled(source) {
         let modes = || array(Oid::CHAR, 1, function.modes.chars().map(code).collect());
         let names = || array(Oid::TEXT, 1, function.arg_names.iter().copied().map(Datum::text).collect());
         rows.add([

@@ -74,12 +74,13 @@ impl Rows {
         (next..columns.len()).chain(0..next).find(|position| columns[*position].name == name)
     }
 
-    /// Counters that nothing was written to are zero; what tells statements apart is none.
+    /// Counters that nothing was written to are zero, except those of indexes that a table does not have. `queryid` is no counter.
     pub(crate) fn zero_counters(&mut self) {
         for (column, place) in self.table.generated.iter().zip(&self.places) {
-            let Some(place) =
-                place.filter(|_| matches!(column.sql_type.oid, Oid::INT8 | Oid::FLOAT8) && column.name != "queryid")
-            else {
+            let Some(place) = place.filter(|_| {
+                matches!(column.sql_type.oid, Oid::INT8 | Oid::FLOAT8)
+                    && !matches!(column.name, "queryid" | "idx_scan" | "idx_tup_fetch")
+            }) else {
                 continue;
             };
             for row in self.rows.iter_mut().filter(|row| row[place].is_null()) {

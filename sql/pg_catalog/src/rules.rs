@@ -89,7 +89,9 @@ pub(crate) fn dependencies(source: &Source<'_>, rows: &mut Rows) {
             ]);
         };
         add(view.oid, 0, 'i');
-        add(view.oid, 0, 'n');
+        if !source.eval.presents_18() {
+            add(view.oid, 0, 'n');
+        }
         for relation in &view.depends_on {
             let mut columns = view.names.columns.iter().filter(|(read, _)| read == relation).peekable();
             if columns.peek().is_none() {

@@ -60,7 +60,7 @@ fn base(of: Oid) -> &'static TypeFacts {
 
 /// How values of a type are held in PostgreSQL; a domain's as those of its base type.
 pub(crate) fn facts_of(sql_type: SqlType) -> Option<&'static TypeFacts> {
-    if let Some(facts) = type_facts(sql_type.oid) {
+    if let Some(facts) = type_facts(sql_type.declared()).or_else(|| type_facts(sql_type.oid)) {
         return Some(facts);
     }
     match sql_type.oid.user_type() {
@@ -261,7 +261,10 @@ fn domain_collation(source: &Source<'_>, domain: &Domain) -> Option<Oid> {
 
 /// The collation that the domain names which a type was declared as.
 pub(crate) fn collation_of(source: &Source<'_>, sql_type: SqlType) -> Option<Oid> {
-    domain_collation(source, source.catalog.user_type(sql_type.domain)?.domain()?)
+    domain_collation(
+        source,
+        source.catalog.user_type(sql_type.domain.element_type().unwrap_or(sql_type.domain))?.domain()?,
+    )
 }
 
 /// The DEFAULT of a domain as SQL shows it.
@@ -314,6 +317,7 @@ pub(crate) fn constraints(source: &Source<'_>, rows: &mut Rows) {
                 ("confdeltype", code(' ')),
                 ("confmatchtype", code(' ')),
                 ("conislocal", Datum::Bool(true)),
+                ("conenforced", Datum::Bool(true)),
             ]);
             rows.work_out("conbin", || expression(source, domain, &check.expression, true));
         }

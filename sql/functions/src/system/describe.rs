@@ -63,6 +63,14 @@ fn constraint(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     ask(env, "pg_get_constraintdef", args, |catalog| match catalog.owner_of(oid) {
         None => not_null(catalog, oid),
         Some(Descriptor::Table(table)) => {
+            if let Some(trigger) = table.triggers.iter().find(|found| found.oid == oid) {
+                let when = match trigger.constraint? {
+                    catalog::Deferrable::No => "",
+                    catalog::Deferrable::Deferred => " DEFERRABLE INITIALLY DEFERRED",
+                    _ => " DEFERRABLE",
+                };
+                return Some(format!("TRIGGER{when}"));
+            }
             let found = table.constraints.iter().find(|found| found.oid == oid)?;
             constraint_definition(env, catalog, table, found, is_pretty(args, 1))
         }

@@ -113,7 +113,7 @@ pub fn index_definition(
     };
     let mut out = format!(
         "CREATE {}INDEX {} ON {}{relation} USING {} ({})",
-        if index.unique { "UNIQUE " } else { "" },
+        if index.unique || temporal_key(env, table, index).is_some() { "UNIQUE " } else { "" },
         quote_identifier(&index.name),
         // Those of partitions have definitions of their own.
         if table.family.is_partitioned() { "ONLY " } else { "" },
@@ -162,6 +162,15 @@ pub(super) fn exclusion(
             .expect("a string takes every write");
     }
     Some(out)
+}
+
+/// The key WITHOUT OVERLAPS that an index enforces. To PostgreSQL 15's clients it is an exclusion constraint.
+pub fn temporal_key(
+    env: &EvalContext,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+) -> Option<catalog::TemporalKey> {
+    table.constraints.iter().find(|found| Some(found.oid) == index.constraint)?.temporal.filter(|_| env.presents_18())
 }
 
 #[cfg(test)]

@@ -51,6 +51,7 @@ pub(crate) use describe::DESCRIBE;
 pub use domain::domain_check;
 pub(crate) use extreme::EXTREME;
 pub(crate) use files::FILES;
+pub use index_definition::temporal_key;
 pub use index_definition::{index_definition, index_key_text};
 pub(crate) use index_properties::INDEX_PROPERTIES;
 pub(crate) use keywords::KEYWORDS;

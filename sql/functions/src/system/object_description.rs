@@ -34,7 +34,32 @@ fn description(env: &EvalContext, catalog: &Catalog, class: Oid, object: Oid, co
         1259 => relation_text(env, catalog, object, column),
         1247 => shown("type", Oid::REGTYPE),
         1255 => shown("function", Oid::REGPROCEDURE),
-        2617 => shown("operator", Oid::REGOPERATOR),
+        2617 => own_operator(env, catalog, object).or_else(|| shown("operator", Oid::REGOPERATOR)),
+        3456 => {
+            match catalog.extended_schemas().flat_map(|schema| &schema.collations).find(|found| found.oid == object) {
+                Some(own) => Some(named("collation", &quote_identifier(&own.name))),
+                None => shown("collation", Oid::REGCOLLATION),
+            }
+        }
+        3600 => shown("text search dictionary", Oid::REGDICTIONARY),
+        3602 => shown("text search configuration", Oid::REGCONFIG),
+        2605 => {
+            let cast = catalog.extended_schemas().flat_map(|schema| &schema.casts).find(|cast| cast.oid == object)?;
+            let [from, to] = [cast.source, cast.target].map(|of| object_name(env, Oid::REGTYPE, of.0));
+            Some(format!("cast from {from} to {to}"))
+        }
+        3079 if object == crate::PLPGSQL_EXTENSION => Some(named("extension", "plpgsql")),
+        3079 => catalog
+            .extended_schemas()
+            .flat_map(|schema| &schema.extensions)
+            .find(|found| found.oid == object)
+            .map(|found| named("extension", &found.name)),
+        3466 => catalog
+            .event_triggers()
+            .into_iter()
+            .find(|(found, _)| found.oid == object)
+            .map(|(found, _)| named("event trigger", &found.name)),
+        6104 | 6106 | 6237 => catalog.publications().iter().find_map(|found| published(env, catalog, found, object)),
         2604 => default_text(env, catalog, object),
         2606 | 2618 | 2620 | 3256 => {
             let (part, relation) = part(catalog, class, object)?;
@@ -59,6 +84,32 @@ fn description(env: &EvalContext, catalog: &Catalog, class: Oid, object: Oid, co
     }
 }
 
+fn own_operator(env: &EvalContext, catalog: &Catalog, object: Oid) -> Option<String> {
+    let found = catalog.extended_schemas().flat_map(|schema| &schema.operators).find(|found| found.oid == object)?;
+    let [left, right] = [found.left, found.right]
+        .map(|of| if of.is_invalid() { "NONE".to_owned() } else { object_name(env, Oid::REGTYPE, of.0) });
+    Some(format!("operator {}({left},{right})", found.name))
+}
+
+/// A publication, or the membership of a table or schema in it.
+fn published(
+    env: &EvalContext,
+    catalog: &Catalog,
+    publication: &catalog::PublicationDescriptor,
+    object: Oid,
+) -> Option<String> {
+    let whole = named("publication", &publication.name);
+    if publication.oid == object {
+        return Some(whole);
+    }
+    let (_, member) = publication.tables.iter().chain(&publication.schemas).find(|(known, _)| *known == object)?;
+    let member = catalog
+        .schema_name(*member)
+        .map(|name| named("schema", name))
+        .or_else(|| relation_text(env, catalog, *member, 0))?;
+    Some(format!("publication of {member} in {whole}"))
+}
+
 fn named(word: &str, name: &str) -> String {
     format!("{word} {name}")
 }
@@ -76,6 +127,12 @@ fn part(catalog: &Catalog, class: Oid, object: Oid) -> Option<(String, Option<Oi
         if let Some(view) = relations_of_derived(catalog, object).find(is_view) {
             return Some((named("rule", "_RETURN"), Some(view)));
         }
+    }
+    if class == CONSTRAINTS && catalog.owner_of(object).is_none() {
+        let table = relations_of_derived(catalog, object).find_map(|relation| catalog.table(relation))?;
+        let found = catalog::not_null::NotNull::all(catalog, table)
+            .find(|found| default_oid(table.oid, found.column.id.0) == object)?;
+        return Some((named("constraint", &found.name), Some(table.oid)));
     }
     let (relation, triggers, rules) = match catalog.owner_of(object)? {
         Descriptor::Table(table) => {
@@ -101,6 +158,8 @@ fn part(catalog: &Catalog, class: Oid, object: Oid) -> Option<(String, Option<Oi
 
 /// `pg_rewrite`
 const RULES: Oid = Oid(2618);
+/// `pg_constraint`
+const CONSTRAINTS: Oid = Oid(2606);
 /// `pg_language`
 const PLPGSQL: Oid = Oid(13_563);
 

@@ -65,8 +65,16 @@ pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
 }
 
 pub(super) fn checks(source: &Source<'_>, rows: &mut Rows) {
+    // Partitions repeat the constraints of their parent. PostgreSQL 15 lists those once.
+    let mut seen = std::collections::HashSet::new();
     for table in all_tables(source) {
         let mut add = |constraint: Datum, clause: String| {
+            if let Datum::Text(own) = &constraint
+                && !source.eval.presents_18()
+                && !seen.insert((table.schema, own.to_string(), clause.clone()))
+            {
+                return;
+            }
             rows.add([
                 ("constraint_catalog", database(source)),
                 ("constraint_schema", schema_name(source, table.schema)),
@@ -77,7 +85,11 @@ pub(super) fn checks(source: &Source<'_>, rows: &mut Rows) {
         for constraint in &table.constraints {
             let ConstraintKind::Check { expression, .. } = &constraint.kind else { continue };
             let condition = functions::expression_text(source.eval, table, expression, None, false);
-            add(name(&constraint.name), if source.eval.presents_18() { condition } else { format!("({condition})") });
+            let validity = if constraint.validated { "" } else { " NOT VALID" };
+            add(
+                name(&constraint.name),
+                if source.eval.presents_18() { condition } else { format!("({condition}){validity}") },
+            );
         }
         for found in NotNull::all(source.catalog, table) {
             let clause = format!("{} IS NOT NULL", found.column.name);

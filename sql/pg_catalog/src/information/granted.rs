@@ -4,7 +4,7 @@ use catalog::{
     Descriptor, TypeKind,
     rights::{Acl, ObjectKind, Privileges, SystemObject},
 };
-use functions::builtin;
+
 use types::Oid;
 
 use super::{
@@ -32,9 +32,14 @@ pub(super) fn routines(source: &Source<'_>, rows: &mut Rows, shown: Shown) {
             ]);
         }
     };
-    for function in builtin::functions() {
+    for (function, schema) in crate::routines::compiled(source) {
         let acl = Acl::of_system(source.catalog, SystemObject::Function(function.oid), function.name);
-        add("pg_catalog", (function.oid, function.name), catalog_store::BOOTSTRAP_ROLE, &acl);
+        add(
+            source.catalog.schema_name(schema).unwrap_or_default(),
+            (function.oid, function.name),
+            catalog_store::BOOTSTRAP_ROLE,
+            &acl,
+        );
     }
     for object in source.catalog.objects() {
         let Descriptor::Routine(routine) = object else { continue };

@@ -63,6 +63,8 @@ pub(crate) fn fill(table: &str, source: &Source<'_>, rows: &mut Rows) {
             routines::parameters(source, rows);
             own_routines::parameters(source, rows);
         }
+        "routine_table_usage" => own_routines::usage(source, true, rows),
+        "routine_routine_usage" => own_routines::usage(source, false, rows),
         "triggers" => triggers::triggers(source, rows),
         "triggered_update_columns" => triggers::columns(source, rows),
         "domains" => user_types::fill_domains(source, rows),

@@ -61,23 +61,36 @@ pub(super) fn character_sets(source: &Source<'_>, rows: &mut Rows) {
     ]);
 }
 
+/// The schema, name and owner of each.
+pub(super) fn all_collations(source: &Source<'_>) -> Vec<(Datum, Datum, types::Oid)> {
+    let mut all = Vec::from_iter(
+        types::collation::builtin()
+            .iter()
+            .map(|known| (name("pg_catalog"), name(&known.name), catalog_store::BOOTSTRAP_ROLE)),
+    );
+    for schema in source.catalog.extended_schemas() {
+        all.extend(schema.collations.iter().map(|own| (name(&schema.name), name(&own.name), own.owner)));
+    }
+    all
+}
+
 pub(super) fn collations(source: &Source<'_>, rows: &mut Rows) {
-    for collation in types::collation::builtin() {
+    for (schema, collation, _) in all_collations(source) {
         rows.add([
             ("collation_catalog", database(source)),
-            ("collation_schema", name("pg_catalog")),
-            ("collation_name", name(&collation.name)),
+            ("collation_schema", schema),
+            ("collation_name", collation),
             ("pad_attribute", Datum::text("NO PAD")),
         ]);
     }
 }
 
 pub(super) fn collation_sets(source: &Source<'_>, rows: &mut Rows) {
-    for collation in types::collation::builtin() {
+    for (schema, collation, _) in all_collations(source) {
         rows.add([
             ("collation_catalog", database(source)),
-            ("collation_schema", name("pg_catalog")),
-            ("collation_name", name(&collation.name)),
+            ("collation_schema", schema),
+            ("collation_name", collation),
             ("character_set_name", name("UTF8")),
         ]);
     }

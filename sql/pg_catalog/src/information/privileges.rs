@@ -70,7 +70,7 @@ fn relations<'a>(source: &'a Source<'_>) -> Vec<Relation<'a>> {
     let of_users = source.catalog.objects().filter_map(|object| {
         let access = object.relation_access()?;
         let names: Vec<(u16, &str)> = match object {
-            Descriptor::Table(table) => {
+            Descriptor::Table(table) if table.materialized.is_none() => {
                 table.columns.iter().map(|column| (column.id.0, column.name.as_str())).collect()
             }
             Descriptor::View(view) => (1..).zip(view.columns.iter().map(|(name, _)| name.as_str())).collect(),
@@ -85,13 +85,14 @@ fn relations<'a>(source: &'a Source<'_>) -> Vec<Relation<'a>> {
             columns: names.into_iter().map(|(number, name)| (name, list(number))).collect(),
         })
     });
-    let of_system = virtual_tables(source.eval.format.version).map(|table| Relation {
-        schema: table.schema,
-        name: table.name,
-        owner: catalog_store::BOOTSTRAP_ROLE,
-        acl: system_acl(source, table),
-        columns: table.columns.iter().map(|column| (column.name, None)).collect(),
-    });
+    let of_system =
+        virtual_tables(source.eval.format.version).filter(|table| table.schema != "sharddb").map(|table| Relation {
+            schema: table.schema,
+            name: table.name,
+            owner: catalog_store::BOOTSTRAP_ROLE,
+            acl: system_acl(source, table),
+            columns: table.columns.iter().map(|column| (column.name, None)).collect(),
+        });
     of_users.chain(of_system).collect()
 }
 
@@ -99,6 +100,10 @@ pub(super) fn tables(source: &Source<'_>, rows: &mut Rows, shown: Shown) {
     let rights = source.rights();
     for relation in relations(source) {
         for one in granted(source, &rights, &relation.acl, relation.owner, ObjectKind::Table.all(), shown) {
+            // The standard does not have it.
+            if one.privilege == Privileges::MAINTAIN {
+                continue;
+            }
             rows.add([
                 ("grantor", one.grantor),
                 ("grantee", one.grantee),
@@ -167,14 +172,14 @@ pub(super) fn usage(source: &Source<'_>, rows: &mut Rows, shown: Shown) {
             ]);
         }
     }
-    if shown == Shown::All || rights.has_role(catalog_store::BOOTSTRAP_ROLE) {
-        for collation in types::collation::builtin() {
+    for (schema, collation, owner) in super::objects::all_collations(source) {
+        if shown == Shown::All || rights.has_role(owner) {
             rows.add([
-                ("grantor", role_name(source, catalog_store::BOOTSTRAP_ROLE)),
+                ("grantor", role_name(source, owner)),
                 ("grantee", name("PUBLIC")),
                 ("object_catalog", database(source)),
-                ("object_schema", name("pg_catalog")),
-                ("object_name", name(&collation.name)),
+                ("object_schema", schema),
+                ("object_name", collation),
                 ("object_type", Datum::text("COLLATION")),
                 ("privilege_type", Datum::text("USAGE")),
                 ("is_grantable", yes_no(false)),

@@ -34,15 +34,22 @@ fn listed_system_tables(source: &Source<'_>) -> Vec<&'static VirtualTable> {
 }
 
 pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
-    let mut add = |schema: Datum, relation: &str, kind: &str, writable: bool| {
+    let mut add = |schema: Datum, relation: &str, kind: &str, writable: bool, of_type: Option<Oid>| {
         rows.add([
             ("table_catalog", database(source)),
             ("table_schema", schema),
             ("table_name", name(relation)),
             ("table_type", Datum::text(kind)),
             ("is_insertable_into", yes_no(writable)),
-            ("is_typed", yes_no(false)),
+            ("is_typed", yes_no(of_type.is_some())),
         ]);
+        if let Some(of) = of_type {
+            rows.set([
+                ("user_defined_type_catalog", database(source)),
+                ("user_defined_type_schema", udt_schema(source, of)),
+                ("user_defined_type_name", udt_name(source, of)),
+            ]);
+        }
     };
     let rights = source.rights();
     for object in source.objects().filter(|object| source.sees(&rights, object.oid())) {
@@ -51,17 +58,17 @@ pub(super) fn tables(source: &Source<'_>, rows: &mut Rows) {
                 let schema = source.catalog.schema_name(table.schema).unwrap_or_default();
                 let temporary = schema.starts_with(TEMP_SCHEMA_PREFIX);
                 let kind = if temporary { "LOCAL TEMPORARY" } else { "BASE TABLE" };
-                add(name(schema), &table.name, kind, true);
+                add(name(schema), &table.name, kind, true, table.family.of_type);
             }
             Descriptor::View(view) => {
                 let inserts = updatable_events(source.eval, view.oid.0, false) & INSERT != 0;
-                add(schema_name(source, view.schema), &view.name, "VIEW", inserts);
+                add(schema_name(source, view.schema), &view.name, "VIEW", inserts, None);
             }
             _ => {}
         }
     }
     for table in listed_system_tables(source) {
-        add(name(table.schema), table.name, if table.is_view() { "VIEW" } else { "BASE TABLE" }, false);
+        add(name(table.schema), table.name, if table.is_view() { "VIEW" } else { "BASE TABLE" }, false, None);
     }
 }
 
@@ -119,7 +126,12 @@ pub(super) fn all_columns(source: &Source<'_>, visit: &mut dyn FnMut(&Column<'_>
                 table: &table.name,
                 number: i32::from(column.id.0),
                 name: &column.name,
-                sql_type: column.sql_type,
+                // `refcursor` is a domain only inside of ShardDB.
+                sql_type: if column.sql_type.domain == Oid::REFCURSOR {
+                    SqlType::new(Oid::REFCURSOR)
+                } else {
+                    column.sql_type
+                },
                 not_null: column.not_null,
                 writable: true,
                 collation: source.catalog.collation_of(column),
@@ -183,15 +195,19 @@ pub(super) fn columns(source: &Source<'_>, rows: &mut Rows) {
         add_values(source, column, rows);
         add_identity(column.descriptor.map(|(_, descriptor)| descriptor), sequence, rows);
         let of_type = builtin::type_facts(column.sql_type.oid).filter(|facts| facts.collation == Oid(950));
-        if let Some(collation) = column.collation.or(of_type.map(|_| "C")).filter(|collation| *collation != "default") {
-            let home = source.catalog.collation(collation).map(|(schema, _)| schema_name(source, schema));
-            rows.set([
-                ("collation_catalog", database(source)),
-                ("collation_schema", home.unwrap_or_else(|| name("pg_catalog"))),
-                ("collation_name", name(collation)),
-            ]);
-        }
+        add_collation(source, column.collation.or(of_type.map(|_| "C")), rows);
     });
+}
+
+/// The collation of the last row.
+pub(super) fn add_collation(source: &Source<'_>, collation: Option<&str>, rows: &mut Rows) {
+    let Some(collation) = collation.filter(|collation| *collation != "default") else { return };
+    let home = source.catalog.collation(collation).map(|(schema, _)| schema_name(source, schema));
+    rows.set([
+        ("collation_catalog", database(source)),
+        ("collation_schema", home.unwrap_or_else(|| name("pg_catalog"))),
+        ("collation_name", name(collation)),
+    ]);
 }
 
 /// What a type is called where its domain has a place of its own: arrays of a domain are arrays of that.
@@ -271,12 +287,12 @@ pub(super) fn element_types(source: &Source<'_>, rows: &mut Rows) {
         let Some(element) = column.sql_type.element() else { return };
         // An element that is declared as a domain is one.
         let data_type = if element.domain == Oid::INVALID { data_type(element) } else { "USER-DEFINED" };
-        let is_view = column.descriptor.is_none();
+
         rows.add([
             ("object_catalog", database(source)),
             ("object_schema", column.schema.clone()),
             ("object_name", name(column.table)),
-            ("object_type", Datum::text(if is_view { "VIEW" } else { "TABLE" })),
+            ("object_type", Datum::text("TABLE")),
             ("collection_type_identifier", Datum::text(column.number.to_string())),
             ("data_type", Datum::text(data_type)),
             ("udt_catalog", database(source)),

@@ -25,6 +25,7 @@ pub(super) fn fill_domains(source: &Source<'_>, rows: &mut Rows) {
             ("dtd_identifier", Datum::text("1")),
         ]);
         relations::add_sizes(domain.base, rows);
+        relations::add_collation(source, domain.collation.as_deref(), rows);
     }
 }
 
@@ -51,7 +52,7 @@ pub(super) fn checks(source: &Source<'_>, rows: &mut Rows) {
     for (found, domain) in domains(source) {
         for check in &domain.checks {
             let condition = match user_types::expression(source, domain, &check.expression, true) {
-                Datum::Text(text) => Datum::text(format!("({text})")),
+                Datum::Text(text) if !source.eval.presents_18() => Datum::text(format!("({text})")),
                 other => other,
             };
             rows.add([

@@ -213,7 +213,7 @@ impl Parser<'_> {
 
 /// Writes an array.
 pub fn write_array(array: &ArrayValue, settings: &FormatSettings, out: &mut String) {
-    if array.dims.is_empty() {
+    if array.values.is_empty() {
         return out.push_str("{}");
     }
     if array.dims.iter().any(|(_, lower)| *lower != 1) {
