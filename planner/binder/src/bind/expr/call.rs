@@ -26,7 +26,9 @@ use crate::bind::{
 };
 
 /// Functions that write whatever they are given as text.
-const WRITERS: [&str; 15] = [
+const WRITERS: [&str; 17] = [
+    "array_to_json",
+    "array_to_string",
     "concat",
     "concat_ws",
     "format",
@@ -96,8 +98,7 @@ impl Binder<'_> {
             return Err(SqlError::unsupported("RESPECT NULLS and IGNORE NULLS"));
         }
         if is_row(call) {
-            let args = arguments(call)?;
-            return Ok(Expr::Row(self.expanded(args.exprs, scope)?));
+            return Ok(Expr::Row(self.expanded(arguments(call)?.exprs, scope)?));
         }
         let args = match &call.args {
             FunctionArguments::Subquery(query) if name == "array" => return self.array_subquery(query, scope),
@@ -348,6 +349,13 @@ impl Binder<'_> {
     /// A value of regclass and its kin or of an enum as text; any other as it is.
     pub(super) fn shown(&mut self, expr: Expr) -> SqlResult<Expr> {
         let oid = expr.sql_type().oid;
+        if oid.element_type().is_some_and(Oid::is_object_name) {
+            return self.coerce(
+                expr,
+                SqlType::new(Oid::TEXT.array_type().unwrap_or_default()),
+                types::CastContext::Explicit,
+            );
+        }
         if !oid.is_object_name() && !oid.is_enum() {
             return Ok(expr);
         }
