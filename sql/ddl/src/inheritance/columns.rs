@@ -22,6 +22,12 @@ impl Changes<'_> {
             self.add_parents_columns(table, parent, &mut disputed)?;
         }
         let is_partition = definition.family.bound.is_some();
+        if is_partition && self.draft.eval.presents_18() {
+            // A row that is inserted into the partition itself draws from the parent's sequence.
+            for (own, of_parent) in table.columns.iter_mut().zip(parents.iter().flat_map(|parent| &parent.columns)) {
+                own.default.clone_from(&of_parent.default);
+            }
+        }
         let inherited = table.columns.len();
         for (at, column) in definition.columns.iter().enumerate() {
             let known = table.columns[..inherited].iter().position(|known| known.name == column.name);

@@ -95,7 +95,9 @@ impl Changes<'_> {
         };
         let order = order_at(labels, at);
         let (oid, name) = (self.new_oid().await?, name.to_owned());
-        labels.insert(at, EnumLabel { oid, name, position, order, is_new: true });
+        // Nothing that outlasts a rollback can hold a value of a type that this transaction has created.
+        let is_new = !self.draft.eval.presents_18() || self.base.committed().catalog.user_type(type_oid).is_some();
+        labels.insert(at, EnumLabel { oid, name, position, order, is_new });
         Ok(())
     }
 
