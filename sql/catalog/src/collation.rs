@@ -114,6 +114,9 @@ impl Catalog {
         if self.collation_oid(name) != Oid::INVALID {
             return Ok(());
         }
+        if name == "pg_unicode_fast" {
+            return Err(SqlError::unsupported("the collation pg_unicode_fast"));
+        }
         let message = format!("collation \"{name}\" for encoding \"UTF8\" does not exist");
         Err(SqlError::new(SqlState::UndefinedObject, message))
     }

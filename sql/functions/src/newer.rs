@@ -287,3 +287,24 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     function("to_oct", &[Oid::INT4], Oid::TEXT, |_, args| one(args, |number: i32| format!("{number:o}"))),
     function("to_oct", &[Oid::INT8], Oid::TEXT, |_, args| one(args, |number: i64| format!("{number:o}"))),
 ];
+
+/// Those about parts of PostgreSQL that ShardDB does not have: its form of statistics, its WAL, its processes.
+pub(crate) const UNSUPPORTED: [&str; 17] = [
+    "icu_unicode_version",
+    "pg_available_wal_summaries",
+    "pg_clear_attribute_stats",
+    "pg_clear_relation_stats",
+    "pg_get_loaded_modules",
+    "pg_get_wal_summarizer_state",
+    "pg_log_standby_snapshot",
+    "pg_ls_summariesdir",
+    "pg_numa_available",
+    "pg_restore_attribute_stats",
+    "pg_restore_relation_stats",
+    "pg_split_walfile_name",
+    "pg_stat_get_backend_io",
+    "pg_stat_get_backend_subxact",
+    "pg_stat_get_backend_wal",
+    "pg_stat_reset_backend_stats",
+    "pg_sync_replication_slots",
+];

@@ -72,6 +72,9 @@ pub fn resolve_function(name: &str, args: &[SqlType]) -> SqlResult<Resolved<Func
 /// The same in a database with these extensions. Those that arguments have their types from need not be named.
 pub fn resolve_function_with(name: &str, args: &[SqlType], extensions: Extensions) -> SqlResult<Resolved<Function>> {
     let named = table::functions_with(name, extensions.with(Extensions::of(args)));
+    if named.is_empty() && crate::newer::UNSUPPORTED.contains(&name) {
+        return Err(SqlError::unsupported(format!("the function {name}")));
+    }
     if named.is_empty() { resolve_call(name, &table::namesakes(name), args) } else { resolve_call(name, &named, args) }
 }
 
