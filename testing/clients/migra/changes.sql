@@ -1,0 +1,16 @@
+CREATE EXTENSION pg_trgm;
+ALTER TYPE stage ADD VALUE 'picked';
+ALTER TABLE beds DROP old, ALTER name TYPE text, ALTER name SET NOT NULL, ALTER area SET DEFAULT 1, ADD UNIQUE (name), ADD CHECK (area > 0);
+ALTER TABLE crops ADD FOREIGN KEY (bed) REFERENCES beds ON DELETE CASCADE, ADD due date GENERATED ALWAYS AS (sown + 90) STORED;
+DROP INDEX crops_sown;
+CREATE INDEX crops_sown ON crops (sown DESC) WHERE bed IS NOT NULL;
+CREATE TABLE harvests (day date, kilos numeric(6, 2)) PARTITION BY RANGE (day);
+CREATE TABLE harvests_2026 PARTITION OF harvests FOR VALUES FROM ('2026-01-01') TO ('2027-01-01');
+CREATE OR REPLACE VIEW large AS SELECT id, area FROM beds WHERE area > 10;
+CREATE MATERIALIZED VIEW yields AS SELECT day, sum(kilos) FROM harvests GROUP BY day;
+CREATE OR REPLACE FUNCTION crops_in(bed int) RETURNS bigint LANGUAGE sql STABLE AS 'SELECT count(*) FROM crops WHERE crops.bed = $1';
+CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.sown = current_date; RETURN NEW; END';
+CREATE TRIGGER stamp BEFORE INSERT ON crops FOR EACH ROW EXECUTE FUNCTION stamp();
+ALTER TABLE crops ENABLE ROW LEVEL SECURITY;
+CREATE POLICY planted ON crops USING (bed IS NOT NULL);
+GRANT SELECT ON beds TO pg_monitor;

@@ -1,0 +1,21 @@
+CREATE SCHEMA farm;
+CREATE TYPE farm.size AS ENUM ('small', 'large');
+CREATE DOMAIN farm.weight AS numeric(6, 1) CHECK (VALUE > 0);
+CREATE TABLE farm.barns (id serial PRIMARY KEY, name varchar(20) NOT NULL UNIQUE, size farm.size DEFAULT 'small');
+CREATE TABLE farm.cows (id int PRIMARY KEY, barn int REFERENCES farm.barns, weight farm.weight, age int DEFAULT 0 CHECK (age >= 0));
+CREATE INDEX cows_barn ON farm.cows (barn, age);
+CREATE TABLE farm.milk (day date, litres int) PARTITION BY RANGE (day);
+CREATE TABLE farm.milk_rest PARTITION OF farm.milk DEFAULT;
+CREATE VIEW farm.calves AS SELECT id FROM farm.cows WHERE age = 0;
+CREATE FUNCTION farm.herd(int) RETURNS bigint LANGUAGE sql STABLE STRICT AS 'SELECT count(*) FROM farm.cows WHERE barn = $1';
+CREATE FUNCTION farm.keep() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'barns stay'; END $$;
+CREATE TRIGGER keep BEFORE DELETE ON farm.barns FOR EACH ROW EXECUTE FUNCTION farm.keep();
+CREATE POLICY grown ON farm.cows FOR SELECT USING (age > 1);
+GRANT SELECT, INSERT ON farm.cows TO pg_monitor;
+INSERT INTO farm.barns (name) VALUES ('north'), ('south');
+INSERT INTO farm.cows VALUES (1, 1, 500, 3), (2, 1, 80, 0);
+
+CREATE SCHEMA tests;
+CREATE FUNCTION tests.setup_cow() RETURNS SETOF text LANGUAGE plpgsql AS $$ BEGIN INSERT INTO farm.cows VALUES (3, 2); END $$;
+CREATE FUNCTION tests.test_herd() RETURNS SETOF text LANGUAGE sql AS 'SELECT is(farm.herd(2), 1::bigint)';
+CREATE FUNCTION tests.test_calves() RETURNS SETOF text LANGUAGE sql AS $$ SELECT set_eq('SELECT * FROM farm.calves', ARRAY[2, 3]) $$;
