@@ -27,15 +27,19 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--postgresql", required=True, metavar="URL", help="a running PostgreSQL, as a superuser")
     add("--sharddb", required=True, metavar="URL", help="a running ShardDB, as a superuser")
-    add("--rows", type=int, nargs="+", default=[10_000, 1_000_000], help="sizes of the largest table")
+    add("--reports", action="store_true", help="run the reports, which read many rows, in place of the other shapes")
+    add("--rows", type=int, nargs="+", help="sizes of the largest table")
     add("--shards", type=int, nargs="+", default=[1, 8], help="shards of each table; 1 is a plain table")
     add("--only", type=re.compile, default="", metavar="REGEX", help="run only shapes whose name matches")
     add("--seed", type=int, default=1, help="seed of the first variation")
     add("--variations", type=int, default=4, help="consecutive seeds to run; even seeds bind parameters")
     add("--runs", type=int, default=5, help="runs of each variation, of which the fastest counts")
-    add("--timeout", type=float, default=1, metavar="SECONDS", help="time after which a statement is cancelled")
+    add("--timeout", type=float, metavar="SECONDS", help="time after which a statement is cancelled")
     add("--verbose", action="store_true", help="print every measurement")
     options = parser.parse_args()
+    options.rows = options.rows or [10_000, 100_000 if options.reports else 1_000_000]
+    if options.timeout is None:
+        options.timeout = 5 if options.reports else 1
     if any(rows < ROWS_STEP or rows % ROWS_STEP for rows in options.rows):
         parser.error(f"--rows must be a positive multiple of {ROWS_STEP}")
     if min(*options.shards, options.seed, options.variations, options.runs) < 1 or options.timeout <= 0:
@@ -85,7 +89,7 @@ def measure_variant(
     for seed in range(options.seed, options.seed + options.variations):
         values = postgresql.values(rows, seed)
         for shape in shapes:
-            case = Case(shape.name, shards, analyzed, seed, bound=seed % 2 == 0)
+            case = Case(shape.name, shards, analyzed, seed, bound=seed % 2 == 0, is_report=options.reports)
             statements = shape.fill(values, case.bound)
             expected = fastest(postgresql, shape, statements, options.runs)
             first = Measurement(case, rows, expected, fastest(sharddb, shape, statements, options.runs))
@@ -109,8 +113,8 @@ def measure(
     """Loads one size and layout, and measures it before and after ANALYZE."""
     print(f"{len(shapes)} shapes, --rows {rows}, --shards {shards}", file=sys.stderr)
     with (
-        loaded(options.postgresql, rows, 1, options.timeout) as postgresql,
-        loaded(options.sharddb, rows, shards, options.timeout) as sharddb,
+        loaded(options.postgresql, rows, 1, options.timeout, options.reports) as postgresql,
+        loaded(options.sharddb, rows, shards, options.timeout, options.reports) as sharddb,
     ):
         for analyzed in (False, True):
             if analyzed:
@@ -121,7 +125,8 @@ def measure(
 
 def main() -> None:
     options = parse_options()
-    shapes = [shape for shape in workload.shapes() if options.only.search(shape.name)]
+    folder = "reports" if options.reports else "shapes"
+    shapes = [shape for shape in workload.shapes(folder) if options.only.search(shape.name)]
     if not shapes:
         sys.exit("no shape matches --only")
     measurements = []

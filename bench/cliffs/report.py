@@ -8,6 +8,7 @@ from servers import Run
 
 # ShardDB may take this many times as long as PostgreSQL.
 RATIO_MAX = 10
+REPORT_RATIO_MAX = 5
 # A time grows with the tables if it rises by more than this factor and this margin together. Deeper indexes and colder
 # caches stay below the factor, and the scheduler's noise below the margin.
 GROWTH_FACTOR = 3
@@ -23,6 +24,7 @@ class Case:
     analyzed: bool
     seed: int
     bound: bool
+    is_report: bool
 
     @property
     def variant(self) -> str:
@@ -61,7 +63,8 @@ class Measurement:
 
     @property
     def too_slow(self) -> bool:
-        return self.ratio > RATIO_MAX or (self.sharddb.timed_out and self.postgresql.finished)
+        most = REPORT_RATIO_MAX if self.case.is_report else RATIO_MAX
+        return self.ratio > most or (self.sharddb.timed_out and self.postgresql.finished)
 
     def __str__(self) -> str:
         times = f"{duration(self.sharddb)} against {duration(self.postgresql)}"
@@ -82,6 +85,9 @@ class Growth:
 
     @property
     def is_cliff(self) -> bool:
+        if self.large.case.is_report:
+            allowed = max(1, self.large.postgresql.seconds / self.small.postgresql.seconds)
+            return grows(self.small.sharddb, self.large.sharddb, allowed)
         return grows(self.small.sharddb, self.large.sharddb) and not self.in_postgresql
 
     def __str__(self) -> str:
@@ -90,8 +96,8 @@ class Growth:
         return f"{self.large.case}: {sharddb}, PostgreSQL {postgresql}"
 
 
-def grows(small: Run, large: Run) -> bool:
-    return large.timed_out or large.seconds > GROWTH_FACTOR * small.seconds + GROWTH_MARGIN_SECONDS
+def grows(small: Run, large: Run, allowed: float = 1) -> bool:
+    return large.timed_out or large.seconds > GROWTH_FACTOR * allowed * small.seconds + GROWTH_MARGIN_SECONDS
 
 
 def duration(run: Run) -> str:
@@ -134,7 +140,7 @@ def report(measurements: list[Measurement]) -> bool:
     grown, slowest = growths(sound), sorted(sound, key=lambda each: -each.ratio)
     print_section(
         "Shapes that grow in PostgreSQL, where growth is allowed",
-        ((each.large.case, each) for each in grown if each.in_postgresql),
+        ((each.large.case, each) for each in grown if each.in_postgresql and not each.large.case.is_report),
     )
     print_section(
         "Shapes that were measured twice", ((each.case, each) for each in slowest if each.first_ratio is not None)
@@ -144,12 +150,10 @@ def report(measurements: list[Measurement]) -> bool:
         ((each.case, f"{each.case} at {each.rows:,} rows: {each.fault}") for each in measurements if each.fault),
     )
     failures += print_section(
-        "Shapes that grow with the tables where PostgreSQL's do not",
+        "Shapes that grow with the tables faster than PostgreSQL's",
         ((each.large.case, each) for each in grown if each.is_cliff),
     )
-    failures += print_section(
-        f"Shapes more than {RATIO_MAX} times slower", ((each.case, each) for each in slowest if each.too_slow)
-    )
+    failures += print_section("Shapes that are too slow", ((each.case, each) for each in slowest if each.too_slow))
     print(f"\n{'Time of ShardDB / PostgreSQL':<44} {'geometric mean':>14} {'worst':>8}")
     print_ratios(sound, lambda each: f"{each.rows:,} rows, {each.case.variant}")
     print_ratios(sound, lambda _: "all")

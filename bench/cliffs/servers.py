@@ -102,7 +102,7 @@ def drop(url: str) -> None:
 
 
 @contextmanager
-def loaded(url: str, rows: int, shards: int, timeout: float) -> Iterator[Session]:
+def loaded(url: str, rows: int, shards: int, timeout: float, is_wide: bool) -> Iterator[Session]:
     """A session on newly loaded tables without statistics, which are dropped afterwards."""
     drop(url)
     with psycopg.connect(url, autocommit=True) as connection:
@@ -113,6 +113,8 @@ def loaded(url: str, rows: int, shards: int, timeout: float) -> Iterator[Session
             connection.execute("SET timezone = 'UTC'")
             # Compiling a misestimated plan would make PostgreSQL's time grow, and so excuse a cliff.
             connection.execute("SET jit = off")
+            for statement in workload.wide_schema(rows) if is_wide else []:
+                connection.execute(statement)
             if shards > 1:
                 connection.execute(f"SET sharddb.default_shards = {shards}")
             for statement in workload.schema(rows):

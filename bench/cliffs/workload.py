@@ -70,13 +70,20 @@ def schema(rows: int) -> list[str]:
     return split((FOLDER / "schema.sql").read_text().replace("$rows", str(rows)))
 
 
+def wide_schema(rows: int) -> list[str]:
+    """Empty tables for the reports on the catalog, each of which refers to the one before."""
+    columns = "id int PRIMARY KEY, name varchar(40) NOT NULL, price numeric(8, 2) DEFAULT 0, parent int"
+    tables = (f"CREATE TABLE wide.t{n} ({columns} REFERENCES wide.t{max(n - 1, 0)})" for n in range(rows // 100))
+    return ["CREATE SCHEMA wide", *tables]
+
+
 def values_query(rows: int, seed: int) -> str:
     return (FOLDER / "values.sql").read_text().replace("$rows", str(rows)).replace("$seed", str(seed))
 
 
-def shapes() -> list[Shape]:
+def shapes(folder: str) -> list[Shape]:
     found = []
-    for path in sorted((FOLDER / "shapes").glob("*.sql")):
+    for path in sorted((FOLDER / folder).glob("*.sql")):
         for section in path.read_text().split("-- shape: ")[1:]:
             name, _, body = section.partition("\n")
             found.append(Shape(f"{path.stem}/{name}", split(body)))
