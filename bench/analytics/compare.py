@@ -23,7 +23,7 @@ from typing import Any
 import duckdb
 import psycopg
 
-CLICKS_PER_SCALE = 3_000_000
+ROWS_PER_SCALE = 3_000_000
 
 
 class Suite:
@@ -38,6 +38,7 @@ class Suite:
     def empty_duckdb(self) -> Any:
         connection = duckdb.connect()
         connection.execute("SET enable_progress_bar = false; CREATE MACRO to_char(d, iso) AS strftime(d, '%Y-%m-%d')")
+        connection.execute("CREATE TYPE jsonb AS json; SET timezone = 'UTC'")
         return connection.execute(re.sub(r",\s*PRIMARY KEY \(.*?\)| PRIMARY KEY", "", self.text("schema")))
 
     def generate(self, data: Path) -> None:
@@ -45,8 +46,10 @@ class Suite:
         if self.name == "tpch":
             subprocess.run(["tpchgen-cli", "csv", f"--scale-factor={self.scale}", f"--output-dir={data}"], check=True)
             return
-        connection = self.empty_duckdb().execute(f"SET VARIABLE rows = {int(self.scale * CLICKS_PER_SCALE)}")
-        connection.execute(self.text("generate")).table("clicks").write_csv(str(data / "clicks.csv"))
+        connection = self.empty_duckdb().execute(f"SET VARIABLE rows = {int(self.scale * ROWS_PER_SCALE)}")
+        connection.execute(self.text("generate"))
+        for table in self.tables:
+            connection.table(table).write_csv(str(data / f"{table}.csv"))
 
     def duckdb(self, data: Path) -> Any:
         connection = self.empty_duckdb()
@@ -57,7 +60,7 @@ class Suite:
 
 
 def connect(url: str) -> Any:
-    return psycopg.connect(url, autocommit=True, prepare_threshold=None, options="-c work_mem=256MB")
+    return psycopg.connect(url, autocommit=True, prepare_threshold=None, options="-c work_mem=256MB -c timezone=UTC")
 
 
 def timed(connection: Any, query: str) -> tuple[float, str]:
@@ -147,7 +150,7 @@ def mixed(suite: Suite, url: str) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("suite", choices=["tpch", "clicks"])
+    parser.add_argument("suite", choices=["tpch", "clicks", "retail"])
     parser.add_argument("--scale", type=float, default=1)
     parser.add_argument("--steps", nargs="+", choices=["load", "query", "fresh", "mixed"], default=["load", "query"])
     parser.add_argument("--writer-rate", type=int, default=50, help="transactions a second in the step fresh")
