@@ -12,7 +12,7 @@ use types::{
 
 use crate::{
     EvalContext, Function,
-    datetime::{extract::whole_field, truncate::truncation},
+    datetime::{extract::whole_field, truncate::truncation, zones::in_zone},
     text::measure::{characters, count, field, position, window},
 };
 
@@ -44,6 +44,9 @@ pub fn specialize<'a>(function: &Function, args: &'a [Option<Datum>], env: &'a E
             Specialized::OfTime(whole_field(unit, function.args[1], env)?)
         }
         ("date_trunc", [Some(Text(unit)), None]) => Specialized::OfTime(truncation(unit, function.args[1], env)?),
+        ("timezone", [Some(Text(zone)), None]) if function.args[1] == Oid::TIMESTAMPTZ => {
+            Specialized::OfTime(in_zone(zone)?)
+        }
         ("length" | "char_length" | "character_length", [None]) => Specialized::Measure(Box::new(count)),
         ("octet_length", [None]) => Specialized::Measure(Box::new(|text| text.len() as i32)),
         ("position" | "strpos", [None, Some(Text(part))]) => {

@@ -3,7 +3,7 @@
 use std::{cmp::Ordering, sync::Arc};
 
 use arrow::{
-    array::{Array, AsArray, BooleanArray},
+    array::{Array, AsArray, BooleanArray, Float64Array},
     buffer::{BooleanBuffer, NullBuffer},
 };
 use datafusion::{
@@ -72,4 +72,29 @@ pub(super) fn comparison(args: &[ColumnarValue], holds: impl Fn(Ordering) -> boo
     let Operands(left, right, nulls) = Operands::of(args, true)?;
     let answers = BooleanBuffer::collect_bool(left.digits.len(), |row| holds(left.digits[row].cmp(&right.digits[row])));
     Some(ColumnarValue::Array(Arc::new(BooleanArray::new(answers, nulls))))
+}
+
+/// A quotient of two floats that are exact is the nearest float to the numeric.
+pub(super) fn to_float(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
+    let [ColumnarValue::Array(array)] = args else { return None };
+    let Decimals { digits, scale } = Decimals::of(array.as_binary_opt()?)?;
+    let unit = 10_i64.checked_pow(scale.into())? as f64;
+    if digits.iter().any(|digits| digits.unsigned_abs() > 1 << f64::MANTISSA_DIGITS) {
+        return None;
+    }
+    let values = digits.into_iter().map(|digits| digits as f64 / unit).collect();
+    Some(Ok(ColumnarValue::Array(Arc::new(Float64Array::new(values, array.nulls().cloned())))))
+}
+
+/// The values may have different scales, as quotients do.
+pub(super) fn floor(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
+    let [ColumnarValue::Array(array)] = args else { return None };
+    let units: Vec<i128> = std::iter::successors(Some(1_i128), |unit| unit.checked_mul(10)).collect();
+    let whole = |bytes| {
+        let (digits, scale) = decode_small_numeric(bytes)?;
+        i64::try_from(digits.div_euclid(*units.get(usize::from(scale))?)).ok()
+    };
+    let values: Vec<i64> =
+        array.as_binary_opt::<i32>()?.iter().map(|bytes| bytes.map_or(Some(0), whole)).collect::<Option<_>>()?;
+    Some(Ok(array_of_digits(values.into_iter(), 0, array.nulls().cloned()).into()))
 }

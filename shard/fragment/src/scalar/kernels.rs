@@ -6,7 +6,7 @@ use arrow::{
     array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanArray, PrimitiveArray, Scalar},
     compute::{
         self,
-        kernels::{cmp, comparison},
+        kernels::{cmp, comparison, concat_elements::concat_elements_dyn},
     },
     datatypes::{DataType, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type},
     error::ArrowError,
@@ -37,12 +37,17 @@ pub(super) fn find(operation: &Operation, args: &[SqlType], result: SqlType) -> 
                 .or_else(|| text(name))
                 .or_else(|| numeric(name))
                 .or_else(|| times(name))
+                .or_else(|| of_one(name, args))
         }
         (Operation::Cast(_), [from]) if result.modifier == -1 => match (from.oid, result.oid) {
             (Oid::INT2 | Oid::INT4 | Oid::INT8, Oid::NUMERIC) => Some(integer_to_numeric),
             (Oid::INT2 | Oid::INT4 | Oid::INT8, Oid::FLOAT8) => {
                 Some(|args| Some(args[0].cast_to(&DataType::Float64, None)))
             }
+            (Oid::INT2 | Oid::INT4, Oid::INT8) => Some(|args| Some(args[0].cast_to(&DataType::Int64, None))),
+            (Oid::INT2, Oid::INT4) => Some(|args| Some(args[0].cast_to(&DataType::Int32, None))),
+            (Oid::VARCHAR, Oid::TEXT) | (Oid::TEXT, Oid::VARCHAR) => Some(|args| Some(Ok(args[0].clone()))),
+            (Oid::NUMERIC, Oid::FLOAT8) => Some(super::decimal_kernels::to_float),
             (Oid::BPCHAR, Oid::TEXT) => Some(|args| Some(crate::keys::key_column(Oid::BPCHAR, &args[0]))),
             _ => None,
         },
@@ -195,6 +200,47 @@ fn float(name: &str) -> Option<Kernel> {
     }
 }
 
+/// Functions of one number.
+fn of_one(name: &str, args: &[SqlType]) -> Option<Kernel> {
+    let [arg] = args else { return None };
+    Some(match (name, arg.oid) {
+        ("floor", Oid::FLOAT8) => |args| unary::<Float64Type>(args, |value| Some(value.floor())),
+        ("ceil" | "ceiling", Oid::FLOAT8) => |args| unary::<Float64Type>(args, |value| Some(value.ceil())),
+        ("round", Oid::FLOAT8) => |args| unary::<Float64Type>(args, |value| Some(value.round_ties_even())),
+        ("abs", Oid::FLOAT8) => |args| unary::<Float64Type>(args, |value| Some(value.abs())),
+        ("int4um", _) => |args| unary::<Int32Type>(args, i32::checked_neg),
+        ("int8um", _) => |args| unary::<Int64Type>(args, i64::checked_neg),
+        ("floor", Oid::NUMERIC) => super::decimal_kernels::floor,
+        _ => return None,
+    })
+}
+
+/// Declines if a value has no result, so that the row form raises the error.
+fn unary<T: ArrowPrimitiveType>(
+    args: &[ColumnarValue],
+    op: impl Fn(T::Native) -> Option<T::Native>,
+) -> Option<Result<ColumnarValue>> {
+    let [ColumnarValue::Array(array)] = args else { return None };
+    let result = array.as_primitive_opt::<T>()?.try_unary::<_, T, ()>(|value| op(value).ok_or(())).ok()?;
+    Some(Ok(ColumnarValue::Array(Arc::new(result))))
+}
+
+/// Longer results are left to the row form, which checks their size as they grow.
+const CONCATENATED_BYTES_MAX: usize = 4 << 20;
+
+fn concatenate(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
+    let rows =
+        args.iter().find_map(|arg| if let ColumnarValue::Array(array) = arg { Some(array.len()) } else { None })?;
+    let column = |arg: &ColumnarValue| {
+        let bytes = match arg {
+            ColumnarValue::Array(array) => array.as_string_opt::<i32>()?.values().len(),
+            ColumnarValue::Scalar(text) => text.try_as_str()??.len() * rows,
+        };
+        (bytes <= CONCATENATED_BYTES_MAX).then(|| arg.to_array(rows).ok())?
+    };
+    Some(Ok(concat_elements_dyn(&column(&args[0])?, &column(&args[1])?).ok()?.into()))
+}
+
 type Compare = fn(&dyn arrow::array::Datum, &dyn arrow::array::Datum) -> std::result::Result<BooleanArray, ArrowError>;
 
 fn compare(args: &[ColumnarValue], op: Compare) -> Option<Result<ColumnarValue>> {
@@ -221,6 +267,7 @@ fn general_like(args: &[ColumnarValue], op: Compare) -> Option<Result<ColumnarVa
 
 fn text(name: &str) -> Option<Kernel> {
     Some(match name {
+        "textcat" => concatenate,
         "texteq" => |args| compare(args, cmp::eq),
         "textne" => |args| compare(args, cmp::neq),
         "textlike" | "bpcharlike" => |args| like::<false, false>(args).or_else(|| general_like(args, comparison::like)),

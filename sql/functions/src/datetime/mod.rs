@@ -8,7 +8,7 @@ mod now;
 mod overlaps;
 pub(crate) mod truncate;
 mod unit;
-mod zones;
+pub(crate) mod zones;
 
 pub(crate) use arithmetic::{ARITHMETIC, INTERVAL};
 pub(crate) use compare::COMPARE;

@@ -53,6 +53,12 @@ fn at_zone(value: TimestampTz, zone: &ZoneName) -> Timestamp {
     Timestamp(value.0.saturating_add(i64::from(zone.offset_at(value.0)) * 1_000_000))
 }
 
+/// AT TIME ZONE with the zone looked up once.
+pub(crate) fn in_zone(name: &str) -> Option<crate::specialized::OfTime<'static>> {
+    let zone = ZoneName::parse(name)?;
+    Some(Box::new(move |micros| Some(at_zone(TimestampTz(micros), &zone).0)))
+}
+
 fn from_zone(value: Timestamp, zone: &ZoneName) -> SqlResult<TimestampTz> {
     if is_infinite(value.0) {
         return Ok(TimestampTz(value.0));
