@@ -16,7 +16,7 @@ use super::{
     AggregateSpec, CallOrder, Groups,
     rowwise::{Held, blobs, columns, passes},
 };
-use crate::{builder::ColumnBuilder, error::to_datafusion, registry};
+use crate::{builder::ColumnBuilder, dictionary::Dictionary, error::to_datafusion, registry};
 
 /// Estimated bytes of one collected row beside its key.
 const ROW_BYTES: usize = 96;
@@ -76,9 +76,17 @@ impl Collected {
         let types: Vec<Oid> = self.spec.args.iter().map(|arg| arg.oid).collect();
         let columns = columns(&types, values)?;
         let arity = self.spec.arity();
+        // A row that repeats one of its batch is not decoded.
+        let encoded: Option<Vec<Dictionary>> =
+            values.iter().map(|array| self.spec.distinct.then(|| Dictionary::of(array))?).collect();
+        let (encoded, mut seen) =
+            (encoded.filter(|encoded| encoded.len() <= (u64::BITS / u16::BITS) as usize), ahash::AHashSet::new());
         for (row, group) in groups.iter().enumerate() {
+            let codes = encoded
+                .as_ref()
+                .map(|encoded| encoded.iter().fold(0, |all, each| all << u16::BITS | u64::from(each.codes[row])));
             let skip = self.spec.function.strict && columns[..arity].iter().any(|column| column.is_null(row));
-            if skip || !passes(filter, row) {
+            if skip || !passes(filter, row) || codes.is_some_and(|codes| !seen.insert((*group, codes))) {
                 continue;
             }
             self.insert(*group, columns.iter().map(|column| column.datum(row)).collect::<SqlResult<_>>()?)?;

@@ -1,7 +1,7 @@
 //! Aggregates with ORDER BY: a group is a buffer of its rows, which are sorted only at the end. States merge by concatenation.
 //!
-//! A row is its sort key and its arguments, each behind its length. A percentile of numbers or times keeps only their ordinals, behind
-//! the fraction, and selects instead of sorting.
+//! A row is its sort key and its arguments, each behind its length. A percentile keeps its fraction once, before the
+//! rows, and selects instead of sorting. It needs no keys for numerics. Like a mode, it keeps only the ordinals of other numbers and times.
 
 use std::ops::Range;
 
@@ -18,7 +18,7 @@ use super::{
     collected::write_key,
     rowwise::{columns, passes},
 };
-use crate::{Column, ColumnBuilder, Ordinals, ordinals::to_float, to_datafusion};
+use crate::{Column, ColumnBuilder, Ordinals, numeric::Value, ordinals::to_float, to_datafusion};
 
 /// How often the rows are in memory at the end: in their buffer, sorted, and in the accumulator.
 const COPIES: usize = 3;
@@ -28,7 +28,8 @@ const STATE_BYTES_MAX: usize = i32::MAX as usize;
 #[derive(Debug)]
 pub(super) struct Ordered {
     spec: AggregateSpec,
-    /// Of a percentile that keeps ordinals.
+    is_percentile: bool,
+    /// Of a percentile or mode that keeps ordinals.
     from_ordinal: Option<fn(i64) -> Datum>,
     groups: Vec<Vec<u8>>,
     bytes: usize,
@@ -70,10 +71,15 @@ fn read_value(bytes: &mut &[u8]) -> SqlResult<Datum> {
     }
 }
 
+fn ordinals(bytes: &[u8]) -> Vec<i64> {
+    bytes.as_chunks().0.iter().copied().map(i64::from_le_bytes).collect()
+}
+
 impl Ordered {
     pub(super) fn new(spec: AggregateSpec) -> Self {
+        let is_percentile = spec.function.name.starts_with("percentile_");
         let from_ordinal: Option<fn(i64) -> Datum> =
-            match spec.args.get(1).filter(|_| spec.function.name.starts_with("percentile_")).map(|arg| arg.oid) {
+            match (is_percentile || spec.function.name == "mode").then(|| spec.args[spec.arity() - 1].oid) {
                 Some(Oid::FLOAT8) => Some(|value| Datum::Float8(to_float(value))),
                 Some(Oid::INT2) => Some(|value| Datum::Int2(value as i16)),
                 Some(Oid::INT4) => Some(|value| Datum::Int4(value as i32)),
@@ -83,29 +89,30 @@ impl Ordered {
                 Some(Oid::TIMESTAMPTZ) => Some(Datum::TimestampTz),
                 _ => None,
             };
-        Self { spec, from_ordinal, groups: Vec::new(), bytes: 0 }
+        Self { spec, is_percentile, from_ordinal, groups: Vec::new(), bytes: 0 }
     }
 
     fn add(&mut self, values: &[ArrayRef], rows: impl Iterator<Item = (usize, usize)>) -> SqlResult<()> {
         let types = Vec::from_iter(self.spec.args.iter().map(|arg| arg.oid));
         let columns = columns(&types, values)?;
         let (args, keys) = columns.split_at(self.spec.arity());
-        let ordinals = self.from_ordinal.and_then(|_| Ordinals::of(types[1], &values[1]));
-        let required: &[Column<'_>] = match self.from_ordinal {
-            Some(_) => &args[1..],
-            None if self.spec.function.strict => args,
-            None => &[],
-        };
+        let (arity, (fraction, args)) = (args.len(), args.split_at(usize::from(self.is_percentile)));
+        let ordinals = self.from_ordinal.and_then(|_| Ordinals::of(types[arity - 1], &values[arity - 1]));
+        let skips_nulls = self.is_percentile || ordinals.is_some() || self.spec.function.strict;
+        let required: &[Column<'_>] = if skips_nulls { args } else { &[] };
+        let numerics = self.keeps_numerics().then(|| values[1].as_binary::<i32>());
         for (row, group) in rows.filter(|(row, _)| !required.iter().any(|column| column.is_null(*row))) {
             let out = &mut self.groups[group];
             let before = out.len();
-            if let Some(ordinals) = &ordinals {
-                if out.is_empty() {
-                    write_value(&args[0].datum(row)?, out);
-                }
+            if let ([fraction], true) = (fraction, out.is_empty()) {
+                write_value(&fraction.datum(row)?, out);
+            }
+            if let Some(numerics) = numerics {
+                write_part(out, |out| out.extend_from_slice(numerics.value(row)));
+            } else if let Some(ordinals) = &ordinals {
                 out.extend(ordinals.values[row].to_le_bytes());
             } else {
-                let mut keys = keys.iter().zip(&types[args.len()..]).zip(&self.spec.order);
+                let mut keys = keys.iter().zip(&types[arity..]).zip(&self.spec.order);
                 write_part(out, |out| {
                     keys.try_for_each(|((key, oid), order)| write_key(*oid, *order, &key.datum(row)?, out))
                 })?;
@@ -118,22 +125,54 @@ impl Ordered {
         Ok(())
     }
 
-    fn percentile(&self, mut bytes: &[u8], from_ordinal: fn(i64) -> Datum) -> SqlResult<Datum> {
+    fn keeps_numerics(&self) -> bool {
+        self.is_percentile && self.spec.args[1].oid == Oid::NUMERIC
+    }
+
+    fn percentile(&self, mut bytes: &[u8]) -> SqlResult<Datum> {
         if bytes.is_empty() {
             return Ok(Datum::Null);
         }
         let fraction = read_value(&mut bytes)?;
-        let mut values = Vec::from_iter(bytes.as_chunks().0.iter().copied().map(i64::from_le_bytes));
-        let (count, descends) = (values.len(), self.spec.order[0].descending);
-        let mut nth = |place: usize| {
-            from_ordinal(*values.select_nth_unstable(if descends { count - 1 - place } else { place }).1)
+        let of = |count: usize, nth: &mut dyn FnMut(usize) -> Datum| {
+            functions::percentile(
+                &fraction,
+                self.spec.function.name == "percentile_disc",
+                (self.spec.args[1].oid, count),
+                nth,
+            )
         };
-        functions::percentile(
-            &fraction,
-            self.spec.function.name == "percentile_disc",
-            (self.spec.args[1].oid, count),
-            &mut nth,
-        )
+        let place = |nth: usize, count: usize| if self.spec.order[0].descending { count - 1 - nth } else { nth };
+        if let Some(from_ordinal) = self.from_ordinal {
+            let mut values = ordinals(bytes);
+            let count = values.len();
+            return of(count, &mut |nth| from_ordinal(*values.select_nth_unstable(place(nth, count)).1));
+        }
+        if self.keeps_numerics() {
+            let mut values = Vec::new();
+            while !bytes.is_empty() {
+                values.push(Value::read(read_part(&mut bytes)?)?);
+            }
+            let count = values.len();
+            return of(count, &mut |nth| {
+                Datum::Numeric(values.select_nth_unstable_by(place(nth, count), Value::compare).1.to_numeric())
+            });
+        }
+        let mut rows = Vec::new();
+        while !bytes.is_empty() {
+            rows.push((read_part(&mut bytes)?, read_value(&mut read_part(&mut bytes)?)?));
+        }
+        of(rows.len(), &mut |nth| rows.select_nth_unstable_by_key(nth, |(key, _)| *key).1.1.clone())
+    }
+
+    /// Of equally frequent values, the first in the order.
+    fn mode(&self, bytes: &[u8]) -> Option<i64> {
+        let mut values = ordinals(bytes);
+        values.sort_unstable();
+        if self.spec.order[0].descending {
+            values.reverse();
+        }
+        values.chunk_by(i64::eq).rev().max_by_key(|run| run.len()).map(|run| run[0])
     }
 
     fn aggregated(&self, mut bytes: &[u8]) -> SqlResult<Datum> {
@@ -167,7 +206,7 @@ impl Groups for Ordered {
     fn merge(&mut self, states: &[ArrayRef], groups: &[usize]) -> Result<()> {
         for (state, group) in states[0].as_binary::<i32>().iter().zip(groups) {
             let (mut state, out) = (state.unwrap_or_default(), &mut self.groups[*group]);
-            if self.from_ordinal.is_some() && !state.is_empty() && !out.is_empty() {
+            if self.is_percentile && !state.is_empty() && !out.is_empty() {
                 read_part(&mut state).map_err(to_datafusion)?;
             }
             out.extend_from_slice(state);
@@ -187,9 +226,11 @@ impl Groups for Ordered {
     fn result(&self, range: Range<usize>) -> Result<ArrayRef> {
         let mut builder = ColumnBuilder::new(self.spec.result.oid, range.len());
         for group in &self.groups[range] {
-            let value = self
-                .from_ordinal
-                .map_or_else(|| self.aggregated(group), |from_ordinal| self.percentile(group, from_ordinal));
+            let value = match self.from_ordinal {
+                _ if self.is_percentile => self.percentile(group),
+                Some(from_ordinal) => Ok(self.mode(group).map_or(Datum::Null, from_ordinal)),
+                None => self.aggregated(group),
+            };
             value.and_then(|value| builder.append(&value)).map_err(to_datafusion)?;
         }
         Ok(builder.finish())
