@@ -5,7 +5,7 @@
 //!   those values; where no group matches, its value is the one over no rows.
 //! * A scalar subquery that shows a row equal to outer values becomes a left join (see `single`).
 //!
-//! Anything else stays a subquery that runs for each outer row.
+//! Anything else stays a subquery that runs for each outer row, unless those are many (see `windowed`).
 
 use plan::{Expr, nullable_rows::is_null_with, walk::any};
 use sql_error::SqlResult;
@@ -234,7 +234,7 @@ fn as_join<'e>(
     Some((number, join))
 }
 
-fn has_volatile(rel: &Rel) -> bool {
+pub(super) fn has_volatile(rel: &Rel) -> bool {
     let mut found = false;
     rewrite_rel(&mut rel.clone(), 0, &mut |expr, _| found |= is_volatile(expr));
     found
@@ -257,7 +257,7 @@ fn exists(rel: Rel, negated: bool, width: usize) -> Option<JoinParts> {
 }
 
 /// A relation of which only matters whether it has rows.
-fn without_looks(mut rel: Rel) -> Rel {
+pub(super) fn without_looks(mut rel: Rel) -> Rel {
     loop {
         rel = match rel.node {
             Node::Project { input, exprs } if !exprs.iter().any(is_volatile) => *input,

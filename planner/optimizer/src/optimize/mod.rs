@@ -24,6 +24,7 @@ mod rollup;
 mod selectivity;
 mod single;
 mod window_limit;
+mod windowed;
 
 pub(crate) use decorrelate::DECORRELATED_MAX;
 pub use fold::{Folding, fold_expr};
@@ -54,6 +55,9 @@ pub fn optimize(folding: &Folding<'_>, rel: Rel) -> SqlResult<Rel> {
     fold::fold(folding, &mut rel);
     let mut rel = late::raise(pushdown::push(folding, rel, Vec::new()));
     window_limit::push_limits(&mut rel);
+    if !matches!(folding, Folding::Generic) {
+        windowed::rewrite(folding, &mut rel, false);
+    }
     // Pushdown cannot fail: once the statement is cancelled it leaves the rest as it is.
     types::interrupt::check_now()?;
     Ok(prune::prune_all(rel))
