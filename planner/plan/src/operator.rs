@@ -116,6 +116,8 @@ pub enum OperatorKind {
 /// What operators, their classes and families can be given.
 #[derive(Clone, Debug)]
 pub enum OperatorPlace {
+    /// `SET (…)` of an operator. It adds to what is set.
+    Options { commutator: Option<types::Oid>, negator: Option<types::Oid>, can_merge: bool, can_hash: bool },
     /// SET SCHEMA.
     Schema(String),
     /// RENAME TO.

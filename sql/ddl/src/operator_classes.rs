@@ -113,6 +113,24 @@ impl Changes<'_> {
                 }
                 self.change_schema(schema, |schema| give(schema, kind, oid, owner.oid))
             }
+            OperatorPlace::Options { commutator, negator, can_merge, can_hash } => {
+                let mut operators = self.draft.schema_with(schema)?.operators.clone();
+                for operator in operators.iter_mut().filter(|known| known.oid == oid) {
+                    for (word, known, given) in [
+                        ("commutator", &mut operator.commutator, *commutator),
+                        ("negator", &mut operator.negator, *negator),
+                    ] {
+                        if given.is_some_and(|given| *known.get_or_insert(given) != given) {
+                            let message =
+                                format!("operator attribute \"{word}\" cannot be changed if it has already been set");
+                            return Err(SqlError::new(SqlState::InvalidFunctionDefinition, message));
+                        }
+                    }
+                    operator.can_merge |= can_merge;
+                    operator.can_hash |= can_hash;
+                }
+                self.change_schema(schema, |schema| schema.operators = operators)
+            }
             OperatorPlace::Rename(name) => self.change_schema(schema, |schema| rename(schema, kind, oid, name)),
             OperatorPlace::Schema(name) => {
                 let Some((object, _)) = named(self.draft.schema_with(schema)?, kind, oid) else { return Ok(()) };

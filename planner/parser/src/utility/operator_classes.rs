@@ -52,6 +52,13 @@ pub enum RawOperatorObject {
 /// What all of these can be given.
 #[derive(Clone, Debug)]
 pub enum RawOperatorPlace {
+    /// `SET (…)` of an operator.
+    Options {
+        commutator: Option<RelationName>,
+        negator: Option<RelationName>,
+        can_merge: bool,
+        can_hash: bool,
+    },
     Schema(String),
     Rename(String),
     Owner(RoleName),
@@ -101,6 +108,26 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<OperatorClassCom
         () if cursor.take_all(&["set", "schema"]) => RawOperatorPlace::Schema(cursor.name()?),
         () if cursor.take_all(&["rename", "to"]) => RawOperatorPlace::Rename(cursor.name()?),
         () if cursor.take_all(&["owner", "to"]) => RawOperatorPlace::Owner(grants::role(cursor)?),
+        () if let RawOperatorObject::Operator(operator) = &object
+            && cursor.take("set") =>
+        {
+            match super::operators::attributes(cursor, operator.name.clone())? {
+                super::OperatorCommand::Create {
+                    operator: RawOperator { left: None, right: None, .. },
+                    function: None,
+                    commutator,
+                    negator,
+                    can_merge,
+                    can_hash,
+                } => RawOperatorPlace::Options { commutator, negator, can_merge, can_hash },
+                _ => {
+                    return Err(SqlError::new(
+                        sql_error::SqlState::SyntaxError,
+                        "the function and the operands of an operator cannot be changed",
+                    ));
+                }
+            }
+        }
         () => return Err(SqlError::unsupported("this kind of ALTER OPERATOR")),
     };
     Ok(Some(OperatorClassCommand::Alter { object, place }))

@@ -121,6 +121,11 @@ fn is_symbol(text: &str) -> bool {
 
 fn create(cursor: &mut Cursor<'_>) -> SqlResult<OperatorCommand> {
     let name = symbol(cursor)?;
+    attributes(cursor, name)
+}
+
+/// The list in brackets of CREATE OPERATOR.
+pub(super) fn attributes(cursor: &mut Cursor<'_>, name: RelationName) -> SqlResult<OperatorCommand> {
     cursor.expect_token(&Token::LParen)?;
     let inside = cursor.inside_brackets()?;
     let (mut left, mut right, mut function, mut commutator, mut negator) = (None, None, None, None, None);

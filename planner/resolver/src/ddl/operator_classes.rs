@@ -35,6 +35,15 @@ impl Resolver<'_> {
             OperatorClassCommand::Alter { object, place } => {
                 let (kind, (schema, oid)) = self.operator_object(object)?;
                 let place = match place {
+                    RawOperatorPlace::Options { commutator, negator, can_merge, can_hash } => OperatorPlace::Options {
+                        commutator: commutator
+                            .as_ref()
+                            .map(|name| self.related_operator(oid, name, true))
+                            .transpose()?,
+                        negator: negator.as_ref().map(|name| self.related_operator(oid, name, false)).transpose()?,
+                        can_merge: *can_merge,
+                        can_hash: *can_hash,
+                    },
                     RawOperatorPlace::Schema(name) => OperatorPlace::Schema(name.clone()),
                     RawOperatorPlace::Rename(name) => OperatorPlace::Rename(name.clone()),
                     RawOperatorPlace::Owner(role) => OperatorPlace::Owner(role.clone()),
@@ -134,6 +143,19 @@ impl Resolver<'_> {
         let own = families.filter(|family| family.method == method && family.name == last).map(|family| family.oid);
         let known = builtin::operator_families().filter(|family| family.method == method.oid() && family.name == last);
         own.chain(known.map(|family| family.oid)).next().ok_or_else(|| undefined("family", name, method))
+    }
+
+    /// The operator of a name that has the operands of another, swapped if it `commutes`.
+    fn related_operator(&self, of: Oid, name: &[String], commutes: bool) -> SqlResult<Oid> {
+        let symbol = name.last().map_or("", String::as_str);
+        let altered =
+            self.catalog().extended_schemas().flat_map(|schema| &schema.operators).find(|known| known.oid == of);
+        let operands =
+            altered.map(|known| if commutes { (known.right, known.left) } else { (known.left, known.right) });
+        let own = self.own_operators(symbol).map(|(_, known)| (known.oid, (known.left, known.right)));
+        let mut all = own.chain(builtin::operators_named(symbol).map(|known| (known.oid, (known.left, known.right))));
+        let missing = || SqlError::new(SqlState::UndefinedFunction, format!("operator does not exist: {symbol}"));
+        all.find(|(_, known)| Some(*known) == operands).map(|(oid, _)| oid).ok_or_else(missing)
     }
 
     /// The schema and OID of what ALTER names.
