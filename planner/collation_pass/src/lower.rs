@@ -149,6 +149,20 @@ pub(crate) fn operation(expr: &mut Expr, used: Use, collator: Collator<'_>) -> S
             drop_key(expr, plain);
             return Ok(());
         }
+        (Expr::Call { function, args, sql_type }, Use::Match(_))
+            if let name @ ("~~" | "!~~" | "strpos" | "position" | "split_part") =
+                function.operator.unwrap_or(function.name)
+                && function.args[1] == Oid::TEXT
+                && function.args[0] != Oid::CITEXT =>
+        {
+            let (rest, sql_type) = (args.split_off(1), *sql_type);
+            *expr = args.swap_remove(0);
+            wrap(expr, &functions::collation::SEARCH, collator, sql_type);
+            if let Expr::Call { args, .. } = expr {
+                args.extend([constant(Datum::text(name), Oid::TEXT)].into_iter().chain(rest));
+            }
+            return Ok(());
+        }
         (Expr::Call { args, sql_type, .. }, Use::Sort) => {
             wrap(&mut args[0], &WITH_SORT_KEYS, collator, array_of(COLLATED));
             let plain = std::mem::replace(sql_type, array_of(COLLATED));

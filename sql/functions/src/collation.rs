@@ -78,8 +78,11 @@ pub static UPPER: Function = function("upper_in_locale", ARGS, Oid::TEXT, |_, ar
 pub static FOLD: Function =
     function("casefold_in_locale", ARGS, Oid::TEXT, |_, args| one(&args[..1], types::case::fold_fully));
 
-pub(crate) static UNNAMED: [&Function; 8] =
-    [&FOLD, &WITH_SORT_KEYS, &SORT_KEY, &SORT_KEYS, &WITH_SORT_KEY, &WITHOUT_SORT_KEY, &LOWER, &UPPER];
+pub static SEARCH: Function =
+    function("collated_search", ARGS, Oid::ANYELEMENT, |_, args| crate::collated_search::evaluate(args));
+
+pub(crate) static UNNAMED: [&Function; 9] =
+    [&SEARCH, &FOLD, &WITH_SORT_KEYS, &SORT_KEY, &SORT_KEYS, &WITH_SORT_KEY, &WITHOUT_SORT_KEY, &LOWER, &UPPER];
 
 /// `min` or `max` of values with sort keys.
 pub fn extreme(name: &str) -> Option<&'static Aggregate> {

@@ -11,6 +11,7 @@ mod boolean;
 pub mod builtin;
 pub mod cast;
 mod casts;
+mod collated_search;
 pub mod collation;
 mod compare;
 mod context;

@@ -91,6 +91,11 @@ impl<'l> Collator<'l> {
         Ok(Datum::Bytes(key.into()))
     }
 
+    /// Whether the locale does not tell two texts apart.
+    pub fn are_equivalent(self, a: &str, b: &str) -> SqlResult<bool> {
+        Ok(self.loaded()?.order.compare(a, b).is_eq())
+    }
+
     pub fn lower(self, text: &str) -> SqlResult<String> {
         Ok(CaseMapper::new().lowercase_to_string(text, &self.loaded()?.language).into_owned())
     }
