@@ -38,6 +38,21 @@ impl Resolver<'_> {
         text
     }
 
+    /// The same for any statement.
+    pub fn qualify_calls(&self, tree: &impl Visit, edits: &mut Edits<'_>) {
+        let mut names = Names(Vec::new());
+        let _never = tree.visit(&mut names);
+        names.0.sort_by_key(|name| name.span().start);
+        names.0.dedup_by_key(|name| name.span().start);
+        for name in &names.0 {
+            if let [ast::ObjectNamePart::Identifier(only)] = &name.0[..]
+                && let Some(home) = self.home_of(&fold(only))
+            {
+                edits.prefix(only.span, &format!("{}.", quote_identifier(&home)));
+            }
+        }
+    }
+
     /// Notes what a call has meant, for names of which the text alone does not tell that.
     pub fn note_own_call(&mut self, name: &Name, home: Oid) {
         if name.schema.is_none() && is_built_in(&name.name) {

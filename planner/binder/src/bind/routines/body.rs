@@ -244,7 +244,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// A statement of a body that is a part of its definition, with every relation qualified.
+    /// A statement of a body that is a part of its definition, with its relations and routines qualified.
     pub(super) fn qualified_statement(
         &mut self,
         text: &str,
@@ -270,6 +270,7 @@ impl Binder<'_> {
         let Command::Sql(statement) = parsed.command() else { return Ok(text.to_owned()) };
         let mut edits = Edits::new(text);
         self.resolver.qualify_relations(statement, &mut edits)?;
+        self.resolver.qualify_calls(statement, &mut edits);
         Ok(edits.finish())
     }
 }
