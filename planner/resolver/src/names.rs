@@ -123,7 +123,9 @@ impl Resolver<'_> {
         let kind = match self.find_relation(name) {
             Some(Relation::Object(Descriptor::Table(table))) => {
                 self.check_own(table)?;
-                if table.materialized.is_none() || matches!(wanted, Wanted::Definition | Wanted::Maintenance) {
+                if table.materialized.is_none()
+                    || matches!(wanted, Wanted::Definition | Wanted::Maintenance | Wanted::CopyTo)
+                {
                     return Ok(table.clone());
                 }
                 "materialized view"
