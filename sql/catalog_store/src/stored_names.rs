@@ -36,7 +36,7 @@ fn registry() -> Registry {
         ArgumentMode CastMethod CheckOption DdlEvent Deferrable ReferentialAction ConstraintKind DefaultScope Identity IndexMethod
         IndexState Verification Language Parallel RangeValue PartitionBound PartitionStrategy PolicyCommand ReplicaIdentity RoutineKind
         Sharding SystemObject Template TriggerEnabled TriggerEvent TriggerTiming TypeKind Volatility Stored CatalogChange
-        JobState RestoreTarget Task
+        JobState RestoreTarget Task catalog::TemporalKey
     );
     trace!(Job Slot Origin UndeletedRows);
     tracer.registry().expect("every stored enum is listed above")

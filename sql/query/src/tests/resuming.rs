@@ -188,9 +188,11 @@ async fn tables_of_one_shard_are_joined_there() {
         .await
         .expect("a plan");
     let wanted = "Finalize HashAggregate
+  Output: v.n, count
   Group Key: n
   Aggregates: count(*)
   ->  Gather
+        Output: v.n
         Shards: 1
         Shard
         Fragment
