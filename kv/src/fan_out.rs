@@ -18,3 +18,8 @@ pub(crate) async fn fan_out<F: Future>(mut requests: Vec<F>) -> Vec<F::Output> {
 pub(crate) fn join_all<F: Future>(requests: impl IntoIterator<Item = F>) -> impl Future<Output = Vec<F::Output>> {
     futures::future::join_all(requests.into_iter().map(fork))
 }
+
+/// Requests for a caller that polls them together itself.
+pub(crate) fn forked<F: Future>(requests: Vec<F>) -> Vec<impl Future<Output = F::Output>> {
+    requests.into_iter().map(fork).collect()
+}

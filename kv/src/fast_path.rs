@@ -18,6 +18,7 @@ use proto::{
     LockedObject, NodeId, ObjectModes, TxnId,
     kv::{self, WaitPolicy, request, response},
 };
+use telemetry::round_trips::fork;
 use tokio::time::{sleep, timeout};
 
 use crate::{Client, Result, fan_out::join_all, object_locks::held_lock};
@@ -142,7 +143,7 @@ impl Client {
                 }
             }
         });
-        tokio::join!(self.close_fast_path(&close), join_all(others)).0
+        tokio::join!(fork(self.close_fast_path(&close)), join_all(others)).0
     }
 
     /// Serves the request of another node.

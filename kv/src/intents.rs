@@ -188,7 +188,7 @@ impl IntentSender {
                 continue;
             }
             let sending = requests.into_iter().map(|request| self.send_part(request));
-            let mut answers = stream::iter(sending).buffer_unordered(REQUESTS_MAX);
+            let mut answers = stream::iter(crate::fan_out::forked(sending.collect())).buffer_unordered(REQUESTS_MAX);
             while let Some(answer) = answers.next().await {
                 stale.extend(answer?);
             }

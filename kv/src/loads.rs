@@ -111,7 +111,8 @@ pub(crate) struct Part {
 async fn carry_out(client: Client, txn: TxnId, entries: Bytes) -> Result<Settled> {
     let parts = cut(&client.ranges(), &entries);
     let sending = parts.into_iter().map(|part| send(&client, txn, part));
-    let answers: Vec<Result<Sent>> = stream::iter(sending).buffer_unordered(REQUESTS_MAX).collect().await;
+    let answers: Vec<Result<Sent>> =
+        stream::iter(crate::fan_out::forked(sending.collect())).buffer_unordered(REQUESTS_MAX).collect().await;
     let mut settled = Settled { is_load: true, ..Settled::default() };
     let (mut loaded, mut whole) = (Vec::new(), true);
     for answer in answers {

@@ -148,7 +148,8 @@ impl IntentSender {
 
 async fn carry_out(sender: IntentSender, requests: Vec<IntentRequest>) -> Result<Settled> {
     let sending = requests.into_iter().map(|request| sender.send_new(request));
-    let answers: Vec<_> = stream::iter(sending).buffer_unordered(REQUESTS_MAX).collect().await;
+    let answers: Vec<_> =
+        stream::iter(crate::fan_out::forked(sending.collect())).buffer_unordered(REQUESTS_MAX).collect().await;
     let (mut standing, mut whole) = (Vec::new(), true);
     for (request, answer) in answers {
         let may_stand = match answer {

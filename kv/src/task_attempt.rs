@@ -172,7 +172,7 @@ impl TaskAttempt {
         let parts = cut(&self.client.ranges(), &entries.into_bytes());
         let txn = self.client.inner.coordinator.txn(rand::random());
         let sending: Vec<_> = parts.into_iter().map(|part| self.send(txn, part)).collect();
-        stream::iter(sending).buffer_unordered(REQUESTS_MAX).try_collect().await
+        stream::iter(crate::fan_out::forked(sending)).buffer_unordered(REQUESTS_MAX).try_collect().await
     }
 
     async fn send(&self, txn: TxnId, part: Part) -> Result<()> {

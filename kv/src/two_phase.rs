@@ -20,7 +20,7 @@ use proto::{
     ClusterVersion, Timestamp, TxnId,
     kv::{self, request, response, txn_status},
 };
-use telemetry::round_trips;
+use telemetry::round_trips::{self, fork};
 use tokio::sync::{oneshot, watch};
 
 use crate::{
@@ -187,7 +187,7 @@ impl TwoPhase {
 
     /// `sent` tells whether an attempt may have been carried out that had no answer.
     async fn decide(&self, sent: &mut bool) -> Result<Timestamp> {
-        let (prepared, fenced) = tokio::join!(self.prepare(), self.fence_locked_tables());
+        let (prepared, fenced) = tokio::join!(fork(self.prepare()), fork(self.fence_locked_tables()));
         let prepared = fenced.and(prepared)?.highest;
         pause::task("two-phase commit: after the intents").await;
         for attempt in 0..DECIDE_ATTEMPTS_MAX {

@@ -13,6 +13,7 @@ use catalog_store::{
 use plan::{AlterTable, Ddl};
 use proto::{ClusterVersion, LockedObject, ObjectMode, ObjectModes, kv::WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
+use telemetry::round_trips::fork;
 use types::{Oid, SqlType};
 
 use crate::{
@@ -115,7 +116,8 @@ impl Changes<'_> {
         self.privacy.scope = Scope::Shared;
         locks.push((LockClass::Catalog.of(Oid::INVALID, 0), ObjectMode::AccessShare.into()));
         let client = self.store.client();
-        let (has_new, prepared) = tokio::join!(self.lock(locks, wait), prepared_transactions::catalog_changes(client));
+        let (has_new, prepared) =
+            tokio::join!(fork(self.lock(locks, wait)), fork(prepared_transactions::catalog_changes(client)));
         self.prepared = prepared?;
         has_new
     }
