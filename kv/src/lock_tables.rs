@@ -49,7 +49,11 @@ impl Txn {
         timeout_ms: u32,
     ) -> Result<()> {
         let is_exclusive = self.exclusive_locks.covers(spans);
-        if wait == WaitPolicy::Block && !is_exclusive && !self.is_in_one_place(spans) {
+        if wait == WaitPolicy::Block
+            && !is_exclusive
+            && !self.is_in_one_place(spans)
+            && !self.try_close_empty(spans).await?
+        {
             // Not even for a moment is one place locked exclusively first: a writer that commits an index entry there would fail.
             for step in [TableStep::Close, TableStep::Empty] {
                 self.lock_table_spans(spans, TableLock::new(step, wait, timeout_ms)).await?;
@@ -89,6 +93,15 @@ impl Txn {
             tokio::join!(self.lock_table_spans(&spans, TableLock { step: None, wait, timeout_ms }), beginning);
         self.begin_at(beginning?);
         locked
+    }
+
+    /// Both steps in one round, if nobody is in the table. A writer holds the first place that it has entered until it ends, so one
+    /// that gets in before that place is closed is found there.
+    async fn try_close_empty(&mut self, spans: &[kv::Span]) -> Result<bool> {
+        match self.lock_table_spans(spans, TableLock::new(TableStep::Empty, WaitPolicy::Nowait, 0)).await {
+            Err(Error::LockNotAvailable { .. }) => Ok(false),
+            locked => locked.map(|()| true),
+        }
     }
 
     /// Freezes a table everywhere without waiting, or else nowhere.
