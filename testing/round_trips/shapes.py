@@ -137,8 +137,9 @@ SHAPES = [
         "SELECT count(*) FROM scratch",
         "DROP TABLE scratch",
     ),
-    shape("CREATE TABLE", 8, "CREATE TABLE t{first} (id serial PRIMARY KEY, name text UNIQUE)"),
     shape("ADD COLUMN", 14, "ALTER TABLE counters ADD COLUMN more{first} int"),
+    # Last: its new shards make the balancer move leaders, and a request to a former leader is sent again.
+    shape("CREATE TABLE", 8, "CREATE TABLE t{first} (id serial PRIMARY KEY, name text UNIQUE)"),
 ]
 
 _firsts = itertools.count(10 * ROWS, ROWS)
