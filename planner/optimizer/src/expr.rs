@@ -143,6 +143,8 @@ fn volatility(node: &Expr) -> Volatility {
         | Expr::Quantified { operator: function, .. } => function.volatility,
         // Names of objects and labels of enums are the session's to know.
         Expr::Cast { input, sql_type: to, .. } if has_names(sql_type(input)) || has_names(*to) => Volatility::Stable,
+        // Only the node that has sent a handle of a `ctid` can read it.
+        Expr::Cast { sql_type: to, .. } if to.oid.element_type().unwrap_or(to.oid) == Oid::TID => Volatility::Stable,
         _ => Volatility::Immutable,
     }
 }

@@ -24,6 +24,7 @@ mod multirange;
 mod network;
 mod path;
 mod place;
+mod place_handles;
 mod position;
 mod range;
 mod search;

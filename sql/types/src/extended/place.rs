@@ -9,13 +9,20 @@
 //! * Tools take the offsets 0 and 65535 for the ends of a block. No row has them, and wide offsets sort before 65535.
 //! * The 16 bytes of a value, and the keys of values without a wide offset, are part of the disk format.
 
-use std::{fmt::Write, ops::Range};
+use std::{
+    fmt::Write,
+    ops::Range,
+    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
+};
 
 use bytes::BytesMut;
 use md5::{Digest, Md5};
-use sql_error::{SqlError, SqlResult};
+use sql_error::{SqlError, SqlResult, SqlState};
 
-use super::{ExtendedValue, Reading};
+use super::{
+    ExtendedValue, Reading,
+    place_handles::{HANDLE_BITS, Handles},
+};
 use crate::{FormatSettings, Oid, SqlType, payload::Reader as PayloadReader, text::invalid_input, wire::WireReader};
 
 /// A value of tid: a number in big-endian bytes, of which the lower 16 bits are a row's within its block; or a wide
@@ -38,6 +45,14 @@ const HASHED: u128 = 1 << 95;
 /// The binary format has 48 bits. These blocks, beyond 30 TiB of a table in PostgreSQL, stand for the wide offsets up to 2⁴⁴.
 const ALIAS_BLOCKS: Range<u128> = 0xf000_0001..0xffff_0000;
 const ALIAS_BASE: u128 = (ALIAS_BLOCKS.start - 1) << 16;
+
+/// These places, beyond 28 TiB, are [`Handles`] of the other wide offsets.
+const HANDLES: Range<u128> = 0xe000_0001 << 16..(0xe000_0001 << 16) + (1 << HANDLE_BITS);
+
+fn handles() -> MutexGuard<'static, Handles> {
+    static SENT: LazyLock<Mutex<Handles>> = LazyLock::new(Mutex::default);
+    SENT.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 impl Tid {
     /// The place of a row of which the key's own part is known: without what names table and index.
@@ -74,6 +89,21 @@ impl Tid {
         (block < BLOCKS || LEGACY_BLOCKS.contains(&block)).then(|| Self::of_parts(block, offset))
     }
 
+    /// The place itself, if this is its handle.
+    fn resolved(self) -> SqlResult<Self> {
+        let number = u128::from_be_bytes(self.0);
+        if !HANDLES.contains(&number) {
+            return Ok(self);
+        }
+        handles().place_of((number - HANDLES.start) as u64).map(Self).ok_or_else(|| {
+            SqlError::new(
+                SqlState::ObjectNotInPrerequisiteState,
+                "this node has not sent that ctid in binary format, or has forgotten it",
+            )
+            .with_hint("Read ctid as text, or use the primary key.")
+        })
+    }
+
     fn of_parts(block: u128, offset: u128) -> Self {
         let number = block << 16 | offset;
         Self::of_number(if ALIAS_BLOCKS.contains(&block) { WIDE | (number - ALIAS_BASE) } else { number })
@@ -104,7 +134,7 @@ impl ExtendedValue for Tid {
     }
 
     fn read(text: &str, _: SqlType, _: Reading<'_>) -> SqlResult<Self> {
-        parse(text).ok_or_else(|| invalid_input("tid", text))
+        parse(text).ok_or_else(|| invalid_input("tid", text))?.resolved()
     }
 
     fn write(&self, _: &FormatSettings, out: &mut String) {
@@ -136,14 +166,14 @@ impl ExtendedValue for Tid {
             Some(offset) => Some(ALIAS_BASE + offset).filter(|alias| ALIAS_BLOCKS.contains(&(alias >> 16))),
             None => Some(u128::from_be_bytes(self.0)).filter(|number| number >> 16 < BLOCKS),
         };
-        let what = "the binary format of a ctid of a table whose key is not an integer below 10^13";
-        out.extend_from_slice(&number.ok_or_else(|| SqlError::unsupported(what))?.to_be_bytes()[10..]);
+        let number = number.unwrap_or_else(|| HANDLES.start + u128::from(handles().handle_of(self.0)));
+        out.extend_from_slice(&number.to_be_bytes()[10..]);
         Ok(())
     }
 
     fn receive(reader: &mut WireReader<'_>, _: Oid) -> SqlResult<Self> {
         let (block, number) = (u32::from_be_bytes(reader.array()?), u16::from_be_bytes(reader.array()?));
-        Ok(Self::of_parts(block.into(), number.into()))
+        Self::of_parts(block.into(), number.into()).resolved()
     }
 
     fn size(&self) -> usize {
@@ -195,11 +225,15 @@ mod tests {
     }
 
     #[test]
-    fn places_of_integer_keys_have_a_binary_form() {
-        for place in KEYS[..5].iter().map(|columns| Tid::of_key(columns)) {
+    fn every_place_has_a_binary_form() {
+        assert!(Tid::of_number(HANDLES.start).resolved().is_err());
+        for place in KEYS.iter().map(|columns| Tid::of_key(columns)) {
             let mut sent = BytesMut::new();
             place.send(&mut sent).expect("a binary form");
-            assert_eq!(Tid::of_parts(unsigned(&sent[..4]), unsigned(&sent[4..])), place);
+            assert_eq!(
+                Tid::of_parts(unsigned(&sent[..4]), unsigned(&sent[4..])).resolved().expect("a known handle"),
+                place
+            );
         }
     }
 }
