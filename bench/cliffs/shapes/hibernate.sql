@@ -31,6 +31,9 @@ order by i1_0.order_id,i1_0.line fetch first $page rows only;
 -- shape: keyset_on_secondary_index
 select o1_0.id from orders o1_0 where (o1_0.buyer_id,o1_0.created)<($user,$moment)
 order by o1_0.buyer_id desc,o1_0.created desc fetch first $page rows only;
+-- shape: keyset_of_five_columns
+select j1_0.id from jobs j1_0 where (j1_0.state,j1_0.queue,j1_0.priority,j1_0.run_at,j1_0.id)>('ready','default',2,$moment,1)
+order by j1_0.state,j1_0.queue,j1_0.priority,j1_0.run_at,j1_0.id fetch first $page rows only;
 -- shape: keyset_with_tiebreak
 select o1_0.id from orders o1_0 where (o1_0.created,o1_0.id)<($moment,$order)
 order by o1_0.created desc,o1_0.id desc fetch first $page rows only;

@@ -21,6 +21,9 @@ pub(super) const CONJUNCTS_MAX: usize = u64::BITS as usize;
 /// Alternatives of an OR that are looked up one by one.
 pub(super) const ARMS_MAX: usize = 4096;
 
+/// Levels of a row comparison that are followed: as many as an index has keys.
+const NESTING_MAX: usize = 32;
+
 /// Some of the conditions, by position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Answered(u64);
@@ -168,17 +171,32 @@ struct Disjunction<'e> {
 
 impl<'e> Disjunction<'e> {
     fn all(indexed: Indexed<'_>, conjuncts: &[&'e Expr], known: &[Predicate<'_>]) -> Vec<Self> {
-        let arm = |arm: &'e Expr| {
-            let parts = plan::conjuncts(arm);
-            (predicates(indexed, &parts, CONJUNCTS_MAX), parts.len())
-        };
         let one = |(conjunct, condition): (usize, &&'e Expr)| match condition {
             Expr::Or(arms) if arms.len() <= ARMS_MAX && known.iter().all(|known| known.conjunct != conjunct) => {
-                Some(Self { conjunct, arms: arms.iter().map(arm).collect() })
+                let mut found = Self { conjunct, arms: Vec::with_capacity(arms.len()) };
+                arms.iter().for_each(|arm| found.add(indexed, plan::conjuncts(arm)));
+                Some(found)
             }
             _ => None,
         };
         conjuncts.iter().enumerate().filter_map(one).collect()
+    }
+
+    /// A comparison of rows nests as `a < 1 OR a = 1 AND (b < 2 OR …)`. Each level becomes an alternative.
+    fn add(&mut self, indexed: Indexed<'_>, parts: Vec<&'e Expr>) {
+        let own = predicates(indexed, &parts, CONJUNCTS_MAX);
+        let are_equal = |count: usize| {
+            own.len() == count
+                && own.iter().all(|one| matches!(one.test, Test::Equal(_)) && one.conjunct < CONJUNCTS_MAX + count)
+        };
+        match parts.split_last() {
+            Some((Expr::Or(nested), before))
+                if nested.len() == 2 && (1..NESTING_MAX).contains(&before.len()) && are_equal(before.len()) =>
+            {
+                nested.iter().for_each(|arm| self.add(indexed, [before, &plan::conjuncts(arm)].concat()));
+            }
+            _ => self.arms.push((own, parts.len())),
+        }
     }
 }
 
