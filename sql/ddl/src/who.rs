@@ -32,7 +32,12 @@ impl Draft {
             RoleName::CurrentUser => return self.role_with(self.actor.role),
             RoleName::SessionUser => return self.role_with(self.actor.session_role),
         };
-        let missing = || SqlError::new(SqlState::UndefinedObject, format!("role \"{name}\" does not exist"));
+        let missing = || match name {
+            "pg_create_subscription" | "pg_signal_autovacuum_worker" | "pg_use_reserved_connections" => {
+                SqlError::unsupported(format!("the role {name}"))
+            }
+            _ => SqlError::new(SqlState::UndefinedObject, format!("role \"{name}\" does not exist")),
+        };
         self.catalog.role(name).cloned().ok_or_else(missing)
     }
 

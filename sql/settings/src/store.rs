@@ -392,8 +392,11 @@ pub fn known_name(name: &str) -> SqlResult<String> {
     }
 }
 
-/// 42704 for a name that is no parameter's.
+/// 42704 for a name that is no parameter's, or 0A000 for one of a newer PostgreSQL.
 pub fn unrecognized(name: &str) -> SqlError {
+    if include_str!("unsupported.txt").lines().any(|known| known.eq_ignore_ascii_case(name)) {
+        return SqlError::unsupported(format!("the parameter {name}"));
+    }
     SqlError::new(SqlState::UndefinedObject, format!("unrecognized configuration parameter \"{name}\""))
 }
 

@@ -84,12 +84,12 @@ pub(super) fn find_builtin(kind: Oid, text: &str) -> SqlResult<Oid> {
         Oid::REGCONFIG => {
             let parts = parts(text)?;
             let found = system_part(&parts).and_then(Configuration::named).map(|found| found.oid());
-            found.ok_or_else(|| missing("text search configuration", &parts))
+            found.ok_or_else(|| missing_search_object("configuration", &parts))
         }
         Oid::REGDICTIONARY => {
             let parts = parts(text)?;
             let found = system_part(&parts).and_then(Dictionary::named).map(|found| found.oid());
-            found.ok_or_else(|| missing("text search dictionary", &parts))
+            found.ok_or_else(|| missing_search_object("dictionary", &parts))
         }
         _ => {
             let parts = parts(text)?;
@@ -157,5 +157,12 @@ fn two_operands(args: &[Oid]) -> SqlResult<[Oid; 2]> {
             .with_hint("Use NONE to denote the missing argument of a unary operator.")),
         _ => Err(SqlError::new(SqlState::TooManyArguments, "too many arguments")
             .with_hint("Provide two argument types for operator.")),
+    }
+}
+
+pub(super) fn missing_search_object(kind: &str, parts: &[String]) -> SqlError {
+    match parts.last().map(String::as_str) {
+        Some("estonian" | "estonian_stem") => SqlError::unsupported("the Estonian stemmer"),
+        _ => missing(&format!("text search {kind}"), parts),
     }
 }

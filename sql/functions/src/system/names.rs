@@ -10,7 +10,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, names::Names, quote::quote_identifier, type_names::type_by_name};
 
 use super::{
-    builtin_names::{builtin_name, find_builtin},
+    builtin_names::{builtin_name, find_builtin, missing_search_object},
     routine_names::find_routine,
 };
 use crate::{
@@ -245,8 +245,7 @@ pub(crate) fn read_object(names: Option<&ObjectNames>, kind: Oid, text: &str) ->
         Oid::REGCONFIG | Oid::REGDICTIONARY if let Some(names) = names => {
             let found = names.search_object(kind, &parts(text)?);
             let what = if kind == Oid::REGCONFIG { "configuration" } else { "dictionary" };
-            let name = || parts(text).unwrap_or_default().join(".");
-            found.ok_or_else(|| missing(SqlState::UndefinedObject, &format!("text search {what}"), &name()))?
+            found.ok_or_else(|| missing_search_object(what, &parts(text).unwrap_or_default()))?
         }
         _ => find_builtin(kind, trimmed)?,
     };

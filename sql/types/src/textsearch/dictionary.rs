@@ -170,6 +170,9 @@ impl Words {
                         format!("no Snowball stemmer available for language \"{name}\" and encoding \"UTF8\"");
                     SqlError::new(SqlState::UndefinedObject, message)
                 };
+                if name.eq_ignore_ascii_case("estonian") {
+                    return Err(SqlError::unsupported("the Estonian stemmer"));
+                }
                 let language = Language::named(&name.to_ascii_lowercase()).ok_or_else(missing)?;
                 language.check()?;
                 Self::Snowball(language, stop_words)
