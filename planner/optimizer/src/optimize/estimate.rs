@@ -13,7 +13,7 @@ use types::Datum;
 use super::selectivity::column_of_table;
 use crate::{
     expr::{columns_of, has_outer, is_volatile},
-    ir::{Join, Node, Rel, SetCall},
+    ir::{Join, Node, Rel, Scan, SetCall},
     optimize::equality::divide,
 };
 
@@ -154,7 +154,7 @@ impl<'r> Estimator<'r> {
     pub(super) fn distinct_values(&self, rel: &'r Rel, index: usize) -> f64 {
         let rows = self.rows(rel).max(1.0);
         let known = match column_of_table(rel, index) {
-            Some((table, at)) => Some(table_distinct(table, at)),
+            Some((scan, at)) => Some(scan_distinct(scan, at)),
             None => match &rel.node {
                 Node::Aggregate(aggregate) => {
                     aggregate.groups.get(index).map(|group| self.distinct(group, &aggregate.input))
@@ -215,6 +215,15 @@ pub(super) fn is_fixed(expr: &Expr) -> bool {
 /// Rows of a table.
 pub fn table_rows(table: &TableDescriptor) -> f64 {
     table.statistics.as_ref().map_or(UNKNOWN_ROWS, |known| (known.rows as f64).max(1.0))
+}
+
+/// Partitions are taken to share the values that repeat often, and to have their own otherwise.
+fn scan_distinct(scan: &Scan, at: usize) -> f64 {
+    let Some(members) = &scan.members else { return table_distinct(&scan.table, at) };
+    members.tables.iter().fold(0.0, |all: f64, member| {
+        let own = table_distinct(&member.table, member.places[at]);
+        if own * 10.0 < table_rows(&member.table) { all.max(own) } else { all + own }
+    })
 }
 
 /// Different values of a table's column.

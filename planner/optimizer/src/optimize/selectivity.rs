@@ -1,11 +1,11 @@
 //! The fraction of rows for which a condition holds.
 
-use catalog::{ColumnStatistics, TableDescriptor};
+use catalog::ColumnStatistics;
 use plan::Expr;
 use types::{CastContext, Datum, FormatSettings, Oid, SqlType, datetime::Now, text::parse_datum};
 
 use super::estimate::Estimator;
-use crate::ir::{Join, Node, Rel};
+use crate::ir::{Join, Node, Rel, Scan};
 
 /// Where nothing is known: a comparison for order, a pattern, any other condition.
 const RANGE: f64 = 0.33;
@@ -100,15 +100,15 @@ fn stripped(expr: &Expr) -> &Expr {
 
 fn statistics_of<'r>(expr: &Expr, rel: &'r Rel) -> Option<&'r ColumnStatistics> {
     let Expr::Column { index, .. } = stripped(expr) else { return None };
-    let (table, at) = column_of_table(rel, *index)?;
+    let (Scan { table, members: None, .. }, at) = column_of_table(rel, *index)? else { return None };
     let id = table.columns[at].id;
     table.statistics.as_ref()?.columns.iter().find(|known| known.column == id)
 }
 
 /// The table column that a relation's column is.
-pub(super) fn column_of_table(rel: &Rel, index: usize) -> Option<(&TableDescriptor, usize)> {
+pub(super) fn column_of_table(rel: &Rel, index: usize) -> Option<(&Scan, usize)> {
     match &rel.node {
-        Node::Scan(scan) if scan.members.is_none() => scan.column(index).map(|at| (&*scan.table, at)),
+        Node::Scan(scan) => scan.column(index).map(|at| (&**scan, at)),
         Node::Filter { input, .. } | Node::Sort { input, .. } | Node::Limit { input, .. } => {
             column_of_table(input, index)
         }

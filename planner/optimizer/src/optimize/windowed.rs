@@ -28,6 +28,9 @@ const RUNS_MIN: f64 = 200.0;
 /// One run of a subquery costs about as much as joining and sorting so many rows.
 const ROWS_OF_RUN: f64 = 100.0;
 
+/// The part of a table that is feared to pass a condition of which nothing is known.
+const UNKNOWN_PASSING: f64 = 0.1;
+
 const BOOL: SqlType = SqlType::new(Oid::BOOL);
 const INT8: SqlType = SqlType::new(Oid::INT8);
 
@@ -43,7 +46,7 @@ pub(super) fn rewrite(folding: &Folding<'_>, rel: &mut Rel, is_limited: bool) {
         rewrite(folding, input, is_limited);
     }
     let (Node::Apply { input, .. } | Node::Lateral { left: input, .. }) = &rel.node else { return };
-    if is_limited || !is_known(input) || rows(input) < RUNS_MIN {
+    if is_limited || !is_known(input) || runs(input) < RUNS_MIN {
         return;
     }
     let replaced = match &rel.node {
@@ -66,6 +69,34 @@ pub(super) fn rewrite(folding: &Folding<'_>, rel: &mut Rel, is_limited: bool) {
         let exprs = replaced.all_columns();
         *rel = replaced.project(exprs, std::mem::take(&mut rel.columns));
     }
+}
+
+/// How often a subquery runs for the rows of a relation. Where a table is read whole anyway, it costs little to overestimate that.
+fn runs(rel: &Rel) -> f64 {
+    let feared = match &rel.node {
+        Node::Project { input, .. } => runs(input),
+        Node::Aggregate(aggregate) if !aggregate.groups.is_empty() => {
+            Some(runs(&aggregate.input)).filter(|feared| *feared > rows(&aggregate.input)).unwrap_or(0.0)
+        }
+        Node::Filter { input, conditions } if let Node::Scan(scan) = &input.node => {
+            let is_analyzed =
+                scan.tables().iter().flat_map(|table| &table.statistics).any(|known| !known.columns.is_empty());
+            let is_indexed = |at: usize| {
+                scan.table
+                    .indexes
+                    .iter()
+                    .filter_map(|index| index.columns.first())
+                    .any(|key| key.expression.is_some() || key.column == scan.table.columns[at].id)
+            };
+            if is_analyzed || conditions.iter().flat_map(columns_of).filter_map(|at| scan.column(at)).any(is_indexed) {
+                0.0
+            } else {
+                rows(input) * UNKNOWN_PASSING
+            }
+        }
+        _ => 0.0,
+    };
+    rows(rel).max(feared)
 }
 
 /// Whether statistics tell its size, and its rows have no order to keep.
@@ -162,13 +193,14 @@ impl Subquery {
         let Pulled { rel, conditions } =
             pull(rel, width).filter(|pulled| !pulled.conditions.is_empty() && is_known(&pulled.rel))?;
         let exprs = [rel.all_columns(), vec![truth()]].concat();
+        // Its error is for the run that gets as far, which optimizes it again. There may be no such run.
         let inner = projected(super::optimize(folding, rel).ok()?, exprs);
         Some(Self { inner, conditions, order: Vec::new(), limit: 1, source, values })
     }
 
     /// The outer rows with the subquery's values behind them.
     fn beside(&self, outer: &Rel, keeps_unmatched: bool) -> Option<Rel> {
-        if rows(&self.inner) > rows(outer) * ROWS_OF_RUN {
+        if rows(&self.inner) > runs(outer) * ROWS_OF_RUN {
             return None;
         }
         let (mut rel, first) = self.joined(outer).or_else(|| self.as_of(outer))?;
