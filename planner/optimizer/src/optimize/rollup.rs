@@ -1,10 +1,14 @@
-//! ROLLUP and CUBE read their input once: the coarser groups are computed from the finest, if every aggregate allows that exactly.
+//! Grouping sets read their input once: the coarser groups are computed from the finest, if every aggregate allows that exactly.
 
 use functions::{resolve_aggregate, resolve_operator};
 use plan::{AggregateCall, Expr};
 use types::{CastContext, Datum, Oid, SqlType};
 
+use super::estimate::Estimator;
 use crate::ir::{Aggregate, Column, Node, Rel, constant};
+
+/// Up to so many finest groups are worth computing although no set asks for them.
+const UNASKED_GROUPS_MAX: f64 = 4096.0;
 
 /// The calls of the two stages, one of the second for each of the first.
 struct Stages {
@@ -81,10 +85,10 @@ pub(super) fn from_finest(
     divide: fn(Aggregate, Vec<Column>) -> Rel,
 ) -> Option<Rel> {
     let groups = aggregate.groups.len();
-    if groups == 0
-        || aggregate.sets.len() < 2
-        || !aggregate.sets.iter().any(|set| (0..groups).all(|at| set.contains(&at)))
-    {
+    let has_finest = aggregate.sets.iter().any(|set| (0..groups).all(|at| set.contains(&at)));
+    let estimator = Estimator::default();
+    let combinations = aggregate.groups.iter().map(|group| estimator.distinct(group, &aggregate.input));
+    if groups == 0 || aggregate.sets.len() < 2 || (!has_finest && combinations.product::<f64>() > UNASKED_GROUPS_MAX) {
         return None;
     }
     let mut stages = Stages { groups, finest: Vec::new(), merging: Vec::new() };
