@@ -410,7 +410,7 @@ pub(crate) fn aggregate_exprs_mut(call: &mut AggregateCall) -> Vec<&mut Expr> {
     call.args.iter_mut().chain(&mut call.filter).chain(keys).collect()
 }
 
-fn window_exprs_mut(call: &mut WindowCall) -> Vec<&mut Expr> {
+pub(crate) fn window_exprs_mut(call: &mut WindowCall) -> Vec<&mut Expr> {
     use plan::FrameBound;
     fn bound(bound: &mut FrameBound) -> Option<&mut Expr> {
         match bound {

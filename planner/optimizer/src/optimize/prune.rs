@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use plan::{Expr, SetOperator};
+use plan::{Expr, SetOperator, WindowCall};
 
 use crate::{
     expr::{collect_columns, has_effects, outer_columns, remap, rewrite_outer},
-    ir::{Aggregate, Call, Join, Node, Rel},
+    ir::{Aggregate, Call, Join, Node, Rel, window_exprs_mut},
 };
 
 type Columns = BTreeSet<usize>;
@@ -85,6 +85,7 @@ fn prune(rel: Rel, needed: Columns) -> Pruned {
         Node::Lateral { left, right, outer, on } => lateral(*left, *right, outer, on, needed),
         Node::Apply { input, calls } => apply(*input, calls, columns, needed),
         Node::Aggregate(aggregate) => aggregate_node(*aggregate, columns, needed),
+        Node::Window { input, calls } => window(*input, calls, &columns, needed),
         Node::Sort { input, mut keys } => {
             let mut read = needed;
             keys.iter().for_each(|key| collect_columns(&key.expr, &mut read));
@@ -146,6 +147,18 @@ fn project(input: Rel, exprs: Vec<Expr>, columns: Vec<crate::ir::Column>, needed
     let input = prune(input, read);
     input.adapt(&mut kept_exprs);
     Pruned { rel: input.rel.project(kept_exprs, columns), kept }
+}
+
+/// All calls stay: their sorts decide the order of the rows.
+fn window(input: Rel, mut calls: Vec<WindowCall>, columns: &[crate::ir::Column], mut read: Columns) -> Pruned {
+    let width = input.arity();
+    read.retain(|at| *at < width);
+    calls.iter_mut().flat_map(window_exprs_mut).for_each(|expr| collect_columns(expr, &mut read));
+    let input = prune(input, read);
+    calls.iter_mut().flat_map(window_exprs_mut).for_each(|expr| remap(expr, &|at| input.place(at)));
+    let kept = Vec::from_iter(input.kept.into_iter().chain(width..columns.len()));
+    let columns = kept.iter().map(|at| columns[*at].clone()).collect();
+    Pruned { rel: Rel::new(Node::Window { input: Box::new(input.rel), calls }, columns), kept }
 }
 
 fn join(kind: Join, left: Rel, right: Rel, mut on: Vec<Expr>, needed: Columns) -> Pruned {
