@@ -114,6 +114,9 @@ impl ClusterVersion {
     /// The partial states of aggregates with ORDER BY as buffers of rows.
     pub const BUFFERED_AGGREGATES: Self = Self(3);
 
+    /// Long lists in fragments as arrays, which an older binary would search for each row.
+    pub const HASHED_ARRAYS: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

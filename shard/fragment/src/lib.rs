@@ -47,7 +47,7 @@ pub use memory::{QueryMemory, batch_bytes};
 pub use ordinals::Ordinals;
 pub use row_by_row::row_by_row;
 pub use rows::{FindValue, RowsBuilder, ScanColumn};
-pub use scalar::{Operation, PgScalar, SubscriptKind, scalar_to_datum, scalar_value};
+pub use scalar::{Operation, PgScalar, SubscriptKind, is_hashed_membership, scalar_to_datum, scalar_value};
 pub use scan::{LeafSource, RemoteFragment, ScanLeaf, ScanSpec};
 pub use sort::PgSort;
 pub use transport::{FragmentEnd, FragmentError, FragmentPart, FragmentRows, FragmentStream, FragmentTransport};

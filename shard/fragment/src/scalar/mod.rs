@@ -14,10 +14,11 @@ mod literal;
 mod numeric_kernels;
 mod operation;
 mod unary;
+mod value_set;
 
 use std::{
     hash::{Hash, Hasher},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
 use arrow::{
@@ -34,6 +35,7 @@ use types::{Datum, SqlType};
 pub use self::{
     literal::{scalar_to_datum, scalar_value},
     operation::{Operation, SubscriptKind},
+    value_set::is_hashed_membership,
 };
 use crate::{
     builder::ColumnBuilder, column::Column, dictionary::Dictionary, error::to_datafusion, keys, types::arrow_type,
@@ -55,6 +57,8 @@ pub struct PgScalar {
     return_type: DataType,
     signature: Signature,
     kernel: Option<kernels::Kernel>,
+    /// Of the first array that ANY or ALL was given.
+    set: OnceLock<Option<value_set::ValueSet>>,
 }
 
 impl PgScalar {
@@ -78,6 +82,7 @@ impl PgScalar {
             name: operation.name(&args, result),
             kernel: kernels::find(&operation, &args, result),
             signature: Signature::user_defined(volatility),
+            set: OnceLock::new(),
             operation,
             args,
             result,
@@ -104,6 +109,17 @@ impl PgScalar {
     /// Type of its result; for a key the type of the argument.
     pub fn result(&self) -> SqlType {
         self.result
+    }
+
+    fn by_set(&self, args: &[ColumnarValue]) -> Option<ArrayRef> {
+        let Operation::Quantified { operator, all } = self.operation else { return None };
+        let [ColumnarValue::Array(values), ColumnarValue::Scalar(ScalarValue::Binary(Some(array)))] = args else {
+            return None;
+        };
+        let set = self.set.get_or_init(|| {
+            is_hashed_membership(operator, all).then(|| value_set::ValueSet::of(array, operator.args[1]))?
+        });
+        set.as_ref().filter(|set| set.encoded == *array)?.test(values, all)
     }
 
     /// Evaluates an operation on one column and constants: specialized to these, or else once for each distinct value.
@@ -231,7 +247,7 @@ impl ScalarUDFImpl for PgScalar {
         {
             return value;
         }
-        if let Some(array) = self.by_column(&args.args) {
+        if let Some(array) = self.by_set(&args.args).map(Ok).or_else(|| self.by_column(&args.args)) {
             return array.map(ColumnarValue::Array);
         }
         self.by_row(&args.args, args.number_rows)

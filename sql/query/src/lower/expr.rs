@@ -25,13 +25,16 @@ use functions::{EvalContext, Function};
 use optimizer::expr::{columns_of, remap, sql_type};
 use plan::{Expr, walk::children};
 use sql_error::{SqlError, SqlResult};
-use types::{CastContext, Datum, Oid, SqlType, datetime::DAY_MICROS};
+use types::{ArrayValue, CastContext, Datum, Oid, SqlType, datetime::DAY_MICROS};
 
 use super::opaque::Opaque;
 use crate::context::failed;
 
 /// Levels of an expression that DataFusion gets to see. A deeper one would not fit into a fragment either.
 const VISIBLE_DEPTH_MAX: usize = 48;
+
+/// A longer list goes to the shards as one array, since each literal costs microseconds to plan and to send.
+const LITERALS_MAX: usize = 64;
 
 static CONFIG: LazyLock<Arc<ConfigOptions>> = LazyLock::new(|| Arc::new(ConfigOptions::default()));
 
@@ -41,11 +44,13 @@ pub(crate) struct Exprs<'a> {
     schema: &'a Schema,
     /// They are parts of an [`Opaque`] one.
     is_hidden: bool,
+    /// Every node tests the elements of an array by hash.
+    pub(crate) hashes_arrays: bool,
 }
 
 impl<'a> Exprs<'a> {
     pub(crate) fn new(eval: &'a Arc<EvalContext>, schema: &'a Schema) -> Self {
-        Self { eval, schema, is_hidden: false }
+        Self { eval, schema, is_hidden: false, hashes_arrays: false }
     }
 
     pub(crate) fn lower_all<'e>(&self, exprs: impl IntoIterator<Item = &'e Expr>) -> SqlResult<Vec<PhysicalExprRef>> {
@@ -130,7 +135,7 @@ impl<'a> Exprs<'a> {
         let inputs = read.iter().map(column).collect();
         let mut own = expr.clone();
         remap(&mut own, &|at| read.binary_search(&at).unwrap_or_default());
-        let hidden = Exprs { eval: self.eval, schema: &schema, is_hidden: true }.lower(&own)?;
+        let hidden = Exprs { eval: self.eval, schema: &schema, is_hidden: true, hashes_arrays: true }.lower(&own)?;
         Ok(Arc::new(Opaque { hidden, data_type: arrow_type(expr.sql_type().oid), schema, inputs }))
     }
 
@@ -287,12 +292,32 @@ impl<'a> Exprs<'a> {
             let items = list.iter().map(item).collect::<SqlResult<Vec<_>>>()?;
             return in_list(self.lower(input)?, items, &negated, self.schema).map_err(failed);
         }
+        if constants
+            && self.is_hashed(equal, false, list.len())
+            && let Some(array) = oid.array_type()
+        {
+            let values = list
+                .iter()
+                .filter_map(|item| if let Expr::Constant { value, .. } = item { Some(value.clone()) } else { None });
+            let value = Datum::Array(Arc::new(ArrayValue {
+                element: oid,
+                dims: vec![(list.len() as i32, 1)],
+                values: values.collect(),
+            }));
+            let found =
+                self.quantified(input, &Expr::Constant { value, sql_type: SqlType::new(array) }, equal, false)?;
+            return Ok(if negated { Arc::new(NotExpr::new(found)) } else { found });
+        }
         if constants && equal.args == [oid, oid] {
             let items = list.iter().map(|item| self.key(item)).collect::<SqlResult<Vec<_>>>()?;
             return self.in_keys(input, items, negated);
         }
         let args = [input].into_iter().chain(list);
         self.scalar(Operation::InList { equal, negated }, args, SqlType::new(Oid::BOOL))
+    }
+
+    fn is_hashed(&self, operator: &Function, all: bool, values: usize) -> bool {
+        self.hashes_arrays && values > LITERALS_MAX && fragment::is_hashed_membership(operator, all)
     }
 
     fn in_keys(&self, input: &Expr, keys: Vec<PhysicalExprRef>, negated: bool) -> SqlResult<PhysicalExprRef> {
@@ -315,6 +340,7 @@ impl<'a> Exprs<'a> {
             && operator.args == [oid, oid]
             && values.element == oid
             && !values.values.is_empty()
+            && !self.is_hashed(operator, all, values.values.len())
         {
             let key = |value: &Datum| self.key_of(literal(oid, value)?, oid);
             let keys = values.values.iter().map(key).collect::<SqlResult<Vec<_>>>()?;

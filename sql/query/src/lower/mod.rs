@@ -98,7 +98,9 @@ impl<'a> Lower<'a> {
 
     /// Expressions over a plan's rows.
     fn exprs<'s>(&'s self, schema: &'s Schema) -> Exprs<'s> {
-        Exprs::new(&self.statement.eval, schema)
+        let mut exprs = Exprs::new(&self.statement.eval, schema);
+        exprs.hashes_arrays = self.statement.queries.client.cluster_version() >= proto::ClusterVersion::HASHED_ARRAYS;
+        exprs
     }
 
     /// A note, if notes are wanted.
