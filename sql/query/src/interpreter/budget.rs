@@ -95,6 +95,11 @@ impl<'b> Budget<'b> {
         if spent > self.end() { Err(Stop::TooMany) } else { Ok(()) }
     }
 
+    /// Gives up ahead of work that the vectorized path does faster, unless the query has a larger budget because it would not.
+    pub(super) fn decline_if(self, is_much: bool) -> Attempt<()> {
+        if is_much && self.units_max == UNITS_MAX { Err(Stop::TooMany) } else { Ok(()) }
+    }
+
     /// Pays for a row that was made.
     pub(super) fn spend_row(self, row: &[Datum]) -> Attempt<()> {
         self.spend(1 + row.iter().map(Datum::heap_bytes).sum::<usize>() / UNIT_BYTES)

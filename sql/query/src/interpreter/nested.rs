@@ -15,6 +15,9 @@ use super::{
 };
 use crate::operators::{Comparison, collected_array};
 
+/// A wider round of a recursion is joined faster than it is looked up row by row.
+const ROUND_ROWS_MAX: usize = 256;
+
 /// What a subquery has said.
 enum Answer {
     Value(Datum),
@@ -146,6 +149,7 @@ impl Run<'_> {
                 all[number].rows.extend(rows.iter().cloned());
                 all[number].ended = rows.is_empty();
                 if !rows.is_empty() && wanted.is_none_or(|wanted| all[number].rows.len() < wanted) {
+                    self.budget.decline_if(wanted.is_none() && rows.len() > ROUND_ROWS_MAX)?;
                     running.push(number);
                     next.push(frames[number].with_kept(id, rows));
                 }

@@ -28,6 +28,10 @@ use super::{
 const GROWTH_MIN: f64 = 1.5;
 const GROWTH_MAX: f64 = 4.0;
 
+/// Rows whose yield tells how many will be needed, and the most that are then worth trying for: twice what the budget pays.
+const SAMPLE_MIN: usize = 400;
+const FORESEEN_MAX: usize = 10_000;
+
 /// What each of several plans may spend before the next one is tried.
 struct Trials {
     /// For a frame, in the first rounds. In the last one the plans share the rest.
@@ -95,6 +99,9 @@ impl<'r> Run<'r> {
                     }
                     return Ok(found);
                 };
+                let foreseen =
+                    asked.filter(|asked| *asked >= SAMPLE_MIN).map(|asked| asked.saturating_mul(wanted) / (fewest + 1));
+                self.budget.decline_if(foreseen > Some(FORESEEN_MAX))?;
                 // What the yield so far asks for, and a quarter more. The casts saturate.
                 let growth = (1.25 * wanted as f64 / fewest as f64).clamp(GROWTH_MIN, GROWTH_MAX);
                 asked = asked.map(|asked| (asked as f64 * growth).ceil() as usize).filter(|asked| *asked < usize::MAX);
