@@ -28,6 +28,13 @@ pub(super) fn order(batch: &RecordBatch, keys: &LexOrdering) -> Result<Vec<u32>>
     for key in keys.iter() {
         let (value, oid) = plain_value(&key.expr);
         let array = value.evaluate(batch)?.into_array(rows)?;
+        if let Some(uuids) = array.as_fixed_size_binary_opt().filter(|uuids| uuids.value_length() == 16) {
+            for half in 0..2 {
+                let ordinal = |row| i64::from_be_bytes(uuids.value(row).as_chunks().0[half]) ^ i64::MIN;
+                add_fields((0..rows).map(ordinal).collect(), &array, key.options, &mut fields);
+            }
+            continue;
+        }
         let ordinals = match Ordinals::of(oid.unwrap_or_default(), &array) {
             Some(ordinals) => ordinals.values,
             None => ranks(&oid.map_or_else(|| Ok(array.clone()), |oid| key_array(oid, &array))?)?,

@@ -6,7 +6,7 @@ use types::Datum;
 
 use super::{frame::Frames, partition::Partition};
 
-impl Partition {
+impl Partition<'_> {
     pub(super) fn builtin(&self, name: &str, args: &[Column<'_>], frames: &Frames<'_>, row: usize) -> SqlResult<Datum> {
         let group = self.groups[row];
         let (first, end) = (self.starts[group], self.starts[group + 1]);

@@ -14,7 +14,7 @@ use crate::operators::dedup::evaluate;
 
 /// Frames of a partition's rows.
 pub(super) struct Frames<'a> {
-    partition: &'a Partition,
+    partition: &'a Partition<'a>,
     frame: &'a Frame,
     eval: &'a EvalContext,
     range: Option<Values<'a>>,
@@ -30,7 +30,7 @@ struct Values<'a> {
 
 impl<'a> Frames<'a> {
     pub(super) fn new(
-        partition: &'a Partition,
+        partition: &'a Partition<'a>,
         frame: &'a Frame,
         eval: &'a EvalContext,
         rows: &RecordBatch,

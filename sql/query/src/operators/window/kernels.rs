@@ -19,7 +19,7 @@ pub(super) struct Kernels<'a> {
     pub(super) call: &'a WindowColumn,
     pub(super) eval: &'a EvalContext,
     pub(super) rows: &'a RecordBatch,
-    pub(super) partitions: &'a [Partition],
+    pub(super) partitions: &'a [Partition<'a>],
 }
 
 impl Kernels<'_> {
@@ -67,7 +67,7 @@ impl Kernels<'_> {
         })
     }
 
-    fn each_row(&self) -> impl Iterator<Item = (&Partition, usize)> {
+    fn each_row(&self) -> impl Iterator<Item = (&Partition<'_>, usize)> {
         self.partitions.iter().flat_map(|partition| (0..partition.rows).map(move |row| (partition, row)))
     }
 
@@ -84,7 +84,7 @@ impl Kernels<'_> {
         Ok(())
     }
 
-    fn numbers(&self, from_zero: impl Fn(&Partition, usize) -> usize) -> ArrayRef {
+    fn numbers(&self, from_zero: impl Fn(&Partition<'_>, usize) -> usize) -> ArrayRef {
         Arc::new(Int64Array::from_iter_values(
             self.each_row().map(|(partition, row)| from_zero(partition, row) as i64 + 1),
         ))

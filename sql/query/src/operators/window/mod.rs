@@ -25,7 +25,7 @@ use plan::{FrameExclusion, FrameUnit, WindowFunction};
 use sql_error::SqlResult;
 use types::{Datum, SqlType};
 
-use self::partition::Partition;
+use self::partition::{Partition, Peers};
 use super::{
     Inputs, Operator,
     dedup::{evaluate, row_keys},
@@ -192,11 +192,9 @@ impl Run {
         let rows = concat_batches(&first.schema(), &self.collected).map_err(|error| from_arrow(&error))?;
         self.collected.clear();
         self.collected_rows = 0;
-        let (starts, peers) =
-            (std::mem::replace(&mut self.starts, vec![0]), row_keys(&self.order_by, &rows, &mut None)?);
-        let partitions: Vec<Partition> =
-            starts.windows(2).map(|ends| Partition::new(&peers, ends[0]..ends[1])).collect();
-        drop(peers);
+        let peers =
+            Peers::new(&row_keys(&self.order_by, &rows, &mut None)?, &std::mem::replace(&mut self.starts, vec![0]));
+        let partitions = peers.partitions();
         let mut columns: Vec<ArrayRef> = rows.columns().to_vec();
         for call in self.calls.iter() {
             columns.push(call.compute(&self.statement, &rows, &partitions).await?);
@@ -216,7 +214,7 @@ impl WindowColumn {
         &self,
         statement: &Arc<Statement>,
         rows: &RecordBatch,
-        partitions: &[Partition],
+        partitions: &[Partition<'_>],
     ) -> SqlResult<ArrayRef> {
         let (args, filter) = (evaluate(&self.args, rows)?, evaluate(self.filter.as_slice(), rows)?);
         let kernels = kernels::Kernels { call: self, eval: &statement.eval, rows, partitions };

@@ -13,7 +13,7 @@ use types::{ArrayValue, Datum, Oid};
 
 use super::{WindowColumn, frame::Frames, partition::Partition};
 
-impl Partition {
+impl Partition<'_> {
     /// What the session is told of a partition: the argument of each row, the bounds of each row's frame (six numbers where rows
     /// may be left out, two elsewhere), and which rows count.
     pub(super) fn request(

@@ -12,31 +12,54 @@ use super::{WindowColumn, frame::Frames, moving::Aggregation};
 use crate::operators::dedup::RowKeys;
 
 /// Rows of a partition by peer group: rows that are equal in ORDER BY.
-pub(super) struct Partition {
+pub(super) struct Partition<'p> {
     /// Its first row among those that are computed together. Other row numbers count from there.
     pub(super) offset: usize,
     pub(super) rows: usize,
     /// First row of each peer group, then the number of rows.
-    pub(super) starts: Vec<usize>,
+    pub(super) starts: &'p [usize],
     /// Peer group of each row.
-    pub(super) groups: Vec<usize>,
+    pub(super) groups: &'p [usize],
 }
 
-impl Partition {
-    /// `keys` are those of ORDER BY.
-    pub(super) fn new(keys: &RowKeys, rows: Range<usize>) -> Self {
-        let (offset, rows) = (rows.start, rows.len());
-        let (mut starts, mut groups) = (Vec::new(), Vec::with_capacity(rows));
-        for row in 0..rows {
-            if row == 0 || keys.row(offset + row) != keys.row(offset + row - 1) {
-                starts.push(row);
+/// The peer groups of several partitions, one after the other: partitions of a few rows are too many to allocate for each.
+#[derive(Default)]
+pub(super) struct Peers {
+    starts: Vec<usize>,
+    groups: Vec<usize>,
+    /// The rows of each partition, and its part of `starts`.
+    parts: Vec<(Range<usize>, Range<usize>)>,
+}
+
+impl Peers {
+    /// `keys` are those of ORDER BY. `bounds` has the first row of each partition, from 0, and then the number of rows.
+    pub(super) fn new(keys: &RowKeys, bounds: &[usize]) -> Self {
+        let mut peers = Self::default();
+        for rows in bounds.windows(2).map(|ends| ends[0]..ends[1]) {
+            let first = peers.starts.len();
+            for row in rows.clone() {
+                if row == rows.start || keys.row(row) != keys.row(row - 1) {
+                    peers.starts.push(row - rows.start);
+                }
+                peers.groups.push(peers.starts.len() - 1 - first);
             }
-            groups.push(starts.len() - 1);
+            peers.starts.push(rows.len());
+            peers.parts.push((rows, first..peers.starts.len()));
         }
-        starts.push(rows);
-        Self { offset, rows, starts, groups }
+        peers
     }
 
+    pub(super) fn partitions(&self) -> Vec<Partition<'_>> {
+        Vec::from_iter(self.parts.iter().cloned().map(|(rows, starts)| Partition {
+            offset: rows.start,
+            rows: rows.len(),
+            starts: &self.starts[starts],
+            groups: &self.groups[rows],
+        }))
+    }
+}
+
+impl Partition<'_> {
     pub(super) fn sliced(&self, columns: &[ArrayRef]) -> Vec<ArrayRef> {
         columns.iter().map(|column| column.slice(self.offset, self.rows)).collect()
     }
