@@ -8,7 +8,10 @@ use arrow::{
     compute::take,
 };
 
-use crate::integers::{Integers, with_integers};
+use crate::{
+    decimals::Decimals,
+    integers::{Integers, with_integers},
+};
 
 /// An array whose first so many values all differ is not read further.
 const SAMPLE_ROWS: usize = 512;
@@ -28,10 +31,18 @@ impl Dictionary {
         } else if let Some(strings) = array.as_binary_opt::<i32>() {
             encode(strings.iter())?
         } else {
-            let nulls = array.nulls();
-            let is_valid = |row| nulls.is_none_or(|nulls| nulls.is_valid(row));
-            with_integers!(Integers::of(array)?, at => encode((0..array.len()).map(|row| is_valid(row).then(|| at(row))))?)
+            with_integers!(Integers::of(array)?, at => encode_integers(array, at)?)
         };
+        Self::new(array, (firsts, codes))
+    }
+
+    /// The same for numerics of one scale.
+    pub(crate) fn of_numerics(array: &dyn Array) -> Option<Self> {
+        let digits = Decimals::of(array.as_binary_opt()?)?.digits;
+        Self::new(array, encode_integers(array, |row| digits[row])?)
+    }
+
+    fn new(array: &dyn Array, (firsts, codes): (Vec<u32>, Vec<u16>)) -> Option<Self> {
         Some(Self { values: take(array, &UInt32Array::from(firsts), None).ok()?, codes })
     }
 }
@@ -49,5 +60,23 @@ fn encode<T: Hash + Eq>(values: impl ExactSizeIterator<Item = T>) -> Option<(Vec
             return None;
         }
     }
+    Some((firsts, codes))
+}
+
+/// Values that lie close together index a table, and need no hash.
+fn encode_integers(array: &dyn Array, at: impl Fn(usize) -> i64) -> Option<(Vec<u32>, Vec<u16>)> {
+    let (rows, nulls) = (0..array.len(), array.nulls().filter(|nulls| nulls.null_count() > 0));
+    let (min, max) =
+        rows.clone().map(&at).fold((i64::MAX, i64::MIN), |(min, max), value| (min.min(value), max.max(value)));
+    if nulls.is_some() || max.abs_diff(min) >= (rows.len() as u64 / 2).min(u16::MAX.into()) {
+        return encode(rows.map(|row| nulls.is_none_or(|nulls| nulls.is_valid(row)).then(|| at(row))));
+    }
+    let (mut known, mut firsts) = (vec![None; (max - min) as usize + 1], Vec::new());
+    let codes = Vec::from_iter(rows.map(|row| {
+        *known[(at(row) - min) as usize].get_or_insert_with(|| {
+            firsts.push(row as u32);
+            (firsts.len() - 1) as u16
+        })
+    }));
     Some((firsts, codes))
 }

@@ -10,7 +10,8 @@
 use std::sync::Arc;
 
 use arrow::{
-    array::{Array, ArrayRef, AsArray, BinaryBuilder, StringArray},
+    array::{Array, ArrayRef, AsArray, BinaryBuilder, StringArray, UInt16Array},
+    compute::take,
     datatypes::{DataType, Float32Type, Float64Type},
 };
 use datafusion::{
@@ -19,7 +20,7 @@ use datafusion::{
 };
 use types::Oid;
 
-use crate::{column::Column, error::to_datafusion, registry, types::arrow_type};
+use crate::{column::Column, dictionary::Dictionary, error::to_datafusion, registry, types::arrow_type};
 
 /// What the key of a type is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +82,12 @@ pub fn key_array(oid: Oid, array: &ArrayRef) -> Result<ArrayRef> {
         KeyForm::Trimmed => {
             let trimmed = array.as_string::<i32>().iter().map(|v| v.map(|v| v.trim_end_matches(' ')));
             Arc::new(trimmed.collect::<StringArray>())
+        }
+        KeyForm::Bytes
+            if oid == Oid::NUMERIC
+                && let Some(Dictionary { values, codes }) = Dictionary::of_numerics(array) =>
+        {
+            take(&byte_keys(oid, &values)?, &UInt16Array::from(codes), None)?
         }
         KeyForm::Bytes => byte_keys(oid, array)?,
     })

@@ -6,6 +6,7 @@ use arrow::array::{Array, BinaryArray, BinaryBuilder};
 use sql_error::{SqlError, SqlResult};
 use types::{
     Datum, Numeric,
+    numeric::small_pow10,
     payload::{SMALL_NUMERIC_BYTES, decode_payload, decode_small_numeric, encode_payload, encode_small_numeric},
 };
 
@@ -144,23 +145,9 @@ fn product(a: i128, b: i128) -> Option<i128> {
 fn aligned(a: i128, s: u16, b: i128, t: u16) -> Option<(i128, i128, u16)> {
     match s.cmp(&t) {
         Ordering::Equal => Some((a, b, s)),
-        Ordering::Less => Some((product(a, pow10(t - s)?)?, b, t)),
-        Ordering::Greater => Some((a, product(b, pow10(s - t)?)?, s)),
+        Ordering::Less => Some((product(a, small_pow10((t - s).into())?)?, b, t)),
+        Ordering::Greater => Some((a, product(b, small_pow10((s - t).into())?)?, s)),
     }
-}
-
-#[inline]
-fn pow10(exponent: u16) -> Option<i128> {
-    const POWERS: [i128; 19] = {
-        let mut powers = [1; 19];
-        let mut at = 1;
-        while at < 19 {
-            powers[at] = powers[at - 1] * 10;
-            at += 1;
-        }
-        powers
-    };
-    POWERS.get(usize::from(exponent)).copied()
 }
 
 /// Appends a numeric of 128 bits.

@@ -143,11 +143,14 @@ pub fn decode_small_numeric(bytes: &[u8]) -> Option<(i128, u16)> {
     if digits.len() != usize::from(length) || digits.len() > 16 {
         return None;
     }
-    let digits = match digits.try_into() {
-        Ok(word) => i64::from_le_bytes(word).into(),
-        Err(_) => {
-            let sign = -i128::from(digits.last().is_some_and(|byte| byte & 0x80 != 0));
-            digits.iter().rev().fold(sign, |wide, byte| wide << 8 | i128::from(*byte))
+    let digits = match digits.first_chunk().zip(digits.last_chunk()) {
+        // The two words overlap.
+        Some((low, high)) => {
+            i128::from(i64::from_le_bytes(*high)) << (8 * (digits.len() - 8)) | i128::from(u64::from_le_bytes(*low))
+        }
+        None => {
+            let sign = -i64::from(digits.last().is_some_and(|byte| byte & 0x80 != 0));
+            digits.iter().rev().fold(sign, |wide, byte| wide << 8 | i64::from(*byte)).into()
         }
     };
     Some((digits, u16::from_le_bytes([low, high])))

@@ -3,14 +3,17 @@
 use std::{cmp::Ordering, sync::Arc};
 
 use arrow::{
-    array::{Array, AsArray, BooleanArray, Float64Array},
-    buffer::{BooleanBuffer, NullBuffer},
+    array::{Array, AsArray, BinaryArray, BooleanArray, Float64Array},
+    buffer::{BooleanBuffer, NullBuffer, OffsetBuffer},
 };
 use datafusion::{
     common::{Result, ScalarValue},
     logical_expr::ColumnarValue,
 };
-use types::payload::decode_small_numeric;
+use types::{
+    numeric::{Divisor, small_pow10},
+    payload::{SMALL_NUMERIC_BYTES, decode_small_numeric, encode_small_numeric},
+};
 
 use crate::{
     decimals::{Decimals, array_of_digits},
@@ -68,6 +71,28 @@ pub(super) fn product(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
     operands.compute(scale, i64::overflowing_mul)
 }
 
+/// By a constant.
+pub(super) fn quotient(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
+    let [ColumnarValue::Array(array), ColumnarValue::Scalar(ScalarValue::Binary(Some(divisor)))] = args else {
+        return None;
+    };
+    let Decimals { digits, scale } = Decimals::of(array.as_binary_opt()?)?;
+    let divisor = Divisor::new(decode_small_numeric(divisor)?, scale)?;
+    let (mut bytes, mut offsets, mut end) =
+        (vec![0; digits.len() * SMALL_NUMERIC_BYTES], Vec::with_capacity(digits.len() + 1), 0);
+    offsets.push(0);
+    for dividend in digits {
+        let (digits, scale) = divisor.quotient(dividend)?;
+        end += encode_small_numeric(digits, scale, bytes[end..].first_chunk_mut()?);
+        offsets.push(i32::try_from(end).ok()?);
+    }
+    Some(Ok(ColumnarValue::Array(Arc::new(BinaryArray::new(
+        OffsetBuffer::new(offsets.into()),
+        bytes.into(),
+        array.nulls().cloned(),
+    )))))
+}
+
 pub(super) fn comparison(args: &[ColumnarValue], holds: impl Fn(Ordering) -> bool) -> Option<ColumnarValue> {
     let Operands(left, right, nulls) = Operands::of(args, true)?;
     let answers = BooleanBuffer::collect_bool(left.digits.len(), |row| holds(left.digits[row].cmp(&right.digits[row])));
@@ -89,10 +114,20 @@ pub(super) fn to_float(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> 
 /// The values may have different scales, as quotients do.
 pub(super) fn floor(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
     let [ColumnarValue::Array(array)] = args else { return None };
-    let units: Vec<i128> = std::iter::successors(Some(1_i128), |unit| unit.checked_mul(10)).collect();
     let whole = |bytes| {
         let (digits, scale) = decode_small_numeric(bytes)?;
-        i64::try_from(digits.div_euclid(*units.get(usize::from(scale))?)).ok()
+        let unit = small_pow10(scale.into())?;
+        if (0..unit).contains(&digits) {
+            return Some(0);
+        }
+        // Floats divide several times faster than wide integers do, and a product checks their guess.
+        if let (Ok(digits), Ok(unit)) = (i64::try_from(digits), i64::try_from(unit))
+            && let guess = (digits as f64 / unit as f64) as i64
+            && (0..unit.into()).contains(&(i128::from(digits) - i128::from(guess) * i128::from(unit)))
+        {
+            return Some(guess);
+        }
+        i64::try_from(digits.div_euclid(unit)).ok()
     };
     let values: Vec<i64> =
         array.as_binary_opt::<i32>()?.iter().map(|bytes| bytes.map_or(Some(0), whole)).collect::<Option<_>>()?;

@@ -206,13 +206,20 @@ fn of_one(name: &str, args: &[SqlType]) -> Option<Kernel> {
     Some(match (name, arg.oid) {
         ("floor", Oid::FLOAT8) => |args| unary::<Float64Type>(args, |value| Some(value.floor())),
         ("ceil" | "ceiling", Oid::FLOAT8) => |args| unary::<Float64Type>(args, |value| Some(value.ceil())),
-        ("round", Oid::FLOAT8) => |args| unary::<Float64Type>(args, |value| Some(value.round_ties_even())),
+        ("round", Oid::FLOAT8) => |args| unary::<Float64Type>(args, |value| Some(rounded(value))),
         ("abs", Oid::FLOAT8) => |args| unary::<Float64Type>(args, |value| Some(value.abs())),
         ("int4um", _) => |args| unary::<Int32Type>(args, i32::checked_neg),
         ("int8um", _) => |args| unary::<Int64Type>(args, i64::checked_neg),
         ("floor", Oid::NUMERIC) => super::decimal_kernels::floor,
         _ => return None,
     })
+}
+
+/// `round_ties_even`, which is a call into the C library where the build may not assume SSE4.
+fn rounded(value: f64) -> f64 {
+    /// Floats from here on have no fraction.
+    const WHOLE: f64 = (1_u64 << (f64::MANTISSA_DIGITS - 1)) as f64;
+    if value.abs() < WHOLE { (value.abs() + WHOLE - WHOLE).copysign(value) } else { value }
 }
 
 /// Declines if a value has no result, so that the row form raises the error.

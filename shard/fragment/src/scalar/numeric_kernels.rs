@@ -110,7 +110,10 @@ pub(super) fn numeric(name: &str) -> Option<Kernel> {
         "numeric_add" => |args| decimals::sum(args, i64::overflowing_add).or_else(|| arithmetic(args, Value::add)),
         "numeric_sub" => |args| decimals::sum(args, i64::overflowing_sub).or_else(|| arithmetic(args, Value::sub)),
         "numeric_mul" => |args| decimals::product(args).or_else(|| arithmetic(args, Value::mul)),
-        "numeric_div" => |args| arithmetic(args, |a, b| a.to_numeric().div(&b.to_numeric()).map(Value::from)),
+        "numeric_div" => |args| {
+            decimals::quotient(args)
+                .or_else(|| arithmetic(args, |a, b| a.to_numeric().div(&b.to_numeric()).map(Value::from)))
+        },
         "numeric_eq" => |args| comparison(args, Ordering::is_eq),
         "numeric_ne" => |args| comparison(args, Ordering::is_ne),
         "numeric_lt" => |args| comparison(args, Ordering::is_lt),

@@ -125,29 +125,16 @@ impl Numeric {
         checked(quotient, scale)
     }
 
-    /// PostgreSQL's select_div_scale: at least 16 significant digits, judged by the first base-10000 groups.
     fn quotient_scale(&self, other: &Self) -> u16 {
-        let (weight1, first1) = self.first_group();
-        let (weight2, first2) = other.first_group();
-        let mut weight = weight1 - weight2;
-        if first1 <= first2 {
-            weight -= 1;
-        }
-        let scale = QUOTIENT_DIGITS_MIN - weight * GROUP_DIGITS;
-        let scale = scale.max(i32::from(self.scale())).max(i32::from(other.scale())).max(0);
-        // PostgreSQL's NUMERIC_MAX_DISPLAY_SCALE.
-        scale.min(1000) as u16
+        quotient_scale(self.first_group(), other.first_group(), self.scale().max(other.scale()))
     }
 
     /// Weight (in groups of four digits before the decimal point, less one) and value of the first non-zero group.
     pub(super) fn first_group(&self) -> (i32, i32) {
         if let Self::Small { digits, scale } = self
-            && let Ok(digits @ 1..) = u64::try_from(digits.unsigned_abs())
+            && let Ok(digits) = u64::try_from(digits.unsigned_abs())
         {
-            let weight = (digits.ilog10() as i32 - i32::from(*scale)).div_euclid(GROUP_DIGITS);
-            let behind = weight * GROUP_DIGITS + i32::from(*scale);
-            let power = 10_u64.pow(behind.unsigned_abs());
-            return (weight, if behind < 0 { digits * power } else { digits / power } as i32);
+            return first_group(digits, *scale);
         }
         let digits = big(self).abs();
         if digits.is_zero() {
@@ -334,6 +321,24 @@ fn small_sum(a: i128, s: u16, b: i128, t: u16) -> Option<Numeric> {
     let a = a.checked_mul(small_pow10(u32::from(scale - s))?)?;
     let b = b.checked_mul(small_pow10(u32::from(scale - t))?)?;
     Some(Numeric::Small { digits: a.checked_add(b)?, scale })
+}
+
+/// PostgreSQL's select_div_scale: at least 16 significant digits, judged by the first base-10000 groups.
+#[inline]
+pub(super) fn quotient_scale(dividend: (i32, i32), divisor: (i32, i32), least: u16) -> u16 {
+    let weight = dividend.0 - divisor.0 - i32::from(dividend.1 <= divisor.1);
+    // PostgreSQL's NUMERIC_MAX_DISPLAY_SCALE.
+    (QUOTIENT_DIGITS_MIN - weight * GROUP_DIGITS).max(least.into()).min(1000) as u16
+}
+
+/// [`Numeric::first_group`] of digits that fit a word.
+#[inline]
+pub(super) fn first_group(digits: u64, scale: u16) -> (i32, i32) {
+    let Some(exponent) = digits.checked_ilog10() else { return (0, 0) };
+    let weight = (exponent as i32 - i32::from(scale)).div_euclid(GROUP_DIGITS);
+    let behind = weight * GROUP_DIGITS + i32::from(scale);
+    let power = small_pow10(behind.unsigned_abs()).expect("at most the digits of a word") as u64;
+    (weight, if behind < 0 { digits * power } else { digits / power } as i32)
 }
 
 /// `a / b × 10^shift`, rounded half away from zero.

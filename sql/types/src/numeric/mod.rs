@@ -6,12 +6,15 @@
 
 mod arithmetic;
 mod convert;
+mod divisor;
 #[cfg(test)]
 mod tests;
 mod text;
 mod transcendental;
 
 use num_bigint::BigInt;
+
+pub use self::divisor::Divisor;
 
 /// Digits that PostgreSQL allows after the decimal point.
 pub const SCALE_MAX: u16 = 16_383;
@@ -84,6 +87,16 @@ pub(crate) fn pow10(exponent: u32) -> BigInt {
 }
 
 /// 10 to the power of `exponent` if it fits.
-pub(crate) fn small_pow10(exponent: u32) -> Option<i128> {
-    10_i128.checked_pow(exponent)
+#[inline]
+pub fn small_pow10(exponent: u32) -> Option<i128> {
+    static POWERS: [i128; 39] = {
+        let mut powers = [1; 39];
+        let mut at = 1;
+        while at < powers.len() {
+            powers[at] = powers[at - 1] * 10;
+            at += 1;
+        }
+        powers
+    };
+    POWERS.get(exponent as usize).copied()
 }
