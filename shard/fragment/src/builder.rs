@@ -140,7 +140,7 @@ impl ColumnBuilder {
                 crate::numeric::append_small(*digits, *scale, b);
             }
             (Self::Encoded(b), value) => {
-                let mut bytes = Vec::with_capacity(32);
+                let mut bytes = Vec::with_capacity(128);
                 encode_payload(value, &mut bytes);
                 check_room(b.values_slice().len() + bytes.len())?;
                 b.append_value(&bytes);

@@ -11,7 +11,10 @@ use arrow::{
     record_batch::RecordBatch,
 };
 use sql_error::{SqlError, SqlResult};
-use types::{Datum, Oid, payload::decode_payload};
+use types::{
+    Datum, Oid,
+    payload::{decode_payload, decode_small_numeric},
+};
 
 use crate::types::Shape;
 
@@ -112,6 +115,7 @@ impl<'a> Column<'a> {
     }
 
     /// The value of this row.
+    #[inline]
     pub fn datum(&self, row: usize) -> SqlResult<Datum> {
         if self.is_null(row) {
             return Ok(Datum::Null);
@@ -136,6 +140,9 @@ impl<'a> Column<'a> {
             Self::TimestampTz(a) => Datum::TimestampTz(a.value(row)),
             Self::Uuid(a) => {
                 Datum::Uuid(a.value(row).try_into().map_err(|_| SqlError::internal("uuid of odd length"))?)
+            }
+            Self::Encoded(a) if let Some((digits, scale)) = decode_small_numeric(a.value(row)) => {
+                Datum::Numeric(types::Numeric::Small { digits, scale })
             }
             Self::Encoded(a) => decode_payload(a.value(row))?,
             Self::Null(_) => Datum::Null,

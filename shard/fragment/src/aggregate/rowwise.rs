@@ -2,7 +2,10 @@
 
 use std::{ops::Range, sync::Arc};
 
-use arrow::array::{Array, ArrayRef, BooleanArray};
+use arrow::{
+    array::{Array, ArrayRef, BooleanArray},
+    datatypes::DataType,
+};
 use datafusion::common::Result;
 use functions::Accumulator;
 use sql_error::SqlResult;
@@ -74,15 +77,22 @@ impl Rowwise {
         let types: Vec<Oid> = self.spec.args.iter().map(|arg| arg.oid).collect();
         let columns = columns(&types, values)?;
         let (mut args, collects) = (vec![Datum::Null; columns.len()], self.spec.function.collects());
+        let skips_nulls = self.spec.function.strict && values.iter().any(|column| column.logical_null_count() > 0);
+        let holds_values = collects
+            || values
+                .iter()
+                .any(|column| !column.data_type().is_primitive() && *column.data_type() != DataType::Boolean);
         for (row, group) in groups.iter().enumerate() {
-            if !passes(filter, row) || (self.spec.function.strict && columns.iter().any(|column| column.is_null(row))) {
+            if !passes(filter, row) || (skips_nulls && columns.iter().any(|column| column.is_null(row))) {
                 continue;
             }
             for (arg, column) in args.iter_mut().zip(&columns) {
                 *arg = column.datum(row)?;
             }
             self.groups[*group].update(&args)?;
-            self.held.note(*group, &args, collects);
+            if holds_values {
+                self.held.note(*group, &args, collects);
+            }
         }
         Ok(())
     }

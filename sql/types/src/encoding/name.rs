@@ -110,6 +110,9 @@ impl Encoding {
 
     /// The encoding of this name, in any of its spellings.
     pub fn named(name: &str) -> Option<Self> {
+        if let Some(number) = ENCODINGS.iter().position(|(known, _)| known.eq_ignore_ascii_case(name)) {
+            return u8::try_from(number).ok().map(Self);
+        }
         let name = plain(name);
         let own = ALIASES.iter().find(|(alias, _)| *alias == name).map_or("", |(_, own)| own);
         let number = ENCODINGS.iter().position(|(known, _)| *known == own || plain(known) == name)?;

@@ -184,7 +184,9 @@ impl ExtendedValue for Geometry {
         let oid = Oid(u16::from_le_bytes(reader.array()?).into());
         let closed = reader.array()? != [0];
         let count = reader.count()?;
-        let numbers = (0..count).map(|_| reader.array().map(f64::from_le_bytes)).collect::<SqlResult<Vec<_>>>()?;
+        let numbers = Vec::from_iter(
+            reader.take(count * size_of::<f64>())?.as_chunks().0.iter().map(|bytes| f64::from_le_bytes(*bytes)),
+        );
         Self::of_numbers(oid, closed, &numbers).ok_or_else(corrupted)
     }
 
