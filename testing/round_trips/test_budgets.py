@@ -1,10 +1,14 @@
 """Round trips are counted, not timed. Of some runs the lowest counts: another may fill a cache or meet a leader's move."""
 
+import time
+
 import pytest
 import shapes
 from servers import Node, cluster, eventually
 
 RUNS = 5
+# Runs in a row would all meet one burst of background work. A reader of the catalog pushes a DDL's commit, at three round trips.
+PAUSE_SECONDS = 2
 
 
 @pytest.fixture(scope="module")
@@ -24,6 +28,8 @@ def connection(request, gateway):
 def fewest(connection, shape, rows, enough=0):
     counts: list[int] = []
     while len(counts) < RUNS and min(counts, default=enough + 1) > enough:
+        if counts and min(counts) > shape.budget > 0:
+            time.sleep(PAUSE_SECONDS)
         counts.append(shapes.run(connection, shape, rows)[0])
     return min(counts)
 
