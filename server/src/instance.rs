@@ -77,6 +77,9 @@ pub enum InstanceError {
     /// The certificates for other nodes.
     #[error("could not set up the connections between nodes: {0}")]
     Security(#[from] rpc::SecurityError),
+    /// Every volume has failed, during the start or later.
+    #[error("storage has failed and nothing more can be written; every acknowledged commit is kept ({state}): {0}", state = .0.sqlstate())]
+    Storage(LogError),
     /// The catalog.
     #[error("could not open the catalog: {0}")]
     Catalog(#[from] SqlError),
@@ -340,15 +343,18 @@ where
             Ok(done) => return Ok(done),
             Err(error) => error,
         };
+        if volumes.failure().is_some() {
+            // That is the cause, whatever the step says.
+            return Err(InstanceError::Storage(volumes.failed().await));
+        }
         if !comes_back(error.state()) {
             return Err(error.into());
         }
         if !std::mem::replace(&mut waits, true) {
             tracing::warn!(%error, "waiting for the other nodes");
         }
-        tokio::select! {
-            () = tokio::time::sleep(CATALOG_INTERVAL) => {}
-            _ = volumes.failed() => return Err(error.into()),
+        if let Ok(failure) = tokio::time::timeout(CATALOG_INTERVAL, volumes.failed()).await {
+            return Err(InstanceError::Storage(failure));
         }
     }
 }

@@ -263,10 +263,7 @@ async fn serve(config: Config, logs: Logs, mut hangups: Signal, stop: Cancellati
                 logs.reopen();
                 instance.reload();
             }
-            failure = instance.failed() => break Err(format!(
-                "storage has failed and nothing more can be written; every acknowledged commit is kept ({}): {failure}",
-                failure.sqlstate()
-            ).into()),
+            failure = instance.failed() => break Err(InstanceError::Storage(failure).into()),
         }
     };
     match &outcome {
