@@ -1,8 +1,10 @@
-//! Compactions that find the disk full.
+//! Compactions that find the disk full, or a damaged block.
 //!
-//! Left alone, RocksDB keeps such a failure as a background error until the disk has room for the whole compaction, and refuses to
+//! Left alone, RocksDB keeps a full disk as a background error until the disk has room for the whole compaction, and refuses to
 //! flush meanwhile. The node could then not even drop a table. A failed compaction has changed nothing, so the error is cleared, and
 //! automatic compactions pause instead. That also lifts the write stalls which wait for them.
+//!
+//! After a damaged block RocksDB would refuse all writes. The volume's other replicas may be needed for a repair, so the same is done.
 
 use std::{
     ffi::{CStr, c_char, c_void},
@@ -16,7 +18,7 @@ use librocksdb_sys as ffi;
 use rocksdb::{AsRawPtr, Options};
 use storage::Cf;
 
-use super::{NO_SPACE, RocksEngine, SMALL_TABLE_BYTES};
+use super::{RocksEngine, SMALL_TABLE_BYTES};
 
 /// Measurements with room on the disk after which compactions try again.
 const PAUSE_MEASUREMENTS: u32 = 120;
@@ -67,22 +69,33 @@ unsafe extern "C" fn release(state: *mut c_void) {
     drop(unsafe { Arc::from_raw(state.cast::<AtomicBool>()) });
 }
 
+unsafe extern "C" {
+    fn sharddb_is_corruption(status: *const ffi::rocksdb_status_ptr_t) -> bool;
+    fn sharddb_is_no_space(status: *const ffi::rocksdb_status_ptr_t) -> bool;
+}
+
 unsafe extern "C" fn on_background_error(state: *mut c_void, reason: u32, status: *mut ffi::rocksdb_status_ptr_t) {
-    let mut text: *mut c_char = std::ptr::null_mut();
-    // SAFETY: `status` is valid during the call and `state` until `release`. The text is a C string that the caller must free.
+    // SAFETY: `status` is valid during the call and `state` until `release`. The text of an error is a C string that the caller must free.
     unsafe {
-        ffi::rocksdb_status_ptr_get_error(status, &raw mut text);
-        let is_full = !text.is_null() && CStr::from_ptr(text).to_string_lossy().contains(NO_SPACE);
-        ffi::rocksdb_free(text.cast());
-        if is_full && reason == REASON_COMPACTION {
-            ffi::rocksdb_reset_status(status);
-            (*state.cast::<AtomicBool>()).store(true, Relaxed);
+        let is_damage = sharddb_is_corruption(status);
+        if reason != REASON_COMPACTION || !(is_damage || sharddb_is_no_space(status)) {
+            return;
         }
+        if is_damage {
+            let mut text: *mut c_char = std::ptr::null_mut();
+            ffi::rocksdb_status_ptr_get_error(status, &raw mut text);
+            // Counting it starts the scrubber.
+            let error = crate::corrupt(CStr::from_ptr(text).to_string_lossy().into_owned());
+            ffi::rocksdb_free(text.cast());
+            tracing::error!(%error, "a compaction has read a damaged block");
+        }
+        ffi::rocksdb_reset_status(status);
+        (*state.cast::<AtomicBool>()).store(true, Relaxed);
     }
 }
 
 impl RocksEngine {
-    /// Pauses compactions after one has found the disk full, and resumes them once it has had room for a while. To be called after
+    /// Pauses compactions after one has failed, and resumes them once the disk has had room for a while. To be called after
     /// each measurement of the disk, by one caller; may block.
     pub(super) fn pace_compactions(&self, is_short: bool) {
         let CompactionPause { has_failed, left } = &self.compaction_pause;
@@ -97,7 +110,7 @@ impl RocksEngine {
             return;
         }
         if after > 0 {
-            tracing::warn!("a compaction found the disk full: compactions pause until there is room again");
+            tracing::warn!("a compaction found the disk full or damaged: compactions pause");
         }
         let option = [("disable_auto_compactions", if after > 0 { "true" } else { "false" })];
         for cf in Cf::ALL {

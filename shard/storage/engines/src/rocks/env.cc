@@ -1,4 +1,5 @@
-// What RocksDB's C interface lacks: an Env of our own, one option, and the verification of one table. The cipher itself is in env.rs.
+// What RocksDB's C interface lacks: an Env of our own, one option, the code of a status, and the verification of one table.
+// The cipher itself is in env.rs.
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -25,6 +26,9 @@ struct rocksdb_env_t {
 };
 struct rocksdb_options_t {
   rocksdb::Options rep;
+};
+struct rocksdb_status_ptr_t {
+  Status* rep;
 };
 
 // The same as `Cipher` in env.rs.
@@ -188,6 +192,10 @@ extern "C" rocksdb_env_t* sharddb_env(WaitingRead read, const Cipher* cipher) no
 extern "C" void sharddb_set_first_readahead(rocksdb_options_t* options, size_t bytes) noexcept {
   options->rep.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->initial_auto_readahead_size = bytes;
 }
+
+extern "C" bool sharddb_is_corruption(const rocksdb_status_ptr_t* status) noexcept { return status->rep->IsCorruption(); }
+
+extern "C" bool sharddb_is_no_space(const rocksdb_status_ptr_t* status) noexcept { return status->rep->IsNoSpace(); }
 
 // Null if the table is sound; otherwise the reason, which the caller frees.
 extern "C" char* sharddb_verify_table(const rocksdb_options_t* options, const char* file, bool* is_io_error) noexcept {

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use sharddb_engines::VolumeEngine;
 use storage::{Batch, Cf, Engine, Error, Span, export};
 
 use crate::setups;
@@ -104,4 +105,30 @@ fn a_read_that_waits_for_the_disk_leaves_the_runtime_to_other_tasks() {
         })
     });
     assert!(runtime.block_on(reading).unwrap() && storage::disk_waits() > 0);
+}
+
+#[test]
+fn rocksdb_takes_writes_after_a_compaction_has_read_a_damaged_block() {
+    let folder = tempfile::tempdir().unwrap();
+    let engine = sharddb_engines::RocksEngine::open(folder.path(), &crate::small()).unwrap();
+    write(&engine, 0..ROWS, 1);
+    engine.flush().unwrap();
+    for file in engine.files().unwrap().into_iter().filter(|file| file.extension() == Some("sst".as_ref())) {
+        let mut content = fs::read(&file).unwrap();
+        content[100] ^= 4;
+        fs::write(&file, content).unwrap();
+    }
+    let before = sharddb_engines::corruptions_met();
+    for round in 2..=5 {
+        write(&engine, 0..ROWS, round);
+        engine.flush().unwrap();
+    }
+    let has_met_damage = |_| {
+        std::thread::sleep(std::time::Duration::from_millis(20));
+        sharddb_engines::corruptions_met() > before
+    };
+    assert!((0..6000).any(has_met_damage));
+    write(&engine, 0..20, 6);
+    engine.flush().unwrap();
+    assert_eq!(engine.get(Cf::Data, key(7).as_bytes()).unwrap(), Some(vec![6; 30]));
 }
