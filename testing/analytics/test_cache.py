@@ -158,6 +158,8 @@ def test_files_may_be_damaged_or_deleted_and_go_with_their_rows(node):
         harm()
         assert node.value("SELECT sum(n) FROM t") == total
         assert [cached_rows(node), cached_rows(node)] == [0, ROWS]
+    node.sql("DELETE FROM t WHERE id > 100; SET sharddb.columnar = on; COMMIT; SELECT sum(n) FROM t")
+    assert files(node)
     node.sql("DELETE FROM t")
     eventually("no files", lambda: not files(node) and not node.metric("columnar_disk_bytes"))
 

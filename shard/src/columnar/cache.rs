@@ -310,6 +310,7 @@ impl ColumnarCache {
 
     /// Records some stored regions that are unchanged or quiet; `at_shutdown`, also others. Answers whether there were any.
     pub(super) fn checkpoint(&self, engine: &dyn Engine, at_shutdown: bool) -> storage::Result<bool> {
+        self.state.lock().regions.retain(|_, region| region.record.is_some() || !region.is_emptied());
         let mut bytes = 0;
         for (start, region) in self.state.lock().regions.iter_mut().filter(|(_, region)| region.record.is_none()) {
             region.quiet = region.quiet.saturating_add(1);
@@ -362,6 +363,12 @@ fn holds(range: &Span, start: &[u8], end: &[u8]) -> bool {
 }
 
 impl Region {
+    /// Whether it has lost as many rows as its segment has. A small segment never reaches [`SEGMENT_CHANGES_MAX`].
+    fn is_emptied(&self) -> bool {
+        let deletions = self.changes.values().filter(|change| change.value.is_none());
+        self.stored().is_some_and(|segment| deletions.count() >= segment.rows())
+    }
+
     fn stored(&self) -> Option<&Arc<Segment>> {
         self.segment.as_ref().map(|(segment, _)| segment).filter(|segment| segment.is_stored())
     }

@@ -113,7 +113,9 @@ impl Segment {
     pub(super) fn keep(&self, files: &Arc<ColumnFiles>, memory: &Arc<ColumnarMemory>) {
         let new: Vec<&Column> = self.parts().filter(|part| part.extent.get().is_none()).collect();
         let serialized = |part: &&Column| part.values(memory).ok()?.to_bytes().ok();
-        let bytes: Option<Vec<_>> = files.has_room().then(|| new.iter().map(serialized).collect()).flatten();
+        // No deletion would ever free the file of an empty segment.
+        let bytes: Option<Vec<_>> =
+            (self.rows > 0 && files.has_room()).then(|| new.iter().map(serialized).collect()).flatten();
         let mut extents = bytes.and_then(|bytes| files.write(&bytes)).into_iter().flatten();
         for part in new {
             let mut resident = part.resident.lock();
