@@ -17,7 +17,7 @@ use std::{
 use bytes::Bytes;
 use futures::future::join_all;
 use proto::kv::{self, request::Body};
-use storage::{Engine, disk_waits};
+use storage::{Engine, disk_waits, waits_for_disk};
 use tokio::sync::Semaphore;
 
 use crate::{mvcc, node::Environment};
@@ -32,16 +32,20 @@ const REQUEST_READS_MAX: usize = 16;
 const INLINE_KEYS_MAX: usize = 16;
 /// Keys that are read first, to see whether the others are worth threads.
 const SAMPLED_KEYS: usize = 2;
+/// Misses among the last 64 samples from which the next is read on another thread.
+const POOLED_MISSES_MIN: u32 = 28;
 
 pub(crate) struct ColdReads {
     /// What [`disk_waits`] was at least a quiet period ago.
     earlier_waits: AtomicU64,
+    /// A bit for each of the latest samples: whether it has waited for the disk.
+    misses: AtomicU64,
     reads: Arc<Semaphore>,
 }
 
 impl Default for ColdReads {
     fn default() -> Self {
-        Self { earlier_waits: AtomicU64::new(0), reads: Arc::new(Semaphore::new(READS_MAX)) }
+        Self { earlier_waits: AtomicU64::new(0), misses: AtomicU64::new(0), reads: Arc::new(Semaphore::new(READS_MAX)) }
     }
 }
 
@@ -70,14 +74,31 @@ impl ColdReads {
         }
     }
 
+    /// Answers whether a key has missed the caches.
+    ///
+    /// While most do, the reads go to another thread and the worker stays on its own. If each miss moved the worker instead, all of its
+    /// tasks would run on a stack and a heap that the processor's caches have lost.
+    async fn read_sample(&self, engine: &Arc<dyn Engine>, keys: Vec<Bytes>) -> bool {
+        let (permit, engine) = (Arc::clone(&self.reads).acquire_owned().await, Arc::clone(engine));
+        let read = move || {
+            let _permit = permit;
+            waits_for_disk(|| keys.iter().for_each(|key| drop(mvcc::newest(engine.as_ref(), key))))
+        };
+        let has_missed = if self.misses.load(Relaxed).count_ones() >= POOLED_MISSES_MIN {
+            tokio::task::spawn_blocking(read).await.unwrap_or(true)
+        } else {
+            read()
+        };
+        // An update that is lost to a race only skips a sample.
+        self.misses.store(self.misses.load(Relaxed) << 1 | u64::from(has_missed), Relaxed);
+        has_missed
+    }
+
     /// Brings keys into the engine's caches. A failure is left to the request's own read.
     async fn prefetch(&self, engine: &Arc<dyn Engine>, keys: &[Bytes]) {
-        let (permit, before) = (self.reads.acquire().await, disk_waits());
-        for key in keys.iter().step_by(keys.len().div_ceil(SAMPLED_KEYS)) {
-            let _cached = mvcc::newest(engine.as_ref(), key);
-        }
-        drop(permit);
-        if keys.len() <= SAMPLED_KEYS || disk_waits() == before {
+        let has_missed =
+            self.read_sample(engine, keys.iter().step_by(keys.len().div_ceil(SAMPLED_KEYS)).cloned().collect()).await;
+        if keys.len() <= SAMPLED_KEYS || !has_missed {
             return;
         }
         let reads = keys.chunks(keys.len().div_ceil(REQUEST_READS_MAX)).map(|keys| async move {

@@ -3,7 +3,10 @@
 //! State machines call the engine from asynchronous tasks, because a write usually takes microseconds and a hop to another thread
 //! would cost more. Where a call is known to wait, the worker first hands its tasks to another thread.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::{
+    cell::Cell,
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
+};
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -11,6 +14,10 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 pub const LARGE_BYTES: usize = 2 << 20;
 
 static DISK_WAITS: AtomicU64 = AtomicU64::new(0);
+
+thread_local! {
+    static HAS_WAITED: Cell<bool> = const { Cell::new(false) };
+}
 
 /// Runs `work` on this thread while another one takes over the runtime's tasks. Outside a multi-threaded runtime, as in the
 /// simulation, it just runs it.
@@ -31,7 +38,15 @@ pub fn waiting_for_disk<T>(read: impl FnOnce() -> T) -> T {
     if Handle::try_current().is_ok() {
         DISK_WAITS.fetch_add(1, Relaxed);
     }
+    HAS_WAITED.set(true);
     blocking(read)
+}
+
+/// Runs `work`, and answers whether it has made such a read.
+pub fn waits_for_disk(work: impl FnOnce()) -> bool {
+    HAS_WAITED.set(false);
+    work();
+    HAS_WAITED.get()
 }
 
 /// How many such reads this process has begun, but for those of the engines' own threads.
