@@ -62,6 +62,7 @@ mod requests;
 mod salvage;
 mod scan_spans;
 mod serving;
+mod span_resolution;
 mod split;
 mod split_keys;
 mod standby;

@@ -1,8 +1,5 @@
 //! Serving what concerns transaction records: decisions, questions, heartbeats, and resolving what was decided.
 
-use std::sync::Arc;
-
-use bytes::Bytes;
 use prost::Message;
 use proto::{
     Timestamp, TxnId,
@@ -12,19 +9,17 @@ use storage::Cf;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
-    local, mvcc,
+    local,
     node::PENDING_RECHECK,
     piggyback::{Applied, Piggyback},
     replica::{Failure, Replica, is_open, read_failure},
     serving::At,
+    span_resolution::{RESOLVE_INTENTS_MAX, SpanResolver},
 };
 
 /// How much longer than its lease a transaction lives whose coordinator can be heard. It ends what it gives up by itself; this is
 /// for what it could not reach then.
 const BUSY_MS: u64 = 9_000;
-
-/// Intents that one command resolves, so that other commands of the shard are not held up.
-const RESOLVE_INTENTS_MAX: u32 = 4096;
 
 impl Replica {
     /// Decides a transaction whose primary lies here. Answers the outcome that holds; still pending, with its minimum commit
@@ -202,7 +197,7 @@ impl Replica {
             ..kv::ResolveCommand::default()
         };
         for span in resolve.spans {
-            self.resolve_span(at, &command, span).await?;
+            SpanResolver { replica: self, at, command: &command }.resolve(span).await?;
         }
         let last = kv::ResolveCommand {
             keys: resolve.keys,
@@ -233,30 +228,6 @@ impl Replica {
         if command.commit {
             self.environment.commits.note_decided(txn, Timestamp(status.commit_ts));
         }
-        self.resolve_span(self.here()?, &command, span).await
-    }
-
-    async fn resolve_span(&self, at: At, command: &kv::ResolveCommand, span: kv::Span) -> Result<(), Failure> {
-        let (mut start, mut borders) = (span.start, Vec::new());
-        loop {
-            borders.push(start.to_vec());
-            let part = kv::Span { start, end: span.end.clone() };
-            let command = kv::ResolveCommand { spans: vec![part], ..command.clone() };
-            start = match self.propose(at, command::Body::Resolve(command)).await? {
-                response::Body::Resolve(kv::ResolveResult { rest }) => rest,
-                _ => return Err(Failure::Internal("a resolve with an outcome of the wrong kind".to_owned())),
-            };
-            if start == Bytes::new() {
-                break;
-            }
-        }
-        if command.commit && borders.len() > 1 {
-            let cache = Arc::clone(&self.shared.empty_spans);
-            let search = move || mvcc::find_gaps(&cache, &borders, &span.end);
-            if let Some(Err(error)) = self.environment.raft.blocking().run(search).await {
-                tracing::debug!(%error, "what a transaction has deleted is left for a scan to find");
-            }
-        }
-        Ok(())
+        SpanResolver { replica: self, at: self.here()?, command: &command }.resolve(span).await
     }
 }
