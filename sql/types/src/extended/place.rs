@@ -46,8 +46,10 @@ const HASHED: u128 = 1 << 95;
 const ALIAS_BLOCKS: Range<u128> = 0xf000_0001..0xffff_0000;
 const ALIAS_BASE: u128 = (ALIAS_BLOCKS.start - 1) << 16;
 
-/// These places, beyond 28 TiB, are [`Handles`] of the other wide offsets.
-const HANDLES: Range<u128> = 0xe000_0001 << 16..(0xe000_0001 << 16) + (1 << HANDLE_BITS);
+/// These among them, which would stand for offsets above 10¹³, are [`Handles`] of the other wide offsets.
+const HANDLE_BLOCKS: Range<u128> = 0xfb00_0000..0xfb00_0000 + (1 << HANDLE_BITS) / SIGNED_OFFSETS;
+/// Some clients take block and offset for signed, and add a negative offset to the block. Offsets below this come back unchanged.
+const SIGNED_OFFSETS: u128 = 1 << 15;
 
 fn handles() -> MutexGuard<'static, Handles> {
     static SENT: LazyLock<Mutex<Handles>> = LazyLock::new(Mutex::default);
@@ -91,11 +93,12 @@ impl Tid {
 
     /// The place itself, if this is its handle.
     fn resolved(self) -> SqlResult<Self> {
-        let number = u128::from_be_bytes(self.0);
-        if !HANDLES.contains(&number) {
+        let (block, offset) = self.parts();
+        if !HANDLE_BLOCKS.contains(&block) {
             return Ok(self);
         }
-        handles().place_of((number - HANDLES.start) as u64).map(Self).ok_or_else(|| {
+        let handle = (offset < SIGNED_OFFSETS).then(|| (block - HANDLE_BLOCKS.start) * SIGNED_OFFSETS + offset);
+        handle.and_then(|handle| handles().place_of(handle as u64)).map(Self).ok_or_else(|| {
             SqlError::new(
                 SqlState::ObjectNotInPrerequisiteState,
                 "this node has not sent that ctid in binary format, or has forgotten it",
@@ -106,8 +109,12 @@ impl Tid {
 
     fn of_parts(block: u128, offset: u128) -> Self {
         let number = block << 16 | offset;
-        Self::of_number(if ALIAS_BLOCKS.contains(&block) { WIDE | (number - ALIAS_BASE) } else { number })
+        Self::of_number(if is_alias(block) { WIDE | (number - ALIAS_BASE) } else { number })
     }
+}
+
+fn is_alias(block: u128) -> bool {
+    ALIAS_BLOCKS.contains(&block) && !HANDLE_BLOCKS.contains(&block)
 }
 
 fn unsigned(bytes: &[u8]) -> u128 {
@@ -118,10 +125,13 @@ fn unsigned(bytes: &[u8]) -> u128 {
 fn parse(text: &str) -> Option<Tid> {
     let (block, number) = text.split_once('(')?.1.split_once(')')?.0.split_once(',')?;
     let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    if !digits(block) || !digits(number) {
-        return None;
+    let offset = digits(number).then(|| number.parse().ok())??;
+    match block.strip_prefix('-') {
+        None if digits(block) => Tid::new(block.parse().ok()?, offset),
+        // With a higher offset the block may be off by one, and name another row.
+        Some(_) if offset < SIGNED_OFFSETS => Tid::new(block.parse::<i32>().ok()?.cast_unsigned().into(), offset),
+        _ => None,
     }
-    Tid::new(block.parse().ok()?, number.parse().ok()?)
 }
 
 impl ExtendedValue for Tid {
@@ -163,10 +173,13 @@ impl ExtendedValue for Tid {
     /// Clients know blocks of 32 bits.
     fn send(&self, out: &mut BytesMut) -> SqlResult<()> {
         let number = match self.wide_offset() {
-            Some(offset) => Some(ALIAS_BASE + offset).filter(|alias| ALIAS_BLOCKS.contains(&(alias >> 16))),
+            Some(offset) => Some(ALIAS_BASE + offset).filter(|alias| is_alias(alias >> 16)),
             None => Some(u128::from_be_bytes(self.0)).filter(|number| number >> 16 < BLOCKS),
         };
-        let number = number.unwrap_or_else(|| HANDLES.start + u128::from(handles().handle_of(self.0)));
+        let number = number.unwrap_or_else(|| {
+            let handle = u128::from(handles().handle_of(self.0));
+            ((HANDLE_BLOCKS.start + handle / SIGNED_OFFSETS) << 16) + handle % SIGNED_OFFSETS
+        });
         out.extend_from_slice(&number.to_be_bytes()[10..]);
         Ok(())
     }
@@ -226,7 +239,10 @@ mod tests {
 
     #[test]
     fn every_place_has_a_binary_form() {
-        assert!(Tid::of_number(HANDLES.start).resolved().is_err());
+        assert!(Tid::of_parts(HANDLE_BLOCKS.start, 0).resolved().is_err());
+        assert!(Tid::of_parts(ALIAS_BLOCKS.start - 1, 0).resolved().is_ok());
+        assert!(is_alias((ALIAS_BASE + OFFSETS + 10_u128.pow(13)) >> 16));
+        assert_eq!([parse("(-1,32767)"), parse("(-1,32768)")], [parse("(4294967295,32767)"), None]);
         for place in KEYS.iter().map(|columns| Tid::of_key(columns)) {
             let mut sent = BytesMut::new();
             place.send(&mut sent).expect("a binary form");

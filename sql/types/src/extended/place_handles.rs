@@ -8,8 +8,8 @@ use std::{
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
 };
 
-/// Bits of a handle. One of another node's is taken for one of this node's at most once in 2²³ times.
-pub(super) const HANDLE_BITS: u32 = 43;
+/// Bits of a handle. One of another node's is taken for one of this node's at most once in 2²¹ times.
+pub(super) const HANDLE_BITS: u32 = 41;
 /// About 60 MB, for a process that has sent so many. The oldest are forgotten.
 const HANDLES_MAX: usize = 1 << 20;
 
