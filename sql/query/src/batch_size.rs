@@ -56,7 +56,10 @@ fn width(expr: &Expr, widest: &mut usize) -> usize {
 fn length(expr: &Expr) -> usize {
     match expr {
         Expr::Constant { value: Datum::Int4(length), .. } => usize::try_from(*length).unwrap_or(0),
-        Expr::Array { elements, .. } => elements.iter().map(length).fold(size_of::<Datum>(), usize::saturating_mul),
+        // One unknown dimension counts like an unknown length of text.
+        Expr::Array { elements, .. } if elements.len() > 1 || matches!(elements[..], [Expr::Constant { .. }]) => {
+            elements.iter().map(length).fold(size_of::<Datum>(), usize::saturating_mul)
+        }
         _ => UNKNOWN_LENGTH,
     }
 }

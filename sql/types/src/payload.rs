@@ -314,7 +314,11 @@ impl<'a> Reader<'a> {
         if expected != Some(count as i64) || count > self.rest.len() {
             return Err(corrupted());
         }
-        let values = (0..count).map(|_| self.value()).collect::<SqlResult<Vec<_>>>()?;
+        // Collecting results would grow the vector step by step.
+        let mut values = Vec::with_capacity(count);
+        for _ in 0..count {
+            values.push(self.value()?);
+        }
         Ok(ArrayValue { element, dims, values })
     }
 

@@ -27,10 +27,9 @@ impl Numeric {
             (NaN, _) | (_, NaN) | (Infinity, NegInfinity) | (NegInfinity, Infinity) => NaN,
             (Infinity, _) | (_, Infinity) => Infinity,
             (NegInfinity, _) | (_, NegInfinity) => NegInfinity,
-            (Self::Small { digits: a, scale: s }, Self::Small { digits: b, scale: t }) => {
-                small_sum(*a, *s, *b, *t).unwrap_or_else(|| self.big_sum(other))
-            }
-            _ => self.big_sum(other),
+            _ => small_aligned(self, other)
+                .and_then(|(a, b, scale)| Some(Self::Small { digits: a.checked_add(b)?, scale }))
+                .unwrap_or_else(|| self.big_sum(other)),
         }
     }
 
@@ -220,10 +219,13 @@ impl Numeric {
         class(self).cmp(&class(other)).then_with(|| match (self, other) {
             (Self::Small { digits: a, scale: s }, Self::Small { digits: b, scale: t }) if s == t => a.cmp(b),
             _ if class(self) != 1 => Ordering::Equal,
-            _ => {
-                let (a, b, _) = aligned(self, other);
-                a.cmp(&b)
-            }
+            _ => small_aligned(self, other).map_or_else(
+                || {
+                    let (a, b, _) = aligned(self, other);
+                    a.cmp(&b)
+                },
+                |(a, b, _)| a.cmp(&b),
+            ),
         })
     }
 
@@ -316,11 +318,16 @@ fn plus(value: &Numeric, change: i128) -> Numeric {
     value.add(&change).expect("a neighbour of a rounded number is in range")
 }
 
-fn small_sum(a: i128, s: u16, b: i128, t: u16) -> Option<Numeric> {
+/// Digits of both at the greater scale, if they fit 128 bits.
+#[inline]
+fn small_aligned(a: &Numeric, b: &Numeric) -> Option<(i128, i128, u16)> {
+    let (&Numeric::Small { digits: a, scale: s }, &Numeric::Small { digits: b, scale: t }) = (a, b) else {
+        return None;
+    };
     let scale = s.max(t);
     let a = a.checked_mul(small_pow10(u32::from(scale - s))?)?;
     let b = b.checked_mul(small_pow10(u32::from(scale - t))?)?;
-    Some(Numeric::Small { digits: a.checked_add(b)?, scale })
+    Some((a, b, scale))
 }
 
 /// PostgreSQL's select_div_scale: at least 16 significant digits, judged by the first base-10000 groups.

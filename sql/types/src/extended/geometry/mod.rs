@@ -119,29 +119,40 @@ fn corrupted() -> SqlError {
 impl Geometry {
     /// Its coordinates in the order of the binary format.
     pub fn numbers(&self) -> Vec<f64> {
-        let of = |points: &[Point]| points.iter().flat_map(|point| [point.x, point.y]).collect();
+        self.with_parts(|points, rest| {
+            points.iter().flat_map(|point| [point.x, point.y]).chain(rest.iter().copied()).collect()
+        })
+    }
+
+    /// The same without a copy: its points, and the numbers behind them.
+    fn with_parts<T>(&self, read: impl FnOnce(&[Point], &[f64]) -> T) -> T {
         match self {
-            Self::Point(point) => vec![point.x, point.y],
-            Self::Segment(segment) => of(&segment.0),
-            Self::Rectangle(shape) => of(&[shape.high, shape.low]),
-            Self::Line(line) => vec![line.a, line.b, line.c],
-            Self::Circle(circle) => vec![circle.center.x, circle.center.y, circle.radius],
-            Self::Path(path) => of(&path.points),
-            Self::Polygon(polygon) => of(&polygon.0),
+            Self::Point(point) => read(&[**point], &[]),
+            Self::Segment(segment) => read(&segment.0, &[]),
+            Self::Rectangle(shape) => read(&[shape.high, shape.low], &[]),
+            Self::Line(line) => read(&[], &[line.a, line.b, line.c]),
+            Self::Circle(circle) => read(&[circle.center], &[circle.radius]),
+            Self::Path(path) => read(&path.points, &[]),
+            Self::Polygon(polygon) => read(&polygon.0, &[]),
         }
     }
 
     /// A value of a type from its coordinates; `None` if they are too few or too many.
     fn of_numbers(oid: Oid, closed: bool, numbers: &[f64]) -> Option<Self> {
-        let points: Vec<Point> = numbers.chunks_exact(2).map(|pair| Point { x: pair[0], y: pair[1] }).collect();
-        Some(match (oid, numbers, &points[..]) {
-            (Oid::POINT, [x, y], _) => Point { x: *x, y: *y }.into(),
-            (Oid::LSEG, [_, _, _, _], [a, b]) => Segment([*a, *b]).into(),
-            (Oid::BOX, [_, _, _, _], [a, b]) => Rectangle::between(*a, *b).into(),
-            (Oid::LINE, [a, b, c], _) => Line { a: *a, b: *b, c: *c }.into(),
-            (Oid::CIRCLE, [_, _, radius], [center]) => Circle { center: *center, radius: *radius }.into(),
-            (Oid::PATH, [_, _, ..], _) => Path { closed, points }.into(),
-            (Oid::POLYGON, [_, _, ..], _) => Polygon(points).into(),
+        Self::from_fn(oid, closed, numbers.len(), |at| numbers[at])
+    }
+
+    fn from_fn(oid: Oid, closed: bool, count: usize, number: impl Fn(usize) -> f64) -> Option<Self> {
+        let point = |at: usize| Point { x: number(2 * at), y: number(2 * at + 1) };
+        let points = || (0..count / 2).map(point).collect();
+        Some(match (oid, count) {
+            (Oid::POINT, 2) => point(0).into(),
+            (Oid::LSEG, 4) => Segment([point(0), point(1)]).into(),
+            (Oid::BOX, 4) => Rectangle::between(point(0), point(1)).into(),
+            (Oid::LINE, 3) => Line { a: number(0), b: number(1), c: number(2) }.into(),
+            (Oid::CIRCLE, 3) => Circle { center: point(0), radius: number(2) }.into(),
+            (Oid::PATH, 2..) => Path { closed, points: points() }.into(),
+            (Oid::POLYGON, 2..) => Polygon(points()).into(),
             _ => return None,
         })
     }
@@ -173,21 +184,23 @@ impl ExtendedValue for Geometry {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        let numbers = self.numbers();
         out.extend_from_slice(&(self.oid().0 as u16).to_le_bytes());
         out.push(self.is_closed().into());
-        out.extend_from_slice(&(numbers.len() as u32).to_le_bytes());
-        numbers.iter().for_each(|number| out.extend_from_slice(&number.to_le_bytes()));
+        self.with_parts(|points, rest| {
+            out.extend_from_slice(&((2 * points.len() + rest.len()) as u32).to_le_bytes());
+            points
+                .iter()
+                .for_each(|point| out.extend_from_slice([point.x, point.y].map(f64::to_le_bytes).as_flattened()));
+            rest.iter().for_each(|number| out.extend_from_slice(&number.to_le_bytes()));
+        });
     }
 
     fn decode(reader: &mut PayloadReader<'_>) -> SqlResult<Self> {
         let oid = Oid(u16::from_le_bytes(reader.array()?).into());
         let closed = reader.array()? != [0];
         let count = reader.count()?;
-        let numbers = Vec::from_iter(
-            reader.take(count * size_of::<f64>())?.as_chunks().0.iter().map(|bytes| f64::from_le_bytes(*bytes)),
-        );
-        Self::of_numbers(oid, closed, &numbers).ok_or_else(corrupted)
+        let numbers = reader.take(count * size_of::<f64>())?.as_chunks().0;
+        Self::from_fn(oid, closed, count, |at| f64::from_le_bytes(numbers[at])).ok_or_else(corrupted)
     }
 
     fn send(&self, out: &mut BytesMut) -> SqlResult<()> {
