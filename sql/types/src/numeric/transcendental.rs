@@ -3,6 +3,8 @@
 //! Everything is computed on integers scaled by a power of ten with guard digits, then rounded to the scale that
 //! PostgreSQL chooses: at least 16 significant digits, and no fewer decimals than the arguments have.
 
+use std::sync::LazyLock;
+
 use num_bigint::BigInt;
 use num_traits::{One, Signed, ToPrimitive, Zero};
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -21,6 +23,8 @@ const SCALE_SHOWN_MAX: i32 = 1000;
 const RESULT_SCALE_MAX: f64 = 2000.0;
 /// Digits computed beyond those that are shown.
 const GUARD: u32 = 12;
+/// The same in bits. They take the error of each term of a series, and that of ln 2 times the largest exponent.
+const GUARD_BITS: u64 = 48;
 const LOG10_E: f64 = std::f64::consts::LOG10_E;
 
 fn overflow() -> SqlError {
@@ -56,29 +60,47 @@ fn from_fixed(value: BigInt, scale: u32, shown: u32) -> Numeric {
     Numeric::from_big(divide_rounded(value, &pow10(scale - shown)), shown as u16)
 }
 
-/// Natural logarithm of a positive number at a scale: argument reduction by square roots, then the series of atanh.
+/// Natural logarithm of a positive number at a scale: argument reduction by a power of two, then the series of atanh. It computes
+/// with binary fractions, whose products need no division.
 fn fixed_ln(value: &BigInt, scale: u32) -> BigInt {
-    let extra = scale + GUARD;
-    let one = pow10(extra);
-    let mut x = value * pow10(GUARD);
-    let mut doublings = 0_u32;
-    // Between 0.9 and 1.1 the series converges by two digits a term.
-    let near = &one / 10;
-    while (&x - &one).abs() > near {
-        x = (&x * &one).sqrt();
-        doublings += 1;
+    let decimal_one = pow10(scale);
+    let bits = decimal_one.bits() + GUARD_BITS;
+    let one = BigInt::one() << bits;
+    let mut twos = value.bits().cast_signed() - decimal_one.bits().cast_signed();
+    let shift = bits.cast_signed() - twos;
+    let mut x: BigInt = (if shift >= 0 { value << shift } else { value >> -shift }) / &decimal_one;
+    // From between 1/2 and 2 to between 2/3 and 4/3, where each term adds more than four bits.
+    let thrice = &x * 3_u32;
+    if thrice > &one << 2_u32 {
+        (x, twos) = (x >> 1_u32, twos + 1);
+    } else if thrice < &one << 1_u32 {
+        (x, twos) = (x << 1_u32, twos - 1);
     }
-    let z: BigInt = ((&x - &one) * &one) / (&x + &one);
-    let square: BigInt = (&z * &z) / &one;
-    let mut term = z.clone();
-    let mut sum = z;
-    let mut n = 1_u32;
-    while !term.is_zero() {
+    let z = ((&x - &one).abs() << bits) / (&x + &one);
+    let rest = if x < one { -twice_atanh(z, bits) } else { twice_atanh(z, bits) };
+    ((rest + ln_two(bits) * twos) * decimal_one + (one >> 1_u32)) >> bits
+}
+
+/// `ln((1 + z) / (1 - z))` for a fraction of so many bits, from 0 to 1/3.
+fn twice_atanh(z: BigInt, bits: u64) -> BigInt {
+    let square = (&z * &z) >> bits;
+    let (mut power, mut sum, mut n) = (z.clone(), z, 1_u32);
+    while !power.is_zero() {
         n += 2;
-        term = (&term * &square) / &one;
-        sum += &term / n;
+        power = (power * &square) >> bits;
+        sum += &power / n;
     }
-    divide_rounded(sum << (doublings + 1), &pow10(GUARD))
+    sum << 1_u32
+}
+
+fn ln_two(bits: u64) -> BigInt {
+    /// Enough for results of a hundred digits.
+    const KEPT_BITS: u64 = 512;
+    static KEPT: LazyLock<BigInt> = LazyLock::new(|| computed(KEPT_BITS));
+    fn computed(bits: u64) -> BigInt {
+        twice_atanh((BigInt::one() << bits) / 3_u32, bits)
+    }
+    if bits <= KEPT_BITS { &*KEPT >> (KEPT_BITS - bits) } else { computed(bits) }
 }
 
 /// e to the power of a number at a scale.
