@@ -21,6 +21,8 @@ VALUES = [
     "small + id, big - small, id / nullif(small, 0), big::numeric, float8send(big::float8), padded::text, length(padded)",
     "length(note), substr(note, 0, 3), left(word, 1), left(word, -1), upper(word), strpos(note, 'a'), reverse(word)",
     "split_part(word, '/', 2), split_part(word, 'ab', -1), split_part(word, '', 1), concat(word, '!')",
+    "translate(word, padded, 'xy'), make_date(2024, id % 2 + 1, length(word) + 1), array_fill(word, ARRAY[id % 3])",
+    "ln(abs(wide) + 0.001), ln(id::numeric / 150), log(abs(price) + 1.5, 1e300 * id), ln(1e-200 * id), power(id / 7.0, 2.5)",
     "doc -> 'o', doc ->> 'a', doc ->> 'q\"', doc -> 'o' ->> 'a', doc -> 'none'",
 ]
 CONDITIONS = [

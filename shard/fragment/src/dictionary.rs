@@ -26,14 +26,7 @@ pub(crate) struct Dictionary {
 impl Dictionary {
     /// `None` if more than half of the values are distinct, or they are neither strings nor integers.
     pub(crate) fn of(array: &dyn Array) -> Option<Self> {
-        let (firsts, codes) = if let Some(texts) = array.as_string_opt::<i32>() {
-            encode(texts.iter())?
-        } else if let Some(strings) = array.as_binary_opt::<i32>() {
-            encode(strings.iter())?
-        } else {
-            with_integers!(Integers::of(array)?, at => encode_integers(array, at)?)
-        };
-        Self::new(array, (firsts, codes))
+        Self::new(array, encode_array(array)?)
     }
 
     /// The same for numerics of one scale.
@@ -44,6 +37,30 @@ impl Dictionary {
 
     fn new(array: &dyn Array, (firsts, codes): (Vec<u32>, Vec<u16>)) -> Option<Self> {
         Some(Self { values: take(array, &UInt32Array::from(firsts), None).ok()?, codes })
+    }
+}
+
+/// The first row of each combination of values in some arrays, and the code of each row. `None` as for [`Dictionary::of`].
+pub(crate) fn encode_rows(arrays: &[&ArrayRef]) -> Option<(Vec<u32>, Vec<u16>)> {
+    let (first, others) = arrays.split_first()?;
+    if !others.is_empty() && first.len() > SAMPLE_ROWS {
+        // Arrays with few values each may still have many combinations.
+        let samples: Vec<ArrayRef> = arrays.iter().map(|array| array.slice(0, SAMPLE_ROWS)).collect();
+        encode_rows(&Vec::from_iter(&samples))?;
+    }
+    let combine = |(_, codes): (Vec<u32>, Vec<u16>), array: &&ArrayRef| {
+        encode(codes.into_iter().zip(encode_array(array.as_ref())?.1))
+    };
+    others.iter().try_fold(encode_array(first.as_ref())?, combine)
+}
+
+fn encode_array(array: &dyn Array) -> Option<(Vec<u32>, Vec<u16>)> {
+    if let Some(texts) = array.as_string_opt::<i32>() {
+        encode(texts.iter())
+    } else if let Some(strings) = array.as_binary_opt::<i32>() {
+        encode(strings.iter())
+    } else {
+        with_integers!(Integers::of(array)?, at => encode_integers(array, at))
     }
 }
 

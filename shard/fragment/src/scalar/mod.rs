@@ -22,7 +22,7 @@ use std::{
 };
 
 use arrow::{
-    array::{ArrayRef, UInt16Array},
+    array::{ArrayRef, UInt16Array, UInt32Array},
     compute::take,
     datatypes::DataType,
 };
@@ -38,7 +38,7 @@ pub use self::{
     value_set::is_hashed_membership,
 };
 use crate::{
-    builder::ColumnBuilder, column::Column, dictionary::Dictionary, error::to_datafusion, keys, types::arrow_type,
+    builder::ColumnBuilder, column::Column, dictionary::encode_rows, error::to_datafusion, keys, types::arrow_type,
 };
 
 /// Rows from which it pays to look for equal arguments.
@@ -122,29 +122,32 @@ impl PgScalar {
         set.as_ref().filter(|set| set.encoded == *array)?.test(values, all)
     }
 
-    /// Evaluates an operation on one column and constants: specialized to these, or else once for each distinct value.
-    fn by_column(&self, args: &[ColumnarValue]) -> Option<Result<ArrayRef>> {
-        let mut columns = args.iter().enumerate().filter(|(_, arg)| matches!(arg, ColumnarValue::Array(_)));
-        let (Some((position, ColumnarValue::Array(column))), None) = (columns.next(), columns.next()) else {
+    /// Evaluates a function that is specialized to its constants, over its one column.
+    fn by_column(&self, args: &[ColumnarValue]) -> Option<ArrayRef> {
+        let mut columns = args.iter().filter_map(array_of);
+        let (Operation::Call(function), Some(column), None) = (&self.operation, columns.next(), columns.next()) else {
             return None;
         };
-        if let Operation::Call(function) = self.operation {
-            let constants = args.iter().zip(&self.args).map(|(arg, sql_type)| match arg {
-                ColumnarValue::Scalar(value) => scalar_to_datum(sql_type.oid, value).map(Some).ok(),
-                ColumnarValue::Array(_) => Some(None),
-            });
-            let constants: Vec<Option<Datum>> = constants.collect::<Option<_>>()?;
-            let specialized = functions::specialize(function, &constants, &self.context);
-            if let Some(array) = specialized.and_then(|function| unary::apply(&function, column, self.result.oid)) {
-                return Some(Ok(array));
-            }
-        }
-        if column.len() < MEMOIZED_ROWS_MIN || self.operation.volatility() == catalog::Volatility::Volatile {
+        let constants = args.iter().zip(&self.args).map(|(arg, sql_type)| match arg {
+            ColumnarValue::Scalar(value) => scalar_to_datum(sql_type.oid, value).map(Some).ok(),
+            ColumnarValue::Array(_) => Some(None),
+        });
+        let constants: Vec<Option<Datum>> = constants.collect::<Option<_>>()?;
+        unary::apply(&functions::specialize(function, &constants, &self.context)?, column, self.result.oid)
+    }
+
+    /// Evaluates once for each distinct row of arguments, if there are few.
+    fn memoized(&self, args: &[ColumnarValue], rows: usize) -> Option<Result<ArrayRef>> {
+        if rows < MEMOIZED_ROWS_MIN || self.operation.volatility() == catalog::Volatility::Volatile {
             return None;
         }
-        let (Dictionary { values, codes }, mut args) = (Dictionary::of(column)?, args.to_vec());
-        let distinct = values.len();
-        args[position] = values.into();
+        let (firsts, codes) = encode_rows(&Vec::from_iter(args.iter().filter_map(array_of)))?;
+        let (distinct, firsts) = (firsts.len(), UInt32Array::from(firsts));
+        let of_firsts = |arg: &ColumnarValue| match array_of(arg) {
+            Some(column) => take(column, &firsts, None).ok().map(ColumnarValue::Array),
+            None => Some(arg.clone()),
+        };
+        let args: Vec<ColumnarValue> = args.iter().map(of_firsts).collect::<Option<_>>()?;
         match self.rows_of(&args, distinct) {
             // Row by row, the size of the column is checked as it grows.
             Ok(results) if results.get_buffer_memory_size() / distinct > MEMOIZED_BYTES_MAX => None,
@@ -197,6 +200,10 @@ impl PgScalar {
     }
 }
 
+fn array_of(arg: &ColumnarValue) -> Option<&ArrayRef> {
+    if let ColumnarValue::Array(array) = arg { Some(array) } else { None }
+}
+
 /// Functions are equal when they compute the same under the same context.
 impl PartialEq for PgScalar {
     fn eq(&self, other: &Self) -> bool {
@@ -247,7 +254,8 @@ impl ScalarUDFImpl for PgScalar {
         {
             return value;
         }
-        if let Some(array) = self.by_set(&args.args).map(Ok).or_else(|| self.by_column(&args.args)) {
+        let array = self.by_set(&args.args).or_else(|| self.by_column(&args.args));
+        if let Some(array) = array.map(Ok).or_else(|| self.memoized(&args.args, args.number_rows)) {
             return array.map(ColumnarValue::Array);
         }
         self.by_row(&args.args, args.number_rows)
