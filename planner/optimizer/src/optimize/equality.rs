@@ -1,10 +1,10 @@
-//! The equalities of a join's condition, by which its sides can be hashed or looked up, and its inequalities.
+//! The equalities of a join's condition, by which its sides can be hashed or looked up.
 
 use std::collections::BTreeSet;
 
 use functions::{Function, resolve_operator};
 use plan::Expr;
-use types::{CastContext, Oid, SqlType};
+use types::{Oid, SqlType};
 
 use crate::expr::{columns_of, is_volatile, remap, sql_type};
 
@@ -51,7 +51,7 @@ fn equality(condition: &Expr, width: usize) -> Option<Equality> {
 }
 
 /// Two operands as one of the left side and one of the right, and whether they were exchanged for that.
-fn by_side(left: &Expr, right: &Expr, width: usize) -> Option<(Expr, Expr, bool)> {
+pub(super) fn by_side(left: &Expr, right: &Expr, width: usize) -> Option<(Expr, Expr, bool)> {
     let (in_left, in_right) = (columns_of(left), columns_of(right));
     let is_left = |columns: &BTreeSet<usize>| !columns.is_empty() && columns.iter().all(|at| *at < width);
     let is_right = |columns: &BTreeSet<usize>| !columns.is_empty() && columns.iter().all(|at| *at >= width);
@@ -64,52 +64,6 @@ fn by_side(left: &Expr, right: &Expr, width: usize) -> Option<(Expr, Expr, bool)
     };
     remap(&mut right, &|at| at - width);
     Some((left, right, is_right(&in_left)))
-}
-
-/// An inequality between the sides of a join, each side over its own columns.
-pub struct Inequality {
-    pub left: Expr,
-    pub right: Expr,
-    pub left_is_less: bool,
-    pub or_equal: bool,
-}
-
-/// Up to two inequalities of a join condition, by which sorted rows can be searched. A lower and an upper bound are preferred.
-pub fn inequalities(on: &[Expr], left: usize) -> Vec<Inequality> {
-    if on.iter().any(is_volatile) {
-        return Vec::new();
-    }
-    let mut found: Vec<Inequality> = on.iter().filter_map(|condition| inequality(condition, left)).collect();
-    let bound_one_value = |a: &Inequality, b: &Inequality| {
-        a.left_is_less != b.left_is_less
-            && (columns_of(&a.left) == columns_of(&b.left) || columns_of(&a.right) == columns_of(&b.right))
-    };
-    // BETWEEN and its like put them next to each other.
-    let start = found.windows(2).position(|pair| bound_one_value(&pair[0], &pair[1])).unwrap_or(0);
-    found.drain(start..).take(2).collect()
-}
-
-fn inequality(condition: &Expr, width: usize) -> Option<Inequality> {
-    let Expr::Call { function, args, .. } = condition else { return None };
-    let (Some(symbol @ ("<" | "<=" | ">" | ">=")), [left, right]) = (function.operator, args.as_slice()) else {
-        return None;
-    };
-    let (left, right, is_exchanged) = by_side(left, right, width)?;
-    let (a, b) = (left.sql_type().oid, right.sql_type().oid);
-    let (left, right) = (widened(left, b), widened(right, a));
-    let (a, b) = (left.sql_type().oid, right.sql_type().oid);
-    let (left_is_less, or_equal) = (symbol.starts_with('<') != is_exchanged, symbol.ends_with('='));
-    (hashable(a, b) && a.has_order()).then_some(Inequality { left, right, left_is_less, or_equal })
-}
-
-/// An operand converted as its comparison with one of another type converts it.
-fn widened(operand: Expr, other: Oid) -> Expr {
-    match (operand.sql_type().oid, other) {
-        (Oid::DATE, Oid::TIMESTAMP) | (Oid::DATE | Oid::TIMESTAMP, Oid::TIMESTAMPTZ) | (Oid::FLOAT4, Oid::FLOAT8) => {
-            Expr::Cast { input: Box::new(operand), sql_type: SqlType::new(other), context: CastContext::Implicit }
-        }
-        _ => operand,
-    }
 }
 
 /// Whether equal values of the types have equal keys. Some types have no equality; integers of different widths are widened.

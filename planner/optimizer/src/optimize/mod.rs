@@ -12,6 +12,7 @@ pub mod equality;
 pub mod estimate;
 mod fold;
 mod graph;
+pub mod inequality;
 mod late;
 mod normalize;
 mod once;

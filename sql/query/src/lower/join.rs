@@ -19,7 +19,7 @@ use fragment::{HashJoin, is_encodable};
 use optimizer::{
     expr::{columns_of, conjunction, is_immutable, remap, sql_type},
     ir::{Column, Join},
-    optimize::equality::{divide, inequalities},
+    optimize::{equality::divide, inequality::inequalities},
 };
 use plan::Expr;
 use sql_error::SqlResult;
@@ -150,7 +150,7 @@ impl Lower<'_> {
             let (left, right) = self.join_key((&found.left, &found.right), &left, &right)?;
             let (kept, streamed) = if sides.build_right { (right, left) } else { (left, right) };
             let kept_is_less = found.left_is_less != sides.build_right;
-            keys.push(RangeKey { kept, streamed, kept_is_less, or_equal: found.or_equal });
+            keys.push(RangeKey { kept, streamed, kept_is_less, or_equal: found.or_equal, is_stated: found.is_stated });
         }
         Ok(keys)
     }
@@ -195,8 +195,8 @@ impl Sides {
             }
             let fields = fields.iter().map(|field| field.as_ref().clone().with_nullable(true)).collect::<Vec<_>>();
             let filter = filter.map(Arc::new);
-            let operator =
-                NestedLoop { kind, keep_right: build_right, filter, is_exact: ranges.len() == conditions, ranges };
+            let is_exact = ranges.iter().filter(|key| key.is_stated).count() == conditions;
+            let operator = NestedLoop { kind, keep_right: build_right, filter, is_exact, ranges };
             let plan = OperatorExec::new(operator, vec![left, right], Arc::new(Schema::new(fields)));
             return Ok((Arc::new(plan), left_note, right_note));
         }

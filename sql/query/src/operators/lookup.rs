@@ -2,6 +2,8 @@
 //!
 //! The other side is planned once the keys are known, with a condition `key IN (…)`, which becomes points in its key space.
 //! With too many keys it is planned without. To keep the order of the smaller side, that is done for each of its batches.
+//!
+//! A join by inequalities gets the conditions `key >= least` and `key <= greatest` instead.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -66,15 +68,26 @@ pub(crate) struct LookupSpec {
     pub order: Option<Vec<SortKey>>,
 }
 
-/// An equality by which rows are looked up.
+/// A comparison by which rows are looked up.
 #[derive(Debug)]
 pub(crate) struct LookupKey {
     /// The key over the smaller side.
     pub own: Expr,
     /// The key over the side that is looked up.
     pub other: Expr,
-    /// Equality of the other side's type.
-    pub equal: &'static Function,
+    /// Compares the other side's key with the values.
+    pub operator: &'static Function,
+    pub values: KeyValues,
+    /// Values up to which a list of them is cheaper than reading the other side whole.
+    pub values_max: usize,
+}
+
+/// Which values of the smaller side narrow the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeyValues {
+    All,
+    Least,
+    Greatest,
 }
 
 impl Operator for Lookup {
@@ -117,10 +130,17 @@ impl Lookup {
 
     /// Plans and starts the join of some rows of the smaller side.
     fn join(&self, batches: Vec<RecordBatch>) -> SqlResult<Batches> {
-        let mut values = vec![BTreeMap::new(); self.keys.len()];
-        batches.iter().try_for_each(|batch| collect_keys(&self.spec.keys, &self.keys, batch, &mut values))?;
+        let mut conditions = Vec::with_capacity(self.keys.len());
+        for (spec, key) in self.spec.keys.iter().zip(&self.keys) {
+            match spec.collect(key, &batches) {
+                Ok(values) => conditions.extend(spec.condition(values)),
+                Err(error) if spec.values == KeyValues::All => return Err(error),
+                // A bound may fail on a row that another condition rules out. The join decides.
+                Err(_) => {}
+            }
+        }
         let scope = self.scope.with(KEPT, Arc::new(Shared::ready(batches)));
-        let joined = self.spec.joined(&self.statement, values);
+        let joined = self.spec.joined(&self.statement, conditions);
         Ok(planner::start_lookup(&self.statement, &scope, &joined)?.map_err(failed).boxed())
     }
 }
@@ -131,36 +151,45 @@ fn slices(batch: RecordBatch) -> impl Stream<Item = SqlResult<RecordBatch>> {
     stream::iter((0..rows).step_by(KEYS_MAX).map(move |start| Ok(batch.slice(start, KEYS_MAX.min(rows - start)))))
 }
 
-fn collect_keys(
-    specs: &[LookupKey],
-    keys: &[PhysicalExprRef],
-    batch: &RecordBatch,
-    values: &mut [BTreeMap<Vec<u8>, Datum>],
-) -> SqlResult<()> {
-    let arrays = evaluate(keys, batch)?;
-    for ((spec, array), values) in specs.iter().zip(&arrays).zip(values) {
-        let oid = spec.own.sql_type().oid;
-        let column = Column::new(oid, array.as_ref())?;
-        for row in 0..batch.num_rows() {
-            // One more than the bound tells that there are too many.
-            if column.is_null(row) || values.len() > KEYS_MAX {
-                continue;
+impl LookupKey {
+    /// The values that narrow the other side, ascending. One more than `values_max` tells that there are too many.
+    fn collect(&self, key: &PhysicalExprRef, batches: &[RecordBatch]) -> SqlResult<Vec<Datum>> {
+        let (oid, mut values) = (self.own.sql_type().oid, BTreeMap::new());
+        for batch in batches {
+            let arrays = evaluate(std::slice::from_ref(key), batch)?;
+            let column = Column::new(oid, arrays[0].as_ref())?;
+            for row in (0..batch.num_rows()).filter(|row| !column.is_null(*row)) {
+                let (value, mut key) = (column.datum(row)?, Vec::with_capacity(16));
+                canonical_key(SqlType::new(oid), &value, &mut key)?;
+                values.insert(key, value);
+                match self.values {
+                    KeyValues::All if values.len() > self.values_max => return Ok(values.into_values().collect()),
+                    KeyValues::Least if values.len() > 1 => drop(values.pop_last()),
+                    KeyValues::Greatest if values.len() > 1 => drop(values.pop_first()),
+                    _ => {}
+                }
             }
-            let value = column.datum(row)?;
-            let mut key = Vec::with_capacity(16);
-            canonical_key(SqlType::new(oid), &value, &mut key)?;
-            values.insert(key, value);
         }
+        Ok(values.into_values().collect())
     }
-    Ok(())
+
+    fn condition(&self, mut values: Vec<Datum>) -> Option<Expr> {
+        if self.values == KeyValues::All {
+            return (values.len() <= self.values_max).then(|| one_of(&self.other, values, self.operator));
+        }
+        let bound = constant(values.pop().unwrap_or(Datum::Null), SqlType::new(self.own.sql_type().oid));
+        Some(Expr::Call {
+            function: self.operator,
+            args: vec![self.other.clone(), bound],
+            sql_type: SqlType::new(Oid::BOOL),
+        })
+    }
 }
 
 impl LookupSpec {
     /// The join over the kept rows, with the other side narrowed to the keys.
-    fn joined(&self, statement: &Arc<Statement>, values: Vec<BTreeMap<Vec<u8>, Datum>>) -> Rel {
-        let conditions = self.keys.iter().zip(values).filter(|(_, values)| values.len() <= KEYS_MAX);
-        let conditions = conditions.map(|(key, values)| one_of(&key.other, values.into_values(), key.equal));
-        let other = optimize::push(&statement.folding(), self.other.clone(), conditions.collect());
+    fn joined(&self, statement: &Arc<Statement>, conditions: Vec<Expr>) -> Rel {
+        let other = optimize::push(&statement.folding(), self.other.clone(), conditions);
         let kept = Rel::new(Node::Shared(KEPT), self.kept.clone());
         let (left, right) = if self.kept_left { (kept, other) } else { (other, kept) };
         let joined = Rel::join(self.kind, left, right, self.on.clone());

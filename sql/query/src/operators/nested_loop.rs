@@ -41,9 +41,9 @@ pub(crate) struct NestedLoop {
     /// The right side is kept and the left one streams; otherwise the other way round.
     pub(crate) keep_right: bool,
     pub filter: Option<Arc<JoinFilter>>,
-    /// Up to two of the filter's conditions.
+    /// Up to two inequalities that the filter implies.
     pub(crate) ranges: Vec<RangeKey>,
-    /// The filter has no others.
+    /// They are the whole filter.
     pub(crate) is_exact: bool,
 }
 
@@ -193,7 +193,8 @@ impl Run {
             concat_batches(&self.kept_schema, &batches).map_err(|error| from_arrow(&error))?
         };
         self.kept_matched = unmatched(rows);
-        if let Some(first) = self.ranges.first().filter(|_| rows >= INDEXED_ROWS_MIN) {
+        // Operators of ranges have no kernels, so for them an index always pays.
+        if let Some(first) = self.ranges.first().filter(|key| rows >= INDEXED_ROWS_MIN || !key.is_stated) {
             // A key of either side may fail on a row that another condition rules out. Then all pairs go to the filter, which decides.
             let index = RangeIndex::new(first, self.ranges.get(1), &self.kept).ok();
             self.index = index.filter(|index| self.memory.try_grow(index.bytes()).is_ok());

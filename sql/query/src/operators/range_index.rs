@@ -27,6 +27,8 @@ pub(crate) struct RangeKey {
     pub(crate) streamed: PhysicalExprRef,
     pub(crate) kept_is_less: bool,
     pub(crate) or_equal: bool,
+    /// It is one of the join's conditions, and does not just follow from one.
+    pub(crate) is_stated: bool,
 }
 
 /// Which of the matches a join needs.
@@ -183,7 +185,13 @@ mod tests {
         for (count, form) in [0, 1, 2, 64, 101].into_iter().flat_map(|count| (0..16).map(move |form| (count, form))) {
             let keys = [0, 1].map(|at| {
                 let (kept, bits): (PhysicalExprRef, _) = (Arc::new(Column::new("", at)), form >> (2 * at));
-                RangeKey { streamed: Arc::clone(&kept), kept, kept_is_less: bits & 1 == 1, or_equal: bits & 2 == 2 }
+                RangeKey {
+                    streamed: Arc::clone(&kept),
+                    kept,
+                    kept_is_less: bits & 1 == 1,
+                    or_equal: bits & 2 == 2,
+                    is_stated: true,
+                }
             });
             let mut index = RangeIndex::new(&keys[0], Some(&keys[1]), &rows(count)).expect("an index");
             for (row, probe) in index.probes(&rows(50)).expect("probes").into_iter().enumerate() {

@@ -1,39 +1,46 @@
 //! When a join reads its smaller side first and looks its keys up on the other (see `operators::Lookup`).
 
 use access::eval;
+use functions::resolve_operator;
 use optimizer::{
     ir::{Join, Node, Rel, Scan},
     optimize::{
         equality::{divide, equality_of},
         estimate,
+        inequality::inequalities,
     },
     virtual_tables::VirtualScan,
 };
 use plan::Expr;
+use types::SqlType;
 
 use crate::{
     lower::Lower,
-    operators::{KEPT, KEYS_MAX, LookupKey, LookupSpec},
-    scan::paths_of,
+    operators::{KEPT, KEYS_MAX, KeyValues, LookupKey, LookupSpec},
+    scan::{LARGE_ROWS, paths_of},
 };
 
 /// The table looked up must have this many rows for each row of the smaller side, or reading it in order is as good.
 const ADVANTAGE: f64 = 20.0;
+/// Rows that a scan reads in the time that it takes to plan and test one key of a long list.
+const ROWS_PER_KEY: f64 = 8.0;
 
 /// The join as a lookup, if that promises to be cheaper than reading both sides.
 pub(super) fn lookup_join(kind: Join, sides: (&Rel, &Rel), on: &[Expr], lower: Lower<'_>) -> Option<LookupSpec> {
     let context = &lower.context();
-    let promises = |kept_left: &bool| {
-        let (kept, other) = if *kept_left { sides } else { (sides.1, sides.0) };
+    let promising = |&kept_left: &bool| {
+        let (kept, other) = if kept_left { sides } else { (sides.1, sides.0) };
         if matches!(kept.node, Node::Shared(KEPT)) || matches!(other.node, Node::Shared(_)) {
-            return false;
+            return None;
         }
-        let few = estimate::rows(kept);
+        let few = Some(estimate::rows(kept)).filter(|few| *few <= (KEYS_MAX / 2) as f64)?;
         let pays = |(key, cost): &(LookupKey, f64)| {
             let fetched = few * cost / estimate::Estimator::default().distinct(&key.other, other);
-            *cost >= few.max(1.0) * ADVANTAGE && !lower.prefers_scan(fetched, *cost)
+            *cost >= few.max(1.0) * ADVANTAGE && (key.values != KeyValues::All || !lower.prefers_scan(fetched, *cost))
         };
-        few <= (KEYS_MAX / 2) as f64 && keys(sides, on, *kept_left, context).iter().any(pays)
+        let find = if divide(on, sides.0.arity()).0.is_empty() { bounds } else { keys };
+        let keys = find(sides, on, kept_left, context);
+        keys.iter().any(pays).then(|| spec_of(kind, sides, on, kept_left, keys))
     };
     let choices: &[bool] = match kind {
         Join::Inner | Join::Semi => &[true, false],
@@ -41,7 +48,7 @@ pub(super) fn lookup_join(kind: Join, sides: (&Rel, &Rel), on: &[Expr], lower: L
         Join::Left | Join::Anti => &[true],
         Join::Right | Join::Full => &[],
     };
-    lookup_spec(kind, sides, on, choices.iter().copied().find(promises)?, context)
+    choices.iter().find_map(promising)
 }
 
 /// The join as a lookup from one of its sides, if the other has an index for it.
@@ -52,17 +59,14 @@ pub(super) fn lookup_spec(
     kept_left: bool,
     context: &eval::Context<'_>,
 ) -> Option<LookupSpec> {
+    let keys = keys(sides, on, kept_left, context);
+    (!keys.is_empty()).then(|| spec_of(kind, sides, on, kept_left, keys))
+}
+
+fn spec_of(kind: Join, sides: (&Rel, &Rel), on: &[Expr], kept_left: bool, keys: Vec<(LookupKey, f64)>) -> LookupSpec {
     let (kept, other) = if kept_left { sides } else { (sides.1, sides.0) };
-    let keys: Vec<LookupKey> = keys(sides, on, kept_left, context).into_iter().map(|(key, _)| key).collect();
-    (!keys.is_empty()).then(|| LookupSpec {
-        kind,
-        kept_left,
-        kept: kept.columns.clone(),
-        other: other.clone(),
-        on: on.to_vec(),
-        keys,
-        order: None,
-    })
+    let keys = keys.into_iter().map(|(key, _)| key).collect();
+    LookupSpec { kind, kept_left, kept: kept.columns.clone(), other: other.clone(), on: on.to_vec(), keys, order: None }
 }
 
 /// The equalities that narrow the side that is looked up, each with the cost of reading that side without it.
@@ -77,7 +81,28 @@ fn keys(
         let (own, other, side) =
             if kept_left { (equality.left, equality.right, right) } else { (equality.right, equality.left, left) };
         let (equal, cost) = (equality_of(&own, &other)?, indexed(side, &other, context)?);
-        Some((LookupKey { own, other, equal }, cost))
+        let values_max = ((cost / ROWS_PER_KEY) as usize).clamp(KEYS_MAX / 4, KEYS_MAX);
+        Some((LookupKey { own, other, operator: equal, values: KeyValues::All, values_max }, cost))
+    });
+    keys.collect()
+}
+
+/// The same for inequalities.
+fn bounds(
+    (left, right): (&Rel, &Rel),
+    on: &[Expr],
+    kept_left: bool,
+    context: &eval::Context<'_>,
+) -> Vec<(LookupKey, f64)> {
+    let keys = inequalities(on, left.arity()).into_iter().filter_map(|found| {
+        let (own, other, side) =
+            if kept_left { (found.left, found.right, right) } else { (found.right, found.left, left) };
+        let (symbol, values) =
+            if found.left_is_less == kept_left { (">=", KeyValues::Least) } else { ("<=", KeyValues::Greatest) };
+        let types = [&other, &own].map(|operand| operand.sql_type().oid);
+        let operator = resolve_operator(symbol, Some(SqlType::new(types[0])), SqlType::new(types[1])).ok()?.function;
+        let cost = indexed(side, &other, context).filter(|cost| *cost >= LARGE_ROWS && operator.args == types)?;
+        Some((LookupKey { own, other, operator, values, values_max: 1 }, cost))
     });
     keys.collect()
 }
