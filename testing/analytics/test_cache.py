@@ -53,6 +53,24 @@ def test_it_is_built_by_scans_and_survives_writes(node):
     eventually("its size", lambda: node.value("SELECT sum(columnar_bytes) > 0 FROM sharddb.shards"))
 
 
+def test_changes_of_few_rows_find_them_in_the_cache(node):
+    node.sql(f"{TABLE}; CREATE TABLE wanted AS SELECT generate_series(0, 99, 3) n; ANALYZE t, wanted")
+    change = "UPDATE t SET price = price + 1 WHERE {} AND n + 0 IN (SELECT n FROM wanted) RETURNING id, price"
+    few, many = change.format("n = 9"), change.format("n > 9")
+    for statement in [many, few]:
+        node.sql(f"BEGIN; {statement}; ROLLBACK")
+        assert bool(files(node)) == (statement == few)
+    with node.connect() as connection:
+        for at in range(1, 4):
+            connection.execute(f"DELETE FROM t WHERE id = {at * 200 + 18}; INSERT INTO t VALUES ({at * 10_000 + 1}, 9, 1)")
+            answers = []
+            for mode in ["on", "off"]:
+                connection.execute(f"BEGIN; SET LOCAL sharddb.columnar = {mode}; UPDATE t SET n = 9 WHERE id = {at * 2}")
+                answers.append([sorted(connection.execute(few)), connection.execute("SELECT sum(price * id) FROM t").fetchone()])
+                connection.execute("ROLLBACK")
+            assert answers[0] == answers[1] and len(answers[0][0]) == ROWS // 100 + 1
+
+
 def test_old_snapshots_own_writes_and_ddl(node):
     node.sql(f"{TABLE}; ANALYZE t")
     dice = random.Random(1)

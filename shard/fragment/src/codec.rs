@@ -246,7 +246,7 @@ fn decode_scan(buf: &[u8]) -> SqlResult<ScanSpec> {
         with_key: message.with_key,
         spans: message.spans.into_iter().map(|span| (span.start.to_vec(), span.end.to_vec())).collect(),
         limit: message.limit.map(|limit| limit as usize),
-        columnar: message.columnar && !message.with_key && message.limit.is_none(),
+        columnar: message.columnar && message.limit.is_none(),
         remote: message.remote,
     })
 }

@@ -31,7 +31,7 @@ pub struct ScanSpec {
     pub spans: Vec<KeySpan>,
     /// Rows after which the leaf may stop.
     pub limit: Option<usize>,
-    /// The rows are many, so the shard's columnar cache should hold them. Never with a key or a limit.
+    /// The rows are many, so the shard's columnar cache should hold them. Never with a limit. Older nodes ignore it with a key.
     pub columnar: bool,
     /// If there are any, the leaf is an exchange: it gives their rows and has no spans.
     pub remote: Vec<RemoteFragment>,

@@ -1,12 +1,12 @@
 //! Some columns of the rows of a span, as of a timestamp. Immutable, but for which of its columns are in memory and in files.
 
 use std::{
-    io,
+    io::{self, Write},
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
-use arrow::array::{Array, AsArray, BinaryArray, RecordBatch};
+use arrow::array::{Array, AsArray, BinaryArray, BinaryBuilder, RecordBatch};
 use fragment::{Encoded, ScanColumn};
 use parking_lot::Mutex;
 use proto::Timestamp;
@@ -85,6 +85,19 @@ impl Segment {
 
     pub(crate) fn column(&self, wanted: &ScanColumn) -> Option<&Column> {
         self.columns.iter().find(|(column, _)| column == wanted).map(|(_, column)| &**column)
+    }
+
+    /// The whole key of each row.
+    pub(crate) fn keys(&self, memory: &Arc<ColumnarMemory>) -> io::Result<Encoded> {
+        let (prefix, suffixes) = (&self.ends.0[..prefix_length(&self.ends)], self.suffixes.values(memory)?);
+        let suffixes = suffixes.as_plain().ok_or(io::ErrorKind::InvalidData)?.as_binary::<i32>();
+        let mut keys = BinaryBuilder::with_capacity(self.rows, self.rows * prefix.len() + suffixes.values().len());
+        for row in 0..self.rows {
+            // What is written becomes the beginning of the next value.
+            keys.write_all(prefix)?;
+            keys.append_value(suffixes.value(row));
+        }
+        Ok(Encoded::transient(Arc::new(keys.finish())))
     }
 
     pub(crate) fn key_index<'s>(&'s self, memory: &'s Arc<ColumnarMemory>) -> KeyIndex<'s> {

@@ -116,6 +116,7 @@ struct LeafRows {
     reader: SpanReader,
     builder: RowsBuilder,
     columns: Vec<ScanColumn>,
+    with_key: bool,
     selection: Selection,
     by_batch: bool,
     /// Rows of a full batch.
@@ -139,6 +140,7 @@ impl LeafRows {
             reader,
             builder,
             columns,
+            with_key: spec.with_key,
             selection: leaf.selection().clone(),
             by_batch,
             rows,
@@ -150,7 +152,7 @@ impl LeafRows {
 
     /// The selected ones of the next rows, which may be none.
     fn fill(&mut self) -> SqlResult<RecordBatch> {
-        if let Some(scanned) = self.reader.read_segment(&self.columns, &self.selection)? {
+        if let Some(scanned) = self.reader.read_segment(&self.columns, self.with_key, &self.selection)? {
             self.scanned += scanned.rows as u64;
             self.cached += if scanned.was_cached { scanned.rows as u64 } else { 0 };
             return Ok(scanned.batch);

@@ -26,6 +26,8 @@ pub(super) struct Segments<'a> {
     pub(super) view: &'a ReadView,
     pub(super) find: FindValue<'a>,
     pub(super) columns: &'a [ScanColumn],
+    /// The rows' keys follow the columns.
+    pub(super) with_key: bool,
 }
 
 /// The selected rows of a segment.
@@ -131,10 +133,11 @@ impl Segments<'_> {
     /// Those of some changed rows that pass. Their numerics get the fixed width of a segment's, or kernels would have to parse all.
     fn select(&self, changed: RecordBatch, selection: &Selection) -> SqlResult<(UInt32Array, RecordBatch)> {
         let (_, arrays, rows) = changed.into_parts();
-        let encoded = |(column, array): (&ScanColumn, ArrayRef)| {
-            if array.data_type().is_binary() { Encoded::new(column.oid, array) } else { Encoded::transient(array) }
+        let encoded = |(at, array): (usize, ArrayRef)| match self.columns.get(at) {
+            Some(column) if array.data_type().is_binary() => Encoded::new(column.oid, array),
+            _ => Encoded::transient(array),
         };
-        let columns: Vec<Encoded> = self.columns.iter().zip(arrays).map(encoded).collect();
+        let columns: Vec<Encoded> = arrays.into_iter().enumerate().map(encoded).collect();
         selection
             .apply(&columns.iter().collect::<Vec<_>>(), (0..rows as u32).collect())
             .map_err(|error| from_datafusion(&error))
@@ -167,7 +170,8 @@ impl Segments<'_> {
             delta.dedup_by_key(|(key, ..)| *key);
         }
         let values = |column| segment.column(column).ok_or(io::ErrorKind::NotFound)?.values(&self.cache.memory);
-        let columns = self.columns.iter().map(values).collect::<io::Result<_>>()?;
+        let keys = self.with_key.then(|| segment.keys(&self.cache.memory).map(Arc::new));
+        let columns = self.columns.iter().map(values).chain(keys).collect::<io::Result<_>>()?;
         Ok(Fetched { columns, delta, first: index.position(&span.start)?.0, end: index.position(&span.end)?.0 })
     }
 
@@ -193,7 +197,7 @@ impl Segments<'_> {
                 return Ok(None);
             }
         };
-        let (mut added, mut bytes) = (RowsBuilder::unnamed(self.columns, false, delta.len()), 0);
+        let (mut added, mut bytes) = (RowsBuilder::unnamed(self.columns, self.with_key, delta.len()), 0);
         let (mut rows, mut positions) = (Vec::with_capacity(segment.rows()), Vec::new());
         let mut next = first as u32;
         for (key, (position, replaces), known) in delta {

@@ -11,8 +11,8 @@ use catalog::SystemColumn;
 use datafusion::physical_plan::{ExecutionPlan, empty::EmptyExec};
 use fragment::{ScanColumn, ScanLeaf, ScanSpec};
 use optimizer::{
-    ir::{Column, Scan},
-    optimize::estimate::table_rows,
+    ir::{Column, Node, Rel, Scan},
+    optimize::estimate::{self, table_rows},
     virtual_tables::VirtualScan,
 };
 use plan::Expr;
@@ -31,6 +31,10 @@ use crate::{
 pub(crate) const FRAGMENT_SPANS_MAX: usize = 4096;
 /// Keys up to which a short-lived plan does without a fragment.
 const FETCHED_KEYS_MAX: usize = 128;
+/// Rows from which a scan of a whole table uses the columnar cache. So small a part of a larger one would fragment its segments.
+const CACHED_TABLE_ROWS_MIN: f64 = 1500.0;
+/// A scan for rows to lock or change uses it if at most this share of them passes its filter. More changes would soon outdate its segments.
+const CHANGED_SHARE_MAX: f64 = 0.02;
 
 impl Lower<'_> {
     pub(crate) fn unit(&self) -> SqlResult<Lowered> {
@@ -72,8 +76,13 @@ impl Lower<'_> {
             return self.index_scan(columns, scan, path, ENTRIES);
         }
         self.note_path(scan, &path);
+        let passing = || {
+            estimate::rows(&Rel::new(Node::Scan(Box::new(scan.clone())), columns.to_vec()).filter(conditions.to_vec()))
+        };
+        let pays = rows >= (if path.narrowed == 0 { CACHED_TABLE_ROWS_MIN } else { LARGE_ROWS })
+            && (!scan.with_key || passing() <= rows * CHANGED_SHARE_MAX);
+        let columnar = !path.names_keys && self.statement.columnar.unwrap_or(pays);
         let (columns, counted) = (self.scan_columns(columns, scan)?, path.counted(table));
-        let columnar = !scan.with_key && !path.names_keys && self.statement.columnar.unwrap_or(rows >= LARGE_ROWS);
         let spec =
             ScanSpec { table: table.name.clone(), columns, with_key: scan.with_key, columnar, ..ScanSpec::default() };
         let partitions = bounds::partition(&self.statement.queries.client, &path.spans);
