@@ -17,7 +17,7 @@ use kv::KeyValue;
 use plan::Expr;
 use proto::kv::Span;
 use query::{KeySearch, RowCondition, SpillQueue};
-use sql_error::{SqlResult, SqlState};
+use sql_error::SqlResult;
 
 use crate::{BATCH_ROWS, Dml, TargetPlan, target::Candidate};
 
@@ -131,11 +131,8 @@ impl<'p> Candidates<'p> {
         let spans = spans_from(&pushdown.spans, &proto::after_prefix(&pushdown.last_key));
         let search = KeySearch { table: &self.plan.table, spans, conditions: &self.residual, counted: self.counted };
         let context = dml.context();
-        match search.run(dml.queries, dml.txn, &context).await {
-            Ok(Some(keys)) => self.source = Source::Filtered(keys),
-            Err(error) if error.state() == SqlState::QueryCanceled => return Err(error),
-            // A vectorized condition may fail on a row that an earlier one rules out. An error that counts comes again in the scan.
-            Ok(None) | Err(_) => {}
+        if let Some(keys) = search.run(dml.queries, dml.txn, &context).await? {
+            self.source = Source::Filtered(keys);
         }
         Ok(())
     }

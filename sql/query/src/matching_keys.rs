@@ -35,10 +35,26 @@ pub struct KeySearch<'s> {
 }
 
 impl KeySearch<'_> {
-    /// The ascending keys of the rows that satisfy the first conditions, as far as shards can test these; `None` if they can test none.
-    /// The scan has ended by then, so it does not see what the statement writes next.
+    /// The ascending keys of the rows that satisfy the first conditions, as far as shards can test these; `None` if they can test none,
+    /// or fail. The scan has ended by then, so it does not see what the statement writes next.
     #[boxed::future]
     pub async fn run(
+        &self,
+        queries: &Arc<QueryEngine>,
+        txn: &mut kv::Txn,
+        context: &eval::Context<'_>,
+    ) -> SqlResult<Option<SpillQueue<Bytes>>> {
+        match self.keys(queries, txn, context).await {
+            // A vectorized condition may fail on a row that an earlier one rules out. An error that counts comes again in the caller's scan.
+            Err(error) if error.state() != sql_error::SqlState::QueryCanceled => {
+                tracing::debug!(sqlstate = ?error.state(), "a statement goes on without the filter at the shards");
+                Ok(None)
+            }
+            found => found,
+        }
+    }
+
+    async fn keys(
         &self,
         queries: &Arc<QueryEngine>,
         txn: &mut kv::Txn,
