@@ -35,7 +35,6 @@ fn add(rows: &mut Rows, relation: Oid, number: u16, attname: &str, sql_type: Sql
     let Some(facts) = facts_of(sql_type) else { return };
     rows.add([
         ("attrelid", oid(relation)),
-        ("attname", name(attname)),
         ("atttypid", oid(sql_type.declared())),
         ("attstattarget", Datum::Int4(-1)),
         ("attlen", Datum::Int2(facts.length)),
@@ -56,6 +55,7 @@ fn add(rows: &mut Rows, relation: Oid, number: u16, attname: &str, sql_type: Sql
         ("attinhcount", Datum::Int4(attribute.inheritance.parents.into())),
         ("attcollation", oid(facts.collation)),
     ]);
+    rows.work_out("attname", || name(attname));
 }
 
 /// The system columns, which have negative numbers.

@@ -77,16 +77,14 @@ fn add(source: &Source<'_>, table: &TableDescriptor, index: &IndexDescriptor, ro
         ("indislive", Datum::Bool(true)),
         ("indisreplident", Datum::Bool(table.tuning.replica_identity == ReplicaIdentity::Index(index.oid))),
         ("indkey", array(Oid::INT2, 0, columns.map(number).collect())),
-        (
-            "indcollation",
-            array(Oid::OID, 0, keys.iter().map(|(column, key)| collation(source, table, column, *key)).collect()),
-        ),
-        (
-            "indclass",
-            array(Oid::OID, 0, keys.iter().map(|(column, key)| operator_class(index, column, *key)).collect()),
-        ),
-        ("indoption", array(Oid::INT2, 0, keys.iter().map(direction).collect())),
     ]);
+    rows.work_out("indcollation", || {
+        array(Oid::OID, 0, keys.iter().map(|(column, key)| collation(source, table, column, *key)).collect())
+    });
+    rows.work_out("indclass", || {
+        array(Oid::OID, 0, keys.iter().map(|(column, key)| operator_class(index, column, *key)).collect())
+    });
+    rows.work_out("indoption", || array(Oid::INT2, 0, keys.iter().map(direction).collect()));
     rows.work_out("indexprs", || expressions(source, table, index));
     rows.work_out("indpred", || index.predicate.as_deref().map_or(Datum::Null, |text| source.expression(table, text)));
 }

@@ -9,6 +9,10 @@ pub(crate) struct Rows {
     table: &'static VirtualTable,
     /// Where each of the table's columns stands in a row, if it does.
     places: Vec<Option<usize>>,
+    /// The same by name, for the wanted columns in the order of the table.
+    named: Vec<(&'static str, usize)>,
+    /// A Bloom filter of those names, since most columns that are set are not wanted.
+    name_bits: u64,
     /// A row of which nothing has been set.
     blank: Vec<Datum>,
     /// The places of `integer` columns that are wanted as PostgreSQL 18 has them: as `smallint`, with NULL for -1.
@@ -35,7 +39,10 @@ impl Rows {
                 narrowed.extend((oldest != *position).then_some(blank.len() - 1));
             }
         }
-        Self { table, places, blank, narrowed, rows: Vec::new() }
+        let named: Vec<_> =
+            table.generated.iter().zip(&places).filter_map(|(column, place)| Some((column.name, (*place)?))).collect();
+        let name_bits = named.iter().fold(0, |bits, (name, _)| bits | name_bit(name));
+        Self { table, places, named, name_bits, blank, narrowed, rows: Vec::new() }
     }
 
     /// Adds a row with these columns set.
@@ -50,8 +57,8 @@ impl Rows {
         for (name, value) in values {
             let Some(position) = self.position(name, next) else { continue };
             next = position + 1;
-            if let (Some(place), Some(row)) = (self.places[position], self.rows.last_mut()) {
-                row[place] = value;
+            if let Some(row) = self.rows.last_mut() {
+                row[self.named[position].1] = value;
             }
         }
     }
@@ -65,13 +72,17 @@ impl Rows {
 
     /// Whether a column is wanted.
     pub(crate) fn wants(&self, name: &str) -> bool {
-        self.position(name, 0).is_some_and(|position| self.places[position].is_some())
+        self.position(name, 0).is_some()
     }
 
     /// Columns are mostly set in their order, so the search begins behind the last one.
+    #[inline]
     fn position(&self, name: &str, next: usize) -> Option<usize> {
-        let columns = &self.table.generated;
-        (next..columns.len()).chain(0..next).find(|position| columns[*position].name == name)
+        if self.name_bits & name_bit(name) == 0 {
+            return None;
+        }
+        let find = |columns: &[(&str, usize)]| columns.iter().position(|(wanted, _)| *wanted == name);
+        find(&self.named[next..]).map(|at| next + at).or_else(|| find(&self.named[..next]))
     }
 
     /// Counters that nothing was written to are zero, except those of indexes that a table does not have. `queryid` is no counter.
@@ -99,6 +110,12 @@ impl Rows {
         }
         self.rows
     }
+}
+
+/// The columns of a table share their first letters.
+#[inline]
+fn name_bit(name: &str) -> u64 {
+    1 << ((name.len() * 11 + usize::from(name.as_bytes()[name.len() - 1])) % 64)
 }
 
 /// What a column holds that is never NULL and means nothing here.

@@ -261,6 +261,9 @@ fn domain_collation(source: &Source<'_>, domain: &Domain) -> Option<Oid> {
 
 /// The collation that the domain names which a type was declared as.
 pub(crate) fn collation_of(source: &Source<'_>, sql_type: SqlType) -> Option<Oid> {
+    if sql_type.domain == Oid::INVALID {
+        return None;
+    }
     domain_collation(
         source,
         source.catalog.user_type(sql_type.domain.element_type().unwrap_or(sql_type.domain))?.domain()?,
