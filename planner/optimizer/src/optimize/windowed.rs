@@ -28,7 +28,7 @@ const RUNS_MIN: f64 = 200.0;
 /// One run of a subquery costs about as much as joining and sorting so many rows.
 const ROWS_OF_RUN: f64 = 100.0;
 
-/// The part of a table that is feared to pass a condition of which nothing is known.
+/// The part of a table that a pessimistic estimate lets pass a condition of which nothing is known.
 const UNKNOWN_PASSING: f64 = 0.1;
 
 const BOOL: SqlType = SqlType::new(Oid::BOOL);
@@ -73,10 +73,10 @@ pub(super) fn rewrite(folding: &Folding<'_>, rel: &mut Rel, is_limited: bool) {
 
 /// How often a subquery runs for the rows of a relation. Where a table is read whole anyway, it costs little to overestimate that.
 fn runs(rel: &Rel) -> f64 {
-    let feared = match &rel.node {
+    let pessimistic = match &rel.node {
         Node::Project { input, .. } => runs(input),
         Node::Aggregate(aggregate) if !aggregate.groups.is_empty() => {
-            Some(runs(&aggregate.input)).filter(|feared| *feared > rows(&aggregate.input)).unwrap_or(0.0)
+            Some(runs(&aggregate.input)).filter(|pessimistic| *pessimistic > rows(&aggregate.input)).unwrap_or(0.0)
         }
         Node::Filter { input, conditions } if let Node::Scan(scan) = &input.node => {
             let is_analyzed =
@@ -96,7 +96,7 @@ fn runs(rel: &Rel) -> f64 {
         }
         _ => 0.0,
     };
-    rows(rel).max(feared)
+    rows(rel).max(pessimistic)
 }
 
 /// Whether statistics tell its size, and its rows have no order to keep.

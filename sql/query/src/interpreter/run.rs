@@ -30,7 +30,7 @@ const GROWTH_MAX: f64 = 4.0;
 
 /// Rows whose yield tells how many will be needed, and the most that are then worth trying for: twice what the budget pays.
 const SAMPLE_MIN: usize = 400;
-const FORESEEN_MAX: usize = 10_000;
+const PROJECTED_MAX: usize = 10_000;
 
 /// What each of several plans may spend before the next one is tried.
 struct Trials {
@@ -99,9 +99,9 @@ impl<'r> Run<'r> {
                     }
                     return Ok(found);
                 };
-                let foreseen =
+                let projected =
                     asked.filter(|asked| *asked >= SAMPLE_MIN).map(|asked| asked.saturating_mul(wanted) / (fewest + 1));
-                self.budget.decline_if(foreseen > Some(FORESEEN_MAX))?;
+                self.budget.decline_if(projected > Some(PROJECTED_MAX))?;
                 // What the yield so far asks for, and a quarter more. The casts saturate.
                 let growth = (1.25 * wanted as f64 / fewest as f64).clamp(GROWTH_MIN, GROWTH_MAX);
                 asked = asked.map(|asked| (asked as f64 * growth).ceil() as usize).filter(|asked| *asked < usize::MAX);
