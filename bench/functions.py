@@ -50,7 +50,7 @@ SAMPLES = {name: [f"c_{name}"] for name in COLUMNS} | {
     "text": ["c_text", "'a'", "'day'", "'UTC'", "'hex'", "'i'", "'hour'", "'NFC'", "('w' || c_int4)", "md5(c_text)"],
     "int4": ["c_int4", "1"],
     "float8": ["c_float8", "(c_float8 + 1)"],
-    "numeric": ["c_numeric", "2.0"],
+    "numeric": ["c_numeric", "1.5"],
     "jsonb": ["c_jsonb", "(c_jsonb -> 'b')", "to_jsonb(c_int4)", "to_jsonb(c_bool)"],
     "json": ["c_json", "(c_json -> 'b')"],
     "any": ["c_text", "c_text, c_int4"],
