@@ -143,7 +143,7 @@ def elections(nodes: Sequence[Node]) -> int:
 
 
 def reads(options: argparse.Namespace) -> None:
-    with slow_disk(1000), postgresql(SMALL_CACHE) as server, cluster(3) as nodes:
+    with slow_disk(1000), postgresql(SMALL_CACHE) as server, cluster(options.nodes) as nodes:
         for each in [server, nodes[-1]]:
             each.tool("pgbench", "postgres", "-i", "-q", f"-s{PGBENCH_SCALE}")
         for workload in ["select-only", "tpcb-like"]:
@@ -288,7 +288,7 @@ def main() -> None:
         "--rows", type=int, nargs="+", default=[500_000, 5_000_000], help="in the parts statements and writes"
     )
     parser.add_argument("--delay", type=int, default=50, help="microseconds for each read in the part statements")
-    parser.add_argument("--nodes", type=int, default=3, help="in the part beside")
+    parser.add_argument("--nodes", type=int, default=3, help="in the parts reads and beside")
     parser.add_argument("--shards", type=int, default=12, help="of the table in the part spread")
     parser.add_argument("--scale", type=float, default=1, help="of TPC-H")
     parser.add_argument("--seconds", type=int, default=15, help="of each run of pgbench")
