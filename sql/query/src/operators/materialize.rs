@@ -1,4 +1,4 @@
-//! Rows that a subquery reads whatever the outer row is.
+//! Rows that a subquery reads whatever the outer row is, or a recursive term in every round.
 //!
 //! A subquery that stays one is planned and run for each outer row. What it reads of its own is then asked of the shards
 //! again and again, unless an index leads to the rows of each outer one. So after some runs those rows are read once, kept,
@@ -12,7 +12,7 @@ use futures::StreamExt;
 use optimizer::{
     expr::{columns_of, has_effects, has_outer, is_correlated, is_volatile, rewrite_rel},
     ir::{Node, Rel},
-    optimize::{new_shared, without_unread},
+    optimize::{estimate, new_shared, without_unread},
 };
 use plan::Expr;
 use tokio::sync::OnceCell;
@@ -22,6 +22,7 @@ use crate::{
     context::Statement,
     lower::Scope,
     planner::{self, indexed},
+    scan::LARGE_ROWS,
 };
 
 /// Runs before rows are kept: for fewer it is better to ask shards for those that each run needs.
@@ -37,6 +38,8 @@ pub(super) struct Kept {
     pub(super) rel: Rel,
     /// What they are, by number.
     inputs: Vec<(usize, Rel)>,
+    /// Nothing is kept if they are more.
+    rows_max: usize,
     rows: OnceCell<Option<Held>>,
 }
 
@@ -56,7 +59,20 @@ impl Kept {
             return None;
         }
         let rel = divide(without_unread(rel), &[], &mut inputs, context);
-        (!inputs.is_empty()).then(|| Self { rel, inputs, rows: OnceCell::new() })
+        (!inputs.is_empty()).then(|| Self { rel, inputs, rows_max: usize::MAX, rows: OnceCell::new() })
+    }
+
+    /// For a recursive term whose tables are small, so that a round goes through them faster than it asks their shards.
+    pub(super) fn of_recursive_term(step: &Rel) -> Option<Self> {
+        counted_rows(step).filter(|rows| *rows > 0.0 && *rows < LARGE_ROWS)?;
+        let (mut rel, mut inputs) = (without_unread(step.clone()), Vec::new());
+        share_scans(&mut rel, &mut inputs);
+        // Statistics can be stale.
+        Some(Self { rel, inputs, rows_max: 2 * LARGE_ROWS as usize, rows: OnceCell::new() })
+    }
+
+    pub(super) fn estimated_rows(&self) -> f64 {
+        self.inputs.iter().map(|(_, rel)| estimate::rows(rel)).sum()
     }
 
     /// Where the subquery finds the rows; `None` if they are too many or cannot be read. Then the subquery itself tells why.
@@ -68,14 +84,16 @@ impl Kept {
     async fn read(&self, statement: &Arc<Statement>, scope: &Scope) -> Option<Held> {
         let memory = MemoryConsumer::new("Materialize").register(statement.task.memory_pool());
         let mut found = scope.clone();
-        let mut bytes = 0;
+        let (mut bytes, mut count) = (0, 0);
         for (id, rel) in &self.inputs {
             let mut rows = planner::start(statement, scope, rel.clone()).ok()?;
             let mut batches = Vec::new();
             while let Some(batch) = rows.next().await {
                 let batch = batch.ok()?;
                 bytes += batch.get_array_memory_size();
-                if bytes > KEPT_BYTES || memory.try_grow(batch.get_array_memory_size()).is_err() {
+                count += batch.num_rows();
+                let fits = bytes <= KEPT_BYTES && count <= self.rows_max;
+                if !fits || memory.try_grow(batch.get_array_memory_size()).is_err() {
                     return None;
                 }
                 batches.push(batch);
@@ -116,10 +134,30 @@ fn keep(mut rel: Rel, above: &[Expr], inputs: &mut Vec<(usize, Rel)>, context: &
     if has_index || varies || !reads_table(&rel) || reads_shared(&rel) {
         return rel;
     }
+    share(rel, inputs)
+}
+
+fn share(rel: Rel, inputs: &mut Vec<(usize, Rel)>) -> Rel {
     let id = new_shared();
     let columns = rel.columns.clone();
     inputs.push((id, rel));
     Rel::new(Node::Shared(id), columns)
+}
+
+fn share_scans(rel: &mut Rel, inputs: &mut Vec<(usize, Rel)>) {
+    if matches!(rel.node, Node::Scan(_)) {
+        *rel = share(std::mem::replace(rel, Rel::unit()), inputs);
+    }
+    rel.inputs_mut().into_iter().for_each(|input| share_scans(input, inputs));
+}
+
+/// The rows of a relation's tables. `None` if one has no statistics, or may be read for each row and so needs its indexes.
+fn counted_rows(rel: &Rel) -> Option<f64> {
+    match &rel.node {
+        Node::Scan(scan) => scan.tables().iter().all(|table| table.statistics.is_some()).then(|| estimate::rows(rel)),
+        Node::Lateral { .. } | Node::Apply { .. } | Node::Recursive { .. } => None,
+        _ => rel.inputs().into_iter().map(counted_rows).sum(),
+    }
 }
 
 fn reads_table(rel: &Rel) -> bool {

@@ -1,7 +1,7 @@
 //! WITH RECURSIVE: rounds of the recursive term over the rows of the round before, until there are none.
 //!
 //! The recursive term is planned anew for each round; nothing is computed before a reader asks for it, so a LIMIT above
-//! ends an endless recursion.
+//! ends an endless recursion. Once the recursion has proved wide or deep, its small tables are read once for all further rounds.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -17,12 +17,16 @@ use sql_error::SqlResult;
 use super::{
     Inputs, Operator, Shared,
     dedup::{SeenKeys, relabel},
+    materialize::{Kept, RUNS_BEFORE},
 };
 use crate::{
     context::{Statement, failed},
     lower::Scope,
     planner,
 };
+
+/// Rows that a scan reads in the time that it takes to look one up.
+const ROWS_PER_LOOKUP: f64 = 20.0;
 
 /// A recursive query. Its input is the non-recursive term.
 #[derive(Debug)]
@@ -41,6 +45,11 @@ struct Run {
     scope: Scope,
     id: usize,
     step: Arc<Rel>,
+    /// The step over materialized tables.
+    kept: Option<Kept>,
+    /// The rounds that have ended, and their rows.
+    rounds: usize,
+    found: usize,
     schema: SchemaRef,
     seen: Option<SeenKeys>,
     /// The running round.
@@ -62,6 +71,9 @@ impl Operator for Recursive {
             scope: self.scope.clone(),
             id: self.id,
             step: Arc::clone(&self.step),
+            kept: Kept::of_recursive_term(&self.step),
+            rounds: 0,
+            found: 0,
             schema: Arc::clone(&inputs.schema),
             seen,
             round: inputs.single(),
@@ -92,17 +104,25 @@ impl Run {
                     }
                 }
                 None if self.rows.is_empty() => return Ok(None),
-                None => self.next_round()?,
+                None => self.next_round().await?,
             }
         }
     }
 
-    fn next_round(&mut self) -> SqlResult<()> {
+    async fn next_round(&mut self) -> SqlResult<()> {
         let rows: Vec<RecordBatch> = std::mem::take(&mut self.rows).into();
         self.memory.free();
-        let last = Shared::ready(rows);
-        let scope = self.scope.with(self.id, Arc::new(last));
-        self.round = planner::start(&self.statement, &scope, (*self.step).clone())?;
+        self.rounds += 1;
+        self.found += rows.iter().map(RecordBatch::num_rows).sum::<usize>();
+        let (mut step, mut scope) = (&*self.step, &self.scope);
+        if let Some(kept) = &self.kept
+            && (self.rounds > RUNS_BEFORE || self.found as f64 * ROWS_PER_LOOKUP >= kept.estimated_rows())
+            && let Some(with_tables) = kept.scope(&self.statement, scope).await
+        {
+            (step, scope) = (&kept.rel, with_tables);
+        }
+        let scope = scope.with(self.id, Arc::new(Shared::ready(rows)));
+        self.round = planner::start(&self.statement, &scope, step.clone())?;
         Ok(())
     }
 }

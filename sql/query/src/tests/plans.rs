@@ -78,6 +78,17 @@ async fn a_column_that_an_outer_join_at_shards_fixes_is_null_in_other_rows() {
     assert_eq!(groups.expect("rows"), ["1", "1999"]);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_wide_recursion_reads_a_small_table_once() {
+    let mut fixture = fixture().await;
+    let sql = "WITH RECURSIVE r (n) AS (SELECT k FROM t WHERE k <= 200 UNION ALL SELECT k FROM t JOIN r ON k - 200 = n)
+        SELECT count(*), sum(n) FROM r";
+    let plan = analyzed(&fixture, sql).await;
+    assert!(plan.contains("Rows from Shards: 2200\n"), "{plan}");
+    let answer = fixture.execute(&format!("SELECT count || ' ' || sum FROM ({sql}) s")).await.expect("rows");
+    assert_eq!(answer, ["2000 2001000"]);
+}
+
 async fn analyzed(fixture: &Fixture, script: &str) -> String {
     let mut found = Vec::new();
     for sql in script.split("\n;\n").map(str::trim) {
