@@ -77,14 +77,14 @@ pub(crate) struct LookupKey {
     pub other: Expr,
     /// Compares the other side's key with the values.
     pub operator: &'static Function,
-    pub values: KeyValues,
+    pub values: Narrowing,
     /// Values up to which a list of them is cheaper than reading the other side whole.
     pub values_max: usize,
 }
 
 /// Which values of the smaller side narrow the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum KeyValues {
+pub(crate) enum Narrowing {
     All,
     Least,
     Greatest,
@@ -134,9 +134,9 @@ impl Lookup {
         for (spec, key) in self.spec.keys.iter().zip(&self.keys) {
             match spec.collect(key, &batches) {
                 Ok(values) => conditions.extend(spec.condition(values)),
-                Err(error) if spec.values == KeyValues::All => return Err(error),
+                Err(error) if spec.values == Narrowing::All => return Err(error),
                 // A bound may fail on a row that another condition rules out. The join decides.
-                Err(_) => {}
+                Err(error) => tracing::debug!(sqlstate = ?error.state(), "a lookup join goes on without a bound"),
             }
         }
         let scope = self.scope.with(KEPT, Arc::new(Shared::ready(batches)));
@@ -163,9 +163,9 @@ impl LookupKey {
                 canonical_key(SqlType::new(oid), &value, &mut key)?;
                 values.insert(key, value);
                 match self.values {
-                    KeyValues::All if values.len() > self.values_max => return Ok(values.into_values().collect()),
-                    KeyValues::Least if values.len() > 1 => drop(values.pop_last()),
-                    KeyValues::Greatest if values.len() > 1 => drop(values.pop_first()),
+                    Narrowing::All if values.len() > self.values_max => return Ok(values.into_values().collect()),
+                    Narrowing::Least if values.len() > 1 => drop(values.pop_last()),
+                    Narrowing::Greatest if values.len() > 1 => drop(values.pop_first()),
                     _ => {}
                 }
             }
@@ -174,7 +174,7 @@ impl LookupKey {
     }
 
     fn condition(&self, mut values: Vec<Datum>) -> Option<Expr> {
-        if self.values == KeyValues::All {
+        if self.values == Narrowing::All {
             return (values.len() <= self.values_max).then(|| one_of(&self.other, values, self.operator));
         }
         let bound = constant(values.pop().unwrap_or(Datum::Null), SqlType::new(self.own.sql_type().oid));

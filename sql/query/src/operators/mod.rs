@@ -32,7 +32,7 @@ pub(crate) use dedup::Dedup;
 pub(crate) use each::{Columns, Keep};
 pub(crate) use exec::{Inputs, Operator, OperatorExec, at_once};
 pub(crate) use limit_ties::LimitTies;
-pub(crate) use lookup::{KEPT, KEYS_MAX, KeyValues, Lookup, LookupKey, LookupSpec};
+pub(crate) use lookup::{KEPT, KEYS_MAX, Lookup, LookupKey, LookupSpec, Narrowing};
 pub(crate) use nested_loop::NestedLoop;
 pub(crate) use one_by_one::{in_single_rows, one_by_one};
 pub(crate) use plain::PlainExec;

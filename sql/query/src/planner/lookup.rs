@@ -16,7 +16,7 @@ use types::SqlType;
 
 use crate::{
     lower::Lower,
-    operators::{KEPT, KEYS_MAX, KeyValues, LookupKey, LookupSpec},
+    operators::{KEPT, KEYS_MAX, LookupKey, LookupSpec, Narrowing},
     scan::{LARGE_ROWS, paths_of},
 };
 
@@ -36,7 +36,7 @@ pub(super) fn lookup_join(kind: Join, sides: (&Rel, &Rel), on: &[Expr], lower: L
         let few = Some(estimate::rows(kept)).filter(|few| *few <= (KEYS_MAX / 2) as f64)?;
         let pays = |(key, cost): &(LookupKey, f64)| {
             let fetched = few * cost / estimate::Estimator::default().distinct(&key.other, other);
-            *cost >= few.max(1.0) * ADVANTAGE && (key.values != KeyValues::All || !lower.prefers_scan(fetched, *cost))
+            *cost >= few.max(1.0) * ADVANTAGE && (key.values != Narrowing::All || !lower.prefers_scan(fetched, *cost))
         };
         let find = if divide(on, sides.0.arity()).0.is_empty() { bounds } else { keys };
         let keys = find(sides, on, kept_left, context);
@@ -82,7 +82,7 @@ fn keys(
             if kept_left { (equality.left, equality.right, right) } else { (equality.right, equality.left, left) };
         let (equal, cost) = (equality_of(&own, &other)?, indexed(side, &other, context)?);
         let values_max = ((cost / ROWS_PER_KEY) as usize).clamp(KEYS_MAX / 4, KEYS_MAX);
-        Some((LookupKey { own, other, operator: equal, values: KeyValues::All, values_max }, cost))
+        Some((LookupKey { own, other, operator: equal, values: Narrowing::All, values_max }, cost))
     });
     keys.collect()
 }
@@ -98,7 +98,7 @@ fn bounds(
         let (own, other, side) =
             if kept_left { (found.left, found.right, right) } else { (found.right, found.left, left) };
         let (symbol, values) =
-            if found.left_is_less == kept_left { (">=", KeyValues::Least) } else { ("<=", KeyValues::Greatest) };
+            if found.left_is_less == kept_left { (">=", Narrowing::Least) } else { ("<=", Narrowing::Greatest) };
         let types = [&other, &own].map(|operand| operand.sql_type().oid);
         let operator = resolve_operator(symbol, Some(SqlType::new(types[0])), SqlType::new(types[1])).ok()?.function;
         let cost = indexed(side, &other, context).filter(|cost| *cost >= LARGE_ROWS && operator.args == types)?;
