@@ -12,7 +12,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use super::{
     Numeric,
     arithmetic::{big, divide_rounded, division_by_zero},
-    pow10,
+    pow10, small_pow10,
 };
 
 /// PostgreSQL's NUMERIC_MIN_SIG_DIGITS.
@@ -103,25 +103,24 @@ fn ln_two(bits: u64) -> BigInt {
     if bits <= KEPT_BITS { &*KEPT >> (KEPT_BITS - bits) } else { computed(bits) }
 }
 
-/// e to the power of a number at a scale.
+/// e to the power of a number at a scale, with a relative error of that scale. It too computes with binary fractions.
 fn fixed_exp(value: &BigInt, scale: u32) -> BigInt {
-    // Halved until small; squaring doubles the error each time, which the guard digits take.
-    let halvings = 2 + (value.bits().saturating_sub(pow10(scale).bits())) as u32;
-    let extra = scale + GUARD + halvings;
-    let one = pow10(extra);
-    let x: BigInt = (value * pow10(GUARD + halvings)) >> (halvings + 4);
-    let mut sum = one.clone();
-    let mut term = one.clone();
-    let mut n = 0_u32;
+    let decimal_one = pow10(scale);
+    // Halved until the series has about as many terms as there are squarings, each of which doubles the error.
+    let halvings = value.bits().saturating_sub(decimal_one.bits()) + 1 + decimal_one.bits().isqrt();
+    let bits = decimal_one.bits() + halvings + GUARD_BITS;
+    let x: BigInt = (value << (bits - halvings)) / &decimal_one;
+    let one = BigInt::one() << bits;
+    let (mut sum, mut term, mut n) = (&one + &x, x.clone(), 1_u32);
     while !term.is_zero() {
         n += 1;
-        term = (&term * &x) / (&one * n);
+        term = ((term * &x) >> bits) / n;
         sum += &term;
     }
-    for _ in 0..halvings + 4 {
-        sum = (&sum * &sum) / &one;
+    for _ in 0..halvings {
+        sum = (&sum * &sum) >> bits;
     }
-    divide_rounded(sum, &pow10(GUARD + halvings))
+    (sum * decimal_one + (one >> 1_u32)) >> bits
 }
 
 impl Numeric {
@@ -170,8 +169,19 @@ impl Numeric {
 
     /// The square root of a finite number that is not negative, rounded to a scale.
     pub fn sqrt_to_scale(&self, scale: u32) -> Self {
-        let extra = scale + GUARD;
-        from_fixed(fixed(self, extra * 2).sqrt(), extra, scale)
+        self.small_sqrt(scale).unwrap_or_else(|| {
+            let extra = scale + GUARD;
+            from_fixed(fixed(self, extra * 2).sqrt(), extra, scale)
+        })
+    }
+
+    /// The same in 128 bits, if the square fits.
+    fn small_sqrt(&self, shown: u32) -> Option<Self> {
+        let Self::Small { digits, scale } = *self else { return None };
+        let square = digits.checked_mul(small_pow10((2 * shown).checked_sub(scale.into())?)?)?;
+        let root = square.checked_isqrt()?;
+        // (root + ½)² is root² + root + ¼, which is no integer.
+        Some(Self::Small { digits: root + i128::from(square - root * root > root), scale: shown as u16 })
     }
 
     /// e to this power: 22003 if the result is too large.
@@ -183,10 +193,10 @@ impl Numeric {
         }
         let value = self.to_f64();
         let weight = (value * LOG10_E).clamp(-RESULT_SCALE_MAX, RESULT_SCALE_MAX) as i32;
-        self.exp_to_scale(result_scale(weight, &[self]), weight)
+        self.exp_to_scale(result_scale(weight, &[self]))
     }
 
-    fn exp_to_scale(&self, scale: u32, weight: i32) -> SqlResult<Self> {
+    fn exp_to_scale(&self, scale: u32) -> SqlResult<Self> {
         let value = self.to_f64();
         if value.abs() >= RESULT_SCALE_MAX * 3.0 {
             if value > 0.0 {
@@ -194,7 +204,7 @@ impl Numeric {
             }
             return Ok(Self::from_big(BigInt::zero(), scale as u16));
         }
-        let extra = scale + GUARD + weight.max(0) as u32;
+        let extra = scale + GUARD + (value * LOG10_E).max(0.0) as u32;
         Ok(from_fixed(fixed_exp(&fixed(self, extra), extra), extra, scale))
     }
 
@@ -276,7 +286,7 @@ impl Numeric {
         let scale = result_scale(weight, &[self, exponent]);
         let digits = scale + GUARD + weight.max(0) as u32 + 8;
         let product = base.ln_to_scale(digits + exponent_digits(exponent)).mul(exponent)?.round(digits as i32);
-        let result = product.exp_to_scale(scale, weight)?;
+        let result = product.exp_to_scale(scale)?;
         Ok(if negative { result.neg() } else { result })
     }
 
