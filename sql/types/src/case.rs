@@ -40,6 +40,9 @@ pub fn lower(text: &str) -> String {
 
 /// Unicode's simple case folding.
 pub fn fold(text: &str) -> String {
+    if text.is_ascii() {
+        return text.to_ascii_lowercase();
+    }
     let mapper = icu_casemap::CaseMapper::new();
     text.chars().map(|c| mapper.simple_fold(c)).collect()
 }
