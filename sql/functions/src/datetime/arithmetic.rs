@@ -58,7 +58,7 @@ pub(super) fn date_plus_timetz(date: Date, time: TimeTz) -> SqlResult<TimestampT
 }
 
 /// Days and months do not count; the clock goes round.
-fn time_plus(time: Time, interval: Interval) -> SqlResult<Time> {
+pub(super) fn time_plus(time: Time, interval: Interval) -> SqlResult<Time> {
     Ok(Time((time.0 + within_day(interval)?).rem_euclid(DAY_MICROS)))
 }
 

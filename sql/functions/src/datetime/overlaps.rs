@@ -1,30 +1,28 @@
 //! OVERLAPS: whether two spans, each of two moments or of a moment and a length, have time in common.
 
 use sql_error::SqlResult;
-use types::{Datum, Oid, compare};
+use types::{
+    Datum, Oid, compare,
+    datetime::{add_to_timestamp, add_to_timestamptz},
+};
 
+use super::arithmetic::time_plus;
 use crate::{
     EvalContext, Function,
-    table::{function, function_by_key},
-    value::mismatch,
+    table::function,
+    value::{Time, mismatch},
 };
 
 /// The end of a span: a moment, or one that a length is added to.
 fn end(env: &EvalContext, start: &Datum, end: &Datum) -> SqlResult<Datum> {
-    match (start, end) {
-        (Datum::Null, Datum::Interval(_)) => return Ok(Datum::Null),
-        (_, Datum::Interval(_)) => {}
-        _ => return Ok(end.clone()),
-    }
-    let (kind, name) = match start {
-        Datum::Time(_) => (Oid::TIME, "time_pl_interval"),
-        Datum::Timestamp(_) => (Oid::TIMESTAMP, "timestamp_pl_interval"),
-        Datum::TimestampTz(_) => (Oid::TIMESTAMPTZ, "timestamptz_pl_interval"),
+    let Datum::Interval(length) = end else { return Ok(end.clone()) };
+    Ok(match start {
+        Datum::Null => Datum::Null,
+        Datum::Time(time) => Datum::Time(time_plus(Time(*time), *length)?.0),
+        Datum::Timestamp(moment) => Datum::Timestamp(add_to_timestamp(*moment, length)?),
+        Datum::TimestampTz(moment) => Datum::TimestampTz(add_to_timestamptz(*moment, length, &env.time_zone)?),
         _ => return Err(mismatch(&[start.clone(), end.clone()])),
-    };
-    let key = format!("{name}({kind},{})", Oid::INTERVAL);
-    let plus = function_by_key(&key).ok_or_else(|| sql_error::SqlError::internal(format!("no function {key}")))?;
-    (plus.eval)(env, &[start.clone(), end.clone()])
+    })
 }
 
 /// The moments of a span in order; a NULL comes last, and both NULL is no span.
