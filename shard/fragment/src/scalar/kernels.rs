@@ -46,7 +46,9 @@ pub(super) fn find(operation: &Operation, args: &[SqlType], result: SqlType) -> 
             }
             (Oid::INT2 | Oid::INT4, Oid::INT8) => Some(|args| Some(args[0].cast_to(&DataType::Int64, None))),
             (Oid::INT2, Oid::INT4) => Some(|args| Some(args[0].cast_to(&DataType::Int32, None))),
-            (Oid::VARCHAR, Oid::TEXT) | (Oid::TEXT, Oid::VARCHAR) => Some(|args| Some(Ok(args[0].clone()))),
+            (Oid::TEXT | Oid::VARCHAR | Oid::NAME, Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR) => {
+                Some(|args| Some(Ok(args[0].clone())))
+            }
             (Oid::NUMERIC, Oid::FLOAT8) => Some(super::decimal_kernels::to_float),
             (Oid::BPCHAR, Oid::TEXT) => Some(|args| Some(crate::keys::key_column(Oid::BPCHAR, &args[0]))),
             _ => None,
