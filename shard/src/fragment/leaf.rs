@@ -9,7 +9,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use arrow::{datatypes::SchemaRef, record_batch::RecordBatch};
+use arrow::{array::UInt32Array, compute::take_record_batch, datatypes::SchemaRef, record_batch::RecordBatch};
 use bytes::Bytes;
 use datafusion::{
     common::Result,
@@ -17,7 +17,7 @@ use datafusion::{
     physical_plan::ExecutionPlan,
 };
 use fragment::{
-    FragmentTransport, LeafSource, RowsBuilder, ScanColumn, ScanLeaf, ScanSpec, Selection, from_datafusion,
+    FragmentTransport, LeafSource, RowsBuilder, ScanColumn, ScanLeaf, ScanSpec, Selection, from_arrow, from_datafusion,
     to_datafusion,
 };
 use futures::Stream;
@@ -26,6 +26,7 @@ use sql_error::{SqlError, SqlResult};
 use tokio::sync::mpsc;
 
 use super::{PartResult, spans::SpanReader};
+use crate::columnar::SEGMENT_ROWS;
 
 /// Bytes of row values after which a batch is closed although it has few rows.
 pub(super) const BATCH_BYTES: usize = 4 << 20;
@@ -121,6 +122,8 @@ struct LeafRows {
     by_batch: bool,
     /// Rows of a full batch.
     rows: usize,
+    /// What is left of a segment that is handed on in smaller batches.
+    rest: Option<RecordBatch>,
     /// Rows until the limit.
     left: usize,
     /// Rows read.
@@ -144,6 +147,7 @@ impl LeafRows {
             selection: leaf.selection().clone(),
             by_batch,
             rows,
+            rest: None,
             left,
             scanned: 0,
             cached: 0,
@@ -152,10 +156,13 @@ impl LeafRows {
 
     /// The selected ones of the next rows, which may be none.
     fn fill(&mut self) -> SqlResult<RecordBatch> {
+        if let Some(rest) = self.rest.take() {
+            return self.first_of(&rest);
+        }
         if let Some(scanned) = self.reader.read_segment(&self.columns, self.with_key, &self.selection)? {
             self.scanned += scanned.rows as u64;
             self.cached += if scanned.was_cached { scanned.rows as u64 } else { 0 };
-            return Ok(scanned.batch);
+            return if self.rows < SEGMENT_ROWS { self.first_of(&scanned.batch) } else { Ok(scanned.batch) };
         }
         let mut bytes = 0;
         while self.left > 0
@@ -170,8 +177,19 @@ impl LeafRows {
         Ok(self.selection.apply_to(&self.builder.finish()?).map_err(|error| from_datafusion(&error))?.1)
     }
 
+    /// One batch of a segment's rows. It is a copy, since operators would charge each slice for the whole segment.
+    fn first_of(&mut self, segment: &RecordBatch) -> SqlResult<RecordBatch> {
+        debug_assert!(!self.by_batch, "there is no resume key within a segment");
+        let rows = self.rows.min(segment.num_rows());
+        self.rest = (rows < segment.num_rows()).then(|| segment.slice(rows, segment.num_rows() - rows));
+        if segment.num_columns() == 0 {
+            return Ok(segment.slice(0, rows));
+        }
+        take_record_batch(segment, &UInt32Array::from_iter_values(0..rows as u32)).map_err(|error| from_arrow(&error))
+    }
+
     fn has_ended(&self) -> bool {
-        self.left == 0 || self.reader.has_ended()
+        self.left == 0 || (self.rest.is_none() && self.reader.has_ended())
     }
 }
 

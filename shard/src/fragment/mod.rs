@@ -102,9 +102,13 @@ async fn start(node: Node, request: kv::Fragment) -> Result<FragmentStream, Frag
     let (since, span) = (Instant::now(), crate::traced::span(&header, || "fragment"));
     let (sender, receiver) = mpsc::channel(BATCHES_AHEAD);
     let source = ShardSource::new(sender.clone(), environment.exchange.get().cloned());
-    let plan = fuse(decode_fragment(&request.plan, Arc::new(source.clone()))?).map_err(|error| failed(&error))?;
+    let context = node.fragment_task(request.batch_rows as usize)?;
+    let has_small_batches = context.session_config().batch_size() < SEGMENT_ROWS;
+    let plan = decode_fragment(&request.plan, Arc::new(source.clone()))?;
+    // Batches are small where expressions make wide values, so these must not be computed for a whole segment.
+    let plan = if has_small_batches { plan } else { fuse(plan).map_err(|error| failed(&error))? };
     KeyFilters::connect(&plan, request.key_filters);
-    let (context, mut leaves) = (node.fragment_task(request.batch_rows as usize)?, leaves_of(&plan)?);
+    let mut leaves = leaves_of(&plan)?;
     leaves.retain(|leaf| leaf.remote.is_empty());
     replica.iter().for_each(|replica| replica.traffic.note_fragment());
     let readers = match replica {
@@ -113,7 +117,8 @@ async fn start(node: Node, request: kv::Fragment) -> Result<FragmentStream, Frag
         }
         Some(replica) => {
             let ts = if request.read_ts == 0 { replica.fresh() } else { Timestamp(request.read_ts) };
-            let takes_segments = context.session_config().batch_size() >= SEGMENT_ROWS;
+            // Small batches end within a segment, where there is no resume key.
+            let takes_segments = !(has_small_batches && run::is_resumable(&plan));
             prepare(&replica, &header, ts, &leaves, &request.overlay, takes_segments).await?
         }
         None => Vec::new(),
