@@ -1,5 +1,7 @@
 //! Columns: `pg_attribute`, `pg_attrdef` and comments.
 
+use std::ops::Range;
+
 use catalog::{
     ColumnDescriptor, ColumnId, CommentDescriptor, Descriptor, Identity, IndexColumn, IndexDescriptor, IndexMethod,
     RelationAccess, TableDescriptor, attribute_names, partition::Inheritance,
@@ -58,8 +60,12 @@ fn add(rows: &mut Rows, relation: Oid, number: u16, attname: &str, sql_type: Sql
     rows.work_out("attname", || name(attname));
 }
 
-/// The system columns, which have negative numbers.
-fn add_system_columns(source: &Source<'_>, relation: Oid, rows: &mut Rows) {
+/// The system columns, which have negative numbers. They are alike in all tables, so those of the `first` are copied.
+fn add_system_columns(source: &Source<'_>, relation: Oid, first: &mut Option<Range<usize>>, rows: &mut Rows) {
+    if let Some(first) = first {
+        return first.clone().for_each(|position| rows.add_like(position, [("attrelid", oid(relation))]));
+    }
+    let start = rows.len();
     let columns = [
         ("ctid", Oid::TID),
         ("xmin", Oid::XID),
@@ -81,6 +87,7 @@ fn add_system_columns(source: &Source<'_>, relation: Oid, rows: &mut Rows) {
             rows.set([("attstattarget", Datum::Int4(0))]);
         }
     }
+    *first = Some(start..rows.len());
 }
 
 fn attribute(column: &ColumnDescriptor) -> Attribute {
@@ -105,10 +112,14 @@ pub(crate) fn default_of(column: &ColumnDescriptor) -> Option<&str> {
 }
 
 pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
-    let hints = ShardingHints::for_dump(source);
+    let (hints, mut system_columns) = (ShardingHints::for_dump(source), None);
     for object in source.objects() {
         match object {
-            Descriptor::Table(table) => fill_table(source, table, hints.as_ref(), rows),
+            Descriptor::Table(table) => {
+                fill_table(source, table, hints.as_ref(), rows);
+                add_system_columns(source, table.oid, &mut system_columns, rows);
+                fill_indexes(source, table, rows);
+            }
             Descriptor::View(view) => {
                 for ((column, sql_type), number) in view.columns.iter().zip(1..) {
                     let has_default = view.defaults.iter().any(|(column, _)| column.0 == number);
@@ -179,7 +190,9 @@ fn fill_table(source: &Source<'_>, table: &TableDescriptor, mut hints: Option<&S
         rows.set([("attacl", column_acl(source, &table.access, column.id.0))]);
     }
     fill_dropped(table, rows);
-    add_system_columns(source, table.oid, rows);
+}
+
+fn fill_indexes(source: &Source<'_>, table: &TableDescriptor, rows: &mut Rows) {
     for index in visible_indexes(table) {
         let keys = index.columns.iter().map(|key| key.sql_type(table).map(|of| entry_type(index, key, of)));
         let included = index.include.iter().map(|id| table.column(*id).map(|column| column.sql_type));

@@ -63,6 +63,17 @@ impl Rows {
         }
     }
 
+    /// Adds a copy of the row at a position, with these columns set.
+    pub(crate) fn add_like<const N: usize>(&mut self, position: usize, values: [(&'static str, Datum); N]) {
+        self.rows.push(self.rows[position].clone());
+        self.set(values);
+    }
+
+    /// The position of the next row.
+    pub(crate) fn len(&self) -> usize {
+        self.rows.len()
+    }
+
     /// Sets a column of the last row whose value takes some work, if it is wanted.
     pub(crate) fn work_out(&mut self, name: &'static str, value: impl FnOnce() -> Datum) {
         if self.wants(name) {
