@@ -83,12 +83,14 @@ SAMPLES = {name: [f"c_{name}"] for name in COLUMNS} | {
     "anyrange": ["c_int4range"],
     "anymultirange": ["multirange(c_int4range)"],
 }
-# Where any text is accepted, but only some make the function work.
+# Where any sample is accepted, but only some make the function work.
 ARGUMENTS = {
     r"to_char\((time|interval)": "{}, 'YYYY-MM-DD HH24:MI'",
     r"to_char\(": "{}, 'FM999,990.00'",
     r"to_(date|timestamp)\(text": "c_date::text, 'YYYY-MM-DD'",
     r"to_number\(": "c_numeric::text, '9999.99'",
+    # With the same sample twice, results have thousands of digits and take both servers hours.
+    r"pow(er)?\(numeric": "c_numeric, 1.5",
     r"format\(text, ": "'%s has %L', c_int4, c_text",
     r"(int4|int8|num|date|ts|tstz)range\(.*text": "{}, NULL, '[]'",
 }
