@@ -17,7 +17,7 @@ use std::{
 use bytes::Bytes;
 use futures::future::join_all;
 use proto::kv::{self, request::Body};
-use storage::{Engine, disk_waits, waits_for_disk};
+use storage::{Engine, disk_waits, misses_cache};
 use tokio::sync::Semaphore;
 
 use crate::{mvcc, node::Environment};
@@ -82,7 +82,7 @@ impl ColdReads {
         let (permit, engine) = (Arc::clone(&self.reads).acquire_owned().await, Arc::clone(engine));
         let read = move || {
             let _permit = permit;
-            waits_for_disk(|| keys.iter().for_each(|key| drop(mvcc::newest(engine.as_ref(), key))))
+            misses_cache(|| keys.iter().for_each(|key| drop(mvcc::newest(engine.as_ref(), key))))
         };
         let has_missed = if self.misses.load(Relaxed).count_ones() >= POOLED_MISSES_MIN {
             tokio::task::spawn_blocking(read).await.unwrap_or(true)

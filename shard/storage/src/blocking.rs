@@ -43,7 +43,7 @@ pub fn waiting_for_disk<T>(read: impl FnOnce() -> T) -> T {
 }
 
 /// Runs `work`, and answers whether it has made such a read.
-pub fn waits_for_disk(work: impl FnOnce()) -> bool {
+pub fn misses_cache(work: impl FnOnce()) -> bool {
     HAS_WAITED.set(false);
     work();
     HAS_WAITED.get()

@@ -20,7 +20,7 @@ pub mod plain_table;
 mod space;
 
 pub use batch::{Batch, Operation};
-pub use blocking::{LARGE_BYTES, blocking, blocking_if_large, disk_waits, waiting_for_disk, waits_for_disk};
+pub use blocking::{LARGE_BYTES, blocking, blocking_if_large, disk_waits, misses_cache, waiting_for_disk};
 pub use engine::{Cf, Cursor, Engine, Entry, PreparedLoad, Snapshot, Source, Span};
 pub use error::{Error, Result};
 pub use export::{TableFormat, export};

@@ -20,7 +20,7 @@ pub struct Inequality {
     pub left_is_less: bool,
     pub or_equal: bool,
     /// It is one of the conditions, and does not just follow from one.
-    pub is_stated: bool,
+    pub is_explicit: bool,
 }
 
 /// Up to two inequalities of a join condition, by which sorted rows can be searched. A lower and an upper bound are preferred.
@@ -49,7 +49,7 @@ fn inequality(condition: &Expr, width: usize) -> Option<Inequality> {
     let (left, right) = (widened(left, b), widened(right, a));
     let (a, b) = (left.sql_type().oid, right.sql_type().oid);
     let (left_is_less, or_equal) = (symbol.starts_with('<') != is_exchanged, symbol.ends_with('='));
-    (hashable(a, b) && a.has_order()).then_some(Inequality { left, right, left_is_less, or_equal, is_stated: true })
+    (hashable(a, b) && a.has_order()).then_some(Inequality { left, right, left_is_less, or_equal, is_explicit: true })
 }
 
 /// An operand converted as its comparison with one of another type converts it.
@@ -71,7 +71,7 @@ fn implied_by_overlap(condition: &Expr, width: usize) -> Option<[Inequality; 2]>
         [&left, &right].into_iter().map(|operand| operand.sql_type().oid).find(|oid| extremes(*oid).is_some())?;
     let ([left_low, left_high], [right_low, right_high]) = (bounds(left, range)?, bounds(right, range)?);
     let implied =
-        |(left, right, left_is_less)| Inequality { left, right, left_is_less, or_equal: true, is_stated: false };
+        |(left, right, left_is_less)| Inequality { left, right, left_is_less, or_equal: true, is_explicit: false };
     Some([(left_low, right_high, true), (left_high, right_low, false)].map(implied))
 }
 

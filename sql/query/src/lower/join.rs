@@ -150,7 +150,13 @@ impl Lower<'_> {
             let (left, right) = self.join_key((&found.left, &found.right), &left, &right)?;
             let (kept, streamed) = if sides.build_right { (right, left) } else { (left, right) };
             let kept_is_less = found.left_is_less != sides.build_right;
-            keys.push(RangeKey { kept, streamed, kept_is_less, or_equal: found.or_equal, is_stated: found.is_stated });
+            keys.push(RangeKey {
+                kept,
+                streamed,
+                kept_is_less,
+                or_equal: found.or_equal,
+                is_explicit: found.is_explicit,
+            });
         }
         Ok(keys)
     }
@@ -195,7 +201,7 @@ impl Sides {
             }
             let fields = fields.iter().map(|field| field.as_ref().clone().with_nullable(true)).collect::<Vec<_>>();
             let filter = filter.map(Arc::new);
-            let is_exact = ranges.iter().filter(|key| key.is_stated).count() == conditions;
+            let is_exact = ranges.iter().filter(|key| key.is_explicit).count() == conditions;
             let operator = NestedLoop { kind, keep_right: build_right, filter, is_exact, ranges };
             let plan = OperatorExec::new(operator, vec![left, right], Arc::new(Schema::new(fields)));
             return Ok((Arc::new(plan), left_note, right_note));

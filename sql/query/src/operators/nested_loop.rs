@@ -194,7 +194,7 @@ impl Run {
         };
         self.kept_matched = unmatched(rows);
         // Operators of ranges have no kernels, so for them an index always pays.
-        if let Some(first) = self.ranges.first().filter(|key| rows >= INDEXED_ROWS_MIN || !key.is_stated) {
+        if let Some(first) = self.ranges.first().filter(|key| rows >= INDEXED_ROWS_MIN || !key.is_explicit) {
             // A key of either side may fail on a row that another condition rules out. Then all pairs go to the filter, which decides.
             let index = RangeIndex::new(first, self.ranges.get(1), &self.kept).ok();
             self.index = index.filter(|index| self.memory.try_grow(index.bytes()).is_ok());

@@ -28,7 +28,7 @@ pub(crate) struct RangeKey {
     pub(crate) kept_is_less: bool,
     pub(crate) or_equal: bool,
     /// It is one of the join's conditions, and does not just follow from one.
-    pub(crate) is_stated: bool,
+    pub(crate) is_explicit: bool,
 }
 
 /// Which of the matches a join needs.
@@ -190,7 +190,7 @@ mod tests {
                     kept,
                     kept_is_less: bits & 1 == 1,
                     or_equal: bits & 2 == 2,
-                    is_stated: true,
+                    is_explicit: true,
                 }
             });
             let mut index = RangeIndex::new(&keys[0], Some(&keys[1]), &rows(count)).expect("an index");

@@ -22,11 +22,8 @@ use super::{
 use crate::{
     context::{Statement, failed},
     lower::Scope,
-    planner,
+    planner::{self, ROWS_PER_LOOKUP},
 };
-
-/// Rows that a scan reads in the time that it takes to look one up.
-const ROWS_PER_LOOKUP: f64 = 20.0;
 
 /// A recursive query. Its input is the non-recursive term.
 #[derive(Debug)]

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The table looked up must have this many rows for each row of the smaller side, or reading it in order is as good.
-const ADVANTAGE: f64 = 20.0;
+pub(crate) const ROWS_PER_LOOKUP: f64 = 20.0;
 /// Rows that a scan reads in the time that it takes to plan and test one key of a long list.
 const ROWS_PER_KEY: f64 = 8.0;
 
@@ -36,7 +36,8 @@ pub(super) fn lookup_join(kind: Join, sides: (&Rel, &Rel), on: &[Expr], lower: L
         let few = Some(estimate::rows(kept)).filter(|few| *few <= (KEYS_MAX / 2) as f64)?;
         let pays = |(key, cost): &(LookupKey, f64)| {
             let fetched = few * cost / estimate::Estimator::default().distinct(&key.other, other);
-            *cost >= few.max(1.0) * ADVANTAGE && (key.values != Narrowing::All || !lower.prefers_scan(fetched, *cost))
+            *cost >= few.max(1.0) * ROWS_PER_LOOKUP
+                && (key.values != Narrowing::All || !lower.prefers_scan(fetched, *cost))
         };
         let find = if divide(on, sides.0.arity()).0.is_empty() { bounds } else { keys };
         let keys = find(sides, on, kept_left, context);

@@ -28,7 +28,10 @@ use optimizer::{ir::Rel, optimize};
 use sql_error::SqlResult;
 
 use self::{logical::Logical, physical::Physical, rules::Pruning};
-pub(crate) use self::{lookup::indexed, rules::Rules};
+pub(crate) use self::{
+    lookup::{ROWS_PER_LOOKUP, indexed},
+    rules::Rules,
+};
 use crate::{
     context::{Statement, failed},
     explain::Note,
