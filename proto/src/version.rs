@@ -111,6 +111,9 @@ impl ClusterVersion {
     /// MAINTAIN, the options INHERIT and SET of memberships, default privileges on large objects, and login triggers.
     pub const NEWER_PRIVILEGES: Self = Self(3);
 
+    /// Fragments that read several shards of a node, or floor a quotient in one step.
+    pub const COMBINED_FRAGMENTS: Self = Self(3);
+
     /// The partial states of aggregates with ORDER BY as buffers of rows.
     pub const BUFFERED_AGGREGATES: Self = Self(3);
 

@@ -107,6 +107,7 @@ impl Fixture {
         let plan: Arc<dyn ExecutionPlan> = Arc::new(ScanLeaf::new(Arc::new(spec)));
         let fragment = kv::Fragment {
             key_filters: Vec::new(),
+            further_shards: Vec::new(),
             header: Some(kv::Header { shard: range.shard, epoch: range.epoch, ..kv::Header::default() }),
             read_ts,
             plan: encode_fragment(&plan, &context()).expect("a fragment"),

@@ -33,7 +33,8 @@ pub struct ScanColumn {
 impl PartialEq for ScanColumn {
     fn eq(&self, other: &Self) -> bool {
         let missing = |column: &Self| crate::scalar_value(column.oid, &column.missing);
-        (self.id, self.oid) == (other.id, other.oid) && missing(self) == missing(other)
+        (self.id, self.oid) == (other.id, other.oid)
+            && ((self.missing.is_null() && other.missing.is_null()) || missing(self) == missing(other))
     }
 }
 

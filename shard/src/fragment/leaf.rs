@@ -9,7 +9,12 @@ use std::{
     task::{Context, Poll},
 };
 
-use arrow::{array::UInt32Array, compute::take_record_batch, datatypes::SchemaRef, record_batch::RecordBatch};
+use arrow::{
+    array::UInt32Array,
+    compute::{concat_batches, take_record_batch},
+    datatypes::SchemaRef,
+    record_batch::RecordBatch,
+};
 use bytes::Bytes;
 use datafusion::{
     common::Result,
@@ -30,6 +35,11 @@ use crate::columnar::SEGMENT_ROWS;
 
 /// Bytes of row values after which a batch is closed although it has few rows.
 pub(super) const BATCH_BYTES: usize = 4 << 20;
+/// A small table has a tiny segment in each slot. Such pieces are joined until they reach one of these bounds, since each batch
+/// costs every operator some microseconds.
+const JOINED_ROWS: u64 = 1024;
+const JOINED_BYTES: usize = 64 << 10;
+const JOINED_PIECES_MAX: usize = 64;
 
 /// Gives the leaves their rows. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -156,6 +166,26 @@ impl LeafRows {
 
     /// The selected ones of the next rows, which may be none.
     fn fill(&mut self) -> SqlResult<RecordBatch> {
+        let (before, mut pieces, mut count, mut bytes) = (self.scanned, Vec::new(), 0, 0);
+        loop {
+            let piece = self.next_piece()?;
+            let has_rows = piece.num_rows() > 0;
+            count += 1;
+            bytes += if has_rows { fragment::batch_bytes(&piece) } else { 0 };
+            let is_small = self.rows >= SEGMENT_ROWS && self.scanned - before < JOINED_ROWS && bytes < JOINED_BYTES;
+            if is_small && !self.has_ended() && count < JOINED_PIECES_MAX {
+                pieces.extend(has_rows.then_some(piece));
+            } else if pieces.is_empty() {
+                return Ok(piece);
+            } else {
+                return concat_batches(&piece.schema(), pieces.iter().chain([&piece]))
+                    .map_err(|error| from_arrow(&error));
+            }
+        }
+    }
+
+    /// The same, up to the end of a segment or a shard.
+    fn next_piece(&mut self) -> SqlResult<RecordBatch> {
         if let Some(rest) = self.rest.take() {
             return self.first_of(&rest);
         }

@@ -119,7 +119,12 @@ async fn start(node: Node, request: kv::Fragment) -> Result<FragmentStream, Frag
             let ts = if request.read_ts == 0 { replica.fresh() } else { Timestamp(request.read_ts) };
             // Small batches end within a segment, where there is no resume key.
             let takes_segments = !(has_small_batches && run::is_resumable(&plan));
-            prepare(&replica, &header, ts, &leaves, &request.overlay, takes_segments).await?
+            let reading = Reading { ts, overlay: &request.overlay, takes_segments };
+            match (&leaves[..], &request.further_shards[..]) {
+                (_, []) => reading.prepare(&replica, &header, &leaves).await?,
+                ([leaf], further) => vec![reading.prepare_several(&node, header.clone(), further, leaf).await?],
+                _ => return Err(SqlError::internal("a join reads several shards").into()),
+            }
         }
         None => Vec::new(),
     };
@@ -185,33 +190,68 @@ async fn prepare_past(
     Ok(readers)
 }
 
-/// Gives a reader for each leaf, once nothing at or below the snapshot can still be committed in its spans.
-async fn prepare(
-    replica: &Arc<Replica>,
-    header: &kv::Header,
+/// How a fragment reads at leaders.
+#[derive(Clone, Copy)]
+struct Reading<'r> {
     ts: Timestamp,
-    leaves: &[Arc<ScanSpec>],
-    overlay: &[kv::Write],
+    overlay: &'r [kv::Write],
     takes_segments: bool,
-) -> Result<Vec<SpanReader>, FragmentError> {
-    let mut readers = Vec::with_capacity(leaves.len());
-    replica.check_kept(header, ts.0).map_err(FragmentError::Refused)?;
-    let at = replica.check(header, std::iter::empty()).map_err(FragmentError::Refused)?;
-    for leaf in leaves {
-        let mut reader = SpanReader::new(overlay);
-        for span in spans_of(leaf) {
-            replica.check_span(header, &span).map_err(FragmentError::Refused)?;
-            let intents = replica.prepare_span(&span, ts, TxnId(header.txn)).await.map_err(FragmentError::Refused)?;
-            reader.add(&span, intents);
+}
+
+impl Reading<'_> {
+    /// One reader for a leaf whose spans lie in the header's shard and in further ones.
+    async fn prepare_several(
+        self,
+        node: &Node,
+        mut header: kv::Header,
+        further: &[kv::FurtherShard],
+        leaf: &ScanSpec,
+    ) -> Result<SpanReader, FragmentError> {
+        let malformed = || SqlError::internal("the shards of a fragment do not fit its spans");
+        let (mut readers, mut first) = (Vec::with_capacity(further.len() + 1), 0);
+        let last = kv::FurtherShard { first_span: leaf.spans.len() as u32, ..kv::FurtherShard::default() };
+        for next in further.iter().chain([&last]) {
+            let spans = leaf.spans.get(first..next.first_span as usize).ok_or_else(malformed)?.to_vec();
+            let replica =
+                node.replica(header.shard).ok_or(FragmentError::Refused(Failure::UnknownShard(kv::Done {})))?;
+            if first > 0 {
+                replica.traffic.note_fragment();
+            }
+            let part = Arc::new(ScanSpec { spans, columnar: leaf.columnar, ..ScanSpec::default() });
+            readers.extend(self.prepare(&replica, &header, &[part]).await?);
+            (header.shard, header.epoch, first) = (next.shard, next.epoch, next.first_span as usize);
         }
-        if leaf.columnar && takes_segments {
-            reader.read_through(&replica.shared.columnar, &leaf.spans);
-        }
-        readers.push(reader);
+        Ok(readers.into_iter().reduce(SpanReader::followed_by).ok_or_else(malformed)?)
     }
-    // Were the shard split before this, writers elsewhere might not know of the read. A later split hands the snapshot on.
-    readers.iter_mut().for_each(|reader| reader.read_from(replica.shared.empty_spans.view(&Span::default(), ts)));
-    // From here on the rows can be read here, whoever leads.
-    replica.check_still(at).map_err(FragmentError::Refused)?;
-    Ok(readers)
+
+    /// Gives a reader for each leaf, once nothing at or below the snapshot can still be committed in its spans.
+    async fn prepare(
+        self,
+        replica: &Arc<Replica>,
+        header: &kv::Header,
+        leaves: &[Arc<ScanSpec>],
+    ) -> Result<Vec<SpanReader>, FragmentError> {
+        let Self { ts, overlay, takes_segments } = self;
+        let mut readers = Vec::with_capacity(leaves.len());
+        replica.check_kept(header, ts.0).map_err(FragmentError::Refused)?;
+        let at = replica.check(header, std::iter::empty()).map_err(FragmentError::Refused)?;
+        for leaf in leaves {
+            let mut reader = SpanReader::new(overlay);
+            for span in spans_of(leaf) {
+                replica.check_span(header, &span).map_err(FragmentError::Refused)?;
+                let intents =
+                    replica.prepare_span(&span, ts, TxnId(header.txn)).await.map_err(FragmentError::Refused)?;
+                reader.add(&span, intents);
+            }
+            if leaf.columnar && takes_segments {
+                reader.read_through(&replica.shared.columnar, &leaf.spans);
+            }
+            readers.push(reader);
+        }
+        // Were the shard split before this, writers elsewhere might not know of the read. A later split hands the snapshot on.
+        readers.iter_mut().for_each(|reader| reader.read_from(replica.shared.empty_spans.view(&Span::default(), ts)));
+        // From here on the rows can be read here, whoever leads.
+        replica.check_still(at).map_err(FragmentError::Refused)?;
+        Ok(readers)
+    }
 }

@@ -36,6 +36,8 @@ pub(super) struct SpanReader {
     /// The end of the last segment read, unless a row was read since.
     segment_end: Option<Bytes>,
     columnar: Option<(Arc<ColumnarCache>, Ticket)>,
+    /// Readers of further shards, which take its place in turn.
+    further: VecDeque<Self>,
 }
 
 /// A span in which nothing at or below the snapshot can be committed any more.
@@ -70,6 +72,7 @@ impl SpanReader {
             last: Vec::new(),
             segment_end: None,
             columnar: None,
+            further: VecDeque::new(),
         }
     }
 
@@ -98,13 +101,24 @@ impl SpanReader {
         self.view = Some(view);
     }
 
+    pub(super) fn followed_by(mut self, next: Self) -> Self {
+        self.further.push_back(next);
+        self
+    }
+
+    fn pass_ended_shard(&mut self) {
+        if let Some(next) = self.further.pop_front_if(|_| self.open.is_none() && self.spans.is_empty()) {
+            (self.view, self.spans, self.columnar) = (next.view, next.spans, next.columnar);
+        }
+    }
+
     /// Where reading goes on behind the last row.
     pub(super) fn resume(&self) -> Bytes {
         self.segment_end.clone().unwrap_or_else(|| proto::after_prefix(&self.last))
     }
 
     pub(super) fn has_ended(&self) -> bool {
-        self.open.is_none() && self.spans.is_empty()
+        self.open.is_none() && self.spans.is_empty() && self.further.is_empty()
     }
 
     /// The next rows from the columnar cache. `None` if [`Self::read_row`] has to read some first.
@@ -114,6 +128,7 @@ impl SpanReader {
         with_key: bool,
         selection: &Selection,
     ) -> SqlResult<Option<Scanned>> {
+        self.pass_ended_shard();
         let (Some((cache, ticket)), Some(view), None) = (&self.columnar, &self.view, &self.open) else {
             return Ok(None);
         };
@@ -136,7 +151,7 @@ impl SpanReader {
         Ok(None)
     }
 
-    /// Adds the next row to the builder. Answers its size, `None` at the end, or where a segment may follow.
+    /// Adds the next row to the builder. Answers its size, `None` at the end, or where a segment or another shard may follow.
     pub(super) fn read_row(&mut self, builder: &mut RowsBuilder) -> SqlResult<Option<usize>> {
         let view = self.view.as_ref().ok_or_else(|| SqlError::internal("a leaf is read before it is ready"))?;
         let own = &self.own;

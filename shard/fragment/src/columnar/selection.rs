@@ -1,6 +1,6 @@
 //! The filter and the choice of columns that a leaf applies itself.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use arrow::{
     array::{RecordBatch, RecordBatchOptions, UInt32Array},
@@ -29,12 +29,21 @@ pub struct Selection {
     pub(crate) key_filters: KeyFilters,
     /// Of a top-N sort over the output.
     cutoff: Option<Arc<Cutoff>>,
+    /// The batch without rows, which a selective filter leaves of most segments.
+    empty: OnceLock<RecordBatch>,
 }
 
 impl Selection {
     pub(crate) fn all(schema: SchemaRef) -> Self {
         let output = (0..schema.fields().len()).collect();
-        Self { conditions: Vec::new(), output, schema, key_filters: KeyFilters::default(), cutoff: None }
+        Self {
+            conditions: Vec::new(),
+            output,
+            schema,
+            key_filters: KeyFilters::default(),
+            cutoff: None,
+            empty: OnceLock::new(),
+        }
     }
 
     pub(crate) fn with_cutoff(&self, cutoff: Option<Arc<Cutoff>>) -> Self {
@@ -55,6 +64,9 @@ impl Selection {
             }
         }
         let rows = UInt32Array::from(rows);
+        if rows.is_empty() {
+            return Ok((rows, self.empty.get_or_init(|| RecordBatch::new_empty(Arc::clone(&self.schema))).clone()));
+        }
         let arrays = self.output.iter().map(|at| columns[*at].decode(&rows)).collect::<Result<_, _>>()?;
         let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
         Ok((rows, RecordBatch::try_new_with_options(Arc::clone(&self.schema), arrays, &options)?))
@@ -106,7 +118,7 @@ pub fn fuse(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
 fn fused(node: &Arc<dyn ExecutionPlan>) -> Result<Option<ScanLeaf>> {
     let leaf = node.children().pop().and_then(|input| input.downcast_ref::<ScanLeaf>());
     let Some(leaf) = leaf.filter(|leaf| leaf.spec().columnar && node.fetch().is_none()) else { return Ok(None) };
-    let mut selection = Selection { schema: node.schema(), ..leaf.selection().clone() };
+    let mut selection = Selection { schema: node.schema(), empty: OnceLock::new(), ..leaf.selection().clone() };
     if let Some(filter) = node.downcast_ref::<FilterExec>() {
         for conjunct in conjuncts(filter.predicate()) {
             selection.conditions.push(Condition::new(conjunct, leaf.batch_schema(), &selection.output)?);

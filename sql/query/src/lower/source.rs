@@ -89,8 +89,10 @@ impl Lower<'_> {
         let shards = partitions.len();
         let shard_scan = ShardScan::of_table(partitions, Some(counted), rows);
         let leaf = Arc::new(ScanLeaf::new(Arc::new(spec)));
+        let exec = ShardScanExec::new(Arc::clone(self.statement), Arc::new(shard_scan), leaf);
+        // EXPLAIN ANALYZE shows what each shard has done.
         let plan: Arc<dyn ExecutionPlan> =
-            Arc::new(ShardScanExec::new(Arc::clone(self.statement), Arc::new(shard_scan), leaf));
+            Arc::new(if self.explain { exec } else { exec.combined(table.statistics.is_some()) });
         let note = self.note(|| {
             let mut leaf = Note::titled(format!("Scan on {}", scan_name(scan)));
             leaf.details.extend(bounds::describe(scan, &path));

@@ -49,6 +49,9 @@ use crate::context::failed;
 /// stays a small part of the memory that statements share, which is asked for too.
 const HELD_BYTES_MAX: usize = if cfg!(test) { 32 << 10 } else { 8 << 20 };
 
+/// Shards of one fragment. Each is made ready before the first is read, and holds a view of the storage until its turn.
+const FRAGMENT_SHARDS_MAX: usize = 32;
+
 /// Reads the spans of one partition.
 pub(super) struct PartitionReader {
     exec: ShardScanExec,
@@ -62,6 +65,8 @@ pub(super) struct PartitionReader {
     apart: Option<SendableRecordBatchStream>,
     /// A replica that does not lead could not answer.
     leader_only: bool,
+    /// A fragment of several shards has failed, which does not say at which.
+    one_by_one: bool,
     /// Rows to be answered.
     ready: VecDeque<RecordBatch>,
     attempts: kv::Attempts,
@@ -75,6 +80,8 @@ struct Running {
     route: Option<kv::Route>,
     /// It was sent to a replica that need not lead.
     follower: bool,
+    /// It reads further shards than that of its route.
+    is_combined: bool,
     part: Part,
     /// From where it would go on, if some of its rows were handed on.
     resume: Option<Bytes>,
@@ -95,9 +102,9 @@ impl PartitionReader {
         } else {
             (None, exec.spans(partition).to_vec().into())
         };
-        let (running, apart, leader_only) = Default::default();
+        let (running, apart, leader_only, one_by_one) = Default::default();
         let (ready, attempts) = Default::default();
-        Self { exec, partition, pending, joined, running, apart, leader_only, ready, attempts, rows }
+        Self { exec, partition, pending, joined, running, apart, leader_only, one_by_one, ready, attempts, rows }
     }
 
     pub(super) async fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
@@ -140,22 +147,35 @@ impl PartitionReader {
             return self.start_join(&ranges).await;
         }
         let mut spans = Vec::new();
-        let mut route: Option<kv::Route> = None;
+        let (mut route, mut further) = (None::<kv::Route>, Vec::<wire::FurtherShard>::new());
         while let Some(span) = self.pending.pop_front() {
             let (found, part) = ranges.routes(&span).swap_remove(0);
-            if route.as_ref().is_some_and(|route| route.shard != found.shard) {
-                self.pending.push_front(span);
-                break;
+            if let Some(first) = &route
+                && further.last().map_or(first.shard.0, |last| last.shard) != found.shard.0
+            {
+                if !self.may_combine(first, &found) || further.len() + 1 == FRAGMENT_SHARDS_MAX {
+                    self.pending.push_front(span);
+                    break;
+                }
+                further.push(wire::FurtherShard {
+                    shard: found.shard.0,
+                    epoch: found.epoch.0,
+                    first_span: spans.len() as u32,
+                });
             }
             if part.end != span.end {
                 self.pending.push_front(wire::Span { start: part.end.clone(), end: span.end });
             }
             spans.push(part);
-            route = Some(found);
+            route.get_or_insert(found);
         }
         let Some(route) = route else { return Ok(false) };
-        self.send(Some(route), vec![spans]).await?;
+        self.send(Some(route), vec![spans], further).await?;
         Ok(true)
+    }
+
+    fn may_combine(&self, first: &kv::Route, next: &kv::Route) -> bool {
+        self.exec.combines && !self.one_by_one && first.node == next.node
     }
 
     /// The same for a join: as one fragment, or here.
@@ -163,7 +183,7 @@ impl PartitionReader {
         let Some(part) = self.joined.take() else { return Ok(false) };
         match one_route(&part, ranges) {
             None if !self.exec.is_shuffled() => self.join_here()?,
-            route => self.send(route, part).await?,
+            route => self.send(route, part, Vec::new()).await?,
         }
         Ok(true)
     }
@@ -174,7 +194,12 @@ impl PartitionReader {
         Ok(())
     }
 
-    async fn send(&mut self, route: Option<kv::Route>, part: Part) -> SqlResult<()> {
+    async fn send(
+        &mut self,
+        route: Option<kv::Route>,
+        part: Part,
+        further_shards: Vec<wire::FurtherShard>,
+    ) -> SqlResult<()> {
         let (node, past_index) = match &route {
             Some(route) => self.replica(route).await?,
             None => (self.exec.scan().workers[self.partition], 0),
@@ -182,7 +207,10 @@ impl PartitionReader {
         let Some(plan) = fragment_of(&self.exec, self.partition, &part)? else { return self.join_here() };
         let statement = self.exec.statement();
         statement.queries.client.check_snapshot(statement.view.read_ts)?;
-        let request = request(&self.exec, &plan, &part, route.as_ref(), past_index)?;
+        let is_combined = !further_shards.is_empty();
+        assert!(!is_combined || past_index == 0, "only leaders share a fragment");
+        let request =
+            wire::Fragment { further_shards, ..request(&self.exec, &plan, &part, route.as_ref(), past_index)? };
         statement.traffic().add_fragment();
         let stream = statement.queries.fragments.fragment(node, request);
         let reservation = MemoryConsumer::new("rows of a fragment").register(statement.task.memory_pool());
@@ -190,7 +218,19 @@ impl PartitionReader {
         let (held, resume) = Default::default();
         let follower = past_index > 0;
         let wait = (!statement.queries.client.is_near(node)).then(Wait::begin);
-        let running = Running { stream, route, follower, part, resume, held, reservation, exposed: false, entry, wait };
+        let running = Running {
+            stream,
+            route,
+            follower,
+            is_combined,
+            part,
+            resume,
+            held,
+            reservation,
+            exposed: false,
+            entry,
+            wait,
+        };
         self.running = Some(running);
         Ok(())
     }
@@ -270,7 +310,9 @@ impl PartitionReader {
         let Some(running) = self.running.take() else { return Ok(()) };
         self.exec.figures().lost(running.entry);
         let client = &self.exec.statement().queries.client;
-        if running.follower && !matches!(kind, failure::Kind::Refused(_)) {
+        if running.is_combined {
+            self.one_by_one = true;
+        } else if running.follower && !matches!(kind, failure::Kind::Refused(_)) {
             // It says nothing about the leader, which is asked next.
             self.leader_only = true;
         } else if !client.reroute_fragment(&mut self.attempts, &route, &kind).await? {

@@ -18,6 +18,19 @@ pub(super) fn is_large_in_storage(statement: &Statement, parts: &[Part]) -> bool
     parts.iter().map(blocks).sum::<usize>() >= LARGE_BLOCKS
 }
 
+/// The ascending spans of each node. Unless `in_any_order`, only those of adjacent shards are together.
+pub(super) fn by_node(statement: &Statement, parts: &[Part], in_any_order: bool) -> Option<Vec<Vec<wire::Span>>> {
+    let (map, mut groups) = (statement.queries.client.ranges(), Vec::<(NodeId, Vec<wire::Span>)>::new());
+    for part in parts {
+        let node = map.route(&part[0].first()?.start).node;
+        match groups.iter_mut().rev().take(if in_any_order { usize::MAX } else { 1 }).find(|(own, _)| *own == node) {
+            Some((_, spans)) => spans.extend_from_slice(&part[0]),
+            None => groups.push((node, part[0].clone())),
+        }
+    }
+    Some(groups.into_iter().map(|(_, spans)| spans).collect())
+}
+
 /// Keys that divide blocks into at most so many ranges of like size.
 fn borders(blocks: Vec<(Bytes, u64)>, ranges: usize) -> Vec<Bytes> {
     let share = blocks.iter().map(|(_, bytes)| bytes).sum::<u64>() / ranges.max(1) as u64 + 1;

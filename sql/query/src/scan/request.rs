@@ -43,6 +43,7 @@ pub(super) fn request(
         overlay,
         batch_rows: statement.task.session_config().batch_size() as u32,
         key_filters: exec.key_filters().encode(),
+        further_shards: Vec::new(),
     })
 }
 

@@ -1,6 +1,6 @@
 //! Runs one fragment at every shard that holds a part of a scan.
 //!
-//! Each partition is the part of one shard, or of a large scan some `ranges` (`PartitionReader`).
+//! Each partition is the part of one shard, or of a large or a small scan some `ranges` (`PartitionReader`).
 //! How far a shard runs ahead of the reader is bounded by the
 //! transport.
 
@@ -38,6 +38,8 @@ pub(super) type Plan = Arc<dyn ExecutionPlan>;
 
 /// Estimated rows from which a scan is large: reading them one by one takes milliseconds.
 pub(crate) const LARGE_ROWS: f64 = 10_000.0;
+/// Estimated rows up to which shards share fragments. Their partial results are then small enough to be held and computed again.
+const COMBINED_ROWS_MAX: f64 = 50_000.0;
 
 /// A scan with the plan that the shards run over their rows.
 #[derive(Clone, Debug)]
@@ -49,6 +51,10 @@ pub(crate) struct ShardScanExec {
     /// The spans of each partition, if these are not the scan's parts.
     ranges: Option<Arc<Vec<Vec<wire::Span>>>>,
     key_filters: KeyFilters,
+    /// Its partitions are for all cores.
+    is_divided: bool,
+    /// One fragment may read several shards of a node.
+    pub(super) combines: bool,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
     figures: Figures,
@@ -72,26 +78,65 @@ impl ShardScanExec {
             Boundedness::Bounded,
         ));
         let (key_filters, metrics, figures) = Default::default();
-        Self { statement, scan, fragment, ranges, key_filters, properties, metrics, figures }
+        Self {
+            statement,
+            scan,
+            fragment,
+            ranges,
+            key_filters,
+            is_divided: false,
+            combines: false,
+            properties,
+            metrics,
+            figures,
+        }
     }
 
     /// The same scan with one operator more at the shards.
     pub(crate) fn with_operator(&self, operator: impl Fn(Plan) -> SqlResult<Plan>) -> SqlResult<Self> {
         let fragment = operator(Arc::clone(&self.fragment))?;
-        Ok(Self::in_ranges(Arc::clone(&self.statement), Arc::clone(&self.scan), fragment, self.ranges.clone()))
+        Ok(self.with(fragment, self.ranges.clone()))
+    }
+
+    fn with(&self, fragment: Plan, ranges: Option<Arc<Vec<Vec<wire::Span>>>>) -> Self {
+        let fresh = Self::in_ranges(Arc::clone(&self.statement), Arc::clone(&self.scan), fragment, ranges);
+        Self { is_divided: self.is_divided, combines: self.combines, ..fresh }
+    }
+
+    /// The same scan of one table with one fragment for several shards of a node, if a fragment would cost more than a shard's
+    /// rows. `is_estimated` says that its estimate comes from statistics.
+    pub(crate) fn combined(self, is_estimated: bool) -> Self {
+        let (client, parts) = (&self.statement.queries.client, &self.scan.parts);
+        let combines = parts.len() > 1
+            && self.scan.rows <= COMBINED_ROWS_MAX
+            && (is_estimated || !client.has_peers())
+            && !self.statement.view.past
+            && client.cluster_version() >= proto::ClusterVersion::COMBINED_FRAGMENTS
+            && !ranges::is_large_in_storage(&self.statement, parts);
+        match (combines && self.scan.rows <= LARGE_ROWS)
+            .then(|| ranges::by_node(&self.statement, parts, false))
+            .flatten()
+        {
+            Some(ranges) => Self { combines, ..self.with(Arc::clone(&self.fragment), Some(Arc::new(ranges))) },
+            None => Self { combines, ..self },
+        }
     }
 
     /// The same for a reader that takes all rows in any order: on all cores, if it is large.
     pub(crate) fn in_parallel(&self) -> Self {
+        let (statement, parts) = (&self.statement, &self.scan.parts);
         let divides = !self.is_join()
-            && (self.scan.rows >= LARGE_ROWS || ranges::is_large_in_storage(&self.statement, &self.scan.parts));
-        let ranges = divides.then(|| ranges::divide(&self.statement, &self.scan.parts)).flatten().map(Arc::new);
-        Self::in_ranges(Arc::clone(&self.statement), Arc::clone(&self.scan), Arc::clone(&self.fragment), ranges)
+            && (self.scan.rows >= LARGE_ROWS || (!self.combines && ranges::is_large_in_storage(statement, parts)));
+        let ranges = match divides {
+            true => ranges::divide(statement, parts),
+            false => self.combines.then(|| ranges::by_node(statement, parts, true)).flatten(),
+        };
+        Self { is_divided: divides && ranges.is_some(), ..self.with(Arc::clone(&self.fragment), ranges.map(Arc::new)) }
     }
 
     /// Whether its columns are worth caching. Those of a plain export are not: sending the rows costs more than reading them.
     pub(super) fn is_analytic(&self) -> bool {
-        self.ranges.is_some()
+        self.is_divided
             || self.statement.columnar == Some(true)
             || self.has(|node| !node.is::<ScanLeaf>() && !node.is::<ProjectionExec>())
     }

@@ -115,6 +115,33 @@ async fn answer(fixture: &Fixture, queries: &Arc<QueryEngine>, sql: &str, txn: &
     Ok(rows)
 }
 
+/// Notes the shards of each fragment. With `is_stale`, the last of several has been split.
+struct Counting {
+    inner: Arc<dyn FragmentTransport>,
+    is_stale: bool,
+    shards: Mutex<Vec<usize>>,
+}
+
+impl FragmentTransport for Counting {
+    fn fragment(&self, node: NodeId, mut request: wire::Fragment) -> FragmentStream {
+        self.shards.lock().push(1 + request.further_shards.len());
+        request.further_shards.last_mut().into_iter().for_each(|last| last.epoch += u64::from(self.is_stale));
+        self.inner.fragment(node, request)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn small_shards_share_a_fragment_until_one_refuses() {
+    let (fixture, sql) = (fixture().await, "SELECT count(*), sum(k) FROM t");
+    for (is_stale, expected) in [(false, &[4][..]), (true, &[4, 1, 1, 1, 1])] {
+        let counting = Arc::new(Counting { inner: fixture.fragments(), is_stale, shards: Mutex::default() });
+        let queries = fixture.queries_over(counting.clone());
+        let rows = answer(&fixture, &queries, sql, &mut fixture.begin(Isolation::RepeatableRead)).await.expect(sql);
+        assert!(rows[0].contains("900") && rows[0].contains("405450"), "{rows:?}");
+        assert_eq!(*counting.shards.lock(), expected);
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_that_break_off_anywhere_change_no_result() {
     let mut fixture = fixture().await;
