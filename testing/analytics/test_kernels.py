@@ -15,6 +15,8 @@ NUMBERS = ["price", "wide", "mixed", "small", "0.125"]
 PATTERNS = ["%", "%%", "a%", "%b", "%ba%", "ab%ab", "%a%b%", "a%%b", "ab", "%a_", "%A%"]
 VALUES = [
     *(f"{a} {sign} nullif({b}, 0)" for a, sign, b in itertools.product(NUMBERS, "+-*/<", NUMBERS)),
+    *(f"floor({a} / {b})" for a in NUMBERS for b in ["2.5", "-0.3", "id::numeric"]),
+    "floor((99999999999999999 + id % 2) / 100000000000000000.), floor((id * 1e11 - 1) / 1e11), small::float8::numeric",
     *(f"round({a}, 1), float8send({a}::float8), {a}::numeric(40,4)" for a in NUMBERS),
     *(f"extract({u} FROM {c}), date_trunc('{u}', {c})" for u in ["year", "week", "day"] for c in ["day", "moment", "odd"]),
     "extract(second FROM moment), date_part('hour', moment), date_part('hour', day), date_trunc('hour', moment)",
@@ -40,6 +42,8 @@ QUERIES = [
     *(f"SELECT ROW({values})::text FROM k ORDER BY id" for values in VALUES),
     *(f"SELECT id, price, word FROM k WHERE {condition} ORDER BY id" for condition in CONDITIONS),
     *(f"SELECT padded, count(DISTINCT {c}), min(word) FROM k GROUP BY 1 ORDER BY 1" for c in ["mixed", "word", "small"]),
+    *(f"SELECT extract({u} FROM {c}), count(*) FROM k GROUP BY 1 ORDER BY 1"
+      for u in ["year", "dow"] for c in ["day", "odd", "date '2023-12-25' + id % 20"]),
     "SELECT sum(price), avg(price) FILTER (WHERE id > 9), sum(wide * 3), sum(coalesce(price, 0)) FROM k",
     "SELECT count(*), count(b.id) FROM k a FULL JOIN k b ON a.id = b.small JOIN (VALUES (4), (25)) v(n) ON n = b.id",
     "SELECT count(*) FROM (SELECT small FROM k ORDER BY big LIMIT 50) s JOIN (VALUES (4), (-15)) v(n) ON n = small",

@@ -256,6 +256,7 @@ fn encode_scalar(function: &PgScalar) -> SqlResult<wire::Scalar> {
     let (kind, key, flag, details) = match function.operation() {
         Operation::Call(call) => (ScalarKind::Call, call.key(), false, none()),
         Operation::Cast(context) => (ScalarKind::Cast, String::new(), false, vec![*context as u32]),
+        Operation::FlooredQuotient => (ScalarKind::FlooredQuotient, String::new(), false, none()),
         Operation::Key => (ScalarKind::Key, String::new(), false, none()),
         Operation::IsDistinct { equal, negated } => (ScalarKind::IsDistinct, equal.key(), *negated, none()),
         Operation::InList { equal, negated } => (ScalarKind::InList, equal.key(), *negated, none()),
@@ -286,6 +287,7 @@ fn decode_scalar(buf: &[u8], context: Arc<EvalContext>) -> SqlResult<PgScalar> {
     let operation = match kind {
         ScalarKind::Call => Operation::Call(function()?),
         ScalarKind::Cast => Operation::Cast(wire::cast_context(message.details.first().copied().unwrap_or(2))),
+        ScalarKind::FlooredQuotient => Operation::FlooredQuotient,
         ScalarKind::Key => Operation::Key,
         ScalarKind::IsDistinct => Operation::IsDistinct { equal: function()?, negated: flag },
         ScalarKind::InList => Operation::InList { equal: function()?, negated: flag },

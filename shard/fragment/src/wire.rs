@@ -137,6 +137,7 @@ pub(crate) enum ScalarKind {
     Array = 6,
     Subscript = 7,
     Row = 8,
+    FlooredQuotient = 9,
 }
 
 /// An aggregate call.

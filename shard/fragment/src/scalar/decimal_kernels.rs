@@ -93,6 +93,13 @@ pub(super) fn quotient(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> 
     )))))
 }
 
+/// By positive divisors.
+pub(super) fn floored_quotient(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
+    /// A quotient has at least sixteen digits. With a dividend below this, rounding to those never reaches a whole number.
+    const DIVIDEND_MAX: u64 = 10_u64.pow(14);
+    Operands::of(args, true)?.compute(0, |a, b| (a.div_euclid(b.max(1)), b <= 0 || a.unsigned_abs() >= DIVIDEND_MAX))
+}
+
 pub(super) fn comparison(args: &[ColumnarValue], holds: impl Fn(Ordering) -> bool) -> Option<ColumnarValue> {
     let Operands(left, right, nulls) = Operands::of(args, true)?;
     let answers = BooleanBuffer::collect_bool(left.digits.len(), |row| holds(left.digits[row].cmp(&right.digits[row])));
@@ -109,6 +116,13 @@ pub(super) fn to_float(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> 
     }
     let values = digits.into_iter().map(|digits| digits as f64 / unit).collect();
     Some(Ok(ColumnarValue::Array(Arc::new(Float64Array::new(values, array.nulls().cloned())))))
+}
+
+pub(super) fn from_whole_floats(args: &[ColumnarValue]) -> Option<Result<ColumnarValue>> {
+    let [ColumnarValue::Array(array)] = args else { return None };
+    let floats = array.as_any().downcast_ref::<Float64Array>()?.values();
+    let are_whole = floats.iter().all(|float| f64::from(*float as i32) == *float);
+    are_whole.then(|| Ok(array_of_digits(floats.iter().map(|float| *float as i64), 0, array.nulls().cloned()).into()))
 }
 
 /// The values may have different scales, as quotients do.

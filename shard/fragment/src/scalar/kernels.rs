@@ -39,6 +39,7 @@ pub(super) fn find(operation: &Operation, args: &[SqlType], result: SqlType) -> 
                 .or_else(|| times(name))
                 .or_else(|| of_one(name, args))
         }
+        (Operation::FlooredQuotient, _) => Some(super::decimal_kernels::floored_quotient),
         (Operation::Cast(_), [from]) if result.modifier == -1 => match (from.oid, result.oid) {
             (Oid::INT2 | Oid::INT4 | Oid::INT8, Oid::NUMERIC) => Some(integer_to_numeric),
             (Oid::INT2 | Oid::INT4 | Oid::INT8, Oid::FLOAT8) => {
@@ -50,6 +51,7 @@ pub(super) fn find(operation: &Operation, args: &[SqlType], result: SqlType) -> 
                 Some(|args| Some(Ok(args[0].clone())))
             }
             (Oid::NUMERIC, Oid::FLOAT8) => Some(super::decimal_kernels::to_float),
+            (Oid::FLOAT8, Oid::NUMERIC) => Some(super::decimal_kernels::from_whole_floats),
             (Oid::BPCHAR, Oid::TEXT) => Some(|args| Some(crate::keys::key_column(Oid::BPCHAR, &args[0]))),
             _ => None,
         },

@@ -26,6 +26,8 @@ pub enum Operation {
     Cast(CastContext),
     /// A value of equal order and equality that DataFusion compares natively (see `keys`).
     Key,
+    /// `floor(a / b)` of numerics, as histograms compute their buckets. It needs no quotient of sixteen digits.
+    FlooredQuotient,
     /// `left IS DISTINCT FROM right` by an equality function, or NOT DISTINCT with `negated`.
     IsDistinct {
         /// Equality.
@@ -92,6 +94,7 @@ impl Operation {
                 });
                 format!("subscript_{}", dims.collect::<String>())
             }
+            Self::FlooredQuotient => "floored_quotient".to_owned(),
             Self::Row => "row".to_owned(),
             Self::Raise(_) => "raise".to_owned(),
         }
@@ -106,7 +109,9 @@ impl Operation {
             Self::IsDistinct { equal: function, .. }
             | Self::InList { equal: function, .. }
             | Self::Quantified { operator: function, .. } => function.volatility,
-            Self::Key | Self::Array | Self::Subscript { .. } | Self::Row => Volatility::Immutable,
+            Self::Key | Self::FlooredQuotient | Self::Array | Self::Subscript { .. } | Self::Row => {
+                Volatility::Immutable
+            }
             // Volatile, so that it is neither folded nor evaluated before its turn.
             Self::Raise(_) => Volatility::Volatile,
         }
@@ -116,7 +121,7 @@ impl Operation {
     pub fn is_strict(&self) -> bool {
         match self {
             Self::Call(function) => function.strict,
-            Self::Cast(_) | Self::Key | Self::Subscript { .. } => true,
+            Self::Cast(_) | Self::Key | Self::FlooredQuotient | Self::Subscript { .. } => true,
             Self::IsDistinct { .. } | Self::InList { .. } | Self::Quantified { .. } => false,
             Self::Array | Self::Row | Self::Raise(_) => false,
         }
@@ -127,6 +132,12 @@ impl Operation {
         match self {
             Self::Call(function) => (function.eval)(context, args),
             Self::Cast(kind) => registry::cast(context, &args[0], types[0], result, *kind),
+            Self::FlooredQuotient => match args {
+                [Datum::Numeric(dividend), Datum::Numeric(divisor)] => {
+                    Ok(Datum::Numeric(dividend.div(divisor)?.floor()))
+                }
+                _ => Err(SqlError::internal("a floored quotient of other values than numerics")),
+            },
             Self::Key => Err(SqlError::internal("keys are made column-wise")),
             Self::IsDistinct { equal, negated } => {
                 let distinct = match (args[0].is_null(), args[1].is_null()) {
@@ -165,7 +176,10 @@ impl PartialEq for Operation {
             }
             (Self::Subscript { indexes: a, slice: n }, Self::Subscript { indexes: b, slice: m }) => a == b && n == m,
             (Self::Raise(a), Self::Raise(b)) => a == b,
-            (Self::Key, Self::Key) | (Self::Array, Self::Array) | (Self::Row, Self::Row) => true,
+            (Self::Key, Self::Key)
+            | (Self::FlooredQuotient, Self::FlooredQuotient)
+            | (Self::Array, Self::Array)
+            | (Self::Row, Self::Row) => true,
             _ => false,
         }
     }

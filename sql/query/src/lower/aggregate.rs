@@ -43,6 +43,8 @@ struct Physical {
     input: SchemaRef,
     /// Where each output column is among the physical aggregate's.
     output: Vec<usize>,
+    /// For each group key that is a [field as a float](is_whole_field), the numeric again.
+    restored: Vec<Option<PhysicalExprRef>>,
     /// Partitions that may finish its groups.
     finishers: usize,
 }
@@ -73,7 +75,7 @@ impl Physical {
         let schema = plan.schema();
         let columns = self.output.iter().zip(output).map(|(at, column)| {
             let value: PhysicalExprRef = Arc::new(ColumnExpr::new(schema.field(*at).name(), *at));
-            (value, column.name.to_string())
+            (self.restored.get(*at).cloned().flatten().unwrap_or(value), column.name.to_string())
         });
         let columns: Vec<_> = columns.collect();
         Ok(Arc::new(ProjectionExec::try_new(columns, plan).map_err(failed)?))
@@ -152,8 +154,13 @@ impl Lower<'_> {
         let mut physical_calls = Vec::new();
         let mut output = Vec::with_capacity(groups.len() + calls.len());
         for (at, group) in groups.iter().enumerate() {
-            keys.push((exprs.equality_key(group)?, format!("group{at}")));
-            if equal_as_they_are(sql_type(group)) {
+            let key = if is_whole_field(group) {
+                exprs.lower(&cast(group.clone(), Oid::FLOAT8))
+            } else {
+                exprs.equality_key(group)
+            };
+            keys.push((key?, format!("group{at}")));
+            if equal_as_they_are(sql_type(group)) || is_whole_field(group) {
                 output.push(at);
             } else {
                 output.push(groups.len() + physical_calls.len());
@@ -178,7 +185,22 @@ impl Lower<'_> {
             filters.push(call.filter.as_ref().map(|filter| exprs.lower(filter)).transpose()?);
         }
         let group_by = Arc::new(PhysicalGroupBy::new_single(keys));
-        Ok(Physical { group_by, calls: physical_calls, filters, input: Arc::clone(input), output, finishers: 1 })
+        let restore = |index| {
+            let float = Expr::Column { index, sql_type: SqlType::new(Oid::FLOAT8) };
+            self.exprs(&*group_by.group_schema(input).map_err(failed)?).lower(&cast(float, Oid::NUMERIC))
+        };
+        let restored =
+            groups.iter().enumerate().map(|(at, group)| is_whole_field(group).then(|| restore(at)).transpose());
+        let restored = restored.collect::<SqlResult<_>>()?;
+        Ok(Physical {
+            group_by,
+            calls: physical_calls,
+            filters,
+            input: Arc::clone(input),
+            output,
+            restored,
+            finishers: 1,
+        })
     }
 
     /// The first row of each key, in the input's order.
@@ -196,6 +218,20 @@ impl Lower<'_> {
         let key = |(index, column): (usize, &Column)| exprs.key(&Expr::Column { index, sql_type: column.sql_type });
         columns.iter().enumerate().map(key).collect()
     }
+}
+
+/// Whether it extracts a small whole number, or an infinity. A float holds that exactly and is a cheaper key than a numeric.
+fn is_whole_field(group: &Expr) -> bool {
+    const FIELDS: [&str; 11] =
+        ["year", "isoyear", "quarter", "month", "week", "day", "dow", "isodow", "doy", "hour", "minute"];
+    let Expr::Call { function, args, .. } = group else { return false };
+    let is_whole = |name: &str| FIELDS.iter().any(|field| field.eq_ignore_ascii_case(name));
+    function.name == "extract"
+        && matches!(args.first(), Some(Expr::Constant { value: Datum::Text(name), .. }) if is_whole(name))
+}
+
+fn cast(value: Expr, to: Oid) -> Expr {
+    Expr::Cast { input: Box::new(value), sql_type: SqlType::new(to), context: types::CastContext::Explicit }
 }
 
 /// What a call computes. Its sort keys are further arguments.

@@ -46,11 +46,13 @@ pub(crate) struct Exprs<'a> {
     is_hidden: bool,
     /// Every node tests the elements of an array by hash.
     pub(crate) hashes_arrays: bool,
+    /// Every node knows [`Operation::FlooredQuotient`].
+    pub(crate) floors_quotients: bool,
 }
 
 impl<'a> Exprs<'a> {
     pub(crate) fn new(eval: &'a Arc<EvalContext>, schema: &'a Schema) -> Self {
-        Self { eval, schema, is_hidden: false, hashes_arrays: false }
+        Self { eval, schema, is_hidden: false, hashes_arrays: false, floors_quotients: false }
     }
 
     pub(crate) fn lower_all<'e>(&self, exprs: impl IntoIterator<Item = &'e Expr>) -> SqlResult<Vec<PhysicalExprRef>> {
@@ -135,7 +137,9 @@ impl<'a> Exprs<'a> {
         let inputs = read.iter().map(column).collect();
         let mut own = expr.clone();
         remap(&mut own, &|at| read.binary_search(&at).unwrap_or_default());
-        let hidden = Exprs { eval: self.eval, schema: &schema, is_hidden: true, hashes_arrays: true }.lower(&own)?;
+        let hidden =
+            Exprs { eval: self.eval, schema: &schema, is_hidden: true, hashes_arrays: true, floors_quotients: true }
+                .lower(&own)?;
         Ok(Arc::new(Opaque { hidden, data_type: arrow_type(expr.sql_type().oid), schema, inputs }))
     }
 
@@ -180,6 +184,12 @@ impl<'a> Exprs<'a> {
         {
             let other = literal(Oid::DATE, &Datum::Date((micros / DAY_MICROS) as i32))?;
             return Ok(Arc::new(BinaryExpr::new(self.lower(day)?, operator, other)));
+        }
+        if let [Expr::Call { function: inner, args, .. }] = args
+            && self.floors_quotients
+            && (function.name, inner.name) == ("floor", "numeric_div")
+        {
+            return self.scalar(Operation::FlooredQuotient, args, result);
         }
         self.scalar(Operation::Call(function), args, result)
     }

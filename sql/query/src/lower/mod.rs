@@ -99,7 +99,9 @@ impl<'a> Lower<'a> {
     /// Expressions over a plan's rows.
     fn exprs<'s>(&'s self, schema: &'s Schema) -> Exprs<'s> {
         let mut exprs = Exprs::new(&self.statement.eval, schema);
-        exprs.hashes_arrays = self.statement.queries.client.cluster_version() >= proto::ClusterVersion::HASHED_ARRAYS;
+        let version = self.statement.queries.client.cluster_version();
+        exprs.hashes_arrays = version >= proto::ClusterVersion::HASHED_ARRAYS;
+        exprs.floors_quotients = version >= proto::ClusterVersion::COMBINED_FRAGMENTS;
         exprs
     }
 
