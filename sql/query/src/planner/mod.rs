@@ -49,7 +49,14 @@ pub(crate) fn start_lookup(
     scope: &Scope,
     rel: &Rel,
 ) -> SqlResult<SendableRecordBatchStream> {
-    start_rewritten(statement, scope, rel, Pruning::Applied)
+    // Scans read only what is needed, so pruning pays only where the other side has joins of its own.
+    let pruning = if rel.inputs().into_iter().any(has_several_sources) { Pruning::Applied } else { Pruning::Skipped };
+    start_rewritten(statement, scope, rel, pruning)
+}
+
+fn has_several_sources(rel: &Rel) -> bool {
+    let inputs = rel.inputs();
+    inputs.len() > 1 || inputs.into_iter().any(has_several_sources)
 }
 
 fn start_rewritten(

@@ -1,4 +1,4 @@
-//! The rules that DataFusion's optimizer applies to a logical plan.
+//! The rules of DataFusion's optimizer that are applied to a logical plan.
 //!
 //! Its own filter pushdown is not among them. That rule copies a condition across an equality, which is wrong where equal values
 //! differ (1.0 and 1.00), and it reorders conditions, some of which may fail. The `optimizer` has already moved each condition as
@@ -7,14 +7,18 @@
 use std::sync::Arc;
 
 use datafusion::{
-    common::{Result, tree_node::Transformed},
+    common::{
+        Result,
+        tree_node::{Transformed, TreeNode},
+    },
     execution::{SessionState, SessionStateBuilder},
-    logical_expr::{Filter, LogicalPlan, TableProviderFilterPushDown as Support, utils::split_conjunction},
+    logical_expr::{
+        Filter, InvariantLevel, LogicalPlan, TableProviderFilterPushDown as Support, utils::split_conjunction,
+    },
     optimizer::{
-        ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule, optimize_projections::OptimizeProjections,
+        ApplyOrder, OptimizerConfig, OptimizerRule, optimize_projections::OptimizeProjections,
         push_down_limit::PushDownLimit,
     },
-    prelude::SessionConfig,
 };
 use sql_error::SqlResult;
 
@@ -33,30 +37,31 @@ pub(super) enum Pruning {
     Skipped,
 }
 
-/// The optimizers, made once for all statements.
+/// What the rules need, made once for all statements.
 pub(crate) struct Rules {
     pub(super) session: SessionState,
-    with_pruning: Optimizer,
-    without_pruning: Optimizer,
 }
 
 impl Rules {
     pub(crate) fn new() -> Self {
-        let mut config = SessionConfig::new();
-        // A second pass would merge each Limit into the Sort below it, which only takes its count as a hint.
-        config.options_mut().optimizer.max_passes = 1;
-        let mut rules: Vec<Arc<dyn OptimizerRule + Send + Sync>> =
-            vec![Arc::new(PushFiltersIntoScans), Arc::new(PushDownLimit::new())];
-        let without_pruning = Optimizer::with_rules(rules.clone());
-        rules.push(Arc::new(OptimizeProjections::new()));
-        let session = SessionStateBuilder::new().with_config(config).build();
-        Self { session, with_pruning: Optimizer::with_rules(rules), without_pruning }
+        Self { session: SessionStateBuilder::new().build() }
     }
 
-    pub(super) fn apply(&self, plan: LogicalPlan, pruning: Pruning) -> SqlResult<LogicalPlan> {
+    /// Each rule runs once: a second pass would merge each Limit into the Sort below it, which only takes its count as a hint.
+    /// DataFusion's driver would hash the plan twice to find a fixed point, which takes as long as the rules.
+    pub(super) fn apply(&self, mut plan: LogicalPlan, pruning: Pruning) -> SqlResult<LogicalPlan> {
         let prunes = pruning == Pruning::Applied && size(&plan) <= PRUNED_SIZE_MAX;
-        let optimizer = if prunes { &self.with_pruning } else { &self.without_pruning };
-        optimizer.optimize(plan, &self.session, |_, _| {}).map_err(failed)
+        for rule in [&PushFiltersIntoScans as &dyn OptimizerRule, &PushDownLimit::new()] {
+            debug_assert_eq!(rule.apply_order(), Some(ApplyOrder::TopDown));
+            plan = plan.transform_down(|node| rule.rewrite(node, &self.session)).map_err(failed)?.data;
+        }
+        if prunes {
+            plan = OptimizeProjections::new().rewrite(plan, &self.session).map_err(failed)?.data;
+        }
+        if cfg!(debug_assertions) {
+            plan.check_invariants(InvariantLevel::Executable).map_err(failed)?;
+        }
+        Ok(plan)
     }
 }
 
