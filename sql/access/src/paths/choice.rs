@@ -253,8 +253,14 @@ impl Paths {
 
     /// The best path through indexes, for those who read row by row; `None` if there is none for these values.
     pub fn narrowest(&self, context: &eval::Context<'_>) -> SqlResult<Option<Path>> {
+        self.narrowest_within(usize::MAX, context)
+    }
+
+    /// The same, or `None` if the only candidate has more spans than the caller would read. Making them is most of the work then.
+    pub fn narrowest_within(&self, spans_max: usize, context: &eval::Context<'_>) -> SqlResult<Option<Path>> {
         if let ([only], []) = (&self.narrowing[..], &self.searches[..]) {
-            let bound = Bound::new(&self.table, only, context)?.filter(|bound| !bound.is_open());
+            let bound = Bound::new(&self.table, only, context)?
+                .filter(|bound| !bound.is_open() && bound.span_count() <= spans_max);
             return bound.map(|bound| bound.path(false)).transpose();
         }
         self.best_of(self.costed(context)?, false)

@@ -17,6 +17,9 @@ pub(super) const ROW_COST: usize = 3;
 pub(super) const REQUEST_COST: usize = 8;
 pub(super) const SEEK_COST: usize = 4;
 
+/// More spans than this use up the budget.
+pub(super) const SPANS_MAX: usize = UNITS_MAX / SEEK_COST;
+
 /// A row of the system catalog that is made, filtered and joined.
 const CATALOG_ROW_COST: usize = 8;
 /// Bytes that count as one unit. So the budget bounds memory, too.

@@ -24,7 +24,7 @@ use sql_error::SqlResult;
 use types::Datum;
 
 use super::{
-    budget::{Attempt, KEY_COST, REQUEST_COST, ROW_COST, SEEK_COST, Stop, UNIT_BYTES},
+    budget::{Attempt, KEY_COST, REQUEST_COST, ROW_COST, SEEK_COST, SPANS_MAX, Stop, UNIT_BYTES},
     compile::{Goal, Planned},
     filter::Filter,
     frames::{Frame, Rows},
@@ -124,7 +124,11 @@ impl Leaf {
         if !goal.order.is_empty() {
             return self.paths.ordered(context);
         }
-        Ok(self.paths.narrowest(context)?.or_else(|| goal.is_limited.then(|| Path::full(&self.table))))
+        let spans_max = if goal.is_limited { usize::MAX } else { SPANS_MAX };
+        Ok(self
+            .paths
+            .narrowest_within(spans_max, context)?
+            .or_else(|| goal.is_limited.then(|| Path::full(&self.table))))
     }
 }
 
