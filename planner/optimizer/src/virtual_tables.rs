@@ -56,6 +56,9 @@ pub struct VirtualScan {
     pub positions: Vec<usize>,
 }
 
+/// The value of an expression that is the same for all rows.
+type KnownValue<'k> = &'k dyn Fn(&Expr) -> Option<Datum>;
+
 impl VirtualScan {
     /// Rows that share a value of one of the columns read, if rows are found by it.
     pub fn rows_of_value(&self, column: usize) -> Option<f64> {
@@ -63,23 +66,34 @@ impl VirtualScan {
         self.extent.keys.iter().find(|(key, _)| key == position).map(|(_, rows)| *rows)
     }
 
+    /// Whether a condition can change what is [wanted](Self::wanted), whatever its parameters are.
+    pub fn may_narrow(&self, condition: &Expr) -> bool {
+        visible_column(condition).is_some()
+            || crate::expr::columns_of(condition).into_iter().any(|at| self.rows_of_value(at).is_some())
+    }
+
     /// About how many rows are made under some conditions.
     pub fn cost(&self, conditions: &[Expr]) -> f64 {
-        self.narrowing(conditions).first().map_or(self.extent.rows, |(cost, ..)| *cost)
+        self.narrowing(conditions, &constant).first().map_or(self.extent.rows, |(cost, ..)| *cost)
     }
 
     /// What is needed under conditions over the columns read.
     pub fn wanted(&self, conditions: &[Expr]) -> Wanted {
+        self.wanted_with(conditions, &constant)
+    }
+
+    /// The same where more than constants have known values.
+    pub fn wanted_with(&self, conditions: &[Expr], known: KnownValue<'_>) -> Wanted {
         let found_by =
-            self.narrowing(conditions).into_iter().map(|(_, column, values)| (self.positions[column], values));
+            self.narrowing(conditions, known).into_iter().map(|(_, column, values)| (self.positions[column], values));
         let visible = conditions.iter().find_map(visible_column).map(|column| self.positions[column]);
         Wanted { columns: self.positions.clone(), found_by: found_by.collect(), visible }
     }
 
     /// The conditions by which rows are found: how many each leaves, the column, its values. The fewest rows come first.
-    fn narrowing(&self, conditions: &[Expr]) -> Vec<(f64, usize, Vec<Datum>)> {
+    fn narrowing(&self, conditions: &[Expr], known: KnownValue<'_>) -> Vec<(f64, usize, Vec<Datum>)> {
         let narrowed = |condition: &Expr| {
-            let (column, values) = values_of(condition)?;
+            let (column, values) = values_of(condition, known)?;
             Some((self.rows_of_value(column)? * values.len() as f64, column, values))
         };
         let mut found: Vec<_> = conditions.iter().filter_map(narrowed).collect();
@@ -89,24 +103,24 @@ impl VirtualScan {
 }
 
 /// The column that a condition is about, and the values of which it must have one.
-fn values_of(condition: &Expr) -> Option<(usize, Vec<Datum>)> {
+fn values_of(condition: &Expr, known: KnownValue<'_>) -> Option<(usize, Vec<Datum>)> {
     match condition {
         Expr::Call { function, args, .. } => match (function.operator?, args.as_slice()) {
             ("=", [one, other]) => {
-                let pair = |column, value| Some((relabelled(column)?, vec![constant(value)?]));
+                let pair = |column, value| Some((relabelled(column)?, vec![known(value)?]));
                 pair(one, other).or_else(|| pair(other, one))
             }
             ("~", [column, pattern]) => {
-                let Datum::Text(pattern) = constant(pattern)? else { return None };
+                let Datum::Text(pattern) = known(pattern)? else { return None };
                 Some((relabelled(column)?, vec![Datum::text(only_match(&pattern)?)]))
             }
             _ => None,
         },
         Expr::InList { input, list, negated: false, .. } => {
-            Some((relabelled(input)?, distinct(list.iter().map(constant).collect::<Option<Vec<_>>>()?)))
+            Some((relabelled(input)?, distinct(list.iter().map(known).collect::<Option<Vec<_>>>()?)))
         }
         Expr::Quantified { input, array, operator, all: false } if operator.operator == Some("=") => {
-            let Datum::Array(array) = constant(array)? else { return None };
+            let Datum::Array(array) = known(array)? else { return None };
             Some((relabelled(input)?, distinct(array.values.clone())))
         }
         _ => None,

@@ -117,7 +117,9 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
         match object {
             Descriptor::Table(table) => {
                 fill_table(source, table, hints.as_ref(), rows);
-                add_system_columns(source, table.oid, &mut system_columns, rows);
+                if source.focus.covers_attributes(..0) {
+                    add_system_columns(source, table.oid, &mut system_columns, rows);
+                }
                 fill_indexes(source, table, rows);
             }
             Descriptor::View(view) => {
@@ -163,6 +165,10 @@ fn column_acl(source: &Source<'_>, access: &RelationAccess, column: u16) -> Datu
 
 fn fill_table(source: &Source<'_>, table: &TableDescriptor, mut hints: Option<&ShardingHints>, rows: &mut Rows) {
     for column in &table.columns {
+        let (number, hints) = (i32::from(column.id.0), hints.take());
+        if !source.focus.covers_attributes(number..=number) {
+            continue;
+        }
         add(rows, table.oid, column.id.0, &column.name, column.sql_type, &attribute(column));
         let tuning = &column.tuning;
         if tuning.is_virtual && column.generated.is_some() && source.eval.presents_18() {
@@ -182,7 +188,7 @@ fn fill_table(source: &Source<'_>, table: &TableDescriptor, mut hints: Option<&S
             rows.set([("attcollation", oid(collation))]);
         }
         let mut options = tuning.options.clone();
-        if let Some(hints) = hints.take() {
+        if let Some(hints) = hints {
             hints.append(table, &mut options);
         }
         rows.set([("atthasmissing", Datum::Bool(column.missing.is_some())), ("attoptions", texts(&options))]);
@@ -193,7 +199,7 @@ fn fill_table(source: &Source<'_>, table: &TableDescriptor, mut hints: Option<&S
 }
 
 fn fill_indexes(source: &Source<'_>, table: &TableDescriptor, rows: &mut Rows) {
-    for index in visible_indexes(table) {
+    for index in visible_indexes(table).filter(|index| source.focus.covers(index.oid, &index.name)) {
         let keys = index.columns.iter().map(|key| key.sql_type(table).map(|of| entry_type(index, key, of)));
         let included = index.include.iter().map(|id| table.column(*id).map(|column| column.sql_type));
         for ((name, sql_type), number) in attribute_names(table, index).iter().zip(keys.chain(included)).zip(1..) {

@@ -2,7 +2,7 @@
 //!
 //! [`KEYS`] lists the columns that say so. What they find is enough and may be too much: the query looks at every row again.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::RangeBounds};
 
 use catalog::{Catalog, Descriptor};
 use catalog_store::is_system_schema;
@@ -25,15 +25,18 @@ enum Finds {
     InSchema,
     /// The name of its schema.
     InSchemaNamed,
+    /// No object, but which columns of each are needed.
+    Attribute,
     /// Nothing: all rows are made, and the column only tells how many are left of them.
     Anything,
 }
 
-/// Table, column, what it finds, and about how many rows share a value; those of a schema are worked out.
+/// Table, column, what it finds, and about how many rows share a value; those of a schema or an attribute are worked out.
 const KEYS: &[(&str, &str, Finds, f64)] = &[
     ("pg_aggregate", "aggfnoid", Finds::Object, 1.0),
     ("pg_am", "oid", Finds::Anything, 1.0),
     ("pg_attrdef", "adrelid", Finds::Object, 2.0),
+    ("pg_attribute", "attnum", Finds::Attribute, 0.0),
     ("pg_attribute", "attrelid", Finds::Object, 8.0),
     ("pg_class", "oid", Finds::Object, 1.0),
     ("pg_class", "relname", Finds::Name, 1.0),
@@ -132,7 +135,11 @@ pub fn extent(catalog: &Catalog, schema: &str, name: &str) -> Extent {
     let rows = (fixed + per_object * catalog.len() as f64).max(1.0);
     let in_each_schema = (per_object * catalog.len() as f64 / catalog.schema_count().max(1) as f64).max(1.0);
     let keys = KEYS.iter().filter(|(known, ..)| *known == name).filter_map(|(_, column, finds, same)| {
-        let same = if matches!(finds, Finds::InSchema | Finds::InSchemaNamed) { in_each_schema } else { *same };
+        let same = match finds {
+            Finds::InSchema | Finds::InSchemaNamed => in_each_schema,
+            Finds::Attribute => rows / per_object,
+            _ => *same,
+        };
         Some((table.columns.iter().position(|known| known.name == *column)?, same))
     });
     Extent { rows, keys: keys.collect() }
@@ -142,6 +149,8 @@ pub fn extent(catalog: &Catalog, schema: &str, name: &str) -> Extent {
 #[derive(Default)]
 pub struct Pushdown<'a> {
     found: Option<Found<'a>>,
+    /// The numbers of their columns that are needed, if not all.
+    attributes: Option<BTreeSet<i32>>,
 }
 
 struct Found<'a> {
@@ -171,7 +180,21 @@ impl<'a> Pushdown<'a> {
         let path = is_visible.then(|| schemas_named(catalog, &eval.relation_path()));
         let schemas = known.iter().find_map(|(finds, values)| schemas_of(catalog, *finds, values)).or(path.clone());
         let found = known.iter().find_map(|(finds, values)| Found::new(catalog, *finds, values, schemas.as_ref()));
-        Self { found: found.or_else(|| Some(Found::along(catalog, &path?))) }
+        let number = |value: &Datum| match value {
+            Datum::Int2(number) => Some(i32::from(*number)),
+            Datum::Int4(number) => Some(*number),
+            _ => None,
+        };
+        let attributes = known
+            .iter()
+            .find(|(finds, _)| *finds == Finds::Attribute)
+            .and_then(|(_, values)| values.iter().map(number).collect());
+        Self { found: found.or_else(|| Some(Found::along(catalog, &path?))), attributes }
+    }
+
+    /// Whether a column with one of these numbers may be needed.
+    pub(crate) fn covers_attributes(&self, numbers: impl RangeBounds<i32>) -> bool {
+        self.attributes.as_ref().is_none_or(|needed| needed.range(numbers).next().is_some())
     }
 
     /// The objects; `None` if they are all.
@@ -179,7 +202,7 @@ impl<'a> Pushdown<'a> {
         self.found.as_ref().map(|found| found.objects.as_slice())
     }
 
-    /// Whether rows may be needed of something built in.
+    /// Whether rows may be needed of something built in, or of an index in `pg_attribute`.
     pub(crate) fn covers(&self, oid: Oid, name: &str) -> bool {
         let covers = |found: &Found<'_>| found.all_built_in || found.oids.contains(&oid) || found.names.contains(name);
         self.found.as_ref().is_none_or(covers)
@@ -209,7 +232,7 @@ impl<'a> Found<'a> {
             Finds::Referencing => oids.iter().flat_map(|oid| referencing(catalog, *oid)).collect(),
             Finds::InSchema => in_schemas(catalog, &oids)?,
             Finds::InSchemaNamed => in_schemas(catalog, &schemas_named(catalog, &names))?,
-            Finds::Anything => return None,
+            Finds::Attribute | Finds::Anything => return None,
         };
         objects.retain(|object| is_within(object.schema(), schemas));
         Some(Self { objects: each_once(objects), oids, names, all_built_in: false })
@@ -223,7 +246,7 @@ impl<'a> Found<'a> {
 }
 
 fn each_once(mut objects: Vec<&Descriptor>) -> Vec<&Descriptor> {
-    objects.sort_by_key(|object| object.oid());
+    objects.sort_by_cached_key(|object| object.oid());
     objects.dedup_by_key(|object| object.oid());
     objects
 }
@@ -257,7 +280,12 @@ fn with_comments(catalog: &Catalog, oid: Oid) -> Vec<&Descriptor> {
     let of_type = element.row_relation().unwrap_or(element);
     let comments = catalog.comments_on(oid).filter_map(|comment| catalog.get(comment));
     let derived = relations_of_derived(catalog, oid).filter_map(|whole| catalog.owner_of(whole));
-    [oid, of_type].into_iter().filter_map(|oid| catalog.owner_of(oid)).chain(comments).chain(derived).collect()
+    std::iter::once(oid)
+        .chain((of_type != oid).then_some(of_type))
+        .filter_map(|oid| catalog.owner_of(oid))
+        .chain(comments)
+        .chain(derived)
+        .collect()
 }
 
 fn children(catalog: &Catalog, parent: Oid) -> Vec<&Descriptor> {

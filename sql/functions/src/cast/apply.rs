@@ -41,6 +41,10 @@ fn cast_array(
     env: &EvalContext,
 ) -> SqlResult<Datum> {
     let Datum::Array(array) = value else { return Err(mismatch(value, element)) };
+    if from == element && array.element == element.oid && matches!(element.oid, Oid::INT2 | Oid::OID) {
+        // From the catalog's vectors, whose elements stay as they are.
+        return Ok(value.clone());
+    }
     let values = array.values.iter().map(|value| cast(value, from, element, context, env)).collect::<SqlResult<_>>()?;
     Ok(Datum::Array(Arc::new(ArrayValue { element: element.oid, dims: array.dims.clone(), values })))
 }

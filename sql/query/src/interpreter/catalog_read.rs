@@ -22,11 +22,14 @@ use super::{
 pub(super) struct CatalogRead {
     pub(super) scan: VirtualScan,
     filter: Filter,
+    /// Its conditions on columns by which rows are found. They are evaluated for every frame.
+    narrowing: Vec<Expr>,
 }
 
 impl CatalogRead {
     pub(super) fn new(scan: VirtualScan, conditions: Vec<Expr>) -> Self {
-        Self { scan, filter: Filter::new(conditions) }
+        let narrowing = conditions.iter().filter(|condition| scan.may_narrow(condition)).cloned().collect();
+        Self { scan, filter: Filter::new(conditions), narrowing }
     }
 
     /// Estimated rows for one frame.
@@ -45,8 +48,9 @@ impl CatalogRead {
 
     /// What one frame needs.
     fn wanted(&self, context: &eval::Context<'_>) -> Wanted {
-        let conditions = context.folded(&self.filter.conditions);
-        let (mut wanted, mut seen) = (self.scan.wanted(&conditions), BTreeSet::new());
+        // What fails here fails in the filter, if a row gets that far.
+        let known = |expr: &Expr| plan::constants::is_constant(expr).then(|| context.value(expr, &[]).ok())?;
+        let (mut wanted, mut seen) = (self.scan.wanted_with(&self.narrowing, &known), BTreeSet::new());
         // Frames are united by column, so each column keeps only its narrowest condition.
         wanted.found_by.retain(|(position, _)| seen.insert(*position));
         wanted

@@ -34,6 +34,8 @@ pub(super) struct Filter {
     costs: Vec<usize>,
     /// Equalities among them: the side over the row, and that over the parameters.
     probes: Vec<(Expr, Expr)>,
+    /// Whether each condition is one of those.
+    is_probed: Vec<bool>,
 }
 
 /// Positions of rows by the keys of their probed sides.
@@ -50,7 +52,8 @@ impl Filter {
             nodes / UNIT_NODES
         };
         let (costs, probes) = (conditions.iter().map(cost).collect(), conditions.iter().filter_map(probe).collect());
-        Self { conditions, costs, probes }
+        let is_probed = conditions.iter().map(|condition| probe(condition).is_some()).collect();
+        Self { conditions, costs, probes, is_probed }
     }
 
     pub(super) fn selectivity(&self) -> f64 {
@@ -58,8 +61,13 @@ impl Filter {
     }
 
     /// Bytes that are equal where the sides of all probes are; `None` if one is NULL.
-    fn key(&self, row: Option<&[Datum]>, context: &eval::Context<'_>) -> SqlResult<Option<Vec<u8>>> {
-        let mut key = Vec::with_capacity(16 * self.probes.len());
+    fn key<'k>(
+        &self,
+        row: Option<&[Datum]>,
+        context: &eval::Context<'_>,
+        key: &'k mut Vec<u8>,
+    ) -> SqlResult<Option<&'k [u8]>> {
+        key.clear();
         for (own, other) in &self.probes {
             let value = match row {
                 Some(row) => context.value(own, row)?,
@@ -73,16 +81,18 @@ impl Filter {
                 value @ Datum::Int8(_) => (value, Oid::INT8),
                 value => (value, Oid::TEXT),
             };
-            canonical_key(SqlType::new(oid), &value, &mut key)?;
+            canonical_key(SqlType::new(oid), &value, key)?;
         }
         Ok(Some(key))
     }
 
     fn hashed(&self, rows: &[Row], context: &eval::Context<'_>) -> SqlResult<Hashed> {
-        let mut hashed = Hashed::new();
+        let (mut hashed, mut buffer) = (Hashed::new(), Vec::new());
         for (at, row) in rows.iter().enumerate() {
-            if let Some(key) = self.key(Some(row), context)? {
-                hashed.entry(key).or_default().push(at);
+            let Some(key) = self.key(Some(row), context, &mut buffer)? else { continue };
+            match hashed.get_mut(key) {
+                Some(positions) => positions.push(at),
+                None => drop(hashed.insert(key.to_vec(), vec![at])),
             }
         }
         Ok(hashed)
@@ -157,11 +167,12 @@ impl Run<'_> {
         // Without probes all rows have the same, empty key.
         let context = eval::Context { session: self.session, params: &[] };
         let hashed = inputs.iter().map(|input| filter.hashed(&input.rows, &context)).collect::<SqlResult<Vec<_>>>()?;
+        let mut buffer = Vec::new();
         for (frame, place) in frames.iter().zip(places) {
             let (input, mut rows) = (&inputs[*place], Vec::new());
-            let found = filter.key(None, &self.context(frame))?.and_then(|key| hashed[*place].get(&key));
+            let found = filter.key(None, &self.context(frame), &mut buffer)?.and_then(|key| hashed[*place].get(key));
             for row in found.into_iter().flatten().map(|at| &input.rows[*at]) {
-                if self.holds(filter, |_| false, frame, row)? {
+                if self.holds(filter, |at| filter.is_probed[at], frame, row)? {
                     rows.push(row.clone());
                 }
             }
