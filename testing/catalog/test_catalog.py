@@ -9,7 +9,7 @@ import contents
 import psycopg
 import pytest
 from psycopg.sql import Literal
-from servers import cluster, postgresql
+from servers import Node, cluster, postgresql
 
 FOLDER = Path(__file__).parent
 PRIMARY_KEYS = """SELECT indrelid::regclass::text, array_agg(attname::text) FROM pg_index
@@ -28,6 +28,9 @@ class Database:
         for name in ["schema.sql", "schema_18.sql"][: 1 + (version == 18)]:
             for statement in (FOLDER / name).read_text().split(";\n"):
                 self.connection.execute(statement)
+        if not isinstance(server, Node):
+            # For up to a second, PostgreSQL shows the counts of earlier transactions as those of the present one.
+            self.connection.execute("SELECT pg_stat_force_next_flush()")
         after = contents.read(self.connection, references)
         self.added = {name: comparison.without(now, self.built_in[name]) for name, now in after.items()}
 
