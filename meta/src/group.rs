@@ -14,7 +14,7 @@ use storage::Engine;
 
 use crate::{
     loads::OracleLoad,
-    machine::{Machine, Shared, decode_outcome},
+    machine::{Machine, Shared, decode_outcome, read_predecessor, write_predecessor},
     oracle::Oracle,
     pace::Pace,
     placement::{Jobs, Orders},
@@ -124,6 +124,10 @@ impl Meta {
     /// Starts the group of a cluster that this node founds.
     #[boxed::future]
     pub async fn found(host: &RaftHost, engine: Arc<dyn Engine>, clock: Arc<dyn Clock>) -> Result<Self, Error> {
+        // A new group owes nothing to one that this volume has left.
+        if !host.known_groups().contains(&GROUP) && !read_predecessor(engine.as_ref())?.is_empty() {
+            write_predecessor(engine.as_ref(), &[])?;
+        }
         let machine = Machine::open(engine)?;
         let shared = machine.shared();
         let group = host.create_group(GROUP, Arc::new(machine)).await?;
@@ -157,6 +161,7 @@ impl Meta {
     /// Ends the membership of this volume: stops the member and forgets its log and state.
     #[boxed::future]
     pub async fn leave(host: &RaftHost, engine: &dyn Engine) -> Result<(), Error> {
+        write_predecessor(engine, &host.retire_group(GROUP, &read_predecessor(engine)?).await?)?;
         host.remove_group(GROUP).await?;
         Ok(erase(engine)?)
     }

@@ -76,7 +76,25 @@ impl Machine {
     }
 }
 
+/// The mark of a removed replica, as shards keep theirs. It outlives the state.
+const PREDECESSOR: &[u8] = b"v\0\0\0\0\0\0\0\0";
+
+pub(crate) fn read_predecessor(engine: &dyn Engine) -> Result<Vec<u8>, Fatal> {
+    Ok(engine.get(Cf::Local, PREDECESSOR)?.unwrap_or_default())
+}
+
+pub(crate) fn write_predecessor(engine: &dyn Engine, predecessor: &[u8]) -> Result<(), Fatal> {
+    let mut batch = Batch::default();
+    batch.put(Cf::Local, PREDECESSOR, predecessor);
+    engine.write(&batch)?;
+    Ok(engine.flush()?)
+}
+
 impl StateMachine for Machine {
+    fn predecessor(&self) -> Result<Vec<u8>, Fatal> {
+        read_predecessor(self.engine.as_ref())
+    }
+
     fn position(&self) -> Result<Option<Bytes>, Fatal> {
         Ok(self.engine.get(Cf::Local, POSITION)?.map(Bytes::from))
     }

@@ -1,5 +1,5 @@
 //! Which shards this volume has ever had a replica of. A voter that it never had may begin empty on any member's word; one that
-//! it had has forgotten its votes and entries, and would give members that lag a majority of their own.
+//! it had may have forgotten its votes and entries, and would give members that lag a majority of their own.
 
 use proto::{ClusterVersion, ShardId};
 use raft::log::GroupId;

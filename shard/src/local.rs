@@ -9,7 +9,7 @@
 //! 'f' shard u64 BE table u32 BE   schema fence: the oldest layout version still accepted (u64 BE)
 //! 't' primary txn u64 BE          transaction record (`kv::TxnStatus`), in the range of its primary
 //! 'u' key txn u64 BE              lock of a prepared transaction (`kv::KeptLock`), in the range of what is locked
-//! 'v' shard u64 BE                this volume has had a replica of the shard
+//! 'v' shard u64 BE                this volume has had a replica of the shard: its last vote and entry, if known. 0 is the meta group
 //! 'w'                             the shard id above which those marks are complete (u64 BE)
 //! ```
 //! Part of the format: never reuse a letter. Letters below 's' belong to other users of the volume.

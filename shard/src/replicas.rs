@@ -92,7 +92,9 @@ impl Node {
     }
 
     pub(crate) async fn remove(&self, replica: &Arc<Replica>) -> Result<(), OpenError> {
-        let shared = &replica.shared;
+        let (shared, environment) = (&replica.shared, &self.inner.environment);
+        let earlier = environment.engine.get(Cf::Local, &local::former(shared.shard))?.unwrap_or_default();
+        let predecessor = environment.raft.retire_group(GroupId(shared.shard.0), &earlier).await?;
         // Waits for an apply under way, which a write stall may hold up.
         let Some(span) = storage::blocking(|| shared.retire()) else { return Ok(()) };
         let mut batch = Batch::default();
@@ -107,6 +109,9 @@ impl Node {
             batch.delete_range(cf, span);
         }
         batch.put(Cf::Local, local::tombstone(shared.shard), Vec::new());
+        if self.marks_former_replicas()? {
+            batch.put(Cf::Local, local::former(shared.shard), predecessor);
+        }
         self.write(&batch)?;
         self.bury(shared.shard).await
     }
@@ -118,7 +123,9 @@ impl Node {
         self.inner.environment.raft.remove_group(GroupId(shard.0)).await?;
         let mut batch = Batch::default();
         batch.delete(Cf::Local, local::tombstone(shard));
-        if self.marks_former_replicas()? {
+        if self.marks_former_replicas()?
+            && self.inner.environment.engine.get(Cf::Local, &local::former(shard))?.is_none()
+        {
             batch.put(Cf::Local, local::former(shard), Vec::new());
         }
         self.write(&batch)

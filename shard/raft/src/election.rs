@@ -25,7 +25,7 @@ use crate::{
     log::GroupId,
     replica::Replica,
     support::{PROMISE, ns},
-    types::{EntryId, RaftVote, encode_id, invalid},
+    types::{EntryId, RaftVote, decode_id, encode_id, invalid},
     wire,
 };
 
@@ -76,6 +76,8 @@ pub(crate) async fn view(replica: &Replica) -> io::Result<View> {
 pub(crate) struct Candidate {
     pub(crate) node: u64,
     pub(crate) term: u64,
+    /// Where its log ends.
+    pub(crate) last: Option<EntryId>,
     /// The leave of the present leader.
     pub(crate) transfer: Option<Transfer>,
     /// Term and generation of the newest append seen here.
@@ -85,7 +87,13 @@ pub(crate) struct Candidate {
 impl Candidate {
     pub(crate) fn read(request: &VoteRequest, newest: (u64, u64)) -> io::Result<Self> {
         let vote = request.vote.as_ref().ok_or_else(|| invalid("a vote request without a vote"))?;
-        Ok(Self { node: vote.node, term: vote.term, transfer: request.transfer, newest })
+        Ok(Self {
+            node: vote.node,
+            term: vote.term,
+            last: request.last.as_ref().map(decode_id),
+            transfer: request.transfer,
+            newest,
+        })
     }
 
     /// Whether the leader of a term gave its leave, and has not taken it back as far as this replica knows.
@@ -114,6 +122,9 @@ pub(crate) fn gate(replica: &Replica, view: &View, candidate: &Candidate) -> boo
 pub(crate) fn would_pass(replica: &Replica, view: &View, candidate: &Candidate) -> bool {
     let support = &replica.host().support;
     let others = view.configs.iter().any(|voters| voters.len() > 1);
+    if candidate.last < replica.channel.former_last {
+        return false;
+    }
     if replica.channel.has_past && others && support.is_bound_by_the_past() {
         return false;
     }
@@ -141,7 +152,7 @@ pub(crate) async fn campaign(replica: &Arc<Replica>) -> io::Result<()> {
     let view = view(replica).await?;
     let node = replica.node();
     let term = view.vote.leader_id.term + 1;
-    let candidate = Candidate { node, term, transfer: None, newest: (0, 0) };
+    let candidate = Candidate { node, term, last: view.last, transfer: None, newest: (0, 0) };
     if view.leads(node) || !view.votes || !would_pass(replica, &view, &candidate) {
         return Ok(());
     }

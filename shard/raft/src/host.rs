@@ -31,6 +31,7 @@ use crate::{
     link::{Channel, Links},
     log::{Done, GroupId, LogError, LogStatistics, SharedLog},
     log_lengths::LogLengths,
+    predecessor::Predecessor,
     room::Room,
     snapshot::{Offers, clean},
     state_machine::{Driver, StateMachine},
@@ -320,12 +321,14 @@ impl RaftHost {
             anew
         };
         let host = &self.host;
+        let predecessor = Predecessor::decode(&machine.predecessor().map_err(stopped)?).map_err(stopped)?;
         let driver = Driver::new(machine, self.flushes.clone().unwrap_or_default(), Arc::clone(host), id, anew);
         let driver = driver.map_err(stopped)?;
         driver.finish_restore().await.map_err(stopped)?;
         self.check_match(id, driver.applied_id().map(|id| id.index))?;
         let store = GroupLog::new(id, Arc::clone(&host.log), driver.flushed.clone());
-        let channel = Channel::new(id, Arc::clone(host));
+        let channel = Channel::new(id, Arc::clone(host), predecessor.last);
+        predecessor.restore_vote(self, id).await?;
         let links = Links(Arc::clone(&channel));
         let raft = Raft::new(host.node, Arc::new(config(id)), links, store, driver.clone()).await.map_err(stopped)?;
         let group = Group::new(raft, driver, channel);

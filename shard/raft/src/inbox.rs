@@ -188,7 +188,7 @@ impl Inbox {
         if !passes && view.vote.committed && ![from, replica.node()].contains(&view.vote.leader_id.node_id) {
             replica.ask_leader(&view.vote);
         }
-        let granted = passes && request.last.as_ref().map(decode_id) >= view.last;
+        let granted = passes && candidate.last >= view.last;
         Ok(VoteAnswer { granted, ..refusal(&view) })
     }
 
@@ -197,7 +197,7 @@ impl Inbox {
         let replica = &self.replica;
         let view = view(replica).await?;
         let term = view.vote.leader_id.term + 1;
-        let candidate = Candidate { node: replica.node(), term, transfer, newest: self.newest };
+        let candidate = Candidate { node: replica.node(), term, last: view.last, transfer, newest: self.newest };
         if view.leads(replica.node()) || !view.votes || !gate(replica, &view, &candidate) {
             return Ok(false);
         }

@@ -22,6 +22,7 @@ mod link;
 pub mod log;
 mod log_lengths;
 mod members;
+mod predecessor;
 mod removal;
 mod replica;
 mod room;

@@ -68,6 +68,8 @@ pub(crate) struct Channel {
     pub(crate) troubled: AtomicBool,
     /// Whether a former process may have made promises about the group.
     pub(crate) has_past: bool,
+    /// Where the log of its [predecessor](crate::predecessor) ended.
+    pub(crate) former_last: Option<EntryId>,
     /// The leave to be elected that a leader gave, and the term of that election.
     pub(crate) leave: Mutex<Option<(Transfer, u64)>>,
     pub(crate) holds: Holds,
@@ -76,11 +78,11 @@ pub(crate) struct Channel {
 }
 
 impl Channel {
-    pub(crate) fn new(group: GroupId, host: Arc<Host>) -> Arc<Self> {
+    pub(crate) fn new(group: GroupId, host: Arc<Host>, former_last: Option<EntryId>) -> Arc<Self> {
         let exchange = Exchange::new(group, Arc::clone(&host), host.random() >> 1);
         let (lease, leave, has_past) = (Lease::default(), Mutex::default(), host.log.vote(group).is_some());
         let (troubled, holds, flush) = Default::default();
-        Arc::new(Self { group, host, exchange, lease, troubled, has_past, leave, holds, flush })
+        Arc::new(Self { group, host, exchange, lease, troubled, has_past, former_last, leave, holds, flush })
     }
 
     /// Has the ticker tell followers how far the log is committed.

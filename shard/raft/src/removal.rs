@@ -16,7 +16,7 @@ use crate::{
 
 /// Where a log ends. It ends elsewhere as soon as its replica has taken anything.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogEnd(Option<EntryId>);
+pub struct LogEnd(pub(crate) Option<EntryId>);
 
 impl RaftHost {
     /// Where the log of a group ends here.
@@ -36,7 +36,8 @@ impl RaftHost {
     }
 
     /// Stops a group, if it runs, and forgets its log for good. Its machine's state is the caller's to remove, before or
-    /// in the same step of recovery: a state without its log does not start again.
+    /// in the same step of recovery: a state without its log does not start again. If the group goes on elsewhere,
+    /// [`Self::retire_group`] comes first.
     pub async fn remove_group(&self, id: GroupId) -> Result<(), Error> {
         self.stop_group(id).await;
         self.durable(|log, done| log.drop_group(id, done)).await

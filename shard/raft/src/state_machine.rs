@@ -79,6 +79,10 @@ pub trait StateMachine: Send + Sync + 'static {
     /// The position last written, or `None` for a new state.
     fn position(&self) -> Result<Option<Bytes>, Fatal>;
 
+    /// What [`retire_group`](crate::RaftHost::retire_group) last answered for this group here, or no bytes. It is not part of the
+    /// replicated state, and outlives that.
+    fn predecessor(&self) -> Result<Vec<u8>, Fatal>;
+
     /// Applies commands in order and answers each one's outcome.
     fn apply(&self, commands: &[Committed], position: Bytes) -> Result<Vec<Bytes>, Fatal>;
 

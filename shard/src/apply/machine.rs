@@ -420,6 +420,10 @@ impl<'a> Run<'a> {
 }
 
 impl StateMachine for Machine {
+    fn predecessor(&self) -> Result<Vec<u8>, Fatal> {
+        Ok(self.shared.engine.get(Cf::Local, &local::former(self.shared.shard)).map_err(fatal)?.unwrap_or_default())
+    }
+
     fn position(&self) -> Result<Option<Bytes>, Fatal> {
         let stored = self.shared.engine.get(Cf::Local, &local::position(self.shared.shard)).map_err(fatal)?;
         Ok(stored.map(Bytes::from))

@@ -28,6 +28,7 @@ pub(crate) struct List {
     now: Mutex<(Vec<Bytes>, Option<Bytes>)>,
     durable: Mutex<(Vec<Bytes>, Option<Bytes>)>,
     pub(crate) trouble: Mutex<Trouble>,
+    pub(crate) predecessor: Mutex<Vec<u8>>,
 }
 
 impl List {
@@ -67,6 +68,10 @@ impl List {
 }
 
 impl StateMachine for List {
+    fn predecessor(&self) -> Result<Vec<u8>, Fatal> {
+        Ok(self.predecessor.lock().clone())
+    }
+
     fn position(&self) -> Result<Option<Bytes>, Fatal> {
         Ok(self.now.lock().1.clone())
     }

@@ -106,6 +106,41 @@ fn a_group_grows_from_one_voter_to_three_and_shrinks_to_another_one() {
 }
 
 #[test]
+fn a_replica_that_is_made_anew_gives_no_majority_to_a_member_that_has_missed_its_removal() {
+    // That member is a follower, or the deposed leader.
+    for (stale, others) in [(3, [1, 2]), (1, [2, 3])] {
+        simulate(|| async move {
+            let mut cluster = Cluster::with_group(3, 5).await;
+            cluster.propose(GROUP, "command 1").await;
+            cluster.network.isolate(stale, others);
+            let leader = cluster.leader_besides(GROUP, &[stale]).await;
+            let (group, removed) = (cluster.group(leader, GROUP), others[usize::from(others[0] == leader)]);
+            group.propose(Bytes::from("command 2")).await.expect("two are a majority");
+            group.change_voters(BTreeSet::from([leader])).await.expect("the voters change");
+            cluster.network.mend();
+            cluster.network.isolate(leader, [stale, removed]);
+            // The second removal is that of a replica without entries.
+            for _ in 0..2 {
+                let (host, earlier) =
+                    (cluster.host(removed), cluster.machine(removed, GROUP).predecessor.lock().clone());
+                let predecessor = host.retire_group(GROUP, &earlier).await.expect("the replica stops");
+                host.remove_group(GROUP).await.expect("it is removed");
+                cluster.nodes.get_mut(&removed).expect("a node").machines.clear();
+                let machine = cluster.machine(removed, GROUP);
+                *machine.predecessor.lock() = predecessor;
+                host.join_group(GROUP, machine).await.expect("an empty one starts");
+            }
+            sleep(Duration::from_secs(10)).await;
+            assert!(!cluster.group(stale, GROUP).has_lease());
+            assert_eq!(cluster.machine(removed, GROUP).commands(), numbered(0));
+            cluster.network.mend();
+            group.add_learner(removed).await.expect("it is a member again");
+            assert_eq!(cluster.agreed(GROUP, &others).await, numbered(2));
+        });
+    }
+}
+
+#[test]
 fn a_removed_replica_that_was_not_told_disturbs_nobody() {
     simulate(|| async {
         let cluster = Cluster::with_group(3, 4).await;
