@@ -120,6 +120,9 @@ impl ClusterVersion {
     /// Long lists in fragments as arrays, which an older binary would search for each row.
     pub const HASHED_ARRAYS: Self = Self(3);
 
+    /// The type halfvec, indexes with codebooks, and the request that ranks their entries.
+    pub const VECTOR_INDEXES: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -279,14 +279,14 @@ fn modified(plain: SqlType, name: &str, modifiers: &[String]) -> SqlResult<SqlTy
     if modifiers.is_empty() {
         return Ok(plain);
     }
-    if plain.declared() != Oid::VECTOR {
+    if !matches!(plain.declared(), Oid::VECTOR | Oid::HALFVEC) {
         return Err(SqlError::new(SqlState::SyntaxError, format!("type modifier is not allowed for type \"{name}\"")));
     }
     let max = types::extended::Vector::DIMENSIONS_MAX;
     let message = match modifiers.iter().map(|modifier| modifier.trim().parse::<i32>()).collect::<Vec<_>>()[..] {
-        [Ok(..=0)] => "dimensions for type vector must be at least 1".to_owned(),
-        [Ok(count)] if count as usize > max => format!("dimensions for type vector cannot exceed {max}"),
-        [Ok(count)] => return Ok(SqlType::with_modifier(Oid::VECTOR, count)),
+        [Ok(..=0)] => format!("dimensions for type {name} must be at least 1"),
+        [Ok(count)] if count as usize > max => format!("dimensions for type {name} cannot exceed {max}"),
+        [Ok(count)] => return Ok(SqlType::with_modifier(plain.oid, count)),
         _ => "invalid type modifier".to_owned(),
     };
     Err(SqlError::new(SqlState::InvalidParameterValue, message))

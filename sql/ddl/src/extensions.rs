@@ -97,13 +97,7 @@ impl Changes<'_> {
                 return Err(SqlError::new(SqlState::InvalidSchemaName, message));
             }
         };
-        for (name, oid) in found.types {
-            self.draft.check_type_name(schema, name)?;
-            let owner = self.draft.actor.role;
-            let acl = self.draft.new_acl(DefaultScope::Types, owner, Some(schema))?;
-            let (oid, name, kind) = (*oid, (*name).to_owned(), TypeKind::Base);
-            self.put(Descriptor::Type(Arc::new(TypeDescriptor { oid, schema, name, owner, kind, acl })))?;
-        }
+        self.add_member_types(found, schema, self.draft.actor.role)?;
         let oid = self.new_oid().await?;
         let new = ExtensionDescriptor { oid, name: name.to_owned(), owner: self.draft.actor.role };
         self.change_schema(schema, |schema| schema.extensions.push(new))?;
@@ -126,6 +120,20 @@ impl Changes<'_> {
             }
         }
         self.put_comment(EXTENSIONS, oid, 0, Some(found.comment)).await
+    }
+
+    /// Creates the types of an extension that the database lacks and every node knows.
+    fn add_member_types(&mut self, extension: &Extension, schema: Oid, owner: Oid) -> SqlResult<()> {
+        let knows_halfvec = self.store.client().cluster_version() >= ClusterVersion::VECTOR_INDEXES;
+        for (name, oid) in extension.types.iter().filter(|(_, oid)| knows_halfvec || *oid != Oid::HALFVEC) {
+            if self.draft.catalog.user_type(*oid).is_none() {
+                self.draft.check_type_name(schema, name)?;
+                let acl = self.draft.new_acl(DefaultScope::Types, owner, Some(schema))?;
+                let (oid, name, kind) = (*oid, (*name).to_owned(), TypeKind::Base);
+                self.put(Descriptor::Type(Arc::new(TypeDescriptor { oid, schema, name, owner, kind, acl })))?;
+            }
+        }
+        Ok(())
     }
 
     async fn create_member_domain(&mut self, schema: Oid, (name, base): (&str, Oid)) -> SqlResult<()> {
@@ -158,9 +166,10 @@ impl Changes<'_> {
 
     /// There is one version of each.
     fn update_extension(&mut self, name: &str, version: Option<&str>) -> SqlResult<()> {
-        self.draft.owned_extension(name)?;
+        let (schema, installed) = self.draft.owned_extension(name)?;
         if let Some(found) = extension_named(name) {
             check_version(found, version)?;
+            self.add_member_types(found, schema, installed.owner)?;
             let (name, version) = (found.name, found.version);
             self.notice(format!("version \"{version}\" of extension \"{name}\" is already installed"));
         }

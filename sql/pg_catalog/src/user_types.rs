@@ -53,7 +53,7 @@ static ARTICLE: TypeFacts = facts(8, 'b', 'U', [0; 4], 'd');
 fn base(of: Oid) -> &'static TypeFacts {
     match of {
         Oid::CITEXT => &CITEXT,
-        Oid::HSTORE | Oid::LTREE | Oid::LQUERY | Oid::LTXTQUERY | Oid::CUBE | Oid::VECTOR => &HSTORE,
+        Oid::HSTORE | Oid::LTREE | Oid::LQUERY | Oid::LTXTQUERY | Oid::CUBE | Oid::VECTOR | Oid::HALFVEC => &HSTORE,
         _ => &ARTICLE,
     }
 }

@@ -102,6 +102,8 @@ impl Oid {
     pub const COLLATED: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 15 << NUMBER_SHIFT);
     /// cube
     pub const CUBE: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 16 << NUMBER_SHIFT);
+    /// halfvec
+    pub const HALFVEC: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 17 << NUMBER_SHIFT);
     /// ltree[]
     pub const LTREE_ARRAY: Oid = Oid(Self::LTREE.0 | ARRAY);
     /// lquery[]

@@ -138,6 +138,17 @@ const OF_CUBE: [Line; 2] = [
     ("cube", IndexMethod::Gist, "gist_cube_ops", Oid::CUBE, true),
 ];
 
+const OF_HALFVEC: [Line; 8] = [
+    ("vector", IndexMethod::Btree, "halfvec_ops", Oid::HALFVEC, true),
+    ("vector", IndexMethod::Hnsw, "halfvec_l2_ops", Oid::HALFVEC, false),
+    ("vector", IndexMethod::Hnsw, "halfvec_ip_ops", Oid::HALFVEC, false),
+    ("vector", IndexMethod::Hnsw, "halfvec_cosine_ops", Oid::HALFVEC, false),
+    ("vector", IndexMethod::Hnsw, "halfvec_l1_ops", Oid::HALFVEC, false),
+    ("vector", IndexMethod::Ivfflat, "halfvec_l2_ops", Oid::HALFVEC, false),
+    ("vector", IndexMethod::Ivfflat, "halfvec_ip_ops", Oid::HALFVEC, false),
+    ("vector", IndexMethod::Ivfflat, "halfvec_cosine_ops", Oid::HALFVEC, false),
+];
+
 static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
     let in_gin = IN_GIN.iter().map(|(name, input)| ("btree_gin", IndexMethod::Gin, *name, *input, true));
     let class = |((extension, method, name, input, default), at): (Line, u32)| {
@@ -157,6 +168,7 @@ static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
         .chain(OF_INTARRAY)
         .chain(OF_VECTOR)
         .chain(OF_CUBE)
+        .chain(OF_HALFVEC)
         .zip(0..)
         .map(class)
         .collect()

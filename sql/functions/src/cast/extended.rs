@@ -34,8 +34,9 @@ pub(super) fn context(from: Oid, to: Oid) -> Option<CastContext> {
         (Oid::POLYGON, Oid::BOX | Oid::CIRCLE) | (Oid::CIRCLE, Oid::BOX | Oid::POLYGON) => Explicit,
         (Oid::CITEXT, Oid::TEXT | Oid::VARCHAR) => Implicit,
         (Oid::HSTORE, Oid::JSON | Oid::JSONB) | (TEXTS, Oid::HSTORE) => Explicit,
-        (INTEGERS | REALS | DOUBLES | NUMERICS, Oid::VECTOR) => Assignment,
-        (Oid::VECTOR, REALS) => Implicit,
+        (INTEGERS | REALS | DOUBLES | NUMERICS, Oid::VECTOR | Oid::HALFVEC) => Assignment,
+        (Oid::HALFVEC, REALS | Oid::VECTOR) => Assignment,
+        (Oid::VECTOR, REALS | Oid::HALFVEC) => Implicit,
         (range, multirange) if range.multirange_type() == Some(multirange) => Explicit,
         _ => return article_cast(from, to),
     })
@@ -46,8 +47,15 @@ pub(super) fn convert(value: &Datum, to: SqlType) -> SqlResult<Option<Datum>> {
     if let (Datum::Array(pairs), Oid::HSTORE) = (value, to.oid) {
         return Ok(Some(Datum::Extended(hstore_from_array(pairs)?.into())));
     }
-    if let (Datum::Array(numbers), Oid::VECTOR) = (value, to.oid) {
-        return Ok(Some(Datum::Extended(vector::from_array(numbers)?.into())));
+    match (value, value.as_vector(), to.oid) {
+        (Datum::Array(array), _, Oid::VECTOR | Oid::HALFVEC) => {
+            return vector::of_type(to.oid, vector::numbers_of(array)?).map(Some);
+        }
+        (_, Some(numbers), Oid::VECTOR | Oid::HALFVEC) => {
+            return vector::of_type(to.oid, numbers.iter().copied()).map(Some);
+        }
+        (_, Some(numbers), REALS) => return Ok(Some(vector::to_array(numbers))),
+        _ => {}
     }
     let Datum::Extended(value) = value else { return from_number(value, to) };
     let text = matches!(to.oid, Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR);
@@ -83,7 +91,6 @@ pub(super) fn convert(value: &Datum, to: SqlType) -> SqlResult<Option<Datum>> {
         (Extended::Article(number), _) => {
             return Ok(number.retyped(to.oid)?.map(|number| Datum::Extended(number.into())));
         }
-        (Extended::Vector(numbers), REALS) => vector::to_array(numbers),
         (Extended::Money(amount), Oid::NUMERIC) => Datum::Numeric(amount.to_numeric()),
         _ => return Ok(None),
     }))

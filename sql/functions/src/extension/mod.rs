@@ -189,8 +189,8 @@ pub static EXTENSIONS: [Extension; COUNT] = [
     },
     Extension { granted: UUIDS, ..granted("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)") },
     Extension {
-        types: &[("vector", Oid::VECTOR)],
-        functions: &[vector::FUNCTIONS],
+        types: &[("vector", Oid::VECTOR), ("halfvec", Oid::HALFVEC)],
+        functions: &[vector::FUNCTIONS, vector::HALF_FUNCTIONS],
         comparisons: vector::COMPARISONS,
         aggregates: vector::AGGREGATES,
         ..granted("vector", "0.8.1", "vector data type and ivfflat and hnsw access methods")
@@ -304,10 +304,10 @@ pub(crate) fn extended<F: 'static>(
 }
 
 impl Extension {
-    /// Its types in a database that has it in this schema.
+    /// Its types in a database that has it in this schema. One that is newer than its creation comes with ALTER EXTENSION UPDATE.
     pub fn types_in(&self, catalog: &Catalog, schema: Oid) -> Vec<(&'static str, Oid)> {
         let domain = self.domain.and_then(|(name, _)| Some((name, catalog.type_in(schema, name)?)));
-        self.types.iter().copied().chain(domain).collect()
+        self.types.iter().copied().filter(|(_, oid)| catalog.user_type(*oid).is_some()).chain(domain).collect()
     }
 
     /// Likewise its routines.

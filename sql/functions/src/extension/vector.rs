@@ -1,9 +1,13 @@
-//! Functions, operators and aggregates of vector. Sums of products are in single precision, as pgvector has them.
+//! Functions, operators and aggregates of vector and halfvec. Sums of products are in single precision, as pgvector has them.
 
-use std::{cmp::Ordering, sync::Arc};
+use std::{borrow::Cow, cmp::Ordering, sync::Arc};
 
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{ArrayValue, Datum, Extended, Oid, extended::Vector};
+use types::{
+    ArrayValue, Datum, Oid, SqlType,
+    extended::{DenseVector, HalfVector, Vector},
+};
+use vectors::kernels;
 
 use crate::{
     Accumulator, Aggregate, Function,
@@ -14,61 +18,102 @@ use crate::{
 };
 
 const V: Oid = Oid::VECTOR;
+const H: Oid = Oid::HALFVEC;
 const F: Oid = Oid::FLOAT8;
 /// double precision[]
 const DOUBLES: Oid = Oid(1022);
 
-pub(super) static COMPARISONS: &[[Function; 6]] =
-    &[six!([V, V], order; "vector_eq", "vector_ne", "vector_lt", "vector_le", "vector_gt", "vector_ge")];
-
-pub(super) static FUNCTIONS: &[Function] = &[
-    operator("l2_distance", "<->", &[V, V], F, |_, args| {
-        two(args, |a: &Vector, b: &Vector| sum(a, b, |x, y| (x - y) * (x - y)).map(f64::sqrt))
-    }),
-    operator("l1_distance", "<+>", &[V, V], F, |_, args| {
-        two(args, |a: &Vector, b: &Vector| sum(a, b, |x, y| (x - y).abs()))
-    }),
-    operator("cosine_distance", "<=>", &[V, V], F, |_, args| two(args, cosine_distance)),
-    function("inner_product", &[V, V], F, |_, args| two(args, inner_product)),
-    operator("vector_negative_inner_product", "<#>", &[V, V], F, |_, args| {
-        two(args, |a: &Vector, b: &Vector| inner_product(a, b).map(|product| -product))
-    }),
-    operator("vector_add", "+", &[V, V], V, |_, args| two(args, |a: &Vector, b: &Vector| each(a, b, |x, y| x + y))),
-    operator("vector_sub", "-", &[V, V], V, |_, args| two(args, |a: &Vector, b: &Vector| each(a, b, |x, y| x - y))),
-    operator("vector_mul", "*", &[V, V], V, |_, args| two(args, multiply)),
-    operator("vector_concat", "||", &[V, V], V, |_, args| {
-        two(args, |a: &Vector, b: &Vector| Vector::new([a.numbers(), b.numbers()].concat()))
-    }),
-    function("vector_dims", &[V], Oid::INT4, |_, args| one(args, |vector: &Vector| vector.numbers().len() as i32)),
-    function("vector_norm", &[V], F, |_, args| one(args, norm)),
-    function("l2_normalize", &[V], V, |_, args| one(args, normalize)),
-    function("subvector", &[V, Oid::INT4, Oid::INT4], V, |_, args| three(args, part)),
+pub(super) static COMPARISONS: &[[Function; 6]] = &[
+    six!([V, V], order; "vector_eq", "vector_ne", "vector_lt", "vector_le", "vector_gt", "vector_ge"),
+    six!([H, H], order; "halfvec_eq", "halfvec_ne", "halfvec_lt", "halfvec_le", "halfvec_gt", "halfvec_ge"),
 ];
 
-fn pairs<'v>(a: &'v Vector, b: &'v Vector) -> SqlResult<impl Iterator<Item = (f32, f32)> + 'v> {
-    let (a, b) = (a.numbers(), b.numbers());
-    check_dimensions(a.len(), b.len())?;
-    Ok(a.iter().copied().zip(b.iter().copied()))
+macro_rules! functions_of {
+    ($oid:ident, $type:ty, $name:literal, $norm:literal) => {
+        &[
+            operator("l2_distance", "<->", &[$oid, $oid], F, |_, args| {
+                two(args, |a: &$type, b: &$type| sum(a, b, kernels::squared_l2).map(f64::sqrt))
+            }),
+            operator("l1_distance", "<+>", &[$oid, $oid], F, |_, args| {
+                two(args, |a: &$type, b: &$type| sum(a, b, kernels::l1))
+            }),
+            operator("cosine_distance", "<=>", &[$oid, $oid], F, |_, args| {
+                two(args, |a: &$type, b: &$type| cosine_distance(a, b))
+            }),
+            function("inner_product", &[$oid, $oid], F, |_, args| {
+                two(args, |a: &$type, b: &$type| sum(a, b, kernels::dot))
+            }),
+            operator(concat!($name, "_negative_inner_product"), "<#>", &[$oid, $oid], F, |_, args| {
+                two(args, |a: &$type, b: &$type| sum(a, b, kernels::dot).map(|product| -product))
+            }),
+            operator(concat!($name, "_add"), "+", &[$oid, $oid], $oid, |_, args| {
+                two(args, |a: &$type, b: &$type| each(a, b, |x, y| x + y))
+            }),
+            operator(concat!($name, "_sub"), "-", &[$oid, $oid], $oid, |_, args| {
+                two(args, |a: &$type, b: &$type| each(a, b, |x, y| x - y))
+            }),
+            operator(concat!($name, "_mul"), "*", &[$oid, $oid], $oid, |_, args| {
+                two(args, |a: &$type, b: &$type| multiply(a, b))
+            }),
+            operator(concat!($name, "_concat"), "||", &[$oid, $oid], $oid, |_, args| {
+                two(args, |a: &$type, b: &$type| <$type>::new([a.numbers(), b.numbers()].concat()))
+            }),
+            function("vector_dims", &[$oid], Oid::INT4, |_, args| {
+                one(args, |vector: &$type| vector.numbers().len() as i32)
+            }),
+            function($norm, &[$oid], F, |_, args| one(args, |vector: &$type| norm(vector.numbers()))),
+            function("l2_normalize", &[$oid], $oid, |_, args| one(args, |vector: &$type| normalize(vector))),
+            function("subvector", &[$oid, Oid::INT4, Oid::INT4], $oid, |_, args| {
+                three(args, |vector: &$type, from: i32, count: i32| part(vector, from, count))
+            }),
+        ]
+    };
 }
 
-fn check_dimensions(one: usize, other: usize) -> SqlResult<()> {
+pub(super) static FUNCTIONS: &[Function] = functions_of!(V, Vector, "vector", "vector_norm");
+pub(super) static HALF_FUNCTIONS: &[Function] = functions_of!(H, HalfVector, "halfvec", "l2_norm");
+
+/// Leaves out the overloads for halfvec unless an argument is one, so that untyped arguments mean vector and are not ambiguous.
+pub(crate) fn prefer_vector(
+    mut named: Cow<'static, [&'static Function]>,
+    args: &[SqlType],
+) -> Cow<'static, [&'static Function]> {
+    if let Cow::Owned(all) = &mut named
+        && args.iter().all(|arg| arg.oid != H)
+        && all.iter().any(|function| function.args.contains(&V))
+    {
+        all.retain(|function| !function.args.contains(&H));
+    }
+    named
+}
+
+fn check_dimensions(name: &str, one: usize, other: usize) -> SqlResult<()> {
     if one == other {
         return Ok(());
     }
-    Err(SqlError::new(SqlState::DataException, format!("different vector dimensions {one} and {other}")))
+    Err(SqlError::new(SqlState::DataException, format!("different {name} dimensions {one} and {other}")))
 }
 
-fn sum(a: &Vector, b: &Vector, term: impl Fn(f32, f32) -> f32) -> SqlResult<f64> {
-    Ok(pairs(a, b)?.fold(0.0, |sum, (x, y)| sum + term(x, y)).into())
+fn pairs<const HALF: bool>(
+    a: &DenseVector<HALF>,
+    b: &DenseVector<HALF>,
+) -> SqlResult<impl Iterator<Item = (f32, f32)>> {
+    check_dimensions(DenseVector::<HALF>::NAME, a.numbers().len(), b.numbers().len())?;
+    Ok(a.numbers().iter().copied().zip(b.numbers().iter().copied()))
 }
 
-fn inner_product(a: &Vector, b: &Vector) -> SqlResult<f64> {
-    sum(a, b, |x, y| x * y)
+fn sum<const HALF: bool>(
+    a: &DenseVector<HALF>,
+    b: &DenseVector<HALF>,
+    kernel: fn(&[f32], &[f32]) -> f32,
+) -> SqlResult<f64> {
+    check_dimensions(DenseVector::<HALF>::NAME, a.numbers().len(), b.numbers().len())?;
+    Ok(kernel(a.numbers(), b.numbers()).into())
 }
 
 /// NaN if either is zero.
-fn cosine_distance(a: &Vector, b: &Vector) -> SqlResult<f64> {
-    let similarity = inner_product(a, b)? / (inner_product(a, a)? * inner_product(b, b)?).sqrt();
+fn cosine_distance<const HALF: bool>(a: &DenseVector<HALF>, b: &DenseVector<HALF>) -> SqlResult<f64> {
+    let similarity = sum(a, b, kernels::dot)? / (sum(a, a, kernels::dot)? * sum(b, b, kernels::dot)?).sqrt();
     Ok(1.0 - similarity.clamp(-1.0, 1.0))
 }
 
@@ -76,39 +121,48 @@ fn out_of_range(how: &str) -> SqlError {
     SqlError::new(SqlState::NumericValueOutOfRange, format!("value out of range: {how}"))
 }
 
-/// A vector of computed numbers, whose only fault can be that one is infinite.
-fn computed(numbers: impl Iterator<Item = f32>) -> SqlResult<Vector> {
-    Vector::new(numbers).map_err(|_| out_of_range("overflow"))
+/// A vector of computed numbers, whose only fault can be that one is too large.
+fn computed<const HALF: bool>(numbers: impl Iterator<Item = f32>) -> SqlResult<DenseVector<HALF>> {
+    DenseVector::new(numbers).map_err(|_| out_of_range("overflow"))
 }
 
-fn each(a: &Vector, b: &Vector, combine: impl Fn(f32, f32) -> f32) -> SqlResult<Vector> {
+fn each<const HALF: bool>(
+    a: &DenseVector<HALF>,
+    b: &DenseVector<HALF>,
+    combine: impl Fn(f32, f32) -> f32,
+) -> SqlResult<DenseVector<HALF>> {
     computed(pairs(a, b)?.map(|(x, y)| combine(x, y)))
 }
 
-fn multiply(a: &Vector, b: &Vector) -> SqlResult<Vector> {
-    if pairs(a, b)?.any(|(x, y)| x * y == 0.0 && x != 0.0 && y != 0.0) {
+fn multiply<const HALF: bool>(a: &DenseVector<HALF>, b: &DenseVector<HALF>) -> SqlResult<DenseVector<HALF>> {
+    if pairs(a, b)?.any(|(x, y)| DenseVector::<HALF>::rounded(x * y) == 0.0 && x != 0.0 && y != 0.0) {
         return Err(out_of_range("underflow"));
     }
     each(a, b, |x, y| x * y)
 }
 
-fn norm(vector: &Vector) -> f64 {
-    vector.numbers().iter().map(|number| f64::from(*number).powi(2)).sum::<f64>().sqrt()
+fn norm(numbers: &[f32]) -> f64 {
+    numbers.iter().map(|number| f64::from(*number).powi(2)).sum::<f64>().sqrt()
 }
 
-fn normalize(vector: &Vector) -> SqlResult<Vector> {
-    let norm = norm(vector);
+fn normalize<const HALF: bool>(vector: &DenseVector<HALF>) -> SqlResult<DenseVector<HALF>> {
+    let norm = norm(vector.numbers());
     computed(vector.numbers().iter().map(|number| if norm > 0.0 { (f64::from(*number) / norm) as f32 } else { 0.0 }))
 }
 
 /// Counts from 1, as `substring` does.
-fn part(vector: &Vector, from: i32, count: i32) -> SqlResult<Vector> {
+fn part<const HALF: bool>(vector: &DenseVector<HALF>, from: i32, count: i32) -> SqlResult<DenseVector<HALF>> {
     let wanted = i64::from(from)..i64::from(from) + i64::from(count);
-    Vector::new(vector.numbers().iter().zip(1..).filter(|(_, at)| wanted.contains(at)).map(|(number, _)| *number))
+    DenseVector::new(vector.numbers().iter().zip(1..).filter(|(_, at)| wanted.contains(at)).map(|(number, _)| *number))
 }
 
-/// The cast from an array of numbers.
-pub(crate) fn from_array(array: &ArrayValue) -> SqlResult<Vector> {
+/// A value of vector or of halfvec.
+pub(crate) fn of_type(oid: Oid, numbers: impl IntoIterator<Item = f32>) -> SqlResult<Datum> {
+    Ok(Datum::Extended(if oid == H { HalfVector::new(numbers)?.into() } else { Vector::new(numbers)?.into() }))
+}
+
+/// For the casts from arrays.
+pub(crate) fn numbers_of(array: &ArrayValue) -> SqlResult<Vec<f32>> {
     if array.dims.len() > 1 {
         return Err(SqlError::new(SqlState::DataException, "array must be 1-D"));
     }
@@ -119,12 +173,12 @@ pub(crate) fn from_array(array: &ArrayValue) -> SqlResult<Vector> {
         Datum::Numeric(number) => Ok(number.to_f64() as f32),
         _ => Err(SqlError::new(SqlState::NullValueNotAllowed, "array must not contain nulls")),
     };
-    Vector::new(array.values.iter().map(number).collect::<SqlResult<Vec<_>>>()?)
+    array.values.iter().map(number).collect()
 }
 
 /// The cast to `real[]`.
-pub(crate) fn to_array(vector: &Vector) -> Datum {
-    array(Oid::FLOAT4, vector.numbers().iter().copied().map(Datum::Float4).collect())
+pub(crate) fn to_array(numbers: &[f32]) -> Datum {
+    array(Oid::FLOAT4, numbers.iter().copied().map(Datum::Float4).collect())
 }
 
 fn array(element: Oid, values: Vec<Datum>) -> Datum {
@@ -132,33 +186,35 @@ fn array(element: Oid, values: Vec<Datum>) -> Datum {
 }
 
 pub(super) static AGGREGATES: &[Aggregate] = &[
-    aggregate("sum", &[V], V, &[DOUBLES, Oid::INT8], |_| Box::<Sums>::default()),
-    aggregate("avg", &[V], V, &[DOUBLES, Oid::INT8], |_| Box::new(Sums { averages: true, ..Sums::default() })),
+    aggregate("sum", &[V], V, &[DOUBLES, Oid::INT8], |_| Box::<Sums<false>>::default()),
+    aggregate("sum", &[H], H, &[DOUBLES, Oid::INT8], |_| Box::<Sums<true>>::default()),
+    aggregate("avg", &[V], V, &[DOUBLES, Oid::INT8], |_| Box::new(Sums::<false> { averages: true, ..Sums::default() })),
+    aggregate("avg", &[H], H, &[DOUBLES, Oid::INT8], |_| Box::new(Sums::<true> { averages: true, ..Sums::default() })),
 ];
 
 #[derive(Debug, Default)]
-struct Sums {
+struct Sums<const HALF: bool> {
     sums: Vec<f64>,
     count: i64,
     averages: bool,
 }
 
-impl Sums {
+impl<const HALF: bool> Sums<HALF> {
     fn add(&mut self, numbers: impl ExactSizeIterator<Item = f64>, count: i64) -> SqlResult<()> {
         if self.count == 0 {
             self.sums = vec![0.0; numbers.len()];
         }
-        check_dimensions(self.sums.len(), numbers.len())?;
+        check_dimensions(DenseVector::<HALF>::NAME, self.sums.len(), numbers.len())?;
         self.sums.iter_mut().zip(numbers).for_each(|(sum, number)| *sum += number);
         self.count += count;
         Ok(())
     }
 }
 
-impl Accumulator for Sums {
+impl<const HALF: bool> Accumulator for Sums<HALF> {
     fn update(&mut self, args: &[Datum]) -> SqlResult<()> {
-        let [Datum::Extended(Extended::Vector(vector))] = args else { return Ok(()) };
-        self.add(vector.numbers().iter().copied().map(f64::from), 1)
+        let Some(numbers) = args.first().and_then(Datum::as_vector) else { return Ok(()) };
+        self.add(numbers.iter().copied().map(f64::from), 1)
     }
 
     fn state(&self) -> SqlResult<Vec<Datum>> {
@@ -176,6 +232,7 @@ impl Accumulator for Sums {
             return Ok(Datum::Null);
         }
         let divisor = if self.averages { self.count as f64 } else { 1.0 };
-        Ok(Datum::Extended(computed(self.sums.iter().map(|sum| (sum / divisor) as f32))?.into()))
+        of_type(DenseVector::<HALF>::OID, self.sums.iter().map(|sum| (sum / divisor) as f32))
+            .map_err(|_| out_of_range("overflow"))
     }
 }

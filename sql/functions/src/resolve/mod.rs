@@ -18,7 +18,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType, type_names::type_name};
 
 use self::candidates::{Choice, choose};
-use crate::{Aggregate, Extensions, Function, SetFunction, table};
+use crate::{Aggregate, Extensions, Function, SetFunction, extension::vector::prefer_vector, table};
 
 /// A function with the types of a call.
 #[derive(Clone, Debug)]
@@ -71,7 +71,7 @@ pub fn resolve_function(name: &str, args: &[SqlType]) -> SqlResult<Resolved<Func
 
 /// The same in a database with these extensions. Those that arguments have their types from need not be named.
 pub fn resolve_function_with(name: &str, args: &[SqlType], extensions: Extensions) -> SqlResult<Resolved<Function>> {
-    let named = table::functions_with(name, extensions.with(Extensions::of(args)));
+    let named = prefer_vector(table::functions_with(name, extensions.with(Extensions::of(args))), args);
     if named.is_empty() && crate::newer::UNSUPPORTED.contains(&name) {
         return Err(SqlError::unsupported(format!("the function {name}")));
     }
@@ -139,7 +139,7 @@ pub fn resolve_operator_with(
 ) -> SqlResult<Resolved<Function>> {
     let operands = [left.unwrap_or(right), right];
     let args = if left.is_some() { &operands[..] } else { &operands[1..] };
-    let named = table::operators_named(symbol, extensions.with(Extensions::of(args)));
+    let named = prefer_vector(table::operators_named(symbol, extensions.with(Extensions::of(args))), args);
     if let Some(function) = exact_operator(&named, args) {
         return polymorphic::instantiate(function, args);
     }

@@ -56,7 +56,7 @@ pub use span::{Cut, Side, Span, lower_cut, upper_cut};
 use sql_error::{SqlError, SqlResult, SqlState};
 pub(crate) use transaction::parse_c_number;
 pub use transaction::{TransactionId, TransactionSnapshot};
-pub use vector::Vector;
+pub use vector::{DenseVector, HalfVector, Vector};
 pub use xml::Xml;
 
 use crate::{
@@ -227,6 +227,8 @@ extended! {
     Collated(Collated) = 31;
     /// cube
     Cube(Cube) = 32;
+    /// halfvec
+    HalfVector(HalfVector) = 33;
 }
 
 impl Extended {

@@ -1,44 +1,62 @@
-//! vector, of the extension of that name: a list of single-precision numbers, such as an embedding.
+//! vector and halfvec, of the extension vector: a list of numbers in single or half precision, such as an embedding.
 //!
 //! # Invariant
-//! It has between one and [`Vector::DIMENSIONS_MAX`] numbers, and all are finite.
+//! It has between one and [`Vector::DIMENSIONS_MAX`] numbers, and all are finite. Those of a halfvec are exact in half precision.
 
 use std::sync::Arc;
 
 use bytes::{BufMut, BytesMut};
+use half::f16;
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use super::{ExtendedValue, Reading};
+use super::{Extended, ExtendedValue, Reading};
 use crate::{
-    CastContext, FormatSettings, Oid, SqlType,
+    CastContext, Datum, FormatSettings, Oid, SqlType,
     ordered::float4_bits,
     payload::Reader as PayloadReader,
     text::{parse_float4, write_float4},
     wire::WireReader,
 };
 
-/// A value of vector.
+/// A value of either type. Both compute in single precision.
 #[derive(Clone, Debug)]
-pub struct Vector(Arc<[f32]>);
+pub struct DenseVector<const HALF: bool>(Arc<[f32]>);
 
-impl Vector {
+pub type Vector = DenseVector<false>;
+pub type HalfVector = DenseVector<true>;
+
+impl<const HALF: bool> DenseVector<HALF> {
+    pub const NAME: &str = if HALF { "halfvec" } else { "vector" };
+    pub const OID: Oid = if HALF { Oid::HALFVEC } else { Oid::VECTOR };
+    const NUMBER_BYTES: usize = if HALF { 2 } else { 4 };
     pub const DIMENSIONS_MAX: usize = 16_000;
 
     /// # Errors
-    /// 22000 or 54000 for numbers that break the invariant.
+    /// 22000, 22003 or 54000 for numbers that break the invariant.
     pub fn new(numbers: impl IntoIterator<Item = f32>) -> SqlResult<Self> {
-        let numbers: Arc<[f32]> = numbers.into_iter().collect();
+        let (numbers, name): (Arc<[f32]>, _) = (numbers.into_iter().collect(), Self::NAME);
         if numbers.len() > Self::DIMENSIONS_MAX {
-            let message = format!("vector cannot have more than {} dimensions", Self::DIMENSIONS_MAX);
+            let message = format!("{name} cannot have more than {} dimensions", Self::DIMENSIONS_MAX);
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
         }
-        let message = match numbers.iter().find(|number| !number.is_finite()) {
-            _ if numbers.is_empty() => "vector must have at least 1 dimension",
-            Some(number) if number.is_nan() => "NaN not allowed in vector",
-            Some(_) => "infinite value not allowed in vector",
+        let message = match numbers.iter().find(|number| !Self::rounded(**number).is_finite()) {
+            _ if numbers.is_empty() => format!("{name} must have at least 1 dimension"),
+            Some(number) if number.is_nan() => format!("NaN not allowed in {name}"),
+            Some(number) if number.is_finite() => return Err(Self::out_of_range(&number.to_string())),
+            Some(_) => format!("infinite value not allowed in {name}"),
+            None if HALF => return Ok(Self(numbers.iter().copied().map(Self::rounded).collect())),
             None => return Ok(Self(numbers)),
         };
         Err(SqlError::new(SqlState::DataException, message))
+    }
+
+    /// The nearest number of this precision.
+    pub fn rounded(number: f32) -> f32 {
+        if HALF { f16::from_f32(number).to_f32() } else { number }
+    }
+
+    fn out_of_range(number: &str) -> SqlError {
+        SqlError::new(SqlState::NumericValueOutOfRange, format!("\"{number}\" is out of range for type {}", Self::NAME))
     }
 
     pub fn numbers(&self) -> &[f32] {
@@ -46,18 +64,29 @@ impl Vector {
     }
 }
 
-impl ExtendedValue for Vector {
+impl Datum {
+    /// The numbers of a vector or a halfvec.
+    pub fn as_vector(&self) -> Option<&[f32]> {
+        match self {
+            Self::Extended(Extended::Vector(vector)) => Some(vector.numbers()),
+            Self::Extended(Extended::HalfVector(vector)) => Some(vector.numbers()),
+            _ => None,
+        }
+    }
+}
+
+impl<const HALF: bool> ExtendedValue for DenseVector<HALF> {
     fn is_type(oid: Oid) -> bool {
-        oid == Oid::VECTOR
+        oid == Self::OID
     }
 
     fn oid(&self) -> Oid {
-        Oid::VECTOR
+        Self::OID
     }
 
     fn read(text: &str, sql_type: SqlType, reading: Reading<'_>) -> SqlResult<Self> {
         let invalid = || {
-            let message = format!("invalid input syntax for type vector: \"{text}\"");
+            let message = format!("invalid input syntax for type {}: \"{text}\"", Self::NAME);
             SqlError::new(SqlState::InvalidTextRepresentation, message)
         };
         let inside = text.trim_ascii().strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).ok_or_else(invalid)?;
@@ -66,8 +95,7 @@ impl ExtendedValue for Vector {
             // Unlike real, it takes a number that is too small for zero.
             Err(_) if part.trim_ascii().parse::<f32>() == Ok(0.0) => Ok(0.0),
             Err(error) if error.state() == SqlState::NumericValueOutOfRange => {
-                let message = format!("\"{}\" is out of range for type vector", part.trim_ascii());
-                Err(SqlError::new(error.state(), message))
+                Err(Self::out_of_range(part.trim_ascii()))
             }
             Err(_) => Err(invalid()),
         };
@@ -105,18 +133,29 @@ impl ExtendedValue for Vector {
 
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&(self.0.len() as u16).to_le_bytes());
-        out.extend(self.0.iter().flat_map(|number| number.to_le_bytes()));
+        if HALF {
+            out.extend(self.0.iter().flat_map(|number| f16::from_f32(*number).to_le_bytes()));
+        } else {
+            out.extend(self.0.iter().flat_map(|number| number.to_le_bytes()));
+        }
     }
 
     fn decode(reader: &mut PayloadReader<'_>) -> SqlResult<Self> {
         let count = usize::from(u16::from_le_bytes(reader.array()?));
-        Ok(Self(reader.take(4 * count)?.as_chunks().0.iter().map(|bytes| f32::from_le_bytes(*bytes)).collect()))
+        let bytes = reader.take(Self::NUMBER_BYTES * count)?;
+        Ok(Self(if HALF {
+            bytes.as_chunks().0.iter().map(|bytes| f16::from_le_bytes(*bytes).to_f32()).collect()
+        } else {
+            bytes.as_chunks().0.iter().map(|bytes| f32::from_le_bytes(*bytes)).collect()
+        }))
     }
 
     /// The count, two bytes of zero, and the numbers.
     fn send(&self, out: &mut BytesMut) -> SqlResult<()> {
         out.put_u32((self.0.len() as u32) << 16);
-        self.0.iter().for_each(|number| out.put_f32(*number));
+        for number in self.numbers() {
+            if HALF { out.put_u16(f16::from_f32(*number).to_bits()) } else { out.put_f32(*number) }
+        }
         Ok(())
     }
 
@@ -125,10 +164,15 @@ impl ExtendedValue for Vector {
         if unused != 0 {
             return Err(SqlError::new(SqlState::DataException, format!("expected unused to be 0, not {unused}")));
         }
-        Self::new(reader.take(4 * usize::from(count))?.as_chunks().0.iter().map(|bytes| f32::from_be_bytes(*bytes)))
+        let bytes = reader.take(Self::NUMBER_BYTES * usize::from(count))?;
+        if HALF {
+            Self::new(bytes.as_chunks().0.iter().map(|bytes| f16::from_be_bytes(*bytes).to_f32()))
+        } else {
+            Self::new(bytes.as_chunks().0.iter().map(|bytes| f32::from_be_bytes(*bytes)))
+        }
     }
 
     fn size(&self) -> usize {
-        8 + 4 * self.0.len()
+        8 + Self::NUMBER_BYTES * self.0.len()
     }
 }
