@@ -57,6 +57,7 @@ mod pipelined_inserts;
 mod prefetch;
 mod prepared;
 mod prior_locks;
+mod rank;
 mod reads;
 mod releasing;
 mod replicas;

@@ -98,6 +98,19 @@ impl SnapshotReader {
         self.client.read_latest(key).await
     }
 
+    /// What each shard ranks best, and the lists that the caller has to scan instead: those with buffered writes, and all in a
+    /// read of the past, which a follower may serve.
+    #[boxed::future]
+    pub async fn rank(&self, request: kv::Rank) -> Result<(Vec<kv::Ranked>, Vec<kv::ProbedList>)> {
+        let is_written = |span: &kv::Span| self.own.range(&span.start, &span.end).next().is_some();
+        let (left, lists): (Vec<_>, Vec<_>) =
+            request.lists.into_iter().partition(|list| self.at.past || list.span.iter().any(is_written));
+        if let Some(reads) = &self.reads {
+            lists.iter().flat_map(|list| list.span.clone()).for_each(|span| reads.lock().add_range(span));
+        }
+        Ok((crate::rank::rank(&self.client, self.at, kv::Rank { lists, ..request }).await?, left))
+    }
+
     /// The first rows of a span, and what is left of it.
     #[boxed::future]
     pub async fn scan(&self, span: &kv::Span, options: ScanOptions) -> Result<Batch> {

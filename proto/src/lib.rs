@@ -57,6 +57,11 @@ pub mod kv {
         }
     }
 
+    impl Rank {
+        /// The most entries that may be wanted, which bounds the answer.
+        pub const WANTED_MAX: u32 = 8192;
+    }
+
     impl Response {
         /// The answer to a request that has no result.
         pub fn done() -> Self {
@@ -70,6 +75,7 @@ pub mod kv {
             match self {
                 Self::Get(_) => "get",
                 Self::Scan(_) | Self::ScanSpans(_) => "scan",
+                Self::Rank(_) => "rank",
                 Self::Lock(_) | Self::LockTable(_) | Self::LockObjects(_) => "lock",
                 Self::ReleaseLocks(_) => "release locks",
                 Self::Commit(_) => "commit",

@@ -195,16 +195,9 @@ impl Instance {
         // Set once, here.
         let _ = (status.engine.set(engine.clone()), status.relay.set(sql.relay()));
         status.ready.store(true, Ordering::Release);
-        background.spawn(reclaim(engine.clone(), Arc::clone(&volumes)));
-        background.spawn(abandon_unused_shards(engine.clone(), Arc::clone(&volumes)));
-        background.spawn(sampler::run(engine.clone(), Arc::clone(&volumes)));
-        let leading = Arc::clone(&volumes);
-        background.spawn(jobs::expire_rows(engine.clone(), move || leading.iter().any(Volume::leads_meta)));
         let kv = kv
             .map(|listener| kv_api::Listener::start(listener, tls, (sql.relay(), engine.clone()), status.readiness()));
-        // Statistics would take room that is needed for more urgent writes.
-        background.spawn(engine.clone().auto_analyze(move || volumes.is_short()));
-        background.spawn(jobs::run(engine.clone()));
+        start_maintenance(&mut background, &engine, volumes);
         Ok(Self {
             status,
             engine,
@@ -368,6 +361,20 @@ fn comes_back(state: SqlState) -> bool {
         state,
         ConnectionFailure | SerializationFailure | StatementCompletionUnknown | DeadlockDetected | LockNotAvailable
     )
+}
+
+fn start_maintenance(background: &mut JoinSet<()>, engine: &Engine, volumes: Arc<Volumes>) {
+    background.spawn(reclaim(engine.clone(), Arc::clone(&volumes)));
+    background.spawn(abandon_unused_shards(engine.clone(), Arc::clone(&volumes)));
+    background.spawn(sampler::run(engine.clone(), Arc::clone(&volumes)));
+    let leading = Arc::clone(&volumes);
+    background.spawn(jobs::expire_rows(engine.clone(), move || leading.iter().any(Volume::leads_meta)));
+    let leading = Arc::clone(&volumes);
+    let retrains = move || leading.iter().any(Volume::leads_meta) && !leading.is_short();
+    background.spawn(engine.clone().retrain_vector_indexes(Box::new(retrains)));
+    // Statistics would take room that is needed for more urgent writes.
+    background.spawn(engine.clone().auto_analyze(move || volumes.is_short()));
+    background.spawn(jobs::run(engine.clone()));
 }
 
 /// Removes indexes that were left half built, old plans, and the rows and shards of dropped tables, now and then.

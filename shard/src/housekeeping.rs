@@ -60,6 +60,7 @@ pub(crate) async fn sweep(node: Weak<Inner>) {
         }
         for replica in replicas {
             replica.shared.range_cache.sweep();
+            replica.shared.code_cache.sweep();
             let shard = replica.shared.shard;
             match sweep_replica(&replica, rests.remove(&shard)).await {
                 Ok(rest) => rests.extend(rest.map(|rest| (shard, rest))),

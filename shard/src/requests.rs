@@ -88,6 +88,7 @@ impl Node {
             Body::Get(get) => replica.get(&header, get).await.map(response::Body::Get),
             Body::Scan(scan) => pin(replica.scan(&header, scan)).await.map(response::Body::Scan),
             Body::ScanSpans(scans) => pin(replica.scan_spans(&header, scans)).await.map(response::Body::ScanSpans),
+            Body::Rank(rank) => pin(replica.rank(&header, rank)).await.map(response::Body::Ranked),
             Body::Lock(lock) => pin(replica.lock(&header, lock)).await.map(response::Body::Lock),
             Body::LockTable(lock) => pin(replica.lock_table(&header, lock)).await.map(|()| done()),
             Body::LockObjects(locks) => pin(replica.lock_objects(&header, locks)).await.map(|()| done()),

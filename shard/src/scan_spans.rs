@@ -82,7 +82,7 @@ impl Replica {
 }
 
 /// The smallest span that contains all of some spans.
-fn hull(spans: &[kv::Span]) -> Option<kv::Span> {
+pub(crate) fn hull(spans: &[kv::Span]) -> Option<kv::Span> {
     let start = spans.iter().map(|span| &span.start).min()?;
     let end = spans.iter().map(|span| &span.end).max_by_key(|end| (end.is_empty(), *end))?;
     Some(kv::Span { start: start.clone(), end: end.clone() })

@@ -92,7 +92,7 @@ impl Traffic {
     /// Counts a request.
     pub(crate) fn note(&self, sender: u64, body: &Body) {
         let counter = match body {
-            Body::Get(_) | Body::Scan(_) | Body::ScanSpans(_) | Body::Lock(_) => &self.reads,
+            Body::Get(_) | Body::Scan(_) | Body::ScanSpans(_) | Body::Rank(_) | Body::Lock(_) => &self.reads,
             Body::Commit(_) | Body::WriteIntents(_) | Body::Load(_) => &self.writes,
             Body::Prepare(prepare) => {
                 self.prepares.fetch_add(1, Relaxed);
@@ -164,6 +164,10 @@ fn ends(body: &Body) -> Option<(&Bytes, &Bytes)> {
         | Body::Prepare(kv::Prepare { writes, .. })
         | Body::WriteIntents(kv::WriteIntents { writes, .. }) => Some((&writes.first()?.key, &writes.last()?.key)),
         Body::Scan(scan) => scan.span.as_ref().map(|span| (&span.start, &span.start)),
+        Body::Rank(rank) => {
+            let starts = rank.lists.iter().flat_map(|list| &list.span).map(|span| &span.start);
+            starts.clone().min().zip(starts.max())
+        }
         Body::ScanSpans(scans) => Some((&scans.spans.first()?.start, &scans.spans.last()?.start)),
         _ => None,
     }

@@ -24,6 +24,7 @@ mod login_settings;
 mod mock_secret;
 mod plan_cache;
 mod reclaim;
+mod retrainer;
 mod row_changes;
 mod session;
 mod task_pool;

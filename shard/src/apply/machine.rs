@@ -25,6 +25,7 @@ use super::{
     write_set::{Difference, WriteSet},
 };
 use crate::{
+    code_cache::CodeCache,
     columnar::ColumnarCache,
     histogram::{Buckets, Histogram},
     intent_keys::IntentKeys,
@@ -64,6 +65,7 @@ pub(crate) struct Shared {
     pub(crate) columnar: Arc<ColumnarCache>,
     /// Likewise.
     pub(crate) range_cache: RangeCache,
+    pub(crate) code_cache: CodeCache,
     pub(super) prepared_loads: super::load::PreparedLoads,
     /// The distribution of its versions. Whatever adds some to the range tells it.
     pub(crate) histogram: Histogram,
@@ -142,6 +144,7 @@ impl Shared {
             shard,
             node: environment.raft.node(),
             histogram: Histogram::default(),
+            code_cache: CodeCache::new(Arc::clone(&environment.columnar_memory)),
             range_cache: RangeCache::new(Arc::clone(&environment.range_cache_bytes)),
             prepared_loads: Default::default(),
             columnar: ColumnarCache::open(shard, span_of(&range), engine.as_ref(), memory, files)?,
@@ -207,7 +210,7 @@ impl Shared {
         span: &Span,
         write: impl FnOnce() -> Result<(), E>,
     ) -> Result<(), E> {
-        let write = || self.empty_spans.write_within(span, write);
+        let write = || self.code_cache.write_anything(|| self.empty_spans.write_within(span, write));
         self.range_cache.write_anything(|| self.columnar.write_within(self.engine.as_ref(), span, write))
     }
 
@@ -215,7 +218,7 @@ impl Shared {
     pub(super) fn set_range(&self, range: kv::Range) {
         self.columnar.set_range(span_of(&range));
         self.empty_spans.set_range(span_of(&range));
-        self.range_cache.write_anything(|| *self.range.write() = range);
+        self.range_cache.write_anything(|| self.code_cache.write_anything(|| *self.range.write() = range));
         self.ranges_version.fetch_add(1, Ordering::SeqCst);
     }
 
@@ -266,6 +269,7 @@ impl<'a> Run<'a> {
                 stored
             };
             let write = || self.shared.columnar.write(self.shared.engine.as_ref(), &batch, store);
+            let write = || self.shared.code_cache.write(&batch, write);
             self.shared.histogram.write(&batch, || self.shared.range_cache.write(&batch, write)).map_err(fatal)?;
             drop(timer);
         }

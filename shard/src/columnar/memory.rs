@@ -34,7 +34,7 @@ pub(crate) struct ColumnarMemory {
 }
 
 /// Bytes that count against the memory until this is dropped.
-pub(super) struct Charge {
+pub(crate) struct Charge {
     memory: Arc<ColumnarMemory>,
     bytes: usize,
 }
@@ -57,7 +57,7 @@ impl ColumnarMemory {
         caches.push(Arc::downgrade(cache));
     }
 
-    pub(super) fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
+    pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
         self.used.fetch_add(bytes, Relaxed);
         Charge { memory: Arc::clone(self), bytes }
     }
@@ -67,7 +67,7 @@ impl ColumnarMemory {
     }
 
     /// Whether a column may stay in memory. The caller holds the lock of no cache.
-    pub(super) fn has_room_for_column(&self, bytes: usize) -> bool {
+    pub(crate) fn has_room_for_column(&self, bytes: usize) -> bool {
         self.make_room(COLUMN_EIGHTHS, bytes)
     }
 

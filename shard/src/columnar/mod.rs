@@ -18,6 +18,6 @@ pub use self::files::ColumnarDisk;
 pub(crate) use self::{
     cache::{Changes, ColumnarCache, Found, Ticket},
     files::ColumnFiles,
-    memory::ColumnarMemory,
+    memory::{Charge, ColumnarMemory},
     segment::{SEGMENT_ROWS, Segment},
 };

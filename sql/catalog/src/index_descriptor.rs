@@ -1,9 +1,12 @@
 //! Indexes of tables.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use types::{Oid, SqlType};
+use vectors::Metric;
 
-use crate::{ColumnId, Deferrable, IndexId, KeyCollation, TableDescriptor};
+use crate::{ColumnId, Deferrable, IndexId, KeyCollation, StoredCodebook, TableDescriptor};
 
 /// One key of an index with its order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +45,7 @@ pub struct IndexExpression {
     pub name: String,
 }
 
-/// How an index finds rows. Those in order and by hash have an entry for each row, gin and some gist have one for each term;
+/// How an index finds rows. Those in order, by hash and of vectors have an entry for each row, gin and some gist have one for each term;
 /// the others are only known by name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexMethod {
@@ -61,7 +64,7 @@ pub enum IndexMethod {
     Brin,
     /// bloom, of the extension of that name
     Bloom,
-    /// hnsw and ivfflat, of the extension vector. They store nothing: searches are exact.
+    /// hnsw and ivfflat, of the extension vector. Both are inverted files, if they have a codebook.
     Hnsw,
     Ivfflat,
 }
@@ -158,6 +161,9 @@ pub struct IndexDescriptor {
     /// Has no meaning for index 1, which is the rows.
     #[serde(default, skip_serializing_if = "Verification::is_unverified")]
     pub verification: Verification,
+    /// Rows have entries in the lists of this codebook. A vector index without one stores nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub codebook: Option<Arc<StoredCodebook>>,
 }
 
 impl IndexColumn {
@@ -201,6 +207,7 @@ impl IndexDescriptor {
             statistics: Vec::new(),
             colocated: false,
             verification: Verification::Unverified,
+            codebook: None,
         }
     }
 
@@ -221,12 +228,28 @@ impl IndexDescriptor {
 
     /// Whether writers keep entries of any kind in it.
     pub fn is_stored(&self) -> bool {
-        self.has_entries() || self.inverted || self.excludes()
+        self.has_entries() || self.has_derived_keys() || self.excludes()
+    }
+
+    /// Whether its entries hold terms or codes in place of the values of its keys.
+    pub fn has_derived_keys(&self) -> bool {
+        self.inverted || self.codebook.is_some()
     }
 
     /// Whether rows have entries in it that are in the order of its keys.
     pub fn has_entries(&self) -> bool {
         matches!(self.method, IndexMethod::Btree | IndexMethod::Hash)
+    }
+
+    /// The distance of a vector index, if codes can estimate it.
+    pub fn vector_metric(&self) -> Option<Metric> {
+        let key = self.columns.first().filter(|_| matches!(self.method, IndexMethod::Hnsw | IndexMethod::Ivfflat))?;
+        match key.operator_class.as_deref() {
+            None | Some("vector_l2_ops" | "halfvec_l2_ops") => Some(Metric::L2),
+            Some("vector_cosine_ops" | "halfvec_cosine_ops") => Some(Metric::Cosine),
+            Some("vector_ip_ops" | "halfvec_ip_ops") => Some(Metric::InnerProduct),
+            Some(_) => None,
+        }
     }
 
     /// Whether queries may find rows by it.

@@ -7,6 +7,7 @@
 
 mod catalog;
 pub mod check_functions;
+mod codebook;
 mod collation;
 mod constraint_descriptor;
 mod descriptor;
@@ -38,6 +39,7 @@ mod user_types;
 mod view_descriptor;
 
 pub use catalog::{Catalog, Descriptor, Difference};
+pub use codebook::StoredCodebook;
 pub use collation::{CollationDescriptor, KeyCollation};
 pub use constraint_descriptor::{ConstraintDescriptor, ConstraintKind, Deferrable, ReferentialAction, TemporalKey};
 pub use descriptor::{

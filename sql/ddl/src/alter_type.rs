@@ -70,6 +70,7 @@ impl Changes<'_> {
         self.table_columns_changed(&old, table).await?;
         let mut is_kept = !self.draft.retype_indexes(table)?;
         self.draft.check_operator_classes(&old, table)?;
+        is_kept &= !crate::codebooks::fit_dimensions(self.store.client(), table)?;
         for ((at, expr), new) in exprs.iter().zip(types) {
             if table.columns[*at].identity.is_some() {
                 self.set_identity_type(table, *at, new.sql_type.oid).await?;

@@ -109,8 +109,9 @@ impl Changes<'_> {
                 continue;
             }
             let (old, inverted) = (index.id, self.is_inverted(&table, index));
-            let is_kept = index.is_stored() || inverted;
-            table.indexes[at].inverted = inverted;
+            let codebook = crate::codebooks::untrained(self.store.client(), &table, index);
+            let is_kept = index.is_stored() || inverted || codebook.is_some();
+            (table.indexes[at].inverted, table.indexes[at].codebook) = (inverted, codebook);
             let (rebuilt, new) = index_numbers::allocate(self.store, &mut table).await?;
             table.indexes[at].rebuilt = Some(rebuilt);
             if old == PRIMARY_INDEX || !is_kept {

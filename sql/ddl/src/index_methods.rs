@@ -32,13 +32,13 @@ impl Changes<'_> {
     /// Warns if a new index will have no entries.
     pub(crate) fn warn_if_unusable(&mut self, table: &TableDescriptor, index: &IndexDescriptor) {
         let has_terms = index.inverted && index.columns.iter().any(|key| Terms::of_key(table, key).is_some());
-        if has_terms || index.has_entries() {
+        if has_terms || index.has_entries() || index.codebook.is_some() {
             return;
         }
         let detail = format!("Access method \"{}\" stores no entries for these keys.", index.method.name());
         let hint = match index.method {
             IndexMethod::Hnsw | IndexMethod::Ivfflat => {
-                "Searches for nearest neighbours are exact, and read every row."
+                "Searches read every row. Entries need declared dimensions, another distance than L1, and cluster version 3."
             }
             _ => {
                 "Use btree for comparisons and order, gist for range types and ltree, or gin for arrays, jsonb and text."

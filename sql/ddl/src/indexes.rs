@@ -19,6 +19,7 @@ use super::Draft;
 use crate::{
     Changes,
     backfill::{Backfill, Work, are_portable},
+    codebooks::{self, Sample},
     index_numbers,
     lookup::Found,
     names,
@@ -97,6 +98,7 @@ impl Changes<'_> {
         };
         (index.oid, index.id) = index_numbers::allocate(self.store, &mut table).await?;
         index.inverted = self.is_inverted(&table, &index);
+        index.codebook = codebooks::untrained(self.store.client(), &table, &index);
         index.colocated = self.colocates_indexes(&table);
         self.warn_if_unusable(&table, &index);
         let id = index.id;
@@ -106,6 +108,13 @@ impl Changes<'_> {
 
     /// Writes an entry for every row of a table that nobody else can write, and updates the table's row count.
     pub(crate) async fn build_index(&mut self, table: &mut TableDescriptor, id: IndexId) -> SqlResult<()> {
+        if let Some(at) = table.indexes.iter().position(|index| index.id == id && index.codebook.is_some()) {
+            let owner = self.draft.as_owner(table)?;
+            let sample =
+                Sample::read(self.env, self.txn.kv, (&self.draft.catalog, &owner.eval), (table, &table.indexes[at]))
+                    .await?;
+            table.indexes[at].codebook = Some(sample.train().await?);
+        }
         if let Some(count) = self.write_entries(table, id).await? {
             count.store_unless_new(table, &self.draft.eval);
         }

@@ -12,6 +12,7 @@ pub mod backfill;
 pub mod borders;
 mod changes;
 mod class_options;
+mod codebooks;
 mod collations;
 mod columns;
 mod comments;

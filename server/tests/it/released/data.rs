@@ -151,6 +151,28 @@ fn the_data_of_one_node_opens_whole() {
 }
 
 #[test]
+fn a_vector_index_of_format_3_is_not_searched_until_it_is_rebuilt() {
+    let Some(folder) = fixtures(3) else { return };
+    let node = start(&unpack(&folder.join("one-node.tar.xz")), 1, &ports::reserve());
+    eventually("the version is raised", || is_upgraded(&node));
+    let run = |text: &str| {
+        let output = psql()
+            .args(["-XAtqc", text, &format!("postgresql://postgres@{}/third", node.sql)])
+            .output()
+            .expect("psql runs");
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).expect("text")
+    };
+    let query = "select id from documents order by embedding <-> '[50.1,1,1]' limit 3";
+    let search = || (run(&format!("explain {query}")).contains("documents_embedding_idx"), run(query));
+    assert_eq!(search(), (false, "50\n51\n49\n".to_owned()));
+    run("reindex index documents_embedding_idx");
+    assert_eq!(search(), (true, "50\n51\n49\n".to_owned()));
+    run("alter extension vector update");
+    assert_eq!(run("select embedding::halfvec from documents where id = 1"), "[1,1,1]\n");
+}
+
+#[test]
 fn three_nodes_of_format_2_open_whole_and_the_version_rises_with_the_last() {
     upgrade_three_nodes(2, |node| assert!(!disables_foreign_keys(node)));
 }

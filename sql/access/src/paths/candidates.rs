@@ -7,6 +7,7 @@ use plan::{Expr, SortKey, walk::any};
 
 use super::{
     keys::{Indexed, Key},
+    nearest::Nearest,
     order::{Order, Wanted},
     postings::Formula,
     predicates::{Predicate, Test, predicates},
@@ -52,6 +53,8 @@ pub struct Paths {
     pub(super) searches: Vec<Formula<Lookup>>,
     /// Those that have the rows in the wanted order, the best one first.
     pub(super) ordered: Vec<Arc<Candidate>>,
+    /// Those that have about the first rows in that order, if none has them exactly.
+    pub nearest: Option<Box<Nearest>>,
 }
 
 /// Ranges of one index.
@@ -86,7 +89,9 @@ impl Paths {
         let is_served = |at: usize| narrowing.iter().any(|one| one.unproven.is_none() && one.narrowed_by.has(at));
         let open = considered.iter().enumerate().filter(|(at, _)| !is_served(*at));
         let searches = open.filter_map(|(_, conjunct)| searcher.search(conjunct)).collect();
-        Self { table: Arc::clone(indexed.table), narrowing, searches, ordered: best_ordered(indexed.table, all) }
+        let ordered = best_ordered(indexed.table, all);
+        let nearest = Nearest::of(indexed, conjuncts, order).filter(|_| ordered.is_empty()).map(Box::new);
+        Self { table: Arc::clone(indexed.table), narrowing, searches, ordered, nearest }
     }
 
     /// Whether an index may lead to a part of the table.

@@ -216,7 +216,7 @@ impl<'p> Bound<'p> {
 }
 
 /// Whether conditions imply the predicate of a partial index, with the values of their parameters.
-fn is_implied(predicate: &Expr, given: &[Expr], context: &eval::Context<'_>) -> bool {
+pub(super) fn is_implied(predicate: &Expr, given: &[Expr], context: &eval::Context<'_>) -> bool {
     plan::implied::implied_by_all(&context.folded(given).iter().collect::<Vec<_>>(), predicate)
 }
 

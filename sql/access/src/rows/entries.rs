@@ -7,7 +7,7 @@ use bytes::Bytes;
 use catalog::{ColumnId, IndexDescriptor, IndexId, TableDescriptor, key, row::RowDecoder};
 use functions::inverted::Terms;
 use plan::Expr;
-use sql_error::SqlResult;
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, payload::encode_payload};
 
 use super::Exclusion;
@@ -127,13 +127,13 @@ impl IndexPlan {
         keys.chain(computed).filter(|at| *at < table.columns.len()).collect()
     }
 
-    /// The same if entries take expressions or a search for terms, which may cost far more than comparing the columns.
+    /// The same if entries take expressions, terms or codes, which may cost far more than comparing the columns.
     pub(super) fn costly_inputs(&self, table: &TableDescriptor) -> Option<Vec<usize>> {
         self.is_costly().then(|| self.columns(table))
     }
 
     fn is_costly(&self) -> bool {
-        self.index.inverted || !self.expressions.is_empty() || self.predicate.is_some()
+        self.index.has_derived_keys() || !self.expressions.is_empty() || self.predicate.is_some()
     }
 
     /// Values of the keys that are no columns.
@@ -186,6 +186,20 @@ impl IndexPlan {
         self.predicate.as_ref().map_or(Ok(true), |predicate| context.condition(predicate, row))
     }
 
+    /// The row's value in an index of one key; `None` when a partial index leaves the row out.
+    pub fn only_key(
+        &self,
+        table: &TableDescriptor,
+        row: &[Datum],
+        context: &eval::Context<'_>,
+    ) -> SqlResult<Option<Datum>> {
+        if !self.covers(row, context)? {
+            return Ok(None);
+        }
+        let of_column = || Some(row[table.position(self.index.columns.first()?.column)?].clone());
+        Ok(self.computed(row, context)?.pop().or_else(of_column))
+    }
+
     /// The terms of each key that has some, by its position.
     fn terms(
         &self,
@@ -230,6 +244,15 @@ impl IndexPlan {
         row_key: &[u8],
         context: &eval::Context<'_>,
     ) -> SqlResult<Option<Entry>> {
+        if let Some(stored) = &self.index.codebook {
+            let (codebook, Some(value)) = (stored.get()?, self.only_key(table, row, context)?) else { return Ok(None) };
+            if value.as_vector().is_some_and(|vector| vector.len() != codebook.dimensions()) {
+                return Err(SqlError::internal("a vector has other dimensions than its index"));
+            }
+            let (list, code) = codebook.encode(value.as_vector());
+            let key = key::code_key(table, self.index.id, (list, &code), row_key).into();
+            return Ok(Some(Entry { index: self.index.id, key, unique: false }));
+        }
         if !self.covers(row, context)? {
             return Ok(None);
         }

@@ -12,7 +12,7 @@ pub fn border_values<'t>(
 ) -> Option<(&'t IndexDescriptor, Vec<(Datum, SqlType)>)> {
     let index = table.index(IndexId(proto::index_id(border)?))?;
     let (mut bytes, mut values) = (own_part(border).iter().copied(), Vec::new());
-    for column in index.columns.iter().filter(|_| !index.inverted) {
+    for column in index.columns.iter().filter(|_| !index.has_derived_keys()) {
         let sql_type =
             column.sql_type(table).filter(|sql_type| ordered::is_readable(sql_type.oid) && column.sort_keys.is_none());
         let (Some(sql_type), Some(marker)) = (sql_type, bytes.next()) else { break };

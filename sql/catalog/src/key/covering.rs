@@ -39,7 +39,7 @@ impl Covering {
         let is_covered = |at: &usize| {
             of_entry.iter().chain(&of_row).any(|key| key.position == *at) || fixed.iter().any(|(own, _)| own == at)
         };
-        let covers = !index.inverted && wanted.iter().all(is_covered);
+        let covers = !index.has_derived_keys() && wanted.iter().all(is_covered);
         covers.then(|| Self { table: Arc::clone(table), of_entry, of_row, fixed: fixed.to_vec() })
     }
 

@@ -34,7 +34,7 @@ pub use border::{border_values, without_values};
 pub use bounds::prefix_bounds;
 pub use covering::Covering;
 use sql_error::{SqlError, SqlResult, SqlState};
-pub use terms::{term_key, term_span, terms_prefix, terms_span};
+pub use terms::{code_key, list_span, term_key, term_span, terms_prefix, terms_span};
 use types::{Datum, SqlType, collation::Collator, ordered};
 
 use crate::{
@@ -133,7 +133,7 @@ pub fn slots_of<'t>(table: &'t TableDescriptor, index: &IndexDescriptor) -> Opti
         };
         !columns.is_empty() && columns.iter().all(is_first)
     };
-    let is_beside = index.colocated && !index.inverted && !index.excludes() && begins_with_key();
+    let is_beside = index.colocated && !index.has_derived_keys() && !index.excludes() && begins_with_key();
     (index.id == PRIMARY_INDEX || is_beside).then_some((*group, columns))
 }
 

@@ -1,4 +1,4 @@
-//! Keys of the entries of inverted indexes. The value of such an entry is the row's key, as in any index.
+//! Keys of the entries of inverted indexes and vector indexes. The value of such an entry is the row's key, as in any index.
 
 use types::ordered::write_bytes;
 
@@ -33,6 +33,25 @@ pub fn terms_span(prefix: &[u8], start: &[u8]) -> KeySpan {
     let mut key = with_term(prefix, start);
     key.truncate(key.len() - TERM_END);
     span_of(key)
+}
+
+/// The entry of a row in a vector index. Its code follows the start of its [list](list_span).
+pub fn code_key(table: &TableDescriptor, index: IndexId, (list, code): (u16, &[u8]), primary_key: &[u8]) -> Vec<u8> {
+    let mut key = list_prefix(table, index, list);
+    key.extend_from_slice(code);
+    append_row(&mut key, primary_key);
+    key
+}
+
+/// The entries of one list of a vector index.
+pub fn list_span(table: &TableDescriptor, index: IndexId, list: u16) -> KeySpan {
+    span_of(list_prefix(table, index, list))
+}
+
+fn list_prefix(table: &TableDescriptor, index: IndexId, list: u16) -> Vec<u8> {
+    let mut prefix = own_prefix(table.storage_id, index);
+    prefix.extend_from_slice(&list.to_be_bytes());
+    prefix
 }
 
 fn with_term(prefix: &[u8], term: &[u8]) -> Vec<u8> {

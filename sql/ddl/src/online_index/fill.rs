@@ -63,6 +63,7 @@ impl Build {
         let snapshot = env.store().catalog().get(self.database).await?;
         let (table, _) = self.find(&snapshot.catalog).ok_or_else(dropped)?;
         let owner = RunAs::Maintenance(table.owner).enter(&snapshot.catalog, eval)?;
+        super::retraining::train_unfilled(env, self, &owner.eval).await?;
         let mut filler = Filler::new(self, env, &owner.eval).await?;
         let (client, mut count) = (env.store().client(), RowCount::default());
         let progress = env.progress().begin(eval, Command::CreateIndexConcurrently, table, self.index);

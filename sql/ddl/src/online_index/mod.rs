@@ -10,6 +10,7 @@
 //! can be had is dropped: so a failure, a cancel request or a crash leaves nothing behind.
 
 mod fill;
+mod retraining;
 
 use std::{
     sync::Arc,
@@ -22,7 +23,8 @@ use proto::kv::{LockMode, WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
-pub use self::fill::run_task;
+pub use self::{fill::run_task, retraining::retrain};
+pub use crate::codebooks::TRAINED_ROWS_MIN;
 use crate::{Changes, Env, SystemChange};
 
 /// A claim is left to whoever has it.

@@ -80,11 +80,13 @@ pub(super) struct Compiler {
     fuel: usize,
     /// Estimates for tables may be wrong, so alternatives are kept. Those for the system catalog are not.
     reads_tables: bool,
+    /// Some plan, kept or not, searches a vector index.
+    pub(super) is_approximate: bool,
 }
 
 impl Compiler {
     pub(super) fn new(reads_tables: bool) -> Self {
-        Self { fuel: FUEL, reads_tables }
+        Self { fuel: FUEL, reads_tables, is_approximate: false }
     }
 
     /// Whether more than the likeliest plan is kept.
@@ -201,7 +203,10 @@ impl Compiler {
             rel = *input;
         }
         match rel.node {
-            Node::Scan(scan) => TableRead::planned(*scan, rel.columns, conditions, goal),
+            Node::Scan(scan) => TableRead::planned(*scan, rel.columns, conditions, goal).inspect(|planned| {
+                self.is_approximate |=
+                    matches!(&planned.operator, Operator::Table(read) if read.own.paths.nearest.is_some());
+            }),
             Node::Virtual(scan) => goal.order.is_empty().then(|| {
                 let read = CatalogRead::new(*scan, conditions);
                 let rows = read.rows();

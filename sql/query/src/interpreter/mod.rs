@@ -26,6 +26,7 @@ mod frames;
 mod functions;
 mod groups;
 mod limit;
+mod nearest;
 mod nested;
 mod operator;
 mod plan;

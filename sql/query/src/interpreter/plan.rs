@@ -78,6 +78,7 @@ enum Demand {
     All,
     First,
     Given,
+    VectorSearch,
 }
 
 impl RowPlan {
@@ -102,7 +103,22 @@ impl RowPlan {
             return None;
         }
         // What cannot be converted fails on the vectorized path, when it runs.
-        let (mut rel, keys) = convert_generic(query, keys, extent).ok()?;
+        let (rel, keys) = convert_generic(query, keys, extent).ok()?;
+        Self::of_rel(rel, keys, demand)
+    }
+
+    /// A LIMIT within a vectorized query, if a vector index can serve it.
+    pub(crate) fn of_vector_search(rel: &Rel) -> Option<Self> {
+        let mut survey = Survey::default();
+        survey.visit(rel)?;
+        let is_indexed = survey.scans.iter().flat_map(|scan| &scan.table.indexes).any(|index| index.codebook.is_some());
+        let is_closed = !survey.reads_catalog && !survey.reads_shared;
+        (is_indexed && is_closed)
+            .then(|| Self::of_rel(rel.clone(), Vec::new(), Demand::VectorSearch))?
+            .filter(|plan| plan.tail.is_empty())
+    }
+
+    fn of_rel(mut rel: Rel, keys: Vec<usize>, demand: Demand) -> Option<Self> {
         let (columns, parameters) = (rel.columns.clone(), parameter_count(&mut rel));
         let (tail, mut rel) = VolatileTail::split(rel)?;
         let mut survey = Survey::default();
@@ -113,7 +129,12 @@ impl RowPlan {
         }
         let tables = survey.scans.iter().flat_map(Scan::tables).cloned().collect();
         let goal = Goal { is_limited: demand == Demand::First, ..Goal::default() };
-        let root = Compiler::new(reads_tables).query(rel, parameters, &goal)?.operator;
+        let mut compiler = Compiler::new(reads_tables);
+        let root = compiler.query(rel, parameters, &goal)?.operator;
+        // A reader of the first rows reads on later, which an approximate order does not allow.
+        if matches!((demand, compiler.is_approximate), (Demand::First, true) | (Demand::VectorSearch, false)) {
+            return None;
+        }
         let catalog_rows = if survey.has_subqueries && !reads_tables { survey.catalog_rows } else { 0 };
         Some(Self {
             root,
@@ -184,6 +205,15 @@ impl RowPlan {
     ) -> SqlResult<Option<(Vec<Vec<Datum>>, bool)>> {
         let found = self.read((reader, None), context, Some(wanted), None).await?;
         Ok(found.map(|found| (found.rows, found.ended)))
+    }
+
+    /// All rows of a plan without a volatile tail; `None` if it has given up.
+    pub(crate) async fn all_rows(
+        &self,
+        reader: &kv::SnapshotReader,
+        context: &eval::Context<'_>,
+    ) -> SqlResult<Option<Vec<Vec<Datum>>>> {
+        Ok(self.read((reader, None), context, None, None).await?.map(|found| found.rows))
     }
 
     /// Runs the query for EXPLAIN ANALYZE, after `planning` was spent on its plan. `None` if it has given up.
@@ -280,6 +310,7 @@ struct Survey {
     reads_catalog: bool,
     catalog_rows: usize,
     has_subqueries: bool,
+    reads_shared: bool,
 }
 
 impl Survey {
@@ -291,6 +322,7 @@ impl Survey {
             _ if self.relations > RELATIONS_MAX => return None,
             Node::Window { .. } => return None,
             Node::Scan(scan) => self.scans.push(Scan::clone(scan)),
+            Node::Shared(_) => self.reads_shared = true,
             Node::Virtual(scan) => {
                 self.reads_catalog = true;
                 self.catalog_rows += scan.extent.rows as usize;
@@ -306,7 +338,7 @@ impl Survey {
         let mut is_foreign = false;
         rewrite_rel(rel, 0, &mut |expr, _| {
             is_foreign |= any(expr, &mut |node| match node {
-                Expr::Routine(_) if demand == Demand::First => true,
+                Expr::Routine(_) if matches!(demand, Demand::First | Demand::VectorSearch) => true,
                 Expr::Routine(call) => !self.scans.iter().any(|scan| computes_in_place(call, &scan.shapes)),
                 // TABLESAMPLE has drawn its seed for one execution.
                 Expr::Call { function, .. } if std::ptr::eq(*function, functions::row_is_sampled()) => true,

@@ -27,7 +27,8 @@ use super::{
     budget::{Attempt, KEY_COST, REQUEST_COST, ROW_COST, SEEK_COST, SPANS_MAX, Stop, UNIT_BYTES},
     compile::{Goal, Planned},
     filter::Filter,
-    frames::{Frame, Rows},
+    frames::{Frame, Row, Rows},
+    nearest::NearestRead,
     operator::Operator,
     run::Run,
 };
@@ -70,7 +71,7 @@ pub(super) struct TableRead {
 /// One table that holds rows.
 #[derive(Debug)]
 pub(super) struct Leaf {
-    table: Arc<TableDescriptor>,
+    pub(super) table: Arc<TableDescriptor>,
     pub(super) paths: Paths,
     /// Of the columns that are read.
     positions: Vec<usize>,
@@ -79,11 +80,15 @@ pub(super) struct Leaf {
     system: Vec<SystemColumn>,
 }
 
+fn sorted_keys(paths: &Paths) -> usize {
+    paths.sorted_keys().max(paths.nearest.is_some().into())
+}
+
 impl Leaf {
     fn new(scan: &Scan, conditions: &[Expr], goal: &Goal) -> Option<Self> {
         let paths = paths_of(scan, conditions, &goal.order);
         let serves =
-            if goal.order.is_empty() { goal.is_limited || paths.is_narrowed() } else { paths.sorted_keys() > 0 };
+            if goal.order.is_empty() { goal.is_limited || paths.is_narrowed() } else { sorted_keys(&paths) > 0 };
         let (table, width) = (Arc::clone(&scan.table), scan.table.columns.len());
         let decoder = RowDecoder::new(&table, scan.positions.iter().copied().filter(|at| *at < width)).ok()?;
         let system =
@@ -136,7 +141,7 @@ impl TableRead {
     pub(super) fn planned(scan: Scan, columns: Vec<Column>, conditions: Vec<Expr>, goal: &Goal) -> Option<Planned> {
         let own = Leaf::new(&scan, &conditions, goal)?;
         let (rows, sorted, is_narrowest) =
-            (own.paths.generic_rows(), own.paths.sorted_keys(), own.paths.is_ordered_narrowest());
+            (own.paths.generic_rows(), sorted_keys(&own.paths), own.paths.is_ordered_narrowest());
         let goal = Goal { order: goal.order[..sorted].to_vec(), is_limited: goal.is_limited };
         let members = scan.members.iter().flat_map(|members| &members.tables).map(|_| OnceLock::new()).collect();
         let mut pruning = if scan.members.is_some() { conditions.clone() } else { Vec::new() };
@@ -150,7 +155,7 @@ impl TableRead {
     fn member(&self, members: &Members, at: usize) -> Option<&Leaf> {
         let leaf = self.members[at].get_or_init(|| {
             let leaf = Leaf::new(&self.scan.of_member(&members.tables[at]), &self.filter.conditions, &self.goal)?;
-            (leaf.paths.sorted_keys() == self.goal.order.len()).then_some(leaf)
+            (sorted_keys(&leaf.paths) == self.goal.order.len()).then_some(leaf)
         });
         leaf.as_ref()
     }
@@ -254,6 +259,9 @@ impl Run<'_> {
         asked: Option<usize>,
         trial_slots: &mut usize,
     ) -> Attempt<Vec<Rows>> {
+        if let Some(nearest) = &leaf.paths.nearest {
+            return Box::pin(NearestRead { run: self, read, leaf, nearest }.of_frames(&frames, asked)).await;
+        }
         let mut found: Vec<Found> = Vec::with_capacity(frames.len());
         for frames in frames.chunks(CONCURRENT_FRAMES) {
             let mut readings = Vec::with_capacity(frames.len());
@@ -269,6 +277,32 @@ impl Run<'_> {
             self.read_entries(&mut readings).await?;
             found.extend(readings.into_iter().map(|reading| reading.found(!read.goal.order.is_empty())));
         }
+        self.fetched(read, leaf, frames, found).await
+    }
+
+    /// Those of some rows that satisfy the conditions.
+    pub(super) async fn by_keys(
+        self,
+        read: &TableRead,
+        leaf: &Leaf,
+        frame: &Frame,
+        keys: Vec<Bytes>,
+    ) -> Attempt<Vec<Row>> {
+        let found = Found {
+            entries: keys.into_iter().map(|key| (key, None)).collect(),
+            answered: Answered::default(),
+            ended: true,
+        };
+        Ok(self.fetched(read, leaf, vec![frame], vec![found]).await?.swap_remove(0).rows)
+    }
+
+    async fn fetched(
+        self,
+        read: &TableRead,
+        leaf: &Leaf,
+        frames: Vec<&Frame>,
+        mut found: Vec<Found>,
+    ) -> Attempt<Vec<Rows>> {
         let entries: Vec<&mut Entry> = found.iter_mut().flat_map(|found| &mut found.entries).collect();
         self.budget.spend(entries.len() * ROW_COST)?;
         fill(self.reader()?, entries).await.map_err(Stop::Read)?;

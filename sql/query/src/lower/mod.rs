@@ -179,6 +179,6 @@ pub(crate) fn schema_of(columns: &[Column]) -> SchemaRef {
     plain_schema(columns.iter().map(|column| (column.name.to_string(), column.sql_type.oid)))
 }
 
-fn types_of(columns: &[Column]) -> Vec<Oid> {
+pub(crate) fn types_of(columns: &[Column]) -> Vec<Oid> {
     columns.iter().map(|column| column.sql_type.oid).collect()
 }

@@ -20,10 +20,11 @@ use proto::kv::Span;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
-use super::{Lower, Lowered, Scope, schema_of, types_of};
+use super::{Lower, Lowered, Scope, schema_of, single, types_of};
 use crate::{
     explain::Note,
-    operators::{OperatorExec, Shared, SharedScan, ValuesRows, VirtualRows, batch_of},
+    interpreter::RowPlan,
+    operators::{OperatorExec, Shared, SharedScan, ValuesRows, VectorSearch, VirtualRows, batch_of},
     scan::{ENTRIES, IndexScan, LARGE_ROWS, ShardScan, ShardScanExec, bounds, paths_of},
 };
 
@@ -115,6 +116,18 @@ impl Lower<'_> {
         let parts = ShardScan::of_table(bounds::partition(&self.statement.queries.client, spans), Some(counted), 0.0);
         let plan = Arc::new(ShardScanExec::new(Arc::clone(self.statement), Arc::new(parts), Arc::new(leaf)));
         Ok(Lowered { plan, note: Note::default() })
+    }
+
+    /// The rows of a search in a vector index, or else those of the exact plan.
+    pub(crate) fn vector_search(&self, exact: Lowered, search: &Arc<RowPlan>) -> Lowered {
+        let (statement, schema) = (Arc::clone(self.statement), exact.plan.schema());
+        let operator = VectorSearch { statement, search: Arc::clone(search), exact: single(exact.plan) };
+        let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema));
+        let note = self.note(|| match search.note(&self.context()) {
+            Some(note) => note.metered(&plan).with_child(exact.note.labelled("Fallback")),
+            None => exact.note,
+        });
+        Lowered { plan, note }
     }
 
     /// What is read of each row.

@@ -23,6 +23,7 @@ mod rows;
 mod run_ahead;
 mod set_operation;
 mod shared;
+mod vector_search;
 mod window;
 
 pub(crate) use apply::{Apply, Ask, Subplan, SubqueryColumn, array_value, collected_array, single_value};
@@ -42,4 +43,5 @@ pub(crate) use recursive::Recursive;
 pub(crate) use rows::{Append, Lateral, ValuesRows, VirtualRows, batch_of};
 pub(crate) use set_operation::SetOperation;
 pub(crate) use shared::{Shared, SharedScan};
+pub(crate) use vector_search::VectorSearch;
 pub(crate) use window::{Bound, Frame, RangeOrder, Window, WindowColumn};

@@ -19,7 +19,7 @@ use optimizer::{
 };
 use plan::{Expr, SortKey, WindowCall};
 
-use crate::{lower::Lowered, operators::LookupSpec};
+use crate::{interpreter::RowPlan, lower::Lowered, operators::LookupSpec};
 
 /// What an extension does. Most are described at their namesakes in [`optimizer::ir::Node`].
 #[derive(Debug)]
@@ -37,6 +37,8 @@ pub(super) enum Kind {
         distinct: bool,
     },
     Lookup(Arc<LookupSpec>),
+    /// The input is the exact plan for the same LIMIT.
+    VectorSearch(Arc<RowPlan>),
     Lateral {
         right: Rel,
         outer: bool,
@@ -116,6 +118,7 @@ impl UserDefinedLogicalNodeCore for Extension {
             Kind::With(_) => "With",
             Kind::Recursive { .. } => "RecursiveUnion",
             Kind::Lookup(_) => "LookupJoin",
+            Kind::VectorSearch(_) => "VectorSearch",
             Kind::Lateral { .. } => "Lateral",
             Kind::Apply(_) => "Apply",
             Kind::Compute(_) => "Compute",

@@ -29,7 +29,7 @@ use super::{
     lookup::lookup_join,
     provider::ShardTableProvider,
 };
-use crate::{context::failed, lower::Lower};
+use crate::{context::failed, interpreter::RowPlan, lower::Lower};
 
 /// No query gets this far, and the sums of such counts that DataFusion makes cannot overflow.
 const ROW_COUNT_MAX: usize = 1 << 48;
@@ -261,7 +261,11 @@ impl<'a> Logical<'a> {
             (Some(fetch), Some(keys)) => Kind::LimitTies { skip, fetch, keys: keys.to_vec() },
             (Some(rows), None) => {
                 let plan = self.first_rows(input, Wanted { rows: rows + skip, through_joins: false })?;
-                return Ok(limited(plan, skip, fetch));
+                let plan = limited(plan, skip, fetch);
+                let Some(search) = is_ordered(input).then(|| RowPlan::of_vector_search(rel)).flatten() else {
+                    return Ok(plan);
+                };
+                return self.extension(rel, Kind::VectorSearch(Arc::new(search)), vec![plan]);
             }
             (None, _) if skip > 0 => return Ok(limited(self.rel(input)?, skip, None)),
             (None, _) => Kind::Barrier,

@@ -206,6 +206,7 @@ impl Physical<'_> {
                 return lower.project_set(input, over, (functions, *ordinality), columns);
             }
 
+            Kind::VectorSearch(search) => return Ok(lower.vector_search(input, search)),
             Kind::Unique(keys) => return lower.unique(input, over, keys),
             Kind::LimitTies { skip, fetch, keys } => return lower.limit_ties(input, *skip, *fetch, keys),
             Kind::Recursive { id, step, distinct } => lower.recursive(input, (*id, step, *distinct), columns, scope)?,

@@ -1,0 +1,100 @@
+"""A trained vector index at a gateway of three nodes. The corpus has small ones, and bench/vectors has large ones."""
+
+import math
+import random
+
+import pytest
+import shapes
+from servers import Node, cluster, eventually
+
+ROWS, DIMENSIONS = 6000, 8
+RANDOM = random.Random(1)
+VECTORS = [[RANDOM.randrange(-999, 999) for _ in range(DIMENSIONS)] for _ in range(ROWS + 10)]
+FILE = "SELECT pg_relation_filenode('nearest')"
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    with cluster(3) as nodes:
+        nodes.append(gateway := Node(nodes[0].folder.with_name("gateway"), nodes[0], ["--role", "gateway"]))
+        gateway.sql("CREATE EXTENSION vector")
+        gateway.sql(f"CREATE TABLE items (id int PRIMARY KEY, label int, v vector({DIMENSIONS})) WITH (shards = 3)")
+        gateway.sql("CREATE INDEX nearest ON items USING hnsw (v vector_l2_ops)")
+        untrained = gateway.value(FILE)
+        with gateway.connect() as connection:
+            with connection.cursor().copy("COPY items FROM STDIN") as copy:
+                for at in range(ROWS):
+                    copy.write_row((at, at % 100, str(VECTORS[at])))
+
+            def is_trained_beside_writes():
+                at = RANDOM.randrange(ROWS)
+                for vector in [VECTORS[at - 1], VECTORS[at]]:
+                    connection.execute(f"UPDATE items SET v = '{vector}' WHERE id = {at}")
+                return gateway.value(FILE) != untrained
+
+            connection.execute("ANALYZE items")
+            eventually("a retraining", is_trained_beside_writes)
+        yield nodes
+
+
+def search(connection, query, condition="true"):
+    return [at for (at,) in connection.execute(f"SELECT id FROM items WHERE {condition} ORDER BY v <-> '{query}' LIMIT 10")]
+
+
+def recall(connection, ids=range(ROWS), condition="true"):
+    hits = 0
+    for query in VECTORS[ROWS:]:
+        found, ranked = search(connection, query, condition), sorted(ids, key=lambda at: math.dist(VECTORS[at], query))
+        assert len(found) == 10 and found == [at for at in ranked if at in found]
+        hits += len(set(found) & set(ranked[:10]))
+    return hits / 100
+
+
+@pytest.mark.parametrize(("ids", "condition"), [(range(ROWS), "true"), (range(7, ROWS, 100), "label = 7")])
+def test_a_search_finds_the_nearest_in_four_round_trips(nodes, ids, condition):
+    with nodes[-1].connect() as connection:
+        assert recall(connection, ids, condition) > 0.9
+        assert min(shapes.counted(connection, lambda: search(connection, VECTORS[-1], condition))[0] for _ in range(3)) <= 4
+
+
+def test_the_setting_trades_recall(nodes):
+    with nodes[-1].connect() as connection:
+        connection.execute("SET hnsw.ef_search = 1")
+        assert 0.3 < recall(connection) < 1
+        connection.execute("SET enable_indexscan = off")
+        assert recall(connection) == 1
+
+
+def test_cached_entries_follow_transactions(nodes):
+    query = VECTORS[-1]
+    with nodes[-1].connect() as reader, nodes[-1].connect() as old, nodes[0].connect() as writer:
+        old.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+        before = search(old, query)
+        writer.execute(f"BEGIN; DELETE FROM items WHERE id = {before[0]}; INSERT INTO items VALUES (-1, -1, '{query}')")
+        assert search(writer, query) == [-1, *before[1:]]
+        writer.execute("PREPARE TRANSACTION 'swap'")
+        assert search(reader, query) == before
+        writer.execute("COMMIT PREPARED 'swap'")
+        assert [search(each, query) for each in [old, reader, old]] == [before, [-1, *before[1:]], before]
+        writer.execute(f"UPDATE items SET id = {before[0]}, v = '{VECTORS[before[0]]}' WHERE id = -1")
+        assert search(reader, query) == before
+
+
+def test_the_index_is_whole_after_a_restore_and_a_concurrent_build(nodes, tmp_path):
+    node, problems = nodes[0], "SELECT problem FROM sharddb_check('items', 0)"
+    node.sql(f"BACKUP DATABASE postgres TO '{tmp_path}'")
+    node.json("restore", "--from", str(tmp_path), "--database", "postgres", "--as", "restored")
+    with node.connect("restored") as connection:
+        assert recall(connection) > 0.9
+        connection.execute("CREATE INDEX CONCURRENTLY ON items USING ivfflat (v) WITH (lists = 20)")
+        assert connection.execute(problems).fetchall() == []
+        connection.execute("DROP INDEX nearest")
+        assert recall(connection) > 0.9
+
+
+def test_searches_go_on_without_any_one_node(nodes):
+    with nodes[-1].connect() as connection:
+        for node in nodes[:3]:
+            node.kill()
+            assert recall(connection) > 0.9
+            node.start()
