@@ -124,11 +124,23 @@ impl Client {
         at: ReadAt,
         body: request::Body,
     ) -> Result<Routed<response::Body>> {
-        if !at.past {
+        let leased = self.read_leases().replica(route).filter(|_| at.ts != 0);
+        if !at.past && leased.is_none() {
             return self.send(route, at.txn, body).await;
         }
-        let header = kv::Header { shard: route.shard.0, epoch: route.epoch.0, past: true, ..kv::Header::default() };
-        if let Some((node, past_index)) = self.past_route(route, Timestamp(at.ts)).await? {
+        Box::pin(self.send_to_follower(route, at, leased, body)).await
+    }
+
+    async fn send_to_follower(
+        &self,
+        route: &Route,
+        at: ReadAt,
+        leased: Option<(NodeId, u64)>,
+        body: request::Body,
+    ) -> Result<Routed<response::Body>> {
+        let header = kv::Header { shard: route.shard.0, epoch: route.epoch.0, past: at.past, ..kv::Header::default() };
+        let near = if leased.is_some() { leased } else { self.past_route(route, Timestamp(at.ts)).await? };
+        if let Some((node, past_index)) = near {
             let header = kv::Header { past_index, ..header.clone() };
             let answer = self.exchange(node, header, body.clone()).await.ok_or_else(|| unexpected("a read"))?;
             match failure_of(&answer) {
@@ -142,17 +154,17 @@ impl Client {
     }
 
     /// A replica that is nearer than the leader.
-    fn near(&self, route: &Route) -> Option<NodeId> {
-        let is_own = |node: &&NodeId| Coordinator::new(**node, 0).node == self.inner.coordinator.node;
+    pub(crate) fn near(&self, route: &Route) -> Option<NodeId> {
         let neighbours = self.inner.past.neighbours.load();
-        let own = route.replicas.iter().find(is_own);
-        let near = own.or_else(|| {
-            // A leader nearby is as good as its neighbours.
-            let mut around = route.replicas.iter().filter(|node| neighbours.contains(node));
-            let leader = around.clone().find(|node| **node == route.node);
-            leader.or_else(|| around.next())
-        });
-        near.copied().filter(|node| *node != route.node)
+        let distance = |node: NodeId| {
+            let is_own = Coordinator::new(node, 0).node == self.inner.coordinator.node;
+            [is_own, neighbours.contains(&node), self.regions().is_home(node)].into_iter().position(|is_so| is_so)
+        };
+        let learners = route.learners.as_deref().filter(|_| route.has_read_replicas).unwrap_or_default();
+        let near = route.replicas.iter().chain(learners).filter_map(|node| Some((distance(*node)?, *node)));
+        // A leader nearby is as good as its neighbours.
+        let (_, nearest) = near.min_by_key(|(distance, node)| (*distance, *node != route.node))?;
+        (nearest != route.node).then_some(nearest)
     }
 
     /// The index from which on a shard's log has everything up to a timestamp, as its leader says or has said.

@@ -14,8 +14,8 @@ use proto::{
 use telemetry::round_trips;
 
 use crate::{
-    Error, MetaClient, RangeMap, Result, Route, TaskRegistry, Transport, Txn, TxnOptions,
-    as_of::Past,
+    Error, MetaClient, RangeMap, ReadLeases, Regions, Result, Route, TaskRegistry, Transport, Txn, TxnOptions,
+    as_of::{Past, ReadAt},
     decision_deferral::DecisionDeferral,
     fast_path::FastPath,
     lock_spans::Running,
@@ -48,6 +48,8 @@ pub(crate) struct Inner {
     pub(crate) deferral: DecisionDeferral,
     pub(crate) fast_path: FastPath,
     pub(crate) past: Past,
+    regions: Regions,
+    read_leases: ReadLeases,
     pub(crate) backpressure: crate::pacer::Backpressure,
     pub(crate) tasks: TaskRegistry,
     unique_ids: UniqueIds,
@@ -95,6 +97,8 @@ impl Client {
                 deferral: DecisionDeferral::default(),
                 fast_path: FastPath::default(),
                 past: Past::default(),
+                regions: Regions::default(),
+                read_leases: ReadLeases::default(),
                 backpressure: Default::default(),
                 tasks: TaskRegistry::default(),
                 unique_ids: UniqueIds::default(),
@@ -106,6 +110,19 @@ impl Client {
                 node_modulus: AtomicU64::new(modulus),
             }),
         })
+    }
+
+    pub fn regions(&self) -> &Regions {
+        &self.inner.regions
+    }
+
+    pub fn read_leases(&self) -> &ReadLeases {
+        &self.inner.read_leases
+    }
+
+    /// What a request says in [`kv::Header::latest_ts`].
+    pub fn shared_timestamp(&self) -> u64 {
+        if self.regions().are_several() { self.inner.meta.latest_timestamp().0 } else { 0 }
     }
 
     /// Starts a transaction. Nothing is sent until it reads, locks or commits.
@@ -183,9 +200,10 @@ impl Client {
     pub(crate) async fn newest_version(&self, key: &Bytes, txn: TxnId) -> Result<kv::Version> {
         let mut attempts = Attempts::default();
         loop {
-            let body = request::Body::Get(kv::Get { keys: vec![key.clone()], ..kv::Get::default() });
             let route = self.ranges().route(key).clone();
-            match self.send(&route, txn, body).await? {
+            let ts = self.read_leases().of(&route).map_or(0, |lease| lease.high_water.0);
+            let body = request::Body::Get(kv::Get { keys: vec![key.clone()], read_ts: ts, deleted_since: 0 });
+            match self.send_read(&route, ReadAt { txn, ts, past: false }, body).await? {
                 Routed::Done(response::Body::Get(mut got)) if got.versions.len() == 1 => {
                     return Ok(got.versions.swap_remove(0));
                 }
@@ -282,6 +300,7 @@ impl Client {
         let wait = (!self.is_near(node)).then(|| {
             header.catalog_version = self.catalog_version().0;
             header.sender = self.inner.coordinator.node;
+            header.latest_ts = self.shared_timestamp();
             (round_trips::Wait::begin(), body.name())
         });
         let answer = self.inner.transport.call(node, kv::Request { header: Some(header), body: Some(body) }).await;
@@ -293,6 +312,9 @@ impl Client {
             let is_relayed = matches!(answer.body, Some(response::Body::TaskResult(_)));
             let pressure = if is_relayed { &self.inner.tasks.workers_pressure } else { &self.inner.backpressure };
             pressure.note(answer.pause_percent, tokio::time::Instant::now());
+        }
+        if answer.latest_ts != 0 {
+            self.inner.meta.note_timestamp(Timestamp(answer.latest_ts));
         }
         if answer.catalog_version != 0 {
             self.inner.meta.note_catalog_version(CatalogVersion(answer.catalog_version));

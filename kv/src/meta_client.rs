@@ -29,6 +29,9 @@ pub trait MetaClient: Send + Sync {
     /// The newest timestamp that this process knows to be handed out, to whomever.
     fn latest_timestamp(&self) -> Timestamp;
 
+    /// Takes note of one that another process knows.
+    fn note_timestamp(&self, timestamp: Timestamp);
+
     /// The newest catalog version this process has heard of with a timestamp.
     fn catalog_version(&self) -> CatalogVersion;
 

@@ -43,26 +43,52 @@ impl Client {
         let range = before.range.clone().unwrap_or_default();
         let present: BTreeSet<u64> = range.replicas.iter().copied().collect();
         let fresh: Vec<u64> = voters.difference(&present).copied().collect();
-        for node in &fresh {
-            self.create_replica(NodeId(*node), range.clone()).await?;
-        }
         if !fresh.is_empty() {
-            let add = kv::ChangeMembers { learners: fresh.clone(), learners_epoch: range.epoch, ..Default::default() };
-            self.change_members(shard, add).await?;
-            // So that the next meta leader can resume the move.
-            self.publish(shard).await?;
-            self.catch_up(shard, &fresh, progress).await?;
+            self.add_learners(range, &fresh, progress).await?;
         }
         self.lead_within(shard, voters).await?;
         let all = voters.iter().copied().collect();
         self.change_members(shard, kv::ChangeMembers { voters: all, ..Default::default() }).await?;
-        // Left by a change that broke off.
-        let learners: Vec<u64> = before.learners.into_iter().filter(|node| !voters.contains(node)).collect();
+        // Left by a change that broke off, unless they may be read replicas.
+        let are_kept = self.route_of(shard).await?.has_read_replicas;
+        let learners = before.learners.into_iter().filter(|node| !are_kept && !voters.contains(node)).collect();
+        self.remove_replicas(shard, present.difference(voters).copied().collect(), learners).await
+    }
+
+    /// Gives a node a replica that does not vote, and waits until it has caught up.
+    #[boxed::future]
+    pub async fn add_read_replica(&self, shard: ShardId, node: u64, progress: &CopyProgress<'_>) -> Result<()> {
+        let range = self.shard_at_leader(shard).await?.range.unwrap_or_default();
+        self.add_learners(range, &[node], progress).await
+    }
+
+    /// Removes those of the replicas on some nodes that do not vote.
+    #[boxed::future]
+    pub async fn remove_learners(&self, shard: ShardId, nodes: &[u64]) -> Result<()> {
+        let mut learners = self.shard_at_leader(shard).await?.learners;
+        learners.retain(|node| nodes.contains(node));
+        if learners.is_empty() { Ok(()) } else { self.remove_replicas(shard, Vec::new(), learners).await }
+    }
+
+    async fn add_learners(&self, range: kv::Range, nodes: &[u64], progress: &CopyProgress<'_>) -> Result<()> {
+        let shard = ShardId(range.shard);
+        for node in nodes {
+            self.create_replica(NodeId(*node), range.clone()).await?;
+        }
+        let add = kv::ChangeMembers { learners: nodes.to_vec(), learners_epoch: range.epoch, ..Default::default() };
+        self.change_members(shard, add).await?;
+        // So that the next meta leader can resume the move.
+        self.publish(shard).await?;
+        self.catch_up(shard, nodes, progress).await
+    }
+
+    /// Dismisses learners, and deletes their replicas and those of former voters.
+    async fn remove_replicas(&self, shard: ShardId, former: Vec<u64>, learners: Vec<u64>) -> Result<()> {
         if !learners.is_empty() {
             self.change_members(shard, kv::ChangeMembers { dismissed: learners.clone(), ..Default::default() }).await?;
         }
         self.publish(shard).await?;
-        for node in present.difference(voters).chain(&learners) {
+        for node in former.iter().chain(&learners) {
             // The node may be gone for good, which is why its replica is replaced. One that comes back finds out by itself.
             if let Err(error) = self.delete_replica(NodeId(*node), shard).await {
                 tracing::warn!(%shard, node, %error, "a replica that is out of its group keeps what it has for now");

@@ -39,6 +39,9 @@ pub struct Route {
     pub automatic: bool,
     /// Whether it has a replication factor or a placement rule of its own.
     pub is_placed: bool,
+    /// Whether that rule keeps learners for reads, and whether it asks for read leases.
+    pub(crate) has_read_replicas: bool,
+    pub has_read_leases: bool,
 }
 
 impl Tile for Route {
@@ -169,6 +172,8 @@ fn route_of(range: &RangeDescriptor, leader: Option<NodeId>) -> Route {
         learners: (!range.learners.is_empty()).then(|| nodes(&range.learners)),
         automatic: range.automatic,
         is_placed: range.replication_factor != 0 || range.rule.is_some(),
+        has_read_replicas: range.rule.as_ref().is_some_and(|rule| !rule.read_replicas_in.is_empty()),
+        has_read_leases: range.rule.as_ref().is_some_and(|rule| rule.read_leases),
     }
 }
 

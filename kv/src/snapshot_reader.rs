@@ -49,6 +49,15 @@ impl Txn {
         Ok((self.untracked_reader(read_ts.0), SnapshotPin::new(self.client.clone(), read_ts)))
     }
 
+    /// The same for a reader of some spans only, which may take a [local snapshot](crate::Regions).
+    #[boxed::future]
+    pub async fn newest_reader_of(&mut self, spans: Vec<kv::Span>) -> Result<(SnapshotReader, SnapshotPin)> {
+        match self.local_snapshot(&spans).await? {
+            Some(now) => Ok((self.untracked_reader(now.0), SnapshotPin::new(self.client.clone(), now))),
+            None => self.newest_reader().await,
+        }
+    }
+
     fn untracked_reader(&self, read_ts: u64) -> SnapshotReader {
         SnapshotReader { client: self.client.clone(), at: self.read_at(read_ts), own: self.own_writes(), reads: None }
     }
@@ -98,13 +107,18 @@ impl SnapshotReader {
         self.client.read_latest(key).await
     }
 
-    /// What each shard ranks best, and the lists that the caller has to scan instead: those with buffered writes, and all in a
-    /// read of the past, which a follower may serve.
+    /// What each shard ranks best, and the lists that the caller has to scan instead: those with buffered writes, and those that
+    /// a follower may serve.
     #[boxed::future]
     pub async fn rank(&self, request: kv::Rank) -> Result<(Vec<kv::Ranked>, Vec<kv::ProbedList>)> {
-        let is_written = |span: &kv::Span| self.own.range(&span.start, &span.end).next().is_some();
+        let map = self.client.ranges();
+        let is_scanned = |span: &kv::Span| {
+            self.own.range(&span.start, &span.end).next().is_some()
+                || (self.client.regions().are_several()
+                    && self.client.read_leases().replica(map.route(&span.start)).is_some())
+        };
         let (left, lists): (Vec<_>, Vec<_>) =
-            request.lists.into_iter().partition(|list| self.at.past || list.span.iter().any(is_written));
+            request.lists.into_iter().partition(|list| self.at.past || list.span.iter().any(is_scanned));
         if let Some(reads) = &self.reads {
             lists.iter().flat_map(|list| list.span.clone()).for_each(|span| reads.lock().add_range(span));
         }

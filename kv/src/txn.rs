@@ -23,6 +23,7 @@ use crate::{
     pipelined_inserts::PipelinedInsert,
     prefetch::Prefetched,
     reads::{ReadSet, point_span},
+    regions::{ReadScope, local_snapshot},
     table_locks::TableLocks,
 };
 
@@ -65,6 +66,7 @@ pub struct Txn {
     snapshot: Option<Timestamp>,
     /// The snapshot lies in the past and stays.
     past: bool,
+    scope: ReadScope,
     /// The newest timestamp that was handed out for it.
     handed_out: Timestamp,
     /// When that came.
@@ -112,6 +114,7 @@ impl Txn {
             options,
             snapshot: None,
             past: false,
+            scope: ReadScope::Anything,
             handed_out: Timestamp::ZERO,
             handed_out_at: None,
             observed: Timestamp::ZERO,
@@ -198,8 +201,32 @@ impl Txn {
         self.options.isolation == Isolation::ReadCommitted && self.snapshot.is_none() && self.exclusive_locks.is_empty()
     }
 
+    /// Promises that the statement which has just begun reads nothing else at its snapshot, so that this may be a
+    /// [local one](crate::Regions). [`Self::end_scope`] ends the promise.
+    pub fn begin_scope(&mut self, spans: Vec<kv::Span>) {
+        if self.sees_newest() {
+            self.scope = ReadScope::Spans(spans);
+        }
+    }
+
+    /// Has further reads take another snapshot, if the present one is local.
+    pub fn end_scope(&mut self) {
+        if matches!(std::mem::take(&mut self.scope), ReadScope::Taken) {
+            self.forget_snapshot();
+        }
+    }
+
+    /// The commit lands above it.
+    pub(crate) async fn local_snapshot(&mut self, spans: &[kv::Span]) -> Result<Option<Timestamp>> {
+        let spans = if self.exclusive_locks.is_empty() { spans } else { &[] };
+        let Some(snapshot) = local_snapshot(&self.client, spans).await? else { return Ok(None) };
+        self.observed = self.observed.max(snapshot);
+        Ok(Some(snapshot))
+    }
+
     /// Sets the running statement's snapshot aside for statements that run in the middle of it.
     pub fn interrupt(&mut self) -> Interrupted {
+        self.end_scope();
         let interrupted = self.remembered();
         if interrupted.snapshot.is_some() {
             self.forget_snapshot();
@@ -256,10 +283,18 @@ impl Txn {
         if let Some(snapshot) = self.snapshot {
             return Ok(snapshot);
         }
-        let snapshot = self.client.timestamp().await?;
+        let snapshot = if let ReadScope::Spans(spans) = std::mem::take(&mut self.scope)
+            && let Some(local) = Box::pin(self.local_snapshot(&spans)).await?
+        {
+            self.scope = ReadScope::Taken;
+            local
+        } else {
+            let handed_out = self.client.timestamp().await?;
+            self.begin_at(handed_out);
+            handed_out
+        };
         self.client.inner.snapshots.register(snapshot);
         self.snapshot = Some(snapshot);
-        self.begin_at(snapshot);
         Ok(snapshot)
     }
 
@@ -450,6 +485,7 @@ impl Txn {
     }
 
     pub(crate) fn forget_snapshot(&mut self) {
+        self.scope = ReadScope::Anything;
         if let Some(snapshot) = self.snapshot.take() {
             self.client.inner.snapshots.release(snapshot);
         }

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use proto::meta::{
-    Bootstrap, Command, Event, Node, NodeState, PutReplication, RangeDescriptor, SetNodeState, Setting, command,
+    Bootstrap, Command, Event, Node, NodeState, POLICY_SETTINGS, PutReplication, RangeDescriptor, SetNodeState,
+    Setting, command,
 };
 
 use crate::{
     damage,
     placement::{
-        Rule,
-        factor::{REPLICATION_FACTOR, cluster_factor, counts, parse, voters},
-        parse_locality,
+        Policy,
+        factor::{REPLICATION_FACTOR, cluster_factor, parse},
     },
     ranges::RangeTable,
     shared_volumes,
@@ -99,6 +99,15 @@ fn put_setting(state: &mut State, index: u64, setting: Setting) -> Result<u64, S
     if state.settings.get(&setting.name) == setting.value.as_ref() {
         return Ok(0);
     }
+    if let Some(value) = setting
+        .value
+        .as_ref()
+        .filter(|_| setting.name == REPLICATION_FACTOR || POLICY_SETTINGS.contains(&&*setting.name))
+    {
+        let mut changed = state.clone();
+        Arc::make_mut(&mut changed.settings).insert(setting.name.clone(), value.clone());
+        Policy::of(&changed).check_all()?;
+    }
     let settings = Arc::make_mut(&mut state.settings);
     match setting.value {
         Some(value) => settings.insert(setting.name, value),
@@ -112,15 +121,15 @@ fn put_replication(state: &mut State, index: u64, put: &PutReplication) -> Resul
     if put.replication_factor != 0 {
         enough(parse(&put.replication_factor.to_string())?, state.members())?;
     }
-    if let Some(rule) = &put.rule {
-        let setting = state.settings.get(REPLICATION_FACTOR).map(String::as_str);
-        let factor = Some(put.replication_factor).filter(|factor| *factor != 0);
-        let wanted = voters(factor.unwrap_or(cluster_factor(setting, state.members())), state.members());
-        let rule = Rule::from(rule);
-        let shared = state.shared_volumes().filter(|volume| counts(volume.state()) && rule.confines_replicas());
-        let localities = state.member_localities().into_values().chain(shared.map(|volume| &volume.locality[..]));
-        let localities: Vec<Vec<String>> = localities.map(parse_locality).collect();
-        rule.check(&localities, wanted)?;
+    if put.rule.is_some() || put.replication_factor != 0 {
+        let PutReplication { start, end, replication_factor, rule } = put.clone();
+        Policy::of(state).check_range(&RangeDescriptor {
+            start,
+            end,
+            replication_factor,
+            rule,
+            ..Default::default()
+        })?;
     }
     state.ranges.put_replication(put, index);
     state[Counter::RangesVersion] = state.ranges.version();

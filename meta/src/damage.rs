@@ -226,6 +226,7 @@ impl Meta {
     fn is_receiving(&self, volume: u64) -> bool {
         self.inner.jobs.lock().actions().iter().any(|action| match action {
             Action::Change { add, .. } => add.contains(&volume),
+            Action::AddReadReplica { node, .. } => *node == volume,
             Action::Merge { voters, .. } => voters.contains(&volume),
             Action::MoveLeader { .. } | Action::Split { .. } => false,
         })
@@ -304,7 +305,7 @@ pub(crate) async fn check_step(
     let leaves = |volume: u64| match action {
         Action::Change { remove, .. } => remove.contains(&volume),
         Action::Merge { voters, .. } => !voters.contains(&volume),
-        Action::MoveLeader { .. } | Action::Split { .. } => false,
+        Action::MoveLeader { .. } | Action::Split { .. } | Action::AddReadReplica { .. } => false,
     };
     let leaving: Vec<u64> = damaged.iter().copied().filter(|volume| leaves(*volume)).collect();
     if leaving.is_empty() {

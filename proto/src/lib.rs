@@ -57,6 +57,9 @@ pub mod kv {
         }
     }
 
+    /// How long a leader honours a read lease. Holders renew theirs with each heartbeat, so one that is lost does no harm.
+    pub const READ_LEASE_TIME: std::time::Duration = std::time::Duration::from_secs(3);
+
     impl Rank {
         /// The most entries that may be wanted, which bounds the answer.
         pub const WANTED_MAX: u32 = 8192;
@@ -75,6 +78,7 @@ pub mod kv {
             match self {
                 Self::Get(_) => "get",
                 Self::Scan(_) | Self::ScanSpans(_) => "scan",
+                Self::FindHighWater(_) => "high-water mark",
                 Self::Rank(_) => "rank",
                 Self::Lock(_) | Self::LockTable(_) | Self::LockObjects(_) => "lock",
                 Self::ReleaseLocks(_) => "release locks",
@@ -95,6 +99,12 @@ pub mod kv {
 pub mod meta {
     #![allow(missing_docs)]
     include!(concat!(env!("OUT_DIR"), "/sharddb.meta.rs"));
+
+    pub const SURVIVAL_GOAL: &str = "survival_goal";
+    pub const META_LEADER_IN: &str = "meta_leader_in";
+    pub const META_REPLICAS_IN: &str = "meta_replicas_in";
+    /// The cluster settings that are placement rules.
+    pub const POLICY_SETTINGS: [&str; 3] = [SURVIVAL_GOAL, META_LEADER_IN, META_REPLICAS_IN];
 
     impl Node {
         /// The node to which this volume belongs.

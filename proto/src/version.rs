@@ -123,6 +123,9 @@ impl ClusterVersion {
     /// The type halfvec, indexes with codebooks, and the request that ranks their entries.
     pub const VECTOR_INDEXES: Self = Self(3);
 
+    /// Read replicas, read leases, survival goals, the meta group's rule, and the request for a high-water mark.
+    pub const REGIONS: Self = Self(3);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -62,6 +62,9 @@ pub(crate) async fn sweep(node: Weak<Inner>) {
             replica.shared.range_cache.sweep();
             replica.shared.code_cache.sweep();
             let shard = replica.shared.shard;
+            if let Err(failure) = replica.read_leases.end_if_unused(&replica).await {
+                tracing::debug!(%shard, ?failure, "could not end the read leases");
+            }
             match sweep_replica(&replica, rests.remove(&shard)).await {
                 Ok(rest) => rests.extend(rest.map(|rest| (shard, rest))),
                 Err(failure) => tracing::debug!(%shard, ?failure, "could not look after old intents"),

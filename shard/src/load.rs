@@ -38,6 +38,7 @@ impl Replica {
         }
         self.check_writable([&first, &last].into_iter())?;
         self.await_split(at).await?;
+        let _writing = self.read_leases.exclude(self, at).await?;
         self.admit(load.entries.len(), false)?;
         self.environment.oracle.note(begun);
         self.check_free(&load.entries, (&first, &last), begun)?;

@@ -44,6 +44,9 @@ impl Node {
         let members = match step {
             Step::BeginMerge | Step::Freeze | Step::CommitMerge => Some(replica.hold_members()?),
             Step::AbortMerge | Step::EndMerge | Step::Thaw | Step::ReadOnly | Step::ReadWrite => None,
+            Step::BeginReadLeases | Step::EndReadLeases => {
+                return Err(Failure::Internal("only a leader takes this step".to_owned()));
+            }
         };
         if step == Step::CommitMerge {
             self.prepare_commit(&replica, &change).await?;

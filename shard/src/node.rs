@@ -81,6 +81,13 @@ pub trait OtherShards: Send + Sync {
     /// Whether this node is a member of a shard's group, or may be one again without being asked, as its leader says.
     fn may_be_member(&self, shard: ShardId) -> Pin<Box<dyn Future<Output = Result<bool, String>> + Send + '_>>;
 
+    /// Has a node give a read lease up.
+    fn revoke_read_lease(
+        &self,
+        shard: ShardId,
+        holder: proto::NodeId,
+    ) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send + '_>>;
+
     /// The transaction's status, as its primary's shard answers it.
     fn query(&self, query: kv::QueryTxn) -> Pin<Box<dyn Future<Output = Result<kv::TxnStatus, String>> + Send + '_>>;
 

@@ -21,6 +21,7 @@ use crate::{
     min_commit::MinCommitTimestamps,
     node::{Environment, OpenError},
     piggyback::{Applied, PiggybackQueue, Waiters},
+    read_leases::ReadLeases,
     serving,
     serving::At,
     traffic::Traffic,
@@ -40,6 +41,7 @@ pub(crate) struct Replica {
     pub(crate) environment: Arc<Environment>,
     pub(crate) min_commits: MinCommitTimestamps,
     pub(crate) piggybacks: PiggybackQueue,
+    pub(crate) read_leases: ReadLeases,
     /// The term it has taken over in; 0 while it has not.
     pub(crate) serving: AtomicU64,
     /// The last term it has taken over in.
@@ -103,6 +105,7 @@ impl Replica {
             environment,
             min_commits: MinCommitTimestamps::default(),
             piggybacks: PiggybackQueue::default(),
+            read_leases: ReadLeases::default(),
             serving: AtomicU64::new(0),
             begun: AtomicU64::new(0),
             began: Notify::new(),

@@ -113,6 +113,10 @@ impl Node {
             Body::Describe(_) => Ok(response::Body::Description(replica.describe())),
             Body::ChangeMembers(change) => to_end(async move { replica.change_members(change).await }).await,
             Body::TransferLeader(transfer) => pin(replica.transfer(&transfer)).await,
+            Body::FindHighWater(_) => pin(replica.find_high_water(&header)).await.map(response::Body::HighWater),
+            Body::AcquireReadLease(holder) => pin(replica.read_leases.grant(&replica, &header, proto::NodeId(holder)))
+                .await
+                .map(response::Body::HighWater),
             Body::Close(close) => pin(replica.close(&header, &close)).await.map(response::Body::Closed),
             Body::Checksum(checksum) => {
                 pin(checksum::part(&replica, &header, checksum)).await.map(response::Body::Checksum)
@@ -128,6 +132,7 @@ impl Node {
             Body::AskSessions(_)
             | Body::FindEnded(_)
             | Body::CloseFastPath(_)
+            | Body::RevokeReadLease(_)
             | Body::RunTask(_)
             | Body::ConfirmTask(_) => {
                 Err(Failure::Internal("shards have no sessions and coordinate no transactions".to_owned()))

@@ -64,6 +64,7 @@ impl Replica {
     ) -> Result<kv::CommitResult, Failure> {
         let at = self.check(header, commit.writes.iter().map(|write| &write.key))?;
         let txn = TxnId(header.txn);
+        let _writing = self.read_leases.exclude(self, at).await?;
         if commit.retried
             && let Some(earlier) = self.earlier_attempt(txn, &commit.writes).await?
         {
@@ -127,6 +128,7 @@ impl Replica {
     ) -> Result<kv::PrepareResult, Failure> {
         let txn = TxnId(header.txn);
         self.admit_writes(&prepare.writes)?;
+        let _writing = self.read_leases.exclude(self, at).await?;
         self.environment.oracle.note(Timestamp(prepare.min_commit_ts));
         let min_commit_ts = prepare.min_commit_ts.max(prepare.observed_ts);
         let is_unwritten = |key: &&Bytes| prepare.writes.binary_search_by(|write| write.key.cmp(key)).is_err();

@@ -45,7 +45,7 @@ impl<'a> Board<'a> {
     pub(super) fn new(view: &'a View, incoming_max: usize) -> Self {
         let (mut replicas, mut leaders) = (BTreeMap::<u64, Weight>::new(), BTreeMap::<u64, Weight>::new());
         for group in &view.groups {
-            for node in group.voters.iter().chain(&group.learners) {
+            for node in group.voters.iter().chain(&group.learners).chain(&group.read_replicas) {
                 *replicas.entry(*node).or_default() += Weight::of_replica(group);
             }
             if let Some(leader) = group.leader.filter(|_| group.shard != META) {
@@ -85,10 +85,12 @@ impl<'a> Board<'a> {
 
     /// Counts what is left of an action on one of its groups as done.
     pub(super) fn count(&mut self, action: &Action, group: &Group) {
-        let (weight, is_member) =
-            (Weight::of_replica(group), |node: &u64| group.voters.contains(node) || group.learners.contains(node));
+        let (weight, is_member) = (Weight::of_replica(group), |node: &u64| {
+            [&group.voters, &group.learners, &group.read_replicas].iter().any(|nodes| nodes.contains(node))
+        });
         let (add, remove) = match action {
             Action::Change { add, remove, .. } => (add.clone(), remove.clone()),
+            Action::AddReadReplica { node, .. } => (vec![*node], Vec::new()),
             Action::Merge { voters, .. } => (
                 voters.difference(&group.voters).copied().collect(),
                 group.voters.difference(voters).copied().collect(),

@@ -310,7 +310,7 @@ impl Steps {
             let kind = match action {
                 Action::Split { .. } => JobKind::Split,
                 Action::Merge { .. } => JobKind::Merge,
-                Action::Change { .. } => JobKind::MoveReplica,
+                Action::Change { .. } | Action::AddReadReplica { .. } => JobKind::MoveReplica,
                 Action::MoveLeader { .. } => JobKind::MoveLeader,
             };
             kind.histogram().observe(Duration::from_millis(at_ms.saturating_sub(job.since_ms)));
@@ -353,7 +353,7 @@ fn note_done(meta: &Meta, (action, reason): (&Action, Reason), made: &[u64], now
         Action::Change { shard, .. } if reason == USED_ELSEWHERE => {
             meta.inner.jobs.lock().start_cooldown(*shard, Cooldown::Affinity, now_ms + MOVE_COOLDOWN_MS);
         }
-        Action::Change { .. } => {}
+        Action::Change { .. } | Action::AddReadReplica { .. } => {}
     }
 }
 
@@ -367,6 +367,7 @@ async fn carry_out(
         Action::Change { shard, add, remove } => {
             mover.change_replicas(shard, planned_on, add, remove, progress).await?
         }
+        Action::AddReadReplica { shard, node } => mover.add_read_replica(shard, node, progress).await?,
         Action::MoveLeader { shard, from, to } => mover.transfer_leader(shard, from, to).await?,
         Action::Split { shard, by } => return mover.split(shard, by).await,
         Action::Merge { shard, right, voters } => mover.merge(shard, right, voters, progress).await?,

@@ -32,6 +32,9 @@ pub trait Mover: Send + Sync + 'static {
         progress: Arc<Progress>,
     ) -> BoxFuture<'_, Result<(), String>>;
 
+    /// Gives a node a learner of a shard, which stays one.
+    fn add_read_replica(&self, shard: u64, node: u64, progress: Arc<Progress>) -> BoxFuture<'_, Result<(), String>>;
+
     /// Reads every replica of a group to its end.
     fn survey(&self, shard: u64) -> BoxFuture<'_, Result<Survey, String>>;
 
@@ -145,7 +148,7 @@ impl Jobs {
         let moves = |action: &Action| match action {
             Action::Change { add, remove, .. } => !add.is_empty() && !remove.is_empty(),
             Action::Merge { .. } => true,
-            Action::MoveLeader { .. } | Action::Split { .. } => false,
+            Action::MoveLeader { .. } | Action::Split { .. } | Action::AddReadReplica { .. } => false,
         };
         self.actions().into_iter().filter(moves).flat_map(|action| action.shards()).collect()
     }
@@ -177,6 +180,7 @@ impl Jobs {
 pub(super) fn planned((action, reason): &Step) -> Job {
     let (from, to) = match action {
         Action::Change { add, remove, .. } => (remove.clone(), add.clone()),
+        Action::AddReadReplica { node, .. } => (Vec::new(), vec![*node]),
         Action::MoveLeader { from, to, .. } => (vec![*from], vec![*to]),
         Action::Split { .. } | Action::Merge { .. } => Default::default(),
     };

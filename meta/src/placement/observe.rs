@@ -1,6 +1,6 @@
 //! The cluster as the meta group's leader sees it: the range map and settings, with what heartbeats have said.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use proto::{
     ClusterVersion,
@@ -8,10 +8,10 @@ use proto::{
 };
 
 use super::{
-    Group, Liveness, META, Node, Rule, View,
+    Group, Liveness, META, Node, Policy, View,
     factor::{REPLICATION_FACTOR, cluster_factor, levels, meta_voters, voters},
     mover::Cooldown,
-    parse_locality,
+    parse_locality, read_replicas,
 };
 use crate::{
     Meta,
@@ -74,17 +74,21 @@ impl Meta {
         };
         let jobs = inner.jobs.lock();
         for group in &mut groups {
+            read_replicas::identify(&nodes, group);
             [group.in_cooldown, group.replicas_in_cooldown, group.leader_in_cooldown, group.affinity_in_cooldown] =
                 [Cooldown::Shard, Cooldown::Replicas, Cooldown::Leader, Cooldown::Affinity]
                     .map(|kind| jobs.in_cooldown(group.shard, kind, now_ms));
         }
         let (setting, members) = (state.settings.get(REPLICATION_FACTOR).map(String::as_str), state.members());
+        let policy = Policy::of(&state);
         groups.push(Group {
             shard: META,
             voters: inner.group.voters().into_iter().collect(),
             learners: inner.group.learners().into_iter().collect(),
             leader: self.leader(),
             wanted: meta_voters(cluster_factor(setting, members), members),
+            rule: policy.meta_rule,
+            survival: policy.survival,
             ..Group::default()
         });
         let oracle_load = inner.oracle_load.measure(now_ms);
@@ -112,10 +116,13 @@ impl Meta {
         for range in ranges {
             let works = |node: &&u64| !registry.is_silent(**node, now_ms) && registry.failure(**node).is_none();
             let heard = range.replicas.iter().filter(works).count();
+            let keeps_learners = range.rule.as_ref().is_some_and(|rule| !rule.read_replicas_in.is_empty());
             let name = match () {
                 () if heard * 2 <= range.replicas.len() => "offline",
                 () if migrating.contains(&range.shard) => "migrating",
-                () if !range.learners.is_empty() || range.replicas.len() < wanted(range) => "syncing",
+                () if (!range.learners.is_empty() && !keeps_learners) || range.replicas.len() < wanted(range) => {
+                    "syncing"
+                }
                 () if range.read_only => "read-only",
                 () => "active",
             };
@@ -190,7 +197,7 @@ pub(super) fn are_alike(left: &RangeDescriptor, right: &RangeDescriptor) -> bool
 }
 
 fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
-    let (wanted, mut previous) = (wanted_voters(state), None);
+    let (wanted, policy, mut previous) = (wanted_voters(state), Policy::of(state), None);
     let group = |range: &RangeDescriptor, previous: Option<&RangeDescriptor>| {
         let load = registry.loads.of(range.shard);
         let rates = load.and_then(|load| load.rates).unwrap_or_default();
@@ -202,7 +209,8 @@ fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
             leader: registry.leader_of(range.shard),
             user: registry.loads.user_of(range.shard, now_ms),
             wanted: wanted(range),
-            rule: range.rule.as_ref().map(|rule| Arc::new(Rule::from(rule))),
+            rule: policy.rule_of(range),
+            survival: policy.survival_of(range),
             bytes: load.map_or(0, |load| load.bytes),
             load: rates.load(),
             rates,

@@ -8,7 +8,10 @@ use proto::meta::{NodeState, Order, order::Kind};
 use sql_error::SqlState;
 use tokio::sync::{Notify, oneshot};
 
-use super::{Action, Group, META, View, choose::allows, observe::are_alike, resize::merging};
+use super::{
+    Action, Group, META, View, balance::exchanged, choose::allows, observe::are_alike, resize::merging,
+    survival::excess,
+};
 use crate::{Error, RangeTable};
 
 /// The reason of a job that an order has started.
@@ -97,6 +100,9 @@ fn moving(group: &Group, from: u64, to: u64, view: &View) -> Result<Action, Erro
         () if node.full => format!("the disk of node {to} is nearly full"),
         () if !allows(group, node) => {
             format!("its rule excludes node {to}")
+        }
+        () if excess(view, group, &exchanged(&group.voters, source, *target)) > excess(view, group, &group.voters) => {
+            format!("it would not survive the loss of a {}", group.survival.name())
         }
         () => return Ok(Action::Change { shard, add: vec![*target], remove: vec![source] }),
     }))

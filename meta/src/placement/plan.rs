@@ -12,7 +12,7 @@ use proto::meta::NodeState;
 use super::{
     affinity, balance,
     choose::Board,
-    repair, resize,
+    read_replicas, repair, resize, survival,
     view::{Action, Group, META, Node, Reason, Step, View},
 };
 
@@ -26,10 +26,11 @@ pub(super) const UNEVEN_LEADERS: Reason = "leaders or their load are uneven";
 pub(super) const USED_ELSEWHERE: Reason = "another node uses it most";
 
 /// Steps that are all taken at once, the most urgent first.
-const URGENT: [(Finder, Reason); 7] = [
+const URGENT: [(Finder, Reason); 8] = [
     (repair::unlead_shard, "its leader's node is to stop"),
     (repair::unlead, "its leader's node is to stop"),
     (repair::repair, "its replicas are not as many, or not where, they must be"),
+    (survival::spread_voters, "it would not survive the loss that it must"),
     (balance::resume, "a move was interrupted"),
     (repair::tidy, "a move was given up"),
     (resize::split_by_size, "it is larger than shard_max_bytes"),
@@ -43,10 +44,11 @@ const MERGES: [(MergeFinder, Reason); 2] = [
 ];
 
 /// Steps of which only the first kind is taken that there is, and only if nothing is urgent.
-const LATER: [(Finder, Reason); 7] = [
+const LATER: [(Finder, Reason); 8] = [
     (balance::relieve, "a node's disk is nearly full"),
     (balance::spread_out, "its replicas can be farther apart"),
     (balance::prefer_leader, "its rule prefers another leader"),
+    (read_replicas::add, "its rule wants a read replica"),
     (affinity::follow_affinity, USED_ELSEWHERE),
     (balance::level_replicas, UNEVEN_REPLICAS),
     (balance::level_leaders, UNEVEN_LEADERS),
@@ -170,7 +172,7 @@ impl<'a> Planner<'a> {
     /// What is left for an action's kind, and how much of it the action takes.
     fn budget(&mut self, action: &Action) -> (&mut usize, usize) {
         match action {
-            Action::Change { .. } | Action::Merge { .. } => (&mut self.left.changes, 1),
+            Action::Change { .. } | Action::AddReadReplica { .. } | Action::Merge { .. } => (&mut self.left.changes, 1),
             Action::MoveLeader { shard: META, .. } => (&mut self.left.leader_moves, self.limits.leader_moves),
             Action::MoveLeader { .. } => (&mut self.left.leader_moves, 1),
             Action::Split { .. } => (&mut self.left.splits, 1),

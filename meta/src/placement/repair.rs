@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 
 use super::{
     choose::Board,
+    survival::excess,
     view::{Action, Group, META},
 };
 
@@ -84,6 +85,9 @@ pub(super) fn change(board: &Board<'_>, group: &Group, goal: BTreeSet<u64>) -> O
         return None;
     }
     if !board.are_apart(&goal) && board.are_apart(&group.voters) {
+        return None;
+    }
+    if board.is_settled(group) && excess(board.view, group, &goal) > excess(board.view, group, &group.voters) {
         return None;
     }
     let add: Vec<u64> = goal.difference(&group.voters).copied().collect();

@@ -45,7 +45,12 @@ pub(super) fn merge(board: &Board<'_>, left: &Group, right: &Group) -> Option<Ac
 }
 
 fn possible_merge(board: &Board<'_>, left: &Group, right: &Group) -> Option<Action> {
-    let may_merge = |group: &Group| !group.in_cooldown && !group.replicas_in_cooldown && board.is_settled(group);
+    let may_merge = |group: &Group| {
+        !group.in_cooldown
+            && !group.replicas_in_cooldown
+            && !group.rule.as_ref().is_some_and(|rule| rule.serves_far_reads())
+            && board.is_settled(group)
+    };
     if !right.joins_previous || !may_merge(left) || !may_merge(right) {
         return None;
     }

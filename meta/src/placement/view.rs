@@ -9,7 +9,7 @@ use std::{
 use kv::SplitBy;
 use proto::meta::{NodeState, RequestRates};
 
-use super::Rule;
+use super::{Rule, Survival};
 
 /// The meta group, among shards.
 pub const META: u64 = 0;
@@ -100,8 +100,12 @@ pub struct Group {
     pub shard: u64,
     /// Nodes with voters.
     pub voters: BTreeSet<u64>,
-    /// Nodes with learners.
+    /// Nodes with learners, other than the next.
     pub learners: BTreeSet<u64>,
+    /// Nodes with the learners that its rule wants for reads.
+    pub read_replicas: BTreeSet<u64>,
+    /// The loss that a majority of its voters is to survive.
+    pub survival: Survival,
     /// The node that leads, if known.
     pub leader: Option<u64>,
     /// The node that sends it most of its requests, if there is one.
@@ -184,6 +188,13 @@ pub enum Action {
         /// Nodes that lose theirs; never the leader's.
         remove: Vec<u64>,
     },
+    /// Gives a node a replica that does not vote.
+    AddReadReplica {
+        /// The shard.
+        shard: u64,
+        /// The node.
+        node: u64,
+    },
     /// Hands the lead from one voter to another.
     MoveLeader {
         /// The group.
@@ -216,6 +227,7 @@ impl Action {
     pub fn shard(&self) -> u64 {
         match self {
             Self::Change { shard, .. }
+            | Self::AddReadReplica { shard, .. }
             | Self::MoveLeader { shard, .. }
             | Self::Split { shard, .. }
             | Self::Merge { shard, .. } => *shard,
@@ -236,6 +248,7 @@ impl Action {
                 (true, _) => "remove replica",
                 (false, false) => "replace replica",
             },
+            Self::AddReadReplica { .. } => "add replica",
             Self::MoveLeader { .. } => "move leader",
             Self::Split { .. } => "split",
             Self::Merge { .. } => "merge",
@@ -252,7 +265,9 @@ impl Action {
                     group.learners.remove(node);
                 }
                 group.learners.retain(|node| !add.contains(node));
+                group.read_replicas.retain(|node| !add.contains(node));
             }
+            Self::AddReadReplica { node, .. } => drop(group.read_replicas.insert(*node)),
             Self::MoveLeader { to, .. } => group.leader = Some(*to),
             Self::Split { .. } | Self::Merge { .. } => group.in_cooldown = true,
         }
@@ -267,6 +282,7 @@ impl fmt::Display for Action {
                 add.iter().try_for_each(|node| write!(f, " +n{node}"))?;
                 remove.iter().try_for_each(|node| write!(f, " -n{node}"))
             }
+            Self::AddReadReplica { shard, node } => write!(f, "s{shard}: read replica on n{node}"),
             Self::MoveLeader { shard, from, to } => write!(f, "s{shard}: leader n{from} → n{to}"),
             Self::Split { shard, by: SplitBy::Size(_) } => write!(f, "s{shard}: split by size"),
             Self::Split { shard, by: SplitBy::Load } => write!(f, "s{shard}: split by load"),

@@ -24,6 +24,10 @@ impl MetaClient for RemoteMeta {
         Box::pin(self.timestamps_in_a_row(count))
     }
 
+    fn note_timestamp(&self, timestamp: Timestamp) {
+        RemoteMeta::note_timestamp(self, timestamp);
+    }
+
     fn latest_timestamp(&self) -> Timestamp {
         self.latest_seen()
     }

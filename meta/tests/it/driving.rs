@@ -57,6 +57,10 @@ impl Paper {
 }
 
 impl Mover for Paper {
+    fn add_read_replica(&self, _: u64, _: u64, _: Arc<Progress>) -> BoxFuture<'_, Result<(), String>> {
+        unreachable!("no rule asks for one")
+    }
+
     fn change_replicas(
         &self,
         shard: u64,

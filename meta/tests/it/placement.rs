@@ -12,7 +12,7 @@ use std::{collections::BTreeSet, error::Error, fmt::Write as _, sync::Arc};
 use proptest::{collection::vec, prelude::*};
 use proto::meta::{NodeState, PlacementRule};
 use sharddb_meta::placement::{
-    Action, Group, Limits, Liveness, META, Node, Rule, View, emptied,
+    Action, Group, Limits, Liveness, META, Node, Rule, Survival, View, emptied,
     factor::{cluster_factor, levels, meta_voters, voters},
     plan,
 };
@@ -152,7 +152,8 @@ impl Cluster {
         let leader = args.lookup_parse("leader")?.or(voters.first().copied());
         let user = args.lookup_parse("user")?;
         let mut rule = |key: &str| args.lookup(key).map(|at| at.value.replace('/', "|")).unwrap_or_default();
-        let rule = PlacementRule { replicas_in: rule("replicas_in"), leader_in: rule("leader_in") };
+        let rule =
+            PlacementRule { replicas_in: rule("replicas_in"), leader_in: rule("leader_in"), ..Default::default() };
         let mut rates = [0; 5];
         for (rate, name) in rates.iter_mut().zip(["reads", "writes", "prepares", "decisions", "lock_waits"]) {
             *rate = args.lookup_parse(name)?.unwrap_or(0);
@@ -225,6 +226,33 @@ fn replicas_go_where_they_are_to_be() {
     for entry in std::fs::read_dir("tests/scripts/placement").expect("the scripts are there") {
         let path = entry.expect("the directory can be read").path();
         goldenscript::run(&mut Cluster::default(), &path).expect("the script runs");
+    }
+}
+
+#[test]
+fn a_survival_goal_outranks_balance_and_read_replicas_fill_the_other_regions() {
+    for (regions, factor) in [("aaaaaabcd", 3), ("aaaaaabbcd", 5), ("aaaaaaabbbcd", 7)] {
+        let mut cluster = Cluster { factor: Some(factor.to_string()), ..Cluster::default() };
+        for (id, region) in (1..).zip(regions.chars()) {
+            let locality = vec![format!("region={region}"), format!("zone={id}")];
+            cluster.view.nodes.insert(id, Node { locality, ..Node::default() });
+        }
+        let (replicas_in, read_replicas_in) = ("region=a|region=b|region=c".to_owned(), "region=c|region=d".to_owned());
+        let rule = Some(Arc::new(Rule::from(&PlacementRule { replicas_in, read_replicas_in, ..Default::default() })));
+        let like = Group {
+            voters: (1..=factor).collect(),
+            leader: Some(1),
+            survival: Survival::Region,
+            rule,
+            ..Group::default()
+        };
+        cluster.view.groups = (1..=12).map(|shard| Group { shard, ..like.clone() }).collect();
+        cluster.run(|_, _| {}).expect("it settles");
+        for group in &cluster.view.groups {
+            let localities: Vec<_> = group.voters.iter().map(|id| cluster.view.nodes[id].locality.clone()).collect();
+            assert_eq!(Survival::of(&localities, factor as usize), Some(Survival::Region), "{regions}: {group:?}");
+            assert_eq!(group.read_replicas, [regions.len() as u64].into(), "{regions}: {group:?}");
+        }
     }
 }
 

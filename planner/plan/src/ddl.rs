@@ -564,8 +564,8 @@ pub enum AlterTable {
     ClusterOn(Option<String>),
     /// SET (replication_factor = …); 0 is the cluster's, as after RESET.
     ReplicationFactor(u32),
-    /// SET (replicas_in = …, leader_in = …); `None` stays as it is, and an empty one is anywhere.
-    Placement { replicas_in: Option<String>, leader_in: Option<String> },
+    /// Sets options of the placement rule, and resets those without a value.
+    Placement { options: Vec<(String, Option<String>)> },
     /// SET (shards = …) and the like.
     Reshard(ShardingOptions),
     /// SPLIT AT VALUES, with the text of each value.

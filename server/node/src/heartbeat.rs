@@ -7,6 +7,7 @@ use std::{
 };
 
 use kv::Client;
+use meta::placement::region_of;
 use meta::{HeartbeatSource, RemoteMeta};
 use parking_lot::Mutex;
 use proto::{
@@ -102,6 +103,7 @@ impl HeartbeatSource for NodeHeartbeat {
         }
         self.node.set_shard_max_bytes(answer.shard_max_bytes);
         NonZeroU64::new(answer.shard_move_rate).into_iter().for_each(|rate| self.raft.throttle_snapshots(rate));
+        kv::ReadLeases::renew(&self.client, NodeId(self.record.id));
         let mut heard = self.heard.lock();
         if heard.ranges != answer.ranges_version {
             heard.ranges = answer.ranges_version;
@@ -165,6 +167,8 @@ fn learn(nodes: Nodes, locality: &str, client: &Client, peers: &dyn Peers) {
     let records: Vec<NodeRecord> = nodes.nodes.into_iter().filter_map(|report| report.node).collect();
     let near = |node: &&NodeRecord| !locality.is_empty() && node.locality == locality;
     client.set_neighbours(records.iter().filter(near).map(|node| NodeId(node.id)).collect());
+    let members = records.iter().filter(|node| node.state() != NodeState::Gone);
+    client.regions().learn(members.map(|node| (NodeId(node.id), region_of(&node.locality))), region_of(locality));
     client.note_members(records.iter().filter(|node| node.state() != NodeState::Gone).map(|node| NodeId(node.id)));
     peers.learn(records, nodes.meta_members);
 }

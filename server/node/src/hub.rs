@@ -7,7 +7,7 @@ use fragment::{FragmentError, FragmentStream};
 use futures::{StreamExt, future::BoxFuture, stream};
 use meta::RemoteMeta;
 use proto::{
-    CatalogVersion, ClusterVersion, NodeId, TxnId,
+    CatalogVersion, ClusterVersion, NodeId, ShardId, Timestamp, TxnId,
     kv::{self, failure, request, response},
     meta as wire,
     raft::{FetchSnapshot, Message, SnapshotChunk},
@@ -70,11 +70,14 @@ impl Hub {
             let (Some(node), Some(member)) = (layers.node.get(), layers.member.get()) else {
                 return failed(starting());
             };
-            let (shard, version) =
-                request.header.as_ref().map_or((0, 0), |header| (header.shard, header.catalog_version));
+            let (shard, version, latest_ts) = request
+                .header
+                .as_ref()
+                .map_or((0, 0, 0), |header| (header.shard, header.catalog_version, header.latest_ts));
             let news = layers.meta.get();
             if let Some(meta) = news {
                 meta.note_catalog(CatalogVersion(version));
+                meta.note_timestamp(Timestamp(latest_ts));
             }
             let answer = match &request.body {
                 Some(request::Body::CreateReplica(_)) if shard == meta::placement::META => {
@@ -100,6 +103,13 @@ impl Hub {
                     Some(client) => client.answer_close_fast_path(close).await,
                     None => failed(starting()),
                 },
+                Some(request::Body::RevokeReadLease(_)) => layers.client.get().map_or_else(
+                    || failed(starting()),
+                    |client| {
+                        client.read_leases().give_up(ShardId(shard));
+                        kv::Response::done()
+                    },
+                ),
                 Some(request::Body::RunTask(task)) => match layers.client.get() {
                     Some(client) => TaskAttempt::serve(client, task.clone()).await,
                     None => failed(starting()),
@@ -116,7 +126,8 @@ impl Hub {
                 _ => node.execute(request).await,
             };
             let catalog_version = news.map_or(0, |meta| meta.newest_catalog_version().0);
-            kv::Response { catalog_version, round_trips: round_trips::count(), ..answer }
+            let latest_ts = news.filter(|_| latest_ts != 0).map_or(0, |meta| meta.latest_seen().0);
+            kv::Response { catalog_version, latest_ts, round_trips: round_trips::count(), ..answer }
         }))
     }
 
@@ -124,6 +135,7 @@ impl Hub {
     pub fn fragment(&self, request: kv::Fragment) -> FragmentStream {
         if let (Some(meta), Some(header)) = (self.layers.meta.get(), &request.header) {
             meta.note_catalog(CatalogVersion(header.catalog_version));
+            meta.note_timestamp(Timestamp(header.latest_ts));
         }
         match self.layers.node.get() {
             Some(node) => node.fragment(request),

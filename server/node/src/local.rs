@@ -68,6 +68,20 @@ impl MetaTransport for NobodyElse {
 pub(crate) struct ShardsByClient(pub(crate) kv::Client, pub(crate) NodeId);
 
 impl shard::OtherShards for ShardsByClient {
+    fn revoke_read_lease(
+        &self,
+        shard: ShardId,
+        holder: NodeId,
+    ) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send + '_>> {
+        Box::pin(async move {
+            if holder == self.1 {
+                self.0.read_leases().give_up(shard);
+                return Ok(());
+            }
+            kv::ReadLeases::revoke(&self.0, shard, holder).await.map_err(|error| error.to_string())
+        })
+    }
+
     fn may_be_member(&self, shard: ShardId) -> Pin<Box<dyn Future<Output = Result<bool, String>> + Send + '_>> {
         Box::pin(async move {
             let leader = self.0.shard_at_leader(shard).await.map_err(|error| error.to_string())?;

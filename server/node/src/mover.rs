@@ -69,7 +69,11 @@ impl ClusterMover {
             // So that the next plan is made on what is true.
             client.settle_replicas(shard).await.map_err(|error| error.to_string())?;
         }
-        place(client, shard, &voters?, progress).await.map_err(|error| error.to_string())
+        place(client, shard, &voters?, progress).await.map_err(|error| error.to_string())?;
+        if leader.learners.iter().any(|node| remove.contains(node)) {
+            client.remove_learners(shard, &remove).await.map_err(|error| error.to_string())?;
+        }
+        Ok(())
     }
 
     async fn merge_shards(
@@ -183,6 +187,13 @@ impl Mover for ClusterMover {
                 return self.stored.survey(&*self.transport).await;
             }
             Survey::of_shard(self.client()?, ShardId(shard)).await
+        })
+    }
+
+    fn add_read_replica(&self, shard: u64, node: u64, progress: Arc<Progress>) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            let progress = |bytes, total_bytes| progress.note(bytes, total_bytes);
+            self.client()?.add_read_replica(ShardId(shard), node, &progress).await.map_err(|error| error.to_string())
         })
     }
 

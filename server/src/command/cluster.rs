@@ -1,9 +1,12 @@
 //! `sharddb cluster …`.
 
-use std::io::{self, Write};
+use std::{
+    collections::BTreeMap,
+    io::{self, Write},
+};
 
 use clap::Subcommand;
-use meta::placement::factor;
+use meta::placement::{Survival, factor, parse_locality};
 use serde::Serialize;
 use tokio_postgres::{Client, error::SqlState};
 
@@ -48,6 +51,10 @@ pub(crate) struct ClusterStatus {
     pub(crate) damaged_volumes: Option<i64>,
     /// Those that are being emptied or rebuilt while their nodes stay; `None` likewise.
     pub(crate) leaving_volumes: Option<i64>,
+    /// The widest further loss after which the meta group and every shard still have a majority.
+    pub(crate) survives: &'static str,
+    /// How many shards survive each kind of loss, and no wider one.
+    pub(crate) shards_by_survival: BTreeMap<&'static str, usize>,
 }
 
 impl ClusterCommand {
@@ -100,10 +107,17 @@ impl ClusterStatus {
             format!("SELECT count(*) FROM sharddb.jobs WHERE state = 'running' AND {}", super::jobs::OF_PLACEMENT);
         let jobs = client.query_one(&jobs, &[]).await?;
         let meta = |role: &str| nodes.iter().find(|node| node.meta.as_deref() == Some(role)).map(|node| node.node_id);
+        let meta_members: Vec<i64> = nodes.iter().filter(|node| node.meta.is_some()).map(|node| node.node_id).collect();
+        let survivals: Vec<_> =
+            shards.iter().map(|shard| survival(&nodes, &shard.replicas).filter(|_| !shard.is_offline)).collect();
+        let mut shards_by_survival = BTreeMap::new();
+        survivals.iter().for_each(|loss| *shards_by_survival.entry(survival_name(*loss)).or_default() += 1);
         Ok(Self {
             live_nodes: nodes.iter().filter(|node| node.live).count(),
             meta_leader: meta("leader"),
-            meta_members: nodes.iter().filter(|node| node.meta.is_some()).map(|node| node.node_id).collect(),
+            survives: survival_name(survivals.into_iter().fold(survival(&nodes, &meta_members), Option::min)),
+            shards_by_survival,
+            meta_members,
             nodes: nodes.len(),
             replication_factor: default,
             shards_without_leader: shards.iter().filter(|shard| shard.leader.is_none()).count(),
@@ -149,8 +163,20 @@ impl ClusterStatus {
             "shards              {}, {} under-replicated, {} unavailable",
             self.shards, self.under_replicated_shards, self.unavailable_shards
         )?;
-        writeln!(out, "running jobs        {}", self.running_jobs)
+        writeln!(out, "running jobs        {}", self.running_jobs)?;
+        let each: Vec<String> =
+            self.shards_by_survival.iter().map(|(loss, shards)| format!("{loss} {shards}")).collect();
+        writeln!(out, "survives loss of    {} (shards: {})", self.survives, each.join(", "))
     }
+}
+
+fn survival(nodes: &[NodeRow], voters: &[i64]) -> Option<Survival> {
+    let live = nodes.iter().filter(|node| node.live && voters.contains(&node.node_id));
+    Survival::of(&live.map(|node| parse_locality(&node.locality)).collect::<Vec<_>>(), voters.len())
+}
+
+fn survival_name(loss: Option<Survival>) -> &'static str {
+    loss.map_or("nothing", Survival::name)
 }
 
 async fn count_volumes(client: &Client, condition: &str) -> Result<Option<i64>, CommandError> {

@@ -123,6 +123,10 @@ async fn an_intent_that_is_only_to_be_resolved_keeps_no_writer_out() {
 struct FinishingFirst(Client);
 
 impl OtherShards for FinishingFirst {
+    fn revoke_read_lease(&self, _: ShardId, _: NodeId) -> BoxFuture<'_, Result<(), String>> {
+        unreachable!("no rule asks for leases")
+    }
+
     fn may_be_member(&self, _shard: ShardId) -> BoxFuture<'_, Result<bool, String>> {
         Box::pin(async { Ok(true) })
     }

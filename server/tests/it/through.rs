@@ -22,6 +22,10 @@ impl MetaClient for Through {
         self.0.meta().timestamps(count)
     }
 
+    fn note_timestamp(&self, timestamp: Timestamp) {
+        self.0.meta().note_timestamp(timestamp);
+    }
+
     fn latest_timestamp(&self) -> Timestamp {
         self.0.meta().latest_timestamp()
     }

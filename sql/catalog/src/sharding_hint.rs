@@ -13,17 +13,21 @@
 //! * Dumps are kept: a hint that was ever written stays readable.
 //! * Names are percent-encoded, so no name can end the comment.
 
-use std::fmt::{self, Write};
+use std::fmt;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use crate::{Sharding, TableDescriptor};
+use crate::{Placement, Sharding, TableDescriptor};
 
 /// The option that carries a hint where the column has none. It is the default, so it changes nothing in PostgreSQL.
 pub const CARRIER: (&str, &str) = ("n_distinct", "0");
 
 const OPENING: &str = "/* sharddb:";
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
+const ESCAPED_IN_RULES: &AsciiSet = &ESCAPED.remove(b'=').remove(b'|');
 
 /// How a table is spread, in terms that mean the same in another cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,6 +38,7 @@ pub struct ShardingHint {
     pub shards: u16,
     /// 0 is the cluster's.
     pub replication_factor: u32,
+    pub placement: Placement,
     /// What cannot be settled when the table is made.
     pub pending: PendingSharding,
 }
@@ -52,24 +57,14 @@ pub struct PendingSharding {
 
 /// A table's name in a hint.
 pub fn label(schema: &str, table: &str) -> String {
-    let mut label = String::new();
-    for (at, name) in [schema, table].into_iter().enumerate() {
-        label.extend((at > 0).then_some('.'));
-        for byte in name.bytes() {
-            match byte {
-                b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' => label.push(byte.into()),
-                _ => write!(label, "%{byte:02X}").expect("a string takes every write"),
-            }
-        }
-    }
-    label
+    format!("{}.{}", utf8_percent_encode(schema, ESCAPED), utf8_percent_encode(table, ESCAPED))
 }
 
 impl ShardingHint {
     /// The hint of a table; `None` for one that is spread as any new table.
     pub fn of(table: &TableDescriptor, colocate_with: Option<String>) -> Option<Self> {
         let (by_hash, shards, key_columns) = match &table.sharding {
-            Sharding::Range { shards: 0 | 1 } if table.replication_factor == 0 => return None,
+            Sharding::Range { shards: 0 | 1 } if !table.is_placed() => return None,
             Sharding::Range { shards } => (false, (*shards).max(1), 0),
             Sharding::Hash { shards, columns, .. } if columns.is_empty() => {
                 (true, *shards, table.pending_sharding.as_ref().map_or(0, |pending| pending.key_columns))
@@ -79,7 +74,13 @@ impl ShardingHint {
             }
         };
         let pending = PendingSharding { key_columns, colocate_with };
-        Some(Self { by_hash, shards, replication_factor: table.replication_factor, pending })
+        Some(Self {
+            by_hash,
+            shards,
+            replication_factor: table.replication_factor,
+            placement: table.placement.clone(),
+            pending,
+        })
     }
 
     /// The hint in the text between two tokens, if that is one.
@@ -110,6 +111,9 @@ impl ShardingHint {
             ("replication_factor", factor) => self.replication_factor = factor.parse().ok()?,
             ("key_columns", count) => self.pending.key_columns = count.parse().ok()?,
             ("colocate_with", label) => self.pending.colocate_with = Some(label.to_owned()),
+            (name, value) if Placement::OPTIONS.contains(&name) => {
+                self.placement.set(name, Some(&percent_decode_str(value).decode_utf8().ok()?)).ok()?
+            }
             _ => return None,
         }
         Some(())
@@ -128,6 +132,9 @@ impl fmt::Display for ShardingHint {
         if self.replication_factor > 0 {
             write!(f, " replication_factor={}", self.replication_factor)?;
         }
+        for (name, value) in self.placement.options() {
+            write!(f, " {name}={}", utf8_percent_encode(value, ESCAPED_IN_RULES))?;
+        }
         f.write_str(" */")
     }
 }
@@ -139,9 +146,11 @@ mod tests {
     #[test]
     fn no_name_ends_the_comment() {
         let pending = PendingSharding { key_columns: 2, colocate_with: Some(label("a.b", "*/ é /*")) };
-        let hint = ShardingHint { by_hash: true, shards: 8, replication_factor: 3, pending };
+        let placement =
+            Placement { leader_in: "region=*/ x|zone=a".to_owned(), read_leases: true, ..Placement::default() };
+        let hint = ShardingHint { by_hash: true, shards: 8, replication_factor: 3, placement, pending };
         let text = "/* sharddb: shard_by=hash shards=8 key_columns=2 colocate_with=a%2Eb.%2A%2F%20%C3%A9%20%2F%2A \
-                    replication_factor=3 */";
+                    replication_factor=3 leader_in=region=%2A%2F%20x|zone=a read_leases=true */";
         assert_eq!(hint.to_string(), text);
         assert_eq!(ShardingHint::parse(text).expect("a hint"), Some(hint));
     }

@@ -132,10 +132,9 @@ impl Changes<'_> {
                 table.replication_factor = *factor;
                 self.place(table).await
             }
-            AlterTable::Placement { replicas_in, leader_in } => {
+            AlterTable::Placement { options } => {
                 self.draft.refuse_colocated(table, "a placement rule")?;
-                replicas_in.iter().for_each(|localities| table.placement.replicas_in.clone_from(localities));
-                leader_in.iter().for_each(|localities| table.placement.leader_in.clone_from(localities));
+                options.iter().try_for_each(|(name, value)| table.placement.set(name, value.as_deref()))?;
                 self.place(table).await
             }
             AlterTable::RestoreSharding(hint) => self.restore_sharding(table, hint).await,

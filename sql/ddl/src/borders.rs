@@ -48,10 +48,10 @@ impl Changes<'_> {
         if table.is_placed() { self.split(table).await } else { self.put_placement(table).await }
     }
 
-    async fn put_placement(&self, table: &TableDescriptor) -> SqlResult<()> {
+    pub(crate) async fn put_placement(&self, table: &TableDescriptor) -> SqlResult<()> {
         let (client, rule) = (self.store.client(), table.placement.rule());
         if rule.is_some() {
-            client.require_version(ClusterVersion::SELF_SHARDING, "a placement rule")?;
+            client.require_version(table.placement.cluster_version(), "a placement rule")?;
         }
         let in_group = match &table.sharding {
             Sharding::Hash { group, .. } => Some(key::group_span(*group)),

@@ -5,7 +5,7 @@ use catalog::{
     sharding_hint::{PendingSharding, ShardingHint, label},
 };
 use plan::ShardingOptions;
-use sql_error::SqlResult;
+use sql_error::{Notice, SqlResult, SqlState};
 
 use super::Draft;
 use crate::{Changes, rewrite::Change};
@@ -15,7 +15,24 @@ impl Changes<'_> {
     pub(crate) async fn restore_sharding(&mut self, table: &mut TableDescriptor, hint: &ShardingHint) -> SqlResult<()> {
         let old = table.clone();
         table.replication_factor = hint.replication_factor;
-        if let Some(group) = self.draft.group_named_by(hint) {
+        if !hint.placement.is_anywhere() {
+            // Tried on the table's own span, which is about to be given up. Its slots may be another table's too.
+            let placed = TableDescriptor {
+                placement: hint.placement.clone(),
+                sharding: Sharding::Range { shards: 1 },
+                ..table.clone()
+            };
+            match self.put_placement(&placed).await {
+                Ok(()) => table.placement = placed.placement,
+                Err(error) if error.state().is_transient() => return Err(error),
+                Err(error) => {
+                    let message =
+                        format!("table \"{}\" was restored without its placement: {}", table.name, error.message());
+                    self.notices.push(Notice::warning(SqlState::Warning, message));
+                }
+            }
+        }
+        if let Some(group) = self.draft.group_named_by(hint, &table.placement) {
             table.sharding = Sharding::Hash { shards: hint.shards, columns: Vec::new(), group };
         } else {
             let options = ShardingOptions {
@@ -36,12 +53,14 @@ impl Changes<'_> {
 
 impl Draft {
     /// The colocation group of a table that was restored with the same label, or that the label names, if it fits the hint.
-    fn group_named_by(&self, hint: &ShardingHint) -> Option<ColocationGroup> {
+    fn group_named_by(&self, hint: &ShardingHint, placement: &catalog::Placement) -> Option<ColocationGroup> {
         let wanted = hint.pending.colocate_with.as_ref()?;
         let fitting = || {
             self.tables().filter_map(|table| match &table.sharding {
                 Sharding::Hash { shards, group, .. }
-                    if *shards == hint.shards && table.replication_factor == hint.replication_factor =>
+                    if *shards == hint.shards
+                        && table.replication_factor == hint.replication_factor
+                        && table.placement == *placement =>
                 {
                     Some((table, *group))
                 }

@@ -61,12 +61,21 @@ impl Changes<'_> {
             && self.store.client().cluster_version() >= proto::ClusterVersion::SELF_SHARDING
     }
 
-    /// Gives a new table the session's default rule, unless it has one, is temporary, or lies in another table's shards.
+    /// Gives a new table the rule of its partitioned table or the session's default, unless it has one, is temporary, or lies in
+    /// another table's shards.
     pub(crate) fn set_default_placement(&self, table: &mut TableDescriptor) {
         let (actor, schema) = (&self.draft.actor, self.draft.catalog.schema_name(table.schema));
-        let takes_it = !actor.default_placement.is_anywhere() && table.placement.is_anywhere();
+        let whole = table
+            .family
+            .parents
+            .first()
+            .filter(|_| table.family.is_partition())
+            .and_then(|whole| self.draft.catalog.table(*whole));
+        let default =
+            whole.map(|whole| &whole.placement).filter(|rule| !rule.is_anywhere()).unwrap_or(&actor.default_placement);
+        let takes_it = !default.is_anywhere() && table.placement.is_anywhere();
         if takes_it && schema != Some(&actor.temp_schema) && self.draft.colocated_with(table).is_none() {
-            table.placement = actor.default_placement.clone();
+            table.placement = default.clone();
         }
     }
 
@@ -114,7 +123,7 @@ impl Draft {
             return Err(refused(format!("replication_factor must be that of table \"{}\"", other.name)));
         }
         if !table.placement.is_anywhere() && table.placement != other.placement {
-            return Err(refused(format!("replicas_in and leader_in must be those of table \"{}\"", other.name)));
+            return Err(refused(format!("the placement rule must be that of table \"{}\"", other.name)));
         }
         (table.replication_factor, table.placement) = (other.replication_factor, other.placement.clone());
         table.sharding = Sharding::Hash { shards, columns, group };

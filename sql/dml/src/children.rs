@@ -93,7 +93,17 @@ impl<'s> ChildSearch<'s> {
             if dml.txn.tracks_reads() {
                 dml.txn.snapshot().await?;
             }
-            let (reader, _pin) = dml.txn.newest_reader().await?;
+            let mut spans = Vec::new();
+            for search in
+                searches.iter().filter(|search| dml.txn.client().regions().are_several() && !search.parents.is_empty())
+            {
+                spans.extend(
+                    key::table_spans(search.foreign.child.storage_id, &search.foreign.child.sharding)
+                        .into_iter()
+                        .map(wire_span),
+                );
+            }
+            let (reader, _pin) = dml.txn.newest_reader_of(spans).await?;
             let running: Vec<_> = searches.iter_mut().map(|search| search.run(&reader, dml.eval)).collect();
             try_join_all(running).await?;
             searches.iter().try_for_each(|search| search.note_reads(dml.txn))?;

@@ -5,6 +5,7 @@
 //! Does not: run anything; know a session or a transaction.
 
 pub mod catalog_literals;
+mod footprint;
 pub mod integer_literals;
 mod kept;
 mod work;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use binder::Bound;
 use catalog::{Catalog, Descriptor, rights::Privileges};
 use catalog_store::Snapshot;
+pub use footprint::Footprint;
 use functions::EvalContext;
 pub use kept::{KeptChange, KeptPlans};
 use plan::{Access, Ddl, Field, Statement};
@@ -42,6 +44,7 @@ pub struct Plan {
     pub fields: Option<Arc<[Field]>>,
     pub work: Work,
     pub change: KeptChange,
+    pub footprint: Footprint,
     /// Its text for the audit log, if it goes there.
     pub audited: Option<Arc<str>>,
 }
@@ -57,6 +60,7 @@ impl Plan {
         let Bound { statement, parameters, fields, reads_clock, accesses, of_transaction, fails } = bound;
         Ok(Self {
             denied: denial(&statement, &accesses, &eval.user, &snapshot.catalog).or(fails),
+            footprint: Footprint::default(),
             work: work_of(&statement, &snapshot.catalog, eval)?,
             locks: locks_of(&statement, &accesses, &snapshot.catalog),
             audited: audited_text(&statement, text),
@@ -75,6 +79,7 @@ impl Plan {
     pub fn of_part(statement: Statement, work: Work, snapshot: Arc<Snapshot>) -> Self {
         let (reads_clock, of_transaction, denied, fingerprint, locks, parameters, fields, change) = Default::default();
         Self {
+            footprint: Footprint::default(),
             snapshot,
             reads_clock,
             of_transaction,

@@ -112,6 +112,7 @@ impl Effective {
             default_placement: catalog::Placement {
                 replicas_in: value("sharddb.default_replicas_in").to_owned(),
                 leader_in: value("sharddb.default_leader_in").to_owned(),
+                ..catalog::Placement::default()
             },
         }
     }

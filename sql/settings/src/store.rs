@@ -365,7 +365,9 @@ fn check(parameter: &Parameter, text: &str, present: &str) -> SqlResult<String> 
             let known = |word: &str| words.iter().any(|kind| word.trim().eq_ignore_ascii_case(kind));
             if stored.split(',').all(known) { Ok(stored) } else { Err(value::invalid_value(parameter.name, text)) }
         }
-        "sharddb.default_replicas_in" | "sharddb.default_leader_in" if !text.is_empty() => {
+        "sharddb.default_replicas_in" | "sharddb.default_leader_in" | "meta_leader_in" | "meta_replicas_in"
+            if !text.is_empty() =>
+        {
             catalog::Placement::localities(parameter.name, text)
         }
         "client_encoding" => Ok(text::client_encoding(text)?.to_owned()),

@@ -23,10 +23,6 @@ pub const REPLICATION_FACTOR: &str = "replication_factor";
 /// The options that say how rows are spread.
 pub const SHARDING_OPTIONS: [&str; 4] = ["shards", "shard_by", "shard_key", "colocate_with"];
 
-/// The options of a placement rule.
-pub const REPLICAS_IN: &str = "replicas_in";
-pub const LEADER_IN: &str = "leader_in";
-
 const REPLICATION_FACTORS: [u32; 4] = [1, 3, 5, 7];
 
 /// How a table is spread, as its WITH clause says.
@@ -57,8 +53,7 @@ impl Resolver<'_> {
             match name.as_str() {
                 name if SHARDING_OPTIONS.contains(&name) => self.sharding_option(&mut result.sharding, name, &text)?,
                 REPLICATION_FACTOR => result.replication_factor = replication_factor(&text)?,
-                REPLICAS_IN => result.placement.replicas_in = Placement::localities(&name, &text)?,
-                LEADER_IN => result.placement.leader_in = Placement::localities(&name, &text)?,
+                name if Placement::OPTIONS.contains(&name) => result.placement.set(name, Some(&text))?,
                 "oids" if is_false(&text) => {}
                 "oids" => {
                     let message = "tables declared WITH OIDS are not supported";

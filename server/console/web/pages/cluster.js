@@ -75,6 +75,7 @@ export function cluster(root, left) {
         { title: "State", key: "state", show: badge },
         { title: "Leader", key: "leader" },
         { title: "Replicas", key: "replicas", show: (ids) => ids.join(", ") },
+        { title: "Non-voting", key: "learners", show: (ids) => ids.join(", ") },
         figure("Size", "bytes", bytes),
         figure("Reads/s", "reads_per_second", number),
         figure("Writes/s", "writes_per_second", number),

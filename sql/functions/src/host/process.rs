@@ -18,6 +18,10 @@ pub trait Process {
         let _ = key;
         None
     }
+    /// The region of this node (`sharddb_region`).
+    fn region(&self) -> Option<String> {
+        None
+    }
     /// Serial round trips that the session has waited for so far (`sharddb_round_trips`).
     fn round_trips(&self) -> u64 {
         0

@@ -1,4 +1,4 @@
-//! What a session can ask about the cluster: the shard of a row, and its own round trips.
+//! What a session can ask about the cluster: the shard of a row, its own region and its round trips.
 
 use std::{ops::Bound, sync::Arc};
 
@@ -64,6 +64,15 @@ fn round_trips(env: &EvalContext, _: &[Datum]) -> SqlResult<Datum> {
     Ok(Datum::Int8(host(env)?.round_trips().cast_signed()))
 }
 
+fn region(env: &EvalContext, _: &[Datum]) -> SqlResult<Datum> {
+    let host = host(env)?;
+    let region = host.setting("sharddb.region").filter(|name| !name.is_empty()).or_else(|| host.region());
+    region.map(Datum::text).ok_or_else(|| {
+        SqlError::new(SqlState::ObjectNotInPrerequisiteState, "this session has no region")
+            .with_hint("Start the node with --locality region=NAME, or set sharddb.region.")
+    })
+}
+
 pub(crate) static SHARDS: &[Function] = &[
     // Volatile, since shards split and merge at any time.
     Function {
@@ -71,4 +80,5 @@ pub(crate) static SHARDS: &[Function] = &[
         ..function("sharddb_shard_of", &[Oid::REGCLASS], Oid::INT8, shard_of).volatile()
     },
     function("sharddb_round_trips", &[], Oid::INT8, round_trips).volatile(),
+    function("sharddb_region", &[], Oid::TEXT, region).stable(),
 ];

@@ -50,6 +50,9 @@ pub(super) fn shards(
             optional(&rule.leader_in),
             ids(&range.replicas),
             range.load.map_or(Datum::Null, |load| number(load.columnar_bytes)),
+            optional(&rule.read_replicas_in),
+            Datum::Bool(rule.read_leases),
+            optional(&rule.survival_goal),
         ]
     };
     ranges.iter().map(row).collect()

@@ -175,7 +175,11 @@ impl PartitionReader {
     }
 
     fn may_combine(&self, first: &kv::Route, next: &kv::Route) -> bool {
-        self.exec.combines && !self.one_by_one && first.node == next.node
+        self.exec.combines
+            && !self.one_by_one
+            && first.node == next.node
+            && !first.has_read_leases
+            && !next.has_read_leases
     }
 
     /// The same for a join: as one fragment, or here.
@@ -238,6 +242,9 @@ impl PartitionReader {
     /// The replica to ask, and the index up to which it must have applied its log; 0 for the leader.
     async fn replica(&mut self, route: &kv::Route) -> SqlResult<(NodeId, u64)> {
         let statement = self.exec.statement();
+        if let Some(leased) = statement.queries.client.read_leases().replica(route).filter(|_| !self.leader_only) {
+            return Ok(leased);
+        }
         if !statement.view.past || self.leader_only {
             return Ok((route.node, 0));
         }

@@ -34,6 +34,7 @@ pub(super) fn request(
             txn: statement.view.txn.0,
             catalog_version: statement.queries.client.catalog_version().0,
             trace_parent: statement.trace_parent.clone(),
+            latest_ts: statement.queries.client.shared_timestamp(),
             past_index,
             past: statement.view.past,
             ..wire::Header::default()
@@ -72,7 +73,8 @@ fn remote_fragments(source: &ShardScanExec) -> SqlResult<Option<Vec<RemoteFragme
     let map = source.statement().queries.client.ranges();
     let fragments = source.scan().parts.iter().enumerate().map(|(at, part)| {
         let Some((route, plan)) = one_route(part, &map).zip(fragment_of(source, at, part)?) else { return Ok(None) };
-        Ok(Some(RemoteFragment { node: route.node.0, request: request(source, &plan, part, Some(&route), 0)? }))
+        let (node, index) = source.statement().queries.client.read_leases().replica(&route).unwrap_or((route.node, 0));
+        Ok(Some(RemoteFragment { node: node.0, request: request(source, &plan, part, Some(&route), index)? }))
     });
     fragments.collect()
 }

@@ -106,6 +106,7 @@ impl Run {
         let (name, text, query) = (name.to_owned(), sql.text.clone(), plan::Query::clone(query));
         let declare = DeclareCursor { name, text, query, binary: false, scroll, hold: false };
         let declaring = Plan {
+            footprint: executable::Footprint::default(),
             audited: None,
             change: Default::default(),
             statement: Statement::DeclareCursor(Box::new(declare)),

@@ -20,7 +20,7 @@ pub use bytes::{parse as parse_bytea, parse_escaped as parse_bytea_escaped};
 pub use character::{fit_length, pad_bpchar, truncate_name};
 pub use json::{check_json, normalize_jsonb, write as write_jsonb};
 pub use modifier::fit;
-pub use number::{fit_numeric, parse_float8, plain_digits, write_float4, write_float8};
+pub use number::{fit_numeric, parse_bool, parse_float8, plain_digits, write_float4, write_float8};
 pub(crate) use number::{parse_float4, parse_int, write_double};
 pub use output::write_text;
 pub(crate) use quoted::{write_part, write_quoted};

@@ -13,7 +13,7 @@ fn trim(text: &str) -> &str {
 }
 
 /// true, false, yes, no, on, off, 1, 0 and their unambiguous beginnings, in any case.
-pub(super) fn parse_bool(text: &str) -> SqlResult<bool> {
+pub fn parse_bool(text: &str) -> SqlResult<bool> {
     let word = trim(text).to_ascii_lowercase();
     let begins = |full: &str, least: usize| word.len() >= least && full.starts_with(&word);
     if begins("true", 1) || begins("yes", 1) || word == "on" || word == "1" {

@@ -611,6 +611,10 @@ impl Process for SessionHost {
         telemetry::round_trips::count()
     }
 
+    fn region(&self) -> Option<String> {
+        self.engine.client().regions().own()
+    }
+
     fn shard_of(&self, key: &[u8]) -> Option<u64> {
         Some(self.engine.client().ranges().route(key).shard.0)
     }

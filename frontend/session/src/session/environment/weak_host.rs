@@ -222,6 +222,10 @@ impl Process for WeakHost {
         self.0.upgrade().map_or(0, |host| host.round_trips())
     }
 
+    fn region(&self) -> Option<String> {
+        self.0.upgrade()?.region()
+    }
+
     fn shard_of(&self, key: &[u8]) -> Option<u64> {
         self.0.upgrade()?.shard_of(key)
     }

@@ -209,7 +209,7 @@ impl Session {
             if let Some(ddl) = concurrent_ddl(&plan.statement).filter(|_| alone) {
                 return self.run_concurrently(plan, ddl).await;
             }
-            let outcome = self.run_work(plan, params).await?;
+            let outcome = self.run_in_scope(plan, params).await?;
             if !alone {
                 return Ok(outcome);
             }
@@ -226,6 +226,19 @@ impl Session {
             self.commit_transaction().await?;
             Ok(outcome)
         })
+    }
+
+    /// Runs a statement that has a snapshot of its own, which it takes within this node's region if its rows lie there.
+    pub(crate) async fn run_in_scope(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {
+        if self.state.engine.client().regions().are_several() && plan.denied.is_none() {
+            let (eval, _) = self.state.environment(&plan.snapshot);
+            if let Some(spans) = executable::Footprint::spans(plan, &eval::Context { session: &eval, params }) {
+                self.state.transaction().kv.begin_scope(spans);
+            }
+        }
+        let outcome = self.run_work(plan, params).await;
+        self.state.txn.iter_mut().for_each(|txn| txn.kv.end_scope());
+        outcome
     }
 
     pub(crate) async fn run_work(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<Outcome> {

@@ -62,6 +62,7 @@ pub(crate) fn part_of(plan: &Plan, part: &Statement, eval: &EvalContext) -> SqlR
         snapshot: Arc::clone(&plan.snapshot),
         reads_clock: plan.reads_clock,
         of_transaction: plan.of_transaction,
+        footprint: executable::Footprint::default(),
         denied: None,
         locks: Vec::new(),
         fingerprint: plan.fingerprint,

@@ -78,6 +78,8 @@ impl Session {
         let sees_now = self.routines.volatility.is_none_or(|volatility| volatility == Volatility::Volatile);
         let txn = self.state.transaction();
         txn.queried = true;
+        // A built-in function or a constraint may have led here, and then this is not in its caller's footprint.
+        txn.kv.end_scope();
         // It may take long, and the statement around it has not come to the rows that are locked ahead.
         kv::Prefetch::of(&mut txn.kv).end().await;
         if sees_now {
@@ -88,6 +90,7 @@ impl Session {
             {
                 return Box::pin(self.state.read_row(plan, keyed, params)).await;
             }
+            return Box::pin(self.run_in_scope(plan, params)).await;
         }
         Box::pin(self.run_work(plan, params)).await
     }

@@ -39,6 +39,11 @@ impl SessionState {
             AlterSystem::Set { name, value } => {
                 permit(allowed, || format!("permission denied to set parameter \"{name}\""))?;
                 let setting = setting(name, value.as_deref())?;
+                if value.is_some() && proto::meta::POLICY_SETTINGS.contains(&&*setting.name) {
+                    self.engine
+                        .client()
+                        .require_version(ClusterVersion::REGIONS, &format!("the setting {}", setting.name))?;
+                }
                 if let (CLUSTER_RULES, Some(rules), Some(file)) = (&*setting.name, value, self.engine.access_file()) {
                     let warning = |message| Notice::warning(SqlState::Warning, message);
                     notices.extend(file.check(rules)?.into_iter().map(warning));

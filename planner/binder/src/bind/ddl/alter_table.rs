@@ -6,7 +6,7 @@ use plan::{AlterTable, ColumnChange, Ddl, QualifiedName, RelationKind, RoleName,
 use resolver::{
     Resolver,
     ddl::{
-        options::{LEADER_IN, REPLICAS_IN, REPLICATION_FACTOR, SHARDING_OPTIONS, replication_factor},
+        options::{REPLICATION_FACTOR, SHARDING_OPTIONS, replication_factor},
         storage::{column_parameter, table_parameter},
     },
     names::{Name, Relation, Wanted},
@@ -195,10 +195,8 @@ fn table_parameters(
 /// The options of sharding make one action together, as do those of placement.
 fn parameter_actions(resolver: &Resolver<'_>, changes: &[(String, Option<String>)]) -> SqlResult<Vec<AlterTable>> {
     let (mut actions, mut sharding) = (Vec::new(), ShardingOptions::default());
-    let (mut replicas_in, mut leader_in) = (None, None);
+    let mut placement = Vec::new();
     for (name, value) in changes {
-        let anywhere_or =
-            || value.as_ref().map_or(Ok(String::new()), |text| catalog::Placement::localities(name, text)).map(Some);
         match (name.as_str(), value) {
             (name, Some(text)) if SHARDING_OPTIONS.contains(&name) => {
                 resolver.sharding_option(&mut sharding, name, text)?
@@ -207,14 +205,13 @@ fn parameter_actions(resolver: &Resolver<'_>, changes: &[(String, Option<String>
                 let hint = "SET (shard_by = 'range') makes a table like one without options.";
                 return Err(SqlError::unsupported(format!("RESET ({name})")).with_hint(hint));
             }
-            (REPLICAS_IN, _) => replicas_in = anywhere_or()?,
-            (LEADER_IN, _) => leader_in = anywhere_or()?,
+            (name, _) if catalog::Placement::OPTIONS.contains(&name) => {
+                placement.push((name.to_owned(), value.clone()))
+            }
             _ => actions.push(parameter(name, value.as_deref())?),
         }
     }
-    if replicas_in.is_some() || leader_in.is_some() {
-        actions.push(AlterTable::Placement { replicas_in, leader_in });
-    }
+    actions.extend((!placement.is_empty()).then_some(AlterTable::Placement { options: placement }));
     actions.extend((sharding != ShardingOptions::default()).then_some(AlterTable::Reshard(sharding)));
     Ok(actions)
 }

@@ -1,0 +1,126 @@
+//! The tables that a statement reads at its snapshot, so that it can take that snapshot within its region.
+//!
+//! # Invariant
+//! A footprint misses no row on which the result can depend. A statement of which that is not known has none. Checks of
+//! constraints do not count: they read what is newest, whatever the snapshot.
+
+use std::sync::{Arc, OnceLock};
+
+use access::{eval, partitions, rows::wire_span};
+use catalog::{TableDescriptor, key};
+use dml::source_queries::{delete_query, rows_query, source_query};
+use optimizer::{
+    convert::convert_generic,
+    expr::{remap, rewrite_rel},
+    ir::{Node, Rel},
+    optimize::{Folding, optimize},
+};
+use plan::{Expr, Members, Query, Relation, Statement, TableScan, visit::has_subquery, walk::any};
+use proto::kv::Span;
+
+use crate::{Plan, Work};
+
+/// Found when it is first asked for, which only a cluster of several regions does.
+#[derive(Debug, Default)]
+pub struct Footprint(OnceLock<Option<Vec<Read>>>);
+
+#[derive(Debug)]
+struct Read {
+    table: Arc<TableDescriptor>,
+    members: Option<Arc<Members>>,
+    /// Over the table's row. They prune its partitions.
+    conditions: Vec<Expr>,
+}
+
+impl Footprint {
+    /// Where the rows and index entries of a plan lie, with these values.
+    pub fn spans(plan: &Plan, context: &eval::Context<'_>) -> Option<Vec<Span>> {
+        let mut tables = Vec::new();
+        for Read { table, members, conditions } in plan.footprint.0.get_or_init(|| of_plan(plan)).as_ref()? {
+            match members {
+                None => tables.push(table),
+                Some(members) => {
+                    // What cannot be computed is left to the statement.
+                    let surviving = partitions::surviving(members, &Vec::from_iter(conditions), context).ok()?;
+                    tables.extend(surviving.into_iter().map(|at| &members.tables[at].table));
+                }
+            }
+        }
+        Some(
+            tables
+                .into_iter()
+                .flat_map(|table| key::table_spans(table.storage_id, &table.sharding))
+                .map(wire_span)
+                .collect(),
+        )
+    }
+}
+
+fn of_plan(plan: &Plan) -> Option<Vec<Read>> {
+    let of_target = |target: &TableScan, condition: &Option<Expr>| {
+        vec![Read {
+            table: Arc::clone(&target.table),
+            members: target.members.clone(),
+            conditions: Vec::from_iter(condition.clone()),
+        }]
+    };
+    // Changes with triggers, or with subqueries over the rows that they write, are other kinds of work than these.
+    match (&plan.statement, &plan.work) {
+        (Statement::Query(query), Work::Keyed(_) | Work::Locked(_) | Work::Interpreted(_) | Work::Statement) => {
+            of_query(plan, query)
+        }
+        (Statement::Update(update), Work::Update(_) | Work::Parent(_)) => {
+            Some(of_target(&update.target, &update.condition))
+        }
+        (Statement::Delete(delete), Work::Delete(_) | Work::Parent(_)) => {
+            Some(of_target(&delete.target, &delete.condition))
+        }
+        (Statement::Update(update), Work::Statement) if update.cursor.is_none() => {
+            let target = (Relation::Scan(update.target.clone()), update.target.fields.clone());
+            let values = update
+                .assignments
+                .iter()
+                .map(|(_, value)| value)
+                .filter(|value| has_subquery(value))
+                .cloned()
+                .collect();
+            of_query(plan, &rows_query(&update.ctes, target, (update.from.as_ref(), update.condition.as_ref()), values))
+        }
+        (Statement::Delete(delete), Work::Statement) if delete.cursor.is_none() => {
+            of_query(plan, &delete_query(delete))
+        }
+        (Statement::Insert(insert), Work::Statement) => of_query(plan, &source_query(insert).ok()?),
+        _ => None,
+    }
+}
+
+fn of_query(plan: &Plan, query: &Query) -> Option<Vec<Read>> {
+    let extent = |schema: &str, name: &str| pg_catalog::extent(&plan.snapshot.catalog, schema, name);
+    let ((mut rel, _), mut is_opaque) = (convert_generic(query, &[], &extent).ok()?, false);
+    rewrite_rel(&mut rel, 0, &mut |expr, _| {
+        is_opaque |= any(expr, &mut |node| matches!(node, Expr::Routine(_) | Expr::Subquery { .. }))
+    });
+    let mut reads = Vec::new();
+    if is_opaque {
+        return None;
+    }
+    collect(&optimize(&Folding::Generic, rel).ok()?, &[], &mut reads).map(|()| reads)
+}
+
+/// `above` are the conditions of the filters right above the relation.
+fn collect(rel: &Rel, above: &[Expr], reads: &mut Vec<Read>) -> Option<()> {
+    match &rel.node {
+        Node::Virtual(_) => return None,
+        Node::Filter { input, conditions } => return collect(input, &[above, conditions].concat(), reads),
+        Node::Scan(scan) => {
+            let mut conditions = above.to_vec();
+            // The row's key is in no partition key.
+            let place = |at: usize| scan.positions.get(at).copied().unwrap_or(usize::MAX);
+            conditions.iter_mut().for_each(|condition| remap(condition, &place));
+            reads.push(Read { table: Arc::clone(&scan.table), members: scan.members.clone(), conditions });
+        }
+        Node::Apply { calls, .. } => calls.iter().try_for_each(|call| collect(&call.rel, &[], reads))?,
+        _ => {}
+    }
+    rel.inputs().into_iter().try_for_each(|input| collect(input, &[], reads))
+}
