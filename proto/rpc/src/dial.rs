@@ -162,6 +162,10 @@ async fn open_at(
     tcp.set_nodelay(true).map_err(|error| error.to_string())?;
     lane.announce(&mut tcp).await.map_err(|error| error.to_string())?;
     let socket = security.connect(tcp).await.map_err(|error| error.to_string())?;
+    let socket = match timing.delay.filter(|delay| delay.own != address.ip()) {
+        Some(delay) => Socket::Delayed(delay.relay(socket)),
+        None => socket,
+    };
     let inside = Inside::default();
     let mut builder = Builder::new(inside.clone());
     builder

@@ -17,6 +17,7 @@
 mod certificates;
 mod codec;
 mod connection;
+mod delay;
 mod dial;
 mod error;
 mod error_codec;
@@ -39,6 +40,7 @@ mod terms;
 mod token;
 
 pub use certificates::{create_ca, create_node};
+pub use delay::LinkDelay;
 pub use error::{CallError, CertificateError, SecurityError, ServerError};
 pub use handshake::Identity;
 pub use limits::Timing;

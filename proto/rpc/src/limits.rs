@@ -91,6 +91,7 @@ pub struct Timing {
     pub snapshot: Duration,
     /// Deadline of the wish to join, which includes a replicated write.
     pub join: Duration,
+    pub delay: Option<crate::LinkDelay>,
 }
 
 impl Default for Timing {
@@ -106,6 +107,7 @@ impl Default for Timing {
             maintenance: Duration::from_secs(600),
             snapshot: Duration::from_secs(10),
             join: Duration::from_secs(20),
+            delay: None,
         }
     }
 }

@@ -57,7 +57,7 @@ impl Membership {
         let (directory, mut identity) = (&claimed.directory, claimed.identity.clone());
         founding::refuse_second_cluster(directory.path()).map_err(StartError::from)?;
         settle_role(&mut identity, config)?;
-        let (security, timing) = (security(config)?, Timing::default());
+        let (security, timing) = (security(config)?, link_timing(config));
         let record = NodeRecord {
             sql_addr: addresses.sql.to_string(),
             http_addr: addresses.http.to_string(),
@@ -105,7 +105,7 @@ impl Membership {
         let has_started_since = last.incarnation >= self.identity.incarnation;
         self.remembered = Remembered { has_started_since, log_length: last.log_length };
         if has_started_since {
-            let (security, timing) = (security(config)?, Timing::default());
+            let (security, timing) = (security(config)?, link_timing(config));
             let later = NodeIdentity { rpc_addr: last.rpc_addr, ..self.identity.clone() };
             let checked = refuse_doubles(&later, &self.identity.rpc_addr, &[], &security, &timing).await;
             checked.map_err(StartError::from)?;
@@ -133,7 +133,7 @@ impl Membership {
         let record = record(claimed, &identity, config, addresses);
         if is_new {
             let (through, security) = ([record.rpc_addr.clone()], security(config)?);
-            let joined = join(&through, &record, Some(&token), &security, &Timing::default()).await;
+            let joined = join(&through, &record, Some(&token), &security, &link_timing(config)).await;
             let joined = joined.map_err(StartError::from)?;
             version = ClusterVersion::from_wire(joined.cluster_version);
             enter(&mut identity, joined);
@@ -171,7 +171,7 @@ impl Membership {
         keep_version(&path, directory.version(), version)?;
         identity.rpc_addr.clone_from(&record.rpc_addr);
         identity.save(&path)?;
-        let nodes = address_book(&identity, security(config)?, Timing::default());
+        let nodes = address_book(&identity, security(config)?, link_timing(config));
         nodes.raise_version(version);
         nodes.set_join_token(token.clone());
         let (record, join) = (NodeRecord { id: identity.node, ..record }, config.join.clone());
@@ -247,4 +247,8 @@ fn security(config: &Config) -> Result<Security, InstanceError> {
         None if config.insecure_rpc => Security::trusted_network(),
         None => Security::loopback_only(),
     })
+}
+
+fn link_timing(config: &Config) -> Timing {
+    Timing { delay: config.link_delay, ..Timing::default() }
 }

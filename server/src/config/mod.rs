@@ -32,6 +32,9 @@ pub struct Flags {
     /// End when this process does, which is the parent
     #[arg(long, hide = true, value_name = "PID")]
     pub ends_with: Option<u32>,
+    /// Add this round-trip time to links with nodes at other IP addresses than that of --rpc-addr
+    #[arg(long, hide = true, value_name = "MS")]
+    link_delay: Option<u16>,
     #[command(flatten)]
     settings: Settings,
 }
@@ -234,6 +237,8 @@ pub struct Config {
     pub join_token_file: Option<PathBuf>,
     /// Where other nodes reach this one, if not at `rpc_addr`.
     pub advertise_rpc: Option<String>,
+    /// Artificial distance to other nodes.
+    pub link_delay: Option<rpc::LinkDelay>,
     /// Tiers of its place.
     pub locality: String,
     /// Certificates for other nodes.
@@ -285,6 +290,8 @@ pub struct Config {
 /// Why there are no settings to start with.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
+    #[error("--link-delay needs an IP address in --rpc-addr")]
+    LinkDelay,
     /// The file cannot be read.
     #[error("could not read the configuration file \"{}\": {source}", file.display())]
     Read {
@@ -393,6 +400,7 @@ impl Settings {
             join: self.join.unwrap_or_default(),
             join_token_file: self.join_token_file,
             advertise_rpc: self.advertise_rpc,
+            link_delay: None,
             locality: self.locality.unwrap_or_default(),
             certs_dir: self.certs_dir,
             insecure_rpc: self.insecure_rpc.unwrap_or(false),
@@ -440,7 +448,12 @@ impl Config {
                 toml::from_str(&text).map_err(|error| ConfigError::Parse { file, message: error.to_string() })?
             }
         };
-        flags.settings.over(file).decide()
+        let mut config = flags.settings.over(file).decide()?;
+        if let Some(ms) = flags.link_delay {
+            let own: std::net::SocketAddr = config.rpc_addr.parse().map_err(|_| ConfigError::LinkDelay)?;
+            config.link_delay = Some(rpc::LinkDelay { own: own.ip(), round_trip: Duration::from_millis(ms.into()) });
+        }
+        Ok(config)
     }
 
     /// A server of its own for a test: data in this directory, ports that are free.

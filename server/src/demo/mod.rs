@@ -3,6 +3,7 @@
 //! The nodes are processes of this same binary. They end with the demo: it ends them, and should it be killed, the system does.
 
 mod node;
+mod regions;
 mod sample;
 
 use std::{
@@ -15,6 +16,7 @@ use clap::Args;
 
 use crate::command::{ClusterStatus, CommandError, connect};
 use node::{ANY_PORTS, DEFAULT_PORTS, DemoNode};
+use regions::Site;
 
 /// Pause between looks at the nodes.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -25,6 +27,9 @@ pub struct Demo {
     /// Nodes of the cluster
     #[arg(long, default_value_t = 3, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=9))]
     nodes: u8,
+    /// Start three regions of three nodes each, 60 ms apart
+    #[arg(long, conflicts_with = "nodes")]
+    regions: bool,
     /// Leave the sample data out
     #[arg(long)]
     empty: bool,
@@ -88,16 +93,21 @@ impl Demo {
         }
     }
 
+    fn node_count(&self) -> u8 {
+        if self.regions { regions::NODES } else { self.nodes }
+    }
+
     async fn serve(&self, directory: &Path, nodes: &mut Vec<DemoNode>) -> Result<(), DemoError> {
-        say(&format!("Starting {} in {} …", count(self.nodes), directory.display()))?;
-        let first = DemoNode::first(directory).await?;
+        say(&format!("Starting {} in {} …", count(self.node_count()), directory.display()))?;
+        let first = DemoNode::first(directory, &Site::of(1, self.regions)).await?;
         let join = first.rpc.clone();
         let sql = first.sql.clone();
         nodes.push(first);
         // One by one, so that the cluster numbers them as the demo does.
         let others = async {
-            for number in 2..=self.nodes {
-                let mut node = DemoNode::spawn(directory, number, Some(&join), ANY_PORTS)?;
+            for number in 2..=self.node_count() {
+                let mut node =
+                    DemoNode::spawn(directory, (number, &Site::of(number, self.regions)), Some(&join), ANY_PORTS)?;
                 node.await_ready().await?;
                 nodes.push(node);
             }
@@ -110,6 +120,9 @@ impl Demo {
             Ok(())
         };
         tokio::try_join!(others, data)?;
+        if self.regions {
+            regions::set_up(&sql, !self.empty).await?;
+        }
         self.introduce(nodes)?;
         let addresses: Vec<String> = nodes.iter().map(|node| node.sql.clone()).collect();
         let load = async {
@@ -127,7 +140,8 @@ impl Demo {
         let mut out = io::stdout().lock();
         writeln!(out)?;
         for node in nodes {
-            writeln!(out, "  node {}  {}  (process {})", node.number, node.url(), node.process())?;
+            let site = if self.regions { format!("  {}", Site::of(node.number, true).locality) } else { String::new() };
+            writeln!(out, "  node {}  {}  (process {}){site}", node.number, node.url(), node.process())?;
         }
         let (first, last) = (&nodes[0], &nodes[nodes.len() - 1]);
         writeln!(out, "\nConsole: {}  (role postgres, no password)", first.http)?;
@@ -141,6 +155,9 @@ impl Demo {
             writeln!(out, "    {};", sample::QUERY)?;
         }
         writeln!(out, "    SELECT table_name, shard_id, leader, replicas FROM sharddb.shards;")?;
+        if self.regions && !self.empty {
+            writeln!(out, "  {}", regions::QUERIES)?;
+        }
         writeln!(out, "  sharddb node status --sql-addr {}", first.sql)?;
         if nodes.len() > 2 {
             writeln!(out, "  kill -9 {}     one node dies, the others go on", last.process())?;
@@ -151,7 +168,7 @@ impl Demo {
 
     /// Tells once that every shard has its replicas, and whenever a node ends.
     async fn watch(&self, sql: &str, nodes: &mut Vec<DemoNode>) -> Result<(), DemoError> {
-        let mut complete = self.nodes == 1;
+        let mut complete = self.node_count() == 1;
         if !complete {
             say("Replicas are being brought up …")?;
         }
@@ -166,7 +183,7 @@ impl Demo {
             if nodes.is_empty() {
                 return Err(DemoError::Node(1, "every node has ended".to_owned()));
             }
-            if !complete && is_complete(sql, self.nodes).await {
+            if !complete && is_complete(sql, self.node_count()).await {
                 complete = true;
                 say("Every shard has its replicas.")?;
             }

@@ -9,7 +9,10 @@ use std::{
     process::{Child, ChildStdout, Command, Stdio},
 };
 
-use super::DemoError;
+use super::{
+    DemoError,
+    regions::{ROUND_TRIP_MS, Site},
+};
 
 /// Megabytes of cached blocks for each node.
 const CACHE_MB: &str = "64";
@@ -36,20 +39,25 @@ pub(super) struct DemoNode {
 
 impl DemoNode {
     /// Starts the node that founds the cluster, on those of the default ports that are free.
-    pub(super) async fn first(directory: &Path) -> Result<Self, DemoError> {
+    pub(super) async fn first(directory: &Path, site: &Site) -> Result<Self, DemoError> {
         let ports = DEFAULT_PORTS.map(|port| TcpListener::bind(("127.0.0.1", port)).map_or(0, |_| port));
-        let mut node = Self::spawn(directory, 1, None, ports)?;
+        let mut node = Self::spawn(directory, (1, site), None, ports)?;
         if node.await_ready().await.is_err() {
             // Another process may have taken one of them since.
             drop(node);
-            node = Self::spawn(directory, 1, None, ANY_PORTS)?;
+            node = Self::spawn(directory, (1, site), None, ANY_PORTS)?;
             node.await_ready().await?;
         }
         Ok(node)
     }
 
     /// Starts a process. Signals of the terminal do not reach it: the demo ends it.
-    pub(super) fn spawn(directory: &Path, number: u8, join: Option<&str>, ports: Ports) -> Result<Self, DemoError> {
+    pub(super) fn spawn(
+        directory: &Path,
+        (number, site): (u8, &Site),
+        join: Option<&str>,
+        ports: Ports,
+    ) -> Result<Self, DemoError> {
         let failed = |error: io::Error| DemoError::Node(number, error.to_string());
         let log = directory.join(format!("node{number}.log"));
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
@@ -60,9 +68,13 @@ impl DemoNode {
         }
         command.arg("start").arg("--data").arg(directory.join(format!("node{number}")));
         for (setting, port) in ["--sql-addr", "--rpc-addr", "--http-addr"].into_iter().zip(ports) {
-            command.args([setting, &format!("127.0.0.1:{port}")]);
+            let host = if setting == "--rpc-addr" { &site.rpc_host } else { "127.0.0.1" };
+            command.args([setting, &format!("{host}:{port}")]);
         }
-        command.args(["--locality", &format!("region=demo,zone={}", char::from(b'a' + (number - 1) % 3))]);
+        command.args(["--locality", &site.locality]);
+        if site.has_far_links {
+            command.args(["--link-delay", &ROUND_TRIP_MS.to_string()]);
+        }
         command.args(["--memory", MEMORY, "--cache-mb", CACHE_MB, "--ends-with", &std::process::id().to_string()]);
         if let Some(join) = join {
             command.args(["--join", join]);
